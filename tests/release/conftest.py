@@ -8,6 +8,7 @@ import pytest
 from lib.server import ROOT, Server
 
 FORMATS = re.findall(r"^\| (\d+) \| `([0-9a-f]+)` \|", (ROOT / "docs/storage-format.md").read_text(), re.MULTILINE)
+RELEASES = list(dict.fromkeys(commit for _, commit in FORMATS))
 
 
 class Released(Server):
@@ -21,7 +22,7 @@ class Released(Server):
         return [self.program, *super().command()[1:]]
 
 
-@pytest.fixture(scope="session", params=[commit for _, commit in FORMATS])
+@pytest.fixture(scope="session", params=RELEASES)
 def release(request):
     """The tree of a release; its program is build/nixie."""
     done = subprocess.run([ROOT / "scripts/released", request.param], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)

@@ -1,4 +1,6 @@
 """Causes that a release told apart keep their letters, keys and notes; what it scattered comes together from now on."""
+import pytest
+
 from .conftest import Released
 from .test_storage import Plain
 
@@ -10,6 +12,7 @@ def kill(c, customer):
     return c.kill("mail", "x", error=f"No such customer: {customer}", detail="")
 
 
+@pytest.mark.parametrize("release", ["0d395d0"], indirect=True)  # the only release with version 1 fingerprints
 def test_old_causes_go_on_beside_new_ones(release, tmp_path):
     old = Released(release / "build/nixie", tmp_path / "data").start()
     c = Plain(old, now=T0)

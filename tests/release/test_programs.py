@@ -16,15 +16,17 @@ import pytest
 from lib.server import NIXIE, ROOT
 
 from .changes import changed_tests
+from .conftest import RELEASES
 
-SUITES = ["tests/api", "tests/cli", "tests/amqp"]
+SUITES = ["tests/api", "tests/cli", "tests/amqp", "tests/sqs", "tests/crash"]
 CORRECTED = ROOT / "tests/release/corrected.txt"
 CLIENT = ["test_golden_path.py", "test_redrive.py", "test_work.py"]  # what a person does at night, and what runs all day
 
 
-def corrected():
-    """Node ids (a test that takes parameters: all of them), each with the reason."""
-    lines = [line for line in CORRECTED.read_text().splitlines() if line and not line.startswith("#")]
+def corrected(commit):
+    """Node ids (a test that takes parameters: all of them) in the section of that release, each with the reason."""
+    section = CORRECTED.read_text().split(f"\n[{commit}]\n")[1].split("\n[")[0]
+    lines = [line for line in section.splitlines() if line and not line.startswith("#")]
     return dict(re.fullmatch(r"(\S+)\s+(\S.*)", line).groups() for line in lines)
 
 
@@ -63,8 +65,8 @@ def run_once(tree, files, nixie, *options):
 
 
 def test_what_was_asked_of_a_release_holds(release, changed, tree):
-    reasons = corrected()
-    for node in reasons:
+    reasons = {node for commit in RELEASES[RELEASES.index(release.name):] for node in corrected(commit)}
+    for node in corrected(release.name):
         file, _, function = node.partition("::")
         assert re.search(rf"^def {function}\(", (release / file).read_text(), re.MULTILINE), f"{CORRECTED.name}: no such test: {node}"
     nodes = []

@@ -13,6 +13,7 @@ def segments(data):
     return {f.name: f.read_bytes() for f in data.iterdir() if f.name.startswith("segment")}
 
 
+@pytest.mark.parametrize("release", ["0d395d0"], indirect=True)  # it predates record types that are written today
 def test_the_way_back(release, tmp_path):
     program, data, before = release / "build/nixie", tmp_path / "data", tmp_path / "before"
     old = Released(program, data).start()
