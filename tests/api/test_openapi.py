@@ -1,4 +1,4 @@
-"""GET /openapi.json says what docs/http-api.md says and what the server does."""
+"""GET /openapi.json says what docs/http-api/ says and what the server does."""
 import itertools
 import re
 
@@ -22,11 +22,10 @@ def plain(path):
 
 
 def documented():
-    """(method, path) of every route that docs/http-api.md names."""
-    text = (ROOT / "docs" / "http-api.md").read_text()
+    """(method, path) of every route that the pages in docs/http-api/ name."""
+    text = "".join(page.read_text() for page in (ROOT / "docs/http-api").glob("*.md"))
     found = {(m.lower(), p.split("?")[0]) for m, p in re.findall(r"`(GET|PUT|POST|PATCH|DELETE) (/[^`\s]*)`", text)}
-    found |= {("post", "/queues/{queue}/messages/{id}/" + verb) for verb in ("succeed", "fail", "extend", "release")}
-    return {(m, plain(p)) for m, p in found if "VERB" not in p}
+    return {(m, plain(p)) for m, p in found}
 
 
 def operations(api):
