@@ -1,4 +1,4 @@
-"""docs/operating.md as its reader follows it: every command, from top to bottom, as an ordinary user of a machine with systemd."""
+"""Runs every command of docs/operating.md and docs/upgrading.md, as an ordinary user of a machine with systemd."""
 import re
 
 import pytest
@@ -23,7 +23,7 @@ COUNTS = r"""nixie queues --output ndjson | sed 's/^{"queue":"\([^"]*\)".*"accep
 
 def sections():
     """{heading: its commands}"""
-    text = (ROOT / "docs/operating.md").read_text()
+    text = (ROOT / "docs/operating.md").read_text() + (ROOT / "docs/upgrading.md").read_text()
     found = {part.partition("\n")[0]: re.findall(r"^```sh\n(.*?)^```$", part, re.MULTILINE | re.DOTALL) for part in text.split("\n## ")[1:]}
     return {heading: blocks for heading, blocks in found.items() if blocks}
 
@@ -32,13 +32,9 @@ class Reader:
     def __init__(self, run):
         self.run, self.left = run, sections()
 
-    def follow(self, heading, block=None):
-        """All commands below a heading, or the next block of them."""
-        blocks = self.left.pop(heading)
-        if block == "next" and len(blocks) > 1:
-            self.left[heading] = blocks[1:]
-            blocks = blocks[:1]
-        return "".join(self.run(commands, "ann") for commands in blocks)
+    def follow(self, heading):
+        """All commands below a heading."""
+        return "".join(self.run(commands, "ann") for commands in self.left.pop(heading))
 
     def counts(self):
         """What each queue has accepted."""
@@ -72,7 +68,7 @@ def test_the_manual_is_true(package, older, booted):
     ann.follow("Install")
     assert ann.counts() == {"welcome": "1"}
     assert '"value":"20"' in ann.follow("Settings")
-    ann.follow("A token, and TLS")
+    ann.follow("Token and TLS")
     assert ann.run("echo $(curl --silent --output /dev/null --write-out '%{http_code}' https://nixie.example.com:8072/queues)") == "401\n"
     assert '"actor":"ann"' in ann.follow("Users")
 
@@ -83,17 +79,17 @@ def test_the_manual_is_true(package, older, booted):
 
     ann.run("mv nixie.deb nixie-before.deb", "ann")
     bring(booted, package, "nixie.deb")
-    ann.follow("Upgrade, and the way back", "next")
+    ann.follow("Upgrade")
     assert ann.version() != "0.0.1" and ann.counts() == {"welcome": "1"}
     ann.run("nixie enqueue later hello", "ann")
-    ann.follow("Upgrade, and the way back", "next")
+    ann.follow("Roll back")
     assert ann.version() == "0.0.1" and ann.counts() == {"welcome": "1"}
     ann.run("""nixie serve --http 127.0.0.1:0 --amqp off >said &
         until grep -s http said; do sleep 0.1; done
         nixie --server "$(sed 's/.* //' said)" enqueue here hello
         kill $!; wait $!""", "ann")
-    ann.follow("Upgrade, and the way back", "next")
+    ann.follow("Switch to the package")
     assert ann.counts() == {"here": "1"}
 
-    assert "active (running)" in ann.follow("What is wrong?")
+    assert "active (running)" in ann.follow("Troubleshooting")
     assert not ann.left, "commands that nobody has tried"
