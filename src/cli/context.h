@@ -9,6 +9,7 @@
 
 struct cli;
 struct remote;
+struct servers;
 struct option_spec;
 
 /* A command: its help, its options and its code. cli/commands/commands.h lists them. */
@@ -31,7 +32,8 @@ enum format { FORMAT_AUTO, FORMAT_TABLE, FORMAT_JSON, FORMAT_NDJSON };
 
 struct cli {
     const struct command *command; /* NULL before it is known */
-    const char *server;            /* URL, no slash at its end */
+    const char *server;            /* the value of --server; once parsed, its first URL */
+    struct servers *servers;       /* cli/servers.h */
     const char *token;             /* NULL: none */
     const char *token_file;
     const char *cacert; /* NULL: the system's */
@@ -41,7 +43,7 @@ struct cli {
     int64_t timeout_s;
     struct remote *remote; /* the server, ready when a command runs (cli/remote.h) */
     /* what those above point to when it was made here, not given */
-    char *own_server, *own_token, *own_actor, *own_cacert;
+    char *own_token, *own_actor, *own_cacert;
     bool quiet; /* no notes or progress on stderr; errors still */
 };
 

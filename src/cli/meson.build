@@ -8,6 +8,7 @@ core_sources += files(
   'options.c',
   'out.c',
   'remote.c',
+  'servers.c',
   'settings.c',
   'text.c',
   'when.c',

@@ -26,7 +26,8 @@ static void common_specs(struct cli *cli, bool *is_help,
         {.name = "server",
          .value = "URL",
          .text = &cli->server,
-         .help = "the server, HOST:PORT, or its name in the settings file (NIXIE_SERVER; "
+         .help = "URL, HOST:PORT, a comma-separated list of cluster nodes, or a section of the "
+                 "settings file (NIXIE_SERVER; "
                  "default http://127.0.0.1:8072)"},
         {.name = "token-file",
          .value = "FILE",

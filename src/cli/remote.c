@@ -1,16 +1,21 @@
 #include "cli/remote.h"
 
+#include "base/clock.h"
 #include "cli/guess.h"
 #include "cli/options.h"
+#include "cli/servers.h"
 #include "cli/text.h"
 
 #include <assert.h>
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 enum {
     CONNECT_TIMEOUT_S = 10,
+    PROBE_MS = 1000, /* for one node of a list, in the first round */
+    PROBE_PAUSE_MS = 100,
     PATH_BYTES_MAX = 32 * 1024,
     HEADER_BYTES_MAX = 64 * 1024 * 1024 /* a token's length is the user's */
 };
@@ -58,7 +63,7 @@ void remote_header(struct remote *r, const char *name, const char *value) {
     } while (false)
 
 void remote_init(struct remote *r, const struct cli *cli) {
-    *r = (struct remote){.cli = cli, .easy = curl_easy_init()};
+    *r = (struct remote){.cli = cli, .server = cli->server, .easy = curl_easy_init()};
     assert(r->easy != NULL);
     buf_init(&r->path, PATH_BYTES_MAX);
     buf_init(&r->body, REMOTE_BODY_MAX);
@@ -86,8 +91,6 @@ void remote_init(struct remote *r, const struct cli *cli) {
     SET(CURLOPT_WRITEDATA, r);
     if (cli->cacert != NULL)
         SET(CURLOPT_CAINFO, cli->cacert);
-    if (server_is_loopback(cli->server))
-        SET(CURLOPT_NOPROXY, "*");
 }
 
 void remote_release(struct remote *r) {
@@ -99,19 +102,22 @@ void remote_release(struct remote *r) {
     buf_release(&r->received);
 }
 
-void remote_begin(struct remote *r) {
+static void clear_reply(struct remote *r) {
     json_free(r->reply);
     r->reply = NULL;
     r->status = 0;
     r->is_too_long = false;
     r->trouble[0] = '\0';
+    buf_clear(&r->received);
+}
+
+void remote_begin(struct remote *r) {
+    clear_reply(r);
     r->queue[0] = '\0';
     curl_slist_free_all(r->common->next);
     r->common->next = NULL;
     buf_clear(&r->path);
     buf_clear(&r->body);
-    buf_clear(&r->received);
-    buf_add_str(&r->path, r->cli->server);
 }
 
 void remote_set_queue(struct remote *r, const char *queue) {
@@ -126,7 +132,7 @@ void remote_begin_queue(struct remote *r, const char *queue) {
 }
 
 static void begin_query(struct remote *r, const char *name) {
-    bool is_first = memchr(r->path.p, '?', r->path.n) == NULL;
+    bool is_first = r->path.n == 0 || memchr(r->path.p, '?', r->path.n) == NULL;
     buf_printf(&r->path, "%c%s=", is_first ? '?' : '&', name);
 }
 
@@ -142,9 +148,23 @@ void remote_query_number(struct remote *r, const char *name, int64_t value) {
     buf_add_i64(&r->path, value);
 }
 
+static void set_url(struct remote *r) {
+    const struct servers *servers = r->cli->servers;
+    struct buf url;
+    r->server = servers->urls[servers->current];
+    buf_init(&url, SIZE_MAX);
+    buf_add_str(&url, r->server);
+    buf_add_span(&url, buf_span(&r->path));
+    buf_add_byte(&url, '\0');
+    SET(CURLOPT_URL, (const char *)url.p);
+    SET(CURLOPT_NOPROXY, server_is_loopback(r->server) ? "*" : NULL);
+    buf_release(&url);
+}
+
 void remote_prepare(struct remote *r, const char *method, int64_t wait_s) {
-    buf_add_byte(&r->path, '\0');
-    SET(CURLOPT_URL, (const char *)r->path.p);
+    if (!r->cli->servers->is_probed)
+        (void)remote_select_server(r->cli);
+    set_url(r);
     SET(CURLOPT_TIMEOUT_MS, (long)(r->cli->timeout_s + wait_s) * 1000L);
     SET(CURLOPT_CUSTOMREQUEST, NULL);
     SET(CURLOPT_HTTPGET, 1L);
@@ -163,6 +183,10 @@ static long os_errno(const struct remote *r) {
     long why = 0;
     (void)curl_easy_getinfo(r->easy, CURLINFO_OS_ERRNO, &why);
     return why;
+}
+
+static bool is_unavailable(const struct remote *r) {
+    return (r->status == 0 && !r->is_too_long) || r->status == 503;
 }
 
 void remote_complete(struct remote *r, CURLcode result) {
@@ -186,12 +210,75 @@ void remote_complete(struct remote *r, CURLcode result) {
         struct json_error ignored;
         r->reply = json_parse_foreign(buf_span(&r->received), &ignored);
     }
+    if (is_unavailable(r))
+        servers_skip(r->cli->servers, r->server);
+}
+
+static bool is_connect_error(CURLcode result) {
+    return result == CURLE_COULDNT_CONNECT || result == CURLE_COULDNT_RESOLVE_HOST ||
+           result == CURLE_PEER_FAILED_VERIFICATION;
+}
+
+static bool probe(struct remote *r, long timeout_ms) {
+    clear_reply(r);
+    set_url(r);
+    SET(CURLOPT_TIMEOUT_MS, timeout_ms);
+    remote_complete(r, curl_easy_perform(r->easy));
+    return !is_unavailable(r);
+}
+
+/* A frozen node still accepts connections, and a write that was sent to it cannot be repeated safely. So nodes
+ * are tried with a harmless request. */
+bool remote_select_server(const struct cli *cli) {
+    struct servers *servers = cli->servers;
+    servers->is_probed = true;
+    if (servers->count == 1)
+        return false;
+    int64_t limit_s = cli->timeout_s < CONNECT_TIMEOUT_S ? cli->timeout_s : CONNECT_TIMEOUT_S;
+    int64_t deadline_us = clock_monotonic_us() + limit_s * 1000000;
+    unsigned fallback = servers->current; /* preferably a node that can explain the outage */
+    bool is_found = false, may_recover = true;
+    struct remote r;
+    remote_init(&r, cli);
+    buf_add_str(&r.path, "/healthz");
+    for (long round = 1; !is_found && may_recover && clock_monotonic_us() < deadline_us; round++) {
+        if (round > 1)
+            (void)nanosleep(&(struct timespec){.tv_nsec = PROBE_PAUSE_MS * 1000000L}, NULL);
+        may_recover = false;
+        for (unsigned i = 0; i < servers->count && !is_found; i++) {
+            unsigned node = servers->current;
+            is_found = probe(&r, round == 1 ? PROBE_MS : 2 * PROBE_MS);
+            may_recover |= r.status == 0 && !is_connect_error(r.result);
+            fallback = r.status != 0 ? node : fallback;
+        }
+    }
+    servers->current = fallback;
+    remote_release(&r);
+    return is_found;
+}
+
+bool remote_fail_over(struct remote *r, const char *method, unsigned attempt) {
+    /* libcurl reconnects when a reused connection breaks, so a connect error alone does not prove that
+     * nothing was sent. */
+    long sent_bytes = 1;
+    (void)curl_easy_getinfo(r->easy, CURLINFO_REQUEST_SIZE, &sent_bytes);
+    struct span title = reply_text(r->reply, "title");
+    bool had_no_effect = strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0 ||
+                         (r->status == 0 && sent_bytes == 0) || span_equal_str(title, "draining") ||
+                         span_equal_str(title, "no leader");
+    if (!is_unavailable(r) || !had_no_effect || attempt > r->cli->servers->count ||
+        !remote_select_server(r->cli))
+        return false;
+    clear_reply(r);
+    return true;
 }
 
 void remote_run(struct remote *r, const char *method, int64_t wait_s) {
-    remote_prepare(r, method, wait_s);
-    CURLcode result = curl_easy_perform(r->easy);
-    remote_complete(r, result);
+    unsigned attempt = 0;
+    do {
+        remote_prepare(r, method, wait_s);
+        remote_complete(r, curl_easy_perform(r->easy));
+    } while (remote_fail_over(r, method, ++attempt));
 }
 
 bool remote_finds_queue(struct remote *r, const char *queue, bool otherwise) {
@@ -324,7 +411,7 @@ static const char *advice(long status) {
 
 /* The same when there was no reply. */
 static const char *advice_unreached(const struct remote *r) {
-    bool is_https = begins_with(span_str(r->cli->server), "https:");
+    bool is_https = begins_with(span_str(r->server), "https:");
     if (r->result == CURLE_PEER_FAILED_VERIFICATION)
         return " (--cacert or NIXIE_CACERT names certificates to trust)";
     if (r->result == CURLE_GOT_NOTHING && !is_https)
@@ -340,20 +427,20 @@ void remote_explain(const struct remote *r, struct buf *out) {
         return;
     }
     if (r->status == 0) {
-        buf_printf(out, "cannot reach %s: ", r->cli->server);
+        buf_printf(out, "cannot reach %s: ", r->server);
         text_escape(span_str(r->trouble), TEXT_ONE_LINE, out);
         buf_add_str(out, advice_unreached(r));
         return;
     }
     if (remote_is_success(r)) {
-        buf_printf(out, "%s answered %ld without JSON: is that a Nixie server?", r->cli->server,
+        buf_printf(out, "%s answered %ld without JSON: is that a Nixie server?", r->server,
                    r->status);
         return;
     }
     if (json_is(r->reply, JSON_OBJECT))
         remote_explain_problem(r->reply, out);
     else
-        buf_printf(out, "%s answered %ld: is that a Nixie server?", r->cli->server, r->status);
+        buf_printf(out, "%s answered %ld: is that a Nixie server?", r->server, r->status);
     buf_add_str(out, advice(r->status));
 }
 

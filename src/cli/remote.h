@@ -17,10 +17,11 @@
 
 struct remote {
     const struct cli *cli;
+    const char *server; /* URL of the server that the newest request went to */
     CURL *easy;
     struct curl_slist *headers, *common; /* the last one that all requests have */
     char queue[LIMIT_QUEUE_NAME + 1]; /* that the request is about; "": none, or too long a name */
-    struct buf path;                  /* NUL-terminated once prepared */
+    struct buf path;
     struct buf body;
     struct buf received;
     struct json *reply; /* of the newest reply, NULL when it is no JSON */
@@ -48,8 +49,13 @@ void remote_query(struct remote *r, const char *name, const char *value);
 void remote_query_number(struct remote *r, const char *name, int64_t value);
 
 /* Sends what was written and waits; wait_s is how long the server may take on purpose. A body is
- * sent when r->body is not empty, or the method is POST. The outcome is in r->status. */
+ * sent when r->body is not empty, or the method is POST. The outcome is in r->status. With a list of
+ * servers, a failed request is repeated on another node if it cannot have changed anything. */
 void remote_run(struct remote *r, const char *method, int64_t wait_s);
+
+/* Selects a responding node from a list of servers, waiting out a failover. Returns false if none responds, or
+ * if there is only one server. The first request of a process calls it implicitly. */
+bool remote_select_server(const struct cli *cli);
 
 /* Whether there is such a queue; `otherwise` when the answer does not tell. */
 bool remote_finds_queue(struct remote *r, const char *queue, bool otherwise);
@@ -57,6 +63,8 @@ bool remote_finds_queue(struct remote *r, const char *queue, bool otherwise);
 /* remote_run in two parts, for a curl_multi: the handle is r->easy. */
 void remote_prepare(struct remote *r, const char *method, int64_t wait_s);
 void remote_complete(struct remote *r, CURLcode result);
+/* Returns true if the completed attempt (counted from 1) should be repeated, and prepares for that. */
+bool remote_fail_over(struct remote *r, const char *method, unsigned attempt);
 
 /* Members of a body; none when text is NULL, v is OPTION_NOT_GIVEN, or is_set false. */
 void body_put_text(struct json_writer *w, const char *name, const char *utf8);

@@ -6,6 +6,7 @@
 #include "base/setting.h"
 #include "base/settings_file.h"
 #include "cli/input.h"
+#include "cli/servers.h"
 #include "cli/text.h"
 
 #include <errno.h>
@@ -140,36 +141,16 @@ static void settle_one(const struct sources *s, unsigned i, const char **value) 
 
 /* -- the server ------------------------------------------------------------------------------ */
 
-/* HOST:PORT, [V6]:PORT. */
-static bool is_address(struct span text) {
-    const uint8_t *colon = text.n > 0 ? memrchr(text.p, ':', text.n) : NULL;
-    int64_t port;
-    if (colon == NULL || colon == text.p || memchr(text.p, '/', text.n) != NULL ||
-        memchr(text.p, '@', text.n) != NULL)
-        return false;
-    size_t host_n = (size_t)(colon - text.p);
-    bool is_one_colon = memchr(text.p, ':', host_n) == NULL,
-         is_v6 = text.p[0] == '[' && colon[-1] == ']';
-    return (is_one_colon || is_v6) &&
-           text_number(span_of(colon + 1, text.n - host_n - 1), 1, UINT16_MAX, &port) == OK;
-}
-
 static int take_server(struct cli *cli, const char *text) {
-    struct span url = encoding_trim(span_str(text));
-    while (url.n > 0 && url.p[url.n - 1] == '/')
-        url.n--;
-    if (url.n > SERVER_BYTES_MAX)
+    if (strlen(text) > SERVER_BYTES_MAX)
         return cli_usage_error(cli, "the server's URL: longer than %d bytes", SERVER_BYTES_MAX);
-    const char *scheme = is_address(url) ? "http://" : "";
-    size_t bytes = strlen(scheme) + url.n + 1;
-    cli->own_server = mem_alloc(bytes);
-    (void)snprintf(cli->own_server, bytes, "%s%.*s", scheme, (int)url.n, (const char *)url.p);
-    cli->server = cli->own_server;
-    if (strncmp(cli->server, "http://", 7) != 0 && strncmp(cli->server, "https://", 8) != 0)
+    cli->servers = servers_parse(text);
+    if (cli->servers == NULL)
         return cli_usage_error(cli,
                                "server %s: must be a URL such as %s, HOST:PORT, or a [section] of "
-                               "the settings file",
-                               cli->server, server_default);
+                               "the settings file; up to %d addresses can be separated by commas",
+                               text, server_default, SERVERS_MAX);
+    cli->server = cli->servers->urls[0];
     return -1;
 }
 
@@ -300,7 +281,7 @@ int client_settle(struct cli *cli) {
 }
 
 void client_settings_release(struct cli *cli) {
-    free(cli->own_server);
+    servers_free(cli->servers);
     free(cli->own_token);
     free(cli->own_actor);
     free(cli->own_cacert);

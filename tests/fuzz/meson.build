@@ -21,6 +21,7 @@ fuzz_targets = [
   'properties',
   'request',
   'rules',
+  'servers',
   'session',
   'settings_file',
   'sqs_attributes',

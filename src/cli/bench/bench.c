@@ -4,6 +4,8 @@
 #include "cli/bench/report.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"
+#include "cli/remote.h"
+#include "cli/servers.h"
 #include "cli/text.h"
 
 #include <stdio.h>
@@ -30,18 +32,17 @@ struct settings {
     const struct mode *mode;
     int64_t connections, messages, seconds, size, batch, keys, first_key;
     bool is_combined, reconnects;
-    char *host, *port; /* owned */
+    struct load_address addresses[SERVERS_MAX]; /* owned */
 };
 
 /* -- the command line ------------------------------------------------------------------------ */
 
 /* "http://HOST[:PORT]", a numeric IPv6 HOST in brackets. */
-static int parse_server(const struct cli *cli, struct settings *s) {
+static int parse_server(const struct cli *cli, const char *url, struct load_address *ret) {
     static const char scheme[] = "http://";
-    const char *host = cli->server + sizeof scheme - 1;
-    if (strncmp(cli->server, scheme, sizeof scheme - 1) != 0)
-        return cli_usage_error(cli, "server %s: it must be plain http://HOST:PORT here",
-                               cli->server);
+    const char *host = url + sizeof scheme - 1;
+    if (strncmp(url, scheme, sizeof scheme - 1) != 0)
+        return cli_usage_error(cli, "server %s: it must be plain http://HOST:PORT here", url);
 
     const char *end = host + strcspn(host, "/?#");
     const char *bracket = host[0] == '[' ? strchr(host, ']') : NULL;
@@ -50,15 +51,14 @@ static int parse_server(const struct cli *cli, struct settings *s) {
     const char *host_end = colon != NULL ? colon : end;
     if (bracket != NULL) {
         if (host_end != bracket + 1)
-            return cli_usage_error(cli, "server %s: not a URL", cli->server);
+            return cli_usage_error(cli, "server %s: not a URL", url);
         host++;
         host_end = bracket;
     }
     if (*end != '\0' || host_end == host || (colon != NULL && colon + 1 == end))
-        return cli_usage_error(cli, "server %s: it must be plain http://HOST:PORT here",
-                               cli->server);
-    s->host = strndup(host, (size_t)(host_end - host));
-    s->port = strdup(colon != NULL ? colon + 1 : "80");
+        return cli_usage_error(cli, "server %s: it must be plain http://HOST:PORT here", url);
+    ret->host = strndup(host, (size_t)(host_end - host));
+    ret->port = strdup(colon != NULL ? colon + 1 : "80");
     return -1;
 }
 
@@ -80,7 +80,10 @@ static int settle(const struct cli *cli, struct settings *s) {
         s->messages = s->seconds == OPTION_NOT_GIVEN ? 100000 : 0;
     if (!s->mode->is_array)
         s->batch = 1;
-    return parse_server(cli, s);
+    int code = -1;
+    for (unsigned i = 0; i < cli->servers->count && code < 0; i++)
+        code = parse_server(cli, cli->servers->urls[i], &s->addresses[i]);
+    return code;
 }
 
 /* -- the run --------------------------------------------------------------------------------- */
@@ -119,9 +122,11 @@ static void say_failures(const struct cli *cli, const struct load_result *result
 }
 
 static int run(const struct cli *cli, const struct settings *s) {
+    (void)remote_select_server(cli);
+    const struct load_address *first = &s->addresses[cli->servers->current];
     const struct bench_http_options http_options = {
-        .host = s->host,
-        .port = s->port,
+        .host = first->host,
+        .port = first->port,
         .queue = s->queue,
         .token = cli->token,
         .is_cycle = s->mode->is_cycle,
@@ -135,11 +140,13 @@ static int run(const struct cli *cli, const struct settings *s) {
     };
     const bool has_progress = !cli->quiet && isatty(STDERR_FILENO) != 0;
     struct load_options options = {
-        .host = s->host,
-        .port = s->port,
+        .host = first->host,
+        .port = first->port,
         .connections = (unsigned)s->connections,
         .units = (uint64_t)s->messages,
         .duration_ms = s->seconds != OPTION_NOT_GIVEN ? s->seconds * 1000 : 0,
+        .fallbacks = s->addresses,
+        .fallback_count = cli->servers->count,
         .reconnects = s->reconnects,
         .progress = has_progress ? show_progress : NULL,
     };
@@ -247,8 +254,10 @@ static int run_bench(struct cli *cli, char **args) {
     int code = settle(cli, &given);
     if (code < 0)
         code = run(cli, &given);
-    free(given.host);
-    free(given.port);
+    for (unsigned i = 0; i < SERVERS_MAX; i++) {
+        free(given.addresses[i].host);
+        free(given.addresses[i].port);
+    }
     return code;
 }
 

@@ -42,6 +42,7 @@ struct run {
     unsigned conn_count; /* connected so far */
     unsigned waiting;    /* connections with a request out */
     unsigned lost;       /* that broke */
+    unsigned address;    /* 0: host and port of the options; else a fallback, from 1 */
     uint64_t units_begun;
     int64_t start_ns, deadline_ns;
     int epoll_fd;
@@ -114,6 +115,13 @@ void load_fill(char *p, size_t n) {
 
 /* -- connecting ------------------------------------------------------------------------------ */
 
+/* Gives up on a silent host after 7 s rather than the system's two minutes. */
+static bool connect_socket(int fd, const struct addrinfo *a) {
+    const int retries = 2;
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_SYNCNT, &retries, sizeof retries);
+    return connect(fd, a->ai_addr, a->ai_addrlen) == 0;
+}
+
 int load_dial(const char *host, const char *port, char *trouble, size_t trouble_bytes) {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_family = AF_UNSPEC};
     struct addrinfo *list = NULL;
@@ -126,7 +134,7 @@ int load_dial(const char *host, const char *port, char *trouble, size_t trouble_
     int fd = -1, failed = 0;
     for (const struct addrinfo *a = list; a != NULL && fd < 0; a = a->ai_next) {
         fd = socket(a->ai_family, a->ai_socktype | SOCK_CLOEXEC, a->ai_protocol);
-        if (fd >= 0 && connect(fd, a->ai_addr, a->ai_addrlen) != 0) {
+        if (fd >= 0 && !connect_socket(fd, a)) {
             failed = errno;
             close(fd);
             fd = -1;
@@ -150,10 +158,14 @@ int load_dial(const char *host, const char *port, char *trouble, size_t trouble_
 /* Edge-triggered for both directions and never changed again: no epoll_ctl() in the loop. */
 static bool conn_connect(struct run *r, struct conn *c) {
     struct load_result *result = r->result;
-    c->fd = load_dial(r->options->host, r->options->port, result->trouble, sizeof result->trouble);
+    const struct load_options *o = r->options;
+    const struct load_address *fallback = r->address > 0 ? &o->fallbacks[r->address - 1] : NULL;
+    c->fd = load_dial(fallback != NULL ? fallback->host : o->host,
+                      fallback != NULL ? fallback->port : o->port, result->trouble,
+                      sizeof result->trouble);
     if (c->fd < 0)
         return false;
-    struct epoll_event e = {.events = EPOLLIN | EPOLLOUT | EPOLLET,
+    struct epoll_event e = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET,
                             .data = {.u32 = (uint32_t)(c - r->conns)}};
     if (fcntl(c->fd, F_SETFL, O_NONBLOCK) == 0 &&
         epoll_ctl(r->epoll_fd, EPOLL_CTL_ADD, c->fd, &e) == 0)
@@ -267,8 +279,8 @@ static bool conn_take_reply(struct run *r, struct conn *c) {
 }
 
 /* Edge-triggered: read until the socket is known to be empty. A short read says so without another
- * call. */
-static void conn_read(struct run *r, struct conn *c) {
+ * call, unless the peer has closed: no further event would report that. */
+static void conn_read(struct run *r, struct conn *c, bool is_closed) {
     for (;;) {
         size_t room = c->in_room - c->in_bytes;
         ssize_t n = recv(c->fd, c->in + c->in_bytes, room, 0);
@@ -289,7 +301,7 @@ static void conn_read(struct run *r, struct conn *c) {
         }
         c->in_bytes += (size_t)n;
         bool took = conn_take_reply(r, c);
-        if (r->is_broken || (size_t)n < room)
+        if (r->is_broken || ((size_t)n < room && !(is_closed && c->is_waiting)))
             return;
         if (!took && c->in_bytes == c->in_room) {
             if (c->in_room >= LOAD_REPLY_MAX) {
@@ -315,6 +327,7 @@ static void run_reconnect(struct run *r) {
                 r->is_broken = true;
                 return;
             }
+            r->address = (r->address + 1) % (r->options->fallback_count + 1);
             nanosleep(&(struct timespec){.tv_nsec = 10 * NS_PER_MS}, NULL);
         }
         r->result->trouble[0] = '\0';
@@ -344,7 +357,7 @@ static void run_loop(struct run *r) {
             if ((events[i].events & EPOLLOUT) != 0 && c->unsent.n > 0)
                 conn_flush(r, c);
             if ((events[i].events & (EPOLLIN | EPOLLERR | EPOLLHUP)) != 0)
-                conn_read(r, c);
+                conn_read(r, c, (events[i].events & EPOLLRDHUP) != 0);
         }
 
         if (r->lost > 0 && !r->is_broken)

@@ -65,8 +65,14 @@ struct load_script {
 
 /* -- a run ----------------------------------------------------------------------------------- */
 
+struct load_address {
+    char *host, *port;
+};
+
 struct load_options {
     const char *host, *port;
+    const struct load_address *fallbacks; /* tried in turn when reconnecting fails */
+    unsigned fallback_count;
     unsigned connections; /* 1..LOAD_CONNECTIONS_MAX */
     uint64_t units;      /* turns are begun until this much is under way; 0 = no end but the time */
     int64_t duration_ms; /* no turn is begun after it; 0 = no end but the units */
