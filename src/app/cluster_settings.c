@@ -1,6 +1,8 @@
 #include "app/cluster_settings.h"
 
 #include "base/bytes.h"
+#include "base/encoding.h"
+#include "replica/kafka.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -48,6 +50,18 @@ bool cluster_url(const char *text, char **ret_brokers, char **ret_topic, struct 
     return true;
 }
 
+/* Removes a byte order mark from the `n` bytes of `text` and validates the rest. */
+static bool check_properties(char *text, size_t n, struct trouble *t) {
+    const char *encoding = encoding_is_wide(span_of(text, n));
+    if (encoding != NULL)
+        return trouble_say(t, "is saved as %s; save it as UTF-8", encoding);
+    struct span content = encoding_skip_mark(span_of(text, n));
+    memmove(text, content.p, content.n + 1);
+    char error[KAFKA_TROUBLE];
+    return kafka_properties_check(text, error) ||
+           trouble_say(t, "is not a valid librdkafka configuration: %s", error);
+}
+
 bool cluster_properties(const char *path, char **ret, struct trouble *t) {
     FILE *f = fopen(path, "re");
     char *text = calloc(1, PROPERTIES_BYTES_MAX + 1);
@@ -57,6 +71,8 @@ bool cluster_properties(const char *path, char **ret, struct trouble *t) {
         (void)trouble_say(t, "%s", strerror(errno));
     else if (n > PROPERTIES_BYTES_MAX)
         ok = trouble_say(t, "is larger than 64 KiB");
+    else
+        ok = check_properties(text, n, t);
     if (f != NULL)
         fclose(f);
     if (!ok) {

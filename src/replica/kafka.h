@@ -2,11 +2,10 @@
 #pragma once
 
 #include "replica/carrier.h"
-
-#define KAFKA_TROUBLE 256
+#include "replica/kafka_health.h"
 
 struct kafka_place {
-    char *brokers; /* "b1:9092,b2:9092" */
+    char *brokers; /* "b1:9092,b2:9092"; NULL: the client connects nowhere */
     char *topic;
     /* Properties of the client, one a line, `security.protocol=SASL_SSL`: how to be let in. NULL: none. */
     char *properties;
@@ -18,3 +17,9 @@ void kafka_place_release(struct kafka_place *place); /* a copy */
 /* wake: any thread; there is something to read. calls NULL: `trouble` says why not. */
 struct carrier kafka_new(const struct kafka_place *place, void (*wake)(void *ctx), void *ctx,
                          char trouble[static KAFKA_TROUBLE]);
+
+/* The errors of a transport that kafka_new() returned. */
+void kafka_errors(struct carrier transport, struct kafka_error ret[static KAFKA_ERROR_KINDS]);
+
+/* Validates client properties and the files that they name, without connecting to a broker. */
+bool kafka_properties_check(char *properties, char error[static KAFKA_TROUBLE]);

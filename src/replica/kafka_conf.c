@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#define SCRAM_FIXED_VERSION 0x02060100
+
 struct property {
     const char *name, *value;
 };
@@ -17,18 +19,29 @@ static const struct property producer[] = {
     {"message.max.bytes", "1000000"},
     {"queue.buffering.max.kbytes", "1048576"},
     {"compression.type", "none"},
-    {"allow.auto.create.topics", "false"},
     {NULL, NULL},
 };
 
 static const struct property consumer[] = {
-    {"auto.offset.reset", "error"}, /* never jump */
     {"isolation.level", "read_uncommitted"},
-    {"enable.partition.eof", "true"},
     {"check.crcs", "true"},
     {"fetch.error.backoff.ms", "50"},
     {"fetch.wait.max.ms", "50"}, /* so soon it is known that all was read */
     {"queued.max.messages.kbytes", "131072"},
+    {NULL, NULL},
+};
+
+static const struct property admin[] = {
+    {"topic.metadata.refresh.interval.ms", "300000"}, /* each inspection refreshes it */
+    {NULL, NULL},
+};
+
+/* Applied last: a properties file that is shared with other programs must not change these. */
+static const struct property fixed[] = {
+    {"allow.auto.create.topics", "false"},
+    {"auto.offset.reset", "error"},
+    {"enable.partition.eof", "true"},
+    {"delivery.report.only.error", "true"},
     {NULL, NULL},
 };
 
@@ -74,13 +87,16 @@ static bool set_lines(rd_kafka_conf_t *conf, const char *properties,
                       char trouble[static KAFKA_TROUBLE]) {
     char *text = strdup(properties != NULL ? properties : ""), *rest = text;
     bool ok = true;
-    for (char *line; ok && (line = strsep(&rest, "\n")) != NULL;) {
+    for (char *line; ok && (line = strsep(&rest, "\r\n")) != NULL;) {
         line = trim(line);
         char *equals = strchr(line, '=');
         if (line[0] == '\0' || line[0] == '#' || line[0] == '!')
             continue;
         if (equals == NULL) {
-            snprintf(trouble, KAFKA_TROUBLE, "\"%.100s\" is no name=value", line);
+            /* The rest of the line may be a password. */
+            snprintf(trouble, KAFKA_TROUBLE,
+                     "expected name=value in the line that starts with \"%.*s\"",
+                     (int)strcspn(line, ": \t"), line);
             ok = false;
             break;
         }
@@ -91,17 +107,71 @@ static bool set_lines(rd_kafka_conf_t *conf, const char *properties,
     return ok;
 }
 
-rd_kafka_t *kafka_handle(const struct kafka_place *place, rd_kafka_type_t type, int events,
-                         char trouble[static KAFKA_TROUBLE]) {
+rd_kafka_t *kafka_client_new(const struct kafka_place *place, enum kafka_role role,
+                             char error[static KAFKA_TROUBLE]) {
+    static const struct property *const by_role[] = {
+        [KAFKA_PRODUCER] = producer, [KAFKA_CONSUMER] = consumer, [KAFKA_ADMIN] = admin};
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
     rd_kafka_conf_set_log_cb(conf, on_log);
-    rd_kafka_conf_set_events(conf, events);
-    rd_kafka_t *handle = NULL;
-    if (set(conf, "bootstrap.servers", place->brokers, trouble) && set_all(conf, both, trouble) &&
-        set_all(conf, type == RD_KAFKA_PRODUCER ? producer : consumer, trouble) &&
-        set_lines(conf, place->properties, trouble))
-        handle = rd_kafka_new(type, conf, trouble, KAFKA_TROUBLE);
-    if (handle == NULL)
+    rd_kafka_conf_set_events(conf, RD_KAFKA_EVENT_ERROR | RD_KAFKA_EVENT_DR);
+    rd_kafka_t *client = NULL;
+    if (set(conf, "bootstrap.servers", place->brokers, error) && set_all(conf, both, error) &&
+        set_all(conf, by_role[role], error) && set_lines(conf, place->properties, error) &&
+        set_all(conf, fixed, error) &&
+        (place->brokers != NULL || set(conf, "bootstrap.servers", NULL, error)))
+        client = rd_kafka_new(role == KAFKA_CONSUMER ? RD_KAFKA_CONSUMER : RD_KAFKA_PRODUCER, conf,
+                              error, KAFKA_TROUBLE);
+    if (client == NULL)
         rd_kafka_conf_destroy(conf);
-    return handle;
+    return client;
+}
+
+bool kafka_properties_check(char *properties, char error[static KAFKA_TROUBLE]) {
+    const struct kafka_place place = {.properties = properties};
+    for (enum kafka_role role = KAFKA_PRODUCER; role <= KAFKA_CONSUMER; role++) {
+        rd_kafka_t *client = kafka_client_new(&place, role, error);
+        if (client == NULL)
+            return false;
+        rd_kafka_destroy(client);
+    }
+    return true;
+}
+
+rd_kafka_AdminOptions_t *kafka_admin_options(rd_kafka_t *client, int timeout_ms) {
+    rd_kafka_AdminOptions_t *options = rd_kafka_AdminOptions_new(client, RD_KAFKA_ADMIN_OP_ANY);
+    char unused[8]; /* both calls fail only for a timeout above an hour */
+    (void)rd_kafka_AdminOptions_set_request_timeout(options, timeout_ms, unused, sizeof unused);
+    /* Without this, socket.timeout.ms ends the request first. */
+    (void)rd_kafka_AdminOptions_set_operation_timeout(options, timeout_ms, unused, sizeof unused);
+    return options;
+}
+
+/* Older versions repeat the client nonce, and Kafka 4 reports that as invalid credentials. */
+static bool has_broken_scram(rd_kafka_t *client) {
+    char mechanism[32] = "";
+    size_t size = sizeof mechanism;
+    (void)rd_kafka_conf_get(rd_kafka_conf(client), "sasl.mechanisms", mechanism, &size);
+    return rd_kafka_version() < SCRAM_FIXED_VERSION && strncmp(mechanism, "SCRAM", 5) == 0;
+}
+
+enum kafka_error_kind kafka_describe_error(rd_kafka_t *client, rd_kafka_event_t *event,
+                                           char ret_text[static KAFKA_TROUBLE]) {
+    rd_kafka_resp_err_t e = rd_kafka_event_error(event);
+    const char *reason = rd_kafka_event_error_string(event);
+    if (rd_kafka_event_error_is_fatal(event)) {
+        snprintf(ret_text, KAFKA_TROUBLE, "the producer failed: %s", reason);
+        return KAFKA_ERROR_PRODUCE;
+    }
+    if (e != RD_KAFKA_RESP_ERR__AUTHENTICATION && e != RD_KAFKA_RESP_ERR__SSL) {
+        snprintf(ret_text, KAFKA_TROUBLE, "Kafka does not answer: %s", reason);
+        return KAFKA_ERROR_CONNECTION;
+    }
+    if (e == RD_KAFKA_RESP_ERR__AUTHENTICATION && has_broken_scram(client))
+        snprintf(ret_text, KAFKA_TROUBLE,
+                 "librdkafka %s cannot do SCRAM with Kafka 4, even with the right password. Use "
+                 "librdkafka 2.6.1 or newer (Debian 13, not Debian 12), or PLAIN over TLS: %s",
+                 rd_kafka_version_str(), reason);
+    else
+        snprintf(ret_text, KAFKA_TROUBLE, "Kafka does not let this client in: %s", reason);
+    return KAFKA_ERROR_AUTHENTICATION;
 }

@@ -3,6 +3,8 @@ core_sources += files(
   'judge.c',
   'kafka.c',
   'kafka_conf.c',
+  'kafka_health.c',
+  'kafka_monitor.c',
   'kafka_topic.c',
   'node.c',
   'node_state.c',
