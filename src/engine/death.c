@@ -176,8 +176,7 @@ static struct verdict_of_failure judge(struct engine *e, struct queue *q, const 
         v.reason = REASON_PERMANENT;
         return v;
     }
-    /* A probe that failed makes way for another the next time, in case it is the message. */
-    int64_t free_ms = q->breaker == BREAKER_HALF_OPEN ? breaker_probe_pause_ms(q) : -1;
+    int64_t free_ms = q->breaker == BREAKER_HALF_OPEN ? 0 : -1; /* a probe gets no backoff */
     if (has_rule && rule->action == RULE_PAUSE)
         breaker_open(e, q, now, f->error_class);
     if (has_rule && (rule->action == RULE_RELEASE || rule->action == RULE_PAUSE)) {
@@ -190,10 +189,12 @@ static struct verdict_of_failure judge(struct engine *e, struct queue *q, const 
         v.max_retries = rule->max_retries;
     if (has_rule && rule->has_backoff)
         v.backoff = &rule->backoff;
-    v.is_seen = breaker_sees(q, f->error_class);
+    /* During an outage, a worker that hangs cannot report the class that the breaker filters on. */
+    v.is_seen = breaker_sees(q, f->error_class) ||
+                (q->breaker != BREAKER_CLOSED && f->event == EVENT_LEASE_EXPIRED);
     if (q->breaker != BREAKER_CLOSED && v.is_seen) {
         v.what = FREE;
-        v.delay_ms = free_ms >= 0 ? free_ms : 0;
+        v.delay_ms = 0;
     }
     return v;
 }
@@ -226,7 +227,7 @@ void fail_message(struct engine *e, struct slot *s, int64_t now, const struct fa
     r.event.error = f->error;
     r.event.detail = f->detail;
     r.event.fingerprint = f->fingerprint;
-    r.image.is_alone = false;
+    r.image.is_alone = r.image.is_alone && v.what == FREE && !was_closed;
     if (!r.image.first_failed_at)
         r.image.first_failed_at = now;
     uint32_t tries = tries_of(&e->st, s);
@@ -253,6 +254,8 @@ void fail_message(struct engine *e, struct slot *s, int64_t now, const struct fa
         }
     } else if (v.what == DIES) {
         r.image.retry_count++;
+    } else {
+        breaker_exempt_delivery(q, &r);
     }
     /* What is free of cost waits as after a first failure. */
     unsigned failures = v.what == FREE || r.image.retry_count == 0 ? 1 : r.image.retry_count;
@@ -394,15 +397,19 @@ void return_message(struct engine *e, struct slot *s, int64_t now, const struct 
     struct record_state r =
         change_by_receiver(e, s, now, is_failure ? EVENT_FAILED : EVENT_RELEASED, item);
     int64_t left = tries_left(e, q, s);
-    if (left == 0 && item->tried == WAS_TRIED) {
+    enum tried tried = q->breaker == BREAKER_CLOSED ? item->tried : WAS_BUFFERED; /* exempt */
+    if (left == 0 && tried == WAS_TRIED) {
         struct record_event failure = is_failure ? r.event : read_failure(e, s);
         struct failure_facts facts = facts_of(q, &failure, REASON_DELIVERY_LIMIT);
         if (!is_failure)
             r.event.event = EVENT_EXPIRED;
         emit_death(e, &r, i, now, &facts);
     } else {
-        come_back(q, s, item->tried, left, tries_of(&e->st, s), &r);
+        come_back(q, s, tried, left, tries_of(&e->st, s), &r);
         emit_state(e, &r);
     }
-    breaker_probe_back(e, q);
+    if (q->breaker == BREAKER_HALF_OPEN && item->tried != WAS_BUFFERED)
+        breaker_open(e, q, now, item->error_class.n ? item->error_class : span_str("requeued"));
+    else
+        breaker_probe_back(e, q);
 }

@@ -9,13 +9,22 @@
 #define BUDGET_WINDOW_MS 60000
 #define BUDGET_CLAIMS_MIN 20 /* fewer claims in the window say nothing */
 #define OPEN_MS_DEFAULT 30000
-#define RATE_BURST_MS 1000 /* what the rate gives in so long may go at once */
-#define PROBES_BETWEEN 8   /* others that go before a failed one is the probe again */
+#define RATE_BURST_MS 1000   /* what the rate gives in so long may go at once */
+#define PROBE_CANDIDATES 256 /* ready messages compared to select one probe */
+
+/* The part of the ready set that probes are taken from. A round is one half-open period. */
+struct probe_search {
+    uint64_t failed_rounds; /* since the breaker was last closed */
+    unsigned next_line;     /* round-robin cursor over the lines (lane and priority) */
+    unsigned line;          /* this round searches backwards from (line, arrival) */
+    uint64_t arrival;
+};
 
 /* What is allocated where a queue's guard points: what is counted lies behind it. */
 struct guard_and_tally {
     struct guard guard;
     struct queue_tally tally;
+    struct probe_search probe_search;
     /* The message that has been failing for longest, as far as that is known; it may have ended. */
     uint64_t failing;
     int64_t failing_since;
@@ -60,6 +69,68 @@ static void sum(int64_t now, int64_t window_ms, const int64_t at[static GUARD_BU
 
 /* -- the breaker ----------------------------------------------------------------------------- */
 
+/* Bad messages tend to be adjacent, or to share a priority or a tenant. Rounds therefore alternate
+ * between the newest messages of each line in turn and a random position in the ready set. */
+static void begin_probe_round(struct engine *e, struct queue *q) {
+    const struct engine_state *st = &e->st;
+    struct probe_search *p = &both_of(q)->probe_search;
+    if (q->ready == 0)
+        return;
+    if (p->failed_rounds % 2) {
+        uint32_t i = set_after(st, q, SET_READY, p->next_line, 0);
+        p->next_line = slot_line(slot_at(st, i ? i : set_first(st, q, SET_READY))) + 1;
+        p->line = p->next_line;
+        p->arrival = 0;
+    } else {
+        const struct slot *s = slot_at(st, set_sample(st, q, SET_READY, rng_u64(&e->rng)));
+        p->line = slot_line(s);
+        p->arrival = slot_arrival(st, s) + 1;
+    }
+}
+
+/* Wraps around from the first ready message to the last. */
+static uint32_t previous_ready(const struct engine_state *st, const struct queue *q, unsigned line,
+                               uint64_t arrival) {
+    uint32_t i = set_before(st, q, SET_READY, line, arrival);
+    return i ? i : set_before(st, q, SET_READY, LINES, 0);
+}
+
+/* Prefers a message that was never a probe, then the one that has waited longest since it was. */
+uint32_t breaker_select_probe(const struct engine *e, struct queue *q, uint32_t head) {
+    const struct engine_state *st = &e->st;
+    const struct probe_search *p = &both_of(q)->probe_search;
+    if (p->failed_rounds == 0 && slot_at(st, head)->untried == 0)
+        return head;
+    uint32_t i = previous_ready(st, q, p->line, p->arrival), best = i;
+    for (uint64_t n = 0; n < q->ready && n < PROBE_CANDIDATES; n++) {
+        const struct slot *s = slot_at(st, i);
+        if (s->untried == 0)
+            return i;
+        if (s->updated_at < slot_at(st, best)->updated_at)
+            best = i;
+        i = previous_ready(st, q, slot_line(s), slot_arrival(st, s));
+    }
+    return best;
+}
+
+void breaker_exempt_delivery(const struct queue *q, struct record_state *r) {
+    if (q->breaker != BREAKER_CLOSED && r->image.untried < UINT16_MAX)
+        r->image.untried++;
+}
+
+void breaker_state_changed(struct engine *e, struct queue *q) {
+    struct guard *g = guard_of(q);
+    g->probes_out = g->probes_good = 0;
+    e->turned[e->turned_count++ % BREAKERS_TURNED] = q->number;
+    if (q->breaker == BREAKER_HALF_OPEN)
+        begin_probe_round(e, q);
+    if (q->breaker != BREAKER_CLOSED)
+        return;
+    both_of(q)->probe_search = (struct probe_search){0};
+    for (int i = 0; i < GUARD_BUCKETS; i++)
+        g->succeeded[i] = g->failed[i] = 0;
+}
+
 static void turn(struct engine *e, struct queue *q, int64_t now, enum breaker_state state,
                  int64_t until, struct span cause) {
     struct record_queue r = queue_image(q);
@@ -69,10 +140,8 @@ static void turn(struct engine *e, struct queue *q, int64_t now, enum breaker_st
     r.breaker_opened += state == BREAKER_OPEN;
     if (state == BREAKER_OPEN)
         r.breaker_cause = span_cut_utf8(cause, LIMIT_ERROR_CLASS);
-    if (q->guard)
-        q->guard->probes_out = q->guard->probes_good = 0;
-    e->turned[e->turned_count++ % BREAKERS_TURNED] = q->number;
     emit_queue(e, &r);
+    breaker_state_changed(e, q);
 }
 
 bool breaker_sees(const struct queue *q, struct span error_class) {
@@ -84,15 +153,10 @@ static int64_t open_ms(const struct queue *q) {
 }
 
 void breaker_open(struct engine *e, struct queue *q, int64_t now, struct span cause) {
+    if (q->breaker == BREAKER_HALF_OPEN)
+        both_of(q)->probe_search.failed_rounds++;
     if (q->breaker != BREAKER_OPEN)
         turn(e, q, now, BREAKER_OPEN, now + open_ms(q), cause);
-}
-
-static void close_breaker(struct engine *e, struct queue *q, int64_t now) {
-    /* What was seen before says nothing of now. */
-    for (int i = 0; i < GUARD_BUCKETS; i++)
-        q->guard->succeeded[i] = q->guard->failed[i] = 0;
-    turn(e, q, now, BREAKER_CLOSED, 0, (struct span){0});
 }
 
 static uint32_t probes_wanted(const struct queue *q) {
@@ -107,7 +171,7 @@ static void note_probe(struct engine *e, struct queue *q, int64_t now, bool is_g
     }
     breaker_probe_back(e, q); /* who waits may have the next one */
     if (++q->guard->probes_good >= probes_wanted(q))
-        close_breaker(e, q, now);
+        turn(e, q, now, BREAKER_CLOSED, 0, (struct span){0});
 }
 
 void breaker_note(struct engine *e, struct queue *q, int64_t now, bool is_good, struct span cause) {
@@ -142,6 +206,8 @@ size_t breaker_allows(const struct queue *q, size_t wanted) {
     if (q->breaker == BREAKER_OPEN)
         return 0;
     uint32_t out = q->guard ? q->guard->probes_out : 0, most = probes_wanted(q);
+    if (out > q->count[STATE_PROCESSING]) /* a purged probe never reports an outcome */
+        out = (uint32_t)q->count[STATE_PROCESSING];
     size_t left = out < most ? most - out : 0;
     return wanted < left ? wanted : left;
 }
@@ -159,11 +225,6 @@ void breaker_probe_back(struct engine *e, struct queue *q) {
         g->probes_out--;
     if (q->ready > 0)
         queue_wake(&e->st, q);
-}
-
-int64_t breaker_probe_pause_ms(const struct queue *q) {
-    uint64_t others = q->ready < PROBES_BETWEEN ? q->ready : PROBES_BETWEEN;
-    return (int64_t)(others + 1) * open_ms(q);
 }
 
 /* -- the retry budget ------------------------------------------------------------------------ */

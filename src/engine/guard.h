@@ -18,8 +18,14 @@ size_t breaker_allows(const struct queue *q, size_t wanted);
 /* A probe was handed out, or came back without an outcome: another may go. */
 void breaker_probe_sent(struct queue *q);
 void breaker_probe_back(struct engine *e, struct queue *q);
-/* How long a failed probe makes way for others. */
-int64_t breaker_probe_pause_ms(const struct queue *q);
+/* Selects the ready message that a half-open breaker delivers. `head` is the next one in normal
+ * delivery order, and is not 0. */
+uint32_t breaker_select_probe(const struct engine *e, struct queue *q, uint32_t head);
+/* While the breaker is not closed, exempts the delivery that `r` ends from all delivery limits. */
+void breaker_exempt_delivery(const struct queue *q, struct record_state *r);
+/* Call after writing a queue record that changes the breaker's state. Resets the volatile counters
+ * and queues the event. */
+void breaker_state_changed(struct engine *e, struct queue *q);
 
 /* -- the retry budget ------------------------------------------------------------------------ */
 

@@ -73,6 +73,19 @@ static enum err emit_audited(struct engine *e, const struct record_queue *r, int
     return OK;
 }
 
+/* Like emit_audited, and closes the circuit breaker in the same frame. */
+static enum err emit_closing_breaker(struct engine *e, struct record_queue *r, int64_t now,
+                                     enum audit_action action, const struct act *act,
+                                     const char *result) {
+    r->breaker = BREAKER_CLOSED;
+    r->breaker_at = now;
+    r->breaker_until = 0;
+    enum err err = emit_audited(e, r, now, action, act, result);
+    if (err == OK)
+        breaker_state_changed(e, queue_by_number(&e->st, r->queue));
+    return err;
+}
+
 /* Lines of keys begin with the messages: a queue that holds some keeps its order. */
 static bool order_may_change(const struct queue *q) {
     return unfinished(q) == 0 && q->count[STATE_DISCARDED] == 0;
@@ -113,7 +126,13 @@ enum err engine_queue_put(struct engine *e, int64_t now, struct span queue,
     struct record_queue r = queue_image(q);
     r.policy = *policy;
     r.texts = *texts;
-    err = emit_audited(e, &r, now, AUDIT_QUEUE_CHANGED, act, "policy");
+    if (policy->breaker.is_on && r.breaker_until > r.breaker_at + policy->breaker.open_ms)
+        r.breaker_until = r.breaker_at + policy->breaker.open_ms;
+    if (q->breaker != BREAKER_CLOSED && q->policy.breaker.is_on && !policy->breaker.is_on)
+        err = emit_closing_breaker(e, &r, now, AUDIT_QUEUE_CHANGED, act,
+                                   "policy, circuit breaker closed");
+    else
+        err = emit_audited(e, &r, now, AUDIT_QUEUE_CHANGED, act, "policy");
     if (err == OK)
         jobs_wake_for_room(&e->st, q);
     return err;
@@ -124,13 +143,15 @@ enum err engine_queue_pause(struct engine *e, int64_t now, struct span queue, bo
     const struct queue *q = queue_by_name(&e->st, queue);
     if (!q)
         return ERR_NO_QUEUE;
-    if (!paused && !q->paused_at)
+    if (!paused && !q->paused_at && q->breaker == BREAKER_CLOSED)
         return OK;
     struct act who = act_cut(act);
     struct record_queue r = queue_image(q);
     r.paused_at = !paused ? 0 : q->paused_at ? q->paused_at : now;
     r.paused_by = paused ? who.actor : (struct span){0};
     r.pause_reason = paused ? span_cut_utf8(who.reason, LIMIT_PAUSE_REASON) : (struct span){0};
+    if (!paused && q->breaker != BREAKER_CLOSED)
+        return emit_closing_breaker(e, &r, now, AUDIT_QUEUE_RESUMED, act, "circuit breaker closed");
     return emit_audited(e, &r, now, paused ? AUDIT_QUEUE_PAUSED : AUDIT_QUEUE_RESUMED, act, "");
 }
 

@@ -20,7 +20,7 @@ enum err engine_queue_put(struct engine *e, int64_t now, struct span queue,
                           const struct act *act, bool *ret_created) MUST_CHECK;
 
 /* While a queue is paused its claims get nothing; all else goes on. Pausing a paused queue gives it
- * the new actor and reason. ERR_NO_QUEUE, ERR_DISK_FULL. */
+ * the new actor and reason. Resuming also closes the circuit breaker. ERR_NO_QUEUE, ERR_DISK_FULL. */
 enum err engine_queue_pause(struct engine *e, int64_t now, struct span queue, bool paused,
                             const struct act *act) MUST_CHECK;
 

@@ -31,8 +31,10 @@ void release_message(struct engine *e, struct slot *s, int64_t now, int64_t dela
     r.image.state = STATE_PENDING;
     r.image.next_at = delay_ms > 0 ? now + delay_ms : 0;
     r.image.in_company = false;
+    struct queue *q = queue_at(&e->st, s->queue);
+    breaker_exempt_delivery(q, &r);
     emit_state(e, &r);
-    breaker_probe_back(e, queue_at(&e->st, s->queue));
+    breaker_probe_back(e, q);
 }
 
 /* One whose lease has run out is in work again, by the same delivery. */

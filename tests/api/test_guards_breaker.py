@@ -326,15 +326,6 @@ def test_the_brake_by_hand_beside_it(world):
     assert len(queue.claim_many(20)) == 19
 
 
-def test_a_policy_without_it_lets_an_open_one_end(world):
-    queue = opened(world)
-    queue.put(max_retries=10)
-    assert state(queue) == "open"
-    world.wait(30)
-    queue.succeed(queue.claim())
-    assert state(queue) == "closed" and len(queue.claim_many(100)) == 19
-
-
 @pytest.mark.parametrize("breaker, field", [
     ({"share": 0}, "breaker.share"), ({"share": 1.1}, "breaker.share"), ({"min_outcomes": 0}, "breaker.min_outcomes"),
     ({"window_seconds": 0}, "breaker.window_seconds"), ({"window_seconds": 3601}, "breaker.window_seconds"),

@@ -23,6 +23,7 @@ struct looked look_inside(struct engine *e, uint64_t id, uint32_t attempt, enum 
     const struct extra *x = slot_extra(&e->st, s);
     struct looked l = {.position = x->history,
                        .waits = s->aside,
+                       .exempt_deliveries = s->untried,
                        .in_company = x->in_company,
                        .is_excused = x->is_excused,
                        .crowd = s->crowd};

@@ -358,10 +358,9 @@ static void claim(struct run *r, struct outcome *ret) {
     enum let_go lets;
     while (q->exists && !is_alone && ret->n < op->claim.count &&
            (lets = lets_one_go(m, op->queue, op->now)) != LETS_NOT) {
-        struct model_message *x =
-            q->policy.order == ORDER_BATCH
-                ? model_next_of_batch(r, op->queue, ret->n ? ret->ids[ret->n - 1] : 0)
-                : model_first_ready(m, op->queue, op->now);
+        struct model_message *x = q->policy.order == ORDER_BATCH || q->breaker == BREAKER_HALF_OPEN
+                                      ? model_next_chosen(r, op->queue, ret->ids, ret->n)
+                                      : model_first_ready(m, op->queue, op->now);
         if (!x)
             break;
         bool is_late = x->expires_at && x->expires_at <= op->now;
@@ -422,6 +421,7 @@ static void succeed(struct run *r, struct model_message *x) {
 void model_release(struct run *r, struct model_message *x, int64_t delay_ms) {
     int64_t now = r->op->now;
     model_breaker_probe_back(r->m, x->queue);
+    x->exempt_deliveries += r->m->queues[x->queue].breaker != BREAKER_CLOSED;
     x->state = STATE_PENDING;
     x->in_company = false;
     x->next_at = delay_ms > 0 ? now + delay_ms : 0;
@@ -516,6 +516,10 @@ static void queue_put(struct run *r, struct outcome *ret) {
     struct policy policy = op->has_policy ? op->policy : policy_default();
     if (policy.rate_milli != q->policy.rate_milli)
         model_rate_change(r->m, q, op->now);
+    if (policy.breaker.is_on && q->breaker_until > q->breaker_at + policy.breaker.open_ms)
+        q->breaker_until = q->breaker_at + policy.breaker.open_ms;
+    if (q->policy.breaker.is_on && !policy.breaker.is_on)
+        model_breaker_close(q, op->now);
     q->policy = policy;
     q->texts = op->has_policy ? op->texts : (struct queue_texts){0};
 }
@@ -523,14 +527,17 @@ static void queue_put(struct run *r, struct outcome *ret) {
 static void queue_pause(struct run *r, struct outcome *ret) {
     const struct op *op = r->op;
     struct model_queue *q = &r->m->queues[op->queue];
+    bool changes = op->paused || q->paused_at || q->breaker != BREAKER_CLOSED;
     if (!q->exists)
         ret->error = ERR_NO_QUEUE;
-    else if (op->paused || q->paused_at)
+    else if (changes)
         ret->error = op->error == ERR_DISK_FULL ? ERR_DISK_FULL : OK;
-    if (ret->error != OK || (!op->paused && !q->paused_at) || !next_frame(r))
+    if (ret->error != OK || !changes || !next_frame(r))
         return;
     q->paused_at = !op->paused ? 0 : q->paused_at ? q->paused_at : op->now;
     q->paused_by = op->who;
+    if (!op->paused)
+        model_breaker_close(q, op->now);
     audit_queue(r, op->paused ? AUDIT_QUEUE_PAUSED : AUDIT_QUEUE_RESUMED);
 }
 

@@ -192,6 +192,7 @@ struct model_message {
     int64_t died_at, first_failed_at;
     uint64_t dead_seq;
     uint8_t death_version;
+    uint32_t exempt_deliveries; /* ended while the breaker was not closed; reset with the next */
     uint32_t deliveries_before; /* it was last sent again */
     int64_t sent_at;            /* then, or when its story went on, by a clock that went back */
     struct model_trail trail;

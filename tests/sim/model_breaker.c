@@ -7,7 +7,6 @@
 #define MILLION 1000000
 #define BUDGET_WINDOW_MS 60000
 #define BUDGET_CLAIMS_MIN 20
-#define PROBES_BETWEEN 8
 /* Of one that a rule opened in a queue without a breaker: */
 #define OPEN_MS 30000
 #define PROBES 1
@@ -42,7 +41,7 @@ static void window_sum(const struct model_window *w, int64_t now, int64_t window
 
 /* -- the breaker ----------------------------------------------------------------------------------- */
 
-int64_t model_breaker_open_ms(const struct model *m, int queue) {
+static int64_t model_breaker_open_ms(const struct model *m, int queue) {
     const struct breaker_policy *p = &m->queues[queue].policy.breaker;
     return p->is_on ? p->open_ms : OPEN_MS;
 }
@@ -115,11 +114,13 @@ bool model_breaker_lets_go(const struct model *m, int queue, uint64_t most) {
            (q->breaker == BREAKER_HALF_OPEN && q->probes_out + most <= probes_of(m, queue));
 }
 
-int64_t probe_pause_ms(const struct model *m, int queue) {
-    size_t others = count_ready(m, queue);
-    if (others > PROBES_BETWEEN)
-        others = PROBES_BETWEEN;
-    return (int64_t)(others + 1) * model_breaker_open_ms(m, queue);
+void model_breaker_close(struct model_queue *q, int64_t now) {
+    if (q->breaker == BREAKER_CLOSED)
+        return;
+    q->breaker = BREAKER_CLOSED;
+    q->breaker_at = now;
+    q->breaker_until = 0;
+    memset(&q->outcomes, 0, sizeof q->outcomes);
 }
 
 /* -- the budget ------------------------------------------------------------------------------------ */
@@ -157,7 +158,6 @@ void breakers_begin_tick(struct run *r) {
     struct queue_view v;
     for (int i = 0; i < MODEL_QUEUES; i++) {
         struct model_queue *q = &r->m->queues[i];
-        r->tick->probe_pauses[i] = 0;
         turns_first[i] = false;
         if (!is_due_in_tick(r, i))
             continue;
@@ -193,8 +193,5 @@ void breakers_end_tick(struct run *r) {
             (void)model_breaker_turn(r, i, BREAKER_HALF_OPEN, 0);
         if (r->op->is_rest)
             adopt(r, i);
-        else if (r->tick->probe_pauses[i] > 1)
-            object(r, "queue %d: %llu probes made way in one tick", i,
-                   (unsigned long long)r->tick->probe_pauses[i]);
     }
 }

@@ -11,16 +11,20 @@ struct meaning {
     int64_t delay_ms; /* -1 = the backoff */
     bool is_seen;     /* by the breaker */
     bool opens;       /* the breaker, whatever that has seen */
-    bool is_probe;    /* it makes way for others */
+    bool is_probe;    /* it gets no backoff */
 };
+
+static bool breaker_counts(const struct model_queue *q, uint32_t tag) {
+    return pattern_takes(q->texts.breaker_error, tag) ||
+           (tag == MODEL_LEASE_TAG && q->breaker != BREAKER_CLOSED);
+}
 
 bool is_doubtful(const struct model *m, const struct model_message *x, uint32_t tag) {
     const struct model_queue *q = &m->queues[x->queue];
     struct rule rule;
     if (rule_for(q->texts.rules, tag, &rule) && rule.action != RULE_RETRY)
         return false;
-    return (q->policy.breaker.is_on || q->breaker != BREAKER_CLOSED) &&
-           pattern_takes(q->texts.breaker_error, tag);
+    return (q->policy.breaker.is_on || q->breaker != BREAKER_CLOSED) && breaker_counts(q, tag);
 }
 
 /* In a tick the engine chose in which order leases ended, and so which of them ended before the breaker
@@ -56,7 +60,7 @@ static struct meaning judge(struct run *r, const struct model_message *x, uint32
         v.delay_ms = -1;
         v.is_seen = v.opens = true;
     } else {
-        v.is_seen = pattern_takes(q->texts.breaker_error, tag);
+        v.is_seen = breaker_counts(q, tag);
         if (rule.max_retries)
             v.max_retries = rule.max_retries;
         if (rule.has_backoff)
@@ -98,27 +102,15 @@ static int64_t backoff(struct run *r, const struct model_message *x, enum event 
     return wait;
 }
 
-/* How many others are ready is not always known: then the engine says how long it makes way. */
-static int64_t probe_pause(struct run *r, const struct model_message *x, enum event event) {
-    if (!r->tick && !r->op->full && !r->op->blocked)
-        return probe_pause_ms(r->m, x->queue);
-    int64_t open_ms = model_breaker_open_ms(r->m, x->queue), wait = wait_of(r, x, event);
-    if (wait % open_ms || wait < open_ms || wait > 9 * open_ms)
-        object(r, "probe %llu makes way for %lld ms", (unsigned long long)x->id, (long long)wait);
-    return wait;
-}
-
 /* Which lease was the probe's is the engine's choice as well. */
 static int64_t wait_in_tick(struct run *r, const struct model_message *x, enum event event,
                             const struct meaning *v) {
-    int64_t wait = wait_of(r, x, event), open_ms = model_breaker_open_ms(r->m, x->queue);
-    bool is_pause = wait >= open_ms && wait <= 9 * open_ms && wait % open_ms == 0;
+    int64_t wait = wait_of(r, x, event);
     struct backoff b = v->backoff;
     b.jitter = JITTER_NONE;
     int64_t most = v->opens ? backoff_delay_ms(&b, 1, 0) : 0;
-    if (wait > most && !is_pause)
+    if (wait > most)
         object(r, "message %llu waits %lld ms", (unsigned long long)x->id, (long long)wait);
-    r->tick->probe_pauses[x->queue] += wait > most;
     return wait;
 }
 
@@ -127,7 +119,7 @@ static int64_t wait_for(struct run *r, const struct model_message *x, enum event
     if (v->what == FREE && v->is_seen && r->tick)
         return wait_in_tick(r, x, event, v);
     if (v->what == FREE && v->is_probe)
-        return probe_pause(r, x, event);
+        return 0;
     return v->delay_ms >= 0 ? v->delay_ms : backoff(r, x, event, v);
 }
 
@@ -135,7 +127,7 @@ static int64_t wait_for(struct run *r, const struct model_message *x, enum event
 
 static uint64_t deliveries_left(const struct model *m, const struct model_message *x) {
     uint64_t most = m->queues[x->queue].policy.deliveries_max;
-    uint64_t used = x->deliveries - x->deliveries_before;
+    uint64_t used = x->deliveries - x->deliveries_before - x->exempt_deliveries;
     return !most ? UINT64_MAX : used < most ? most - used : 0;
 }
 
@@ -223,7 +215,10 @@ void fail(struct run *r, struct model_message *x, enum event event, uint32_t tag
         return;
     if (!next_frame(r))
         return;
-    x->is_alone = x->in_company = false;
+    bool is_exempt = v.what == FREE && (v.is_seen || !was_closed);
+    x->exempt_deliveries += is_exempt;
+    x->is_alone = x->is_alone && is_exempt;
+    x->in_company = false;
     enum reason reason = REASON_NONE;
     if (v.what == COUNTS)
         reason = count_failure(m, x, &v, event == EVENT_LEASE_EXPIRED, was_in_company);

@@ -32,10 +32,9 @@ struct tick {
     size_t death_count;
     struct model_death deaths[MODEL_MESSAGES]; /* they reach their groups in the order of the log */
     bool group_left[MODEL_GROUPS];             /* a letter of it went */
-    uint64_t purged_due[MODEL_QUEUES];   /* purged, and due for retention as well: which was it? */
-    bool letters_went;                   /* what jobs send is sent */
-    bool costs_nothing;                  /* the lease that ends now, as the engine has it */
-    uint64_t probe_pauses[MODEL_QUEUES]; /* of failed probes */
+    uint64_t purged_due[MODEL_QUEUES]; /* purged, and due for retention as well: which was it? */
+    bool letters_went;                 /* what jobs send is sent */
+    bool costs_nothing;                /* the lease that ends now, as the engine has it */
 };
 
 __attribute__((format(printf, 2, 3))) void object(struct run *r, const char *format, ...);
@@ -48,6 +47,7 @@ bool engine_has(struct run *r, const struct model_message *x, struct message_vie
 /* -- look.c: what the engine does not show, but chose: the order of its doings, above all ------------ */
 
 struct looked {
+    uint32_t exempt_deliveries;
     uint64_t position; /* of the newest line of its story: the order in which things were done */
     bool waits, in_company, is_excused;
     enum crowd crowd;
@@ -112,8 +112,10 @@ void model_turns_follow(struct model *m);
 void model_turns_restart(struct model *m);
 /* The one behind it that may go with it, or NULL. */
 struct model_message *model_follower(struct model *m, const struct model_message *x);
-/* What a claim has next, which gave `last` (0 = nothing yet); NULL = nothing. */
-struct model_message *model_next_of_batch(struct run *r, int queue, uint64_t last);
+/* The next message of a claim in batch order or under a half-open breaker, where the engine has a
+ * choice; NULL = none. `claimed` holds the n messages so far, followed by the engine's reply. */
+struct model_message *model_next_chosen(struct run *r, int queue, const uint64_t *claimed,
+                                        size_t n);
 
 /* -- model_breaker.c --------------------------------------------------------------------------------- */
 
@@ -126,9 +128,8 @@ void model_breaker_outcome(struct run *r, int queue, bool is_good, uint32_t tag)
 /* It came back without an outcome. */
 void model_breaker_probe_back(struct model *m, int queue);
 bool model_breaker_lets_go(const struct model *m, int queue, uint64_t most);
-/* A failed probe makes way for others so long. */
-int64_t probe_pause_ms(const struct model *m, int queue);
-int64_t model_breaker_open_ms(const struct model *m, int queue);
+/* Closes the breaker within the current frame. */
+void model_breaker_close(struct model_queue *q, int64_t now);
 bool model_budget_is_spent(const struct model *m, int queue, int64_t now);
 void model_budget_note(struct model *m, int queue, int64_t now, bool is_retry);
 /* Before and after the leases that end in a tick. */

@@ -251,6 +251,7 @@ int64_t model_expiry_of_sent(const struct model *m, int queue, int64_t now, int6
 void go_again(const struct model *m, struct model_message *x, int64_t now) {
     x->state = STATE_PENDING;
     x->deliveries_before = x->deliveries;
+    x->exempt_deliveries = 0;
     if (!x->is_ordered)
         stand_in_line(m, x); /* one that came in dead has never stood in line */
     x->reason = REASON_NONE;

@@ -79,6 +79,7 @@ void dead_letter(struct run *r, struct model_message *x, int to) {
     x->max_retries = m->queues[to].policy.max_retries;
     x->ttl_ms = x->expires_at = 0;
     x->deliveries_before = x->deliveries;
+    x->exempt_deliveries = 0;
     x->dead_seq = 0;
     if (x->origin >= 0 && !leads_back(&x->trail, m->queues[from].serial, m->queues[to].serial)) {
         x->dead_seq = dead_seq;

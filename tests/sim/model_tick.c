@@ -58,7 +58,7 @@ static enum lease what_was(struct run *r, const struct model_message *x) {
     if (l.failed_next_at != r->op->now)
         return COSTS;
     if (l.has_counts)
-        return l.retry_count != x->retry_count || l.is_alone ? COSTS : COSTS_NOTHING;
+        return l.retry_count != x->retry_count || l.is_alone != x->is_alone ? COSTS : COSTS_NOTHING;
     if (is_sure_not_to_go_at_once(r->m, x))
         return COSTS_NOTHING;
     if (!r->op->is_rest)
@@ -77,6 +77,14 @@ static bool lease_is_over(struct run *r, const struct model_message *x) {
     return remember(r, r->look && (!engine_has(r, x, &v) || v.state != STATE_PROCESSING));
 }
 
+/* Other leases that expire in this tick may open the breaker before or after this release. */
+static void release_excused(struct run *r, struct model_message *x) {
+    model_release(r, x, 0);
+    if (r->m->queues[x->queue].breaker == BREAKER_CLOSED)
+        x->exempt_deliveries += (uint32_t)remember(
+            r, has_opened(r, x->queue) && look_at(r, x).exempt_deliveries > x->exempt_deliveries);
+}
+
 static void leases_end(struct run *r) {
     struct model *m = r->m;
     static enum lease leases[MODEL_MESSAGES];
@@ -87,7 +95,7 @@ static void leases_end(struct run *r) {
             continue;
         if (x->is_excused) {
             if (next_frame(r))
-                model_release(r, &m->messages[i], 0);
+                release_excused(r, &m->messages[i]);
             continue;
         }
         leases[i] = COSTS;

@@ -74,7 +74,7 @@ static bool ends_sooner(const struct run *r, const struct model_message *a,
 }
 
 /* Of the lines that may be first now; the engine has taken its own already. */
-static uint64_t look_for_turn(struct run *r, int queue) {
+static uint64_t look_for_turn(struct run *r, int queue, uint64_t replied) {
     struct model *m = r->m;
     uint64_t soonest = UINT64_MAX, position = UINT64_MAX;
     const struct model_message *taken = NULL, *left = NULL;
@@ -91,14 +91,14 @@ static uint64_t look_for_turn(struct run *r, int queue) {
         if (x->queue != queue || !is_ready(m, x))
             continue;
         const struct model_turn *t = turn_of(m, x);
-        bool may_go = !t || t->from <= soonest;
+        bool may_go = !t || t->from <= soonest || m->queues[queue].breaker == BREAKER_HALF_OPEN;
         struct message_view v;
         if (engine_has(r, x, &v) && v.state == STATE_PENDING) {
             left = may_go && (!left || ends_sooner(r, x, left)) ? x : left;
             continue;
         }
         uint64_t at = look_inside(r->look, x->id, 0, EVENT_NONE).position;
-        if (at >= position)
+        if (at > position || (at == position && x->id != replied)) /* claims can share a record */
             continue;
         position = at;
         taken = x;
@@ -109,8 +109,10 @@ static uint64_t look_for_turn(struct run *r, int queue) {
     return taken ? taken->id : left ? left->id : 0;
 }
 
-struct model_message *model_next_of_batch(struct run *r, int queue, uint64_t last) {
+struct model_message *model_next_chosen(struct run *r, int queue, const uint64_t *claimed,
+                                        size_t n) {
     struct model *m = r->m;
-    struct model_message *x = last ? model_follower(m, model_find(m, last)) : NULL;
-    return x ? x : model_find(m, remember(r, r->look ? look_for_turn(r, queue) : 0));
+    struct model_message *x =
+        n && goes_in_batches(m, queue) ? model_follower(m, model_find(m, claimed[n - 1])) : NULL;
+    return x ? x : model_find(m, remember(r, r->look ? look_for_turn(r, queue, claimed[n]) : 0));
 }

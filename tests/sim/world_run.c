@@ -84,6 +84,8 @@ void world_run(struct world *w, struct op *op) {
     char wrong[200];
     uint64_t audit_before = w->live.audit_count;
     memcpy(want.duplicates, got.duplicates, sizeof want.duplicates);
+    if (op->kind == OP_CLAIM)
+        memcpy(want.ids, got.ids, got.n * sizeof *want.ids);
     memcpy(want.imported, got.imported, sizeof want.imported);
     model_apply(&w->live, op, w->engine, &want, wrong, sizeof wrong);
     if (wrong[0])

@@ -51,8 +51,9 @@ const struct command pause_command = {
 
 const struct command resume_command = {
     .name = "resume",
-    .summary = "Resume a paused queue",
+    .summary = "Resume a paused queue and close its circuit breaker",
     .usage = "QUEUE [options]",
+    .help = "Delivery restarts immediately. The breaker opens again if messages keep failing.\n",
     .examples = "  nixie resume emails\n",
     .args_min = 1,
     .args_max = 1,

@@ -92,3 +92,14 @@ uint32_t set_before(const struct engine_state *st, const struct queue *q, enum s
     const struct set_key k = {set, key_of(set, line, arrival)};
     return treap_before(&slots, st, q->sets[set], &k);
 }
+
+uint32_t set_sample(const struct engine_state *st, const struct queue *q, enum set set,
+                    uint64_t random_bits) {
+    uint32_t i = q->sets[set];
+    for (uint32_t next = i; next; random_bits >>= 1) {
+        i = next;
+        const struct slot *s = slot_at(st, i);
+        next = !s->left || (s->right && random_bits & 1) ? s->right : s->left;
+    }
+    return i;
+}

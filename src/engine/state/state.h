@@ -530,6 +530,9 @@ uint32_t set_after(const struct engine_state *st, const struct queue *q, enum se
 /* The last one whose key is below that. */
 uint32_t set_before(const struct engine_state *st, const struct queue *q, enum set set,
                     unsigned line, uint64_t arrival);
+/* The leaf that `random_bits` lead to, 0 = the set is empty. Not uniformly distributed. */
+uint32_t set_sample(const struct engine_state *st, const struct queue *q, enum set set,
+                    uint64_t random_bits);
 /* In SET_READY: one for each lane and priority, falling. */
 #define LANE_LINES (PRIORITY_MOST + 1)
 #define LINES (LANE_COUNT * LANE_LINES)

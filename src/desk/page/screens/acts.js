@@ -107,6 +107,13 @@ export function pauseDialog(q) {
   });
 }
 
+/** @param {Queue} q */
+export const closeBreakerDialog = (q) => dialog({
+  title: `Close the circuit breaker of ${q.queue}`, yes: 'Close the breaker',
+  body: [h('p', {}, 'Delivery restarts immediately, and failures count as attempts. The breaker opens again if messages keep failing.'), why('such as: the database is back')],
+  done: (f) => post(queuePath(q.queue, '/resume'), { reason: f.reason }).then(() => null),
+});
+
 /** What people parked in a queue; null: it is deleted, and only there for its letters. @param {string} queue @returns {Promise<ParkedKey[] | null>} */
 export const parkedKeys = (queue) => get(queuePath(queue, '/parked')).then((p) => p.keys, (problem) => {
   if (problem.status === 404) return null;

@@ -5,7 +5,7 @@ import { stateOf } from '../queues.js';
 import { settings, settingsDialog } from '../settings.js';
 import { act, acts, bars, dialog, h, more, same, table, to, when, why, word } from '../ui.js';
 import { count, num, quoted, sentence } from '../words.js';
-import { parkDialog, parkedKeys, pauseDialog, unparkDialog } from './acts.js';
+import { closeBreakerDialog, parkDialog, parkedKeys, pauseDialog, unparkDialog } from './acts.js';
 
 const LOOKED_AT = 500, ROWS = 50;
 
@@ -66,7 +66,8 @@ export async function queue([name], query) {
     h('dl', { class: 'outcome' }, numbers.map(([label, n]) => h('div', { class: label === 'dead' && n ? 'bad' : '' }, h('dt', {}, label),
       h('dd', { 'data-id': label }, label === 'dead' && n ? h('a', { href: to(['causes'], { q: `queue:${quoted(name)}` }) }, num(n)) : num(n)))),
     h('div', { class: 'chart' }, h('dt', {}, 'deaths an hour'), h('dd', {}, bars(q.deaths_by_hour, { label: `Deaths an hour: ${q.deaths_by_hour.join(', ')}` })))),
-    acts(act('pause', q.paused ? 'Resume …' : 'Pause …', { key: 'p', main: !!q.paused }), act('park', 'Park a key …', { key: 'h', off: !keys && 'The queue is deleted' }), act('settings', 'Settings …', { key: 'e' })),
+    acts(stateOf(q) === 'breaker open' && act('close', 'Close the breaker …', { main: true }),
+      act('pause', q.paused ? 'Resume …' : 'Pause …', { key: 'p', main: !!q.paused }), act('park', 'Park a key …', { key: 'h', off: !keys && 'The queue is deleted' }), act('settings', 'Settings …', { key: 'e' })),
     findings.length > 0 && h('ul', { class: 'warnings' }, findings.map((f) => h('li', {}, sentence(f.fact, name), ' ', h('a', { href: to(['doctor'], { queue: name }) }, f.code)))),
     parked(keys ?? []),
     h('div', { class: 'head' }, h('h2', {}, 'Messages'), more()),
@@ -83,5 +84,5 @@ export async function queue([name], query) {
     }),
     h('h2', {}, 'What happens to a message here'), settings(q),
     query.do === 'pause' && pauseDialog(q), query.do === 'settings' && settingsDialog(q), query.do === 'cancel' && cancelDialog(path, query.id), query.do === 'hurry' && hurryDialog(path, query.id),
-    query.do === 'park' && parkDialog(name), unparked && unparkDialog(name, unparked)];
+    query.do === 'close' && closeBreakerDialog(q), query.do === 'park' && parkDialog(name), unparked && unparkDialog(name, unparked)];
 }
