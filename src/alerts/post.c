@@ -94,8 +94,11 @@ enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
     json_name(&w, "queue");
     json_put_string(&w, queue);
     json_end(&w, '}');
-    const struct message_new item = {
-        .payload = body, .headers = buf_span(&headers), .delay_ms = -1, .ttl_ms = -1};
+    const struct message_new item = {.payload = body,
+                                     .headers = buf_span(&headers),
+                                     .delay_ms = -1,
+                                     .ttl_ms = -1,
+                                     .ignores_memory_max = true};
     struct enqueued ignored;
     err = engine_enqueue(e, now, span_str(ALERTS_QUEUE), &item, 1, &ignored);
     buf_release(&headers);

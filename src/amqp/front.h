@@ -27,6 +27,7 @@
 
 #include "base/hash_table.h"
 #include "base/limits.h"
+#include "net/budget.h"
 #include "net/loop.h"
 
 struct session;
@@ -98,8 +99,10 @@ struct session {
     /* What may be poison goes alone: it is out; or this consumer is to get it when nothing else is. */
     bool has_suspect;
     struct consumer *awaits_suspect;
-    struct channel *no_room;   /* it has something for which the disk has no room; NULL = none */
-    size_t kept_bytes;         /* of all channels: publishings that are not whole, transactions */
+    struct channel *no_room; /* waits for disk space or memory; NULL = none */
+    size_t kept_bytes;       /* of all channels: publishings that are not whole, transactions */
+    struct reservation reservation; /* for kept_bytes; the session is not read while it waits */
+    int64_t contended_since; /* amqp.awake_ms since which other connections wait for that memory */
     int64_t heard_at, sent_at; /* loop_now: for heartbeats */
     uint32_t unread_s;         /* amqp.awake_s when it was not read last, because of us */
     size_t unsent;             /* bytes that the socket had not taken at the last look */
@@ -359,9 +362,6 @@ void publish_begin(struct channel *c, const struct method *m);
 /* HEADER and BODY frames. */
 void publish_frame(struct channel *c, const struct frame *f);
 bool publish_is_open(const struct channel *c); /* header or body is still to come */
-/* Counts n bytes that the channel keeps; false, and nothing is counted, when they are too many: the
- * channel failed. */
-bool publish_keep(struct channel *c, size_t n);
 void publish_free(struct channel *c);
 
 enum published_how {
@@ -386,8 +386,9 @@ void confirms_write(struct channel *c);
 /* -- transactions (tx.c) ------------------------------------------------------------------------- */
 
 /* Keeps it for the commit; its content is read again from `header`, the payload of its header
- * frame. */
-void tx_publish(struct channel *c, const struct publication *p, struct span header);
+ * frame. Returns false when the channel failed; otherwise the transaction takes over the bytes that were
+ * counted by buffered_add. */
+bool tx_publish(struct channel *c, const struct publication *p, struct span header);
 /* Keeps what becomes of deliveries for the commit; false: unknown tag. When they are too many, the
  * channel failed. */
 bool tx_settle(struct channel *c, uint64_t tag, bool multiple, enum settle_action action);
@@ -557,3 +558,12 @@ void registry_forget_left(struct amqp *a, struct span scoped);
 void registry_touch(struct amqp *a, struct span scoped, int64_t expires_ms);
 /* Queues whose x-expires has run out are deleted; returns when the next one does. */
 int64_t registry_expire(struct amqp *a, int64_t now);
+
+/* -- buffered.c ------------------------------------------------------------------------------ */
+
+/* Counts n bytes that the channel is about to buffer. Returns false, after failing the channel, when they
+ * exceed the connection's limit. */
+bool buffered_add(struct channel *c, size_t n);
+void buffered_remove(struct session *s, size_t n);
+/* Fails a session that makes no progress while other connections wait for its memory. */
+void buffered_check_timeout(struct session *s);

@@ -97,6 +97,7 @@ static void on_beat(struct loop_timer *t) {
     for (struct session *s = a->sessions; s != NULL; s = following) {
         following = s->next;
         look_for_late(s);
+        buffered_check_timeout(s);
         if (s->heartbeat_s > 0 && s->heartbeat_s < FAST_BELOW_S)
             after = BEAT_FAST_MS;
         look_at(s, now); /* may close it */

@@ -8,6 +8,7 @@ core_sources += files(
   'auth.c',
   'basic_methods.c',
   'bodies.c',
+  'buffered.c',
   'channel.c',
   'consumer.c',
   'content.c',

@@ -34,10 +34,16 @@ bool publish_is_open(const struct channel *c) {
     return c->publishing != NULL && c->publishing->is_open;
 }
 
-/* The publishing is whole, or goes with its channel. */
+/* The message was published, or its channel is closing. */
 static void let_go(struct channel *c) {
-    c->session->kept_bytes -= c->publishing->kept_bytes;
-    c->publishing->kept_bytes = 0;
+    struct publishing *w = c->publishing;
+    if (w->kept_bytes > 0)
+        buffered_remove(c->session, w->kept_bytes);
+    w->kept_bytes = 0;
+    if (w->body.cap > BODY_KEPT)
+        buf_release(&w->body);
+    if (w->header.cap > BODY_KEPT)
+        buf_release(&w->header);
 }
 
 /* The next queues get it in the next turn; until then the session is not read. */
@@ -268,7 +274,7 @@ static bool read_list(struct channel *c, const struct content_head *content, str
 
 static enum published_how fail_publish(struct channel *c, const struct publication *p, enum err e) {
     struct span vhost = session_vhost(c->session);
-    if (e == ERR_DISK_FULL)
+    if (e == ERR_DISK_FULL || e == ERR_MEMORY_FULL)
         return PUBLISH_WAITS;
     if (e == ERR_NO_EXCHANGE)
         channel_fail(c, CODE_NOT_FOUND, METHOD, "no exchange '%.*s' in vhost '%.*s'",
@@ -299,6 +305,7 @@ static enum published_how publish(struct channel *c, const struct publication *p
     struct publish m = {
         .envelope = v, .payload = p->body, .may_come_again = is_first, .trial = trial};
     m.rest = trial == NULL ? &c->publishing->rest : NULL;
+    m.is_admitted = c->is_tx && trial == NULL;
     struct published done = {0};
     if (!check_properties(c, p->content, &m.expiration_ms))
         return PUBLISH_FAILED;
@@ -345,34 +352,6 @@ enum published_how publish_try(struct channel *c, const struct publication *p,
 }
 
 /* -- receiving ------------------------------------------------------------------------------- */
-
-/* One message fits, however large it may be. */
-static size_t kept_most(const struct service *s) {
-    size_t one = s->limits.payload_bytes_most + 2 * (size_t)FRAME_MAX_MOST;
-    return one > LIMIT_AMQP_KEPT ? one : LIMIT_AMQP_KEPT;
-}
-
-bool publish_keep(struct channel *c, size_t n) {
-    struct session *s = c->session;
-    size_t most = kept_most(s->amqp->service);
-    if (s->kept_bytes + n <= most) {
-        s->kept_bytes += n;
-        return true;
-    }
-    channel_fail(c, CODE_PRECONDITION_FAILED, METHOD,
-                 "this connection's messages that are not whole, and its transactions, are larger "
-                 "than %zu bytes",
-                 most);
-    return false;
-}
-
-/* The same for what is received. */
-static bool keep_part(struct channel *c, struct span part) {
-    if (!publish_keep(c, part.n))
-        return false;
-    c->publishing->kept_bytes += part.n;
-    return true;
-}
 
 void publish_begin(struct channel *c, const struct method *m) {
     const amqp_basic_publish_t *publish = m->decoded;
@@ -425,12 +404,8 @@ static void finish(struct channel *c, struct span body) {
         keep_waiting(c, body);
     if (how == PUBLISH_WAITS)
         session_wait_for_room(c);
-    if (how != PUBLISH_DONE && how != PUBLISH_REFUSED)
-        return;
-    if (w->body.cap > BODY_KEPT)
-        buf_release(&w->body);
-    if (w->header.cap > BODY_KEPT)
-        buf_release(&w->header);
+    if (how == PUBLISH_DONE || how == PUBLISH_REFUSED)
+        let_go(c);
 }
 
 bool publish_again(struct channel *c) {
@@ -447,14 +422,15 @@ static void complete(struct channel *c, struct span body) {
     struct publishing *w = c->publishing;
     w->is_open = false;
     w->seq = c->confirms ? ++c->publish_seq : 0;
-    let_go(c);
     const struct publication p = publication_of(w, body);
     if (!access_publish(c, p.exchange))
         return;
-    if (c->is_tx)
-        tx_publish(c, &p, buf_span(&w->header));
-    else
+    if (!c->is_tx) {
         finish(c, body);
+    } else if (tx_publish(c, &p, buf_span(&w->header))) {
+        w->kept_bytes = 0;
+        let_go(c);
+    }
 }
 
 static void header_frame(struct channel *c, struct span payload) {
@@ -483,11 +459,13 @@ static void header_frame(struct channel *c, struct span payload) {
                      "message size %" PRIu64 " is larger than configured max size %zu", n, max);
         return;
     }
+    size_t bytes = payload.n + (size_t)n + w->exchange_bytes + w->key_bytes;
+    if (!buffered_add(c, bytes))
+        return;
+    w->kept_bytes = bytes;
     w->has_header = true;
     if (n == 0)
         complete(c, (struct span){0});
-    else
-        (void)keep_part(c, payload);
 }
 
 static void body_frame(struct channel *c, struct span payload) {
@@ -502,8 +480,6 @@ static void body_frame(struct channel *c, struct span payload) {
         complete(c, payload); /* without copying it */
         return;
     }
-    if (!keep_part(c, payload))
-        return;
     buf_add_span(&w->body, payload);
     if (payload.n == left)
         complete(c, buf_span(&w->body));

@@ -12,13 +12,14 @@
  * S2 `held` is empty, or `commit` waits, or it is dirty, or a body goes before it (bodies.c), which goes
  *    on when the connection has drained: nothing is held and forgotten.
  * S3 It is paused for a reason that ends: the disk (stall), its output (commit, drained), room on the
- *    disk (session_look_at_disk), much to settle (session_settled). Each end calls resume(), which looks
- *    at all reasons anew. */
+ *    disk or in memory (session_look_at_disk), the body budget (on_reserved), much to settle
+ *    (session_settled). Each end calls resume(), which looks at all reasons anew. */
 #include "amqp/front.h"
 
 #include "base/be.h"
 #include "base/logging.h"
 #include "base/mem.h"
+#include "engine/memory.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -178,15 +179,17 @@ static bool is_at_work(const struct session *s) {
 }
 
 bool session_waits_for_us(const struct session *s) {
-    return s->is_paused &&
-           (is_blocked(s) || s->stall.link != NULL || s->held.n > s->held_free || is_at_work(s));
+    return s->is_paused && (is_blocked(s) || s->stall.link != NULL || s->held.n > s->held_free ||
+                            is_at_work(s) || reservation_is_waiting(&s->reservation));
 }
 
 static void tell_blocked(struct session *s) {
     if (!s->can_blocked || s->was_told_blocked)
         return;
     s->was_told_blocked = true;
-    amqp_connection_blocked_t blocked = {.reason = method_str("low on disk")};
+    bool is_memory = engine_memory_is_full(s->amqp->service->engine);
+    amqp_connection_blocked_t blocked = {
+        .reason = method_str(is_memory ? "low on memory" : "low on disk")};
     session_send(s, AMQP_CONNECTION_BLOCKED_METHOD, &blocked);
 }
 
@@ -198,7 +201,8 @@ static bool must_wait(struct session *s) {
         if (conn_is_ended(s->conn)) /* nobody would hear what becomes of the rest */
             session_finish(s, CLOSE_PEER);
     } else {
-        s->is_paused = is_at_work(s) || is_clogged(s) || is_stalled(s);
+        s->is_paused = is_at_work(s) || reservation_is_waiting(&s->reservation) || is_clogged(s) ||
+                       is_stalled(s);
     }
     if (s->is_paused)
         conn_pause(s->conn);
@@ -211,7 +215,8 @@ static void resume(struct session *s) {
         s->is_starved = false;
         session_schedule(s);
     }
-    if (!s->is_paused || is_blocked(s) || is_at_work(s) || s->stall.link != NULL || is_clogged(s))
+    if (!s->is_paused || is_blocked(s) || is_at_work(s) || s->stall.link != NULL || is_clogged(s) ||
+        reservation_is_waiting(&s->reservation))
         return;
     s->is_paused = false;
     s->heard_at = loop_now(s->amqp->service->loop);
@@ -244,6 +249,12 @@ void session_settled(struct session *s) {
 
 static void on_stall(struct barrier_waiter *w) {
     resume((struct session *)(void *)((char *)w - offsetof(struct session, stall)));
+}
+
+static void on_reserved(void *ctx) {
+    struct session *s = ctx;
+    make_dirty(s); /* session_flush resumes it */
+    loop_again(s->amqp->service->loop);
 }
 
 void session_wait_for_room(struct channel *c) {
@@ -508,6 +519,8 @@ static bool on_opened(struct conn *c, void *listener_ctx) {
     s->heard_at = s->sent_at = loop_now(a->service->loop);
     s->commit.done = on_commit;
     s->stall.done = on_stall;
+    s->reservation =
+        (struct reservation){.budget = &a->service->bodies, .granted = on_reserved, .ctx = s};
     buf_init(&s->held, CONN_OUT_MAX);
     s->next = a->sessions;
     if (s->next != NULL)

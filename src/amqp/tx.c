@@ -46,7 +46,7 @@ static struct tx *need(struct channel *c) {
 }
 
 static void release(struct channel *c, struct tx *t) {
-    c->session->kept_bytes -= t->bytes;
+    buffered_remove(c->session, t->bytes);
     for (size_t i = 0; i < t->kept_count; i++)
         free(t->kept[i].bytes);
     free(t->kept);
@@ -62,7 +62,7 @@ static uint8_t *put(uint8_t *at, struct span s) {
     return at + s.n;
 }
 
-void tx_publish(struct channel *c, const struct publication *p, struct span header) {
+bool tx_publish(struct channel *c, const struct publication *p, struct span header) {
     struct tx *t = need(c);
     struct kept k = {
         .exchange_bytes = p->exchange.n,
@@ -73,16 +73,14 @@ void tx_publish(struct channel *c, const struct publication *p, struct span head
     };
     struct publish_trial trial = {0};
     if (publish_try(c, p, &trial) == PUBLISH_FAILED)
-        return;
+        return false;
     size_t n = p->exchange.n + p->key.n + header.n + p->body.n;
     if (t->kept_count >= TX_ITEMS_MAX || (t->bytes > 0 && t->bytes + n > TX_BYTES_MAX)) {
         channel_fail(c, CODE_PRECONDITION_FAILED, AMQP_BASIC_PUBLISH_METHOD,
                      "a transaction of more than %d publishings or %d bytes", TX_ITEMS_MAX,
                      TX_BYTES_MAX);
-        return;
+        return false;
     }
-    if (!publish_keep(c, n))
-        return;
     k.bytes = mem_alloc(n + 1);
     put(put(put(put(k.bytes, p->exchange), p->key), header), p->body);
     if (t->kept_count == t->kept_cap) {
@@ -91,6 +89,7 @@ void tx_publish(struct channel *c, const struct publication *p, struct span head
     }
     t->kept[t->kept_count++] = k;
     t->bytes += n;
+    return true;
 }
 
 static void keep_settle(void *ctx, const struct delivery *d) {

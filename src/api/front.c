@@ -31,8 +31,9 @@ void api_trim(struct api *api) {
     trim(&api->enqueue.bytes);
 }
 
-static struct http_limits limits_of(const struct service *s) {
+static struct http_limits limits_of(struct service *s) {
     return (struct http_limits){.body_bytes_max = s->limits.body_bytes_max,
+                                .bodies = &s->bodies,
                                 .connections_max = s->limits.connections_max,
                                 .request_timeout_ms = s->limits.request_timeout_ms,
                                 .idle_timeout_ms = s->limits.idle_timeout_ms};

@@ -3,6 +3,7 @@
 #include "api/front.h"
 #include "api/parts.h"
 #include "api/reading.h"
+#include "api/route.h"
 
 #include "base/mem.h"
 
@@ -57,6 +58,11 @@ static bool admits(void *user, const struct request *r, struct reply *reply) {
         return true;
     tell_failed(caller, r, reply);
     return false;
+}
+
+static bool is_from_consumer(const struct request *r) {
+    const struct route *route = route_find(r->method, r->path).route;
+    return route != NULL && (route->handle == handle_settle || route->handle == handle_fail);
 }
 
 /* -- replies --------------------------------------------------------------------------------- */
@@ -157,6 +163,7 @@ const struct http_handler api_handler = {
     .closed = closed,
     .is_ready = is_ready,
     .admits = admits,
+    .is_from_consumer = is_from_consumer,
     .handle = handle,
     .refuse = refuse,
     .now = now,

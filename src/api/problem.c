@@ -51,18 +51,14 @@ struct problem problem_of(enum err e) {
     case ERR_NOT_EMPTY:
         return problem(409, "queue not empty", "the queue has unfinished messages");
     case ERR_REDRIVE_LIMIT:
-        return problem(409, "redrive limit",
-                       "the message was sent again as often as its queue's redrive_limit allows; "
-                       "force sends it all the same");
+        return problem(409, "redrive limit", "redrive_limit is reached; force overrides it");
     case ERR_TARGET_CYCLE:
         return problem(409, "targets form a cycle",
                        "dead letters of the queue would come back to it by the targets of others");
     case ERR_TARGET_REFUSED:
         return problem(409, "target refused", "the target's allow_from does not name this queue");
     case ERR_EDITED:
-        return problem(409, "edited",
-                       "an edited copy was sent in the message's place; force sends it all the "
-                       "same");
+        return problem(409, "edited", "an edited copy was already sent; force sends it anyway");
     case ERR_NO_HOME:
         return problem(409, "origin gone", "the queue that the letter came to first is gone");
     case ERR_IN_USE:
@@ -83,6 +79,8 @@ struct problem problem_of(enum err e) {
         return problem(409, "too many parked keys", "unpark one, or pause the queue");
     case ERR_DISK_FULL:
         return no_room("disk full", "there is no room on the disk for this; nothing has changed");
+    case ERR_MEMORY_FULL:
+        return no_room("memory full", "memory-max is reached; retry when the backlog is smaller");
     case ERR_IO:
     case ERR_CORRUPT:
     case ERR_LOCKED:

@@ -3,6 +3,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/setting.h"
+#include "base/system_memory.h"
 #include "log/log.h"
 
 #include <errno.h>
@@ -30,6 +31,7 @@ enum {
     SET_INFLIGHT_MAX,
     SET_REQUEST_TIMEOUT,
     SET_IDLE_TIMEOUT,
+    SET_MEMORY_MAX,
     SET_DATA_MAX_BYTES,
     SET_SUCCEEDED_MAX_PERCENT,
     SET_SEGMENT_BYTES,
@@ -138,6 +140,12 @@ static const struct setting own_rows[] = {
      .traits = SETTING_LIVE,
      .otherwise = "75",
      .help = "for an idle connection"},
+    {.name = "memory-max",
+     .value = "BYTES",
+     .id = SET_MEMORY_MAX,
+     .traits = SETTING_LIVE,
+     .otherwise = "60% of the cgroup limit or physical memory",
+     .help = "memory use at which new messages are refused; 0 = no limit"},
     {.name = "data-max-bytes",
      .value = "BYTES",
      .id = SET_DATA_MAX_BYTES,
@@ -239,6 +247,12 @@ static bool set_number(const char *text, int64_t low, int64_t high, unsigned *re
     return ok;
 }
 
+static bool set_memory_max(struct config *c, const char *text, struct trouble *t) {
+    return value_number(text, true, 0, INT64_MAX / 2, &c->memory_bytes_max, t) &&
+           (c->memory_bytes_max == 0 || c->memory_bytes_max >= LIMIT_MEMORY_MIN ||
+            trouble_say(t, "must be at least %dM, or 0 for no limit", LIMIT_MEMORY_MIN >> 20));
+}
+
 static bool set_durability(struct config *c, const char *text, struct trouble *t) {
     c->durability_none = strcmp(text, "none") == 0;
     return c->durability_none || strcmp(text, "sync") == 0 ||
@@ -288,6 +302,8 @@ static bool set_own(struct config *c, int id, const char *text, struct trouble *
         return set_log_level(c, text, t);
     case SET_LOG_FORMAT:
         return set_log_format(c, text, t);
+    case SET_MEMORY_MAX:
+        return set_memory_max(c, text, t);
     case SET_DATA_MAX_BYTES:
         return value_number(text, true, 0, INT64_MAX / 2, &c->data_bytes_max, t);
     case SET_SUCCEEDED_MAX_PERCENT:
@@ -387,6 +403,7 @@ static bool fill(struct config *c, struct fronts *fronts, struct trouble *t) {
         .token_name = "token",
         .log_level = LOG_LEVEL_INFO,
         .succeeded_percent = 10,
+        .memory_bytes_max = (int64_t)(system_memory_limit() / 100 * LIMIT_MEMORY_PERCENT),
         .limits = {.connections_max = LIMIT_CONNECTIONS,
                    .inflight_max = LIMIT_INFLIGHT,
                    .request_timeout_ms = LIMIT_REQUEST_TIMEOUT_MS,

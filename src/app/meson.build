@@ -8,6 +8,7 @@ core_sources += files(
   'fronts.c',
   'recover.c',
   'reload.c',
+  'resources.c',
   'restore.c',
   'serve.c',
 )

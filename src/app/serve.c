@@ -15,9 +15,11 @@
 #include "app/fronts.h"
 #include "app/recover.h"
 #include "app/reload.h"
+#include "app/resources.h"
 #include "base/clock.h"
 #include "base/limits.h"
 #include "base/notify.h"
+#include "engine/memory.h"
 #include "engine/queues.h"
 #include "engine/topology.h"
 #include "engine/upkeep.h"
@@ -35,7 +37,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #define BEGIN_ROOM (64 * 1024)
@@ -55,6 +56,7 @@ struct serve {
     struct cluster *cluster; /* NULL: it belongs to none */
     struct commits commits;
     struct fronts fronts;
+    struct resource_watch watch;
     struct tls_context *tls;
     struct loop_timer due, housekeeping, drain;
     int64_t turn_at;          /* the time of the last turn */
@@ -135,6 +137,8 @@ static void on_serving_turn(struct serve *v) {
     plan_due(v, now, due < v->trim_at ? due : v->trim_at);
     alerts_turn(v->service.alerts, now);
     history_turn(v->service.history, now);
+    if (engine_evict(v->service.engine))
+        loop_again(v->service.loop);
     if (engine_clean(v->service.engine))
         loop_again(v->service.loop);
     commits_turn(&v->commits, v->service.draining, v->service.is_streamed);
@@ -196,6 +200,7 @@ static void on_housekeeping(struct loop_timer *t) {
     if (v->cluster != NULL && !v->service.draining)
         look_at_nodes(v, full);
     look_at_clock(v);
+    resources_watch(&v->watch, &v->service);
     failures_turn(v->service.failures, loop_now(v->service.loop));
     if (v->is_serving && log_end(v->service.log) == v->end_seen)
         log_mark(v->service.log);
@@ -312,6 +317,7 @@ static void on_reloaded(struct reload *r) {
         log_limit(v->service.log, v->config->data_bytes_max);
     if (v->is_serving) {
         engine_keep_succeeded(v->service.engine, v->config->succeeded_percent);
+        resources_limit_memory(&v->service, v->config->memory_bytes_max);
         alerts_allow_private(v->service.alerts, v->config->alerts_private);
     }
     fronts_reload(&v->fronts, &r->fronts, v->tls);
@@ -428,6 +434,7 @@ static bool begin_serving(struct serve *v) {
         v->service.clock.now = engine_newest_change(v->service.engine);
     engine_came_back(v->service.engine, service_now(&v->service), 0);
     engine_keep_succeeded(v->service.engine, v->config->succeeded_percent);
+    resources_limit_memory(&v->service, v->config->memory_bytes_max);
     begin_engine(v, service_now(&v->service));
     v->service.alerts = alerts_new(&v->service, v->config->alerts_private);
     v->service.history = history_new(&v->service);
@@ -534,18 +541,6 @@ static void on_turn(void *ctx) {
         commits_turn(&v->commits, false, false); /* else with the look for room, once a second */
 }
 
-/* As many descriptors as there may be: connections need them, and so does each segment. */
-static void raise_descriptors(unsigned connections) {
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
-        return;
-    rlim_t want = (rlim_t)connections + 128;
-    limit.rlim_cur = limit.rlim_max;
-    if (setrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur < want)
-        log_warn("only %llu file descriptors: fewer connections than --connections-max",
-                 (unsigned long long)limit.rlim_cur);
-}
-
 static void init(struct serve *v) {
     v->service.test_clock = v->config->test_clock;
     v->service.limits = v->config->limits;
@@ -562,7 +557,7 @@ static void init(struct serve *v) {
     loop_timer_init(v->service.loop, &v->due, on_due);
     loop_timer_init(v->service.loop, &v->housekeeping, on_housekeeping);
     loop_timer_init(v->service.loop, &v->drain, on_drain);
-    raise_descriptors(v->config->limits.connections_max * v->fronts.count); /* each has so many */
+    resources_raise_descriptors(v->config->limits.connections_max * v->fronts.count);
 }
 
 static void release(struct serve *v) {

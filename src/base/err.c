@@ -60,6 +60,8 @@ const char *err_text(enum err e) {
         return "the queue that the letter came from is gone";
     case ERR_DISK_FULL:
         return "the disk is full";
+    case ERR_MEMORY_FULL:
+        return "the memory limit is reached";
     case ERR_IO:
         return "a file operation failed";
     case ERR_CORRUPT:

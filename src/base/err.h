@@ -34,8 +34,9 @@ enum err {
     ERR_NO_HOME,       /* the queue that the letter came from is gone */
 
     /* environment: nothing changed; may pass */
-    ERR_DISK_FULL, /* no room in the log for this kind of work */
-    ERR_IO,        /* a file call failed; errno says why */
+    ERR_DISK_FULL,   /* no room in the log for this kind of work */
+    ERR_MEMORY_FULL, /* memory-max is reached: no new messages */
+    ERR_IO,          /* a file call failed; errno says why */
 
     /* the log on disk */
     ERR_CORRUPT, /* bytes that were durable are not what was written */

@@ -70,6 +70,14 @@
 #define LIMIT_IDLE_TIMEOUT_MS 75000    /* an idle connection is closed */
 #define LIMIT_IMPORTS 4                /* of definitions, at work at once; 503 */
 
+/* Default of --memory-max, as a share of the system's limit; at it, new messages are refused */
+#define LIMIT_MEMORY_PERCENT 60
+#define LIMIT_MEMORY_MIN (4 * 1024 * 1024) /* of --memory-max itself; refused at start */
+/* All request bodies together, or a quarter of --memory-max if that is less; further ones wait */
+#define LIMIT_BODIES (256 * 1024 * 1024)
+#define LIMIT_BODY_UNRESERVED (32 * 1024)  /* a smaller request never waits for that budget */
+#define LIMIT_BODY_SMALL (2 * 1024 * 1024) /* a smaller request never waits behind larger ones */
+
 /* AMQP; LIMIT_CONNECTIONS holds for its connections, too: over it they are closed unheard */
 #define LIMIT_AMQP_HANDSHAKE_MS 10000 /* from the first byte to open-ok; then closed */
 #define LIMIT_AMQP_GRACE_MS 3000      /* for close-ok; then closed */

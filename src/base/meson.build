@@ -21,5 +21,6 @@ core_sources += files(
   'rng.c',
   'setting.c',
   'settings_file.c',
+  'system_memory.c',
   'timers.c',
 )

@@ -37,6 +37,11 @@ struct engine {
     } long_stories;
     /* Queues whose breakers turned, by number: the n-th since the start at (n % size). Memory alone. */
     uint64_t turned[BREAKERS_TURNED], turned_count;
+    struct memory_limit {
+        uint64_t capacity_bytes, evicted;
+        uint64_t sweep_position;          /* log_end when the current round of eviction began */
+        uint32_t sweep_queue, sweep_left; /* the queue visited last; queues left in the round */
+    } memory;
     /* Cleaning */
     bool cleaning;
     unsigned succeeded_percent; /* of the room, for succeeded messages */

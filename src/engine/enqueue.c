@@ -1,4 +1,5 @@
 #include "engine/engine_int.h"
+#include "engine/memory.h"
 
 #include <assert.h>
 
@@ -157,6 +158,10 @@ static bool is_known(const struct engine *e, int64_t now, const struct queue *q,
            key_find(&e->st, key_hash(q->number, m->idempotency_key), now) != 0;
 }
 
+static bool lacks_memory(const struct engine *e, const struct message_new *items) {
+    return !items[0].ignores_memory_max && engine_memory_is_full(e);
+}
+
 /* Only what is new can be in the way of a limit or a full disk. */
 static enum err may_accept(const struct engine *e, int64_t now, const struct queue *q,
                            const struct message_new *items, size_t n, size_t record_bytes) {
@@ -172,6 +177,8 @@ static enum err may_accept(const struct engine *e, int64_t now, const struct que
     enum intake intake = intake_of(q, messages, bytes);
     if (intake == INTAKE_REFUSES || intake == INTAKE_REFUSES_DEAD)
         return ERR_QUEUE_FULL;
+    if (lacks_memory(e, items))
+        return ERR_MEMORY_FULL;
     return log_has_room(e->log, LOG_USE_ACCEPT, record_bytes) ? OK : ERR_DISK_FULL;
 }
 
@@ -220,6 +227,8 @@ enum err engine_enqueue(struct engine *e, int64_t now, struct span queue,
         return ERR_TOO_LARGE;
 
     struct queue *q = queue_by_name(&e->st, queue);
+    if (!q && lacks_memory(e, items))
+        return ERR_MEMORY_FULL;
     size_t room = 0;
     if (q && q->policy.overflow == OVERFLOW_DEAD) {
         room = arrivals_room(e, now, q, items, n);

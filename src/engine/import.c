@@ -1,5 +1,6 @@
 /* Letters from elsewhere land as dead, with their story, all of a batch or none. */
 #include "engine/engine_int.h"
+#include "engine/memory.h"
 
 #include "model/fingerprint.h"
 
@@ -234,6 +235,8 @@ enum err engine_import(struct engine *e, int64_t now, struct span queue,
         return ERR_TOO_LARGE;
     if (!log_has_room(e->log, LOG_USE_ACCEPT, bytes))
         return ERR_DISK_FULL;
+    if (count > 0 && engine_memory_is_full(e))
+        return ERR_MEMORY_FULL;
     if (dry_run || count == 0)
         return OK;
     enum err err = need_queue(e, now, queue, LOG_USE_ACCEPT, &q);

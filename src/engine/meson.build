@@ -20,6 +20,7 @@ core_sources += files(
   'length.c',
   'letter_actions.c',
   'letter_search.c',
+  'memory.c',
   'park.c',
   'publish.c',
   'queues.c',

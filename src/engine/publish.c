@@ -1,5 +1,6 @@
 /* Publishing: an exchange finds the queues, and each gets the message as its settings allow. */
 #include "engine/engine_int.h"
+#include "engine/memory.h"
 
 #include "base/mem.h"
 
@@ -177,6 +178,8 @@ enum err engine_publish(struct engine *e, int64_t now, const struct publish *p,
     /* What dies on its arrival is written twice. */
     if (2 * one + LOG_DEATH_ROOM + LOG_STATE_ROOM > log_frame_bytes_max(e->log))
         return ERR_TOO_LARGE;
+    if (!p->is_admitted && !rest->queues && e->published.n > 0 && engine_memory_is_full(e))
+        return ERR_MEMORY_FULL;
     if (p->trial)
         return try_all(e, p, one, ret);
     if (p->rest && !rest->queues)

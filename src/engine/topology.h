@@ -171,6 +171,7 @@ struct publish {
     /* ERR_QUEUE_FULL, and nothing is done, when a queue would refuse it that somebody waits at: they may
      * take what fills it. */
     bool may_come_again;
+    bool is_admitted; /* its transaction passed the trial: ERR_MEMORY_FULL must not interrupt it */
     /* Not NULL: nothing is done, and the answer is what it would be. A queue that somebody waits at is
      * taken to have room. */
     struct publish_trial *trial;

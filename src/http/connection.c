@@ -16,10 +16,13 @@
  * H2 A request is consumed before its reply waits; nothing of it is kept, unless the handler does.
  * H3 `inflight` counts the connections that are HELD, WAITING or STREAMING; only WAITING ones have a `later`.
  * H4 After conn_close the connection is gone (closed() was called inside): every path from there
- *    returns without looking at it. */
+ *    returns without looking at it.
+ * H5 A request that has buffered more than LIMIT_BODY_UNRESERVED has a reservation until its memory is freed.
+ *    While the reservation waits, the connection is READING but paused. */
 #include "http/server.h"
 #include "http/stream.h"
 
+#include "base/limits.h"
 #include "base/mem.h"
 
 #include <assert.h>
@@ -50,6 +53,8 @@ struct connection {
     unsigned guest;    /* who has the request at work, or had the last one; 0: the handler */
     struct connection *next, **link; /* the server's */
     struct request_parser *parser;
+    struct reservation *reservation; /* H5; NULL: none */
+    enum budget_class body_class;
     enum phase phase;
     bool
         /* the first byte of a request has come: the request's deadline runs, not the idle one */
@@ -102,6 +107,50 @@ void connection_set_later(struct connection *k, struct later *l) {
 static void close_after_flush(struct connection *k, enum close_reason reason) {
     k->phase = PHASE_CLOSING;
     conn_close_after_flush(k->conn, reason);
+}
+
+/* -- the body budget ------------------------------------------------------------------------- */
+
+static bool waits_for_memory(const struct connection *k) {
+    return k->reservation != NULL && reservation_is_waiting(k->reservation);
+}
+
+static void on_reserved(void *ctx) {
+    struct connection *k = ctx;
+    conn_set_deadline(k->conn, k->server->limits.request_timeout_ms);
+    conn_resume(k->conn);
+}
+
+static enum budget_class classify_body(const struct connection *k, const struct request *r) {
+    const struct http_handler *handler = handler_of(k);
+    if (handler->is_from_consumer != NULL && handler->is_from_consumer(r))
+        return BUDGET_CONSUMER;
+    return r->is_chunked || request_parser_memory(k->parser) > LIMIT_BODY_SMALL ? BUDGET_LARGE
+                                                                                : BUDGET_SMALL;
+}
+
+static_assert(LIMIT_BODY_UNRESERVED >= LIMIT_HEAD, "the head is parsed before memory is reserved");
+
+static void reserve_body(struct connection *k) {
+    struct budget *budget = k->server->limits.bodies;
+    if (budget == NULL || conn_in(k->conn).n <= LIMIT_BODY_UNRESERVED)
+        return;
+    if (k->reservation == NULL) {
+        k->reservation = mem_alloc(sizeof *k->reservation);
+        *k->reservation = (struct reservation){
+            .budget = budget, .class = k->body_class, .granted = on_reserved, .ctx = k};
+    }
+    reservation_resize(k->reservation, request_parser_memory(k->parser));
+    if (waits_for_memory(k))
+        conn_pause(k->conn);
+}
+
+static void release_reservation(struct reservation **r) {
+    if (*r == NULL)
+        return;
+    reservation_resize(*r, 0);
+    free(*r);
+    *r = NULL;
 }
 
 /* -- replies --------------------------------------------------------------------------------- */
@@ -190,6 +239,9 @@ static void refuse(struct connection *k, struct reply *r, enum close_reason reas
     h->reply_counts[r->status / 100]++;
     reply_write(r, &k->options, &h->date, conn_out(k->conn));
     close_after_flush(k, reason);
+    if (k->reservation != NULL) /* now, because the connection lingers for seconds */
+        request_parser_reset(k->parser);
+    release_reservation(&k->reservation);
 }
 
 static void begin_refusal(struct connection *k, struct reply *r, unsigned status, const char *title,
@@ -254,7 +306,9 @@ bool connection_keep(struct connection *k, const struct request *r, struct kept_
     void *memory = conn_take(k->conn, r->bytes);
     if (memory == NULL)
         return false;
-    *ret_kept = (struct kept_request){.request = *r, .memory = memory, .parser = k->parser};
+    *ret_kept = (struct kept_request){
+        .request = *r, .memory = memory, .parser = k->parser, .reservation = k->reservation};
+    k->reservation = NULL;
     k->parser = request_parser_new(k->server->limits.body_bytes_max, &k->server->handler->wants);
     return true;
 }
@@ -262,6 +316,7 @@ bool connection_keep(struct connection *k, const struct request *r, struct kept_
 void kept_request_release(struct kept_request *r) {
     request_parser_free(r->parser);
     free(r->memory);
+    release_reservation(&r->reservation);
 }
 
 /* False: it is to come again in another turn, and was not consumed. */
@@ -282,8 +337,13 @@ static bool answer(struct connection *k, const struct request *request) {
     k->has_begun = outcome == OUTCOME_AGAIN;
     if (outcome == OUTCOME_AGAIN)
         return false;
+    void *input = NULL;
     if (k->parser == parser) { /* else it was kept */
-        conn_consume(k->conn, request->bytes);
+        /* A large buffer is freed with its reservation, even if a pipelined request follows in it. */
+        input = k->reservation != NULL ? conn_take(k->conn, request->bytes) : NULL;
+        if (input == NULL)
+            conn_consume(k->conn, request->bytes);
+        release_reservation(&k->reservation);
         request_parser_reset(k->parser);
     }
     if (outcome == OUTCOME_LATER) {
@@ -293,6 +353,7 @@ static bool answer(struct connection *k, const struct request *request) {
     } else {
         reply(k, &r);
     }
+    free(input);
     if (h->body.cap > KEEP_BYTES)
         buf_release(&h->body);
     return true;
@@ -310,6 +371,7 @@ static void look_at_head(struct connection *k, const struct request *request) {
     struct reply r;
     reply_init(&r, &k->server->body);
     choose_handler(k, request);
+    k->body_class = classify_body(k, request);
     if (!handler_of(k)->admits(connection_user(k), request, &r)) {
         refuse(k, &r, CLOSE_DONE);
     } else if (request->expects_continue) {
@@ -322,10 +384,13 @@ static void look_at_head(struct connection *k, const struct request *request) {
 static void wait_for_more(struct connection *k) {
     if (conn_is_ended(k->conn)) {
         close_after_flush(k, CLOSE_PEER);
-    } else if (!k->has_begun) {
+        return;
+    }
+    if (!k->has_begun) {
         k->has_begun = true;
         conn_set_deadline(k->conn, k->server->limits.request_timeout_ms);
     }
+    reserve_body(k);
 }
 
 /* Empty lines before a request are nothing (some clients end a body with one). */
@@ -356,7 +421,8 @@ static bool is_stalled(struct connection *k, struct span in) {
 /* Works on what has come in. */
 static void connection_run(struct connection *k) {
     for (int i = 0; i < REQUESTS_PER_TURN; i++) {
-        if (k->phase != PHASE_READING || conn_out_pending(k->conn) > CONN_OUT_HIGH)
+        if (k->phase != PHASE_READING || waits_for_memory(k) ||
+            conn_out_pending(k->conn) > CONN_OUT_HIGH)
             return;
         struct span in = next_input(k);
         if (in.n == 0) {
@@ -467,6 +533,8 @@ static void on_expired(struct conn *c) {
             conn_set_deadline(c, k->server->limits.idle_timeout_ms);
         return;
     }
+    if (k->phase == PHASE_STALLED) /* the request must still time out once reading resumes */
+        conn_set_deadline(c, k->server->limits.request_timeout_ms);
     if (k->phase != PHASE_READING)
         return; /* it is ours that takes long */
     if (!k->has_begun) {
@@ -474,7 +542,13 @@ static void on_expired(struct conn *c) {
         return;
     }
     struct reply r;
-    begin_refusal(k, &r, 408, "request timeout", "the request did not arrive whole in time");
+    if (waits_for_memory(k)) {
+        begin_refusal(k, &r, 503, "too many uploads",
+                      "other requests are using all memory for request bodies");
+        r.retry_after_s = 1;
+    } else {
+        begin_refusal(k, &r, 408, "request timeout", "the request did not arrive whole in time");
+    }
     refuse(k, &r, CLOSE_TIMEOUT);
 }
 
@@ -501,6 +575,7 @@ static void on_closed(struct conn *c, enum close_reason reason) {
     h->connection_count--;
     h->refused_count -= k->is_refused ? 1 : 0;
     request_parser_free(k->parser);
+    release_reservation(&k->reservation);
     buf_release(&k->held);
     buf_release(&k->body);
     free(k);

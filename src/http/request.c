@@ -327,6 +327,11 @@ void request_parser_reset(struct request_parser *p) {
     p->current = WANTED_COUNT;
 }
 
+size_t request_parser_memory(const struct request_parser *p) {
+    /* llhttp counts content_length down as the body arrives. */
+    return p->fed + (p->is_chunked ? p->chunks.n : (size_t)p->llhttp.content_length);
+}
+
 /* Gives llhttp what it has not seen, the head by itself so that its limit holds whatever follows.
  */
 static void feed(struct request_parser *p, struct span in) {
@@ -364,6 +369,7 @@ static void fill(const struct request_parser *p, struct request *ret) {
         .is_http_1_0 = p->is_http_1_0,
         .keep_alive = p->keep_alive,
         .has_length = p->has_length,
+        .is_chunked = p->is_chunked,
         .is_accepted = p->is_accepted,
         .authorization = header_value(p, WANTED_AUTHORIZATION),
         .host = header_value(p, WANTED_HOST),

@@ -41,9 +41,10 @@ struct request {
     bool keep_alive;       /* the client wants the connection to stay */
     bool expects_continue; /* the body comes when asked for (never with HTTP/1.0) */
     bool has_length;       /* Content-Length or chunks were given */
-    bool is_accepted;      /* Accept names the media type that was asked about */
-    struct span path;      /* as sent, percent-encoded; begins with '/' or is "*" */
-    struct span query;     /* as sent, without '?'; empty when there is none */
+    bool is_chunked;
+    bool is_accepted;  /* Accept names the media type that was asked about */
+    struct span path;  /* as sent, percent-encoded; begins with '/' or is "*" */
+    struct span query; /* as sent, without '?'; empty when there is none */
     /* header values; p is NULL when not given */
     struct span headers[REQUEST_HEADERS]; /* as request_wants names them */
     struct span authorization;
@@ -85,6 +86,10 @@ void request_parser_reset(struct request_parser *p);
  * for FAILED. */
 enum parsed request_parse(struct request_parser *p, struct span in, struct request *ret_request,
                           struct request_failure *ret_failure);
+
+/* The memory needed to receive the request whose head was parsed. The size of a chunked body is unknown:
+ * the result covers the input so far and its decoded copy, and grows. */
+size_t request_parser_memory(const struct request_parser *p);
 
 /* The most input a request can take: head, body, and the framing of its chunks. */
 size_t request_bytes_max(size_t body_bytes_max);

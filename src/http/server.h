@@ -5,6 +5,7 @@
 
 #include "http/request.h"
 #include "http/response.h"
+#include "net/budget.h"
 #include "net/conn.h"
 
 struct connection;
@@ -27,6 +28,8 @@ struct http_handler {
     /* Of a request only the head is here: is its body to come? False when the reply is set, which is the
      * connection's last. */
     bool (*admits)(void *user, const struct request *r, struct reply *reply);
+    /* True for the head of a request that settles messages: its body never waits behind uploads. May be NULL. */
+    bool (*is_from_consumer)(const struct request *r);
     /* The reply is an empty 200 at first. The request ends with the call (but connection_keep). */
     enum outcome (*handle)(void *user, const struct request *r, struct reply *reply);
     /* Words what the server itself has to refuse; the detail is one sentence without a period. */
@@ -47,6 +50,7 @@ struct http_guest {
 
 struct http_limits {
     size_t body_bytes_max; /* of a request */
+    struct budget *bodies; /* NULL: the total size of bodies has no limit */
     unsigned connections_max;
     int64_t request_timeout_ms, idle_timeout_ms;
 };
@@ -108,6 +112,7 @@ struct kept_request {
     struct request request;
     void *memory; /* where it lies */
     struct request_parser *parser;
+    struct reservation *reservation;
 };
 /* Within `handle`: hands the request over, unmoved. False when its memory is shared with others, as that
  * of a small one is. */

@@ -98,8 +98,9 @@ struct message_new {
     struct span idempotency_key;
     uint8_t max_retries; /* 0 = the queue's */
     uint8_t priority;
-    int64_t delay_ms; /* -1 = the queue's */
-    int64_t ttl_ms;   /* -1 = the queue's, 0 = none */
+    int64_t delay_ms;        /* -1 = the queue's */
+    int64_t ttl_ms;          /* -1 = the queue's, 0 = none */
+    bool ignores_memory_max; /* an alert, which is needed most when a backlog fills the memory */
 };
 
 /* The terms of conservation that are totals: of one queue, or of all queues that were deleted. */

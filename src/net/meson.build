@@ -1,4 +1,5 @@
 core_sources += files(
+  'budget.c',
   'conn.c',
   'conn_out.c',
   'destination.c',

@@ -13,6 +13,7 @@
 #pragma once
 
 #include "base/clock.h"
+#include "net/budget.h"
 #include "service/barrier.h"
 #include "service/subscribers.h"
 #include "service/workers.h"
@@ -59,8 +60,10 @@ struct service {
     struct failures *failures;           /* for the log */
     const struct cluster_calls *cluster; /* NULL: it belongs to none */
     struct service_limits limits;
-    const char *data;       /* its directory */
-    int64_t data_bytes_max; /* 0: the disk decides */
+    struct budget bodies;           /* memory for the request bodies of all protocols */
+    int64_t certificate_expires_at; /* 0: no TLS */
+    const char *data;               /* its directory */
+    int64_t data_bytes_max;         /* 0: the disk decides */
     struct identities *identities;
     const struct settings *settings; /* what the server was told */
     bool is_open;                    /* no token, and other machines can reach it */

@@ -88,6 +88,7 @@ enum fault fault_of(enum err e) {
     case ERR_TOO_MANY_JOBS:
         return FAULT_OVER_LIMIT;
     case ERR_DISK_FULL:
+    case ERR_MEMORY_FULL:
         return FAULT_UNAVAILABLE;
     case ERR_INVALID:
     case ERR_TOO_LARGE:

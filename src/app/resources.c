@@ -1,0 +1,47 @@
+#include "app/resources.h"
+
+#include "base/limits.h"
+#include "base/logging.h"
+#include "engine/memory.h"
+
+#include <sys/resource.h>
+
+enum {
+    OTHER_DESCRIPTORS = 128, /* segments, listeners */
+    RECOVERED_PERCENT = 95, /* below 100, so that a server at its limit does not log every second */
+};
+
+void resources_limit_memory(struct service *s, int64_t bytes_max) {
+    int64_t bodies = bytes_max > 0 && bytes_max / 4 < LIMIT_BODIES ? bytes_max / 4 : LIMIT_BODIES;
+    budget_set_max(&s->bodies, (size_t)bodies);
+    engine_limit_memory(s->engine, bytes_max > 0 ? (uint64_t)(bytes_max - bodies) : 0);
+}
+
+void resources_raise_descriptors(unsigned connections) {
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
+        return;
+    limit.rlim_cur = limit.rlim_max;
+    if (setrlimit(RLIMIT_NOFILE, &limit) != 0 ||
+        limit.rlim_cur < (rlim_t)connections + OTHER_DESCRIPTORS)
+        log_warn("only %llu file descriptors: fewer connections than --connections-max",
+                 (unsigned long long)limit.rlim_cur);
+}
+
+static void watch_memory(struct resource_watch *w, const struct engine *e) {
+    const struct engine_memory m = engine_memory(e);
+    bool has_recovered =
+        m.capacity_bytes == 0 || m.used_bytes < m.capacity_bytes / 100 * RECOVERED_PERCENT;
+    if (!w->is_memory_full && engine_memory_is_full(e)) {
+        w->is_memory_full = true;
+        log_warn(
+            "memory-max is reached: new messages are refused until consumers reduce the backlog");
+    } else if (w->is_memory_full && has_recovered) {
+        w->is_memory_full = false;
+        log_info("memory use is below memory-max again: new messages are accepted");
+    }
+}
+
+void resources_watch(struct resource_watch *w, const struct service *s) {
+    watch_memory(w, s->engine);
+}

@@ -1,0 +1,17 @@
+/* The server's memory, file descriptors and certificate: applies their limits, and logs when one runs out.
+ * Loop thread. */
+#pragma once
+
+#include "service/service.h"
+
+/* Divides memory-max (0: no limit) between request bodies and the engine. */
+void resources_limit_memory(struct service *s, int64_t bytes_max);
+/* Raises the limit on file descriptors as far as allowed, and warns if that is too low. */
+void resources_raise_descriptors(unsigned connections);
+
+struct resource_watch {
+    bool is_memory_full;
+};
+
+/* Call once a second. */
+void resources_watch(struct resource_watch *w, const struct service *s);

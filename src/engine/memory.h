@@ -1,0 +1,23 @@
+/* The engine's memory limit. At the limit, new messages are refused with ERR_MEMORY_FULL and every other
+ * operation continues. Usage is computed from the state, not measured: docs/decisions/0039-memory.md.
+ * Loop thread. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct engine;
+
+struct engine_memory {
+    uint64_t used_bytes;
+    uint64_t capacity_bytes; /* 0: no limit */
+    uint64_t evicted;        /* messages removed by engine_evict since the start */
+};
+
+struct engine_memory engine_memory(const struct engine *e);
+bool engine_memory_is_full(const struct engine *e);
+void engine_limit_memory(struct engine *e, uint64_t capacity_bytes);
+
+/* Near the limit, removes finished messages before their retention ends: succeeded ones, then discarded
+ * ones. Does a bounded amount of work, and returns true when it should be called again at once. */
+bool engine_evict(struct engine *e);
