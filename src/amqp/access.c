@@ -10,6 +10,19 @@ bool access_open(struct session *s, struct span vhost) {
     return identity_rights(s->amqp->service->identities, span_str(s->user), vhost, &s->rights);
 }
 
+/* Closes each channel that consumes from a queue which the user may no longer read. */
+static void recheck_consumers(struct session *s) {
+    for (uint32_t i = 0; i < s->channel_cap; i++) {
+        struct channel *c = s->channels[i];
+        for (struct consumer *k = c != NULL ? c->consumers : NULL; k != NULL; k = k->next) {
+            struct span vhost, name;
+            scope_split(k->queue->name, &vhost, &name);
+            if (!access_queue(c, RIGHT_READ, name, AMQP_BASIC_CONSUME_METHOD))
+                break; /* closing the channel freed its consumers */
+        }
+    }
+}
+
 void access_renew(struct session *s) {
     const struct identities *who = s->amqp->service->identities;
     uint8_t text[SCOPE_VHOST_BYTES];
@@ -26,6 +39,8 @@ void access_renew(struct session *s) {
     else if (s->phase == OPEN && !access_open(s, vhost))
         session_fail(s, CODE_CONNECTION_FORCED, 0, "access to vhost '%.*s' refused for user '%s'",
                      TEXT(vhost), s->user);
+    else
+        recheck_consumers(s);
 }
 
 static bool check(struct channel *c, enum right right, const char *kind, struct span name,

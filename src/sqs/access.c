@@ -77,6 +77,7 @@ static bool check(struct call *c, const char *wrong, const struct signature *s) 
     bool is_head = c->request->bytes == 0; /* the body is yet to come */
     if (!is_in_time(c, s) || (!is_head && !is_right(c, s, key)))
         return false;
+    c->key = key;
     c->user = key->user;
     return true;
 }
@@ -93,29 +94,6 @@ bool access_is_signed(struct call *c) {
 
 /* -- what may they do? --------------------------------------------------------------------------- */
 
-/* The same as for AMQP: writing is sending, reading is all work on messages, the rest changes queues. */
-static enum right right_of(const char *operation) {
-    static const struct {
-        const char *begin;
-        enum right right;
-    } rights[] = {
-        {"SendMessage", RIGHT_WRITE},
-        {"ReceiveMessage", RIGHT_READ},
-        {"DeleteMessage", RIGHT_READ},
-        {"ChangeMessageVisibility", RIGHT_READ},
-        {"PurgeQueue", RIGHT_READ},
-        {"StartMessageMoveTask", RIGHT_READ},
-        {"Get", RIGHT_ANY},
-        {"List", RIGHT_ANY},
-        {"CancelMessageMoveTask", RIGHT_ANY}, /* it looks whose task it is */
-    };
-    for (size_t i = 0; i < sizeof rights / sizeof rights[0]; i++) {
-        if (strncmp(operation, rights[i].begin, strlen(rights[i].begin)) == 0)
-            return rights[i].right;
-    }
-    return RIGHT_CONFIGURE;
-}
-
 bool access_allows(const struct call *c, enum right right, struct span queue) {
     struct identities *who = c->service->identities;
     uint8_t text[SCOPE_VHOST_BYTES];
@@ -128,22 +106,50 @@ bool access_allows(const struct call *c, enum right right, struct span queue) {
            rights_allow(who, rights, right, name);
 }
 
-/* Of operations without a QueueUrl; p is NULL when it names none. */
-static struct span queue_named(const struct call *c) {
-    const struct json *name = member(c->in, "QueueName"), *arn = member(c->in, "SourceArn");
-    struct span queue = json_is(name, JSON_STRING) ? json_string(name) : span_of(NULL, 0);
-    if (queue.p == NULL && json_is(arn, JSON_STRING))
-        (void)queue_of_arn(json_string(arn), &queue);
-    return queue;
+bool access_is_restricted(const struct call *c) {
+    const struct rights *rights;
+    return c->user.p != NULL &&
+           (!identity_rights(c->service->identities, c->user, span_str("/"), &rights) ||
+            rights != NULL);
 }
 
-bool access_is_granted(struct call *c) {
-    struct span queue = c->operation->has_queue ? c->queue_name : queue_named(c);
-    enum right right = right_of(c->operation->name);
-    /* Who lists all sees what they may use. */
-    if ((queue.p == NULL && right == RIGHT_ANY) || access_allows(c, right, queue))
-        return true;
-    return call_fail(c, FAULT_ACCESS_DENIED,
-                     "User: %.*s is not authorized to perform: sqs:%s on resource: %.*s",
-                     SPAN_ARGS(c->user), c->operation->name, SPAN_ARGS(queue));
+static bool is_exclusive(const struct call *c, struct span queue) {
+    struct queue_amqp_view view;
+    return engine_queue_amqp(c->service->engine, queue, &view) == OK && view.exclusive;
+}
+
+bool access_require(struct call *c, enum right right, struct span queue) {
+    if (!access_allows(c, right, queue))
+        return call_fail(c, FAULT_ACCESS_DENIED,
+                         "User: %.*s is not authorized to perform: sqs:%s on resource: %.*s",
+                         SPAN_ARGS(c->user), c->operation->name, SPAN_ARGS(queue));
+    /* Any client may send to an exclusive queue: that is how replies reach its owner. */
+    if (!(right & RIGHT_WRITE) && is_exclusive(c, queue))
+        return call_fail(c, FAULT_ACCESS_DENIED,
+                         "The queue %.*s is exclusive to an AMQP connection.", SPAN_ARGS(queue));
+    return true;
+}
+
+/* -- long polls ---------------------------------------------------------------------------------- */
+
+static struct span secret_of(const struct call *c) {
+    return c->key != NULL ? c->key->secret : span_str(c->service->identities->token);
+}
+
+void access_save(const struct call *c, struct credential *ret) {
+    *ret = (struct credential){.secret_hash = hash64(secret_of(c), 0)};
+    if (c->key != NULL) {
+        memcpy(ret->key_id, c->key->id.p, c->key->id.n);
+        ret->key_id_bytes = c->key->id.n;
+    }
+}
+
+bool access_recheck(struct call *c, const struct credential *saved) {
+    c->key = sqs_settings_key(c->sqs->settings, span_of(saved->key_id, saved->key_id_bytes));
+    c->user = c->key != NULL ? c->key->user : span_of(NULL, 0);
+    struct span secret = secret_of(c);
+    if ((access_has_keys(c->sqs) && c->key == NULL) ||
+        (secret.n > 0 && hash64(secret, 0) != saved->secret_hash))
+        return call_fail(c, FAULT_INVALID_TOKEN, NULL);
+    return access_require(c, c->operation->right, c->queue_name);
 }

@@ -4,6 +4,7 @@
 
 #include "service/identity.h"
 #include "sqs/call.h"
+#include "sqs/settings.h"
 
 bool access_has_keys(const struct sqs *s);
 /* With keys: true when one of them signed the request, and c->user is set; else the call failed. Of a head whose body
@@ -12,5 +13,18 @@ bool access_is_signed(struct call *c);
 
 /* The user has a right to do (one of) that with the queue. */
 bool access_allows(const struct call *c, enum right right, struct span queue);
-/* The same of what the operation does, with the queues that the request names; else the call failed. */
-bool access_is_granted(struct call *c);
+/* Fails the call with AccessDenied unless the user has the right. Pass the name that goes to the engine, never a
+ * request member, and check before reporting whether the queue exists. */
+bool access_require(struct call *c, enum right right, struct span queue) MUST_CHECK;
+/* True when permissions limit the user to some queues. */
+bool access_is_restricted(const struct call *c);
+
+/* Identifies the key or token of a request that may outlive the settings which authenticated it. */
+struct credential {
+    uint8_t key_id[SQS_KEY_ID_MAX];
+    size_t key_id_bytes;
+    uint64_t secret_hash;
+};
+void access_save(const struct call *c, struct credential *ret);
+/* Authenticates and authorizes a waiting call against the current settings. False: the call failed. */
+bool access_recheck(struct call *c, const struct credential *saved) MUST_CHECK;

@@ -17,6 +17,7 @@
 #define SQS_NAMESPACE "http://queue.amazonaws.com/doc/2012-11-05/"
 
 struct operation;
+struct access_key;   /* sqs/settings.h */
 struct sqs_settings; /* sqs/settings.h */
 
 /* The front end of one server. */
@@ -35,6 +36,13 @@ struct sqs {
     struct buf texts;      /* that operations put together */
 };
 
+/* The state of a request that takes several loop iterations (comes_again). Zeroed before its first step. */
+struct progress {
+    struct purge purge;
+    struct list origins; /* StartMessageMoveTask: the messages whose destinations are authorized, */
+    uint64_t fence;      /* and the newest dead letter when that check began */
+};
+
 struct call {
     struct sqs *sqs;
     struct service *service;
@@ -47,11 +55,12 @@ struct call {
     int64_t now;
     struct span target; /* X-Amz-Target; p NULL: it comes as a form, and is answered in XML */
     bool is_xml;
-    bool waits;          /* something replies later, with call_complete */
-    bool comes_again;    /* not all was done: the same request is to come in another turn */
-    struct purge *purge; /* of its connection: what was begun; zeros at first */
+    bool waits;       /* something replies later, with call_complete */
+    bool comes_again; /* not all was done: the same request is to come in another turn */
+    struct progress *progress;
     enum fault fault;
     struct span region;
+    const struct access_key *key; /* that signed the request, or NULL; valid until a reload */
     struct span user; /* whose key signed it; p NULL: nobody had to. While the request is at work */
     struct queue_view
         queue;    /* that QueueUrl names, for operations that need one; before the next verb */

@@ -23,7 +23,7 @@ struct caller {
     struct barrier_waiter commit; /* first. Holds a reply back */
     struct sqs *sqs;
     struct connection *connection;
-    struct purge purge;
+    struct progress progress;
 };
 
 static void on_commit(struct barrier_waiter *w) {
@@ -114,7 +114,7 @@ static void begin(struct call *c, struct caller *caller, const struct request *r
                        .service = caller->sqs->service,
                        .connection = caller->connection,
                        .request = r,
-                       .purge = &caller->purge,
+                       .progress = &caller->progress,
                        .now = service_now(caller->sqs->service),
                        .region = region_of(caller->sqs->settings, r)};
     buf_clear(&caller->sqs->message);
@@ -134,6 +134,8 @@ static bool find_queue(struct call *c) {
     if (!queue_of_url(url, &c->sqs->name))
         return call_fail(c, FAULT_QUEUE_DOES_NOT_EXIST, NULL);
     c->queue_name = buf_span(&c->sqs->name);
+    if (!access_require(c, c->operation->right, c->queue_name))
+        return false;
     c->comes_again = !engine_queue_is_free(c->service->engine, c->queue_name);
     enum err e = engine_queue_brief(c->service->engine, c->queue_name, &c->queue);
     c->is_fifo = e == OK && queue_is_fifo(&c->queue);
@@ -145,7 +147,7 @@ static void run(struct call *c, struct buf *body) {
     if (is_short(c) && is_allowed(c) && is_at_work(c) && wire_read(c, &c->tree)) {
         c->in = c->tree;
         wire_begin(c, body);
-        if ((!c->operation->has_queue || find_queue(c)) && !c->comes_again && access_is_granted(c))
+        if ((!c->operation->has_queue || find_queue(c)) && !c->comes_again)
             c->operation->run(c);
     }
     json_free(c->tree);
@@ -195,7 +197,7 @@ static enum outcome handle(void *user, const struct request *r, struct reply *re
     run(&c, reply->body);
     if (c.comes_again)
         return OUTCOME_AGAIN;
-    caller->purge = (struct purge){0};
+    caller->progress = (struct progress){0};
     caller->sqs->requests++;
     if (!c.waits)
         call_complete(&c, reply);

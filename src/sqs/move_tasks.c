@@ -14,8 +14,9 @@ enum { RATE_MOST = 500, RESULTS_MOST = 10 };
 
 /* -- queues by their ARN ------------------------------------------------------------------------- */
 
-/* The queue that a member names; false: the call failed. */
-static bool find_queue(struct call *c, const char *name, struct span arn, struct queue_view *ret) {
+/* Resolves and authorizes the queue of an ARN. False: the call failed. */
+static bool find_queue(struct call *c, const char *name, struct span arn, enum right right,
+                       struct queue_view *ret) {
     struct span queue;
     if (!queue_of_arn(arn, &queue)) {
         call_fail(c, FAULT_INVALID_PARAMETER,
@@ -24,6 +25,8 @@ static bool find_queue(struct call *c, const char *name, struct span arn, struct
                   name);
         return false;
     }
+    if (!access_require(c, right, queue))
+        return false;
     if (engine_queue_brief(c->service->engine, queue, ret) == OK && ret->deleted_at == 0)
         return true;
     call_fail(c, FAULT_RESOURCE_NOT_FOUND,
@@ -132,7 +135,7 @@ static bool read_rate(struct call *c, int64_t *ret) {
 
 static bool check_destination(struct call *c, struct span arn, const struct queue_view *source,
                               struct queue_view *ret) {
-    if (!find_queue(c, "DestinationArn", arn, ret))
+    if (!find_queue(c, "DestinationArn", arn, RIGHT_WRITE, ret))
         return false;
     if (span_equal(ret->name, source->name))
         return call_fail(c, FAULT_INVALID_PARAMETER,
@@ -140,8 +143,6 @@ static bool check_destination(struct call *c, struct span arn, const struct queu
     if (queue_is_fifo(ret) != queue_is_fifo(source))
         return call_fail(c, FAULT_INVALID_PARAMETER,
                          "The source queue and destination queue must be of the same queue type.");
-    if (!access_allows(c, RIGHT_WRITE, ret->name))
-        return call_fail(c, FAULT_ACCESS_DENIED, NULL);
     return true;
 }
 
@@ -151,7 +152,7 @@ static bool check(struct call *c, struct job_new *job) {
     int64_t rate;
     if (!member_needed(c, c->in, "SourceArn", &source_arn) ||
         !member_text(c, c->in, "DestinationArn", &arn) || !read_rate(c, &rate) ||
-        !find_queue(c, "SourceArn", source_arn, &source))
+        !find_queue(c, "SourceArn", source_arn, c->operation->right, &source))
         return false;
     struct sources sources = {.call = c};
     const struct queue_range range = {.target = source.name};
@@ -173,6 +174,39 @@ static bool check(struct call *c, struct job_new *job) {
                      "source queue arn at a given time.");
 }
 
+/* Without a destination each letter returns to its first queue, which need not be a current source: it may have had
+ * another policy, or have reached this queue through an exchange or another dead-letter queue. Checks a bounded number
+ * of messages a step, including those in flight, and limits the job to letters that existed at the first step. False:
+ * the call failed, or comes again. */
+static bool authorize_origins(struct call *c, struct job_new *job) {
+    struct engine *e = c->service->engine;
+    struct progress *p = c->progress;
+    if (p->origins.passed == 0)
+        p->fence = engine_fence(e);
+    job->has_fence = true;
+    job->fence = p->fence;
+    p->origins.state = -1;
+    for (size_t reads = 0, bytes = 0; reads < LIMIT_JOB_READS && bytes < LIMIT_WALK_BYTES;
+         reads++) {
+        struct message_view m;
+        uint64_t id;
+        size_t n = 0;
+        p->origins.limit = 1;
+        if (!engine_list_some(e, job->queue, &p->origins, &id, &n))
+            break;
+        if (n == 0)
+            return true;
+        if (!call_check(c, engine_message_in_parts(e, job->queue, id, &m, NULL)))
+            return false;
+        if (m.state != STATE_SUCCEEDED && m.origin.n > 0 &&
+            !access_require(c, RIGHT_WRITE, m.origin))
+            return false;
+        bytes += m.payload.n + m.headers.n;
+    }
+    c->comes_again = true;
+    return false;
+}
+
 /* What failed keeps its letters for whoever goes on with it: that is the new one. */
 static void end_failed(struct call *c, struct span source) {
     const struct job_change change = {.has_state = true, .state = JOB_CANCELLED};
@@ -192,7 +226,7 @@ void start_message_move_task(struct call *c) {
                           .act = call_act(c)};
     struct job_view view;
     uint32_t number;
-    if (!check(c, &job))
+    if (!check(c, &job) || (job.home && access_is_restricted(c) && !authorize_origins(c, &job)))
         return;
     end_failed(c, job.queue);
     if (call_check(c, engine_job_start(c->service->engine, c->now, &job, &number)) &&
@@ -249,7 +283,7 @@ void list_message_move_tasks(struct call *c) {
     if (!member_needed(c, c->in, "SourceArn", &arn) ||
         !member_number(c, c->in, "MaxResults", 1, RESULTS_MOST, 1,
                        "MaxResults must be an integer between 1 and 10.", &most) ||
-        !find_queue(c, "SourceArn", arn, &source))
+        !find_queue(c, "SourceArn", arn, c->operation->right, &source))
         return;
     struct search s = {.call = c, .source = source.name, .most = (size_t)most};
     answer_list(&c->out, "Results", "ListMessageMoveTasksResultEntry");
@@ -272,10 +306,8 @@ static bool cancel(struct call *c, struct span id, struct span arn) {
     struct engine *e = c->service->engine;
     struct queue_view source;
     struct job_view view;
-    if (!find_queue(c, "SourceArn", arn, &source))
+    if (!find_queue(c, "SourceArn", arn, c->operation->right, &source))
         return false;
-    if (!access_allows(c, RIGHT_READ, source.name))
-        return call_fail(c, FAULT_ACCESS_DENIED, NULL);
     struct search s = {.source = source.name, .id = id};
     engine_jobs(e, c->now, JOB_REDRIVE, 0, find_by_id, &s);
     if (s.number == 0 || engine_job(e, c->now, s.number, &view) != OK)

@@ -1,11 +1,15 @@
 /* The table of operations. */
 #pragma once
 
+#include "service/identity.h"
 #include "sqs/call.h"
 
 struct operation {
     const char *name;
     void (*run)(struct call *c);
+    /* Required on the operation's queue. The handler checks the queue of QueueUrl; an operation calls
+     * access_require for every queue that it resolves itself. */
+    enum right right;
     bool has_queue;    /* it needs a QueueUrl, and that there is such a queue */
     bool has_result;   /* else the reply has no body in JSON */
     const char *space; /* of its XML, when it is another service's; or NULL */

@@ -75,7 +75,8 @@ void create_queue(struct call *c) {
     if (!member_text(c, c->in, "QueueName", &name) ||
         !member_map(c, c->in, "Attributes", &attributes) ||
         !member_map(c, c->in, member(c->in, "tags") != NULL ? "tags" : "Tags", &tags) ||
-        !fifo_check_name(c, name, attributes, &is_fifo))
+        !fifo_check_name(c, name, attributes, &is_fifo) ||
+        !access_require(c, c->operation->right, name))
         return;
     c->queue_name = name;
     if (!engine_queue_is_free(c->service->engine, name)) {
@@ -208,7 +209,8 @@ void get_queue_attributes(struct call *c) {
 
 void get_queue_url(struct call *c) {
     struct span name;
-    if (!member_needed(c, c->in, "QueueName", &name))
+    if (!member_needed(c, c->in, "QueueName", &name) ||
+        !access_require(c, c->operation->right, name))
         return;
     if (engine_queue_brief(c->service->engine, name, &c->queue) != OK || c->queue.deleted_at != 0)
         call_fail(c, FAULT_QUEUE_DOES_NOT_EXIST, NULL);
@@ -293,8 +295,9 @@ void delete_queue(struct call *c) {
 }
 
 void purge_queue(struct call *c) {
-    c->purge->takes_all = true;
-    if (!call_check(c, engine_queue_purge_some(c->service->engine, c->queue_name, c->purge)))
+    c->progress->purge.takes_all = true;
+    if (!call_check(
+            c, engine_queue_purge_some(c->service->engine, c->queue_name, &c->progress->purge)))
         return;
-    c->comes_again = !c->purge->is_over;
+    c->comes_again = !c->progress->purge.is_over;
 }

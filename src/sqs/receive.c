@@ -1,4 +1,5 @@
 /* ReceiveMessage: what there is at once, or, when there is nothing, what comes within its time (struct waiter). */
+#include "sqs/access.h"
 #include "sqs/attributes.h"
 #include "sqs/bindings.h"
 #include "sqs/fifo.h"
@@ -245,6 +246,7 @@ struct waiter {
     struct later later;
     struct subscriber subscriber;
     struct call call; /* without its request */
+    struct credential credential;
     struct receive receive;
     struct json *in; /* its names are here */
     uint8_t region[SQS_REGION_MAX], queue[LIMIT_QUEUE_NAME];
@@ -268,7 +270,7 @@ static bool answer(struct waiter *w, bool is_over) {
     reply_init(&r, &c->sqs->later_body);
     wire_begin(c, r.body);
     view_again(c);
-    if (!is_over && !take(c, &w->receive))
+    if (access_recheck(c, &w->credential) && !is_over && !take(c, &w->receive))
         return false;
     struct call done = *c;
     uint8_t region[SQS_REGION_MAX];
@@ -318,7 +320,7 @@ static void wait(struct call *c, const struct receive *r) {
     w->call = *c;
     w->call.request = NULL;
     w->call.in = NULL;
-    w->call.user = span_of(NULL, 0); /* the settings that name it may change meanwhile */
+    access_save(c, &w->credential);
     memcpy(w->region, c->region.p, c->region.n);
     memcpy(w->queue, c->queue_name.p, c->queue_name.n);
     w->call.region = span_of(w->region, c->region.n);

@@ -86,13 +86,15 @@ bool redrive_policy_set(struct call *c, struct profile *p, struct span text) {
     struct span target = span_str("");
     if (!read_policy(c, p, text, &receives, &target))
         return false;
+    /* A new target takes messages out of this queue, which the configure right alone does not allow. */
+    if (!access_require(c, RIGHT_WRITE, target) ||
+        (!span_equal(target, p->texts.target) && !access_require(c, RIGHT_READ, c->queue_name)))
+        return false;
     struct queue_view q;
     if (engine_queue_brief(c->service->engine, target, &q) != OK || q.deleted_at != 0)
         return refuse(c, text, "Dead letter target does not exist.");
     if (queue_is_fifo(&q) != profile_is_fifo(p))
         return refuse(c, text, "Dead-letter queue must be same type of queue as the source..");
-    if (!access_allows(c, RIGHT_WRITE, target))
-        return refuse(c, text, "You are not allowed to write to the dead-letter target.");
     if (!policy_admits(q.texts, c->queue_name))
         return refuse(c, text,
                       "The dead-letter queue's RedriveAllowPolicy does not allow this "
