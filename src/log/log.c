@@ -34,6 +34,7 @@
 #include <stdlib.h>
 
 #define CHUNK_BYTES ((size_t)512 * 1024)
+#define MERGED_FRAME_BYTES ((size_t)32 * 1024)
 #define RECENT_CHUNKS_MAX 8
 
 void log_segment_name(char out[static LOG_NAME_BYTES], uint64_t number) {
@@ -119,36 +120,6 @@ static void chunks_recycle(struct log *log) {
     log->taken = (struct chunk_list){0};
 }
 
-/* -- room ------------------------------------------------------------------------------------ */
-
-static uint64_t room_end(const struct log *log) {
-    return atomic_load_explicit(&log->room_end, memory_order_acquire);
-}
-
-bool log_has_room(const struct log *log, enum log_use use, size_t bytes) {
-    uint64_t reserve = 0;
-    switch (use) {
-    case LOG_USE_ACCEPT:
-        reserve = log->segment_bytes * 9 / 4; /* settling goes on for a segment more */
-        if (bytes < log->segment_bytes / 2)
-            bytes = log->segment_bytes / 2;
-        break;
-    case LOG_USE_SETTLE:
-        reserve = log->segment_bytes * 5 / 4; /* the cleaner may have to carry a whole segment */
-        break;
-    case LOG_USE_CLEAN:
-        break;
-    }
-    /* Rolling over may leave a frame's worth unused at the end of each segment. */
-    uint64_t need = log->end + bytes + FRAME_HEADER_BYTES * 2 + SEGMENT_HEADER_BYTES;
-    return need + reserve <= room_end(log);
-}
-
-uint64_t log_room(const struct log *log) {
-    uint64_t end = room_end(log);
-    return end > log->end ? end - log->end : 0;
-}
-
 /* -- appending ------------------------------------------------------------------------------- */
 
 size_t log_frame_bytes_max(const struct log *log) {
@@ -215,9 +186,30 @@ static void make_room(struct log *log, size_t bytes) {
         begin_segment(log);
 }
 
+/* Reopens the previous frame if it may take `bytes` more. Messages that were written as one batch would
+ * otherwise grow by a frame header each when compaction copies them. */
+static bool frame_reopen(struct log *log, size_t bytes) {
+    if (!log->merge_from || log->merge_from == log->end)
+        return false;
+    struct chunk *c = log->filling.last;
+    size_t before = FRAME_HEADER_BYTES + le_get32(log->frame_before + 4);
+    if (before + bytes > MERGED_FRAME_BYTES || c->cap - c->n < bytes ||
+        offset_of(log, log->end) + bytes + FRAME_HEADER_BYTES > log->segment_bytes)
+        return false;
+    assert(log->frame_before + before == c->p + c->n);
+    c->n -= before;
+    log->end -= before;
+    log->stats.frames--;
+    log->frame = log->frame_before;
+    log->frame_bytes_max = before + bytes;
+    return true;
+}
+
 void log_frame_begin(struct log *log, size_t bytes_max) {
     assert(!log->frame);
     assert(bytes_max <= log_frame_bytes_max(log));
+    if (frame_reopen(log, bytes_max))
+        return;
     size_t bytes = FRAME_HEADER_BYTES + bytes_max;
     make_room(log, bytes);
     struct chunk *c = chunk_for(log, bytes);
@@ -294,6 +286,11 @@ void log_mark(struct log *log) {
     make_room(log, FRAME_HEADER_BYTES);
     append_bare_frame(log, FRAME_MARK);
     log->unmarked = false;
+}
+
+void log_roll(struct log *log) {
+    make_room(log, offset_of(log, log->end) > 0 ? (size_t)log->segment_bytes : 0);
+    append_bare_frame(log, FRAME_MARK);
 }
 
 void log_look_for_room(struct log *log) {
@@ -460,6 +457,9 @@ bool log_batch_take(struct log *log) {
     log->taken_end = log->end;
     log->batch_begin = log->durable;
     log->batch_segment = log->segments.items[log->segments.count - 1];
+    log->batch_drops = log->dropping.count > 0;
+    log->spares_wanted = log_spares_wanted(log);
+    log->may_exceed_limit = log->is_stalled;
     log->batch_out = true;
     return true;
 }
@@ -605,40 +605,6 @@ void log_batch_done(struct log *log) {
     log->kept = log->batch_kept;
     log->batch_out = false;
     chunks_recycle(log);
-}
-
-/* -- cleaning -------------------------------------------------------------------------------- */
-
-uint64_t log_oldest(const struct log *log) {
-    return log->segments.items[0].number;
-}
-
-uint64_t log_bytes(const struct log *log) {
-    return log->end - log_oldest(log) * log->segment_bytes;
-}
-
-uint64_t log_skipped(const struct log *log) {
-    return log->skipped;
-}
-
-bool log_can_clean(const struct log *log) {
-    return log->segments.count > 1 && log_oldest(log) < segment_of(log, log->durable);
-}
-
-void log_clean_drop(struct log *log) {
-    assert(log_can_clean(log));
-    if (log->drop_count == log->drop_cap) {
-        log->drop_cap = log->drop_cap ? log->drop_cap * 2 : 8;
-        log->drops = mem_grow(log->drops, log->drop_cap * sizeof *log->drops);
-    }
-    log->drops[log->drop_count++] =
-        (struct drop){.segment = log->segments.items[0], .after = log->end};
-    log->segments.count--;
-    memmove(log->segments.items, log->segments.items + 1,
-            log->segments.count * sizeof *log->segments.items);
-    log->skipped -= log->skips[0];
-    memmove(log->skips, log->skips + 1, --log->skip_count * sizeof *log->skips);
-    log->clean_position = 0;
 }
 
 struct log_stats log_stats(const struct log *log) {

@@ -99,9 +99,43 @@ void log_free(struct log *log);
 
 /* -- appending (loop thread) ----------------------------------------------------------------- */
 
-/* Who asks for room: new messages leave a reserve for settling, settling leaves one for the
- * cleaner. */
-enum log_use { LOG_USE_ACCEPT, LOG_USE_SETTLE, LOG_USE_CLEAN };
+/* Classes of writes, in the order in which a filling disk refuses them (log_space.c). */
+enum log_use {
+    LOG_USE_ACCEPT,   /* new messages, queues and topology */
+    LOG_USE_OPTIONAL, /* adds live data, and is not needed to empty the log */
+    LOG_USE_CLAIM,    /* deliveries */
+    LOG_USE_SETTLE,   /* failures, expiry, discarding, cancelling, resuming */
+    LOG_USE_REMOVE,   /* successes, purging, deleting, retention */
+    LOG_USE_CLEAN,    /* compaction */
+};
+
+/* How much larger a set of records becomes when compaction rewrites it. */
+struct log_growth {
+    uint64_t bytes;
+    uint64_t kib_squared; /* sum of the squares of the records' sizes in KiB */
+};
+
+/* Space that the stored data will need in addition to its present size. */
+struct log_demand {
+    struct log_growth debt;   /* for changes that have been written */
+    struct log_growth growth; /* for changes that may follow and cannot be refused */
+    uint64_t settle_bytes;    /* for the outcomes of the deliveries in flight */
+};
+void log_set_demand(struct log *log, const struct log_demand *demand);
+
+/* All in bytes. */
+struct log_space {
+    int64_t segment;
+    int64_t used, free; /* data that compaction has passed is free, even if its file still exists */
+    int64_t over_limit; /* the part of used + free that exceeds bytes_max */
+    int64_t debt;       /* see log_demand */
+    int64_t promised;   /* growth and settle_bytes of log_demand */
+    int64_t overhead;   /* framing that compaction may add */
+};
+struct log_space log_space(const struct log *log);
+
+/* The smallest bytes_max at which an empty log accepts a message. */
+int64_t log_bytes_max_min(int64_t segment_bytes);
 
 /* True when `bytes` more of records may be appended for that use and can be written; false is "disk
  * full" until room comes back. Up to half a segment, new messages are all accepted or all refused:
@@ -196,11 +230,18 @@ uint64_t log_oldest(const struct log *log);  /* number of the oldest segment */
 bool log_can_clean(const struct log *log);
 
 /* Reads records of the oldest segment from where the last call stopped, about `bytes` of them; true
- * when the last was among them. Damage ends the process, as in log_record_read; the reader must not
- * fail. */
+ * when the last was among them. Damage ends the process, as in log_record_read; if the reader returns
+ * an error, the next call repeats the current frame. Small frames that the reader appends are merged. */
 bool log_clean_read(struct log *log, size_t bytes, const struct log_reader *reader);
 /* Forgets the oldest segment; its file is removed once everything appended so far is durable. */
 void log_clean_drop(struct log *log);
+/* True while the file of a dropped segment has not been removed. */
+bool log_is_dropping(const struct log *log);
+/* Ends the newest segment early, so that it can be compacted. The caller has checked the room. */
+void log_roll(struct log *log);
+/* Reports that compaction cannot continue for lack of space. Until that changes, LOG_USE_REMOVE may use
+ * the last bytes, and the log may exceed bytes_max to restore its spares. */
+void log_set_stalled(struct log *log, bool is_stalled);
 
 /* -- counters for metrics -------------------------------------------------------------------- */
 

@@ -10,6 +10,7 @@
 
 /* Segments made ahead: one to go on with, one to settle and one to clean in on a full disk. */
 #define LOG_SPARES 3
+#define LOG_BEGIN_PART 16 /* a new log allocates this fraction of its first segment at once */
 #define LOG_NAME_BYTES 48
 #define LOG_ZERO_BYTES ((size_t)256 * 1024) /* zeros written at a time */
 
@@ -72,6 +73,10 @@ struct log {
     struct drop *drops;
     size_t drop_count, drop_cap;
     uint64_t clean_position;
+    uint64_t clean_passed; /* no live record is left below this position */
+    uint64_t merge_from;   /* small frames from this position on are merged; 0 = none are */
+    struct log_demand demand;
+    bool is_stalled;
     uint64_t skipped; /* left unused at the ends of segments */
     uint64_t *skips;  /* the same of each that has ended, oldest first */
     size_t skip_count, skip_cap;
@@ -86,6 +91,8 @@ struct log {
     struct segments made;         /* by this batch */
     struct segments dropping;     /* to be removed with this batch */
     uint64_t batch_kept;
+    unsigned spares_wanted;
+    bool batch_drops, may_exceed_limit;
 
     /* log thread */
     struct segments
@@ -108,6 +115,7 @@ struct log {
     /* The log can grow up to this position: with the newest segment, the spares, and what could
      * still be made when the log thread last looked. */
     _Atomic uint64_t room_end;
+    _Atomic uint64_t capacity; /* bytes from the oldest segment file up to room_end */
 };
 
 void log_segment_name(char out[static LOG_NAME_BYTES], uint64_t number);
@@ -150,7 +158,17 @@ void log_zero_end(struct log *log); /* of the spare that log_zero_ahead is at */
 void log_tell_no_room(struct log *log);
 enum err log_err_of(int e) MUST_CHECK; /* of a log_io call; sets errno */
 
-/* Makes spares up to LOG_SPARES, as far as there is room, and tells how much is left. An error only
+/* The number of spares that hold the whole reserve (loop thread). */
+unsigned log_spares_wanted(const struct log *log);
+/* True when space that is returned to the file system might not be available again. */
+bool log_is_space_scarce(const struct log *log);
+/* Turns a file that is counted in file_count into an empty spare without releasing its blocks. If the
+ * file system has no room even for that, the file is removed. */
+enum err log_spare_recycle(struct log *log, const char *name, int handle) MUST_CHECK;
+/* Recycles or removes the spares of an earlier run, given by serial and size, then calls log_spares_fill. */
+enum err log_spares_adopt(struct log *log, const struct segments *found) MUST_CHECK;
+
+/* Makes spares up to spares_wanted, as far as there is room, and tells how much is left. An error only
  * for what is not lack of room. */
 enum err log_spares_fill(struct log *log) MUST_CHECK;
 enum err log_spares_drop(struct log *log) MUST_CHECK;

@@ -5,7 +5,6 @@
 
 #include "base/mem.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdarg.h>
@@ -51,8 +50,10 @@ static void found_file(void *arg, const char *name, int64_t size) {
     char segment[LOG_NAME_BYTES], spare[LOG_NAME_BYTES];
     log_segment_name(segment, number);
     log_spare_name(spare, number);
-    if (strcmp(name, spare) == 0)
+    if (strcmp(name, spare) == 0) {
         segments_add(&o->spares, number, -1);
+        o->spares.items[o->spares.count - 1].file_bytes = (uint64_t)size;
+    }
     if (strcmp(name, segment) != 0)
         return;
     segments_add(&o->log->segments, number, -1);
@@ -65,7 +66,7 @@ static void found_file(void *arg, const char *name, int64_t size) {
     }
 }
 
-/* Spares of an earlier run may be of another size or half made: they are made anew. */
+/* Removes the file that an interrupted begin_new left. */
 static enum err remove_spares(struct opening *o) {
     for (size_t i = 0; i < o->spares.count; i++) {
         char name[LOG_NAME_BYTES];
@@ -74,6 +75,7 @@ static enum err remove_spares(struct opening *o) {
         if (e < 0)
             return io_trouble(o, "remove", name, e);
     }
+    o->spares.count = 0;
     return OK;
 }
 
@@ -401,7 +403,7 @@ static enum err read_all(struct opening *o) {
                            "restore them from a backup");
     if (o->end > 0 && log->segments.count == 0)
         return trouble(o, ERR_CORRUPT, "all segments are missing");
-    enum err r = o->repair ? remove_spares(o) : OK;
+    enum err r = o->repair && log->segments.count == 0 ? remove_spares(o) : OK;
     if (r == OK)
         r = open_segments(o);
     if (r != OK || log->segments.count == 0)
@@ -472,7 +474,7 @@ static enum err open_or_check(const struct log_config *config, bool repair,
         }
         log->file_count = log->segments.count;
         log->last_segment = log->segments.items[log->segments.count - 1].number;
-        e = log_spares_fill(log);
+        e = log_spares_adopt(log, &o.spares);
         if (e != OK)
             e = io_trouble(&o, "make", "a spare segment", -errno);
     }
@@ -495,33 +497,4 @@ enum err log_open(const struct log_config *config, const struct log_reader *read
 enum err log_check(const struct log_config *config, const struct log_reader *reader,
                    struct log_findings *ret_findings, struct log_trouble *ret_trouble) {
     return open_or_check(config, false, reader, NULL, ret_findings, ret_trouble);
-}
-
-bool log_clean_read(struct log *log, size_t bytes, const struct log_reader *reader) {
-    assert(log_can_clean(log));
-    struct window w;
-    window_init(&w, log->io, log->io_ctx);
-    struct segment oldest = log->segments.items[0];
-    window_file(&w, oldest.handle, log->segment_bytes);
-    uint64_t begin = oldest.number * log->segment_bytes;
-    if (log->clean_position < begin) {
-        log->clean_position = begin + SEGMENT_HEADER_BYTES;
-        log->io->prefetch(log->io_ctx, oldest.handle, 0, (int64_t)log->segment_bytes);
-    }
-    struct scan s = {.window = &w,
-                     .segment_begin = begin,
-                     .offset = log->clean_position - begin,
-                     .budget = bytes,
-                     .trusted = true,
-                     .reader = reader};
-    enum scan_stop stop = scan_frames(&s);
-    log->clean_position = begin + s.offset;
-    int error = w.error;
-    window_release(&w);
-    assert(stop != SCAN_READER);
-    if (stop == SCAN_IO)
-        log_damaged(log, log->clean_position, strerror(-error));
-    if (stop == SCAN_BAD)
-        log_damaged(log, log->clean_position, "a frame's checksum does not match");
-    return stop == SCAN_END;
 }

@@ -19,6 +19,23 @@ static void release(struct log *log, struct segment s) {
     segments_add(&log->removed, s.number, s.handle);
 }
 
+/* A file that a reader still has open must keep its contents. */
+static bool should_recycle(struct log *log) {
+    return log->is_allocated && log->spares < log->spares_wanted && atomic_load(&log->parts) == 0 &&
+           log_is_space_scarce(log);
+}
+
+static enum err recycle_oldest(struct log *log, const char *name) {
+    struct segments *d = &log->dropping;
+    enum err e = log_spare_recycle(log, name, d->items[0].handle);
+    if (e != OK)
+        return e;
+    log->io->close(log->io_ctx, d->items[0].handle);
+    memmove(d->items, d->items + 1, --d->count * sizeof *d->items);
+    log->batch_stats.segments_removed++;
+    return OK;
+}
+
 /* Oldest first, each removal on disk before the next, so that a crash leaves a contiguous run (L5).
  */
 enum err log_remove_dropped(struct log *log) {
@@ -27,6 +44,12 @@ enum err log_remove_dropped(struct log *log) {
         struct segment oldest = d->items[0];
         char name[LOG_NAME_BYTES];
         log_segment_name(name, oldest.number);
+        if (should_recycle(log)) {
+            enum err err = recycle_oldest(log, name);
+            if (err != OK)
+                return err;
+            continue;
+        }
         int e = log->io->remove(log->io_ctx, name);
         if (e < 0)
             return log_err_of(e);

@@ -4,8 +4,7 @@
 
 #include <errno.h>
 
-/* Parts of a segment: what a new log gets at once, and how much it uses before it gets the rest. */
-#define BEGIN_PART 16
+/* The fraction of its first segment that a new log uses before it allocates the rest. */
 #define SMALL_PART 64
 /* So many segments are free on the disk, else the reserve is taken at once. */
 #define FREE_SEGMENTS 16
@@ -15,6 +14,13 @@ static bool is_small(const struct log *log) {
     return log->file_count - log->spares <= 1 &&
            log->written_end % log->segment_bytes <= log->segment_bytes / SMALL_PART && room >= 0 &&
            (uint64_t)room >= FREE_SEGMENTS * log->segment_bytes;
+}
+
+bool log_is_space_scarce(const struct log *log) {
+    uint64_t bytes_max = log->bytes_max;
+    int64_t room = log->io->room(log->io_ctx);
+    return (room >= 0 && (uint64_t)room < FREE_SEGMENTS * log->segment_bytes) ||
+           (bytes_max && log->file_count * log->segment_bytes > bytes_max);
 }
 
 int log_allocate_file(struct log *log, int handle) {
@@ -27,7 +33,7 @@ int log_allocate_file(struct log *log, int handle) {
 
 int log_allocate_first(struct log *log, int handle) {
     int e = is_small(log) ? 0 : log_allocate_file(log, handle);
-    return e < 0 ? e : log_write_zeros(log, handle, 0, log->segment_bytes / BEGIN_PART);
+    return e < 0 ? e : log_write_zeros(log, handle, 0, log->segment_bytes / LOG_BEGIN_PART);
 }
 
 enum err log_allocate(struct log *log) {

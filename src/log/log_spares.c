@@ -23,7 +23,8 @@ static int spare_file(struct log *log, const char *name) {
 
 static enum err spare_make(struct log *log) {
     uint64_t bytes_max = log->bytes_max;
-    if (bytes_max && (log->file_count + 1) * log->segment_bytes > bytes_max)
+    if (bytes_max && (log->file_count + 1) * log->segment_bytes > bytes_max &&
+        !log->may_exceed_limit)
         return ERR_DISK_FULL;
     char name[LOG_NAME_BYTES];
     log_spare_name(name, log->spare_serial + 1);
@@ -56,6 +57,7 @@ static uint64_t files_left(const struct log *log) {
 static void tell_room(struct log *log, uint64_t files) {
     uint64_t spares = log->is_allocated || files > 0 ? log->spares : 0;
     uint64_t segments = log->last_segment + 1 + spares + files;
+    log->capacity = (log->file_count - log->spares + spares + files) * log->segment_bytes;
     atomic_store_explicit(&log->room_end, segments * log->segment_bytes, memory_order_release);
 }
 
@@ -67,22 +69,89 @@ static uint64_t next_spare(const struct log *log) {
     return log->spare_serial + 1 - log->spares;
 }
 
-enum err log_spares_drop(struct log *log) {
-    while (log->spares > 0) {
+/* Removes the newest spares until `count` are left. */
+static enum err spares_trim(struct log *log, unsigned count) {
+    while (log->spares > count) {
         char name[LOG_NAME_BYTES];
-        log_spare_name(name, next_spare(log));
+        log_spare_name(name, log->spare_serial);
         int e = log->io->remove(log->io_ctx, name);
         if (e < 0)
             return log_err_of(e);
+        log->spare_serial--;
         log->spares--;
         log->file_count--;
     }
     return OK;
 }
 
+enum err log_spares_drop(struct log *log) {
+    return spares_trim(log, 0);
+}
+
+enum err log_spare_recycle(struct log *log, const char *name, int handle) {
+    char spare[LOG_NAME_BYTES];
+    log_spare_name(spare, log->spare_serial + 1);
+    /* The old name must be gone from the disk before its contents are. */
+    int e = log->io->rename(log->io_ctx, name, spare);
+    const char *current = e < 0 ? name : spare;
+    if (e >= 0)
+        e = log->io->sync_dir(log->io_ctx);
+    if (e >= 0)
+        e = log_write_zeros(log, handle, 0, log->segment_bytes);
+    if (e >= 0)
+        e = log->io->sync(log->io_ctx, handle);
+    if (e >= 0) {
+        log->spare_serial++;
+        log->spares++;
+        return OK;
+    }
+    if (log_err_of(e) != ERR_DISK_FULL)
+        return ERR_IO;
+    log->file_count--;
+    e = log->io->remove(log->io_ctx, current);
+    if (e >= 0)
+        e = log->io->sync_dir(log->io_ctx);
+    errno = -e;
+    return e < 0 ? ERR_IO : OK;
+}
+
+/* A spare of an earlier run may be incomplete, of another size, or a segment that was being recycled. */
+static enum err spare_adopt(struct log *log, const struct segment *found, bool is_scarce) {
+    char name[LOG_NAME_BYTES];
+    log_spare_name(name, found->number);
+    if (!is_scarce || found->file_bytes != log->segment_bytes) {
+        int e = log->io->remove(log->io_ctx, name);
+        log->file_count--;
+        return e < 0 ? log_err_of(e) : OK;
+    }
+    int handle = log->io->open(log->io_ctx, name, false, 0);
+    if (handle < 0)
+        return log_err_of(handle);
+    enum err e = log_spare_recycle(log, name, handle);
+    log->io->close(log->io_ctx, handle);
+    return e;
+}
+
+enum err log_spares_adopt(struct log *log, const struct segments *found) {
+    enum err e = log_allocate(log);
+    if (e == ERR_DISK_FULL)
+        e = OK;
+    log->file_count += found->count;
+    bool is_scarce = log->is_allocated && log_is_space_scarce(log);
+    for (size_t i = 0; is_scarce && i < found->count; i++)
+        if (found->items[i].number > log->spare_serial)
+            log->spare_serial = found->items[i].number;
+    for (size_t i = 0; e == OK && i < found->count; i++)
+        e = spare_adopt(log, &found->items[i], is_scarce);
+    log->spares_wanted = log->spares > LOG_SPARES ? log->spares : LOG_SPARES;
+    return e == OK ? log_spares_fill(log) : e;
+}
+
 enum err log_spares_fill(struct log *log) {
     enum err e = log_allocate(log);
-    while (e == OK && log->spares < LOG_SPARES)
+    if (e == OK) /* one more is tolerated, so that a fluctuating demand does not churn files */
+        e = spares_trim(log, log->spares_wanted + 1);
+    while (e == OK && log->spares < log->spares_wanted)
         e = spare_make(log);
     if (e != OK && e != ERR_DISK_FULL)
         return e;

@@ -1,6 +1,7 @@
 core_sources += files(
   'format.c',
   'log.c',
+  'log_clean.c',
   'log_copy.c',
   'log_io.c',
   'log_open.c',
@@ -8,6 +9,7 @@ core_sources += files(
   'log_removed.c',
   'log_shared.c',
   'log_small.c',
+  'log_space.c',
   'log_spares.c',
   'log_thread.c',
   'record.c',
