@@ -331,6 +331,20 @@ static void refuse_no_queue(struct import *im, const char *kind, struct span nam
         import_refuse(im, kind, name, &vhost, "there is no such queue");
 }
 
+/* RabbitMQ exports a void value, which matches any value of a header, as the string "undefined". The export does not
+ * show which of the two was meant. */
+static void report_void_arguments(struct import *im, const char *kind, struct span name,
+                                  struct span vhost, const struct json *arguments) {
+    for (size_t i = 0; json_is(arguments, JSON_OBJECT) && i < json_count(arguments); i++) {
+        struct span header = span_cut_utf8(json_name_at(arguments, i), 64);
+        if (argument_is_text(json_member_at(arguments, i), span_str("undefined")))
+            import_refuse(
+                im, kind, name, &vhost,
+                "argument '%.*s' is imported as the string \"undefined\"; to match any value of the header, change it to null and import again",
+                (int)header.n, (const char *)header.p);
+    }
+}
+
 void import_binding(struct import *im, const struct json *item) {
     const struct fields f = begin(im, item);
     struct binding_new b;
@@ -343,6 +357,7 @@ void import_binding(struct import *im, const struct json *item) {
     if (!is_good(im, kind, name, vhost, &im->destination) ||
         !is_good(im, kind, b.source, vhost, &im->source))
         return;
+    report_void_arguments(im, kind, name, vhost, json_get(item, "arguments"));
     struct span source = b.source;
     b.source = buf_span(&im->source);
     b.destination = buf_span(&im->destination);

@@ -207,7 +207,9 @@ bool queue_settings_read(const struct json *object, bool with_x, struct queue_se
     ret->max_length = get_number(&r, "max-length", 0, INT64_MAX, -1);
     ret->max_length_bytes = get_number(&r, "max-length-bytes", 0, INT64_MAX, -1);
     ret->overflow = get_choice(&r, "overflow", overflows, "invalid_overflow", -1);
-    ret->consumer_timeout_ms = get_number(&r, "consumer-timeout", 0, INT64_MAX, -1);
+    /* RabbitMQ accepts this argument as a string. The engine reads it from the stored arguments. */
+    if (!with_x || !json_is(json_get(object, "x-consumer-timeout"), JSON_STRING))
+        ret->consumer_timeout_ms = get_number(&r, "consumer-timeout", 0, INT64_MAX, -1);
     static_assert(NO_LIMIT_GIVEN < -INT64_MAX, "no number that can be given");
     ret->delivery_limit = get_number(&r, "delivery-limit", -INT64_MAX, INT64_MAX, NO_LIMIT_GIVEN);
     check_ignored(&r, *ret_type);

@@ -4,6 +4,7 @@
 #include "engine/state/state.h"
 
 #include "base/mem.h"
+#include "base/number.h"
 #include "model/scope.h"
 
 #include <assert.h>
@@ -405,6 +406,9 @@ static void take_arguments(struct queue_amqp *a) {
     a->keeps = json_is(keep, JSON_BOOL) && json_bool(keep);
     a->image.settings.consumer_timeout_ms =
         json_is(timeout, JSON_INTEGER) ? json_integer(timeout) : -1;
+    uint64_t ms;
+    if (json_is(timeout, JSON_STRING) && number_parse(json_string(timeout), INT64_MAX, &ms))
+        a->image.settings.consumer_timeout_ms = (int64_t)ms;
     json_free(v);
 }
 
