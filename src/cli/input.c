@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "base/limits.h"
 #include "cli/text.h"
+#include "model/arn.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -162,10 +163,10 @@ void input_ids_release(struct input_ids *in) {
     buf_release(&in->lease);
 }
 
-static bool parse_id(struct span text, uint64_t *ret) {
+bool input_parse_id(struct span text, uint64_t *ret) {
     int64_t v;
     if (text_number(text, 1, (int64_t)LIMIT_ID, &v) != OK)
-        return false;
+        return id_of_message_uuid(text, ret);
     *ret = (uint64_t)v;
     return true;
 }
@@ -173,7 +174,7 @@ static bool parse_id(struct span text, uint64_t *ret) {
 int input_ids_init(struct input_ids *in, const struct cli *cli, char **args) {
     for (size_t i = 0; args[i] != NULL; i++) {
         uint64_t id;
-        if (strcmp(args[i], "-") != 0 && !parse_id(span_str(args[i]), &id))
+        if (strcmp(args[i], "-") != 0 && !input_parse_id(span_str(args[i]), &id))
             return cli_usage_error(cli, "%s: not an id (a whole number, 1 or more)%s", args[i],
                                    strcmp(cli->command->name, "replay") == 0 &&
                                            strchr(args[i], ':') != NULL
@@ -211,7 +212,7 @@ static int next_line_id(struct input_ids *in, const struct cli *cli, struct inpu
     } while (got > 0 && line.n == 0);
     if (got <= 0)
         return got;
-    if (parse_id(line, &ret->id) || parse_object(in, line, ret))
+    if (input_parse_id(line, &ret->id) || parse_object(in, line, ret))
         return 1;
     cli_error(cli, "standard input, line %llu: neither an id nor a JSON object with one",
               (unsigned long long)in->lines.count);
@@ -237,7 +238,7 @@ int input_ids_next(struct input_ids *in, const struct cli *cli, struct input_id 
             in->is_reading = true;
             continue;
         }
-        bool is_id = parse_id(span_str(arg), &ret->id);
+        bool is_id = input_parse_id(span_str(arg), &ret->id);
         assert(is_id); /* input_ids_init looked */
         return 1;
     }

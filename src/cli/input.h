@@ -65,3 +65,6 @@ int input_check_queue(const struct cli *cli, const char *name);
 /* Checks that an argument is UTF-8 of at most bytes_max bytes: -1, or CLI_USAGE and said. NULL is
  * fine. */
 int input_check_text(const struct cli *cli, const char *what, const char *text, size_t bytes_max);
+
+/* Parses a message id: a number, or the MessageId that SQS clients see. */
+bool input_parse_id(struct span text, uint64_t *ret);

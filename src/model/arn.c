@@ -1,5 +1,8 @@
 #include "model/arn.h"
 
+#include "base/limits.h"
+#include "model/ascii.h"
+
 #include <string.h>
 
 bool queue_of_arn(struct span arn, struct span *ret_name) {
@@ -14,4 +17,22 @@ bool queue_of_arn(struct span arn, struct span *ret_name) {
     }
     *ret_name = arn;
     return span_equal_str(parts[0], "arn") && span_equal_str(parts[2], "sqs") && arn.n > 0;
+}
+
+bool id_of_message_uuid(struct span uuid, uint64_t *ret_id) {
+    static const char layout[] = "tttttttt-tttt-7000-8iii-iiiiiiiiiiii"; /* time and id, in hex */
+    uint64_t id = 0;
+    if (uuid.n != sizeof layout - 1)
+        return false;
+    for (size_t i = 0; i < uuid.n; i++) {
+        uint8_t c = uuid.p[i], expected = (uint8_t)layout[i];
+        if (is_lower(expected) ? !is_hex(c) : c != expected)
+            return false;
+        if (expected == 'i')
+            id = id << 4 | (uint64_t)(is_digit(c) ? c - '0' : (c | 0x20) - 'a' + 10);
+    }
+    if (id == 0 || id > LIMIT_ID)
+        return false;
+    *ret_id = id;
+    return true;
 }

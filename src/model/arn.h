@@ -1,7 +1,10 @@
-/* Amazon's names of resources. Pure functions. */
+/* The names that Amazon SQS gives to queues and messages. Any thread. */
 #pragma once
 
 #include "base/bytes.h"
 
 /* The queue that arn:PARTITION:sqs:REGION:ACCOUNT:NAME names; false: it names none. */
 bool queue_of_arn(struct span arn, struct span *ret_name);
+
+/* The message id in a MessageId (message_id_write in sqs/handle.h). False: Nixie did not issue it. */
+bool id_of_message_uuid(struct span uuid, uint64_t *ret_id);

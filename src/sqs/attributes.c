@@ -10,6 +10,7 @@
 #define TYPES "AWS.DataTypes"
 #define TRACE "AWS.TraceHeader"
 #define DEDUPLICATION "AWS.DeduplicationId"
+#define BODY_ENCODING "Nixie.BodyEncoding"
 
 enum { ATTRIBUTES_MAX = 10, NAME_MAX_BYTES = 256, DIGITS_MAX = 38 };
 
@@ -263,7 +264,7 @@ static bool is_asked(const struct json *names, struct span name) {
             continue;
         struct span s = json_string(json_at(names, i));
         bool is_prefix = s.n >= 2 && memcmp(s.p + s.n - 2, ".*", 2) == 0;
-        if (span_equal_str(s, "All") || span_equal(s, name) ||
+        if (span_equal_str(s, "All") || span_equal_str(s, "*") || span_equal(s, name) ||
             (is_prefix && name.n >= s.n - 2 && memcmp(name.p, s.p, s.n - 2) == 0))
             return true;
     }
@@ -323,6 +324,14 @@ void attributes_of_headers(struct span headers, const struct json *names, struct
         const struct json *type = json_get(types, (const char *)name.p);
         take(a, name, v, json_is(type, JSON_STRING) ? json_string(type) : span_of(NULL, 0));
     }
+    qsort(a->items, a->n, sizeof *a->items, compare);
+}
+
+void attributes_mark_base64(const struct json *names, struct attributes *a) {
+    if (!is_asked(names, span_str(BODY_ENCODING)) || member(a->memory, BODY_ENCODING) != NULL)
+        return;
+    a->items = mem_grow(a->items, (a->n + 1) * sizeof *a->items);
+    add(a, span_str(BODY_ENCODING), span_str("String"), span_str("base64"));
     qsort(a->items, a->n, sizeof *a->items, compare);
 }
 

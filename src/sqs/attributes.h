@@ -27,8 +27,10 @@ bool attributes_read(struct call *c, const struct json *entry, struct attributes
 /* Appends them as headers; nothing when there are none. */
 void attributes_put_headers(const struct attributes *a, struct buf *out);
 
-/* Those in headers, whoever sent them, that `names` ask for: "All", ".*", a name, or a prefix "foo.*". */
+/* Those in headers, whoever sent them, that `names` ask for: "All", "*", ".*", a name, or a prefix "foo.*". */
 void attributes_of_headers(struct span headers, const struct json *names, struct attributes *a);
+/* Adds the attribute that marks a base64-encoded body, if `names` ask for it. */
+void attributes_mark_base64(const struct json *names, struct attributes *a);
 /* Says them, and their MD5, when there are any. */
 void attributes_answer(const struct attributes *a, struct answer *out);
 void attributes_md5(const struct attributes *a, char ret[static 33]);

@@ -18,24 +18,29 @@ static bool begins_with(struct span s, const char *word) {
     return s.n >= n && strncasecmp((const char *)s.p, word, n) == 0;
 }
 
-/* /ACCOUNT/NAME, with an account of digits: nothing of Nixie's own begins so. */
-static bool is_queue_path(struct span path) {
+static bool is_form(const struct request *r) {
+    return begins_with(request_header(r, "Content-Type"), "application/x-www-form-urlencoded");
+}
+
+static bool names_operation(const struct request *r) {
+    if (r->method == METHOD_POST)
+        return begins_with(request_header(r, "X-Amz-Target"), TARGET) || is_form(r);
+    return r->method == METHOD_GET && form_find(r->query, "Action").p != NULL;
+}
+
+/* /ACCOUNT/NAME, with an account of digits, or ElasticMQ's /queue/NAME. No route of Nixie's own API matches. */
+static bool is_queue_path(const struct request *r) {
+    struct span path = r->path;
+    if (begins_with(path, "/queue/")) /* a misspelt /queues/ must still get that API's 404 */
+        return names_operation(r);
     size_t i = 1;
     while (i < path.n && path.p[i] >= '0' && path.p[i] <= '9')
         i++;
     return i > 1 && i + 1 < path.n && path.p[i] == '/';
 }
 
-static bool is_form(const struct request *r) {
-    return begins_with(request_header(r, "Content-Type"), "application/x-www-form-urlencoded");
-}
-
 bool wire_is_its(const struct request *r) {
-    if (r->path.n != 1)
-        return is_queue_path(r->path);
-    if (r->method == METHOD_POST)
-        return begins_with(request_header(r, "X-Amz-Target"), TARGET) || is_form(r);
-    return r->method == METHOD_GET && form_find(r->query, "Action").p != NULL;
+    return r->path.n == 1 ? names_operation(r) : is_queue_path(r);
 }
 
 void wire_choose(struct call *c) {

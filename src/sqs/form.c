@@ -172,16 +172,22 @@ static void put_entry(struct json_writer *w, struct parameter *all, size_t n, co
     json_put_null(w);
 }
 
+/* Like cut_run, for one item of a list or map. A single item may lack its number: "Attribute.Name=a". */
+static size_t cut_item(struct parameter *all, size_t n) {
+    struct span number;
+    size_t unnumbered = 0;
+    while (unnumbered < n && !is_number(head_of(all[unnumbered].path)))
+        unnumbered++;
+    return unnumbered > 0 ? unnumbered : cut_run(all, n, &number);
+}
+
 static void put_branch(struct json_writer *w, const struct branch *b, struct parameter *all,
                        size_t n, unsigned depth) {
     json_name(w, b->json);
     json_begin(w, b->key != NULL ? '{' : '[');
     while (n > 0) {
-        struct span number;
-        size_t run = cut_run(all, n, &number);
-        if (!is_number(number)) {
-            /* "TagKey=a" without a number: there is no such item */
-        } else if (b->key != NULL) {
+        size_t run = cut_item(all, n);
+        if (b->key != NULL) {
             put_entry(w, all, run, b->key, depth + 1);
         } else {
             put_value(w, all, run, depth + 1);
@@ -216,7 +222,8 @@ static void put_members(struct json_writer *w, struct parameter *all, size_t n, 
     while (n > 0) {
         struct span head;
         size_t run = cut_run(all, n, &head);
-        const struct branch *b = all[run - 1].path.n > 0 ? branch_find(head) : NULL;
+        bool has_items = all[run - 1].path.n > 0 || all[run - 1].value.n > 0;
+        const struct branch *b = has_items ? branch_find(head) : NULL;
         if (b != NULL && depth < DEPTH_MAX) {
             put_branch(w, b, all, run, depth);
         } else if (is_empty_list(&all[run - 1], head)) {

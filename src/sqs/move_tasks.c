@@ -4,6 +4,7 @@
 #include "sqs/access.h"
 #include "sqs/handle.h"
 #include "sqs/operations.h"
+#include "sqs/profile.h"
 
 #include <stdio.h>
 
@@ -91,6 +92,7 @@ struct search {
     bool is_stopped;
     uint32_t number; /* of the one that was found, 0 = none */
     size_t count, most;
+    int64_t earlier_job; /* see struct profile */
 };
 
 static bool find_by_state(void *ctx, const struct job_view *j) {
@@ -255,6 +257,8 @@ static bool answer_task(void *ctx, const struct job_view *j) {
     struct search *s = ctx;
     struct call *c = s->call;
     enum status status = status_of(j);
+    if (j->number <= s->earlier_job || j->created_at < c->queue.created_at)
+        return false; /* the rest belongs to deleted queues of this name */
     if (!is_task(j, s->source))
         return true;
     answer_item(&c->out);
@@ -278,14 +282,18 @@ static bool answer_task(void *ctx, const struct job_view *j) {
 
 void list_message_move_tasks(struct call *c) {
     struct span arn;
-    struct queue_view source;
     int64_t most;
     if (!member_needed(c, c->in, "SourceArn", &arn) ||
         !member_number(c, c->in, "MaxResults", 1, RESULTS_MOST, 1,
                        "MaxResults must be an integer between 1 and 10.", &most) ||
-        !find_queue(c, "SourceArn", arn, c->operation->right, &source))
+        !find_queue(c, "SourceArn", arn, c->operation->right, &c->queue))
         return;
-    struct search s = {.call = c, .source = source.name, .most = (size_t)most};
+    struct profile p;
+    c->queue_name = c->queue.name;
+    profile_of(c, &p);
+    struct search s = {
+        .call = c, .source = c->queue_name, .most = (size_t)most, .earlier_job = p.earlier_job};
+    profile_release(&p);
     answer_list(&c->out, "Results", "ListMessageMoveTasksResultEntry");
     engine_jobs(c->service->engine, c->now, JOB_REDRIVE, 0, answer_task, &s);
     answer_close(&c->out);

@@ -3,10 +3,12 @@
 #include "engine/extras.h"
 #include "sqs/fifo.h"
 #include "sqs/redrive.h"
+#include "sqs/settings.h"
 
 #include <stdlib.h>
 
 #define SECOND 1000
+#define KMS_REUSE_SECONDS 300
 
 /* What is kept with the queue: {"sqs": {"message_bytes_max": 1, "wait_seconds": 1, "never_hidden": true, "policy": "",
  * "tags": {}, "modified_at": 1}}, without what is by default. */
@@ -14,7 +16,9 @@
 /* -- reading ----------------------------------------------------------------------------------- */
 
 void profile_begin(struct profile *p) {
-    *p = (struct profile){.policy = policy_default(), .message_bytes_max = SQS_MESSAGE_MAX};
+    *p = (struct profile){.policy = policy_default(),
+                          .message_bytes_max = SQS_MESSAGE_MAX,
+                          .kms_reuse_s = KMS_REUSE_SECONDS};
     p->policy.lease_ms = 30 * SECOND;
     p->policy.delay_ms = 0;
     p->policy.ttl_ms = INT64_C(345600) * SECOND;
@@ -24,6 +28,16 @@ void profile_begin(struct profile *p) {
     p->policy.is_fair = true;
     buf_init(&p->allowed, SIZE_MAX);
     buf_init(&p->tag_texts, SIZE_MAX);
+}
+
+static int64_t stored_number(const struct json *stored, const char *name, int64_t otherwise) {
+    const struct json *v = json_get(stored, name);
+    return json_is(v, JSON_INTEGER) ? json_integer(v) : otherwise;
+}
+
+static struct span stored_text(const struct json *stored, const char *name) {
+    const struct json *v = json_get(stored, name);
+    return json_is(v, JSON_STRING) ? json_string(v) : span_of(NULL, 0);
 }
 
 void profile_of(const struct call *c, struct profile *p) {
@@ -37,20 +51,21 @@ void profile_of(const struct call *c, struct profile *p) {
     const struct json *mine = json_get(p->extras, "sqs");
     if (mine == NULL)
         return;
-    const struct json *v = json_get(mine, "message_bytes_max");
-    p->message_bytes_max = json_is(v, JSON_INTEGER) ? json_integer(v) : SQS_MESSAGE_MAX;
-    v = json_get(mine, "wait_seconds");
-    p->wait_s = json_is(v, JSON_INTEGER) ? json_integer(v) : 0;
+    p->message_bytes_max = stored_number(mine, "message_bytes_max", SQS_MESSAGE_MAX);
+    p->wait_s = stored_number(mine, "wait_seconds", 0);
+    p->modified_at = stored_number(mine, "modified_at", 0);
+    p->kms_reuse_s = stored_number(mine, "kms_reuse_seconds", KMS_REUSE_SECONDS);
+    p->earlier_job = stored_number(mine, "earlier_job", 0);
+    p->access = stored_text(mine, "policy");
+    p->kms_key = stored_text(mine, "kms_key");
+    p->target_arn = stored_text(mine, "target_arn");
+    p->allow_policy = stored_text(mine, "allow_policy");
     p->is_never_hidden = json_get(mine, "never_hidden") != NULL;
     p->is_encrypted = json_get(mine, "managed_sse") != NULL;
-    v = json_get(mine, "policy");
-    p->access = json_is(v, JSON_STRING) ? json_string(v) : span_of(NULL, 0);
     p->is_content_based = json_get(mine, "content_based") != NULL;
     p->is_known_by_group = json_get(mine, "known_by_group") != NULL;
     p->is_limited_by_group = json_get(mine, "limited_by_group") != NULL;
-    v = json_get(mine, "modified_at");
-    p->modified_at = json_is(v, JSON_INTEGER) ? json_integer(v) : 0;
-    v = json_get(mine, "tags");
+    const struct json *v = json_get(mine, "tags");
     if (v != NULL)
         json_dump(v, &p->tag_texts);
     p->tags = buf_span(&p->tag_texts);
@@ -72,6 +87,8 @@ void profile_release(struct profile *p) {
 
 enum attribute {
     DELAY_SECONDS,
+    KMS_REUSE,
+    KMS_KEY,
     MAXIMUM_MESSAGE_SIZE,
     MESSAGE_RETENTION_PERIOD,
     POLICY,
@@ -88,6 +105,8 @@ static const struct {
     int64_t low, high, otherwise; /* high 0: it is a text */
 } attributes[ATTRIBUTES] = {
     [DELAY_SECONDS] = {"DelaySeconds", 0, 900, 0},
+    [KMS_REUSE] = {"KmsDataKeyReusePeriodSeconds", 60, 86400, KMS_REUSE_SECONDS},
+    [KMS_KEY] = {"KmsMasterKeyId", 0, 0, 0},
     [MAXIMUM_MESSAGE_SIZE] = {"MaximumMessageSize", SQS_MESSAGE_MAX_LEAST, SQS_MESSAGE_MAX,
                               SQS_MESSAGE_MAX},
     [MESSAGE_RETENTION_PERIOD] = {"MessageRetentionPeriod", 60, 1209600, 345600},
@@ -128,6 +147,10 @@ static void set_number(struct profile *p, enum attribute a, int64_t n) {
         p->is_never_hidden = n == 0;
         p->policy.lease_ms = (n == 0 ? 30 : n) * SECOND;
         break;
+    case KMS_REUSE:
+        p->kms_reuse_s = n;
+        break;
+    case KMS_KEY:
     case POLICY:
     case REDRIVE_ALLOW_POLICY:
     case REDRIVE_POLICY:
@@ -157,21 +180,22 @@ static bool set_access(struct call *c, struct profile *p, struct span text) {
     return true;
 }
 
-/* Of encryption by keys, which is not here. */
-static bool refuse_other(struct call *c, struct span name, const struct json *v) {
-    struct span text = json_is(v, JSON_STRING) ? json_string(v) : span_of(NULL, 0);
-    if (span_equal_str(name, "KmsDataKeyReusePeriodSeconds"))
-        return true;
-    if (span_equal_str(name, "KmsMasterKeyId"))
-        return text.n == 0 ||
-               call_fail(c, FAULT_UNSUPPORTED, "This server has no Key Management Service.");
-    return call_fail(c, FAULT_INVALID_ATTRIBUTE_NAME, "Unknown Attribute %.*s.", SPAN_ARGS(name));
+static bool set_kms_key(struct call *c, struct profile *p, struct span text) {
+    p->kms_key = text;
+    return text.n == 0 || c->sqs->settings->ignores_kms ||
+           call_fail(
+               c, FAULT_UNSUPPORTED,
+               "This server has no Key Management Service. The setting sqs-ignore-kms accepts the key without encrypting.");
 }
 
 bool profile_set(struct call *c, struct profile *p, struct span name, const struct json *v) {
     enum attribute a = attribute_find(name);
     if (a == ATTRIBUTES)
-        return fifo_has_attribute(name) ? fifo_set(c, p, name, v) : refuse_other(c, name, v);
+        return fifo_has_attribute(name) ? fifo_set(c, p, name, v)
+                                        : call_fail(c, FAULT_INVALID_ATTRIBUTE_NAME,
+                                                    "Unknown Attribute %.*s.", SPAN_ARGS(name));
+    if (a == KMS_REUSE && !c->sqs->settings->ignores_kms)
+        return true; /* tools send it even without a key */
     int64_t n = attributes[a].otherwise;
     if (attributes[a].high > 0) {
         if (v != NULL && (!value_whole(v, &n) || n < attributes[a].low || n > attributes[a].high))
@@ -185,6 +209,7 @@ bool profile_set(struct call *c, struct profile *p, struct span name, const stru
                          attributes[a].name);
     struct span text = v != NULL ? json_string(v) : span_of(NULL, 0);
     return a == POLICY           ? set_access(c, p, text)
+           : a == KMS_KEY        ? set_kms_key(c, p, text)
            : a == MANAGED_SSE    ? set_encrypted(c, p, text)
            : a == REDRIVE_POLICY ? redrive_policy_set(c, p, text)
                                  : redrive_allow_set(c, p, text);
@@ -199,6 +224,11 @@ bool profile_get(const struct call *c, const struct profile *p, struct span name
     switch (attribute_find(name)) {
     case DELAY_SECONDS:
         return put_number(out, p->policy.delay_ms / SECOND);
+    case KMS_REUSE:
+        return p->kms_key.n > 0 && put_number(out, p->kms_reuse_s);
+    case KMS_KEY:
+        buf_add_span(out, p->kms_key);
+        return p->kms_key.n > 0;
     case MAXIMUM_MESSAGE_SIZE:
         return put_number(out, p->message_bytes_max);
     case MESSAGE_RETENTION_PERIOD: /* a queue made elsewhere may keep its messages for ever */
@@ -223,7 +253,37 @@ bool profile_get(const struct call *c, const struct profile *p, struct span name
     return fifo_get(p, name, out);
 }
 
+void profile_get_canonical(const struct call *c, const struct profile *p, struct span name,
+                           struct buf *out) {
+    enum attribute a = attribute_find(name);
+    if (a == POLICY && p->access.n > 0) {
+        struct json_error error;
+        struct json *json = json_parse_foreign(p->access, &error);
+        if (json != NULL)
+            json_dump(json, out);
+        json_free(json);
+    } else if (a != MANAGED_SSE) { /* Amazon has another default for it, and it has no effect */
+        struct profile by_names = *p;
+        by_names.target_arn = by_names.allow_policy = span_of(NULL, 0);
+        (void)profile_get(c, &by_names, name, out);
+    }
+}
+
 /* -- writing ----------------------------------------------------------------------------------- */
+
+static void store_number(struct json_writer *w, const char *name, int64_t n, int64_t otherwise) {
+    if (n != otherwise) {
+        json_name(w, name);
+        json_put_i64(w, n);
+    }
+}
+
+static void store_text(struct json_writer *w, const char *name, struct span text) {
+    if (text.n > 0) {
+        json_name(w, name);
+        json_put_string(w, text);
+    }
+}
 
 static void put_extras(const struct profile *p, struct buf *out) {
     struct json_writer w;
@@ -231,14 +291,15 @@ static void put_extras(const struct profile *p, struct buf *out) {
     json_begin(&w, '{');
     json_name(&w, "sqs");
     json_begin(&w, '{');
-    if (p->message_bytes_max != SQS_MESSAGE_MAX) {
-        json_name(&w, "message_bytes_max");
-        json_put_i64(&w, p->message_bytes_max);
-    }
-    if (p->wait_s != 0) {
-        json_name(&w, "wait_seconds");
-        json_put_i64(&w, p->wait_s);
-    }
+    store_number(&w, "message_bytes_max", p->message_bytes_max, SQS_MESSAGE_MAX);
+    store_number(&w, "wait_seconds", p->wait_s, 0);
+    store_number(&w, "modified_at", p->modified_at, 0);
+    store_number(&w, "kms_reuse_seconds", p->kms_reuse_s, KMS_REUSE_SECONDS);
+    store_number(&w, "earlier_job", p->earlier_job, 0);
+    store_text(&w, "policy", p->access);
+    store_text(&w, "kms_key", p->kms_key);
+    store_text(&w, "target_arn", p->target_arn);
+    store_text(&w, "allow_policy", p->allow_policy);
     if (p->is_never_hidden) {
         json_name(&w, "never_hidden");
         json_put_bool(&w, true);
@@ -256,17 +317,9 @@ static void put_extras(const struct profile *p, struct buf *out) {
             json_put_bool(&w, true);
         }
     }
-    if (p->access.n > 0) {
-        json_name(&w, "policy");
-        json_put_string(&w, p->access);
-    }
     if (p->tags.n > 0) {
         json_name(&w, "tags");
         json_put_raw(&w, p->tags);
-    }
-    if (p->modified_at != 0) {
-        json_name(&w, "modified_at");
-        json_put_i64(&w, p->modified_at);
     }
     json_end(&w, '}');
     json_end(&w, '}');

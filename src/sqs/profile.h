@@ -17,6 +17,13 @@ struct profile {
     struct span access;   /* Policy, the same */
     struct span tags;     /* a JSON object, or empty */
     int64_t modified_at;  /* 0: never */
+    struct span kms_key;  /* KmsMasterKeyId; it has no effect */
+    int64_t kms_reuse_s;
+    /* As the client wrote them, because tools such as Terraform wait until they read them back. The queue's policy has
+     * only the names, and takes precedence. */
+    struct span target_arn, allow_policy;
+    int64_t
+        earlier_job; /* the newest job when the queue was created; jobs up to it are not its move tasks */
     /* Of a FIFO queue: ContentBasedDeduplication; DeduplicationScope and FifoThroughputLimit are the group's. */
     bool is_content_based, is_known_by_group, is_limited_by_group;
     /* Where texts lie that were made here. */
@@ -38,6 +45,9 @@ bool profile_is_fifo(const struct profile *p);
 bool profile_set(struct call *c, struct profile *p, struct span name, const struct json *v);
 /* Appends an attribute's value as SetQueueAttributes would take it; false: it has none, or isn't one of those. */
 bool profile_get(const struct call *c, const struct profile *p, struct span name, struct buf *out);
+/* Like profile_get, in a form that is the same for equivalent values. Appends nothing if all values are equivalent. */
+void profile_get_canonical(const struct call *c, const struct profile *p, struct span name,
+                           struct buf *out);
 /* The attributes that can be set, in order; NULL behind the last. */
 const char *profile_name(size_t i);
 

@@ -1,4 +1,5 @@
 #include "engine/extras.h"
+#include "engine/letters.h"
 #include "sqs/access.h"
 #include "sqs/fifo.h"
 #include "sqs/operations.h"
@@ -28,11 +29,10 @@ static bool compare(struct call *c, const struct json *attributes) {
         profile_of(c, &p);
         buf_clear(&was);
         buf_clear(&is);
-        (void)profile_get(c, &p, name, &was);
+        profile_get_canonical(c, &p, name, &was);
         is_same = profile_set(c, &p, name, json_member_at(attributes, i));
-        /* Amazon's default is another, and it changes nothing here. */
-        if (is_same && !span_equal_str(name, "SqsManagedSseEnabled")) {
-            (void)profile_get(c, &p, name, &is);
+        if (is_same) {
+            profile_get_canonical(c, &p, name, &is);
             is_same = span_equal(buf_span(&was), buf_span(&is)) ||
                       call_fail(c, FAULT_QUEUE_NAME_EXISTS,
                                 "A queue already exists with the same name and a different value "
@@ -46,6 +46,11 @@ static bool compare(struct call *c, const struct json *attributes) {
     return is_same;
 }
 
+static bool note_newest_job(void *ctx, const struct job_view *j) {
+    ((struct profile *)ctx)->earlier_job = j->number;
+    return false;
+}
+
 /* DryRun is Nixie's own, for `nixie import-sqs`: everything is checked, and nothing made. */
 static bool make(struct call *c, struct span name, bool is_fifo, const struct json *attributes,
                  const struct json *tags) {
@@ -56,6 +61,7 @@ static bool make(struct call *c, struct span name, bool is_fifo, const struct js
     if (is_fifo)
         fifo_begin(&p);
     p.modified_at = c->now;
+    engine_jobs(c->service->engine, c->now, 0, 0, note_newest_job, &p);
     bool is_good =
         set_all(c, &p, attributes) && tags_add(c, &p, tags) && (is_dry || profile_put(c, name, &p));
     profile_release(&p);
@@ -146,11 +152,8 @@ static void put_told(const struct call *c, const struct profile *p, size_t i, st
 }
 
 static bool is_known(struct span name) {
-    static const char *const others[] = {"All", "KmsDataKeyReusePeriodSeconds", "KmsMasterKeyId"};
-    for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
-        if (span_equal_str(name, others[i]))
-            return true;
-    }
+    if (span_equal_str(name, "All"))
+        return true;
     for (size_t i = 0; i < TOLD; i++) {
         if (span_equal_str(name, told[i]))
             return true;

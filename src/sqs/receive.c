@@ -118,12 +118,13 @@ static void answer_system(struct call *c, const struct receive *r, const struct 
         answer_close(&c->out);
 }
 
-/* A payload that SQS has no way to carry is in base64, and says so. */
-static void answer_body(struct call *c, struct span payload) {
+/* Returns true if the payload is not valid SQS text, and was encoded in base64. */
+static bool answer_body(struct call *c, struct span payload) {
     char md5[MD5_TEXT];
     struct buf encoded;
     buf_init(&encoded, SIZE_MAX);
-    if (!text_is_plain(payload)) {
+    bool is_encoded = !text_is_plain(payload);
+    if (is_encoded) {
         base64_encode(payload, &encoded);
         payload = buf_span(&encoded);
     }
@@ -131,6 +132,7 @@ static void answer_body(struct call *c, struct span payload) {
     answer_str(&c->out, "MD5OfBody", md5);
     answer_text(&c->out, "Body", payload);
     buf_release(&encoded);
+    return is_encoded;
 }
 
 /* Returns its receipt. */
@@ -150,9 +152,10 @@ static struct handle answer_message(struct call *c, const struct receive *r, uin
     buf_clear(&c->sqs->texts);
     handle_write(&h, &c->sqs->texts);
     answer_text(&c->out, "ReceiptHandle", buf_span(&c->sqs->texts));
-    answer_body(c, m.payload);
     struct attributes a;
     attributes_of_headers(m.headers, r->attributes, &a);
+    if (answer_body(c, m.payload))
+        attributes_mark_base64(r->attributes, &a);
     answer_system(c, r, &m, first_received, &a);
     attributes_answer(&a, &c->out);
     attributes_release(&a);
@@ -354,7 +357,7 @@ static bool read(struct call *c, struct receive *r) {
     r->claim.count = (size_t)count;
     r->claim.lease_ms = visibility_s > 0 ? visibility_s * 1000 : 0;
     r->claim.bytes_max = BYTES_MOST;
-    if (r->system == NULL)
+    if (json_count(r->system) == 0)
         r->system = old;
     struct span attempt = span_of(NULL, 0);
     if (c->is_fifo && !member_id(c, c->in, "ReceiveRequestAttemptId", &attempt))

@@ -24,6 +24,11 @@ static const struct json *read_object(struct profile *p, struct span text) {
     return json_is(json, JSON_OBJECT) ? json : NULL;
 }
 
+static bool arn_names(struct span arn, struct span queue) {
+    struct span name;
+    return queue_of_arn(arn, &name) && span_equal(name, queue);
+}
+
 /* -- RedrivePolicy --------------------------------------------------------------------------- */
 
 static bool refuse(struct call *c, struct span text, const char *reason) {
@@ -72,13 +77,28 @@ static bool read_policy(struct call *c, struct profile *p, struct span text, int
                       ret_target->n > 0 /* somebody else's */
                           ? "Only SQS queues are valid resources for deadLetterTargetArn."
                           : "Dead-letter target ARN should be fully qualified ARN.");
+    struct buf *local = &c->sqs->texts;
+    buf_clear(local);
+    put_arn(c, *ret_target, local);
+    p->target_arn =
+        span_equal(json_string(arn), buf_span(local)) ? span_of(NULL, 0) : json_string(arn);
+    return true;
+}
+
+/* True when the chain of dead-letter queues from `q` reaches the call's queue. Existing chains have no cycles. */
+static bool leads_back(const struct call *c, struct queue_view q) {
+    while (!span_equal(q.texts->target, c->queue_name)) {
+        if (q.texts->target.n == 0 ||
+            engine_queue_brief(c->service->engine, q.texts->target, &q) != OK)
+            return false;
+    }
     return true;
 }
 
 bool redrive_policy_set(struct call *c, struct profile *p, struct span text) {
     if (text.n == 0) {
         p->policy.deliveries_max = 0;
-        p->texts.target = span_of(NULL, 0);
+        p->texts.target = p->target_arn = span_of(NULL, 0);
         p->policy.target_reasons = policy_default().target_reasons;
         return true;
     }
@@ -101,9 +121,13 @@ bool redrive_policy_set(struct call *c, struct profile *p, struct span text) {
                       "source queue.");
     if (span_equal(target, c->queue_name))
         return refuse(c, text, "A queue can not be its own dead-letter queue.");
+    if (leads_back(c, q))
+        return refuse(c, text, "Dead-letter queues can not form a cycle.");
     memcpy(p->target, target.p, target.n);
     p->texts.target = span_of(p->target, target.n);
     p->policy.deliveries_max = (uint32_t)receives;
+    if (p->policy.max_retries < receives) /* a queue created through another protocol */
+        p->policy.max_retries = LIMIT_POLICY_RETRIES;
     p->policy.target_reasons = REASONS_MOVED;
     return true;
 }
@@ -113,7 +137,10 @@ bool redrive_policy_get(const struct call *c, const struct profile *p, struct bu
         return false;
     struct buf arn;
     buf_init(&arn, SIZE_MAX);
-    put_arn(c, p->texts.target, &arn);
+    if (arn_names(p->target_arn, p->texts.target))
+        buf_add_span(&arn, p->target_arn);
+    else
+        put_arn(c, p->texts.target, &arn);
     buf_add_str(out, "{\"deadLetterTargetArn\":");
     struct json_writer w;
     json_writer_init(&w, out);
@@ -154,6 +181,7 @@ static bool read_sources(struct call *c, struct profile *p, const struct json *a
 
 bool redrive_allow_set(struct call *c, struct profile *p, struct span text) {
     p->texts.allow_from = span_of(NULL, 0);
+    p->allow_policy = text;
     if (text.n == 0)
         return true;
     const struct json *json = read_object(p, text);
@@ -178,7 +206,26 @@ bool redrive_allow_set(struct call *c, struct profile *p, struct span text) {
     return !is_by_queue || read_sources(c, p, sources);
 }
 
+/* True when the stored text still describes allow_from, which other protocols can change. */
+static bool allow_policy_is_current(const struct profile *p) {
+    struct json_error error;
+    struct json *given = json_parse_foreign(p->allow_policy, &error);
+    struct json *names = p->texts.allow_from.n > 0 ? json_parse(p->texts.allow_from, &error) : NULL;
+    const struct json *arns = member(given, "sourceQueueArns");
+    bool allows_all = span_equal_str(json_string(member(given, "redrivePermission")), "allowAll");
+    bool is_current = allows_all == (names == NULL) && json_count(arns) == json_count(names);
+    for (size_t i = 0; is_current && i < json_count(arns); i++)
+        is_current = arn_names(json_string(json_at(arns, i)), json_string(json_at(names, i)));
+    json_free(given);
+    json_free(names);
+    return is_current;
+}
+
 bool redrive_allow_get(const struct call *c, const struct profile *p, struct buf *out) {
+    if (p->allow_policy.n > 0 && allow_policy_is_current(p)) {
+        buf_add_span(out, p->allow_policy);
+        return true;
+    }
     if (p->texts.allow_from.n == 0)
         return false;
     struct json_error error;

@@ -8,7 +8,7 @@
 #define NO_ACCOUNT "000000000000"
 #define INFLIGHT_MAX 120000
 
-enum { SET_KEY, SET_URL, SET_ACCOUNT, SET_REGION, SET_INFLIGHT };
+enum { SET_KEY, SET_URL, SET_ACCOUNT, SET_REGION, SET_INFLIGHT, SET_IGNORE_KMS };
 
 const struct setting sqs_rows[] = {
     {.name = "sqs-key",
@@ -41,6 +41,10 @@ const struct setting sqs_rows[] = {
      .traits = SETTING_LIVE,
      .otherwise = "120000",
      .help = "messages of one queue that may be received and not deleted at one time"},
+    {.name = "sqs-ignore-kms",
+     .id = SET_IGNORE_KMS,
+     .traits = SETTING_LIVE,
+     .help = "accept the queue attribute KmsMasterKeyId, although messages are not encrypted"},
     {0},
 };
 
@@ -131,6 +135,8 @@ bool sqs_settings_set(void *settings, int id, const char *text, struct trouble *
         return set_region(s, text, t);
     case SET_INFLIGHT:
         return value_number(text, false, 1, INT32_MAX, &s->inflight_max, t);
+    case SET_IGNORE_KMS:
+        return value_switch(text, &s->ignores_kms, t);
     default:
         return add_key(s, text, t);
     }

@@ -28,6 +28,7 @@ struct sqs_settings {
     const char *account;
     struct span region; /* empty: that of the credentials */
     int64_t inflight_max;
+    bool ignores_kms; /* KmsMasterKeyId is stored instead of refused */
 };
 
 extern const struct setting sqs_rows[];

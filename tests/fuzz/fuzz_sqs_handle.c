@@ -1,7 +1,9 @@
-/* What is taken for a receipt handle is written again as the same text. */
+/* What is taken for a receipt handle or a MessageId is written again as the same text. */
+#include "model/arn.h"
 #include "sqs/handle.h"
 
 #include <assert.h>
+#include <strings.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -14,6 +16,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         handle_write(&h, &again);
         assert(span_equal(text, buf_span(&again)));
         buf_release(&again);
+    }
+    uint64_t id;
+    if (id_of_message_uuid(text, &id)) {
+        enum { TIME_CHARS = 13 };
+        char uuid[UUID_TEXT];
+        message_id_write(0, id, uuid);
+        assert(strncasecmp(uuid + TIME_CHARS, (const char *)data + TIME_CHARS, size - TIME_CHARS) ==
+               0);
     }
     return 0;
 }

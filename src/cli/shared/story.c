@@ -7,8 +7,10 @@
 #include <string.h>
 
 int story_read_id(const struct cli *cli, const char *arg, int64_t *ret_id) {
-    if (text_number(span_str(arg), 1, (int64_t)LIMIT_ID, ret_id) != OK)
+    uint64_t id;
+    if (!input_parse_id(span_str(arg), &id))
         return cli_usage_error(cli, "%s: not an id (a whole number, 1 or more)", arg);
+    *ret_id = (int64_t)id;
     return -1;
 }
 
