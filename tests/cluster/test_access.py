@@ -21,7 +21,7 @@ ssl.keystore.location={pem}
 
 
 @pytest.fixture(scope="module")
-def guarded(kafka, tmp_path_factory):
+def guarded(tmp_path_factory):
     """A broker of its own with a second, guarded listener: its address, and the certificate's file."""
     directory = tmp_path_factory.mktemp("guarded")
     key, certificate, pem = (directory / name for name in ("key", "certificate", "pem"))
@@ -48,11 +48,11 @@ def leads(node):
 
 # librdkafka sends a wrong nonce before 2.6.1, and Kafka 4 looks at it.
 SCRAM_WORKS = subprocess.run(["pkg-config", "--atleast-version=2.6.1", "rdkafka"]).returncode == 0
+NEWER_LIBRARY = CACHE / "nixie/librdkafka-2.14/lib/librdkafka.so.1"  # installed by scripts/setup
 
 
-@pytest.mark.parametrize("mechanism", [
-    "PLAIN", pytest.param("SCRAM-SHA-512", marks=pytest.mark.skipif(not SCRAM_WORKS, reason="needs librdkafka 2.6.1"))])
-def test_a_password_lets_in(guarded, mechanism, tmp_path):
+@pytest.mark.parametrize("mechanism", ["PLAIN", "SCRAM-SHA-512"])
+def test_a_password_lets_in(guarded, mechanism, tmp_path, monkeypatch):
     address, certificate = guarded
     url = f"kafka://{address}/{mechanism}"
     properties = tmp_path / "kafka.properties"
@@ -60,6 +60,14 @@ def test_a_password_lets_in(guarded, mechanism, tmp_path):
     def say(password):
         properties.write_text(f"# for Nixie\nsecurity.protocol=SASL_SSL\nsasl.mechanism = {mechanism}\r\nsasl.username=nixie\n"
                               f"sasl.password={password}\nssl.ca.location={certificate}\n")
+
+    if mechanism != "PLAIN" and not SCRAM_WORKS:
+        say("secret")
+        done = run("cluster", "init", url, "--kafka-properties", properties, timeout=60)
+        assert done.returncode == 1 and "cannot do SCRAM with Kafka 4" in done.stderr and "2.6.1" in done.stderr, done
+        if not NEWER_LIBRARY.exists():
+            pytest.skip("needs librdkafka 2.6.1 or newer")
+        monkeypatch.setenv("LD_LIBRARY_PATH", str(NEWER_LIBRARY.parent))
 
     say("wrong")
     done = run("cluster", "init", url, "--kafka-properties", properties, timeout=60)
