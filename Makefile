@@ -1,11 +1,11 @@
-# A short list of verbs; Meson and the scripts do the work. What a verb needs and the machine lacks is installed first: Debian's
-# packages, with sudo unless root says it.
+# Meson and the scripts do the work. Each target first installs the Debian packages that it lacks, with sudo unless run as root.
 #
 #   make           the release build: build/nixie
 #   make run       builds, starts the server on ./data
-#   make test      every layer; the last line is "N passed, N failed"
-#   make conformance  foreign clients of RabbitMQ, all of them; PEER=rabbitmq runs them against rabbitmq-server
-#   make test-clients  those of them, and of Amazon SQS, that make test leaves out
+#   make test      the quick suite; the last line is "N passed, N failed"
+#   make test-all  every test: also sanitizers, linters, fuzzing, a browser, Kafka, packaging and third-party clients
+#   make conformance  all RabbitMQ clients; PEER=rabbitmq runs them against rabbitmq-server
+#   make test-clients  the slow RabbitMQ and Amazon SQS clients
 #   make test-cluster  three nodes on a Kafka cluster for ten minutes, while nodes and brokers are killed and frozen
 #   make demo      real webhooks, failing workers, a killed server
 #   make demo-outage  an outage, met by fixed retries and by a breaker
@@ -28,7 +28,7 @@ FUZZ_SECONDS ?= 60
 ADDRESS ?= 127.0.0.1:8072
 DATA ?= data
 
-.PHONY: all program run test conformance test-clients test-cluster demo demo-outage bench lint sim fuzz asan tsan without-amqp fuzz-build \
+.PHONY: all program run test test-all conformance test-clients test-cluster demo demo-outage bench lint sim fuzz asan tsan without-amqp fuzz-build \
 	format deb install uninstall clean
 # One verb after the other: what builds has all cores.
 .NOTPARALLEL:
@@ -43,7 +43,10 @@ program: build/build.ninja
 run: program
 	@scripts/run $(ADDRESS) $(DATA)
 
-test: needs-test
+test: needs-quick
+	@scripts/test build unit quick contract
+
+test-all: needs-conformance
 	@scripts/test
 
 conformance: needs-conformance $(if $(filter rabbitmq,$(PEER)),,all)
@@ -85,7 +88,7 @@ without-amqp: build-without-amqp/build.ninja
 fuzz-build: build-fuzz/build.ninja
 	@$(NINJA) -C build-fuzz
 
-NEEDS = $(addprefix needs-,build deb lint fuzz demo test conformance)
+NEEDS = $(addprefix needs-,build deb lint fuzz demo quick test conformance)
 .PHONY: $(NEEDS)
 $(NEEDS): needs-%:
 	@scripts/setup $*

@@ -1,7 +1,7 @@
 """A leader that is cut off from Kafka and not from its clients, and the reverse: each node lives in a network namespace of its own, with one link to the
 brokers and one to the rest.
 
-In `make test-cluster` only: it needs root, and a second Kafka."""
+It needs root, and a second Kafka."""
 import contextlib
 import ctypes
 import os
@@ -21,7 +21,6 @@ CLONE_NEWNET = 0x40000000
 BROKERS, CLIENTS = "10.77.0", "10.78.0"
 
 pytestmark = [
-    pytest.mark.skipif("CLUSTER_SECONDS" not in os.environ, reason="make test-cluster runs it"),
     pytest.mark.skipif(os.geteuid() != 0 or shutil.which("ip") is None, reason="network namespaces need root and ip"),
     pytest.mark.skipif(shutil.which("java") is None, reason="Kafka needs Java"),
 ]
