@@ -134,7 +134,7 @@ groups:
           summary: '{{ $labels.instance }}: requests fail, and it is the server that cannot do them'
           runbook_url: 'docs/runbook.md#nixieservererrors'
       - alert: NixieNobodyClaims
-        expr: '(nixie_queue_oldest_ready_age_seconds > 600 and increase(nixie_claims_total[10m]) == 0) unless (nixie_queue_paused == 1 or nixie_queue_breaker_state == 1)'
+        expr: '(nixie_queue_oldest_ready_age_seconds > 600 and increase(nixie_claims_total[10m]) == 0) unless (nixie_queue_needs_consumers == 0 or nixie_queue_paused == 1 or nixie_queue_breaker_state == 1)'
         for: 1m
         labels:
           severity: warning
@@ -156,6 +156,28 @@ groups:
         annotations:
           summary: '{{ $labels.instance }}: more than four fifths of the file descriptors are in use'
           runbook_url: 'docs/runbook.md#nixiedescriptorsrunout'
+      - alert: NixieMemoryNearlyFull
+        expr: 'nixie_memory_used_bytes > 0.8 * (nixie_memory_capacity_bytes > 0)'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }}: messages and queues use more than 80% of their memory'
+          runbook_url: 'docs/runbook.md#nixiememorynearlyfull'
+      - alert: NixieMemoryFull
+        expr: 'max_over_time(nixie_memory_full[5m]) == 1'
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }}: memory-max is reached, new messages are refused'
+          runbook_url: 'docs/runbook.md#nixiememoryfull'
+      - alert: NixieCertificateExpires
+        expr: '(nixie_tls_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400'
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }}: the TLS certificate expires within 14 days'
+          runbook_url: 'docs/runbook.md#nixiecertificateexpires'
       - alert: NixieNodeAway
         expr: 'max by (job, node) (present_over_time(nixie_cluster_node_up[1d])) unless on (job, node) nixie_cluster_node_up == 1 and on (job) nixie_cluster_epoch'
         for: 1m

@@ -6,8 +6,10 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "engine/memory.h"
 #include "engine/topology.h"
 #include "model/doctor.h"
+#include "model/doctor_resources.h"
 #include "model/told.h"
 #include "service/cluster.h"
 
@@ -272,6 +274,9 @@ static void check_patient(struct round *d, const struct patient *p) {
                                             .is_missing = p->redrive->is_missing,
                                             .to = kept(&p->redrive->to)};
     enum doctor_target target = look_at_target(d, p);
+    struct queue_amqp_view amqp;
+    s.is_temporary =
+        engine_queue_amqp(d->engine, name, &amqp) == OK && (amqp.exclusive || amqp.auto_delete);
     s.use = engine_queue_use(d->engine, name);
     if (s.use == USE_WORK && q.ready > 0 && q.ledger.succeeded + q.failures == 0 &&
         keeps_failures(d, name))
@@ -308,6 +313,12 @@ static void check_server(struct round *d) {
         .audit_entries = engine_stats(d->engine).audit_entries,
     };
     doctor_check_server(&facts, put_finding, d);
+    const struct engine_memory m = engine_memory(d->engine);
+    const struct doctor_memory memory = {.used_bytes = m.used_bytes,
+                                         .capacity_bytes = m.capacity_bytes,
+                                         .uploads_waiting = s->bodies.waiting};
+    doctor_check_memory(&memory, put_finding, d);
+    doctor_check_certificate(s->certificate_expires_at, clock_now_ms(), put_finding, d);
 }
 
 static void check_cluster(struct round *d) {

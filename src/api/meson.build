@@ -29,6 +29,7 @@ core_sources += files(
   'list.c',
   'messages.c',
   'metrics.c',
+  'metrics_server.c',
   'openapi.c',
   'parameters.c',
   'parked.c',

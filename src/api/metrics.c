@@ -1,21 +1,20 @@
 /* GET /metrics: the Prometheus text format. The numbers of the queues are copied first, in one
  * walk, because the format wants all series of a metric together; so they are also all of one
  * moment. The text of thousands of queues is long: another thread makes it of that copy. */
+#include "api/metrics.h"
+
 #include "api/front.h"
 #include "engine/queues.h"
+#include "engine/topology.h"
 
 #include "base/mem.h"
 #include "net/loop.h"
-#include "service/cluster.h"
 
 #include <assert.h>
-#include <dirent.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
-#include <unistd.h>
 
 /* More queues than this are counted, not shown one by one: a scrape must stay cheap for the server
  * and for who stores it. */
@@ -28,7 +27,7 @@ struct numbers {
     struct queue_view view;     /* its pointers are not for use: they are the engine's */
     struct queue_tally tally;   /* zeros when nothing happened since the start */
     int64_t keep_dead_ms;
-    bool holds;
+    bool holds, needs_consumers;
 };
 
 struct metrics {
@@ -36,38 +35,12 @@ struct metrics {
     struct later later;
     struct connection *connection; /* NULL when it is gone */
     struct buf text, *out;
+    const struct engine *engine; /* loop thread only */
     int64_t now;
     struct buf names;
     struct numbers *queues;
     size_t count, cap;
 };
-
-/* -- text ------------------------------------------------------------------------------------ */
-
-static void put_head(struct buf *out, const char *name, const char *type, const char *help) {
-    buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
-}
-
-static void put_one(struct buf *out, const char *name, const char *type, const char *help,
-                    uint64_t value) {
-    put_head(out, name, type, help);
-    buf_add_str(out, name);
-    buf_add_byte(out, ' ');
-    buf_add_u64(out, value);
-    buf_add_byte(out, '\n');
-}
-
-static void add_escaped(struct buf *out, struct span text) {
-    for (size_t i = 0; i < text.n; i++) {
-        if (text.p[i] == '\n') {
-            buf_add(out, "\\n", 2);
-            continue;
-        }
-        if (text.p[i] == '"' || text.p[i] == '\\')
-            buf_add_byte(out, '\\');
-        buf_add_byte(out, text.p[i]);
-    }
-}
 
 /* -- queues ---------------------------------------------------------------------------------- */
 
@@ -85,6 +58,7 @@ static bool copy_queue(void *ctx, const struct queue_view *q) {
         .view = *q,
         .keep_dead_ms = q->policy->keep_dead_ms,
         .holds = queue_view_holds(q),
+        .needs_consumers = engine_queue_use(m->engine, q->name) == USE_WORK,
     };
     if (q->tally != NULL)
         n->tally = *q->tally;
@@ -413,10 +387,19 @@ static const struct {
     [SERIES_CONSUMERS] = {"nixie_queue_consumers", "gauge", "Claims that wait for a message now."},
 };
 
+static void put_needs_consumers(const struct metrics *m) {
+    const char *name = "nixie_queue_needs_consumers";
+    put_head(m->out, name, "gauge",
+             "0 for a queue that only delays messages or stores dead letters.");
+    for (size_t i = 0; i < m->count; i++)
+        put_sample(m, name, &m->queues[i], NULL, NULL, m->queues[i].needs_consumers);
+}
+
 static void put_queues(const struct metrics *m) {
     put_states(m);
     put_dead(m);
     put_deliveries(m);
+    put_needs_consumers(m);
     for (int s = 0; s < SERIES_COUNT; s++) {
         put_head(m->out, one_series[s].name, one_series[s].type, one_series[s].help);
         for (size_t i = 0; i < m->count; i++)
@@ -425,207 +408,11 @@ static void put_queues(const struct metrics *m) {
     }
 }
 
-/* -- the server ------------------------------------------------------------------------------ */
-
-static void put_engine(struct buf *out, const struct engine_stats *stats) {
-    put_one(out, "nixie_queues", "gauge", "Queues.", stats->queues);
-    put_one(out, "nixie_messages", "gauge", "Messages held, whatever their state.",
-            stats->messages);
-    put_one(out, "nixie_redrives_active", "gauge",
-            "Redrives, discards and purges that have not ended.", stats->jobs_active);
-    put_one(out, "nixie_audit_entries", "gauge", "Entries of the audit that are kept.",
-            stats->audit_entries);
-}
-
-static void put_deleted(struct buf *out, const struct ledger *deleted) {
-    put_one(out, "nixie_deleted_queues_accepted_total", "counter",
-            "Messages accepted by queues that were deleted.", deleted->accepted);
-    put_one(out, "nixie_deleted_queues_succeeded_total", "counter",
-            "Messages that succeeded in queues that were deleted.", deleted->succeeded);
-    put_one(out, "nixie_deleted_queues_discarded_total", "counter",
-            "Messages discarded in or with queues that were deleted.",
-            deleted->discarded + deleted->undiscarded);
-    put_one(out, "nixie_deleted_queues_undiscarded_total", "counter",
-            "Discards that were undone in queues that were deleted.", deleted->undiscarded);
-    put_one(out, "nixie_deleted_queues_dead_expired_total", "counter",
-            "Dead letters discarded by retention in queues that were deleted.", deleted->expired);
-    put_one(out, "nixie_deleted_queues_moved_in_total", "counter",
-            "Messages that a redrive moved to queues that were deleted.", deleted->moved_in);
-    put_one(out, "nixie_deleted_queues_moved_out_total", "counter",
-            "Messages that a redrive moved from queues that were deleted.", deleted->moved_out);
-}
-
-/* In seconds. */
-static void add_seconds(struct buf *out, uint64_t us) {
-    buf_printf(out, "%llu.%06u", (unsigned long long)(us / 1000000), (unsigned)(us % 1000000));
-}
-
-static void put_syncs(struct buf *out, const struct disk_view *disk) {
-    const char *name = "nixie_log_sync_seconds";
-    put_head(out, name, "histogram", "How long a sync to disk took.");
-    uint64_t sum = 0;
-    for (unsigned i = 0; i < DISK_SYNC_BUCKETS; i++) {
-        int64_t edge = disk_sync_edge_us(i);
-        sum += disk->syncs_by_time[i];
-        buf_printf(out, "%s_bucket{le=\"", name);
-        if (edge > 0)
-            add_seconds(out, (uint64_t)edge);
-        else
-            buf_add_str(out, "+Inf");
-        buf_printf(out, "\"} %llu\n", (unsigned long long)sum);
-    }
-    buf_printf(out, "%s_sum ", name);
-    add_seconds(out, disk->sync_us);
-    buf_printf(out, "\n%s_count %llu\n", name, (unsigned long long)sum);
-}
-
-static void put_log(struct buf *out, const struct service *s, const struct engine_stats *engine) {
-    const struct disk_view disk = service_disk(s);
-    put_one(out, "nixie_log_bytes", "gauge", "What the log takes on disk.", disk.bytes);
-    put_one(out, "nixie_log_capacity_bytes", "gauge",
-            "What the log may take: it and what is free beside it, at most --data-max-bytes.",
-            disk.capacity_bytes);
-    put_one(out, "nixie_log_live_bytes", "gauge", "What of it is still needed.",
-            engine->live_bytes);
-    put_one(out, "nixie_log_cleaned_bytes_total", "counter", "Bytes carried forward by cleaning.",
-            engine->cleaned_bytes);
-    put_one(out, "nixie_log_syncs_total", "counter", "Syncs to disk.", disk.syncs);
-    put_syncs(out, &disk);
-    put_one(out, "nixie_log_written_bytes_total", "counter", "Bytes written.", disk.written_bytes);
-    put_one(out, "nixie_log_frames_total", "counter", "Transactions written.", disk.frames);
-    put_one(out, "nixie_log_segments_made_total", "counter", "Segments begun.", disk.segments_made);
-    put_one(out, "nixie_log_segments_removed_total", "counter", "Segments cleaned and removed.",
-            disk.segments_removed);
-    put_one(out, "nixie_log_full", "gauge", "1 when there is no room for new messages.",
-            service_has_room(s) ? 0 : 1);
-}
-
-static void put_clock(struct buf *out, const struct service *s) {
-    put_one(out, "nixie_clock_set_back_total", "counter",
-            "How often the system's clock was set back by a second or more.", s->clock.times_back);
-    put_one(out, "nixie_clock_set_forward_total", "counter",
-            "How often it was set forward by a second or more, or the machine slept.",
-            s->clock.times_forward);
-    put_one(out, "nixie_clock_ahead_seconds", "gauge",
-            "How far the server's time is ahead of a clock that was set back.",
-            (uint64_t)s->clock.ahead_ms / 1000);
-}
-
-/* Of this process; 0 where the system does not tell. */
-static uint64_t resident_bytes(void) {
-    FILE *f = fopen("/proc/self/statm", "re");
-    if (f == NULL)
-        return 0;
-    unsigned long long all = 0, resident = 0;
-    int n = fscanf(f, "%llu %llu", &all, &resident);
-    fclose(f);
-    long page_bytes = sysconf(_SC_PAGESIZE);
-    return n == 2 && page_bytes > 0 ? resident * (uint64_t)page_bytes : 0;
-}
-
-/* Of this process. There may be very many: not for the loop thread. */
-static void put_descriptors(struct buf *out) {
-    uint64_t n = 0;
-    DIR *dir = opendir("/proc/self/fd");
-    for (const struct dirent *e; dir != NULL && (e = readdir(dir)) != NULL;)
-        n += e->d_name[0] != '.';
-    if (dir != NULL)
-        closedir(dir);
-    struct rlimit limit = {0};
-    (void)getrlimit(RLIMIT_NOFILE, &limit);
-    put_one(out, "nixie_open_fds", "gauge", "File descriptors in use: connections, and files.",
-            n > 0 ? n - 1 : 0); /* but the one of this look */
-    put_one(out, "nixie_max_fds", "gauge", "File descriptors that there may be.", limit.rlim_cur);
-}
-
-static void put_fronts(struct buf *out, const struct service *s) {
-    struct gauge gauges[SERVICE_GAUGES];
-    unsigned n = s->gauges(s, gauges);
-    for (unsigned i = 0; i < n; i++)
-        put_one(out, gauges[i].name, "gauge", gauges[i].help, gauges[i].value);
-}
-
-static void put_http(struct buf *out, const struct api *api) {
-    const char *name = "nixie_http_requests_total";
-    put_head(out, name, "counter", "Requests answered, by class of status.");
-    for (unsigned i = 2; i <= 5; i++) {
-        if (i != 3)
-            buf_printf(out, "%s{code=\"%uxx\"} %llu\n", name, i,
-                       (unsigned long long)api->http.reply_counts[i]);
-    }
-    put_one(out, "nixie_http_connections", "gauge", "Open connections.",
-            api->http.connection_count);
-    put_one(out, "nixie_http_inflight", "gauge",
-            "Requests that wait for the disk or for a message.", api->http.inflight);
-}
-
-/* -- the cluster ----------------------------------------------------------------------------- */
-
-static void put_nodes(struct buf *out, const struct cluster_view *v, const char *name,
-                      const char *help, uint64_t (*value)(const struct cluster_node *n)) {
-    put_head(out, name, "gauge", help);
-    for (unsigned i = 0; i < v->count; i++) {
-        buf_printf(out, "%s{node=\"", name);
-        add_escaped(out, span_str(v->nodes[i].name));
-        buf_add_str(out, "\"} ");
-        buf_add_u64(out, value(&v->nodes[i]));
-        buf_add_byte(out, '\n');
-    }
-}
-
-static uint64_t node_leads(const struct cluster_node *n) {
-    return n->leads;
-}
-
-static uint64_t node_is_up(const struct cluster_node *n) {
-    return !n->is_away;
-}
-
-static uint64_t node_behind_bytes(const struct cluster_node *n) {
-    return n->behind_bytes;
-}
-
-static void put_cluster(struct buf *out, const struct service *s) {
-    struct cluster_view v;
-    if (s->cluster == NULL)
-        return;
-    s->cluster->look(s, &v);
-    put_nodes(out, &v, "nixie_cluster_leader", "1 for the node that leads.", node_leads);
-    put_nodes(out, &v, "nixie_cluster_node_up", "0 when nothing was heard of the node lately.",
-              node_is_up);
-    put_nodes(out, &v, "nixie_cluster_behind_bytes",
-              "What of the log the node does not have on its disk yet.", node_behind_bytes);
-    put_one(out, "nixie_cluster_epoch", "gauge", "How often the lead has changed.", v.epoch);
-    put_head(out, "nixie_cluster_confirmed_age_seconds", "gauge",
-             "Age of the newest confirmation by Kafka; above 1.5, requests wait.");
-    buf_add_str(out, "nixie_cluster_confirmed_age_seconds ");
-    add_seconds(out, v.confirmed_ms_ago > 0 ? (uint64_t)v.confirmed_ms_ago * 1000 : 0);
-    buf_add_byte(out, '\n');
-}
-
-/* -- the whole server ------------------------------------------------------------------------ */
-
-static void put_server(const struct call *c, const struct engine_stats *stats, struct buf *out) {
-    put_head(out, "nixie_build_info", "gauge", "The version that runs.");
-    buf_add_str(out, "nixie_build_info{version=\"" NIXIE_VERSION "\"} 1\n");
-    put_one(out, "nixie_start_time_seconds", "gauge", "When the server started, since the epoch.",
-            (uint64_t)(c->api->started_at / 1000));
-    put_one(out, "nixie_resident_memory_bytes", "gauge", "Memory of the process.",
-            resident_bytes());
-    put_http(out, c->api);
-    put_fronts(out, c->service);
-    put_log(out, c->service, stats);
-    put_clock(out, c->service);
-    put_cluster(out, c->service);
-    put_engine(out, stats);
-    put_deleted(out, &stats->deleted);
-}
-
 /* -- aside ----------------------------------------------------------------------------------- */
 
 static void write_aside(struct loop_aside *a) {
     struct metrics *m = (struct metrics *)a;
-    put_descriptors(m->out);
+    metrics_put_descriptors(m->out);
     put_queues(m);
 }
 
@@ -657,7 +444,7 @@ void handle_metrics(struct call *c) {
         /* What it counts may come to nothing, and a counter that goes back looks like a jump: nothing is
          * told but that. */
         c->reply.content_type = METRICS_TYPE;
-        put_cluster(c->reply.body, c->service);
+        metrics_put_cluster(c->reply.body, c->service);
         return;
     }
     struct metrics *m = mem_alloc(sizeof *m);
@@ -669,11 +456,12 @@ void handle_metrics(struct call *c) {
     buf_init(&m->text, c->reply.body->max);
     buf_init(&m->names, NAMES_BYTES_MAX + 2 * LIMIT_QUEUE_NAME);
     struct engine *engine = call_engine(c);
+    m->engine = engine;
     enum err e = engine_queues(engine, span_of(NULL, 0), copy_queue, m);
     assert(e == OK);
 
     const struct engine_stats stats = engine_stats(engine);
-    put_server(c, &stats, m->out);
+    metrics_put_server(c, &stats, m->out);
     put_one(m->out, "nixie_queues_not_shown", "gauge", "Queues without series of their own here.",
             stats.queues > m->count ? stats.queues - m->count : 0);
     connection_set_later(c->connection, &m->later);

@@ -485,8 +485,9 @@ void doctor_check_queue(const struct doctor_queue *q, doctor_found *found, void 
     check_init(&c, q, found, ctx);
     enum doctor_use use = q->state != NULL ? q->state->use : USE_WORK;
     bool has_letters = q->state != NULL && q->state->letters.letters > 0;
+    bool is_temporary = q->state != NULL && q->state->is_temporary;
     check_keeping(&c);
-    if (use == USE_WORK || use == USE_UNREAD) {
+    if ((use == USE_WORK || use == USE_UNREAD) && !is_temporary) {
         check_retries(&c);
         check_horizon(&c);
         check_endless(&c);
@@ -505,7 +506,7 @@ void doctor_check_queue(const struct doctor_queue *q, doctor_found *found, void 
         check_redrive(&c, &q->state->redrive);
         check_clock(&c, q->state);
     }
-    if (use != USE_DELAY || has_letters)
+    if ((use != USE_DELAY && !is_temporary) || has_letters)
         check_care(&c);
     check_sharer(&c);
     check_release(&c);

@@ -97,6 +97,7 @@ struct doctor_state {
     int64_t asked_at; /* a worker last asked for work; or start of the server, or of the queue */
     bool is_asked;    /* a worker waits for work right now, or has some */
     bool is_paused;
+    bool is_temporary;      /* exclusive or auto-delete: it ends with its consumer */
     int64_t soonest_expiry; /* 0 = never */
     /* of attempts: [n] took up to 2^n ms; DOCTOR_ATTEMPT_BUCKETS, or NULL */
     const uint64_t *durations;

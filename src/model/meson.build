@@ -4,6 +4,7 @@ core_sources += files(
   'backup.c',
   'definitions.c',
   'doctor.c',
+  'doctor_resources.c',
   'envelope.c',
   'exchange.c',
   'expression.c',

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 enum {
     HELD_BYTES_MAX =
@@ -125,6 +126,13 @@ static bool configure(SSL_CTX *ssl, const char *cert_file, const char *key_file,
         say(error, error_bytes, "cannot use key", key_file);
         return false;
     }
+    /* OpenSSL has one slot per key type, so the call above accepts a key of another type. */
+    if (SSL_CTX_check_private_key(ssl) != 1) {
+        snprintf(error, error_bytes, "cannot use key %s: it does not match certificate %s",
+                 key_file, cert_file);
+        ERR_clear_error();
+        return false;
+    }
     return true;
 }
 
@@ -168,6 +176,19 @@ struct tls_context *tls_context_new(const char *cert_file, const char *key_file,
 void tls_context_free(struct tls_context *t) {
     if (t != NULL)
         unref(t);
+}
+
+static int64_t time_ms(const ASN1_TIME *time) {
+    struct tm tm;
+    return ASN1_TIME_to_tm(time, &tm) == 1 ? (int64_t)timegm(&tm) * 1000 : 0;
+}
+
+struct tls_validity tls_context_validity(const struct tls_context *t) {
+    if (t == NULL)
+        return (struct tls_validity){0};
+    const X509 *certificate = SSL_CTX_get0_certificate(t->ssl);
+    return (struct tls_validity){.not_before = time_ms(X509_get0_notBefore(certificate)),
+                                 .not_after = time_ms(X509_get0_notAfter(certificate))};
 }
 
 /* -- sessions -------------------------------------------------------------------------------- */

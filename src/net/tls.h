@@ -6,6 +6,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 struct tls_context;
 
@@ -14,6 +15,12 @@ struct tls_context;
 struct tls_context *tls_context_new(const char *cert_file, const char *key_file, char *error,
                                     size_t error_bytes);
 void tls_context_free(struct tls_context *t);
+
+/* The validity period of the server's own certificate, in milliseconds since the epoch; zeros for NULL. */
+struct tls_validity {
+    int64_t not_before, not_after;
+};
+struct tls_validity tls_context_validity(const struct tls_context *t);
 
 /* One connection's session. */
 struct tls;

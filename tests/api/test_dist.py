@@ -220,6 +220,11 @@ VALUES = {
                            {'nixie_queue_conservation_holds{queue="q"}': "1+0x3 0+0x9"}, 5),
     "NixieDescriptorsRunOut": ({"nixie_open_fds{}": "800+0x20", "nixie_max_fds{}": "1024+0x20"}, 15,
                                {"nixie_open_fds{}": "900+0x20", "nixie_max_fds{}": "1024+0x20"}, 15),
+    "NixieMemoryNearlyFull": ({"nixie_memory_used_bytes{}": "900+0x20", "nixie_memory_capacity_bytes{}": "0+0x20"}, 15,
+                              {"nixie_memory_used_bytes{}": "900+0x20", "nixie_memory_capacity_bytes{}": "1000+0x20"}, 15),
+    "NixieMemoryFull": ({"nixie_memory_full{}": "1 0+0x20"}, 15, {"nixie_memory_full{}": "0+0x12 1 0 0"}, 15),
+    "NixieCertificateExpires": ({"nixie_tls_certificate_expiry_timestamp_seconds{}": f"{15 * 86400}+0x9"}, 5,
+                                {"nixie_tls_certificate_expiry_timestamp_seconds{}": f"{13 * 86400}+0x9"}, 5),
     # A leader that came after it has never heard of it.
     "NixieNodeAway": (UP, 30, {**UP, 'nixie_cluster_node_up{job="j",node="b"}': "1+0x9 0+0x5 stale"}, 30),
     "NixieNodeBehind": ({**UP, 'nixie_cluster_behind_bytes{job="j",node="b"}': "9000000000+0x4 0+0x50"}, 20,
@@ -250,6 +255,22 @@ def test_the_rule_fires_for_these_values(tmp_path, name):
     before, minute, after, later = VALUES[name]
     assert firing(tmp_path, before, minute) == set()
     assert firing(tmp_path, after, later) == {name}
+
+
+def test_a_delay_queue_needs_no_consumers(start, tmp_path):
+    w = World(start)
+    arguments = {"x-message-ttl": 86400000, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "orders"}
+    delay = {"name": "delay", "vhost": "/", "durable": True, "auto_delete": False, "arguments": arguments}
+    assert w.client.post("/definitions", {"queues": [delay]}, now=at(0)).status == 200
+    w.client.queue("delay").enqueue(now=at(0))
+    w.scrape(0)
+    w.scrape(1800)
+    assert not w.firing(tmp_path, "NixieNobodyClaims")
+    w.queue.enqueue(now=at(1860))
+    w.scrape(1860)
+    w.scrape(3600)
+    assert w.firing(tmp_path, "NixieNobodyClaims")
+    w.client.close()
 
 
 def test_all_are_silent_while_all_is_well(start, tmp_path):

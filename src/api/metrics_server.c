@@ -1,0 +1,228 @@
+/* The server-wide series of GET /metrics. */
+#include "api/front.h"
+#include "api/metrics.h"
+#include "engine/memory.h"
+#include "engine/queues.h"
+#include "service/cluster.h"
+
+#include <dirent.h>
+#include <stdio.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+static void put_engine(struct buf *out, const struct engine_stats *stats) {
+    put_one(out, "nixie_queues", "gauge", "Queues.", stats->queues);
+    put_one(out, "nixie_messages", "gauge", "Messages held, whatever their state.",
+            stats->messages);
+    put_one(out, "nixie_redrives_active", "gauge",
+            "Redrives, discards and purges that have not ended.", stats->jobs_active);
+    put_one(out, "nixie_audit_entries", "gauge", "Entries of the audit that are kept.",
+            stats->audit_entries);
+}
+
+static void put_deleted(struct buf *out, const struct ledger *deleted) {
+    put_one(out, "nixie_deleted_queues_accepted_total", "counter",
+            "Messages accepted by queues that were deleted.", deleted->accepted);
+    put_one(out, "nixie_deleted_queues_succeeded_total", "counter",
+            "Messages that succeeded in queues that were deleted.", deleted->succeeded);
+    put_one(out, "nixie_deleted_queues_discarded_total", "counter",
+            "Messages discarded in or with queues that were deleted.",
+            deleted->discarded + deleted->undiscarded);
+    put_one(out, "nixie_deleted_queues_undiscarded_total", "counter",
+            "Discards that were undone in queues that were deleted.", deleted->undiscarded);
+    put_one(out, "nixie_deleted_queues_dead_expired_total", "counter",
+            "Dead letters discarded by retention in queues that were deleted.", deleted->expired);
+    put_one(out, "nixie_deleted_queues_moved_in_total", "counter",
+            "Messages that a redrive moved to queues that were deleted.", deleted->moved_in);
+    put_one(out, "nixie_deleted_queues_moved_out_total", "counter",
+            "Messages that a redrive moved from queues that were deleted.", deleted->moved_out);
+}
+
+/* In seconds. */
+static void add_seconds(struct buf *out, uint64_t us) {
+    buf_printf(out, "%llu.%06u", (unsigned long long)(us / 1000000), (unsigned)(us % 1000000));
+}
+
+static void put_syncs(struct buf *out, const struct disk_view *disk) {
+    const char *name = "nixie_log_sync_seconds";
+    put_head(out, name, "histogram", "How long a sync to disk took.");
+    uint64_t sum = 0;
+    for (unsigned i = 0; i < DISK_SYNC_BUCKETS; i++) {
+        int64_t edge = disk_sync_edge_us(i);
+        sum += disk->syncs_by_time[i];
+        buf_printf(out, "%s_bucket{le=\"", name);
+        if (edge > 0)
+            add_seconds(out, (uint64_t)edge);
+        else
+            buf_add_str(out, "+Inf");
+        buf_printf(out, "\"} %llu\n", (unsigned long long)sum);
+    }
+    buf_printf(out, "%s_sum ", name);
+    add_seconds(out, disk->sync_us);
+    buf_printf(out, "\n%s_count %llu\n", name, (unsigned long long)sum);
+}
+
+static void put_log(struct buf *out, const struct service *s, const struct engine_stats *engine) {
+    const struct disk_view disk = service_disk(s);
+    put_one(out, "nixie_log_bytes", "gauge", "What the log takes on disk.", disk.bytes);
+    put_one(out, "nixie_log_capacity_bytes", "gauge",
+            "What the log may take: it and what is free beside it, at most --data-max-bytes.",
+            disk.capacity_bytes);
+    put_one(out, "nixie_log_live_bytes", "gauge", "What of it is still needed.",
+            engine->live_bytes);
+    put_one(out, "nixie_log_cleaned_bytes_total", "counter", "Bytes carried forward by cleaning.",
+            engine->cleaned_bytes);
+    put_one(out, "nixie_log_syncs_total", "counter", "Syncs to disk.", disk.syncs);
+    put_syncs(out, &disk);
+    put_one(out, "nixie_log_written_bytes_total", "counter", "Bytes written.", disk.written_bytes);
+    put_one(out, "nixie_log_frames_total", "counter", "Transactions written.", disk.frames);
+    put_one(out, "nixie_log_segments_made_total", "counter", "Segments begun.", disk.segments_made);
+    put_one(out, "nixie_log_segments_removed_total", "counter", "Segments cleaned and removed.",
+            disk.segments_removed);
+    put_one(out, "nixie_log_full", "gauge", "1 when there is no room for new messages.",
+            service_has_room(s) ? 0 : 1);
+}
+
+static void put_memory(struct buf *out, const struct service *s) {
+    const struct engine_memory m = engine_memory(s->engine);
+    put_one(out, "nixie_memory_used_bytes", "gauge", "Memory charged to messages and queues.",
+            m.used_bytes);
+    put_one(out, "nixie_memory_capacity_bytes", "gauge",
+            "Their share of --memory-max; 0 without a limit.", m.capacity_bytes);
+    put_one(out, "nixie_memory_full", "gauge",
+            "1 when new messages are refused for lack of memory.",
+            engine_memory_is_full(s->engine) ? 1 : 0);
+    put_one(out, "nixie_memory_evicted_total", "counter",
+            "Finished messages removed early to free memory.", m.evicted);
+    put_one(out, "nixie_body_budget_used_bytes", "gauge", "Memory reserved for request bodies.",
+            s->bodies.bytes);
+    put_one(out, "nixie_body_budget_bytes", "gauge", "The budget for request bodies.",
+            s->bodies.bytes_max);
+    put_one(out, "nixie_body_budget_waiting", "gauge", "Connections waiting for that budget.",
+            s->bodies.waiting);
+}
+
+static void put_clock(struct buf *out, const struct service *s) {
+    put_one(out, "nixie_clock_set_back_total", "counter",
+            "How often the system's clock was set back by a second or more.", s->clock.times_back);
+    put_one(out, "nixie_clock_set_forward_total", "counter",
+            "How often it was set forward by a second or more, or the machine slept.",
+            s->clock.times_forward);
+    put_one(out, "nixie_clock_ahead_seconds", "gauge",
+            "How far the server's time is ahead of a clock that was set back.",
+            (uint64_t)s->clock.ahead_ms / 1000);
+}
+
+/* Of this process; 0 where the system does not tell. */
+static uint64_t resident_bytes(void) {
+    FILE *f = fopen("/proc/self/statm", "re");
+    if (f == NULL)
+        return 0;
+    unsigned long long all = 0, resident = 0;
+    int n = fscanf(f, "%llu %llu", &all, &resident);
+    fclose(f);
+    long page_bytes = sysconf(_SC_PAGESIZE);
+    return n == 2 && page_bytes > 0 ? resident * (uint64_t)page_bytes : 0;
+}
+
+/* Of this process. There may be very many: not for the loop thread. */
+void metrics_put_descriptors(struct buf *out) {
+    uint64_t n = 0;
+    DIR *dir = opendir("/proc/self/fd");
+    for (const struct dirent *e; dir != NULL && (e = readdir(dir)) != NULL;)
+        n += e->d_name[0] != '.';
+    if (dir != NULL)
+        closedir(dir);
+    struct rlimit limit = {0};
+    (void)getrlimit(RLIMIT_NOFILE, &limit);
+    put_one(out, "nixie_open_fds", "gauge", "File descriptors in use: connections, and files.",
+            n > 0 ? n - 1 : 0); /* but the one of this look */
+    put_one(out, "nixie_max_fds", "gauge", "File descriptors that there may be.", limit.rlim_cur);
+}
+
+static void put_fronts(struct buf *out, const struct service *s) {
+    struct gauge gauges[SERVICE_GAUGES];
+    unsigned n = s->gauges(s, gauges);
+    for (unsigned i = 0; i < n; i++)
+        put_one(out, gauges[i].name, "gauge", gauges[i].help, gauges[i].value);
+}
+
+static void put_http(struct buf *out, const struct api *api) {
+    const char *name = "nixie_http_requests_total";
+    put_head(out, name, "counter", "Requests answered, by class of status.");
+    for (unsigned i = 2; i <= 5; i++) {
+        if (i != 3)
+            buf_printf(out, "%s{code=\"%uxx\"} %llu\n", name, i,
+                       (unsigned long long)api->http.reply_counts[i]);
+    }
+    put_one(out, "nixie_http_connections", "gauge", "Open connections.",
+            api->http.connection_count);
+    put_one(out, "nixie_http_inflight", "gauge",
+            "Requests that wait for the disk or for a message.", api->http.inflight);
+}
+
+/* -- the cluster ----------------------------------------------------------------------------- */
+
+static void put_nodes(struct buf *out, const struct cluster_view *v, const char *name,
+                      const char *help, uint64_t (*value)(const struct cluster_node *n)) {
+    put_head(out, name, "gauge", help);
+    for (unsigned i = 0; i < v->count; i++) {
+        buf_printf(out, "%s{node=\"", name);
+        add_escaped(out, span_str(v->nodes[i].name));
+        buf_add_str(out, "\"} ");
+        buf_add_u64(out, value(&v->nodes[i]));
+        buf_add_byte(out, '\n');
+    }
+}
+
+static uint64_t node_leads(const struct cluster_node *n) {
+    return n->leads;
+}
+
+static uint64_t node_is_up(const struct cluster_node *n) {
+    return !n->is_away;
+}
+
+static uint64_t node_behind_bytes(const struct cluster_node *n) {
+    return n->behind_bytes;
+}
+
+void metrics_put_cluster(struct buf *out, const struct service *s) {
+    struct cluster_view v;
+    if (s->cluster == NULL)
+        return;
+    s->cluster->look(s, &v);
+    put_nodes(out, &v, "nixie_cluster_leader", "1 for the node that leads.", node_leads);
+    put_nodes(out, &v, "nixie_cluster_node_up", "0 when nothing was heard of the node lately.",
+              node_is_up);
+    put_nodes(out, &v, "nixie_cluster_behind_bytes",
+              "What of the log the node does not have on its disk yet.", node_behind_bytes);
+    put_one(out, "nixie_cluster_epoch", "gauge", "How often the lead has changed.", v.epoch);
+    put_head(out, "nixie_cluster_confirmed_age_seconds", "gauge",
+             "Age of the newest confirmation by Kafka; above 1.5, requests wait.");
+    buf_add_str(out, "nixie_cluster_confirmed_age_seconds ");
+    add_seconds(out, v.confirmed_ms_ago > 0 ? (uint64_t)v.confirmed_ms_ago * 1000 : 0);
+    buf_add_byte(out, '\n');
+}
+
+/* -- the whole server ------------------------------------------------------------------------ */
+
+void metrics_put_server(const struct call *c, const struct engine_stats *stats, struct buf *out) {
+    put_head(out, "nixie_build_info", "gauge", "The version that runs.");
+    buf_add_str(out, "nixie_build_info{version=\"" NIXIE_VERSION "\"} 1\n");
+    put_one(out, "nixie_start_time_seconds", "gauge", "When the server started, since the epoch.",
+            (uint64_t)(c->api->started_at / 1000));
+    put_one(out, "nixie_resident_memory_bytes", "gauge", "Memory of the process.",
+            resident_bytes());
+    put_one(out, "nixie_tls_certificate_expiry_timestamp_seconds", "gauge",
+            "When the TLS certificate expires, since the epoch; 0 without TLS.",
+            (uint64_t)(c->service->certificate_expires_at / 1000));
+    put_memory(out, c->service);
+    put_http(out, c->api);
+    put_fronts(out, c->service);
+    put_log(out, c->service, stats);
+    put_clock(out, c->service);
+    metrics_put_cluster(out, c->service);
+    put_engine(out, stats);
+    put_deleted(out, &stats->deleted);
+}
