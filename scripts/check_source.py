@@ -27,7 +27,7 @@ MAY_INCLUDE = {
     "engine/state": {"base", "model", "log/log.h", "log/record.h"},
     "net": {"base"},
     "service": {"base", "model", "net", "log/log.h", "log/log_thread.h"} | VERBS,
-    "replica": {"base", "engine/upkeep.h", "log/log.h", "log/record.h"},
+    "replica": {"base", "engine/upkeep.h", "log/log.h", "log/log_tail.h", "log/record.h"},
     "alerts": {"base", "model", "net", "service/courier.h", "service/service.h"} | VERBS,
     "history": {"base", "model", "net", "service/service.h"} | VERBS,
     "app": {"base", "model", "log", "engine", "net", "service", "replica", "alerts", "history", "http", "api", "amqp", "sqs", "desk", "cli"},

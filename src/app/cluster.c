@@ -42,7 +42,6 @@ struct cluster {
     uint64_t leader_told; /* whose doors were told */
     int64_t won_ms;       /* since when it leads */
     int64_t resigned_ms;  /* when it asked another node to lead; 0 = it did not */
-    bool is_behind;       /* it has to begin with nothing */
 };
 
 /* -- starting -------------------------------------------------------------------------------- */
@@ -165,7 +164,7 @@ void cluster_restarted(void) {
 _Noreturn void cluster_restart(struct cluster *c) {
     hold_signals(SIG_BLOCK);
     struct log_trouble trouble;
-    if (c->is_behind && !replica_forget(&c->replica.config, &trouble))
+    if (!replica_repair(&c->replica, &trouble))
         log_fatal("data directory: %s", trouble.text);
     char **argv = read_arguments();
     if (argv != NULL)
@@ -201,12 +200,9 @@ enum cluster_role cluster_turn(struct cluster *c, struct barrier *barrier) {
         log_error("cluster: %s", next.why);
         return CLUSTER_FAILED;
     }
-    if (event == NODE_DEPOSED || event == NODE_BEHIND) {
-        c->is_behind = event == NODE_BEHIND;
+    if (event == NODE_DEPOSED || event == NODE_RESYNC) {
         log_info("cluster: node %s %s", r->node.report.name,
-                 c->is_behind ? "was away for too long: it gets all of the log again"
-                 : has_led    ? "leads no more"
-                              : "begins anew");
+                 has_led ? "leads no more" : "restarts");
         return CLUSTER_OVER;
     }
     if (r->node.role != NODE_LEADS)

@@ -26,11 +26,11 @@ static void print_help(void) {
     printf(
         "usage: nixie cluster init kafka://HOST:PORT,HOST:PORT/TOPIC [--data DIR]\n"
         "                          [--segment-bytes BYTES] [--kafka-properties FILE]\n\n"
-        "Begins a cluster: makes the topic, with the settings that it needs, and puts a log into it: that\n"
-        "of a data directory that no server uses, or an empty one. An existing topic must be empty, and is\n"
-        "refused when its settings would lose messages. After it, start the nodes: the one with that\n"
-        "directory goes on with it, the others begin with empty ones.\n\n"
-        "exit status: 0 done; 1 it could not be done; 2 wrong usage\n\n"
+        "Creates a cluster's topic and uploads its initial log: that of a stopped server (--data), or an\n"
+        "empty one. An existing topic must be empty, and its settings must not allow data loss. Then start\n"
+        "the nodes: one with that data directory, the others with empty directories. If the upload is\n"
+        "interrupted, no node serves: delete the topic and run the command again.\n\n"
+        "exit status: 0 success; 1 failure; 2 usage error\n\n"
         "example:\n"
         "  nixie cluster init kafka://b1:9092,b2:9092,b3:9092/nixie --data /var/lib/nixie\n");
 }
@@ -115,7 +115,8 @@ static bool send_log(struct founding *f) {
     uint8_t id[LOG_ID_BYTES];
     if (getrandom(id, sizeof id, 0) != sizeof id)
         return false;
-    node_found(&f->node, id, x.segment_bytes, x.first_segment * x.segment_bytes);
+    node_found(&f->node, id, x.segment_bytes, x.first_segment * x.segment_bytes,
+               f->log != NULL ? log_end(f->log) : x.segment_bytes + SEGMENT_HEADER_BYTES);
     if (f->log == NULL) { /* what a new log begins with */
         uint8_t header[SEGMENT_HEADER_BYTES];
         segment_header_put(header, 1, x.segment_bytes);
@@ -130,7 +131,7 @@ static bool send_log(struct founding *f) {
 
 static bool open_log(struct founding *f, struct engine *engine) {
     struct log_config config = {.io = &log_io_posix, .segment_bytes = LOG_SEGMENT_BYTES};
-    int e = log_dir_open(f->data, &f->dir);
+    int e = log_dir_open_existing(f->data, &f->dir);
     if (e < 0) {
         (void)fail(f->data, strerror(-e));
         return false;
@@ -139,7 +140,11 @@ static bool open_log(struct founding *f, struct engine *engine) {
     struct log_findings findings;
     struct log_trouble trouble;
     if (files_is_node(config.io, config.io_ctx)) {
-        (void)fail(f->data, "it belongs to a cluster already");
+        (void)fail(f->data, "it belongs to a cluster already: run `nixie cluster leave` first");
+        return false;
+    }
+    if (files_count_segments(&config) == 0) {
+        (void)fail(f->data, "the directory holds no log; omit --data to create an empty cluster");
         return false;
     }
     if (recover(engine, &config, &f->log, &findings, &trouble) != OK) {
@@ -172,15 +177,31 @@ static bool is_empty(struct founding *f) {
         if (got == CARRIER_END)
             return true;
         if (got == CARRIER_FAILED || got == CARRIER_RECORD) {
-            (void)fail(f->topic, got == CARRIER_FAILED
-                                     ? c.calls->trouble(c.self)
-                                     : "the topic is not empty: take another name");
+            (void)fail(
+                f->topic,
+                got == CARRIER_FAILED
+                    ? c.calls->trouble(c.self)
+                    : "the topic is not empty: use another name, or delete the topic if an earlier init was interrupted");
             return false;
         }
         nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
     }
     (void)fail(f->topic, "the topic can't be read");
     return false;
+}
+
+static bool save_checkpoint(struct founding *f) {
+    const struct log_config config = {.io = &log_io_posix, .io_ctx = f->dir};
+    struct buf text;
+    uint64_t position;
+    buf_init(&text, SIZE_MAX);
+    if (!node_save(&f->node, &text, &position))
+        node_save_for_rescan(&f->node.judge, log_end(f->log), &text);
+    int e = files_save(&config, buf_span(&text));
+    buf_release(&text);
+    if (e < 0)
+        (void)fail("the topic is complete, but the file replica cannot be written", strerror(-e));
+    return e == 0;
 }
 
 static bool found_cluster(struct founding *f, uint64_t seed) {
@@ -199,14 +220,7 @@ static bool found_cluster(struct founding *f, uint64_t seed) {
         node_start(n, seed);
         ok = send_log(f);
     }
-    if (ok && f->log != NULL) {
-        struct buf text;
-        uint64_t position;
-        buf_init(&text, SIZE_MAX);
-        if (node_save(n, &text, &position))
-            files_save(&log_io_posix, f->dir, buf_span(&text));
-        buf_release(&text);
-    }
+    ok = ok && (f->log == NULL || save_checkpoint(f));
     n->carrier.calls->free(n->carrier.self);
     node_release(n);
     return ok;
@@ -227,6 +241,8 @@ static bool read_arguments(struct founding *f, int argc, char **argv) {
         else
             ok = trouble_say(&t, "%s: what is that?", argv[i]);
     }
+    if (ok && segment_bytes % LOG_RECORD_ALIGN != 0)
+        ok = trouble_say(&t, "--segment-bytes must be a multiple of %d", LOG_RECORD_ALIGN);
     if (!ok)
         fprintf(stderr, "nixie cluster init: %s (see nixie cluster init --help)\n",
                 argc > 1 ? t.text : "where is Kafka?");

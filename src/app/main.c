@@ -26,5 +26,7 @@ int main(int argc, char **argv) {
         return restore_main(argc - 1, argv + 1);
     if (argc > 2 && strcmp(argv[1], "cluster") == 0 && strcmp(argv[2], "init") == 0)
         return cluster_init_main(argc - 2, argv + 2);
+    if (argc > 2 && strcmp(argv[1], "cluster") == 0 && strcmp(argv[2], "leave") == 0)
+        return cluster_leave_main(argc - 2, argv + 2);
     return cli_main(argc, argv);
 }

@@ -3,6 +3,7 @@ core_sources += files(
   'check.c',
   'cluster.c',
   'cluster_init.c',
+  'cluster_leave.c',
   'cluster_settings.c',
   'config.c',
   'fronts.c',

@@ -4,5 +4,6 @@
 
 int serve_main(int argc, char **argv);
 int log_main(int argc, char **argv);
-int cluster_init_main(int argc, char **argv); /* cluster_init.c; argv[0] is the command */
-int restore_main(int argc, char **argv);      /* restore.c; argv[0] is the command */
+int cluster_init_main(int argc, char **argv);  /* cluster_init.c; argv[0] is the command */
+int cluster_leave_main(int argc, char **argv); /* cluster_leave.c; argv[0] is the command */
+int restore_main(int argc, char **argv);       /* restore.c; argv[0] is the command */

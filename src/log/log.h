@@ -208,6 +208,10 @@ void log_limit(struct log *log, int64_t bytes_max);
 
 /* They have everything below. */
 void log_confirm(struct log *log, uint64_t position);
+/* Sets the position of the checkpoint, until the copier's `synced` returns a newer one. */
+void log_checkpointed(struct log *log, uint64_t position);
+/* Like log_mark, but also when this server has appended nothing yet. */
+void log_force_mark(struct log *log);
 /* Number of the oldest segment that is not to be removed yet. */
 uint64_t log_oldest_needed(const struct log *log);
 /* Takes over whole frames that another server appended, as its copier got them: they are written as they are,
@@ -215,6 +219,10 @@ uint64_t log_oldest_needed(const struct log *log);
  * The reader's error otherwise. */
 enum err log_follow(struct log *log, uint64_t position, struct span frames,
                     const struct log_reader *reader) MUST_CHECK;
+
+/* Like log_follow, but only passes the records to the reader. */
+enum err log_read_frames(const struct log *log, uint64_t position, struct span frames,
+                         const struct log_reader *reader) MUST_CHECK;
 
 /* Gives the copier whole frames of one segment, as they are on disk, in pieces; what stands behind its last one
  * is left out. Any thread. */

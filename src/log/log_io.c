@@ -5,6 +5,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
@@ -21,6 +22,10 @@ struct log_dir {
 int log_dir_open(const char *path, struct log_dir **ret_dir) {
     if (mkdir(path, 0700) != 0 && errno != EEXIST)
         return -errno;
+    return log_dir_open_existing(path, ret_dir);
+}
+
+int log_dir_open_existing(const char *path, struct log_dir **ret_dir) {
     int e = log_dir_look(path, ret_dir);
     if (e == 0)
         (*ret_dir)->is_for_looking = false;
@@ -126,7 +131,19 @@ static int posix_shrink(void *ctx, int handle, int64_t size) {
 }
 
 static int posix_rename(void *ctx, const char *from, const char *to) {
-    return renameat(dir_fd(ctx), from, dir_fd(ctx), to) == 0 ? 0 : -errno;
+    const char *slash = strchr(to, '/');
+    if (slash == NULL)
+        return renameat(dir_fd(ctx), from, dir_fd(ctx), to) == 0 ? 0 : -errno;
+    char name[NAME_MAX + 1];
+    snprintf(name, sizeof name, "%.*s", (int)(slash - to), to);
+    if ((mkdirat(dir_fd(ctx), name, 0700) != 0 && errno != EEXIST) || fsync(dir_fd(ctx)) != 0)
+        return -errno;
+    int fd = openat(dir_fd(ctx), name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return -errno;
+    int e = renameat(dir_fd(ctx), from, fd, slash + 1) == 0 && fsync(fd) == 0 ? 0 : -errno;
+    close(fd);
+    return e;
 }
 
 static int posix_list(void *ctx, void (*f)(void *arg, const char *name, int64_t size), void *arg) {

@@ -30,6 +30,7 @@ struct log_io {
     int (*remove)(void *ctx, const char *name);
     /* Gives the disk back what a file takes behind `size`. Only for files that were removed, and are open. */
     int (*shrink)(void *ctx, int handle, int64_t size);
+    /* `to` may be "DIRECTORY/NAME": the subdirectory is created if necessary, and synced. */
     int (*rename)(void *ctx, const char *from, const char *to);
 
     /* Calls f for each file's name, in no order. */
@@ -53,6 +54,8 @@ extern const struct log_io log_io_posix;
  * caller frees it. */
 struct log_dir;
 int log_dir_open(const char *path, struct log_dir **ret_dir);
+/* The same, but -ENOENT when it is missing. */
+int log_dir_open_existing(const char *path, struct log_dir **ret_dir);
 /* The same for looking only, where reading is all that is allowed: -ENOENT when it is missing. */
 int log_dir_look(const char *path, struct log_dir **ret_dir);
 void log_dir_free(struct log_dir *dir);

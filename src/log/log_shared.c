@@ -58,6 +58,15 @@ uint64_t log_oldest_needed(const struct log *log) {
     return log->drop_count > 0 ? log->drops[0].segment.number : log_oldest(log);
 }
 
+void log_checkpointed(struct log *log, uint64_t position) {
+    log->kept = log->batch_kept = position;
+}
+
+void log_force_mark(struct log *log) {
+    log->unmarked = true;
+    log_mark(log);
+}
+
 /* -- in -------------------------------------------------------------------------------------- */
 
 static enum err read_frame(const struct frame_header *h, uint64_t position, const uint8_t *p,
@@ -78,6 +87,22 @@ static enum err read_frame(const struct frame_header *h, uint64_t position, cons
         at += r.bytes;
     }
     return OK;
+}
+
+enum err log_read_frames(const struct log *log, uint64_t position, struct span frames,
+                         const struct log_reader *reader) {
+    size_t at = position % log->segment_bytes == 0 ? SEGMENT_HEADER_BYTES : 0;
+    while (at + FRAME_HEADER_BYTES <= frames.n) {
+        struct frame_header h = frame_header_get(frames.p + at);
+        if (!frame_header_plausible(&h, position + at, frames.n - at) ||
+            !frame_body_valid(frames.p + at, &h))
+            return ERR_CORRUPT;
+        enum err e = read_frame(&h, position + at, frames.p + at, reader);
+        if (e != OK)
+            return e;
+        at += FRAME_HEADER_BYTES + (size_t)h.body_bytes;
+    }
+    return at == frames.n ? OK : ERR_CORRUPT;
 }
 
 /* What begins a segment. */

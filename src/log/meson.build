@@ -11,6 +11,7 @@ core_sources += files(
   'log_small.c',
   'log_space.c',
   'log_spares.c',
+  'log_tail.c',
   'log_thread.c',
   'record.c',
   'record_run.c',

@@ -16,7 +16,7 @@ enum carrier_got {
     CARRIER_RECORD,
     CARRIER_NOTHING, /* now */
     CARRIER_END,     /* all that there is was read; said once each time */
-    CARRIER_LOST,    /* what is asked for is there no more */
+    CARRIER_LOST,    /* the offset is out of range, or an earlier record has changed */
     CARRIER_BROKEN,  /* nothing can be sent with it any more: a new one can */
     CARRIER_FAILED,  /* for good: carrier_calls.trouble says why */
 };

@@ -1,99 +1,198 @@
+/* An operation on the whole log first renames the checkpoint to record its intent, which needs no disk space. */
 #include "replica/files.h"
 
+#include "base/mem.h"
+#include "log/log_tail.h"
+
+#include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 
-static const char name[] = "replica", next_name[] = "replica-next";
-/* While it is there, a log without `replica` is one that was begun or is being removed: nothing of it counts. */
-static const char begun_name[] = "replica-begun";
+#define CHECKPOINT "replica"
+#define CHECKPOINT_NEXT "replica-next"
+#define INTENT "replica-" /* followed by "discard", or by the directory that the log moves to */
+#define INTENT_DISCARD INTENT "discard"
+/* Earlier versions create this file, and erase the log when they find it without a checkpoint. */
+#define OBSOLETE_MARKER "replica-begun"
 
-struct found {
-    int64_t bytes; /* of the file; -1: there is none */
-    bool is_begun;
-    char segment[64]; /* any segment or spare */
+struct listing {
+    int64_t checkpoint_bytes; /* -1 if there is none */
+    int segment_count;
+    char oldest_segment[FILES_NAME_BYTES], spare[FILES_NAME_BYTES], intent[FILES_NAME_BYTES];
 };
 
-static void found_file(void *arg, const char *file, int64_t size) {
-    struct found *f = arg;
-    if (strcmp(file, name) == 0)
-        f->bytes = size;
-    if (strcmp(file, begun_name) == 0)
-        f->is_begun = true;
-    if (strncmp(file, "segment-", 8) == 0 || strncmp(file, "spare-", 6) == 0)
-        snprintf(f->segment, sizeof f->segment, "%s", file);
+static bool has_prefix(const char *text, const char *prefix) {
+    return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
-static int look(const struct log_io *io, void *io_ctx, struct found *ret) {
-    *ret = (struct found){.bytes = -1};
-    return io->list(io_ctx, found_file, ret);
+static bool is_numbered(const char *name, const char *prefix) {
+    size_t n = strlen(prefix);
+    return has_prefix(name, prefix) && strspn(name + n, "0123456789") == 16 && name[n + 16] == '\0';
 }
 
-static bool fail(struct log_trouble *trouble, const char *what, int e) {
-    snprintf(trouble->text, sizeof trouble->text, "%s: %s", what, strerror(-e));
-    return false;
+static void list_file(void *arg, const char *name, int64_t size) {
+    struct listing *l = arg;
+    if (strcmp(name, CHECKPOINT) == 0)
+        l->checkpoint_bytes = size;
+    else if (strcmp(name, INTENT_DISCARD) == 0 || has_prefix(name, INTENT "aside-"))
+        snprintf(l->intent, sizeof l->intent, "%s", name);
+    else if (is_numbered(name, "spare-"))
+        snprintf(l->spare, sizeof l->spare, "%s", name);
+    else if (is_numbered(name, "segment-") &&
+             (l->segment_count++ == 0 || strcmp(name, l->oldest_segment) < 0))
+        snprintf(l->oldest_segment, sizeof l->oldest_segment, "%s", name);
 }
 
-bool files_save(const struct log_io *io, void *io_ctx, struct span text) {
-    (void)io->remove(io_ctx, next_name);
-    int handle = io->open(io_ctx, next_name, true, (int64_t)text.n);
-    if (handle < 0)
-        return false;
-    int e = io->write(io_ctx, handle, 0, text.p, text.n);
-    if (e >= 0)
-        e = io->sync(io_ctx, handle);
-    io->close(io_ctx, handle);
-    return e >= 0 && io->rename(io_ctx, next_name, name) >= 0 && io->sync_dir(io_ctx) >= 0;
+static int list(const struct log_config *c, struct listing *ret) {
+    *ret = (struct listing){.checkpoint_bytes = -1};
+    return c->io->list(c->io_ctx, list_file, ret);
 }
 
-bool files_load(const struct log_io *io, void *io_ctx, struct buf *out,
-                struct log_trouble *trouble) {
-    struct found f;
-    int e = look(io, io_ctx, &f);
-    if (e < 0)
-        return fail(trouble, "cannot list the data directory", e);
-    if (f.bytes < 0 && (f.is_begun || f.segment[0] == '\0'))
-        return files_forget(io, io_ctx, trouble);
-    if (f.bytes < 0) {
-        snprintf(
-            trouble->text, sizeof trouble->text,
-            "it holds a log of its own: `nixie cluster init` takes that along; a node that joins "
-            "begins with an empty directory");
-        return false;
-    }
-    int handle = io->open(io_ctx, name, false, 0);
-    if (handle < 0)
-        return fail(trouble, "cannot open the file replica", handle);
-    e = io->read(io_ctx, handle, 0, buf_reserve(out, (size_t)f.bytes), (size_t)f.bytes);
-    io->close(io_ctx, handle);
-    if (e < 0)
-        return fail(trouble, "cannot read the file replica", e);
-    out->n += (size_t)f.bytes;
-    return true;
+static int rename_synced(const struct log_config *c, const char *from, const char *to) {
+    int e = c->io->rename(c->io_ctx, from, to);
+    return e < 0 ? e : c->io->sync_dir(c->io_ctx);
 }
 
-static int begin(const struct log_io *io, void *io_ctx) {
-    int handle = io->open(io_ctx, begun_name, true, 0);
-    if (handle < 0)
-        return handle;
-    io->close(io_ctx, handle);
-    return io->sync_dir(io_ctx);
-}
-
-bool files_forget(const struct log_io *io, void *io_ctx, struct log_trouble *trouble) {
-    struct found f;
-    int e = look(io, io_ctx, &f);
-    if (e >= 0 && !f.is_begun)
-        e = begin(io, io_ctx);
-    if (e >= 0 && f.bytes >= 0) {
-        e = io->remove(io_ctx, name);
-        if (e >= 0)
-            e = io->sync_dir(io_ctx);
-    }
-    while (e >= 0 && (e = look(io, io_ctx, &f)) >= 0 && f.segment[0] != '\0')
-        e = io->remove(io_ctx, f.segment);
-    return e >= 0 || fail(trouble, "cannot remove the log", e);
+static int remove_synced(const struct log_config *c, const char *name) {
+    int e = c->io->remove(c->io_ctx, name);
+    return e == -ENOENT ? 0 : e < 0 ? e : c->io->sync_dir(c->io_ctx);
 }
 
 bool files_is_node(const struct log_io *io, void *io_ctx) {
-    struct found f;
-    return look(io, io_ctx, &f) >= 0 && (f.bytes >= 0 || f.is_begun);
+    struct listing l;
+    return list(&(struct log_config){.io = io, .io_ctx = io_ctx}, &l) == 0 &&
+           (l.checkpoint_bytes >= 0 || l.intent[0] != '\0');
+}
+
+int files_count_segments(const struct log_config *c) {
+    struct listing l;
+    int e = list(c, &l);
+    return e < 0 ? e : l.segment_count;
+}
+
+/* -- the checkpoint -------------------------------------------------------------------------- */
+
+int files_save(const struct log_config *c, struct span text) {
+    (void)c->io->remove(c->io_ctx, CHECKPOINT_NEXT);
+    int handle = c->io->open(c->io_ctx, CHECKPOINT_NEXT, true, (int64_t)text.n);
+    if (handle < 0)
+        return handle;
+    int e = c->io->write(c->io_ctx, handle, 0, text.p, text.n);
+    if (e == 0)
+        e = c->io->sync(c->io_ctx, handle);
+    c->io->close(c->io_ctx, handle);
+    return e < 0 ? e : rename_synced(c, CHECKPOINT_NEXT, CHECKPOINT);
+}
+
+int files_save_for_rescan(const struct log_config *c, const struct judge *j, uint64_t end) {
+    struct buf text;
+    buf_init(&text, SIZE_MAX);
+    node_save_for_rescan(j, end, &text);
+    int e = files_save(c, buf_span(&text));
+    buf_release(&text);
+    return e;
+}
+
+int files_load(const struct log_config *c, struct node *n) {
+    struct listing l;
+    int e = list(c, &l);
+    if (e < 0 || l.checkpoint_bytes < 0)
+        return e < 0 ? e : -ENOENT;
+    int handle = c->io->open(c->io_ctx, CHECKPOINT, false, 0);
+    if (handle < 0)
+        return handle;
+    size_t bytes = (size_t)l.checkpoint_bytes;
+    uint8_t *text = mem_alloc(bytes + 1);
+    e = c->io->read(c->io_ctx, handle, 0, text, bytes);
+    c->io->close(c->io_ctx, handle);
+    if (e == 0 && !node_load(n, span_of(text, bytes)))
+        e = -EBADMSG;
+    free(text);
+    return e;
+}
+
+int files_leave(const struct log_config *c) {
+    int e = remove_synced(c, OBSOLETE_MARKER);
+    if (e == 0)
+        e = remove_synced(c, CHECKPOINT_NEXT);
+    return e < 0 ? e : remove_synced(c, CHECKPOINT);
+}
+
+/* -- the log --------------------------------------------------------------------------------- */
+
+int files_remove_segments(const struct log_config *c, uint64_t last) {
+    struct listing l;
+    int e = 0;
+    while (e == 0 && (e = list(c, &l)) == 0) {
+        if (l.spare[0] != '\0')
+            e = remove_synced(c, l.spare);
+        else if (l.segment_count > 0 &&
+                 strtoull(l.oldest_segment + strlen("segment-"), NULL, 10) <= last)
+            e = remove_synced(c, l.oldest_segment);
+        else
+            break;
+    }
+    return e;
+}
+
+static int move_segments(const struct log_config *c, const char *intent) {
+    const char *directory = intent + strlen(INTENT);
+    char path[2 * FILES_NAME_BYTES];
+    struct listing l;
+    int e = files_remove_segments(c, 0);
+    while (e == 0 && (e = list(c, &l)) == 0 && l.segment_count > 0) {
+        snprintf(path, sizeof path, "%s/%s", directory, l.oldest_segment);
+        e = rename_synced(c, l.oldest_segment, path);
+    }
+    snprintf(path, sizeof path, "%s/" CHECKPOINT, directory);
+    return e < 0 ? e : rename_synced(c, intent, path);
+}
+
+int files_resume(const struct log_config *c) {
+    struct listing l;
+    int e = c->io->sync_dir(c->io_ctx); /* a killed process may have left a rename unsynced */
+    if (e == 0)
+        e = remove_synced(c, OBSOLETE_MARKER);
+    if (e == 0)
+        e = list(c, &l);
+    if (e < 0 || l.intent[0] == '\0')
+        return e;
+    if (strcmp(l.intent, INTENT_DISCARD) != 0)
+        return move_segments(c, l.intent);
+    e = files_remove_segments(c, UINT64_MAX);
+    return e < 0 ? e : remove_synced(c, INTENT_DISCARD);
+}
+
+int files_discard(const struct log_config *c) {
+    int e = c->io->rename(c->io_ctx, CHECKPOINT, INTENT_DISCARD);
+    return e < 0 ? e : files_resume(c);
+}
+
+int files_move_aside(const struct log_config *c, const char *directory) {
+    char intent[FILES_NAME_BYTES];
+    snprintf(intent, sizeof intent, INTENT "%s", directory);
+    int e = c->io->rename(c->io_ctx, CHECKPOINT, intent);
+    return e < 0 ? e : files_resume(c);
+}
+
+int files_copy_range(const struct log_config *c, const char *name, uint64_t position,
+                     uint64_t end) {
+    int handle = c->io->open(c->io_ctx, name, true, (int64_t)(end - position));
+    if (handle < 0)
+        return handle;
+    struct buf bytes;
+    buf_init(&bytes, SIZE_MAX);
+    int e = 0;
+    for (uint64_t at = position; e == 0 && at < end; at += bytes.n) {
+        e = log_tail_read(c, at, end, &bytes);
+        if (e == 0)
+            e = c->io->write(c->io_ctx, handle, (int64_t)(at - position), bytes.p, bytes.n);
+    }
+    buf_release(&bytes);
+    if (e == 0)
+        e = c->io->sync(c->io_ctx, handle);
+    c->io->close(c->io_ctx, handle);
+    if (e < 0)
+        (void)c->io->remove(c->io_ctx, name);
+    return e < 0 ? e : c->io->sync_dir(c->io_ctx);
 }

@@ -7,9 +7,9 @@
  * J3 CLAIM counts when it is for the next epoch and its sender had read everything that counts. Half a frame
  *    of the leader before is void from then on.
  * J4 After RESIGN nobody leads until the next CLAIM counts.
- * J5 What can't be of this log, or was read before, is an error and never passed over.
- * J6 So is what tells that the partition has lost records: somebody leads whose claim never came, or the leader
- *    has read as far as was read here, and found another log. */
+ * J5 A record of another log, or at an offset that was read before, changes nothing and has its own verdict.
+ * J6 So does a record that shows that the partition has lost records: its sender leads without a claim, or the
+ *    leader has read up to the same offset and found different data. */
 #pragma once
 
 #include "replica/postmark.h"
@@ -29,7 +29,7 @@ struct judge {
 enum verdict {
     VERDICT_COUNTS,
     VERDICT_VOID,
-    VERDICT_FOREIGN, /* of another log: the topic was made anew */
+    VERDICT_FOREIGN, /* of another log */
     VERDICT_BACK,    /* an offset that was read before */
     VERDICT_LACKS,   /* J6 */
 };

@@ -109,6 +109,10 @@ static void drain_events(struct kafka *k, rd_kafka_t *client, rd_kafka_queue_t *
             char text[KAFKA_TROUBLE];
             enum kafka_error_kind kind = kafka_describe_error(client, event, text);
             kafka_health_report(&k->health, kind, "%s", text);
+            /* After an outage of all brokers, the topic may have lost its end. */
+            if (client == k->consumer &&
+                rd_kafka_event_error(event) == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN)
+                k->retry_ms = clock_awake_ms();
         }
         rd_kafka_event_destroy(event);
     }
@@ -135,12 +139,17 @@ void kafka_errors(struct carrier transport, struct kafka_error ret[static KAFKA_
 
 /* -- reading --------------------------------------------------------------------------------- */
 
+/* The last record is read again: if Kafka has lost it and reused its offset, its key differs. */
+static int64_t resume_offset(const struct kafka *k) {
+    return k->offset - (k->read_sum != 0);
+}
+
 static void read_on(struct kafka *k) {
     if (k->is_reading)
         (void)rd_kafka_consume_stop(k->read, 0);
-    k->is_reading =
-        rd_kafka_consume_start_queue(
-            k->read, 0, k->offset < 0 ? RD_KAFKA_OFFSET_BEGINNING : k->offset, k->records) == 0;
+    k->is_reading = rd_kafka_consume_start_queue(
+                        k->read, 0, k->offset < 0 ? RD_KAFKA_OFFSET_BEGINNING : resume_offset(k),
+                        k->records) == 0;
     if (!k->is_reading)
         snprintf(k->trouble, sizeof k->trouble, "%s", rd_kafka_err2str(rd_kafka_last_error()));
 }
@@ -153,13 +162,6 @@ static void read_from(void *self, int64_t offset) {
     read_on(k);
 }
 
-static enum carrier_got got_other_topic(struct kafka *k) {
-    snprintf(k->trouble, sizeof k->trouble,
-             "the topic %s does not hold what this node has read there: was it made anew?",
-             k->topic);
-    return CARRIER_FAILED;
-}
-
 /* A broker that was away says that of offsets which it only does not know yet: it is asked for a while. */
 static enum carrier_got got_lost(struct kafka *k) {
     int64_t now = clock_awake_ms(), first, end;
@@ -170,11 +172,7 @@ static enum carrier_got got_lost(struct kafka *k) {
         rd_kafka_query_watermark_offsets(k->consumer, k->topic, 0, &first, &end, ASK_MS) !=
             RD_KAFKA_RESP_ERR_NO_ERROR)
         return CARRIER_NOTHING;
-    if (k->offset < first)
-        return CARRIER_LOST;
-    if (k->offset <= end)
-        return CARRIER_NOTHING;
-    return got_other_topic(k);
+    return resume_offset(k) < first || k->offset > end ? CARRIER_LOST : CARRIER_NOTHING;
 }
 
 static enum carrier_got got_error(struct kafka *k, const rd_kafka_message_t *m) {
@@ -240,7 +238,7 @@ static enum carrier_got next(void *self, struct carried *ret) {
         uint64_t sum = hash64(key, 0);
         if (k->message->offset < k->offset) { /* read before */
             if (sum != k->read_sum)
-                return got_other_topic(k);
+                return CARRIER_LOST;
             continue;
         }
         k->read_sum = sum;

@@ -9,6 +9,7 @@ core_sources += files(
   'node.c',
   'node_state.c',
   'postmark.c',
+  'repair.c',
   'replica.c',
   'report.c',
 )

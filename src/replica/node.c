@@ -1,9 +1,12 @@
 #include "replica/node.h"
 
 #include "base/clock.h"
+#include "base/hash.h"
+#include "base/logging.h"
 #include "base/mem.h"
 
 #include <assert.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -14,12 +17,27 @@ static int64_t now_ms(const struct node *n) {
     return n->clock_ms(n->clock_ctx);
 }
 
+static bool has_won(const struct node *n) {
+    return n->role == NODE_LEADS || n->role == NODE_REPUBLISHES;
+}
+
+static uint64_t known_end(const struct node *n) {
+    return n->local_end > n->judge.whole ? n->local_end : n->judge.whole;
+}
+
+bool node_is_eligible(const struct node *n) {
+    return n->judge.is_begun && !n->is_incomplete && n->judge.whole >= n->init_end &&
+           known_end(n) >= n->gap_end;
+}
+
 /* N2: of those that wait, one is first. One without room lets the others go before it. */
 static void wait_anew(struct node *n) {
     n->heard_ms = now_ms(n);
     n->patience_ms = NODE_PATIENCE_MS + (int64_t)rng_below(&n->rng, NODE_PATIENCE_MS / 2);
     if (n->report.is_full)
         n->patience_ms += NODE_PATIENCE_MS;
+    if (n->heard_ms < n->grace_until_ms)
+        n->patience_ms += n->grace_until_ms - n->heard_ms;
 }
 
 static int64_t awake_ms(void *ctx) {
@@ -37,8 +55,18 @@ void node_introduce(struct node *n, const char *name, uint64_t seed) {
 void node_start(struct node *n, uint64_t seed) {
     rng_seed(&n->rng, seed);
     buf_init(&n->part, SIZE_MAX);
+    struct judge *j = &n->judge;
+    n->joined = UINT64_MAX;
+    n->knows_log_id = j->is_begun && j->end % j->segment_bytes != 0;
+    n->is_scanning = j->next == 0;
+    if (n->is_scanning) {
+        j->is_begun = false;
+        j->end = j->whole = 0;
+        n->grace_until_ms = n->knows_log_id ? now_ms(n) + NODE_RESCAN_GRACE_MS : 0;
+    }
+    n->awaits_anchor = n->anchor != 0;
     wait_anew(n);
-    n->carrier.calls->read_from(n->carrier.self, n->judge.is_begun ? n->judge.next : -1);
+    n->carrier.calls->read_from(n->carrier.self, n->is_scanning ? -1 : j->next - n->awaits_anchor);
 }
 
 void node_release(struct node *n) {
@@ -65,7 +93,12 @@ static void send_control(struct node *n, uint8_t kind, uint64_t epoch, struct sp
                          .epoch = epoch,
                          .position = kind == POSTMARK_BEAT ? n->out_end : n->judge.end,
                          .chain = n->judge.chain,
-                         .seen = n->judge.last};
+                         .seen = n->judge.last,
+                         .init_end = kind == POSTMARK_CLAIM && epoch == 1 ? n->init_end : 0};
+    if (kind == POSTMARK_REPORT) {
+        e.joined = n->joined;
+        e.flags = n->has_gap && !n->is_scanning && !n->is_incomplete ? REPORT_GAP : 0;
+    }
     send(n, &e, value);
 }
 
@@ -95,11 +128,12 @@ void node_resign(struct node *n, const char *successor) {
 }
 
 void node_found(struct node *n, const uint8_t log_id[LOG_ID_BYTES], uint64_t segment_bytes,
-                uint64_t position) {
+                uint64_t position, uint64_t end) {
     struct judge *j = &n->judge;
     assert(!j->is_begun);
     *j = (struct judge){.segment_bytes = segment_bytes, .end = position, .last = -1};
     memcpy(j->log_id, log_id, LOG_ID_BYTES);
+    n->init_end = end;
     send_report(n, POSTMARK_CLAIM, 1);
     n->out_epoch = 1;
     n->out_chain = 0;
@@ -115,18 +149,20 @@ int64_t node_turn(struct node *n) {
         n->report_ms = now;
         send_report(n, POSTMARK_REPORT, n->judge.epoch);
     }
-    if (n->role == NODE_LEADS && now - n->beat_ms >= NODE_BEAT_MS) {
+    if (has_won(n) && now - n->beat_ms >= NODE_BEAT_MS) {
         n->beat_ms = now;
         send_control(n, POSTMARK_BEAT, n->judge.epoch, (struct span){0});
     }
-    if (n->role == NODE_FOLLOWS && n->is_at_end && now - n->heard_ms >= n->patience_ms) {
+    bool may_claim = !has_won(n) && n->is_at_end && node_is_eligible(n);
+    if (may_claim && now - n->heard_ms >= n->patience_ms) {
         n->role = NODE_CLAIMS;
         send_report(n, POSTMARK_CLAIM, n->judge.epoch + 1);
+        wait_anew(n); /* a claim that never comes back is repeated */
     }
     int64_t due = n->report_ms + NODE_REPORT_MS;
-    int64_t next = n->role == NODE_LEADS                     ? n->beat_ms + NODE_BEAT_MS
-                   : n->role == NODE_FOLLOWS && n->is_at_end ? n->heard_ms + n->patience_ms
-                                                             : due;
+    int64_t next = has_won(n)  ? n->beat_ms + NODE_BEAT_MS
+                   : may_claim ? n->heard_ms + n->patience_ms
+                               : due;
     return next < due ? next : due;
 }
 
@@ -148,14 +184,34 @@ static struct node_peer *peer_for(struct node *n, const char *name) {
     return oldest;
 }
 
-static void hear_report(struct node *n, const struct postmark *e, struct span value) {
-    struct report r;
-    if (!report_get(value, &r))
-        return;
-    struct node_peer *p = peer_for(n, r.name);
+static void hear_report(struct node *n, const struct postmark *e, const struct report *r) {
+    if (e->sender != n->me && r->position > known_end(n))
+        wait_anew(n); /* N6 */
+    struct node_peer *p = peer_for(n, r->name);
+    if (p->sender != 0 && p->sender == n->judge.leader && p->sender != e->sender)
+        return; /* a second process with the leader's name does not displace it */
     p->sender = e->sender;
     p->heard_ms = now_ms(n);
-    p->report = r;
+    p->report = *r;
+}
+
+/* True if a running process that joined earlier has this node's name. A late report of this node's previous process
+ * is no conflict: that process cannot have read anything written after this one joined. */
+static bool is_name_taken(struct node *n, const struct postmark *e, const struct report *r,
+                          int64_t offset) {
+    if (e->sender == n->me && n->joined == UINT64_MAX)
+        n->joined = (uint64_t)offset + 1;
+    if (e->sender == n->me || e->seen < 0 || (uint64_t)e->seen < n->joined ||
+        strcmp(r->name, n->report.name) != 0)
+        return false;
+    if (e->joined < n->joined)
+        return true;
+    if (n->duplicate != e->sender)
+        log_warn(
+            "cluster: a second node has joined with the name %s; each node needs a unique name",
+            r->name);
+    n->duplicate = e->sender;
+    return false;
 }
 
 const struct node_peer *node_leader(const struct node *n) {
@@ -171,6 +227,7 @@ static void mark(struct node *n, const struct postmark *e, int64_t offset) {
         n->mark_cap = n->mark_cap > 0 ? n->mark_cap * 2 : 16;
         n->marks = mem_grow(n->marks, n->mark_cap * sizeof *n->marks);
     }
+    n->overhead_bytes = 0;
     uint64_t segment = e->position / n->judge.segment_bytes;
     /* Its first piece may have come before, from a leader that did not finish it. */
     while (n->mark_count > 0 && n->marks[n->mark_count - 1].segment >= segment)
@@ -184,7 +241,8 @@ void node_trim(struct node *n, uint64_t oldest_segment) {
         /* It restarts a little before that. */
         uint64_t needed = p->report.position / n->judge.segment_bytes;
         needed -= needed > 0;
-        if (!node_is_away(n, p) && needed < keep && needed + READ_MOST >= oldest_segment)
+        if (!node_is_away(n, p) && !p->report.is_full && needed < keep &&
+            needed + READ_MOST >= oldest_segment)
             keep = needed;
     }
     size_t gone = 0;
@@ -213,22 +271,34 @@ static enum node_event deposed(struct node *n) {
     return NODE_DEPOSED;
 }
 
+static enum node_event resync(struct node *n) {
+    n->role = NODE_FOLLOWS;
+    return NODE_RESYNC;
+}
+
+/* N6 */
+static enum node_event lead_if_published(struct node *n) {
+    n->role = n->judge.whole < n->local_end ? NODE_REPUBLISHES : NODE_LEADS;
+    return n->role == NODE_LEADS ? NODE_WON : NODE_NOTHING;
+}
+
 static enum node_event on_claim(struct node *n, const struct postmark *e) {
     buf_clear(&n->part);
-    if (n->role == NODE_LEADS)
+    if (has_won(n))
         return deposed(n);
-    bool is_mine = e->sender == n->me;
-    n->role = is_mine ? NODE_LEADS : NODE_FOLLOWS;
+    n->role = NODE_FOLLOWS;
+    if (e->epoch == 1)
+        n->init_end = e->init_end;
     if (n->out_epoch != n->judge.epoch) { /* who founds a log has begun to send */
         n->out_epoch = n->judge.epoch;
         n->out_chain = n->judge.chain;
         n->out_end = n->judge.end;
     }
-    return is_mine ? NODE_WON : NODE_NOTHING;
+    return e->sender == n->me ? lead_if_published(n) : NODE_NOTHING;
 }
 
 static enum node_event on_resign(struct node *n, struct span successor) {
-    if (n->role == NODE_LEADS)
+    if (has_won(n))
         return deposed(n);
     if (span_equal_str(successor, n->report.name))
         n->patience_ms = 0;
@@ -239,6 +309,8 @@ static enum node_event on_resign(struct node *n, struct span successor) {
 static enum node_event on_data(struct node *n, const struct postmark *e, struct span value,
                                struct node_news *ret) {
     bool is_whole = e->flags & PIECE_WHOLE;
+    if (n->role == NODE_REPUBLISHES)
+        return lead_if_published(n);
     if (n->role == NODE_LEADS) {
         ret->position = n->judge.whole;
         return is_whole ? NODE_CONFIRMED : NODE_NOTHING;
@@ -258,8 +330,8 @@ static enum node_event on_data(struct node *n, const struct postmark *e, struct 
 }
 
 /* N5 */
-static bool has_gap(struct node *n, const struct postmark *e, enum verdict verdict) {
-    if (n->role != NODE_LEADS || e->sender != n->me || e->epoch != n->judge.epoch)
+static bool has_lost_write(struct node *n, const struct postmark *e, enum verdict verdict) {
+    if (!has_won(n) || e->sender != n->me || e->epoch != n->judge.epoch)
         return false;
     if (e->kind == POSTMARK_DATA)
         return verdict == VERDICT_VOID && e->position >= n->judge.end;
@@ -268,61 +340,120 @@ static bool has_gap(struct node *n, const struct postmark *e, enum verdict verdi
     return n->beats_ahead == BEATS_AHEAD;
 }
 
+/* -- records that the topic lost (N7) -------------------------------------------------------- */
+
+/* True if the sender had read something that this reader did not find before the record. */
+static bool shows_loss(const struct judge *j, const struct postmark *e) {
+    return j->is_begun && e->kind != POSTMARK_DATA &&
+           (e->seen > j->last ||
+            (e->kind == POSTMARK_REPORT && e->epoch == j->epoch && e->position > j->end));
+}
+
+static bool asks_for_rescan(const struct node *n, const struct postmark *e) {
+    return e->kind == POSTMARK_REPORT && (e->flags & REPORT_GAP) && e->seen >= n->gap_closed;
+}
+
+static void open_gap(struct node *n, const struct postmark *e, const struct report *r) {
+    uint64_t confirmed = r->position < e->position ? r->position : e->position;
+    n->has_gap = true;
+    if (confirmed > n->gap_end)
+        n->gap_end = confirmed;
+    if (e->kind == POSTMARK_BEAT)
+        wait_anew(n); /* N3: that leader has not noticed the loss, and still holds its lease */
+}
+
+/* Of an accepted record. */
+static bool closes_gap(const struct node *n, const struct postmark *e) {
+    const struct judge *j = &n->judge;
+    return e->kind == POSTMARK_DATA
+               ? j->whole >= n->gap_end
+               : e->kind == POSTMARK_BEAT && e->chain == j->chain && e->position == j->end;
+}
+
+static enum node_event check_anchor(struct node *n, const struct carried *c) {
+    n->awaits_anchor = false;
+    return c->offset == n->judge.next - 1 && hash64(c->key, 0) == n->anchor ? NODE_NOTHING
+                                                                            : resync(n);
+}
+
+/* -- one after the other ---------------------------------------------------------------------- */
+
+static enum node_event skip_foreign(struct node *n, const struct carried *c) {
+    /* Without an anchor, a record of another log may mean that the whole topic was replaced. */
+    if (!n->is_scanning && n->judge.is_begun && n->anchor == 0 && postmark_is_of_log(c->key, NULL))
+        return resync(n);
+    uint64_t count = ++n->foreign_records;
+    if ((count & (count - 1)) == 0) /* powers of two, to bound the output */
+        log_warn("cluster: skipped a foreign record at offset %" PRId64 " of the topic (%" PRIu64
+                 " so far); only this cluster's nodes should write to it",
+                 c->offset, count);
+    return NODE_NOTHING;
+}
+
+static enum node_event on_accepted(struct node *n, const struct postmark *e,
+                                   const struct carried *c, struct node_news *ret) {
+    wait_anew(n);
+    n->has_read = true;
+    if (e->sender == n->me)
+        n->answers_until_ms = e->sent_ms + NODE_LEASE_MS;
+    if (e->kind == POSTMARK_DATA && e->position % n->judge.segment_bytes == 0)
+        mark(n, e, c->offset);
+    return e->kind == POSTMARK_DATA     ? on_data(n, e, c->value, ret)
+           : e->kind == POSTMARK_CLAIM  ? on_claim(n, e)
+           : e->kind == POSTMARK_RESIGN ? on_resign(n, c->value)
+                                        : NODE_NOTHING;
+}
+
 static enum node_event on_record(struct node *n, const struct carried *c, struct node_news *ret) {
+    struct judge *j = &n->judge;
+    if (!postmark_is_of_log(c->key, j->is_begun || n->knows_log_id ? j->log_id : NULL))
+        return skip_foreign(n, c);
     struct postmark e;
     enum err err = postmark_get(c->key, c->value, &e);
     if (err == ERR_VERSION)
         return fail(ret, "another node is of a newer version: upgrade this one");
     if (err != OK)
-        return fail(ret, "the topic holds a record that is no node's");
-    enum verdict verdict = judge_record(&n->judge, c->offset, &e, c->value);
+        return fail(ret, "a record in the topic is damaged (see docs/cluster-recovery.md)");
+    bool is_loss = shows_loss(j, &e);
+    enum verdict verdict = judge_record(j, c->offset, &e, c->value);
     if (verdict == VERDICT_FOREIGN)
-        return fail(ret, "the topic holds another log than this node has: was it made anew?");
-    if (verdict == VERDICT_LACKS)
-        return fail(ret, "the topic has lost records that other nodes have read");
-    if (verdict == VERDICT_BACK)
-        return fail(ret, "the topic goes back: was it made anew?");
-    if (e.kind == POSTMARK_REPORT || e.kind == POSTMARK_CLAIM)
-        hear_report(n, &e, c->value);
-    if (has_gap(n, &e, verdict))
-        return deposed(n);
-    if (verdict == VERDICT_VOID) {
-        if (e.kind == POSTMARK_CLAIM && e.sender == n->me && n->role == NODE_CLAIMS) {
-            n->role = NODE_FOLLOWS;
-            wait_anew(n);
-        }
-        return NODE_NOTHING;
+        return skip_foreign(n, c);
+    is_loss |= verdict == VERDICT_LACKS;
+    if (verdict == VERDICT_BACK ||
+        (!n->is_scanning && !n->has_gap && (is_loss || asks_for_rescan(n, &e))))
+        return resync(n);
+    n->has_orphans |= !j->is_begun;
+    if (j->next == c->offset + 1)
+        n->anchor = hash64(c->key, 0);
+    if (e.kind != POSTMARK_DATA)
+        n->overhead_bytes += c->key.n + c->value.n;
+    struct report r = {0};
+    if ((e.kind == POSTMARK_REPORT || e.kind == POSTMARK_CLAIM) && report_get(c->value, &r))
+        hear_report(n, &e, &r);
+    if (is_loss) {
+        open_gap(n, &e, &r);
+    } else if (n->has_gap && verdict == VERDICT_COUNTS && closes_gap(n, &e)) {
+        n->has_gap = false;
+        n->gap_end = 0;
+        n->gap_closed = c->offset;
     }
-    wait_anew(n);
-    n->has_read = true;
-    if (e.sender == n->me)
-        n->answers_until_ms = e.sent_ms + NODE_LEASE_MS;
-    if (e.kind == POSTMARK_DATA && e.position % n->judge.segment_bytes == 0)
-        mark(n, &e, c->offset);
-    return e.kind == POSTMARK_DATA     ? on_data(n, &e, c->value, ret)
-           : e.kind == POSTMARK_CLAIM  ? on_claim(n, &e)
-           : e.kind == POSTMARK_RESIGN ? on_resign(n, c->value)
-                                       : NODE_NOTHING;
+    if (e.kind == POSTMARK_REPORT && !n->has_gap && is_name_taken(n, &e, &r, c->offset))
+        return fail(ret, "another running node has the same name: set a unique name with --node");
+    if (has_lost_write(n, &e, verdict))
+        return deposed(n);
+    return verdict == VERDICT_COUNTS ? on_accepted(n, &e, c, ret) : NODE_NOTHING;
 }
 
-/* -- what is asked for is gone --------------------------------------------------------------- */
-
-static const char lost_text[] = "the topic has lost records that were read here, or was made anew";
-
-/* Trimmed, or lost? What the topic begins with tells. */
-static void look_at_begin(struct node *n) {
-    n->looks_at_begin = n->judge.is_begun;
-    n->carrier.calls->read_from(n->carrier.self, -1);
+static enum node_event on_end(struct node *n, struct node_news *ret) {
+    if (n->awaits_anchor)
+        return resync(n);
+    if (!n->judge.is_begun && (n->knows_log_id || n->has_orphans))
+        return fail(ret, "the topic does not hold the log: it was made anew, or Kafka deleted its "
+                         "records. Local data is unchanged (see docs/cluster-recovery.md)");
+    n->is_at_end = n->has_read = true;
+    n->is_scanning = false;
+    return NODE_NOTHING;
 }
-
-static enum node_event on_begin(struct node *n, const struct carried *c, struct node_news *ret) {
-    struct postmark e;
-    bool is_trimmed = c->offset > n->judge.next && postmark_get(c->key, c->value, &e) == OK &&
-                      memcmp(e.log_id, n->judge.log_id, LOG_ID_BYTES) == 0;
-    return is_trimmed ? NODE_BEHIND : fail(ret, lost_text);
-}
-
-/* -- one after the other ---------------------------------------------------------------------- */
 
 enum node_event node_next(struct node *n, struct node_news *ret) {
     if (n->part.n > 0 && n->judge.end == n->judge.whole)
@@ -337,22 +468,17 @@ enum node_event node_next(struct node *n, struct node_news *ret) {
         case CARRIER_NOTHING:
             return NODE_NOTHING;
         case CARRIER_LOST:
-            look_at_begin(n);
-            break;
+            return resync(n);
         case CARRIER_BROKEN:
             return deposed(n);
         case CARRIER_FAILED:
             return fail(ret, n->carrier.calls->trouble(n->carrier.self));
         case CARRIER_END:
-            if (n->looks_at_begin)
-                return fail(ret, lost_text);
-            n->is_at_end = n->has_read = true;
+            event = on_end(n, ret);
             break;
         case CARRIER_RECORD:
             n->is_at_end = false;
-            if (n->looks_at_begin)
-                return on_begin(n, &c, ret);
-            event = on_record(n, &c, ret);
+            event = n->awaits_anchor ? check_anchor(n, &c) : on_record(n, &c, ret);
             break;
         }
         if (event != NODE_NOTHING)

@@ -9,6 +9,11 @@
  * N4 What a leader sent and did not read back may count or not: whoever is deposed forgets all it has in
  *    memory and reads the log anew.
  * N5 Behind something of its own that got lost, nothing of a leader's log can count: then it leads no more.
+ * N6 It claims only with a complete log, and not while another node reports a longer one. If its log is longer
+ *    than the topic's, it republishes the difference before it leads.
+ * N7 Evidence that the topic has lost records makes it rescan the topic from the start. A scan that meets such
+ *    evidence opens a gap: the node asks the others to rescan too, and only a node whose log covers the gap may
+ *    claim. The gap closes when a leader continues the log as the topic has it.
  *
  * Loop thread, but for node_send. */
 #pragma once
@@ -25,9 +30,11 @@
 #define NODE_PATIENCE_MS 2000 /* and up to half as much again */
 #define NODE_REPORT_MS 1000
 #define NODE_AWAY_MS 5000 /* who reported nothing for so long is away */
+#define NODE_RESCAN_GRACE_MS                                                                       \
+    10000 /* before a rescanning node claims: a longer log may still appear */
 #define NODES_MAX 16
 
-enum node_role { NODE_FOLLOWS, NODE_CLAIMS, NODE_LEADS };
+enum node_role { NODE_FOLLOWS, NODE_CLAIMS, NODE_REPUBLISHES, NODE_LEADS };
 
 struct node_peer {
     uint64_t sender; /* of its last start; 0 = there is none */
@@ -49,11 +56,26 @@ struct node {
     struct rng rng;
     uint64_t me;          /* random: this start */
     struct report report; /* the owner keeps it up to date */
+    uint64_t local_end;   /* set by the owner: where the log on disk ended at the start */
+    bool is_incomplete;   /* set by the owner: the local log lacks data that it needs to lead */
 
     enum node_role role;
     struct judge judge;
-    bool is_at_end, has_read;   /* has_read: something of its log, or to the end */
-    bool looks_at_begin;        /* what it needs next is gone: why? */
+    bool is_at_end, has_read; /* has_read: something of its log, or to the end */
+    bool is_scanning;         /* it reads from the topic's start and has not reached the end yet */
+    bool knows_log_id;        /* from the checkpoint, even if the judge has not begun */
+    bool has_orphans;         /* it read records of a node before any that begins a log */
+    uint64_t anchor;          /* hash of the key at offset judge.next - 1; 0 if unknown */
+    bool awaits_anchor;       /* a restart first checks that this record is still there */
+    uint64_t init_end;        /* as in the postmark */
+    bool has_gap;             /* N7 */
+    uint64_t gap_end;         /* the log was confirmed at least up to here */
+    int64_t gap_closed;       /* offset at which the last gap closed */
+    uint64_t joined;          /* as in the postmark */
+    uint64_t duplicate;       /* the last sender that was logged for using this node's name */
+    uint64_t foreign_records; /* skipped since the start */
+    uint64_t overhead_bytes;  /* read since the newest segment began, other than log data */
+    int64_t grace_until_ms;
     int64_t heard_ms;           /* when the last record that counts came */
     int64_t patience_ms;        /* how long to wait for the next */
     int64_t beat_ms, report_ms; /* when the last was sent */
@@ -79,7 +101,7 @@ enum node_event {
     NODE_CONFIRMED, /* leads: what it appended before `position` counts */
     NODE_WON,       /* it leads from here on */
     NODE_DEPOSED,   /* it leads no more, or can't send any more: N4 */
-    NODE_BEHIND,    /* what it needs next was trimmed: it has to begin anew */
+    NODE_RESYNC,    /* the topic does not continue the local log: it has to restart */
     NODE_FAILED,    /* `why`: a person has to look */
 };
 struct node_news {
@@ -97,12 +119,14 @@ void node_release(struct node *n); /* not the carrier */
 /* Begins a log that nobody has yet: what follows by node_send is its first content. In the place of
  * node_start's other callers: the judge is empty. */
 void node_found(struct node *n, const uint8_t log_id[LOG_ID_BYTES], uint64_t segment_bytes,
-                uint64_t position);
+                uint64_t position, uint64_t end);
 
 enum node_event node_next(struct node *n, struct node_news *ret);
 /* Sends what is due; returns when to be called again. */
 int64_t node_turn(struct node *n);
 
+/* True if its log is complete, so that it may lead (N6). */
+bool node_is_eligible(const struct node *n);
 bool node_may_answer(const struct node *n);
 /* A leader's piece of the log, sealed; by one thread, in order. The flags are PIECE_... */
 void node_send(struct node *n, uint64_t position, struct span bytes, uint8_t flags);
@@ -120,4 +144,6 @@ void node_trim(struct node *n, uint64_t oldest_segment);
 
 /* What a restart goes on from, for when the log is on disk up to `ret_position`. False: not at this moment. */
 bool node_save(const struct node *n, struct buf *out, uint64_t *ret_position);
+/* A checkpoint that names the log and its confirmed end, but no offsets. */
+void node_save_for_rescan(const struct judge *j, uint64_t end, struct buf *out);
 bool node_load(struct node *n, struct span text);

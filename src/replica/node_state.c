@@ -1,4 +1,4 @@
-/* What a node that restarts goes on from: docs/storage-format.md has its bytes. */
+/* What a node that restarts goes on from: docs/cluster-format.md has its bytes. */
 #include "replica/node.h"
 
 #include "base/hash.h"
@@ -16,11 +16,8 @@ static void put64(struct buf *out, uint64_t v) {
     out->n += 8;
 }
 
-bool node_save(const struct node *n, struct buf *out, uint64_t *ret_position) {
+static void encode(const struct node *n, struct buf *out) {
     const struct judge *j = &n->judge;
-    /* In the middle of a frame, or between two segments, the log here ends elsewhere. */
-    if (!j->is_begun || j->end != j->whole || j->end % j->segment_bytes == 0)
-        return false;
     size_t begin = out->n;
     buf_add(out, magic, sizeof magic);
     buf_add(out, j->log_id, LOG_ID_BYTES);
@@ -31,12 +28,34 @@ bool node_save(const struct node *n, struct buf *out, uint64_t *ret_position) {
     put64(out, j->chain);
     put64(out, (uint64_t)j->last);
     put64(out, (uint64_t)j->next);
-    put64(out, n->mark_count);
+    /* The anchor is stored as a mark for segment 0, which earlier versions load and ignore. */
+    put64(out, n->mark_count + (n->anchor != 0));
+    if (n->anchor != 0) {
+        put64(out, 0);
+        put64(out, n->anchor);
+    }
     for (size_t i = 0; i < n->mark_count; i++) {
         put64(out, n->marks[i].segment);
         put64(out, (uint64_t)n->marks[i].offset);
     }
     put64(out, hash64(span_of(out->p + begin, out->n - begin), 0));
+}
+
+void node_save_for_rescan(const struct judge *j, uint64_t end, struct buf *out) {
+    struct node n = {.judge = {.segment_bytes = j->segment_bytes, .epoch = j->epoch, .end = end}};
+    memcpy(n.judge.log_id, j->log_id, LOG_ID_BYTES);
+    encode(&n, out);
+}
+
+bool node_save(const struct node *n, struct buf *out, uint64_t *ret_position) {
+    const struct judge *j = &n->judge;
+    /* In the middle of a frame, or between two segments, the log here ends elsewhere. */
+    if (!j->is_begun || j->end != j->whole || j->end % j->segment_bytes == 0)
+        return false;
+    /* A checkpoint does not record these states: a restart has to find them again. */
+    if (n->has_gap || j->whole < n->init_end || j->whole < n->local_end)
+        return false;
+    encode(n, out);
     *ret_position = j->end;
     return true;
 }
@@ -63,11 +82,15 @@ bool node_load(struct node *n, struct span text) {
     memcpy(n->judge.log_id, p + 8, LOG_ID_BYTES);
     n->marks = mem_grow(n->marks, (count + 1) * sizeof *n->marks);
     n->mark_cap = count + 1;
-    n->mark_count = count;
+    n->mark_count = 0;
     for (size_t i = 0; i < count; i++) {
         const uint8_t *at = p + HEAD_BYTES + i * MARK_BYTES;
-        n->marks[i] =
-            (struct node_mark){.segment = le_get64(at), .offset = (int64_t)le_get64(at + 8)};
+        uint64_t segment = le_get64(at), value = le_get64(at + 8);
+        if (i == 0 && segment == 0 && value != 0)
+            n->anchor = value;
+        else
+            n->marks[n->mark_count++] =
+                (struct node_mark){.segment = segment, .offset = (int64_t)value};
     }
     return true;
 }

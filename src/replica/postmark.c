@@ -25,12 +25,19 @@ void postmark_put(uint8_t *p, const struct postmark *e, struct span value) {
     le_put64(p + 56, e->chain);
     le_put64(p + 64, (uint64_t)e->seen);
     le_put64(p + 72, (uint64_t)e->sent_ms);
+    le_put64(p + 80, e->init_end);
+    le_put64(p + 88, e->joined);
     le_put64(p + SUMMED_BYTES, sum_of(p, value));
+}
+
+bool postmark_is_of_log(struct span key, const uint8_t *log_id) {
+    return key.n >= POSTMARK_BYTES && memcmp(key.p, magic, sizeof magic) == 0 &&
+           (log_id == NULL || memcmp(key.p + 8, log_id, LOG_ID_BYTES) == 0);
 }
 
 enum err postmark_get(struct span key, struct span value, struct postmark *ret) {
     const uint8_t *p = key.p;
-    if (key.n < POSTMARK_BYTES || memcmp(p, magic, sizeof magic) != 0)
+    if (!postmark_is_of_log(key, NULL))
         return ERR_CORRUPT;
     if (le_get16(p + 4) > POSTMARK_VERSION)
         return ERR_VERSION;
@@ -47,5 +54,7 @@ enum err postmark_get(struct span key, struct span value, struct postmark *ret) 
     ret->chain = le_get64(p + 56);
     ret->seen = (int64_t)le_get64(p + 64);
     ret->sent_ms = (int64_t)le_get64(p + 72);
+    ret->init_end = le_get64(p + 80);
+    ret->joined = le_get64(p + 88);
     return OK;
 }

@@ -1,5 +1,5 @@
 /* The postmark of a record that nodes write into the partition that they share: the record's key. Its
- * value goes with it. Pure functions; any thread. docs/storage-format.md has its bytes. */
+ * value goes with it. Pure functions; any thread. docs/cluster-format.md has its bytes. */
 #pragma once
 
 #include "base/bytes.h"
@@ -19,6 +19,8 @@ enum postmark_kind {
 /* Flags of DATA. */
 #define PIECE_WHOLE 1        /* it ends with a frame */
 #define PIECE_ENDS_SEGMENT 2 /* what follows stands at the begin of the next one */
+/* Flag of REPORT: the sender found that the topic has lost records (N7 in node.h). */
+#define REPORT_GAP 1
 
 struct postmark {
     uint8_t kind, flags;
@@ -30,9 +32,14 @@ struct postmark {
     uint64_t chain;    /* DATA: over the log before it; else over what the sender had read */
     int64_t seen;      /* not DATA: offset of the last accepted record that the sender had read */
     int64_t sent_ms;   /* on the sender's own clock, which nobody else can read */
+    uint64_t init_end; /* the first CLAIM: where the log that `nixie cluster init` uploads ends */
+    uint64_t
+        joined; /* REPORT: 1 + offset of the sender's first report; UINT64_MAX until it is known */
 };
 
 /* Writes POSTMARK_BYTES, with a sum over them and the value. */
 void postmark_put(uint8_t *p, const struct postmark *e, struct span value);
+/* True if the key names that log, even if the record is damaged or of a newer version. NULL matches any log. */
+bool postmark_is_of_log(struct span key, const uint8_t *log_id);
 /* ERR_CORRUPT: it is none, or its sum is wrong. ERR_VERSION: of a newer program. */
 enum err postmark_get(struct span key, struct span value, struct postmark *ret) MUST_CHECK;

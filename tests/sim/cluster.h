@@ -20,6 +20,8 @@
  *   the topic is made anew; Kafka loses what it acknowledged            cluster_losses.c
  *   a leader hands over, perhaps to nobody                              hand_over
  *   the disk is full, or fails                                          fill_disk, fail_calls
+ *   Kafka refuses writes; another program writes to the topic           refuse_writes, write_foreign
+ *   a lost tail, retention, an interrupted init, a duplicate name       cluster_scenarios.c
  *
  * Not here: a claim against a living leader (there is none), other sizes of segments (test_judge.c), records over the size limit (frames go
  * in parts), nodes of several versions (test_postmark.c, test_log_shared.c). */
@@ -99,7 +101,8 @@ struct member {
     struct steady_clock steady;
     enum member_leaves leaves;
     int64_t left_at, fills_until;
-    bool may_stop; /* a file call fails: that is a reason to stop */
+    unsigned failures; /* times that it stopped with an error */
+    bool may_stop;     /* a file call fails: that is a reason to stop */
     struct request requests[REQUESTS_MAX];
     size_t request_count;
 };
@@ -121,6 +124,7 @@ struct cluster {
     size_t held_count;
     enum cluster_control control;
     bool trace, is_calm; /* calm: no faults any more */
+    bool pauses_compaction;
     bool has_lost; /* the partition has lost what was acknowledged: nodes may stop, and say so */
     struct cluster_report *report;
 };
@@ -129,8 +133,8 @@ __attribute__((format(printf, 2, 3))) void cluster_note(struct cluster *c, const
 _Noreturn __attribute__((format(printf, 2, 3))) void cluster_fail(struct cluster *c,
                                                                   const char *format, ...);
 /* True once in n times. */
-void cluster_begin_log(struct cluster *c); /* what `nixie cluster init` writes */
-void cluster_work(struct cluster *c);      /* a moment for all nodes */
+void cluster_begin_log(struct cluster *c, uint64_t init_end); /* what `nixie cluster init` writes */
+void cluster_work(struct cluster *c);                         /* a moment for all nodes */
 bool cluster_chance(struct cluster *c, uint64_t n);
 
 /* -- the whole (cluster_world.c) ------------------------------------------------------------------ */
@@ -141,6 +145,11 @@ void cluster_world_free(struct cluster *c);
 void cluster_step(struct cluster *c);
 /* All faults end: one has to lead soon, and all have to come to the same. */
 void cluster_settle(struct cluster *c);
+/* Runs until one node leads and all have the same log; fails after `max_ms`. */
+void cluster_converge(struct cluster *c, int64_t max_ms);
+struct member *cluster_active_leader(struct cluster *c); /* NULL if no node may answer */
+/* Checks failover, then runs one accident of cluster_scenarios.c. */
+void cluster_run_scenario(struct cluster *c, uint64_t seed);
 
 /* -- a node and its owner (cluster_member.c) ----------------------------------------------------- */
 
@@ -152,6 +161,7 @@ void member_crash(struct member *m, bool power);
 void member_turn(struct member *m);
 /* A step of the log's thread. */
 void member_write(struct member *m);
+int member_count_files(const struct member *m, const char *prefix);
 bool member_is_awake(const struct member *m);
 int64_t member_time(struct member *m); /* as its engine gets it */
 

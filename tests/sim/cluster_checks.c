@@ -67,6 +67,8 @@ void check_same(struct cluster *c, const struct member *m) {
     const struct member *w = &c->witness;
     if (m->replica.log == NULL || w->replica.log == NULL ||
         log_end(m->replica.log) != log_end(w->replica.log) ||
+        m->replica.node.judge.whole < m->replica.node.local_end || m->replica.node.is_incomplete ||
+        m->replica.mode != REPLICA_STORES ||
         (m->leads && log_durable(m->replica.log) < log_end(m->replica.log)))
         return; /* what a leader has appended may never count */
     c->report->compared++;

@@ -49,6 +49,23 @@ static void stall(struct cluster *c, struct member *m) {
     cluster_note(c, "the partition stalls until +%.3f", (double)c->partition.stalled_until / 1000);
 }
 
+static void refuse_writes(struct cluster *c, struct member *m) {
+    (void)m;
+    c->partition.refuses_until = c->now + some_time(c);
+    cluster_note(c, "the partition refuses writes until +%.3f",
+                 (double)c->partition.refuses_until / 1000);
+}
+
+/* A record of another program, or of another cluster. */
+static void write_foreign(struct cluster *c, struct member *m) {
+    (void)m;
+    const struct postmark e = {.kind = POSTMARK_BEAT, .log_id = {1}, .epoch = 99, .sender = 1};
+    uint8_t key[POSTMARK_BYTES];
+    postmark_put(key, &e, span_str("hello"));
+    partition_append(&c->partition, span_of(key, cluster_chance(c, 2) ? sizeof key : 0),
+                     span_str("hello"));
+}
+
 static void jump_clock(struct cluster *c, struct member *m) {
     m->wall_ms += (int64_t)rng_below(&c->rng, 2 * HOUR_MS) - HOUR_MS;
     cluster_note(c, "n%d's wall clock jumps", m->number);
@@ -81,8 +98,9 @@ static void hand_over(struct cluster *c, struct member *m) {
 
 void fault_any(struct cluster *c, struct member *m) {
     static void (*const faults[])(struct cluster *, struct member *) = {
-        end,   end,        die_writing, fail_calls, freeze,    freeze,    cut_off,
-        stall, jump_clock, fill_disk,   lose_disk,  hand_over, hand_over,
+        end,       end,       die_writing, fail_calls,    freeze,
+        freeze,    cut_off,   stall,       jump_clock,    fill_disk,
+        lose_disk, hand_over, hand_over,   refuse_writes, write_foreign,
     };
     if (m->is_up)
         faults[rng_below(&c->rng, sizeof faults / sizeof *faults)](c, m);
@@ -90,7 +108,7 @@ void fault_any(struct cluster *c, struct member *m) {
 
 void faults_end(struct cluster *c) {
     c->is_calm = true;
-    c->partition.stalled_until = 0;
+    c->partition.stalled_until = c->partition.refuses_until = 0;
     c->partition.is_calm = true;
     for (size_t i = 0; i < c->partition.flying_count; i++)
         if (c->partition.flying[i].due > c->now)

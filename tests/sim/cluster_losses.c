@@ -36,7 +36,7 @@ static void lose(struct cluster *c) {
     }
     while (c->partition.flying_count > 0)
         free(c->partition.flying[--c->partition.flying_count].p);
-    cluster_begin_log(c);
+    cluster_begin_log(c, 0);
 }
 
 static bool is_as(const struct member *m, const struct member *other) {

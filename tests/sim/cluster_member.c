@@ -30,6 +30,23 @@ bool member_is_awake(const struct member *m) {
     return m->is_up && m->c->now >= m->frozen_until;
 }
 
+struct file_count {
+    const char *prefix;
+    int count;
+};
+
+static void count_file(void *arg, const char *name, int64_t size) {
+    struct file_count *f = arg;
+    (void)size;
+    f->count += strncmp(name, f->prefix, strlen(f->prefix)) == 0;
+}
+
+int member_count_files(const struct member *m, const char *prefix) {
+    struct file_count f = {.prefix = prefix};
+    (void)crash_io_table.list(m->disk, count_file, &f);
+    return f.count;
+}
+
 /* -- starting and ending ---------------------------------------------------------------------------- */
 
 void member_init(struct member *m, struct cluster *c, int number) {
@@ -92,6 +109,8 @@ static bool try_open(struct member *m, struct log_trouble *trouble) {
     m->is_up = true;
     bool ok = replica_open(&m->replica, &config, m->engine, rng_u64(&c->rng), trouble);
     m->replica.copier.piece = send_in_parts;
+    if (m != &c->witness && cluster_chance(c, 2))
+        m->replica.unsynced_bytes_max = LOG_SEGMENT_BYTES_MIN;
     return ok && !crash_io_is_dead(m->disk);
 }
 
@@ -105,6 +124,7 @@ void member_crash(struct member *m, bool power) {
 /* A disk that is full or fails is a reason to stop, and to try again later. */
 static void fail(struct member *m, const char *why) {
     struct cluster *c = m->c;
+    m->failures++;
     if (c->has_lost) {
         cluster_note(c, "n%d stops: %s", m->number, why);
         member_crash(m, false);
@@ -146,18 +166,6 @@ void member_open(struct member *m) {
 static void die(struct member *m) {
     member_crash(m, rng_below(&m->c->rng, 2));
     m->starts_at = m->c->now + (int64_t)rng_below(&m->c->rng, 5000);
-}
-
-static void forget(struct member *m) {
-    struct cluster *c = m->c;
-    const struct log_config config = {.io = &crash_io_table, .io_ctx = m->disk};
-    struct log_trouble trouble = {{0}};
-    c->report->anew++;
-    if (!c->is_calm && cluster_chance(c, 3))
-        crash_io_die_in(m->disk, 1 + (unsigned)rng_below(&c->rng, 12));
-    if (!replica_forget(&config, &trouble) && !crash_io_is_dead(m->disk))
-        cluster_fail(c, "n%d does not forget: %s", m->number, trouble.text);
-    crash_io_restart(m->disk, crash_io_is_dead(m->disk) && rng_below(&c->rng, 2));
 }
 
 /* -- turns ------------------------------------------------------------------------------------------ */
@@ -204,22 +212,34 @@ static void lead(struct member *m) {
         m->has_begun = !engine_begin(m->engine, now);
     load_serve(m);
     (void)engine_tick(m->engine, now);
-    (void)engine_clean(m->engine);
+    if (!m->c->pauses_compaction)
+        (void)engine_clean(m->engine);
     if (cluster_chance(m->c, 30))
         log_mark(m->replica.log);
-    if (log_stats(m->replica.log).full && cluster_chance(m->c, 10))
-        log_look_for_room(m->replica.log);
     load_answer(m);
 }
 
 /* As the server does: another process in its place. */
-static void begin_anew(struct member *m, bool is_behind) {
-    cluster_note(m->c, "n%d %s", m->number, is_behind ? "is behind" : "is deposed");
-    end_process(m);
-    crash_io_restart(m->disk, false);
-    if (is_behind)
-        forget(m);
-    member_open(m);
+static void begin_anew(struct member *m) {
+    struct cluster *c = m->c;
+    enum repair_kind kind = m->replica.repair.kind;
+    cluster_note(c, "n%d restarts, repair %d", m->number, kind);
+    if (kind == REPAIR_MOVE_ASIDE && !c->has_lost)
+        cluster_fail(c, "n%d moves its log aside, but Kafka has lost nothing", m->number);
+    c->report->anew += kind == REPAIR_DROP;
+    if (!c->is_calm && m != &c->witness && kind != REPAIR_NONE && cluster_chance(c, 3))
+        crash_io_die_in(m->disk, 1 + (unsigned)rng_below(&c->rng, 25));
+    struct log_trouble error;
+    bool ok = replica_repair(&m->replica, &error);
+    if (crash_io_is_dead(m->disk)) {
+        die(m);
+    } else if (!ok) {
+        fail(m, error.text);
+    } else {
+        end_process(m);
+        crash_io_restart(m->disk, false);
+        member_open(m);
+    }
 }
 
 void member_turn(struct member *m) {
@@ -239,8 +259,8 @@ void member_turn(struct member *m) {
         m->request_count = 0;
         return;
     }
-    if (event == NODE_BEHIND || event == NODE_DEPOSED) {
-        begin_anew(m, event == NODE_BEHIND);
+    if (event == NODE_RESYNC || event == NODE_DEPOSED) {
+        begin_anew(m);
         return;
     }
     if (event == NODE_WON || control_leads_unread(m))
@@ -253,6 +273,8 @@ void member_write(struct member *m) {
     struct log *log = m->replica.log;
     if (log == NULL)
         return;
+    if (m != &m->c->witness && cluster_chance(m->c, 30))
+        log_look_for_room(log);
     if (m->batch == BATCH_NONE && log_batch_take(log)) {
         m->batch = BATCH_TAKEN;
     } else if (m->batch == BATCH_TAKEN) {

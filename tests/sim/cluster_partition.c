@@ -76,6 +76,12 @@ static void land(struct partition *p, const struct flying *f) {
     store(p, f->p, f->key_bytes, f->bytes);
 }
 
+void partition_make_reliable(struct partition *p) {
+    p->is_reliable = p->is_idempotent = true;
+    for (size_t i = 0; i < p->flying_count; i++)
+        p->flying[i].due = *p->now;
+}
+
 void partition_turn(struct partition *p) {
     if (*p->now < p->stalled_until || p->flying_count == 0)
         return;
@@ -101,7 +107,9 @@ static bool line_send(void *self, struct span key, struct span value) {
         return true; /* the witness has nothing to say */
     if (p->flying_count > FLYING_MOST)
         return false;
-    if (!p->is_idempotent && chance(p, 300))
+    if (p->value_bytes_max > 0 && value.n > p->value_bytes_max)
+        return true;
+    if (*p->now < p->refuses_until || (!p->is_idempotent && chance(p, 300)))
         return true; /* never seen again */
     int64_t from = l->no_writes_until > *p->now ? l->no_writes_until : *p->now;
     uint64_t late = p->is_calm ? 5 : chance(p, 2000) ? 60000 : chance(p, 30) ? 300 : 5;
@@ -181,7 +189,7 @@ static const char *line_trouble(void *self) {
 static void line_free(void *self) {
     struct line *l = self;
     struct partition *p = l->partition;
-    uint64_t late = chance(p, 4) ? 60000 : chance(p, 2) ? 2000 : 1;
+    uint64_t late = p->is_reliable ? 1 : chance(p, 4) ? 60000 : chance(p, 2) ? 2000 : 1;
     int64_t due = *p->now;
     bool is_lost = false;
     size_t kept = 0;

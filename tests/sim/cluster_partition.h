@@ -30,7 +30,9 @@ struct partition {
     int64_t first, next; /* offsets: the first that is kept, that of the next record */
     struct flying *flying;
     size_t flying_count, flying_cap;
-    int64_t stalled_until;
+    int64_t stalled_until, refuses_until;
+    bool is_reliable;
+    size_t value_bytes_max; /* larger records are refused; 0 = no limit */
     uint64_t lines, trims;
 };
 
@@ -50,6 +52,8 @@ struct line {
 
 void partition_init(struct partition *p, struct rng *rng, const int64_t *now);
 void partition_release(struct partition *p);
+/* From now on, records land promptly, once and in order. */
+void partition_make_reliable(struct partition *p);
 /* What is due lands. */
 void partition_turn(struct partition *p);
 void partition_append(struct partition *p, struct span key, struct span value);

@@ -7,6 +7,7 @@
  * runs for ever, and then the controls: rules broken on purpose, each of which must be found out. --fresh-seconds are seconds of processor
  * time. The last line is `N passed, N failed`. */
 #include "base/clock.h"
+#include "base/logging.h"
 #include "sim/cluster.h"
 #include "sim/seeds.h"
 
@@ -72,8 +73,8 @@ static void run_seed(const void *ctx) {
         cluster_step(c);
     }
     cluster_settle(c);
-    if (seed % 4 == 0)
-        cluster_lose(c);
+    if (o->control == BROKEN_NOTHING)
+        cluster_run_scenario(c, seed);
     cluster_world_free(c);
 }
 
@@ -199,6 +200,7 @@ int main(int argc, char **argv) {
     struct options o = {.seeds = 1, .steps = STEPS_DEFAULT};
     if (!options_parse(argc, argv, &o))
         return usage();
+    log_level_set(o.trace ? LOG_LEVEL_INFO : LOG_LEVEL_ERROR);
     report = mmap(NULL, sizeof *report, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (report == MAP_FAILED)
         return 1;

@@ -41,12 +41,13 @@ bool cluster_chance(struct cluster *c, uint64_t n) {
 
 /* -- life ------------------------------------------------------------------------------------------- */
 
-void cluster_begin_log(struct cluster *c) {
+void cluster_begin_log(struct cluster *c, uint64_t init_end) {
     struct postmark e = {.kind = POSTMARK_CLAIM,
                          .segment_bytes = LOG_SEGMENT_BYTES_MIN,
                          .epoch = 1,
                          .sender = rng_u64(&c->rng) | 1,
                          .position = LOG_SEGMENT_BYTES_MIN,
+                         .init_end = init_end,
                          .seen = -1};
     for (size_t i = 0; i < LOG_ID_BYTES; i++)
         e.log_id[i] = (uint8_t)rng_u64(&c->rng);
@@ -66,7 +67,7 @@ struct cluster *cluster_world_new(uint64_t seed, enum cluster_control control, b
     cluster_note(c, c->partition.is_idempotent
                         ? "producers are idempotent"
                         : "what is sent may come twice, in any order, or never");
-    cluster_begin_log(c);
+    cluster_begin_log(c, 0);
     for (int i = 0; i < MEMBERS; i++) {
         member_init(&c->members[i], c, i);
         member_open(&c->members[i]);
@@ -93,12 +94,10 @@ static void pass(struct cluster *c, uint64_t ms) {
     struct member *w = &c->witness;
     if (!w->is_up)
         return;
-    struct replica_next next;
-    enum node_event event = replica_turn(&w->replica, &next);
-    if (event == NODE_FAILED && c->has_lost)
-        member_crash(w, false);
-    else if (event != NODE_NOTHING)
-        cluster_fail(c, "the witness: event %d: %s", event, next.why != NULL ? next.why : "");
+    uint64_t process = w->replica.node.me;
+    member_turn(w);
+    if (!c->has_lost && w->replica.node.me != process)
+        cluster_fail(c, "the witness had to restart");
     for (int i = 0; i < 3; i++)
         member_write(w);
 }
@@ -136,8 +135,7 @@ void cluster_work(struct cluster *c) {
         work(c, &c->members[i]);
 }
 
-/* NULL: nobody, or it may not answer. */
-static struct member *leader(struct cluster *c) {
+struct member *cluster_active_leader(struct cluster *c) {
     for (int i = 0; i < MEMBERS; i++)
         if (c->members[i].leads && node_may_answer(&c->members[i].replica.node))
             return &c->members[i];
@@ -147,22 +145,24 @@ static struct member *leader(struct cluster *c) {
 static bool is_same_everywhere(const struct cluster *c) {
     for (int i = 0; i < MEMBERS; i++) {
         const struct log *log = c->members[i].replica.log;
-        if (log == NULL || log_end(log) != log_end(c->witness.replica.log) ||
-            log_durable(log) != log_end(log))
+        if (log == NULL || c->witness.replica.log == NULL ||
+            c->members[i].replica.node.judge.whole != log_end(log) ||
+            log_end(log) != log_end(c->witness.replica.log) || log_durable(log) != log_end(log))
             return false;
     }
     return true;
 }
 
-static void settle_down(struct cluster *c) {
-    int64_t until = c->now + RECOVERY_MS;
-    while (leader(c) == NULL || !is_same_everywhere(c)) {
+void cluster_converge(struct cluster *c, int64_t max_ms) {
+    int64_t until = c->now + max_ms;
+    while (cluster_active_leader(c) == NULL || !is_same_everywhere(c)) {
         cluster_work(c);
         if (c->now > until)
             cluster_fail(c,
-                         leader(c) == NULL ? "nobody leads %d s after the last fault"
-                                           : "not all have the same %d s after the last fault",
-                         RECOVERY_MS / 1000);
+                         cluster_active_leader(c) == NULL
+                             ? "nobody leads %d s after the last fault"
+                             : "not all have the same %d s after the last fault",
+                         (int)(max_ms / 1000));
     }
     for (int i = 0; i < MEMBERS; i++) {
         check_same(c, &c->members[i]);
@@ -173,13 +173,13 @@ static void settle_down(struct cluster *c) {
 void cluster_settle(struct cluster *c) {
     cluster_note(c, "all faults end");
     faults_end(c);
-    settle_down(c);
+    cluster_converge(c, RECOVERY_MS);
     uint64_t epoch = c->witness.replica.node.judge.epoch;
     cluster_note(c, "the partition stalls for %d s", STALL_MS / 1000);
     c->partition.stalled_until = c->now + STALL_MS;
     while (c->now < c->partition.stalled_until + 3000)
         cluster_work(c);
-    settle_down(c);
+    cluster_converge(c, RECOVERY_MS);
     if (c->partition.is_idempotent && c->witness.replica.node.judge.epoch != epoch)
         cluster_fail(c, "a stall of the partition has deposed who led");
 }
