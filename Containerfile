@@ -3,13 +3,13 @@
 #   podman build --format docker -t nixie .         docker build -f Containerfile -t nixie .
 #   podman run -e NIXIE_TOKEN=secret -p 127.0.0.1:8072:8072 -v nixie:/var/lib/nixie nixie
 
-FROM debian:12-slim AS build
+FROM debian:13-slim AS build
 RUN apt-get update && apt-get install --yes --no-install-recommends make
 WORKDIR /nixie
 COPY . .
 RUN make deb
 
-FROM debian:12-slim
+FROM debian:13-slim
 COPY --from=build /nixie/build-deb/nixie.deb /tmp/
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends systemd-standalone-sysusers /tmp/nixie.deb \
