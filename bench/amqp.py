@@ -8,7 +8,7 @@ import subprocess
 import sys
 import time
 
-from harness import TICKS, Nixie, Trouble, count, note, pairs, settle_down, spread
+from harness import TICKS, Nixie, Trouble, count, note, pairs, settle_down, spread, warm_until_level
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(ROOT / "tests"))
@@ -127,17 +127,21 @@ def running(program, *arguments):
 def cycles_lines(settings, table, window, messages, least_rate, least_cpu):
     program = compile_one(settings, ROOT / "bench/amqp_cycle.c")
 
-    def measure(kind, kind_of_queue):
-        with kind(settings) as server:
-            run(program, server.amqp_port, "warm-up", kind_of_queue, min(2000, messages), PAYLOAD_BYTES, window)
-            before = cpu_seconds(server)
-            said = run(program, server.amqp_port, "cycles", kind_of_queue, messages, PAYLOAD_BYTES, window)
-            cpu = (cpu_seconds(server) - before) / messages * 1e6
-        rate = float(said.rpartition(" cycles/s")[0].split()[-1])
-        note(f"{kind.name}, window {window}: {count(rate)} cycles/s, {cpu:.1f} us of processor time a message")
+    def rate_of(server, cycles: int) -> float:
+        said = run(program, server.amqp_port, "cycles", "quorum", cycles, PAYLOAD_BYTES, window)
+        return float(said.rpartition(" cycles/s")[0].split()[-1])
+
+    def measure(server):
+        before = cpu_seconds(server)
+        rate = rate_of(server, messages)
+        cpu = (cpu_seconds(server) - before) / messages * 1e6
+        note(f"{server.name}, window {window}: {count(rate)} cycles/s, {cpu:.1f} us of processor time a message")
         return rate, cpu
 
-    ours, peers = pairs(settings, lambda: measure(NixieAmqp, "quorum"), lambda: measure(Rabbit, "quorum"))
+    with NixieAmqp(settings) as nixie, Rabbit(settings) as rabbit:
+        for server in (nixie, rabbit):
+            warm_until_level(settings.quick, lambda: rate_of(server, messages // 5))
+        ours, peers = pairs(settings, lambda: measure(nixie), lambda: measure(rabbit))
     ratios = [a[0] / b[0] for a, b in zip(ours, peers)]
     table.add("9", f"cycles, window {window}; peer: a quorum queue", f"{count(statistics.median(r for r, _ in ours))}/s",
               f"{count(statistics.median(r for r, _ in peers))}/s", spread(ratios), f">= {least_rate:g} x RabbitMQ",

@@ -11,6 +11,7 @@ import sys
 import tempfile
 import threading
 import time
+from collections.abc import Callable
 
 PAYLOAD_BYTES = 256
 TICKS = os.sysconf("SC_CLK_TCK")
@@ -117,7 +118,7 @@ class Listening(Server):
                     connections, messages, **options)
 
     def warm_up(self):
-        self.load("cycle", 16, 2000, queue="warm-up")
+        warm_until_level(self.settings.quick, lambda: self.load("cycle", 16, 2000, queue="warm-up")["messages_per_second"])
 
 
 class Nixie(Listening):
@@ -186,7 +187,7 @@ class Redis(Server):
         return load(self, command, "enqueue" if mode == "latency" else mode, connections, messages, **options)
 
     def warm_up(self):
-        self.load("cycle", 16, 2000)
+        warm_until_level(self.settings.quick, lambda: self.load("cycle", 16, 2000)["messages_per_second"])
 
 
 def load(server, command, mode, connections, messages, batch=None, seconds=None, size=PAYLOAD_BYTES, keys=None, first_key=None,
@@ -269,6 +270,14 @@ def pairs(settings, run_ours, run_peer):
         for run, results in [(run_ours, ours), (run_peer, peers)][:: 1 if i % 2 == 0 else -1]:
             results.append(run())
     return ours, peers
+
+
+def warm_until_level(quick: bool, measure: Callable[[], float], rounds_min: int = 4) -> None:
+    """Repeats `measure`, which returns a rate, until the last two rounds are at most 5 % faster than the two before them."""
+    found = [measure()]
+    while not quick and (len(found) < rounds_min or sum(found[-2:]) > 1.05 * sum(found[-4:-2])):
+        found.append(measure())
+    note("warm-up: " + " ".join(count(rate) for rate in found))
 
 
 def on_fresh(settings, kind, mode, connections, messages, **options):

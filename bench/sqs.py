@@ -8,7 +8,7 @@ import statistics
 import subprocess
 import time
 
-from harness import MIB, START_SECONDS_MAX, Nixie, Server, Trouble, count, load, note, pairs, spread
+from harness import MIB, START_SECONDS_MAX, Nixie, Server, Trouble, count, load, note, pairs, spread, warm_until_level
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 LOAD = ROOT / "build/bench/sqs_load"
@@ -68,9 +68,14 @@ def sqs_load(server, mode, connections, messages=None, **options):
 
 
 def warm_up(settings, server):
-    """As much work, however long it takes: Java compiles what has run often."""
-    for mode in ("cycle", "batch-cycle"):
-        sqs_load(server, mode, 16, settings.scaled(20000))
+    """The JVM keeps compiling for over two minutes, with plateaus, so it gets at least 150 s."""
+    seconds, rounds_min = (5, 15) if isinstance(server, ElasticMq) else (1, 4)
+
+    def measure() -> float:
+        sqs_load(server, "batch-cycle", 16, None, seconds=seconds, batch=10)
+        return sqs_load(server, "cycle", 16, None, seconds=seconds)["messages_per_second"]
+
+    warm_until_level(settings.quick, measure, rounds_min)
 
 
 def cycles_line(settings, table, servers, connections, batch):
