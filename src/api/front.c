@@ -3,6 +3,7 @@
 
 #include "api/events.h"
 #include "api/parts.h"
+#include "api/work.h"
 
 #include "base/mem.h"
 
@@ -59,6 +60,7 @@ void api_free(struct api *api) {
     if (api == NULL)
         return;
     definitions_release(api);
+    work_release_scans(api);
     events_free(api->events);
     http_server_release(&api->http);
     parts_forget(api);

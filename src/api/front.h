@@ -13,12 +13,15 @@
 
 struct events;
 struct reading;
+struct work;
 
 /* What the reply at work lacks (api/parts.h). */
 struct parts {
     struct part *first, *last;
     size_t bytes;
     bool are_raw;
+    void (*finish)(void *context, struct buf *body); /* parts_finish, or NULL */
+    void *finish_context;                            /* owned */
 };
 
 struct api {
@@ -27,7 +30,9 @@ struct api {
     int64_t started_at;
     struct import *imports; /* of definitions, at work (definitions.c) */
     unsigned import_count;
-    struct events *events; /* for who watches (events.c) */
+    struct events *events;           /* for who watches (events.c) */
+    struct work *scans[LIMIT_SCANS]; /* suspended (work.c); NULL = free */
+    uint64_t scans_started;
 
     /* Memory of the request at work: there is one at a time, from dispatch to its reply, however
      * long that then waits for the disk. */
@@ -48,7 +53,7 @@ struct api {
 };
 
 /* Of a request, beside those that every server needs: the places in its `headers`. */
-enum { HEADER_ACTOR, HEADER_IDEMPOTENCY_KEY, HEADER_NOW, HEADER_LAST_EVENT_ID };
+enum { HEADER_ACTOR, HEADER_IDEMPOTENCY_KEY, HEADER_NOW, HEADER_LAST_EVENT_ID, HEADER_PROGRESS };
 
 /* One request at work. */
 struct call {
@@ -152,6 +157,8 @@ void handle_undiscard(struct call *c);
 /* letters.c: finding, taking in */
 void handle_dead(struct call *c);
 void handle_dead_import(struct call *c);
+void handle_export(struct call *c);
+void handle_scan(struct call *c);
 
 /* groups.c */
 void handle_groups(struct call *c);

@@ -76,15 +76,19 @@ static void put_examples(struct planning *p, const struct job_outlook *outlook,
 static bool go_on(struct work *work) {
     struct planning *p = (struct planning *)work;
     struct job_outlook outlook;
-    if (!engine_job_plan_step(work->api->service->engine, work->now, p->plan, &outlook))
+    if (!engine_job_plan_step(work->api->service->engine, work->now, p->plan, &outlook)) {
+        work->looked_at = outlook.looked_at;
+        work->matched = outlook.job.counts.selected;
         return false;
+    }
     assert(job_counts_hold(&outlook.job.counts));
     struct json_writer w;
     json_writer_init(&w, work->reply.body);
     json_begin(&w, '{');
     view_flag(&w, "dry_run", true);
-    view_flag(&w, "complete", outlook.is_complete);
-    view_job(&outlook.job, outlook.is_complete ? SHOWN_PLAN : SHOWN_PART_OF_PLAN, &w);
+    view_flag(&w, "complete", true);
+    view_number(&w, "max_count", outlook.job.counts.remaining);
+    view_job(&outlook.job, SHOWN_PLAN, &w);
     put_examples(p, &outlook, &w);
     json_end(&w, '}');
     return true;
@@ -102,6 +106,7 @@ void job_plan_reply(struct call *c, struct job_body *body, struct json **json) {
     struct planning *p = mem_alloc(sizeof *p);
     p->work.step = go_on;
     p->work.release = release;
+    p->work.is_scan = true;
     p->body = *body;
     p->json = *json;
     job_body_init(body);

@@ -137,7 +137,7 @@ static void put_versions(const struct job_view *j, struct json_writer *w) {
 }
 
 void view_job(const struct job_view *j, enum job_shown shown, struct json_writer *w) {
-    bool is_plan = shown == SHOWN_PLAN || shown == SHOWN_PART_OF_PLAN;
+    bool is_plan = shown == SHOWN_PLAN;
     if (!is_plan)
         view_number(w, "id", j->number);
     view_str(w, "kind", job_kind_name(j->kind));
@@ -155,6 +155,6 @@ void view_job(const struct job_view *j, enum job_shown shown, struct json_writer
     view_time_or_null(w, "changed_at", j->changed_at);
     view_time_or_null(w, "ended_at", j->ended_at);
     view_text_or_null(w, "stop_reason", j->stop_reason);
-    put_warnings(j, shown == SHOWN_PART_OF_PLAN || j->is_selecting ? "at least " : "", w);
+    put_warnings(j, j->is_selecting ? "at least " : "", w);
     put_versions(j, w);
 }

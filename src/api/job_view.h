@@ -6,9 +6,8 @@
 
 enum job_shown {
     SHOWN_WHOLE,
-    SHOWN_LISTED,       /* new_since was not counted */
-    SHOWN_PLAN,         /* there is no such job */
-    SHOWN_PART_OF_PLAN, /* the same, and not all letters were looked at */
+    SHOWN_LISTED, /* new_since was not counted */
+    SHOWN_PLAN,   /* there is no such job */
 };
 /* The members of an object that has begun. */
 void view_job(const struct job_view *j, enum job_shown shown, struct json_writer *w);

@@ -12,7 +12,6 @@ enum {
     SHARE_DEFAULT = 20 * SHARE_PERCENT,
     SAMPLE_MAX = 1000000,
 };
-static const int64_t TIME_MS_MAX = INT64_C(253402300799999); /* the year 9999 */
 static const double RATE_MIN = 0.001, RATE_MAX = 1000000;
 
 /* True when v is an object, or nothing where nothing will do. */
@@ -180,13 +179,15 @@ static uint32_t read_sample(const struct fields *f) {
 static void read_fence(struct job_body *b, const struct fields *f) {
     b->job.has_fence = json_get(f->object, "fence") != NULL;
     b->job.fence = (uint64_t)field_int(f, "fence", 0, INT64_MAX, 0);
+    b->job.has_count_max = json_get(f->object, "max_count") != NULL;
+    b->job.count_max = (uint64_t)field_int(f, "max_count", 0, INT64_MAX, 0);
 }
 
 /* What redrives and discards have in common. */
 static void read_job(struct job_body *b, const struct fields *f, enum filter_scope scope,
                      int64_t now) {
     read_fence(b, f);
-    b->job.ages_from = field_int(f, "ages_from_ms", 1, TIME_MS_MAX, 0);
+    b->job.ages_from = field_int(f, "ages_from_ms", 1, LIMIT_TIME_MS, 0);
     b->job.filter = read_filter(f, scope, now);
     b->job.name = field_string(f, "name", LIMIT_JOB_NAME);
     b->job.act.reason = read_reason(f);
@@ -195,10 +196,10 @@ static void read_job(struct job_body *b, const struct fields *f, enum filter_sco
 
 void redrive_body_read(struct job_body *b, const struct json *v, int64_t now,
                        struct field_errors *errors) {
-    static const char *const names[] = {
-        "queue",        "filter", "all",   "to",    "rate",         "sample",
-        "stop_if",      "patch",  "force", "name",  "reason",       "dry_run",
-        "clear_deaths", "home",   "hold",  "fence", "ages_from_ms", NULL};
+    static const char *const names[] = {"queue",  "filter",       "all",          "to",    "rate",
+                                        "sample", "stop_if",      "patch",        "force", "name",
+                                        "reason", "dry_run",      "clear_deaths", "home",  "hold",
+                                        "fence",  "ages_from_ms", "max_count",    NULL};
     if (!check_object(v, false, errors))
         return;
     const struct fields f = fields_of(v, errors);
@@ -227,8 +228,9 @@ void redrive_body_read(struct job_body *b, const struct json *v, int64_t now,
 
 void discards_body_read(struct job_body *b, const struct json *v, int64_t now,
                         struct field_errors *errors) {
-    static const char *const names[] = {"queue", "filter",  "all",   "why",          "reason",
-                                        "name",  "dry_run", "fence", "ages_from_ms", NULL};
+    static const char *const names[] = {"queue",        "filter",    "all",     "why",
+                                        "reason",       "name",      "dry_run", "fence",
+                                        "ages_from_ms", "max_count", NULL};
     if (!check_object(v, false, errors))
         return;
     const struct fields f = fields_of(v, errors);
@@ -241,8 +243,8 @@ void discards_body_read(struct job_body *b, const struct json *v, int64_t now,
 
 void cancels_body_read(struct job_body *b, struct span queue, const struct json *v, int64_t now,
                        struct field_errors *errors) {
-    static const char *const names[] = {"filter",  "all",   "why",          "reason", "name",
-                                        "dry_run", "fence", "ages_from_ms", NULL};
+    static const char *const names[] = {"filter",  "all",   "why",          "reason",    "name",
+                                        "dry_run", "fence", "ages_from_ms", "max_count", NULL};
     if (!check_object(v, false, errors))
         return;
     const struct fields f = fields_of(v, errors);
@@ -255,7 +257,7 @@ void cancels_body_read(struct job_body *b, struct span queue, const struct json 
 
 void purge_body_read(struct job_body *b, struct span queue, const struct json *v,
                      struct field_errors *errors) {
-    static const char *const names[] = {"confirm", "reason", "fence", "dry_run", NULL};
+    static const char *const names[] = {"confirm", "reason", "fence", "max_count", "dry_run", NULL};
     if (!check_object(v, false, errors))
         return;
     const struct fields f = fields_of(v, errors);

@@ -9,7 +9,6 @@
 
 #include "base/mem.h"
 
-#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -96,30 +95,6 @@ struct page {
     uint64_t ids[LIMIT_BATCH];
 };
 
-/* Asks for the story after the message was written: that ends what is known of it. */
-static void put_letter(struct page *p, const struct message_view *m) {
-    struct engine *engine = p->work.api->service->engine;
-    struct json_writer *w = &p->w;
-    const uint64_t id = m->id, total = m->deliveries;
-    char name[LIMIT_QUEUE_NAME];
-    const struct span queue = span_of(name, m->queue.n);
-    memcpy(name, m->queue.p, m->queue.n);
-
-    json_begin(w, '{');
-    view_message_members(m, p->flags, p->work.now, w);
-    if (p->with_attempts) {
-        uint64_t count;
-        uint32_t omitted = 0;
-        json_name(w, "attempts");
-        enum err e = story_write(engine, queue, id, p->flags, w, &count, &omitted);
-        assert(e == OK);
-        view_number(w, "attempts_total", total);
-        view_number(w, "attempts_omitted", omitted);
-    }
-    json_end(w, '}');
-    p->count++;
-}
-
 /* One that is no letter any more is left out. When the reply is large enough, the page ends with it. */
 static void put_next(struct page *p) {
     struct api *api = p->work.api;
@@ -128,7 +103,11 @@ static void put_next(struct page *p) {
     if (e != OK || !m.is_letter)
         return;
     const struct letter_place place = {.died_at = m.died_at, .dead_seq = m.dead_seq};
-    put_letter(p, &m);
+    if (p->with_attempts)
+        story_write_message(api->service->engine, &m, p->flags, p->work.now, &p->w);
+    else
+        view_message(&m, p->flags, p->work.now, &p->w);
+    p->count++;
     if (p->at < p->found.n && p->w.out->n + parts_bytes(api) > LIMIT_REPLY) {
         p->found.n = p->at;
         p->found.next = place;
@@ -141,8 +120,12 @@ static bool write_page(struct work *work) {
     struct page *p = (struct page *)work;
     struct json_writer *w = &p->w;
     if (!p->is_found) {
-        if (!engine_letters_some(work->api->service->engine, &p->search))
+        if (!engine_letters_some(work->api->service->engine, &p->search)) {
+            work->looked_at = p->search.looked_at;
+            work->matched = p->search.total;
             return false;
+        }
+        work->is_scan = false;
         p->is_found = true;
         p->found = p->search.page;
     }
@@ -170,7 +153,7 @@ static bool write_page(struct work *work) {
         view_number(w, "unjudged", p->found.unjudged);
     if (p->search.with_total) {
         view_number(w, "total", p->search.total);
-        view_flag(w, "total_complete", p->search.total_is_all);
+        view_flag(w, "total_complete", true);
     }
     json_end(w, '}');
     return true;
@@ -191,6 +174,7 @@ void handle_dead(struct call *c) {
     struct page *p = mem_alloc(sizeof *p);
     p->work.step = write_page;
     p->work.release = page_free;
+    p->work.is_scan = s.with_total;
     p->flags = s.flags;
     p->with_attempts = s.with_attempts;
     p->filter = s.filter;

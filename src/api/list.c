@@ -90,7 +90,8 @@ static bool judge(struct listing *l, struct span queue, uint64_t id) {
             l->list.limit--;
     }
     l->last = id;
-    return l->list.limit > 0 && !message_search_is_used_up(&l->search);
+    /* A cursor cannot carry the rest of an offset, so the page does not end before that is skipped. */
+    return l->list.limit > 0 && (l->skip > 0 || !message_search_is_used_up(&l->search));
 }
 
 /* Finds the next ones and writes them. False when the page is at its end. */
@@ -136,11 +137,13 @@ static bool go_on(struct work *work) {
     }
     const size_t count = l->count + STEP_MESSAGES, bytes = l->bytes + STEP_BYTES;
     const uint64_t looks = l->search.looked_at + STEP_LOOKS,
-                   reads = l->search.reads + STEP_MESSAGES;
+                   reads = l->search.reads + STEP_MESSAGES,
+                   read_bytes = l->search.read_bytes + LIMIT_WALK_BYTES;
     bool is_step_over = false;
     while (write_some(l, &is_step_over)) {
         if (is_step_over || l->count >= count || l->bytes >= bytes ||
-            l->search.looked_at >= looks || l->search.reads >= reads)
+            l->search.looked_at >= looks || l->search.reads >= reads ||
+            l->search.read_bytes >= read_bytes)
             return false;
     }
     json_end(w, ']');

@@ -14,6 +14,7 @@ core_sources += files(
   'definitions_users.c',
   'doctor.c',
   'events.c',
+  'export.c',
   'failed.c',
   'front.c',
   'groups.c',

@@ -7,6 +7,7 @@
 #include <assert.h>
 #include <stddef.h>
 #include <stdlib.h>
+#include <string.h>
 
 struct part {
     struct part *next;
@@ -57,12 +58,24 @@ void parts_are_all(struct api *api) {
     api->parts.are_raw = true;
 }
 
+void parts_finish(struct api *api, struct buf *body,
+                  void (*finish)(void *context, struct buf *body), void *context,
+                  size_t context_bytes) {
+    if (api->parts.first == NULL) {
+        finish(context, body);
+        return;
+    }
+    api->parts.finish = finish;
+    api->parts.finish_context = memcpy(mem_alloc(context_bytes), context, context_bytes);
+}
+
 void parts_release(struct parts *parts) {
     for (struct part *p = parts->first, *next; p != NULL; p = next) {
         next = p->next;
         log_part_free(p->payload);
         free(p);
     }
+    free(parts->finish_context);
     *parts = (struct parts){0};
 }
 
@@ -104,6 +117,8 @@ static void fill(struct loop_aside *a) {
         put(f, p->payload);
     }
     buf_add(&f->whole, f->text.p + done, f->text.n - done);
+    if (f->parts.finish != NULL)
+        f->parts.finish(f->parts.finish_context, &f->whole);
     buf_release(&f->text);
     parts_release(&f->parts);
 }

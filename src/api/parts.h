@@ -12,6 +12,11 @@ enum err parts_message(struct api *api, struct span queue, uint64_t id, unsigned
 void parts_are_all(struct api *api);
 /* Bytes of payload that the reply at work lacks. */
 size_t parts_bytes(const struct api *api);
+/* Calls `finish` on the body once it contains all payloads: immediately, or on the other thread with a
+ * copy of `context`. */
+void parts_finish(struct api *api, struct buf *body,
+                  void (*finish)(void *context, struct buf *body), void *context,
+                  size_t context_bytes);
 
 /* Forgets them: the reply tells of something else. */
 void parts_forget(struct api *api);

@@ -39,6 +39,8 @@ static const struct route routes[] = {
     {METHOD_POST, "/queues/{queue}/messages/{id}/undiscard", handle_undiscard, ACCESS_WORK},
     {METHOD_GET, "/dead", handle_dead, ACCESS_WORK},
     {METHOD_POST, "/dead", handle_dead_import, ACCESS_WORK},
+    {METHOD_GET, "/queues/{queue}/export", handle_export, ACCESS_WORK},
+    {METHOD_GET, "/scans/{id}", handle_scan, ACCESS_WORK},
     {METHOD_GET, "/groups", handle_groups, ACCESS_WORK},
     {METHOD_GET, "/groups/{key}", handle_group, ACCESS_WORK},
     {METHOD_PATCH, "/groups/{key}", handle_group_change, ACCESS_WORK},

@@ -1,8 +1,10 @@
 #include "api/story.h"
 
+#include "api/kept.h"
 #include "api/view.h"
 #include "engine/messages.h"
 
+#include <assert.h>
 #include <string.h>
 
 /* A story is bounded by what cleaning carries on, but a young one may be longer: the newest lines
@@ -126,4 +128,20 @@ enum err story_write(struct engine *e, struct span queue, uint64_t id, unsigned 
     json_end(w, ']');
     *ret_count = s.count;
     return OK;
+}
+
+void story_write_message(struct engine *e, const struct message_view *m, unsigned flags,
+                         int64_t now, struct json_writer *w) {
+    struct kept queue;
+    uint64_t count;
+    uint32_t omitted = 0;
+    keep(&queue, m->queue);
+    json_begin(w, '{');
+    view_message_members(m, flags, now, w);
+    json_name(w, "attempts");
+    enum err err = story_write(e, kept(&queue), m->id, flags, w, &count, &omitted);
+    assert(err == OK);
+    view_number(w, "attempts_total", m->deliveries);
+    view_number(w, "attempts_omitted", omitted);
+    json_end(w, '}');
 }

@@ -40,20 +40,21 @@ static bool go_on(struct work *w) {
 }
 
 void handle_discards_undo(struct call *c) {
-    static const char *const names[] = {"reason", NULL};
+    static const char *const names[] = {"reason", "dry_run", NULL};
     struct json *json;
     struct span actor;
     if (!call_body(c, false, &json))
         return;
     const struct fields f = {.object = json, .prefix = "", .errors = &c->api->errors};
     struct span reason = field_string(&f, "reason", LIMIT_AUDIT_REASON);
+    bool is_dry_run = field_bool(&f, "dry_run", false);
     fields_known(&f, names);
     if (call_actor(c, &actor) && call_is_valid(c)) {
         struct undoing *u = mem_alloc(sizeof *u);
         u->work.step = go_on;
         u->work.release = release;
         u->engine = call_engine(c);
-        u->undo = (struct undo){.job = (uint32_t)c->id, .queue = 1};
+        u->undo = (struct undo){.job = (uint32_t)c->id, .is_dry_run = is_dry_run, .queue = 1};
         u->actor_bytes = actor.n;
         u->reason_bytes = reason.n;
         memcpy(u->actor, actor.p, actor.n);

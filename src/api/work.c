@@ -1,11 +1,16 @@
 #include "api/work.h"
 
 #include "api/parts.h"
+#include "api/view.h"
+
+#include "base/clock.h"
 
 #include <stddef.h>
 
 /* A timer of no time would fire again in the same turn. */
 enum { NEXT_TURN_MS = 1 };
+/* A slice ends at the first of these limits. */
+enum { SLICE_STEPS = 50, SLICE_US = 500 * 1000 };
 
 static void end(struct work *w) {
     loop_timer_close(&w->timer);
@@ -24,21 +29,85 @@ static bool step(struct work *w) {
     return is_done;
 }
 
+static void answer(struct work *w) {
+    struct connection *k = w->connection;
+    w->connection = NULL;
+    connection_set_later(k, NULL);
+    call_answer(k, &w->reply);
+}
+
+/* The table entry of a suspended scan, or a free entry for id 0; NULL = none. */
+static struct work **scan_entry(struct api *api, uint64_t id) {
+    for (size_t i = 0; i < LIMIT_SCANS; i++)
+        if ((api->scans[i] ? api->scans[i]->scan_id : 0) == id)
+            return &api->scans[i];
+    return NULL;
+}
+
+/* Suspends a scan whose slice is over. If the table is full, the scan continues instead. */
+static bool try_suspend(struct work *w) {
+    if (!w->is_scan || !w->scan_id ||
+        (++w->slice_steps < SLICE_STEPS && clock_monotonic_us() < w->slice_ends_us))
+        return false;
+    struct work **entry = scan_entry(w->api, 0);
+    if (entry == NULL)
+        return false;
+    struct json_writer out;
+    json_writer_init(&out, &w->body);
+    json_begin(&out, '{');
+    view_number(&out, "scan", w->scan_id);
+    view_number(&out, "looked_at", w->looked_at);
+    view_number(&out, "matched", w->matched);
+    json_end(&out, '}');
+    w->reply.status = 202;
+    answer(w);
+    reply_init(&w->reply, &w->body);
+    *entry = w;
+    loop_timer_start(&w->timer, LIMIT_SCAN_IDLE_MS);
+    return true;
+}
+
 static void on_timer(struct loop_timer *t) {
     struct work *w = (struct work *)(void *)((char *)t - offsetof(struct work, timer));
-    if (!step(w)) {
+    if (w->connection == NULL) { /* abandoned */
+        *scan_entry(w->api, w->scan_id) = NULL;
+        end(w);
+    } else if (step(w)) {
+        w->api->parts = w->parts;
+        w->parts = (struct parts){0};
+        answer(w);
+        end(w);
+    } else if (!try_suspend(w)) {
         loop_timer_start(t, NEXT_TURN_MS);
-        return;
     }
-    w->api->parts = w->parts;
-    w->parts = (struct parts){0};
-    connection_set_later(w->connection, NULL);
-    call_answer(w->connection, &w->reply);
-    end(w);
+}
+
+static struct work *work_of(struct later *later) {
+    return (struct work *)(void *)((char *)later - offsetof(struct work, later));
 }
 
 static void on_closed(struct later *later) {
-    end((struct work *)(void *)((char *)later - offsetof(struct work, later)));
+    end(work_of(later));
+}
+
+static void on_drain(struct later *later) {
+    struct work *w = work_of(later);
+    if (!w->is_scan)
+        return;
+    reply_problem(&w->reply, 503, "draining", "the server is shutting down");
+    answer(w);
+    end(w);
+}
+
+/* Schedules the next step; the call waits for the reply. */
+static void attach(struct call *c, struct work *w) {
+    w->connection = c->connection;
+    w->later = (struct later){.closed = on_closed, .drain = on_drain, .ends_with_peer = w->is_scan};
+    w->slice_steps = 0;
+    w->slice_ends_us = clock_monotonic_us() + SLICE_US;
+    loop_timer_start(&w->timer, NEXT_TURN_MS);
+    connection_set_later(c->connection, &w->later);
+    c->waits = true;
 }
 
 void work_begin(struct call *c, struct work *w) {
@@ -57,10 +126,26 @@ void work_begin(struct call *c, struct work *w) {
         end(w);
         return;
     }
-    w->connection = c->connection;
-    w->later = (struct later){.closed = on_closed};
+    /* Based on the start time, so that an id from before a restart or failover names no other scan. */
+    if (span_equal_str(c->request->headers[HEADER_PROGRESS], "yes"))
+        w->scan_id = (uint64_t)c->api->started_at * 1000 + ++c->api->scans_started;
     loop_timer_init(c->service->loop, &w->timer, on_timer);
-    loop_timer_start(&w->timer, NEXT_TURN_MS);
-    connection_set_later(c->connection, &w->later);
-    c->waits = true;
+    attach(c, w);
+}
+
+void handle_scan(struct call *c) {
+    struct work **entry = c->id ? scan_entry(c->api, c->id) : NULL;
+    if (entry == NULL) {
+        reply_problem(&c->reply, 404, "no such scan",
+                      "the scan has ended or expired; repeat the original request");
+        return;
+    }
+    attach(c, *entry);
+    *entry = NULL;
+}
+
+void work_release_scans(struct api *api) {
+    for (size_t i = 0; i < LIMIT_SCANS; i++)
+        if (api->scans[i] != NULL)
+            end(api->scans[i]);
 }

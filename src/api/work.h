@@ -1,5 +1,9 @@
 /* A request that is answered over several turns of the loop, a step in each, so that others are served
- * between them. Loop thread. */
+ * between them.
+ *
+ * A scan is read-only work of unbounded length. It is cancelled when its client disconnects or the
+ * server drains. If the request has the header Nixie-Progress, the scan is suspended after each slice
+ * of steps and answered with its progress; GET /scans/{id} runs the next slice. Loop thread. */
 #pragma once
 
 #include "api/front.h"
@@ -12,15 +16,22 @@ struct work {
     void (*release)(
         struct work *w); /* what it holds, and itself; also when nobody waits any more */
     struct reply reply;
-    int64_t now; /* of the request */
+    int64_t now;  /* of the request */
+    bool is_scan; /* cleared by the owner before it writes its reply over several steps */
+    uint64_t looked_at, matched; /* a scan's progress, updated by `step` */
     /* -- of work.c */
+    uint64_t scan_id; /* 0 = never suspended */
+    unsigned slice_steps;
+    int64_t slice_ends_us;
     struct buf body;
     struct parts parts; /* that it lacks, between the steps */
     struct api *api;
-    struct connection *connection;
+    struct connection *connection; /* NULL while suspended */
     struct loop_timer timer;
     struct later later;
 };
 
 /* Answers the call by it. `release` is called at its end. */
 void work_begin(struct call *c, struct work *w);
+/* Frees all suspended scans. */
+void work_release_scans(struct api *api);

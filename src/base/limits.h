@@ -123,16 +123,19 @@
 #define LIMIT_PATCH (16 * 1024) /* of a job, as JSON; 422 */
 #define LIMIT_REDRIVES 1000     /* of a queue's redrive_limit */
 #define LIMIT_GROUPS                                                                               \
-    10000                         /* over it the longest quiet empty one is forgotten; when none is
+    10000 /* over it the longest quiet empty one is forgotten; when none is
                                       empty, new causes of a queue go into one group "other" */
-#define LIMIT_JOBS_ACTIVE 100     /* not ended; over it 429 */
-#define LIMIT_JOB_KEY_MS 86400000 /* an idempotency key of a job is known for so long */
-#define LIMIT_JOBS_KEPT 10000     /* the oldest that ended is forgotten (its audit stays) */
-#define LIMIT_AUDIT 1000000       /* entries; the oldest are forgotten */
-#define LIMIT_UNDISCARD_MS 86400000 /* then a discarded letter is gone */
-#define LIMIT_SAMPLE 10             /* the default sample, of a job over more than */
-#define LIMIT_SAMPLE_FROM 100       /* so many letters */
-#define LIMIT_STOP_OUTCOMES 20      /* a running job stops for its share only after so many */
+#define LIMIT_TIME_MS 253402300799999LL /* the year 9999; 422 */
+#define LIMIT_SCANS 64                  /* suspended; further scans run without progress replies */
+#define LIMIT_SCAN_IDLE_MS 30000        /* then a suspended scan is dropped: 404 */
+#define LIMIT_JOBS_ACTIVE 100           /* not ended; over it 429 */
+#define LIMIT_JOB_KEY_MS 86400000       /* an idempotency key of a job is known for so long */
+#define LIMIT_JOBS_KEPT 10000           /* the oldest that ended is forgotten (its audit stays) */
+#define LIMIT_AUDIT 1000000             /* entries; the oldest are forgotten */
+#define LIMIT_UNDISCARD_MS 86400000     /* then a discarded letter is gone */
+#define LIMIT_SAMPLE 10                 /* the default sample, of a job over more than */
+#define LIMIT_SAMPLE_FROM 100           /* so many letters */
+#define LIMIT_STOP_OUTCOMES 20          /* a running job stops for its share only after so many */
 /* after an absence of the server: for workers to come back and report; those of `nixie work` try again
  * every 5 s at the latest */
 #define LIMIT_REPORT_MS 15000

@@ -8,6 +8,7 @@ page = [
   'main.js',
   'payload.js',
   'queues.js',
+  'scans.js',
   'screens/activity.js',
   'screens/acts.js',
   'screens/cause.js',

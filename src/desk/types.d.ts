@@ -100,7 +100,7 @@ export interface Death {
 }
 /** A message that died. */
 export type Letter = Message & { died_at: string; death: Death };
-export interface Page { letters: Letter[]; count: number; next: string | null; complete: boolean; unjudged?: number; total?: number; total_complete?: boolean }
+export interface Page { letters: Letter[]; count: number; next: string | null; complete: boolean; unjudged?: number; total?: number; looked_at: number }
 
 export interface Attempt {
   attempt: number;
@@ -143,11 +143,11 @@ export interface Job {
   skipped_by: Record<string, number>;
   remaining: number;
   new_since?: number;
+  new_since_complete?: boolean;
   created_at: string;
   ended_at: string | null;
   stop_reason: string | null;
   warnings: { code: string; message: string }[];
-  complete?: boolean;
 }
 
 export interface Finding { code: string; severity: string; queue: string | null; fact: string; fix: string }

@@ -113,14 +113,16 @@ struct waiting_walk {
     uint64_t after, fence; /* arrivals */
     int64_t shown_at;      /* the plan */
     bool is_for_plain;     /* what is no letter, and no job has sent */
+    bool is_confirmed;     /* a plan's count was confirmed: exclude the messages in flight then */
     bool is_over;
 };
 
-/* Letters keep their place when they are sent again, so the fence does not tell that they came after it:
- * their story does. */
-static bool was_sent_since(struct engine *e, struct waiting_walk *w, const struct slot *s) {
+/* Messages keep their position when they are redriven or return from a worker, so the fence does not
+ * show that they were missing from the plan. Their attempt history does. */
+static bool was_absent_from_plan(struct engine *e, struct waiting_walk *w, const struct slot *s) {
     const struct letter *l = slot_letter(&e->st, s);
-    if (!l || l->redrive_count == 0 || (int64_t)s->updated_at <= w->shown_at)
+    bool may_have_returned = w->is_confirmed || (l && l->redrive_count > 0);
+    if (!may_have_returned || (int64_t)s->updated_at <= w->shown_at)
         return false;
     struct record_event line = {0};
     size_t bytes;
@@ -129,7 +131,7 @@ static bool was_sent_since(struct engine *e, struct waiting_walk *w, const struc
         w->walk.reads++;
         w->walk.read_bytes += bytes;
         if (line.at <= w->shown_at)
-            break;
+            return w->is_confirmed && line.event == EVENT_CLAIMED;
         if (line.event == EVENT_REPLAYED || line.event == EVENT_REDRIVEN)
             return true;
     }
@@ -145,7 +147,7 @@ static bool is_plain(const struct engine *e, const struct slot *s) {
 static bool is_meant(struct engine *e, struct waiting_walk *w, const struct slot *s) {
     if (w->is_for_plain)
         return is_plain(e, s);
-    return !was_sent_since(e, w, s) && waiting_matches(e, &w->walk, s);
+    return !was_absent_from_plan(e, w, s) && waiting_matches(e, &w->walk, s);
 }
 
 /* The next that match, at most `most` of them, into ret_ids. */
@@ -158,7 +160,9 @@ static uint32_t next_waiting(struct engine *e, struct waiting_walk *w, uint64_t 
            k->read_bytes < LIMIT_WALK_BYTES) {
         size_t found = list_waiting(e, w->queue, w->after, ids, most - n);
         w->is_over = found == 0;
-        for (size_t i = 0; i < found && !w->is_over && k->reads < k->reads_most; i++) {
+        for (size_t i = 0; i < found && !w->is_over && k->reads < k->reads_most &&
+                           k->read_bytes < LIMIT_WALK_BYTES;
+             i++) {
             const struct slot *s = slot_at(&e->st, slot_find(&e->st, ids[i]));
             uint64_t arrival = slot_arrival(&e->st, s);
             w->is_over = arrival > w->fence;
@@ -217,8 +221,7 @@ bool plan_waiting(struct engine *e, struct job_plan *p) {
     r->counts.remaining = r->counts.selected;
     r->cursor_seq = w.after;
     p->walk = w.walk;
-    p->found.is_complete = w.is_over || is_all;
-    return p->found.is_complete || walk_is_used_up(&w.walk);
+    return w.is_over || is_all;
 }
 
 /* One frame: how far the job has come, and the messages that it changed on the way, all of one cause. */
@@ -266,8 +269,13 @@ uint32_t change_waiting(struct engine *e, struct job *j, int64_t now) {
     struct waiting_walk w = walk_of(e, &r, job_filter(j));
     w.walk.looked_most = LIMIT_JOB_LETTERS;
     w.walk.reads_most = LIMIT_JOB_READS;
+    w.is_confirmed = j->has_count_max;
     uint64_t ids[FRAME_MESSAGES] = {0};
     uint32_t n = w.is_over ? 0 : next_waiting(e, &w, ids, FRAME_MESSAGES);
+    if (w.is_confirmed && r.counts.selected + n >= j->count_max) {
+        n = (uint32_t)(j->count_max - r.counts.selected);
+        w.is_over = true;
+    }
     for (uint32_t i = 0, run; i < n; i += run) {
         run = alike(e, ids + i, n - i);
         change_some(e, &r, ids + i, run, now);

@@ -374,12 +374,8 @@ bool waiting_matches(struct engine *e, struct walk *w, const struct slot *s);
 bool letters_walk(struct engine *e, struct walk *w,
                   bool (*f)(void *ctx, const struct slot *s, const struct letter *l), void *ctx,
                   struct letter_place *ret_next);
-/* Of a search or a plan, which goes on over several turns: the walk may go as far as one step does; whether it has gone as
- * far as all steps together may. */
+/* Gives a walk that spans several loop iterations the budget for one more step. */
 void walk_begin_step(struct walk *w);
-bool walk_is_used_up(const struct walk *w);
-/* How many match, by the counts of their groups; exact when the groups alone decide. */
-uint64_t letters_count(struct engine *e, const struct walk *w, bool *ret_is_exact);
 
 /* Cut to what is kept. */
 struct act act_cut(const struct act *act);

@@ -26,25 +26,20 @@ static void keep_versions(struct job_plan *p) {
     }
 }
 
-/* True when all were looked at, or as many as one plan may. */
+/* True when all were looked at. */
 static bool plan_letters(struct engine *e, struct job_plan *p) {
     struct record_job *r = &p->image;
     struct walk *w = &p->walk;
-    const bool is_first = !w->query.has_after;
     struct letter_place next = {0};
     w->only = r->queue ? queue_by_number(&e->st, r->queue) : NULL;
     bool is_nothing = r->fence == 0 || (r->queue && (!w->only || w->only->dropping));
     p->selection.engine = e;
     walk_begin_step(w);
-    p->found.is_complete = is_nothing || letters_walk(e, w, plan_letter, p, &next);
+    bool is_complete = is_nothing || letters_walk(e, w, plan_letter, p, &next);
     keep_versions(p);
-    if (p->found.is_complete)
-        return true;
-    if (is_first) /* nothing has died since the fence: the groups alone may know how many there are */
-        p->total = letters_count(e, w, &p->has_total);
     w->query.has_after = true;
     w->query.after = next;
-    return walk_is_used_up(w);
+    return is_complete;
 }
 
 enum err engine_job_plan_begin(struct engine *e, int64_t now, const struct job_new *job,
@@ -55,6 +50,7 @@ enum err engine_job_plan_begin(struct engine *e, int64_t now, const struct job_n
         return err;
     struct job_plan *p = mem_alloc(sizeof *p);
     p->image = r;
+    p->image.job = 0; /* a job that starts between two steps gets the next number */
     p->selection.job = &p->image;
     struct filter_error error;
     if (job->filter.n > 0)
@@ -69,19 +65,16 @@ enum err engine_job_plan_begin(struct engine *e, int64_t now, const struct job_n
 bool engine_job_plan_step(struct engine *e, int64_t now, struct job_plan *p,
                           struct job_outlook *ret) {
     struct record_job *r = &p->image;
-    if (!(r->kind == JOB_CANCEL ? plan_waiting(e, p) : plan_letters(e, p)))
-        return false;
-    r->selecting = !p->found.is_complete;
-    r->unjudged = p->walk.unjudged;
-    if (r->selecting && p->has_total && p->total >= r->counts.selected) {
-        r->counts.remaining += p->total - r->counts.selected;
-        r->counts.selected = p->total;
-        r->selecting = false;
-    }
-    settle_sample(r);
+    bool is_complete = r->kind == JOB_CANCEL ? plan_waiting(e, p) : plan_letters(e, p);
     *ret = p->found;
+    ret->looked_at = p->walk.looked_at;
+    ret->job.counts = r->counts;
+    if (!is_complete)
+        return false;
+    r->selecting = false;
+    r->unjudged = p->walk.unjudged;
+    settle_sample(r);
     ret->job = view_of_job(e, now, r);
-    ret->job.number = 0;
     return true;
 }
 

@@ -303,6 +303,8 @@ enum err engine_job_start(struct engine *e, int64_t now, const struct job_new *j
     emit_job(e, &r, &entry);
     struct job *j = job_by_number(&e->st, r.job);
     j->is_loaded = true;
+    j->has_count_max = job->has_count_max;
+    j->count_max = job->count_max;
     j->due_ns = now * 1000000;
     uint32_t done;
     if (!job_due(e, j, now, &done))

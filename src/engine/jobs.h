@@ -33,8 +33,6 @@ struct job_plan {
     struct filter *filter;      /* owned; NULL = all */
     struct walk walk;           /* over letters, or for its work over what waits */
     struct job_outlook found;
-    uint64_t total; /* that the groups know of */
-    bool has_total;
     unsigned versions_kept;
     uint8_t versions[GROUP_VERSIONS_STORED][LIMIT_WORKER];
 };
@@ -46,7 +44,7 @@ struct span job_actor(uint32_t number, char text[static 24]);
 
 /* The highest number by which a message has arrived. */
 uint64_t waiting_fence(const struct engine *e);
-/* A step of finding out what the job would take back. True when all were looked at, or as many as one plan may. */
+/* A step of finding out what the job would take back. True when all were looked at. */
 bool plan_waiting(struct engine *e, struct job_plan *p);
 /* A step of taking back, or for a redrive of making letters of what is none; returns how many messages were
  * looked at. */

@@ -376,6 +376,11 @@ enum err engine_undo_discards(struct engine *e, int64_t now, const struct act *a
         return ERR_NO_JOB;
     if (j->image.kind != JOB_DISCARD || !job_has_ended(j))
         return ERR_WRONG_STATE;
+    if (u->is_dry_run) {
+        for (uint32_t looks = LIMIT_JOB_LOOKS; next_discarded(e, j, u, &looks);)
+            u->undone++;
+        return OK;
+    }
     struct act who = act_cut(act);
     char result[48];
     snprintf(result, sizeof result, "of discard %" PRIu32, u->job);

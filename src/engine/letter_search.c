@@ -451,7 +451,8 @@ bool letters_walk(struct engine *e, struct walk *w,
     return true;
 }
 
-uint64_t letters_count(struct engine *e, const struct walk *w, bool *ret_is_exact) {
+/* Sums the counts of the matching groups; exact when the groups alone decide the filter. */
+static uint64_t letters_count(struct engine *e, const struct walk *w, bool *ret_is_exact) {
     int64_t low = INT64_MIN, high = INT64_MAX;
     if (w->query.filter)
         filter_died_range(w->query.filter, &low, &high);
@@ -476,13 +477,9 @@ static uint64_t smaller(uint64_t a, uint64_t b) {
 }
 
 void walk_begin_step(struct walk *w) {
-    w->looked_most = smaller(w->looked_at + STEP_LETTERS, LIMIT_WALK_LETTERS);
-    w->reads_most = smaller(w->reads + STEP_READS, LIMIT_WALK_READS);
-}
-
-bool walk_is_used_up(const struct walk *w) {
-    return w->looked_at >= LIMIT_WALK_LETTERS || w->reads >= LIMIT_WALK_READS ||
-           w->read_bytes >= LIMIT_WALK_BYTES;
+    w->looked_most = w->looked_at + STEP_LETTERS;
+    w->reads_most = w->reads + STEP_READS;
+    w->read_bytes = 0;
 }
 
 /* -- pages ----------------------------------------------------------------------------------- */
@@ -501,26 +498,17 @@ static bool add_to_total(void *ctx, const struct slot *s, const struct letter *l
     return true;
 }
 
-/* Goes on from where the last step came to, with `f` for what matches. True when there is no more, f wanted no more, or
- * the work of a whole search is used up; only in the last case *ret_is_used_up. */
-static bool search_on(struct engine *e, struct letter_search *s, struct walk *w,
-                      bool (*f)(void *ctx, const struct slot *s, const struct letter *l),
-                      bool *ret_is_last, bool *ret_is_used_up) {
-    w->looked_at = s->looked_at;
-    w->reads = s->reads;
-    w->read_bytes = s->read_bytes;
-    walk_begin_step(w);
-    *ret_is_last = letters_walk(e, w, f, s, &s->place);
-    s->looked_at = w->looked_at;
-    s->reads = w->reads;
-    s->read_bytes = w->read_bytes;
-    *ret_is_used_up = walk_is_used_up(w);
-    return *ret_is_last || *ret_is_used_up;
-}
-
+/* The work for one page is limited: the client continues at the page's cursor. */
 static void find_page(struct engine *e, struct letter_search *s, struct walk *w) {
-    bool is_last, is_used_up;
-    bool is_over = search_on(e, s, w, add_to_page, &is_last, &is_used_up);
+    w->looked_most = smaller(STEP_LETTERS, LIMIT_WALK_LETTERS - s->looked_at);
+    w->reads_most = smaller(STEP_READS, LIMIT_WALK_READS - s->reads);
+    w->read_bytes = s->read_bytes;
+    bool is_last = letters_walk(e, w, add_to_page, s, &s->place);
+    s->looked_at += w->looked_at;
+    s->reads += w->reads;
+    s->read_bytes = w->read_bytes;
+    bool is_over = is_last || s->looked_at >= LIMIT_WALK_LETTERS || s->reads >= LIMIT_WALK_READS ||
+                   s->read_bytes >= LIMIT_WALK_BYTES;
     bool is_full = s->page.n == s->query.limit;
     s->page.unjudged += w->unjudged;
     s->page.looked_at = s->looked_at;
@@ -532,17 +520,18 @@ static void find_page(struct engine *e, struct letter_search *s, struct walk *w)
 
 /* The groups alone may know it; else letters are counted. */
 static void find_total(struct engine *e, struct letter_search *s, struct walk *w) {
-    bool is_used_up;
+    w->query.oldest_first = false; /* so that new deaths cannot prolong the count */
     if (s->looked_at == 0) {
         w->query.fence = engine_fence(e);
-        s->total = letters_count(e, w, &s->total_is_all);
-        s->has_total = s->total_is_all;
+        s->total = letters_count(e, w, &s->has_total);
         if (s->has_total)
             return;
         s->total = 0;
         w->query.fence = s->query.fence;
     }
-    s->has_total = search_on(e, s, w, add_to_total, &s->total_is_all, &is_used_up);
+    walk_begin_step(w);
+    s->has_total = letters_walk(e, w, add_to_total, s, &s->place);
+    s->looked_at += w->looked_at;
 }
 
 bool engine_letters_some(struct engine *e, struct letter_search *s) {
@@ -551,7 +540,7 @@ bool engine_letters_some(struct engine *e, struct letter_search *s) {
     struct walk w = {.query = *query};
     if (query->queue.n > 0 && !(w.only = queue_by_name(&e->st, query->queue))) {
         s->page = (struct letter_page){.n = s->page.n, .is_last = true, .is_complete = true};
-        s->total_is_all = true;
+        s->total = 0;
         return true;
     }
     if (s->looked_at > 0) {

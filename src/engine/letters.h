@@ -39,6 +39,7 @@ enum err engine_undiscard(struct engine *e, int64_t now, struct span queue, uint
 /* The same for all letters that a job has discarded, some in each call. */
 struct undo {
     uint32_t job;
+    bool is_dry_run; /* only counts */
     uint64_t undone; /* so far */
     bool is_done;
     uint32_t queue; /* how far it has come */
@@ -118,8 +119,7 @@ struct letter_search {
     uint64_t *ids;   /* `limit` of them */
     /* -- what came of it */
     struct letter_page page;
-    uint64_t total;
-    bool total_is_all; /* else there are at least so many */
+    uint64_t total; /* exact when the search is done */
     /* -- of letter_search.c */
     bool has_page, has_total;
     struct letter_place place;
@@ -216,6 +216,10 @@ struct job_new {
     bool has_fence;
     uint64_t fence;
     int64_t ages_from; /* 0 = now */
+    /* The confirmed count. A job that selects more letters is cancelled before it changes any; a
+     * cancel job ends at this count. Not durable: it applies until selection ends or a restart. */
+    bool has_count_max;
+    uint64_t count_max;
     /* redrive: */
     struct span to; /* another queue; empty: each letter's own */
     bool home;      /* each to the queue that it came to first; not with `to` */
@@ -280,8 +284,8 @@ struct job_view {
 #define JOB_EXAMPLES 3
 struct job_outlook {
     struct job_view job; /* its counts.selected, skipped, remaining; warnings, versions, fence */
-    bool is_complete;    /* else the work of one plan was used up before all were looked at */
-    size_t n;            /* examples */
+    uint64_t looked_at;
+    size_t n; /* examples */
     uint64_t
         ids[JOB_EXAMPLES]; /* the first that would go, oldest first; one may have gone meanwhile */
 };
@@ -289,7 +293,8 @@ struct job_plan;
 /* Found out in steps, between which others are served. `job` lives until the end. ERR_NO_QUEUE (the queue, or `to`). */
 enum err engine_job_plan_begin(struct engine *e, int64_t now, const struct job_new *job,
                                struct job_plan **ret) MUST_CHECK;
-/* True: it is done, and *ret valid until the plan's end. */
+/* True: the counts are exact, and *ret is valid until the plan's end. False: only ret->looked_at and
+ * ret->job.counts are set, as progress. */
 bool engine_job_plan_step(struct engine *e, int64_t now, struct job_plan *p,
                           struct job_outlook *ret);
 void engine_job_plan_end(struct job_plan *p); /* NULL is fine */

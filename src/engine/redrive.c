@@ -119,7 +119,7 @@ static uint32_t select_some(struct engine *e, struct job *j, int64_t now) {
     r.cursor_seq = next.dead_seq;
     r.selecting = !is_last;
     r.unjudged += w.unjudged;
-    char result[64];
+    char result[96];
     const struct act who = {.actor = r.actor};
     struct audit_entry entry = job_entry(&r, now, AUDIT_JOB_CHANGED, &who);
     if (is_last) {
@@ -127,6 +127,14 @@ static uint32_t select_some(struct engine *e, struct job *j, int64_t now) {
         snprintf(result, sizeof result, "%" PRIu64 " selected, %" PRIu64 " of them skipped",
                  r.counts.selected, job_skipped(&r.counts));
         entry.result = span_str(result);
+    }
+    if (is_last && j->has_count_max && r.counts.remaining > j->count_max) {
+        snprintf(result, sizeof result,
+                 "%" PRIu64 " letters match now, but only %" PRIu64 " were confirmed",
+                 r.counts.remaining, j->count_max);
+        entry.result = r.stop_reason = span_str(result);
+        r.state = JOB_CANCELLED;
+        r.changed_at = r.ended_at = now;
     }
     log_frame_begin(e->log, log_record_bytes(RECORD_JOB_LETTERS_META_MAX, 0) + job_bytes(&r) +
                                 audit_bytes(&entry));

@@ -7,6 +7,7 @@ core_sources += files(
   'doctor_resources.c',
   'envelope.c',
   'exchange.c',
+  'export_manifest.c',
   'expression.c',
   'fields.c',
   'filter.c',

@@ -340,7 +340,7 @@ def test_a_search_that_reads_much_says_that_it_is_not_complete(queue):
         cursor = {"cursor": page["next"]}
     assert found == ids[:1] and looked_at == 2500 and page["complete"]
     some = queue.client.dead("payload.n:>=0", queue=queue.name, total="yes")
-    assert 100 < some["total"] < 2500 and not some["total_complete"] and some["complete"]
+    assert some["total"] == 2500 and some["total_complete"] and some["complete"]
     queue.delete(discard=True)
 
 

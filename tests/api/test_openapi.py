@@ -274,6 +274,22 @@ def provoke_backup(client, queue):
         yield one("get", "/backup/segments/{id}", mid=number, query=query)
 
 
+def provoke_scans(client, queue):
+    one = requester(client, queue)
+    for _ in range(11):
+        queue.batch([{"payload": "{}"}] * 1000)
+    plan = {"filter": "payload.a:1", "dry_run": True}
+    reply = client.post(queue.path + "/cancel", plan, headers={"Nixie-Progress": "yes"})
+    scan = reply.json["scan"]
+    while reply.status in (200, 202):
+        _, reply = result = one("get", "/scans/{id}", mid=scan)
+        yield result
+    for query in ("", "?cursor=x"):
+        yield one("get", "/queues/{queue}/export", query=query)
+    queue.delete(discard=True)
+    yield one("get", "/queues/{queue}/export")
+
+
 def provoke_topology(client, queue):
     """The same for policies by pattern, and definitions."""
     one = requester(client, queue)
@@ -430,7 +446,7 @@ def check_reply(api, method, template, reply):
     response = resolve(api, api["paths"][template][method]["responses"].get(str(reply.status), {"description": ""}))
     content = response.get("content", {})
     assert reply.body == b"" or reply.type() in content, (method, template, reply)
-    if reply.body and reply.type().endswith("json"):
+    if reply.body and reply.type().endswith(("/json", "+json")):
         found = list(problems(api, content[reply.type()]["schema"], reply.json))
         assert not found, (method, template, reply.status, found[:5], reply)
 
@@ -454,6 +470,7 @@ def test_every_status_it_names_really_happens(api, client, queue):
     letters = client.queue(queue.name + "-letters")
     for (method, template, status), reply in itertools.chain(provoke(client, queue), provoke_letters(client, letters), provoke_topology(client, queue),
                                                              provoke_backup(client, queue),
+                                                             provoke_scans(client, client.queue(queue.name + "-scans")),
                                                              provoke_breaker(client, client.queue(queue.name + "-breaker"))):
         happened.setdefault((method, plain(template)), set()).add(status)
         assert status in named[method, plain(template)], (method, template, status, reply)

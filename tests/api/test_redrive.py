@@ -135,12 +135,12 @@ def test_a_large_job(queue, jobs):
 
 
 def test_a_filter_over_payloads(queue, jobs):
-    """More letters than are read from disk in one step, or for one plan."""
+    """More letters than are read from disk in one step."""
     ids = []
     for n in range(3):
         ids.append(bury(queue, 900, payload='{"n": %d}' % n))
     p = jobs.plan(queue=queue.name, filter="payload.n:1")
-    assert p["complete"] is False and p["selected"] == 900 and [m["id"] for m in p["examples"]] == ids[1][:3]
+    assert p["complete"] is True and p["selected"] == 900 and [m["id"] for m in p["examples"]] == ids[1][:3]
     j = jobs.read_sent(jobs.redrive(queue=queue.name, filter="payload.n:1", sample=0))
     assert counts(j, *OUTCOME) == (900, 0, 0, 900, 0)
     assert sorted(finish(queue)) == ids[1] and jobs.is_done(j)

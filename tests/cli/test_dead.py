@@ -102,10 +102,7 @@ def test_a_page_that_is_not_complete(fake):
             return 200, {"letters": [{"id": 2}], "count": 1, "next": None, "complete": True, "looked_at": 5}
         return 200, {"letters": [{"id": 1}], "count": 1, "next": "a", "complete": False, "looked_at": 20000}
     f = fake(reply)
-    done = f.cli.run("dead", "payload.x:1")
-    assert done.returncode == 3 and json.loads(done.stdout)["id"] == 1
-    assert "not complete" in done.stderr and "20000" in done.stderr and "--cursor a, or --all" in done.stderr
-    assert "not complete" in f.cli.run("dead", "payload.x:1", "-q").stderr
+    assert ids(f.cli.ok("dead", "payload.x:1")) == [1, 2]
     assert ids(f.cli.ok("dead", "payload.x:1", "--all")) == [1, 2]
     assert ids(f.cli.ok("dead", "payload.x:1", "--cursor", "a")) == [2]
 

@@ -124,20 +124,13 @@ def test_interrupted_at_the_question(cli):
     assert jobs(cli) == []
 
 
-def test_a_plan_that_is_not_complete_says_at_least(fake):
+def test_an_inexact_plan_is_not_offered_for_confirmation(fake):
     plan = {"kind": "redrive", "selected": 20000, "remaining": 20000, "skipped": 0, "skipped_by": {}, "fence": 7, "rate": None,
             "sample": 10, "stop_if": 0.2, "complete": False, "dry_run": True, "warnings": [], "to": "other"}
     f = fake(lambda *_: (200, plan))
     terminal = Terminal(f.cli, "redrive", "q", "payload.a:1")
-    terminal.until(r"Redrive at least 20,000 letters of q to other\? \[y/N\] ")
-    assert "at least 20,000 letters of q match" in terminal.text
-    terminal.type("n\n")
-    assert terminal.end()[0] == 1
-    plan.update(selected=0, remaining=0)
-    terminal = Terminal(f.cli, "redrive", "q", "payload.a:1")
-    terminal.until(r"Redrive at least 0 letters")
-    terminal.type("n\n")
-    assert terminal.end()[0] == 1
+    terminal.until("no exact number to confirm")
+    assert terminal.end()[0] == 1 and "[y/N]" not in terminal.text
 
 
 # -- the job -------------------------------------------------------------------------------------------------------------

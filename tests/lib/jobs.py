@@ -52,7 +52,7 @@ def check_job(j, listed=False):
 
 def check_plan(p):
     wanted = ALL | NEW_SINCE | {"dry_run", "complete", "examples"}
-    assert wanted <= set(p) <= wanted | {"patch", "why"}, f"members: {set(p) ^ wanted}"
+    assert wanted <= set(p) <= wanted | {"patch", "why", "max_count"}, f"members: {set(p) ^ wanted}"
     check_members(p)
     assert p["dry_run"] is True and isinstance(p["complete"], bool) and len(p["examples"]) <= 3, p
     return p

@@ -353,8 +353,7 @@ static void read_plan(struct world *w) {
                         outlook.job.warnings.redriven_before == j->redriven_before &&
                         outlook.job.fence == j->fence &&
                         outlook.n == (want->remaining < 3 ? want->remaining : 3);
-        if (outlook.is_complete ? !is_right
-                                : got->selected > want->selected || outlook.job.fence != j->fence)
+        if (!is_right)
             world_fail(w, "plan of a job: %llu selected, %llu remain; should be %llu, %llu",
                        (unsigned long long)got->selected, (unsigned long long)got->remaining,
                        (unsigned long long)want->selected, (unsigned long long)want->remaining);

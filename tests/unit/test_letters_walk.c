@@ -253,7 +253,7 @@ static void a_plan_to_take_back_shows_what_is_there(void) {
     CHECK(engine_job_plan_begin(rig.engine, rig.now, &cancel, &plan) == OK);
     CHECK(engine_job_plan_step(rig.engine, rig.now, plan, &outlook));
     CHECK_EQ(outlook.job.counts.selected, 1);
-    CHECK(outlook.is_complete && outlook.n == 1 && outlook.ids[0] == id);
+    CHECK(outlook.n == 1 && outlook.ids[0] == id);
     engine_job_plan_end(plan);
     rig_end(&rig);
 }
@@ -276,23 +276,23 @@ static void a_plan_goes_in_steps(void) {
     int steps = 1;
     for (; !engine_job_plan_step(rig.engine, rig.now, plan, &outlook); steps++) {
         rig_discard(&rig, "q", many[steps]);        /* seen already */
-        rig_discard(&rig, "q", many[MANY - steps]); /* behind all that is looked at */
+        rig_discard(&rig, "q", many[MANY - steps]); /* not reached yet */
         rig_die(&rig, &other, 1, &late);
     }
-    CHECK(steps >= 4 && !outlook.is_complete && outlook.job.is_selecting);
-    CHECK_EQ(outlook.job.counts.selected, LIMIT_WALK_LETTERS);
+    CHECK(steps >= 4 && !outlook.job.is_selecting);
+    CHECK_EQ(outlook.job.counts.selected, MANY - (uint64_t)(steps - 1));
     CHECK(outlook.n == JOB_EXAMPLES && outlook.ids[0] == many[0] && outlook.ids[2] == many[2]);
     CHECK_EQ(outlook.job.version_count, 0); /* none of them had one */
     engine_job_plan_end(plan);
 
-    /* All of a queue: their number is known from the start. */
+    /* Without a filter. */
     struct job_new all = redrive;
     all.filter = span_of(NULL, 0);
     uint64_t dead = MANY - (uint64_t)(steps - 1);
     CHECK(engine_job_plan_begin(rig.engine, rig.now, &all, &plan) == OK);
     while (!engine_job_plan_step(rig.engine, rig.now, plan, &outlook))
         rig_die(&rig, &other, 1, &late);
-    CHECK(!outlook.is_complete && !outlook.job.is_selecting);
+    CHECK(!outlook.job.is_selecting);
     CHECK_EQ(outlook.job.counts.selected, dead);
     engine_job_plan_end(plan);
     rig_end(&rig);

@@ -4,6 +4,7 @@
 #include "cli/options.h"
 #include "cli/out.h"
 #include "cli/shared/letters.h"
+#include "cli/shared/ticker.h"
 #include "cli/text.h"
 
 #include <stdio.h>
@@ -45,20 +46,26 @@ struct listing {
     bool is_all;
 };
 
-/* Prints pages until there are enough letters, or no more. An incomplete page is the end unless
- * all are asked for: what comes after it may take long. -1 or the exit code. */
+/* Prints pages until there are enough letters, or no more. -1 or the exit code. */
 static int list_pages(struct remote *r, struct listing *l, struct out *o) {
     int64_t left = l->is_all ? INT64_MAX : l->limit;
     int code = -1;
+    struct ticker ticker;
+    ticker_init(&ticker, r->cli, "scanned", 0);
     do {
         const struct json *letters;
         code = letters_next(&l->letters, r, left < LIMIT_BATCH ? left : LIMIT_BATCH, &letters);
         if (code >= 0)
             break;
+        if (json_count(letters) > 0)
+            ticker_clear(&ticker);
+        else
+            ticker_count(&ticker, l->letters.looked_at);
         size_t n = out_items(o, letters);
         out_flush(o);
         left -= (int64_t)n < left ? (int64_t)n : left;
-    } while (!l->letters.is_last && left > 0 && (l->letters.is_complete || l->is_all));
+    } while (!l->letters.is_last && left > 0);
+    ticker_clear(&ticker);
     return code;
 }
 
@@ -79,16 +86,10 @@ static int list(struct remote *r, struct listing *l) {
     if (!l->letters.has_payload)
         o.column_count--; /* the last one */
     int code = list_pages(r, l, &o);
-    bool is_cut = code < 0 && !l->letters.is_last && !l->letters.is_complete && !l->is_all;
     if (code < 0 && o.items == 0 && l->letters.is_last)
         code = explain_nothing(r, l);
-    bool has_more = code < 0 && !l->letters.is_last && !is_cut && r->cli->format == FORMAT_TABLE;
-    code = is_cut ? out_finish(&o, CLI_PARTLY) : out_finish_list(&o, code);
-    if (is_cut)
-        cli_error(r->cli,
-                  "not complete: the server looked at %lld letters and stopped there; "
-                  "go on with --cursor %s, or --all",
-                  (long long)l->letters.looked_at, l->letters.cursor);
+    bool has_more = code < 0 && !l->letters.is_last && r->cli->format == FORMAT_TABLE;
+    code = out_finish_list(&o, code);
     if (has_more)
         cli_note(r->cli, "there may be more: --cursor %s, or --all", l->letters.cursor);
     return code;

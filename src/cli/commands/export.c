@@ -173,6 +173,8 @@ static int write_letters(struct remote *r, struct export *e) {
         code = letters_next(&pages, r, LIMIT_BATCH, &letters);
         if (code < 0)
             code = write_page(r->cli, e, letters, &is_end);
+        if (code < 0) /* also after a page without a match */
+            ticker_count(&e->ticker, e->manifest.count);
     }
     ticker_clear(&e->ticker);
     return code;

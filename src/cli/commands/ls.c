@@ -5,6 +5,7 @@
 #include "cli/remote.h"
 #include "cli/shared/letters.h"
 #include "cli/shared/subject.h"
+#include "cli/shared/ticker.h"
 #include "cli/text.h"
 
 #include <stdio.h>
@@ -53,6 +54,8 @@ struct listing {
     int64_t limit, offset, after;
     bool is_all;
     bool is_over; /* a search has come to the end */
+    struct ticker ticker;
+    uint64_t looked_at;
 };
 
 /* How the server counts on: it may have looked further than what it found. */
@@ -85,6 +88,11 @@ static int list_page(struct remote *r, struct listing *l, int64_t limit, struct 
         return code;
     const struct json *messages = json_get(r->reply, "messages");
     size_t n = json_is(messages, JSON_ARRAY) ? json_count(messages) : 0;
+    l->looked_at += (uint64_t)reply_number(r->reply, "looked_at", 0);
+    if (n > 0)
+        ticker_clear(&l->ticker);
+    else if (l->looked_at > 0)
+        ticker_count(&l->ticker, l->looked_at);
     for (size_t i = 0; i < n; i++) {
         const struct json *id = json_get(json_at(messages, i), "id");
         if (!json_is(id, JSON_INTEGER) || json_integer(id) <= l->after) {
@@ -111,11 +119,13 @@ static int list(struct remote *r, struct listing *l) {
     int code = -1;
     int64_t left = l->is_all ? INT64_MAX : l->limit;
     size_t n = 1;
+    ticker_init(&l->ticker, r->cli, "scanned", 0);
     while (code < 0 && !l->is_over && (n > 0 || subject_has_filter(&l->subject)) && left > 0) {
         code = list_page(r, l, left < LIMIT_BATCH ? left : LIMIT_BATCH, &o, &n);
         if (code < 0)
             left -= (int64_t)n < left ? (int64_t)n : left;
     }
+    ticker_clear(&l->ticker);
     if (code < 0 && o.items == 0 && !remote_finds_queue(r, l->queue, true))
         code = letters_check_queue(r, l->queue);
     if (code < 0 && o.items == 0)

@@ -13,7 +13,8 @@
 
 struct purge {
     const char *queue, *reason, *confirmed, *progress;
-    int64_t fence; /* what was shown, or as given */
+    int64_t fence;     /* what was shown, or as given */
+    int64_t count_max; /* the count that the user confirmed, or OPTION_NOT_GIVEN */
 };
 
 static void begin_request(struct remote *r, const struct purge *p, struct json_writer *w) {
@@ -31,12 +32,18 @@ static int count(struct remote *r, struct purge *p, uint64_t *ret) {
     json_name(&w, "dry_run");
     json_put_bool(&w, true);
     json_end(&w, '}');
-    int code = remote_call(r, "POST", p->queue);
+    bulk_fetch_plan(r);
+    int code = remote_check(r, p->queue);
+    if (code < 0 && p->confirmed == NULL) {
+        code = bulk_require_exact(r->cli, r->reply);
+        p->count_max = reply_number(r->reply, "max_count", OPTION_NOT_GIVEN);
+    }
     if (code >= 0)
         return code;
-    *ret = job_number(r->reply, "selected");
+    uint64_t selected = job_number(r->reply, "selected");
+    *ret = selected - job_number(r->reply, "skipped"); /* those belong to another job */
     p->fence = reply_number(r->reply, "fence", OPTION_NOT_GIVEN);
-    if (*ret > 0)
+    if (selected > 0)
         return -1;
     cli_error(r->cli, "%s: no dead letter is there", p->queue);
     return CLI_NOT_FOUND;
@@ -67,6 +74,7 @@ static int make(struct remote *r, const struct purge *p) {
     struct json_writer w;
     progress_begin(&progress, r, p->progress);
     begin_request(r, p, &w);
+    body_put_number(&w, "max_count", p->count_max);
     body_put_text(&w, "confirm", p->queue);
     body_put_text(&w, "reason", p->reason);
     json_end(&w, '}');
@@ -88,7 +96,7 @@ static int check(const struct cli *cli, const struct purge *p) {
     return -1;
 }
 
-static struct purge given = {.fence = OPTION_NOT_GIVEN};
+static struct purge given = {.fence = OPTION_NOT_GIVEN, .count_max = OPTION_NOT_GIVEN};
 
 static const struct option_spec options[] = {
     OPTION_REASON(&given.reason),

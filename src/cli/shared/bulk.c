@@ -5,6 +5,7 @@
 #include "cli/shared/change.h"
 #include "cli/shared/job.h"
 #include "cli/shared/progress.h"
+#include "cli/shared/ticker.h"
 #include "cli/text.h"
 
 #include <stdio.h>
@@ -176,6 +177,31 @@ static void show(const struct bulk *b, const struct cli *cli, const struct json 
 
 /* -- the way --------------------------------------------------------------------------------- */
 
+void bulk_fetch_plan(struct remote *r) {
+    struct ticker ticker;
+    ticker_init(&ticker, r->cli, "scanned", 0);
+    remote_header(r, "Nixie-Progress: ", "yes");
+    remote_run(r, "POST", 0);
+    int64_t scan;
+    while (r->status == 202 && (scan = reply_number(r->reply, "scan", 0)) > 0) {
+        ticker_count(&ticker, job_number(r->reply, "looked_at"));
+        remote_begin(r);
+        buf_printf(&r->path, "/scans/%lld", (long long)scan);
+        remote_run(r, "GET", 0);
+        if (r->status == 404) /* a lost scan must not exit like "no letter matches" */
+            r->status = 503;
+    }
+    ticker_clear(&ticker);
+}
+
+int bulk_require_exact(const struct cli *cli, const struct json *plan) {
+    if (!is_incomplete(plan))
+        return -1;
+    cli_error(cli, "the server did not count all matches, so there is no exact number to confirm; "
+                   "upgrade the server or select fewer messages");
+    return CLI_FAILED;
+}
+
 static void begin_request(const struct bulk *b, struct remote *r, bool is_dry_run) {
     struct json_writer w;
     remote_begin(r);
@@ -195,6 +221,7 @@ static void begin_request(const struct bulk *b, struct remote *r, bool is_dry_ru
     body_put_text(&w, "reason", b->reason);
     body_put_number(&w, "fence", b->fence);
     body_put_number(&w, "ages_from_ms", b->ages_from_ms);
+    body_put_number(&w, "max_count", b->count_max);
     body_put_flag(&w, "dry_run", is_dry_run);
     json_end(&w, '}');
 }
@@ -246,7 +273,7 @@ static int print_plan(struct cli *cli, const struct json *plan) {
 /* -1 when the job is to be made: then of what the plan told. */
 static int prepare(struct bulk *b, struct cli *cli, struct remote *r, struct warnings *warnings) {
     begin_request(b, r, true);
-    remote_run(r, "POST", 0);
+    bulk_fetch_plan(r);
     int code = subject_check(&b->subject, r, b->subject.queue);
     if (code >= 0)
         return code;
@@ -255,6 +282,10 @@ static int prepare(struct bulk *b, struct cli *cli, struct remote *r, struct war
     b->fence = reply_number(r->reply, "fence", OPTION_NOT_GIVEN);
     b->ages_from_ms = reply_number(r->reply, "ages_from_ms", OPTION_NOT_GIVEN);
     code = check_count(b, cli, r->reply);
+    if (code < 0 && !b->is_sure) {
+        code = bulk_require_exact(cli, r->reply);
+        b->count_max = reply_number(r->reply, "max_count", OPTION_NOT_GIVEN);
+    }
     if (code < 0 && (!b->is_sure || (!cli->quiet && b->progress == NULL)))
         show(b, cli, r->reply, warnings);
     return code < 0 && !b->is_sure ? ask(b, cli, r->reply) : code;

@@ -18,13 +18,15 @@ struct bulk {
     const char *name, *reason;
     /* What is acted on, as it was when it was shown: of the plan, or as given; OPTION_NOT_GIVEN */
     int64_t fence, ages_from_ms;
+    int64_t count_max; /* the count that the user confirmed, or OPTION_NOT_GIVEN */
     /* how far to go */
     const char *progress;
     bool is_sure, is_dry_run, is_not_waiting;
 };
 
 /* Of a new one, before its options are read. */
-#define BULK_NOT_GIVEN .fence = OPTION_NOT_GIVEN, .ages_from_ms = OPTION_NOT_GIVEN
+#define BULK_NOT_GIVEN                                                                             \
+    .fence = OPTION_NOT_GIVEN, .ages_from_ms = OPTION_NOT_GIVEN, .count_max = OPTION_NOT_GIVEN
 
 /* What was shown with that fence, whatever came since. */
 #define BULK_OPTION_FENCE(to)                                                                      \
@@ -60,3 +62,9 @@ struct bulk {
 int bulk_check(const struct bulk *b, const struct cli *cli);
 /* All of it; returns the exit code. */
 int bulk_run(struct bulk *b, struct cli *cli);
+
+/* Posts the dry run prepared in `r` and shows its progress. The outcome is in `r`, as after remote_run. */
+void bulk_fetch_plan(struct remote *r);
+/* -1 if the plan's count is exact. Servers of earlier releases stop counting early: then prints an
+ * error and returns the exit code. */
+int bulk_require_exact(const struct cli *cli, const struct json *plan);

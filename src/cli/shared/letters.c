@@ -14,10 +14,9 @@ static bool is_cursor(struct span text) {
 /* Takes over where the next page begins; false when the reply does not say, or says the same
  * again. */
 static bool move_on(struct letters *l, const struct json *reply) {
-    const struct json *next = json_get(reply, "next"), *complete = json_get(reply, "complete");
+    const struct json *next = json_get(reply, "next");
     l->is_last = next == NULL || json_is(next, JSON_NULL);
-    l->is_complete = json_is(complete, JSON_BOOL) && json_bool(complete);
-    l->looked_at = reply_number(reply, "looked_at", 0);
+    l->looked_at += (uint64_t)reply_number(reply, "looked_at", 0);
     if (l->is_last)
         return true;
     if (!json_is(next, JSON_STRING) || !is_cursor(json_string(next)) ||

@@ -14,8 +14,7 @@ struct letters {
     /* where it stands */
     char cursor[LETTERS_CURSOR_MAX + 1]; /* of the next page; empty: the first */
     bool is_last;                        /* there is no page after the newest */
-    bool is_complete;                    /* false: the server's work for one call ended it early */
-    int64_t looked_at;
+    uint64_t looked_at;                  /* by all pages so far */
 };
 
 /* Asks for the next page of at most `limit` (1..LIMIT_BATCH) letters. -1 and the array in

@@ -1,84 +1,12 @@
 #include "cli/shared/letters_file.h"
 
 #include "base/clock.h"
-#include "base/hash.h"
 #include "cli/remote.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
-
-#define CHECKSUM_BEFORE ",\"checksum\":\"xxh3:"
-#define CHECKSUM_AFTER "\"}"
-enum { SUM_BYTES = sizeof(struct letters_sum), CHECKSUM_BYTES = LETTERS_CHECKSUM_BYTES };
-_Static_assert(sizeof CHECKSUM_BEFORE - 1 + 2 * SUM_BYTES + sizeof CHECKSUM_AFTER - 1 ==
-                   CHECKSUM_BYTES,
-               "the member that ends a manifest");
-
-/* -- the checksum ---------------------------------------------------------------------------- */
-
-/* The canonical form of XXH3: the high half first, both big-endian. */
-static struct letters_sum hash_of(struct span s) {
-    struct hash128 h = hash128(s, 0);
-    struct letters_sum hash;
-    for (int i = 0; i < 8; i++) {
-        hash.bytes[i] = (uint8_t)(h.hi >> (56 - 8 * i));
-        hash.bytes[8 + i] = (uint8_t)(h.lo >> (56 - 8 * i));
-    }
-    return hash;
-}
-
-static void add_hash(struct letters_sum *sum, const struct letters_sum *hash) {
-    uint8_t both[2 * SUM_BYTES];
-    memcpy(both, sum->bytes, SUM_BYTES);
-    memcpy(both + SUM_BYTES, hash->bytes, SUM_BYTES);
-    *sum = hash_of(span_of(both, sizeof both));
-}
-
-void letters_sum_add(struct letters_sum *sum, struct span line) {
-    struct letters_sum hash = hash_of(line);
-    add_hash(sum, &hash);
-}
-
-/* Appends the checksum of a file: the sum over its letters, then the hash of what stands in the
- * manifest before the checksum. */
-static void add_checksum(struct letters_sum letters, const struct letters_sum *head,
-                         struct buf *out) {
-    add_hash(&letters, head);
-    buf_add_str(out, CHECKSUM_BEFORE);
-    for (int i = 0; i < SUM_BYTES; i++)
-        buf_printf(out, "%02x", letters.bytes[i]);
-    buf_add_str(out, CHECKSUM_AFTER);
-}
-
-/* -- the manifest ---------------------------------------------------------------------------- */
-
-void manifest_write(const struct manifest *m, const struct letters_sum *sum, struct buf *out) {
-    char exported_at[TIME_TEXT_SIZE];
-    size_t start = out->n;
-    struct json_writer w;
-    time_format(m->exported_at, exported_at);
-    json_writer_init(&w, out);
-    json_begin(&w, '{');
-    json_name(&w, "nixie_export");
-    json_put_i64(&w, LETTERS_FILE_VERSION);
-    json_name(&w, "queue");
-    json_put_str(&w, m->queue);
-    json_name(&w, "count");
-    json_put_u64(&w, m->count);
-    json_name(&w, "fence");
-    json_put_u64(&w, m->fence);
-    json_name(&w, "filter");
-    if (m->filter != NULL)
-        json_put_str(&w, m->filter);
-    else
-        json_put_null(&w);
-    json_name(&w, "exported_at");
-    json_put_str(&w, exported_at);
-    struct letters_sum head = hash_of(span_of(out->p + start, out->n - start));
-    add_checksum(*sum, &head, out); /* and the object's end */
-}
 
 /* -- reading --------------------------------------------------------------------------------- */
 
@@ -122,11 +50,11 @@ static int take_manifest(struct letters_reader *r, const struct json *v) {
 static int take_checksum(struct letters_reader *r, struct span line) {
     while (line.n > 0 && line.p[line.n - 1] == ' ')
         line.n--;
-    if (line.n <= CHECKSUM_BYTES)
+    if (line.n <= LETTERS_CHECKSUM_BYTES)
         return refuse(r, "the manifest is damaged");
-    struct span head = span_of(line.p, line.n - CHECKSUM_BYTES);
-    r->head = hash_of(head);
-    memcpy(r->checksum, line.p + head.n, CHECKSUM_BYTES);
+    struct span head = span_of(line.p, line.n - LETTERS_CHECKSUM_BYTES);
+    r->head = letters_hash(head);
+    memcpy(r->checksum, line.p + head.n, LETTERS_CHECKSUM_BYTES);
     return -1;
 }
 
@@ -222,9 +150,10 @@ static int check_letters(struct verification *v) {
 
 static int check_sum(const struct verification *v) {
     struct buf expected;
-    buf_init(&expected, CHECKSUM_BYTES);
-    add_checksum(v->sum, &v->reader.head, &expected);
-    bool is_right = span_equal(buf_span(&expected), span_of(v->reader.checksum, CHECKSUM_BYTES));
+    buf_init(&expected, LETTERS_CHECKSUM_BYTES);
+    letters_checksum_write(v->sum, &v->reader.head, &expected);
+    bool is_right =
+        span_equal(buf_span(&expected), span_of(v->reader.checksum, LETTERS_CHECKSUM_BYTES));
     buf_release(&expected);
     if (is_right)
         return -1;

@@ -201,6 +201,8 @@ struct job {
     size_t image_bytes;
     uint32_t timer;
     /* -- not durable: found again after a restart */
+    bool has_count_max; /* as in struct job_new; lost in a restart */
+    uint64_t count_max;
     uint64_t *ids; /* of letters selected, in the order of going; those before `next` have gone */
     size_t id_count, id_cap, next;
     bool is_loaded;                /* ids is complete as far as selection went */

@@ -1,6 +1,7 @@
 // The dialogs. Each says what exactly, how many, up to where, and what the server knows that may go wrong.
 /** @import { Group, Job, ParkedKey, Part, Queue } from '../../types.js' */
 import { get, newKey, patch, post, queuePath } from '../api.js';
+import { planOf } from '../scans.js';
 import { dialog, facts, field, h, to, why } from '../ui.js';
 import { clock, count, num, sentence, span } from '../words.js';
 
@@ -8,7 +9,7 @@ import { clock, count, num, sentence, span } from '../words.js';
 const warnings = (plan) => plan.warnings.length > 0 && h('ul', { class: 'warnings' }, plan.warnings.map((w) => h('li', {}, sentence(w.message, plan.queue))));
 /** @param {Job} plan @param {Part} what */
 const scope = (plan, what) => facts([
-  ['What', [h('b', {}, plan.complete === false && 'at least ', count(plan.selected, 'letter')), plan.queue && ` of ${plan.queue}`, what && [', ', what]]],
+  ['What', [h('b', {}, count(plan.selected, 'letter')), plan.queue && ` of ${plan.queue}`, what && [', ', what]]],
   ['Filter', h('code', {}, plan.filter ?? 'all')],
   ['Fence', [num(plan.fence), h('small', {}, `the last death, ${clock(plan.created_at)}. What dies later is not among them.`)]],
   plan.skipped > 0 && ['Left out', `${num(plan.skipped)}: ${skips(plan)}`],
@@ -20,7 +21,7 @@ const reasons = { redrive_limit: 'sent again as often as the queue allows', othe
 export const skips = (j) => Object.entries(j.skipped_by).map(([k, n]) => `${num(n)} ${reasons[k] ?? k.replaceAll('_', ' ')}`).join(', ');
 
 /** What was counted is what is done. @param {Job} plan */
-const asShown = (plan) => ({ queue: plan.queue, fence: plan.fence, ages_from_ms: plan.ages_from_ms, ...(plan.filter ? { filter: plan.filter } : { all: true }) });
+const asShown = (plan) => ({ queue: plan.queue, fence: plan.fence, ages_from_ms: plan.ages_from_ms, max_count: plan.remaining, ...(plan.filter ? { filter: plan.filter } : { all: true }) });
 /** @param {HTMLFormElement} form @param {string} name */
 const valueOf = (form, name) => String(new FormData(form).get(name) ?? '');
 
@@ -39,11 +40,11 @@ function queueField(label, name, placeholder) {
 
 /**
  * Redrive and sample are one dialog: a sample is a redrive that stops after it and waits for a person.
- * @param {{ queue: string, filter: string, what?: Part, sampleOnly?: boolean }} which
+ * @param {{ queue: string, filter: string, what?: Part, sampleOnly?: boolean, agesFrom?: number }} which
  */
-export async function redriveDialog({ queue, filter, what, sampleOnly = false }) {
+export async function redriveDialog({ queue, filter, what, sampleOnly = false, agesFrom }) {
   const once = newKey();
-  const [plan, q] = await Promise.all([post('/redrives', { queue, filter, dry_run: true }), get(queuePath(queue))]);
+  const [plan, q] = await Promise.all([planOf('/redrives', { queue, filter, ages_from_ms: agesFrom }), get(queuePath(queue))]);
   const n = plan.selected - plan.skipped, few = n <= 10;
   /** @param {string} value @param {string} label @param {string} help */
   const mode = (value, label, help) => h('label', {}, h('input', { type: 'radio', name: 'then', value, checked: (value === 'wait') === sampleOnly }), h('span', {}, label, h('small', {}, help)));
@@ -88,7 +89,7 @@ const because = () => h('fieldset', { class: 'choice two' }, h('legend', {}, 'Be
 /** @param {{ queue: string, filter: string, what?: Part }} which */
 export async function discardDialog({ queue, filter, what }) {
   const once = newKey();
-  const plan = await post('/discards', { queue, filter, why: 'other', dry_run: true });
+  const plan = await planOf('/discards', { queue, filter, why: 'other' });
   return dialog({
     title: `Discard letters of ${queue}`, yes: `Discard ${num(plan.selected - plan.skipped)}`, bad: true,
     body: [scope(plan, what), because(), why(), h('p', { class: 'soft' }, 'For 24 hours they can be brought back. Then they are gone, on record.')],

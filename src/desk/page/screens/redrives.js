@@ -63,16 +63,20 @@ export async function redrives() {
 /** @param {Job} j @param {{ title: string, yes: string, text: string, set: Record<string, unknown>, bad?: boolean }} how */
 const change = (j, { title, yes, text, set, bad }) => dialog({ title, yes, no: 'Back', bad, body: [h('p', {}, text), why()], done: (f) => patch(addressOf(j), { ...set, reason: f.reason }).then(() => null) });
 
-/** @param {Job} j @param {string} name @returns {Record<string, () => HTMLElement>} */
+/** @param {Job} j @param {string} name @returns {Record<string, () => HTMLElement | Promise<HTMLElement>>} */
 const changes = (j, name) => ({
   hold: () => change(j, { title: `Pause ${name.toLowerCase()}`, yes: 'Pause', text: 'Nothing more is sent. What is on its way goes on and is counted. The job keeps its letters.', set: { state: 'paused' } }),
   resume: () => change(j, { title: `Go on with ${name.toLowerCase()}`, yes: 'Go on', text: `${count(j.remaining, 'letter is', 'letters are')} left. The share that dies again is counted anew.`, set: { state: 'running' } }),
   cancel: () => change(j, { title: `Cancel ${name.toLowerCase()}`, yes: 'Cancel it', bad: true, set: { state: 'cancelled' }, text: `${count(j.remaining, 'letter stays', 'letters stay')} dead. What has been done (${num(j.selected - j.remaining - j.skipped)}) is not called back.` }),
-  undo: () => dialog({
-    title: 'Bring the letters back', yes: `Bring back ${num(j.discarded)}`, no: 'Back', body: [h('p', {}, 'They are dead letters again, as they were, with their stories.'), why()],
+  undo: async () => dialog({
+    title: 'Bring the letters back', yes: `Bring back ${num((await post(`/discards/${j.id}/undo`, { dry_run: true })).undiscarded)}`, no: 'Back',
+    body: [h('p', {}, 'They are dead letters again, as they were, with their stories.'), why()],
     done: (f) => post(`/discards/${j.id}/undo`, { reason: f.reason }).then(() => to(['letters'], { q: `job:${j.id}` })),
   }),
 });
+
+/** Selects the letters that died after the job's plan, except the job's own. @param {Job} j @param {string} queue */
+const followUpDialog = (j, queue) => redriveDialog({ queue, filter: `${j.filter ? `(${j.filter}) ` : ''}-job:${j.id} age:<=0s`, agesFrom: j.ages_from_ms });
 
 /** What can be done with it now. @param {Job} j */
 function actsOf(j) {
@@ -131,7 +135,7 @@ export const job = (path, query) => redrive(path, query).catch((problem) => (pro
 /** @param {Job} j @param {Record<string, string>} query */
 async function one(j, query) {
   const name = `${kindOf(j)} ${j.id}`, live = isLive(j), ended = isOver(j);
-  const said = live ? `${num(j.remaining)} to go${j.rate ? `, about ${span((j.remaining + j.open) / j.rate)}` : ''}.` : j.state === 'stopped' ? `It stopped: ${j.stop_reason}.`
+  const said = live ? `${num(j.remaining)} to go${j.rate ? `, about ${span((j.remaining + j.open) / j.rate)}` : ''}.` : j.stop_reason ? `It stopped: ${j.stop_reason}.`
     : j.state === 'paused' ? 'It holds its letters until it goes on or is cancelled.' : sentence(became(j) || 'nothing matched');
   const dialogs = changes(j, name), shown = parts.filter(([k]) => inDiscard.includes(k) === (j.kind !== 'redrive') || k === 'skipped' || k === 'remaining');
   return [
@@ -143,7 +147,8 @@ async function one(j, query) {
     // These fill as the job goes on, so they are there from the start.
     h('div', { class: 'acts' }, h('div', { class: 'acts', 'data-id': 'acts' }, actsOf(j)), h('div', { 'data-id': 'rate' }, !ended && j.kind === 'redrive' && rateForm(j))),
     h('div', { 'data-id': 'causes' }, await diedOf(j)),
-    h('div', { 'data-id': 'since' }, (j.new_since ?? 0) > 0 && h('p', { class: 'note' }, `${num(j.new_since)} died since it began and match, too. They are not among these. `, h('a', { href: same({ do: 'again' }) }, `Redrive the ${num(j.new_since)} …`))),
+    h('div', { 'data-id': 'since' }, (j.new_since ?? 0) > 0 && h('p', { class: 'note' }, `${j.new_since_complete ? '' : 'At least '}${num(j.new_since)} died since it began and match, too. They are not among these. `,
+      j.queue && h('a', { href: same({ do: 'again' }) }, j.new_since_complete ? `Redrive the ${num(j.new_since)} …` : 'Redrive them …'))),
     h('h2', {}, 'What was asked'), asked(j), ended && j.ended_at && h('p', { class: 'soft' }, `It ended at ${clock(j.ended_at)}.`),
-    Object.hasOwn(dialogs, query.do ?? '') && dialogs[query.do](), query.do === 'again' && j.queue && await redriveDialog({ queue: j.queue, filter: j.filter ?? '' })];
+    Object.hasOwn(dialogs, query.do ?? '') && await dialogs[query.do](), query.do === 'again' && j.queue && await followUpDialog(j, j.queue)];
 }
