@@ -18,12 +18,16 @@ void segment_header_put(uint8_t *p, uint64_t number, uint64_t segment_bytes) {
     le_put64(p + 56, hash64(span_of(p, 56), 0));
 }
 
+bool segment_header_sum_holds(const uint8_t *p) {
+    return le_get64(p + 56) == hash64(span_of(p, 56), 0);
+}
+
 enum err segment_header_get(const uint8_t *p, uint64_t *ret_number, uint64_t *ret_segment_bytes) {
     if (memcmp(p, segment_magic, sizeof segment_magic) != 0)
         return ERR_CORRUPT;
     if (le_get32(p + 8) > LOG_FORMAT_VERSION)
         return ERR_VERSION;
-    if (le_get64(p + 56) != hash64(span_of(p, 56), 0))
+    if (!segment_header_sum_holds(p))
         return ERR_CORRUPT;
     *ret_number = le_get64(p + 16);
     *ret_segment_bytes = le_get64(p + 24);
@@ -77,6 +81,18 @@ struct record_header record_header_get(const uint8_t *p) {
         .type = p[8],
         .meta_sum = le_get64(p + 16),
         .data_sum = le_get64(p + 24),
+    };
+}
+
+struct log_record record_view(const uint8_t *p, uint64_t position) {
+    const struct record_header h = record_header_get(p);
+    const uint8_t *meta = p + RECORD_HEADER_BYTES;
+    return (struct log_record){
+        .position = position,
+        .type = h.type,
+        .meta = span_of(meta, h.meta_bytes),
+        .data = span_of(meta + h.meta_bytes, h.data_bytes),
+        .bytes = align8(RECORD_HEADER_BYTES + (size_t)h.meta_bytes + h.data_bytes),
     };
 }
 

@@ -15,6 +15,7 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "log/log.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -51,6 +52,9 @@ void segment_header_put(uint8_t *p, uint64_t number, uint64_t segment_bytes);
 enum err segment_header_get(const uint8_t *p, uint64_t *ret_number,
                             uint64_t *ret_segment_bytes) MUST_CHECK;
 
+/* Distinguishes a newer format from a damaged version field. */
+bool segment_header_sum_holds(const uint8_t *p);
+
 /* Of a header that was found good. */
 uint64_t segment_header_flags(const uint8_t *p);
 
@@ -62,6 +66,8 @@ bool frame_header_plausible(const struct frame_header *h, uint64_t position, uin
 
 void record_header_put(uint8_t *p, const struct record_header *h);
 struct record_header record_header_get(const uint8_t *p);
+/* The record whose header is at p. Verifies nothing. */
+struct log_record record_view(const uint8_t *p, uint64_t position);
 
 /* Fills in all sums of the frame at p (header and whole body in memory), and `durable`. Returns the
  * frame's bytes. */

@@ -1,5 +1,8 @@
 core_sources += files(
+  'damaged_log.c',
+  'damaged_segment.c',
   'format.c',
+  'frame_stream.c',
   'log.c',
   'log_clean.c',
   'log_copy.c',

@@ -3,18 +3,6 @@
 #include "base/hash.h"
 #include "base/le.h"
 
-static struct log_record record_at(const struct scan *s, uint64_t offset, const uint8_t *p,
-                                   const struct record_header *h) {
-    const uint8_t *meta = p + RECORD_HEADER_BYTES;
-    return (struct log_record){
-        .position = s->segment_begin + offset,
-        .type = h->type,
-        .meta = span_of(meta, h->meta_bytes),
-        .data = span_of(meta + h->meta_bytes, h->data_bytes),
-        .bytes = align8(RECORD_HEADER_BYTES + (size_t)h->meta_bytes + h->data_bytes),
-    };
-}
-
 /* The whole frame in the window: verify, then hand out. */
 static bool frame_small(struct scan *s, const struct frame_header *h) {
     size_t bytes = FRAME_HEADER_BYTES + (size_t)h->body_bytes;
@@ -22,8 +10,7 @@ static bool frame_small(struct scan *s, const struct frame_header *h) {
     if (!p || !frame_body_valid(p, h))
         return false;
     for (size_t at = FRAME_HEADER_BYTES; at < bytes;) {
-        struct record_header rh = record_header_get(p + at);
-        struct log_record r = record_at(s, s->offset + at, p + at, &rh);
+        struct log_record r = record_view(p + at, s->segment_begin + s->offset + at);
         s->records++;
         if (s->reader && (s->error = s->reader->record(s->reader->ctx, &r)) != OK)
             return true;
@@ -54,7 +41,7 @@ static bool frame_big(struct scan *s, const struct frame_header *h, bool hand_ou
                       skip ? RECORD_HEADER_BYTES + (size_t)rh.meta_bytes : used);
         if (!p)
             return false;
-        struct log_record r = record_at(s, s->offset + at, p, &rh);
+        struct log_record r = record_view(p, s->segment_begin + s->offset + at);
         if (skip)
             r.data.p = NULL;
         if (hand_out) {
