@@ -325,12 +325,15 @@ enum err record_job_gone_get(struct span meta, uint32_t *ret_job) {
 
 /* -- the audit ------------------------------------------------------------------------------- */
 
+/* Nodes of release 5a42c74 reject actions above AUDIT_LEADER_CHANGED. Later actions are stored as
+ * that one, with their number in the count field, which none of them uses. */
 size_t record_audit_put(uint8_t meta[static RECORD_META_MAX], const struct audit_entry *r) {
     struct out o = {meta, 0};
     put64(&o, r->number);
     put_time(&o, r->at);
-    put8(&o, r->action);
-    put64(&o, r->count);
+    bool is_escaped = r->action > AUDIT_LEADER_CHANGED;
+    put8(&o, is_escaped ? AUDIT_LEADER_CHANGED : r->action);
+    put64(&o, is_escaped ? r->action : r->count);
     put64(&o, r->target);
     struct span texts[AUDIT_SPANS];
     record_audit_spans(r, texts);
@@ -352,8 +355,13 @@ enum err record_audit_get(struct span meta, struct span data, struct audit_entry
     struct audit_entry r = {0};
     r.number = get64(&in);
     r.at = get_time(&in);
-    r.action = get_up_to(&in, AUDIT_ACTION_COUNT - 1);
+    r.action = get_up_to(&in, AUDIT_LEADER_CHANGED);
     r.count = get64(&in);
+    if (r.action == AUDIT_LEADER_CHANGED && r.count > AUDIT_LEADER_CHANGED &&
+        r.count < AUDIT_ACTION_COUNT) {
+        r.action = (enum audit_action)r.count;
+        r.count = 0;
+    }
     r.target = get64(&in);
     size_t n[AUDIT_SPANS];
     for (int i = 0; i < AUDIT_SPANS; i++)

@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
+enum { ID_DIGITS = 16 };
+
 static bool read_number(const struct json *v, const char *name, uint64_t most, uint64_t *ret) {
     const struct json *member = json_get(v, name);
     if (!json_is(member, JSON_INTEGER) || json_integer(member) < 0 ||
@@ -16,9 +18,49 @@ static bool read_number(const struct json *v, const char *name, uint64_t most, u
     return true;
 }
 
+bool backup_id_parse(struct span text, uint64_t *ret) {
+    static const char digits[] = "0123456789abcdef";
+    uint64_t id = 0;
+    if (text.n != ID_DIGITS)
+        return false;
+    for (size_t i = 0; i < text.n; i++) {
+        const char *digit = memchr(digits, text.p[i], sizeof digits - 1);
+        if (digit == NULL)
+            return false;
+        id = id << 4 | (uint64_t)(digit - digits);
+    }
+    *ret = id;
+    return true;
+}
+
+void backup_id_put(struct json_writer *w, const char *name, uint64_t id) {
+    char text[ID_DIGITS];
+    number_put_hex(id, sizeof text, text);
+    json_name(w, name);
+    json_put_string(w, span_of(text, sizeof text));
+}
+
+static bool read_optional_id(const struct json *v, const char *name, uint64_t *ret) {
+    const struct json *member = json_get(v, name);
+    return member == NULL ||
+           (json_is(member, JSON_STRING) && backup_id_parse(json_string(member), ret));
+}
+
+static bool read_optional_number(const struct json *v, const char *name, uint64_t *ret) {
+    return json_get(v, name) == NULL || read_number(v, name, INT64_MAX, ret);
+}
+
+static bool read_lineage(const struct json *v, struct backup *b) {
+    return read_optional_id(v, "log_id", &b->log_id) &&
+           read_optional_number(v, "generation", &b->generation) &&
+           read_optional_id(v, "backup_id", &b->id) &&
+           read_optional_number(v, "anchor", &b->anchor) &&
+           read_optional_number(v, "audit_entry", &b->audit_entry);
+}
+
 bool backup_read(const struct json *v, struct backup *ret) {
     uint64_t version = BACKUP_VERSION, at;
-    struct backup b;
+    struct backup b = {0};
     bool is_good = (json_get(v, "nixie_backup") == NULL ||
                     read_number(v, "nixie_backup", BACKUP_VERSION, &version)) &&
                    read_number(v, "segment_bytes", UINT32_MAX, &b.segment_bytes) &&
@@ -27,7 +69,7 @@ bool backup_read(const struct json *v, struct backup *ret) {
                    read_number(v, "last_segment_bytes", b.segment_bytes, &b.last_segment_bytes) &&
                    read_number(v, "at_ms", INT64_MAX, &at) && b.first_segment > 0 &&
                    b.last_segment_bytes > 0;
-    if (!is_good)
+    if (!is_good || !read_lineage(v, &b))
         return false;
     b.at = (int64_t)at;
     *ret = b;
@@ -53,8 +95,17 @@ void backup_write(const struct backup *b, struct buf *out) {
     json_name(&w, "at");
     json_put_str(&w, at);
     put(&w, "at_ms", (uint64_t)b->at);
+    backup_id_put(&w, "log_id", b->log_id);
+    put(&w, "generation", b->generation);
+    backup_id_put(&w, "backup_id", b->id);
+    put(&w, "anchor", b->anchor);
+    put(&w, "audit_entry", b->audit_entry);
     json_end(&w, '}');
     buf_add_byte(out, '\n');
+}
+
+uint64_t backup_end(const struct backup *b) {
+    return b->last_segment * b->segment_bytes + b->last_segment_bytes;
 }
 
 uint64_t backup_bytes(const struct backup *b) {

@@ -16,6 +16,10 @@ struct backup {
     uint64_t first_segment;
     uint64_t last_segment, last_segment_bytes;
     int64_t at; /* all that was acknowledged before is in it */
+    /* 0 when unknown, as in the manifests of earlier releases: */
+    uint64_t log_id, generation; /* see model/log_identity.h */
+    uint64_t id, anchor;         /* checksum and position of its last frame with records */
+    uint64_t audit_entry;        /* number of the entry with which the server recorded it */
 };
 
 /* False: that is none, or makes no sense. */
@@ -23,6 +27,11 @@ bool backup_read(const struct json *v, struct backup *ret);
 /* As text of backup.json. */
 void backup_write(const struct backup *b, struct buf *out);
 
+/* Log ids and backup ids are written as 16 hexadecimal digits. */
+bool backup_id_parse(struct span text, uint64_t *ret);
+void backup_id_put(struct json_writer *w, const char *name, uint64_t id);
+
+uint64_t backup_end(const struct backup *b); /* the log position at which it ends */
 uint64_t backup_bytes(const struct backup *b);
 /* That a segment has in it. */
 uint64_t backup_segment_bytes(const struct backup *b, uint64_t number);

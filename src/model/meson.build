@@ -17,6 +17,7 @@ core_sources += files(
   'fingerprint.c',
   'header_table.c',
   'identifier.c',
+  'log_identity.c',
   'message.c',
   'normalise.c',
   'patch.c',

@@ -91,6 +91,9 @@ static const char *const audit_actions[AUDIT_ACTION_COUNT] = {
     [AUDIT_KEY_PARKED] = "key_parked",
     [AUDIT_KEY_UNPARKED] = "key_unparked",
     [AUDIT_LEADER_CHANGED] = "leader_changed",
+    [AUDIT_BACKUP] = "backup",
+    [AUDIT_RESTORE] = "restore",
+    [AUDIT_SALVAGE] = "salvage",
 };
 
 const char *audit_action_name(enum audit_action a) {

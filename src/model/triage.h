@@ -111,8 +111,12 @@ enum audit_action {
     AUDIT_KEY_PARKED = 20,
     AUDIT_KEY_UNPARKED = 21,
     AUDIT_LEADER_CHANGED = 22, /* somebody had another node of the cluster lead */
+    /* These have no count: see record_audit_put. */
+    AUDIT_BACKUP = 23,  /* the target is the backup id */
+    AUDIT_RESTORE = 24, /* the same */
+    AUDIT_SALVAGE = 25,
 };
-#define AUDIT_ACTION_COUNT 23
+#define AUDIT_ACTION_COUNT 26
 const char *audit_action_name(enum audit_action a); /* "replay", "job_created" */
 int audit_action_parse(struct span name);           /* -1 when it is none */
 
