@@ -146,6 +146,10 @@ static int posix_rename(void *ctx, const char *from, const char *to) {
     return e;
 }
 
+static int posix_exchange(void *ctx, const char *a, const char *b) {
+    return renameat2(dir_fd(ctx), a, dir_fd(ctx), b, RENAME_EXCHANGE) == 0 ? 0 : -errno;
+}
+
 static int posix_list(void *ctx, void (*f)(void *arg, const char *name, int64_t size), void *arg) {
     int fd = openat(dir_fd(ctx), ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
@@ -215,6 +219,7 @@ const struct log_io log_io_posix = {
     .remove = posix_remove,
     .shrink = posix_shrink,
     .rename = posix_rename,
+    .exchange = posix_exchange,
     .list = posix_list,
     .room = posix_room,
     .prefetch = posix_prefetch,

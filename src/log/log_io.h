@@ -28,10 +28,12 @@ struct log_io {
     int (*sync_dir)(void *ctx);
 
     int (*remove)(void *ctx, const char *name);
-    /* Gives the disk back what a file takes behind `size`. Only for files that were removed, and are open. */
+    /* Truncates an open file that was removed or, if there is `exchange`, any open file. */
     int (*shrink)(void *ctx, int handle, int64_t size);
     /* `to` may be "DIRECTORY/NAME": the subdirectory is created if necessary, and synced. */
     int (*rename)(void *ctx, const char *from, const char *to);
+    /* Swaps the names of two files atomically. Optional, and not every file system supports it. */
+    int (*exchange)(void *ctx, const char *a, const char *b);
 
     /* Calls f for each file's name, in no order. */
     int (*list)(void *ctx, void (*f)(void *arg, const char *name, int64_t size), void *arg);

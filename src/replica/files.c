@@ -72,16 +72,35 @@ int files_count_segments(const struct log_config *c) {
 
 /* -- the checkpoint -------------------------------------------------------------------------- */
 
-int files_save(const struct log_config *c, struct span text) {
-    (void)c->io->remove(c->io_ctx, CHECKPOINT_NEXT);
-    int handle = c->io->open(c->io_ctx, CHECKPOINT_NEXT, true, (int64_t)text.n);
+static int write_next(const struct log_config *c, struct span text) {
+    int handle = c->io->exchange != NULL ? c->io->open(c->io_ctx, CHECKPOINT_NEXT, false, 0) : -1;
+    bool is_reused = handle >= 0;
+    if (!is_reused) {
+        (void)c->io->remove(c->io_ctx, CHECKPOINT_NEXT);
+        handle = c->io->open(c->io_ctx, CHECKPOINT_NEXT, true, (int64_t)text.n);
+    }
     if (handle < 0)
         return handle;
     int e = c->io->write(c->io_ctx, handle, 0, text.p, text.n);
+    if (e == 0 && is_reused)
+        e = c->io->shrink(c->io_ctx, handle, (int64_t)text.n);
     if (e == 0)
         e = c->io->sync(c->io_ctx, handle);
     c->io->close(c->io_ctx, handle);
-    return e < 0 ? e : rename_synced(c, CHECKPOINT_NEXT, CHECKPOINT);
+    return e;
+}
+
+/* Compaction frees no space without a checkpoint. Two files take turns, so that a checkpoint needs no new block. */
+int files_save(const struct log_config *c, struct span text) {
+    int e = write_next(c, text);
+    if (e < 0)
+        return e;
+    if (c->io->exchange == NULL || c->io->exchange(c->io_ctx, CHECKPOINT_NEXT, CHECKPOINT) < 0)
+        return rename_synced(c, CHECKPOINT_NEXT, CHECKPOINT);
+    e = c->io->sync_dir(c->io_ctx);
+    if (e < 0) /* after a crash, the old file may be the checkpoint again: never overwrite it */
+        (void)c->io->remove(c->io_ctx, CHECKPOINT_NEXT);
+    return e;
 }
 
 int files_save_for_rescan(const struct log_config *c, const struct judge *j, uint64_t end) {

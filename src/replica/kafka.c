@@ -168,7 +168,8 @@ static enum carrier_got got_lost(struct kafka *k) {
     if (k->lost_ms == 0)
         k->lost_ms = now;
     k->retry_ms = now + RETRY_MS;
-    if (now - k->lost_ms <= LOST_MS ||
+    /* A starting node must report its longer log before the others elect a leader. */
+    if ((k->read_sum != 0 && now - k->lost_ms <= LOST_MS) ||
         rd_kafka_query_watermark_offsets(k->consumer, k->topic, 0, &first, &end, ASK_MS) !=
             RD_KAFKA_RESP_ERR_NO_ERROR)
         return CARRIER_NOTHING;

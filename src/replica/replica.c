@@ -59,13 +59,18 @@ static uint64_t on_synced(void *ctx, uint64_t end) {
 
 static void save(struct replica *r) {
     int64_t now = now_ms(r);
-    if (r->has_save || now - r->saved_ms < SAVE_MS)
+    /* On a full disk, compaction waits for each removal, and the removal for a checkpoint. */
+    bool is_urgent =
+        r->node.report.is_full && log_is_dropping(r->log) && r->node.judge.whole > r->save_position;
+    if (r->has_save || (!is_urgent && now - r->saved_ms < SAVE_MS))
         return;
     buf_clear(&r->save);
     if (!node_save(&r->node, &r->save, &r->save_position))
         return;
     r->saved_ms = now;
     r->has_save = true;
+    if (is_urgent)
+        log_look_for_room(r->log); /* starts a batch, even an empty one */
 }
 
 /* -- opening --------------------------------------------------------------------------------- */
