@@ -169,7 +169,8 @@ static enum carrier_got got_lost(struct kafka *k) {
         k->lost_ms = now;
     k->retry_ms = now + RETRY_MS;
     /* A starting node must report its longer log before the others elect a leader. */
-    if ((k->read_sum != 0 && now - k->lost_ms <= LOST_MS) ||
+    bool is_starting = k->read_sum == 0 && k->offset >= 0;
+    if ((!is_starting && now - k->lost_ms <= LOST_MS) ||
         rd_kafka_query_watermark_offsets(k->consumer, k->topic, 0, &first, &end, ASK_MS) !=
             RD_KAFKA_RESP_ERR_NO_ERROR)
         return CARRIER_NOTHING;

@@ -1,0 +1,251 @@
+"""The procedures of docs/cluster-recovery.md, run with the page's own commands against one real broker."""
+import contextlib
+import os
+import re
+import shlex
+import shutil
+import subprocess
+
+import pytest
+
+from lib.client import Client
+from lib.cluster import wait_until
+from lib.kafka import Kafka, NotFetched
+from lib.rabbitmq import CACHE
+from lib.server import NIXIE, ROOT, Server, StartFailed, environment, run
+
+SMALL = ("--payload-max", "16K")
+
+
+@pytest.fixture(scope="module")
+def kafka(tmp_path_factory):
+    """A single broker, so that truncating its file loses data."""
+    if shutil.which("java") is None:
+        pytest.skip("Kafka needs java: scripts/setup test installs it")
+    try:
+        broker = Kafka(tmp_path_factory.mktemp("kafka"), CACHE / "nixie", brokers=1)
+    except NotFetched as e:
+        pytest.skip(f"no Kafka: {e}")
+    with broker:
+        yield broker
+
+
+@pytest.fixture
+def pair(new_cluster):
+    cluster = new_cluster(*SMALL, nodes=2)
+    cluster.init("--segment-bytes", "256K")
+    return cluster.start()
+
+
+def roles(cluster):
+    leader = cluster.leader()
+    return leader, next(n for n in cluster.nodes if n is not leader)
+
+
+def commands(heading, block, replacements):
+    section = (ROOT / "docs/cluster-recovery.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
+    text = re.findall(r"```sh\n(.*?)```", section, re.S)[block]
+    text = re.sub(r"sudo (-u nixie )?|-o nixie -g nixie ", "", text)
+    for old, new in replacements.items():
+        text = text.replace(old, str(new))
+    return [shlex.split(line) for line in text.splitlines()]
+
+
+def execute(words):
+    done = subprocess.run([NIXIE if words[0] == "nixie" else words[0], *words[1:]], env=environment(), text=True,
+                          capture_output=True, timeout=120, check=False)
+    assert done.returncode == 0, done
+    return done.stdout
+
+
+def follow_manual(cluster, node, heading, block=0):
+    replacements = {"/var/lib/nixie": node.data, "kafka://b1:9092,b2:9092,b3:9092/nixie": cluster.url,
+                    "/backup/nixie": cluster.directory / "backup"}
+    output = ""
+    for words in commands(heading, block, replacements):
+        if words[0] == "systemctl":
+            getattr(node, words[1])()
+        else:
+            output += execute(words)
+    return output
+
+
+def enqueue(node, prefix, count=40):
+    queue = Client(node).queue("orders")
+    sent = [f"{prefix}{i}".ljust(10000, ".") for i in range(count)]
+    for payload in sent:
+        queue.enqueue(payload)
+    return sent
+
+
+def payloads(node):
+    return [m["payload"] for m in Client(node).queue("orders").all()]
+
+
+def assert_topic_holds(cluster, expected):
+    """A new node has nothing but the topic."""
+    cluster.wait_for_answer()
+    new = cluster.new_node("new").start()
+    cluster.stop()
+    cluster.nodes.append(new)
+    cluster.wait_for_answer(through=new)
+    assert payloads(new) == expected
+
+
+def topic_file(cluster):
+    return max((cluster.kafka.brokers[1].data / f"{cluster.topic}-0").glob("*.log"))
+
+
+def truncate_topic(cluster, size):
+    cluster.kafka.stop()
+    os.truncate(topic_file(cluster), size)
+    cluster.kafka.start()
+
+
+def delete_topic(cluster):
+    directory = topic_file(cluster).parent
+    cluster.kafka.delete_topic(cluster.topic)
+    wait_until(lambda: not directory.exists(), "the topic is deleted")
+
+
+def wait_for_checkpoints(node, count=3):
+    seen = set()
+
+    def has_enough():
+        with contextlib.suppress(FileNotFoundError):
+            seen.add((node.data / "replica").read_bytes())
+        return len(seen) > count
+    wait_until(has_enough, "the node writes checkpoints")
+
+
+def test_lost_topic(pair):
+    leader, standby = roles(pair)
+    wait_for_checkpoints(standby, 2)
+    sent = enqueue(leader, "m")
+    leader.kill()
+    standby.kill()
+    delete_topic(pair)
+    assert leader.spawn().wait(60) == 1
+
+    def rank(node):
+        return [int(n) for n in re.search(r"epoch (\d+), position (\d+)", follow_manual(pair, node, "Lost topic")).groups()]
+    other, chosen = sorted(pair.nodes, key=rank)
+    follow_manual(pair, chosen, "Lost topic", 1)
+    follow_manual(pair, other, "Rejoin with an empty directory")
+    assert_topic_holds(pair, sent)
+
+
+@pytest.mark.parametrize("nodes", ["running", "killed"])
+def test_lost_tail_is_republished(pair, nodes):
+    leader, standby = roles(pair)
+    sent = enqueue(leader, "before", 5)
+    size = topic_file(pair).stat().st_size
+    sent += enqueue(leader, "checkpointed")
+    wait_for_checkpoints(standby)
+    sent += enqueue(leader, "tail", 5)
+    if nodes == "killed":
+        leader.kill()
+        standby.kill()
+    truncate_topic(pair, size)
+    pair.start()
+    wait_until(lambda: "republishing" in leader.stderr() + standby.stderr(), "the topic is repaired")
+    assert_topic_holds(pair, sent)
+
+
+def test_overwritten_tail_is_moved_aside(pair):
+    leader, standby = roles(pair)
+    standby.stop()
+    size = topic_file(pair).stat().st_size
+    lost = enqueue(leader, "lost")
+    leader.kill()
+    truncate_topic(pair, size)
+    pair.wait_for_answer(through=standby.start())
+    kept = enqueue(standby, "kept", 5)
+    leader.start()
+    wait_until(lambda: list(leader.data.glob("aside-*/replica")), "the log is moved aside")
+    aside, = leader.data.glob("aside-*/")
+    assert f"moving it aside to {aside.name}" in leader.stderr()
+
+    leave, serve = commands("Data moved aside", 0, {"/var/lib/nixie/aside-ID": aside, ":8073": ":0"})
+    execute(leave)
+    server = Server(aside)
+    server.command = lambda: [NIXIE, *serve[1:], *SMALL]
+    with server:
+        listing = execute(*commands("Data moved aside", 1, {"8073": server.port}))
+    assert all(payload in listing for payload in lost)
+    standby.stop()
+    pair.wait_for_answer(through=leader)
+    assert payloads(leader) == kept
+
+
+def test_restore_from_a_backup(pair):
+    leader, standby = roles(pair)
+    sent = enqueue(leader, "m")
+    execute(["nixie", "backup", pair.directory / "backup", "--server", leader.url])
+    enqueue(leader, "later", 1)
+    pair.stop()
+    delete_topic(pair)
+    follow_manual(pair, standby, "Restore a cluster from a backup")
+    follow_manual(pair, leader, "Rejoin with an empty directory")
+    assert_topic_holds(pair, sent)
+
+
+def test_interrupted_init(new_cluster):
+    cluster = new_cluster(*SMALL, nodes=2)
+    source, other = cluster.nodes
+    with Server(source.data, *SMALL, "--segment-bytes", "256K", test_clock=False) as alone:
+        sent = enqueue(alone, "m", 300)
+    cluster.init("--data", source.data)
+    # The state that a killed init leaves: a part of the upload, and no checkpoint.
+    (source.data / "replica").unlink()
+    truncate_topic(cluster, 2_000_000)
+    other.start()
+    wait_until(lambda: "was interrupted" in other.stderr(), "the node reports the incomplete log")
+    other.stop()
+    assert not other.epochs()
+    assert "incomplete" in run("cluster", "leave", other.data).stderr
+    delete_topic(cluster)
+    cluster.init("--data", source.data)
+    cluster.wait_for_answer(through=other.start())
+    assert payloads(other) == sent
+
+
+def test_deleting_the_checkpoint_by_hand_keeps_the_log(pair):
+    leader, standby = roles(pair)
+    sent = enqueue(leader, "m")
+    assert "stop the node first" in run("cluster", "leave", leader.data).stderr
+    standby.stop()
+    leader.stop()
+    (leader.data / "replica").unlink()
+    (leader.data / "replica-begun").touch()  # as older nodes leave it
+    with Server(leader.data, *SMALL, test_clock=False) as alone:
+        assert payloads(alone) == sent
+    with pytest.raises(StartFailed, match="a log of its own"):
+        leader.start()
+    with Server(leader.data, *SMALL, test_clock=False) as alone:
+        assert payloads(alone) == sent
+
+
+def test_checkpoints_continue_on_a_full_file_system(new_cluster, mount_disk):
+    cluster = new_cluster(*SMALL, nodes=1)
+    cluster.init("--segment-bytes", "256K")
+    node, disk = cluster.nodes[0], mount_disk(4)
+    node.data = disk / "data"
+    cluster.start()
+    wait_for_checkpoints(node, 1)
+    with pytest.raises(OSError, match="No space"):
+        (disk / "filler").write_bytes(bytes(4 << 20))
+    wait_for_checkpoints(node)
+
+
+@pytest.mark.parametrize("exists", [False, True], ids=["missing", "empty"])
+def test_a_directory_without_a_log_is_refused(new_cluster, tmp_path, exists):
+    data = tmp_path / "mistyped"
+    if exists:
+        data.mkdir()
+    cluster = new_cluster(nodes=0)
+    assert str(data) in cluster.init("--data", data, expect=1).stderr
+    assert run("cluster", "leave", data).returncode == 1
+    assert data.exists() == exists and not list(data.glob("segment-*"))
+    assert "multiple of 8" in cluster.init("--segment-bytes", "3000001", expect=2).stderr
+    cluster.init()  # the topic's name is still free
