@@ -43,11 +43,11 @@ MAY_INCLUDE = {
 # Headers of other projects, by their beginning, and the files of src/ that may know them.
 FOREIGN = {
     "uv.h": "net/",
-    "openssl/hmac.h": ("alerts/sign.c", "service/session.c", "sqs/sign.c"),
-    "openssl/evp.h": "service/identity.c",
+    "openssl/hmac.h": ("alerts/sign.c", "net/crypto.c", "service/session.c", "sqs/sign.c"),
+    "openssl/evp.h": ("net/crypto.c", "service/identity.c"),
     "openssl/md5.h": "sqs/md5.c",
-    "openssl/crypto.h": ("service/identity.c", "service/session.c", "sqs/sign.c"),
-    "openssl/": "net/tls.c",
+    "openssl/crypto.h": ("net/crypto.c", "service/identity.c", "service/session.c", "sqs/sign.c"),
+    "openssl/": ("net/crypto.c", "net/tls.c"),
     "llhttp.h": "http/",
     "xxhash.h": "base/hash.c",
     "curl/": ("cli/", "alerts/address.c", "alerts/sender.c"),

@@ -135,8 +135,7 @@ bool call_body_is_good(struct call *c, enum body_verdict verdict) {
 
 /* -- who may --------------------------------------------------------------------------------- */
 
-/* The token that came with the request; empty when there is none. */
-static struct span token_given(const struct request *r) {
+struct span bearer_token(const struct request *r) {
     static const char scheme[] = "Bearer ";
     const size_t n = sizeof scheme - 1;
     struct span given = r->authorization;
@@ -162,7 +161,7 @@ static bool is_from_here(const struct api *api, const struct request *r, struct 
 bool call_is_allowed(const struct api *api, const struct request *r, struct reply *reply) {
     if (!is_from_here(api, r, reply))
         return false;
-    struct span given = token_given(r);
+    struct span given = bearer_token(r);
     if (identity_has_token(api->service->identities, given) ||
         (given.n == 0 && session_is_allowed(api, r)))
         return true;

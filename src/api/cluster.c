@@ -43,8 +43,10 @@ static void hand_over(struct call *c, struct span node, const struct act *act) {
         reply_problem(&c->reply, 409, "leads already", "node %s is the leader", name);
         return;
     case HAND_OVER_UNFIT:
-        reply_problem(&c->reply, 409, "node is unfit",
-                      "node %s is away, or its disk has no room: it could not serve", name);
+        reply_problem(
+            &c->reply, 409, "node is unfit",
+            "node %s cannot lead: it is unreachable, its disk is full, or its log is incomplete",
+            name);
         return;
     }
     /* A leader without room for the entry is one to get rid of: it hands over all the same. */

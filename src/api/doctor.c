@@ -1,4 +1,5 @@
 /* GET /doctor: the findings of model/doctor.h over a page of queues, some queues a turn. */
+#include "api/cluster_findings.h"
 #include "api/kept.h"
 #include "api/parameters.h"
 #include "api/view.h"
@@ -62,14 +63,7 @@ struct round {
 
 static void put_finding(void *ctx, const struct finding *f) {
     struct round *d = ctx;
-    struct json_writer *w = &d->w;
-    json_begin(w, '{');
-    view_str(w, "code", f->code);
-    view_str(w, "severity", severity_name(f->severity));
-    view_text_or_null(w, "queue", f->queue);
-    view_text(w, "fact", f->fact);
-    view_text(w, "fix", f->fix);
-    json_end(w, '}');
+    view_finding(&d->w, f);
     d->findings++;
 }
 
@@ -324,18 +318,8 @@ static void check_server(struct round *d) {
 static void check_cluster(struct round *d) {
     const struct service *s = d->work.api->service;
     struct cluster_view view;
-    struct doctor_node nodes[CLUSTER_NODES_MAX];
     s->cluster->look(s, &view);
-    for (unsigned i = 0; i < view.count; i++) {
-        const struct cluster_node *n = &view.nodes[i];
-        nodes[i] = (struct doctor_node){.name = n->name,
-                                        .version = n->version,
-                                        .leads = n->leads,
-                                        .is_away = n->is_away,
-                                        .is_full = n->is_full,
-                                        .heard_ms_ago = n->heard_ms_ago};
-    }
-    doctor_check_cluster(nodes, view.count, put_finding, d);
+    cluster_findings(&view, put_finding, d);
 }
 
 static void begin_findings(struct round *d) {
@@ -390,6 +374,12 @@ void handle_doctor(struct call *c) {
     size_t limit = parameter_number(values[1], "limit", 1, QUEUES_MOST, QUEUES_MOST, errors);
     if (!call_is_valid(c))
         return;
+    if (!barrier_may_answer(&c->service->barrier)) { /* the state of the queues may be stale */
+        struct cluster_view view;
+        c->service->cluster->look(c->service, &view);
+        cluster_findings_reply(&view, &c->reply);
+        return;
+    }
 
     struct round *d = mem_alloc(sizeof *d);
     *d = (struct round){.engine = call_engine(c),
@@ -412,6 +402,7 @@ void handle_doctor(struct call *c) {
         free(d);
         return;
     }
+    c->skips_commit = c->service->cluster != NULL; /* Kafka may have failed a moment ago */
     d->work.step = go_on;
     d->work.release = round_free;
     work_begin(c, &d->work);

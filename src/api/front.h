@@ -67,9 +67,10 @@ struct call {
     struct span key; /* of the path: a cause group's, or a vhost's or policy's name; decoded */
     int64_t now;
     struct reply reply;
-    bool is_stateful; /* the engine was asked: what the reply says must be on disk first */
-    bool waits;       /* something replies later (call_answer) */
-    bool comes_again; /* nothing was done: the same request is to come in another turn */
+    bool is_stateful;  /* the engine was asked: what the reply says must be on disk first */
+    bool skips_commit; /* the reply is only advice: it does not wait for pending writes */
+    bool waits;        /* something replies later (call_answer) */
+    bool comes_again;  /* nothing was done: the same request is to come in another turn */
 };
 
 /* The engine, which is only reached through here. */
@@ -117,6 +118,8 @@ extern const struct http_handler api_handler; /* self: the struct api */
 /* True when the request comes from where it may, and carries the token or needs none; else the reply
  * is set (400, 401, 403). */
 bool call_is_allowed(const struct api *api, const struct request *r, struct reply *reply);
+/* The token in the Authorization header; empty if there is none. */
+struct span bearer_token(const struct request *r);
 
 /* True when the request has the cookie of a session, and comes from a page of this server (session.c). */
 bool session_is_allowed(const struct api *api, const struct request *r);

@@ -14,6 +14,7 @@ struct caller {
     struct barrier_waiter commit; /* first. Holds a reply back, or the next request */
     struct api *api;
     struct connection *connection;
+    bool skips_commit;  /* of the current call */
     struct asked asked; /* what is answered later */
 };
 
@@ -78,7 +79,8 @@ static bool complete(struct caller *caller, struct reply *r, bool is_stateful) {
         parts_fill(api, caller->connection, r);
         return false;
     }
-    r->is_held = is_stateful && !service_is_committed(s, service_position(s));
+    r->is_held =
+        is_stateful && !caller->skips_commit && !service_is_committed(s, service_position(s));
     if (r->is_held)
         service_wait(s, &caller->commit);
     return true;
@@ -101,6 +103,7 @@ static enum outcome dispatch(struct caller *caller, struct call *call) {
     call->connection = caller->connection;
     call->now = service_now(api->service);
     call_dispatch(call);
+    caller->skips_commit = call->skips_commit;
     if (call->comes_again)
         return OUTCOME_AGAIN;
     if (!call->waits && call->reply.status >= 400)

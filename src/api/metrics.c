@@ -20,8 +20,6 @@
  * and for who stores it. */
 enum { QUEUES_SHOWN_MAX = 5000, NAMES_BYTES_MAX = 1024 * 1024 };
 
-#define METRICS_TYPE "text/plain; version=0.0.4; charset=utf-8"
-
 struct numbers {
     size_t name_at, name_bytes; /* in `names`, escaped */
     struct queue_view view;     /* its pointers are not for use: they are the engine's */

@@ -16,6 +16,8 @@ void metrics_put_descriptors(struct buf *out);
 
 /* -- the Prometheus text format -------------------------------------------------------------- */
 
+#define METRICS_TYPE "text/plain; version=0.0.4; charset=utf-8"
+
 static inline void put_head(struct buf *out, const char *name, const char *type, const char *help) {
     buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
 }
@@ -27,6 +29,10 @@ static inline void put_one(struct buf *out, const char *name, const char *type, 
     buf_add_byte(out, ' ');
     buf_add_u64(out, value);
     buf_add_byte(out, '\n');
+}
+
+static inline void add_seconds(struct buf *out, uint64_t us) {
+    buf_printf(out, "%llu.%06u", (unsigned long long)(us / 1000000), (unsigned)(us % 1000000));
 }
 
 static inline void add_escaped(struct buf *out, struct span text) {

@@ -1,4 +1,5 @@
 /* The server-wide series of GET /metrics. */
+#include "api/cluster_metrics.h"
 #include "api/front.h"
 #include "api/metrics.h"
 #include "engine/memory.h"
@@ -39,10 +40,6 @@ static void put_deleted(struct buf *out, const struct ledger *deleted) {
 }
 
 /* In seconds. */
-static void add_seconds(struct buf *out, uint64_t us) {
-    buf_printf(out, "%llu.%06u", (unsigned long long)(us / 1000000), (unsigned)(us % 1000000));
-}
-
 static void put_syncs(struct buf *out, const struct disk_view *disk) {
     const char *name = "nixie_log_sync_seconds";
     put_head(out, name, "histogram", "How long a sync to disk took.");
@@ -163,46 +160,12 @@ static void put_http(struct buf *out, const struct api *api) {
 
 /* -- the cluster ----------------------------------------------------------------------------- */
 
-static void put_nodes(struct buf *out, const struct cluster_view *v, const char *name,
-                      const char *help, uint64_t (*value)(const struct cluster_node *n)) {
-    put_head(out, name, "gauge", help);
-    for (unsigned i = 0; i < v->count; i++) {
-        buf_printf(out, "%s{node=\"", name);
-        add_escaped(out, span_str(v->nodes[i].name));
-        buf_add_str(out, "\"} ");
-        buf_add_u64(out, value(&v->nodes[i]));
-        buf_add_byte(out, '\n');
-    }
-}
-
-static uint64_t node_leads(const struct cluster_node *n) {
-    return n->leads;
-}
-
-static uint64_t node_is_up(const struct cluster_node *n) {
-    return !n->is_away;
-}
-
-static uint64_t node_behind_bytes(const struct cluster_node *n) {
-    return n->behind_bytes;
-}
-
 void metrics_put_cluster(struct buf *out, const struct service *s) {
     struct cluster_view v;
     if (s->cluster == NULL)
         return;
     s->cluster->look(s, &v);
-    put_nodes(out, &v, "nixie_cluster_leader", "1 for the node that leads.", node_leads);
-    put_nodes(out, &v, "nixie_cluster_node_up", "0 when nothing was heard of the node lately.",
-              node_is_up);
-    put_nodes(out, &v, "nixie_cluster_behind_bytes",
-              "What of the log the node does not have on its disk yet.", node_behind_bytes);
-    put_one(out, "nixie_cluster_epoch", "gauge", "How often the lead has changed.", v.epoch);
-    put_head(out, "nixie_cluster_confirmed_age_seconds", "gauge",
-             "Age of the newest confirmation by Kafka; above 1.5, requests wait.");
-    buf_add_str(out, "nixie_cluster_confirmed_age_seconds ");
-    add_seconds(out, v.confirmed_ms_ago > 0 ? (uint64_t)v.confirmed_ms_ago * 1000 : 0);
-    buf_add_byte(out, '\n');
+    cluster_metrics_put(&v, out);
 }
 
 /* -- the whole server ------------------------------------------------------------------------ */

@@ -1,18 +1,20 @@
 #include "app/cluster.h"
 
+#include "api/status.h"
+#include "app/config.h"
+#include "app/shared_settings.h"
 #include "base/clock.h"
 #include "base/logging.h"
 #include "base/mem.h"
+#include "net/forwarded.h"
 #include "net/loop.h"
-#include "replica/kafka_topic.h"
+#include "replica/kafka.h"
 #include "replica/replica.h"
 #include "service/barrier.h"
 #include "service/cluster.h"
 
 #include <assert.h>
-#include <errno.h>
 #include <inttypes.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,21 +25,18 @@
  * they take turns of that length. */
 #define LEAD_MS 10000
 
-/* Whether Kafka would delete what is still needed: it is asked beside the loop, and may take its time. */
-struct topic_check {
-    struct loop_aside aside; /* first */
-    struct cluster *cluster; /* NULL: it is gone */
-    struct kafka_place place;
-    enum kafka_topic found;
-    char trouble[KAFKA_TROUBLE];
-};
+#define SETTING_NAMES_BYTES 256
 
 struct cluster {
-    struct topic_check *check; /* NULL: it is over */
-    bool has_wrong_topic;
+    struct service *service;
+    struct fronts *fronts;
+    struct status *status;
+    struct listener *status_listener; /* NULL: none */
+    struct shared_settings shared;
+    char different_settings[NODES_MAX][SETTING_NAMES_BYTES]; /* indexed like the node's peers */
+    int64_t started_ms;
     bool has_read_all; /* once, since the start */
     struct replica replica;
-    struct loop *loop;
     struct loop_timer due;
     uint64_t leader_told; /* whose doors were told */
     int64_t won_ms;       /* since when it leads */
@@ -59,48 +58,64 @@ static bool may_answer(void *ctx) {
     return node_may_answer(&c->replica.node);
 }
 
-static void check_topic(struct loop_aside *a) {
-    struct topic_check *check = (struct topic_check *)(void *)a;
-    check->found = kafka_topic_check(&check->place, check->trouble);
+void cluster_configure(struct cluster *c, const struct config *config, struct tls_context *tls) {
+    const struct given *names =
+        settings_next(config->settings, settings_find(config->settings, "http-names"), NULL);
+    bool allows_any_name = config->token != NULL || config->insecure;
+    status_set_names(c->status, names != NULL ? names->text : allows_any_name ? NULL : "");
+    const struct listener_config fallback = status_without_leader(c->status, tls);
+    fronts_set_fallback(c->fronts, &fallback);
+    if (c->status_listener != NULL)
+        listener_set_tls(c->status_listener, tls);
+    shared_settings_load(&c->shared, config, tls);
 }
 
-static void on_topic_checked(struct loop_aside *a) {
-    struct topic_check *check = (struct topic_check *)(void *)a;
-    if (check->found == KAFKA_TOPIC_UNREACHABLE)
-        log_warn("cluster: %s", check->trouble);
-    if (check->found == KAFKA_TOPIC_MISSING)
-        log_error("cluster: there is no topic %s: `nixie cluster init` makes it",
-                  check->place.topic);
-    if (check->found == KAFKA_TOPIC_WRONG)
-        log_error("cluster: %s", check->trouble);
-    if (check->cluster != NULL) {
-        check->cluster->has_wrong_topic =
-            check->found == KAFKA_TOPIC_MISSING || check->found == KAFKA_TOPIC_WRONG;
-        check->cluster->check = NULL;
-    }
-    kafka_place_release(&check->place);
-    free(check);
+static bool open_status_port(struct cluster *c, const struct cluster_settings *settings) {
+    if (settings->status_host == NULL)
+        return true;
+    char error[256];
+    struct listener_config config = status_endpoints(c->status, NULL);
+    config.host = settings->status_host;
+    config.port = settings->status_port;
+    c->status_listener = listener_new(c->service->loop, &config, error, sizeof error);
+    if (c->status_listener == NULL)
+        log_error("--status-http: %s", error);
+    else
+        log_info("cluster: status port at %s", listener_address(c->status_listener));
+    return c->status_listener != NULL;
 }
 
-static void begin_check(struct cluster *c, const struct kafka_place *place) {
-    c->check = mem_alloc(sizeof *c->check);
-    *c->check = (struct topic_check){.aside = {.work = check_topic, .done = on_topic_checked},
-                                     .cluster = c,
-                                     .place = kafka_place_copy(place)};
-    loop_aside(c->loop, &c->check->aside);
+/* Puts this node's addresses and keys into its report. */
+static void advertise(struct cluster *c, const char *host) {
+    struct report *report = &c->replica.node.report;
+    char host_name[256] = "";
+    (void)gethostname(host_name, sizeof host_name - 1);
+    struct buf addresses;
+    buf_init(&addresses, SIZE_MAX);
+    fronts_addresses(c->fronts, host != NULL ? host : host_name, &addresses);
+    buf_add_byte(&addresses, 0);
+    snprintf(report->doors, sizeof report->doors, "%s", (const char *)addresses.p);
+    buf_release(&addresses);
+
+    static_assert(sizeof report->relay_key > FORWARDED_KEY_DIGITS, "the key fits");
+    crypto_random(FORWARDED_KEY_DIGITS, report->relay_key);
+    key_pair_init(&c->shared.keys);
+    snprintf(report->public_key, sizeof report->public_key, "%s", c->shared.keys.public_key);
 }
 
-struct cluster *cluster_new(const struct cluster_settings *settings, const char *doors,
-                            const struct log_config *config, struct engine *engine,
-                            struct loop *loop, uint64_t seed) {
+struct cluster *cluster_new(const struct config *config, struct tls_context *tls,
+                            struct service *service, struct fronts *fronts,
+                            const struct log_config *log_config, uint64_t seed) {
+    const struct cluster_settings *settings = &config->cluster;
     struct cluster *c = mem_alloc(sizeof *c);
     struct node *n = &c->replica.node;
     const struct kafka_place place = {
         .brokers = settings->brokers, .topic = settings->topic, .properties = settings->properties};
     char text[KAFKA_TROUBLE];
-    c->loop = loop;
-    loop_timer_init(loop, &c->due, on_due);
-    n->carrier = kafka_new(&place, wake, loop, text);
+    c->service = service;
+    c->fronts = fronts;
+    loop_timer_init(service->loop, &c->due, on_due);
+    n->carrier = kafka_new(&place, wake, service->loop, text);
     if (n->carrier.calls == NULL) {
         log_error("cluster: %s", text);
         loop_timer_close(&c->due);
@@ -108,22 +123,29 @@ struct cluster *cluster_new(const struct cluster_settings *settings, const char 
         return NULL;
     }
     node_introduce(n, settings->node, seed);
-    snprintf(n->report.doors, sizeof n->report.doors, "%s", doors);
+    advertise(c, settings->host);
+    c->status = status_new(service);
+    if (!open_status_port(c, settings)) {
+        cluster_free(c);
+        return NULL;
+    }
     struct log_trouble trouble;
-    if (!replica_open(&c->replica, config, engine, seed, &trouble)) {
+    if (!replica_open(&c->replica, log_config, service->engine, seed, &trouble)) {
         log_error("data directory: %s", trouble.text);
         cluster_free(c);
         return NULL;
     }
-    begin_check(c, &place);
+    cluster_configure(c, config, tls);
+    fronts_trust_relays(fronts, n->report.relay_key);
+    c->started_ms = clock_awake_ms();
     return c;
 }
 
 void cluster_free(struct cluster *c) {
     if (c == NULL)
         return;
-    if (c->check != NULL)
-        c->check->cluster = NULL;
+    listener_free(c->status_listener);
+    status_free(c->status);
     struct carrier carrier = c->replica.node.carrier;
     loop_timer_close(&c->due);
     carrier.calls->free(carrier.self);
@@ -135,46 +157,37 @@ struct log *cluster_log(const struct cluster *c) {
     return c->replica.log;
 }
 
-/* What the process was started with. */
-static char **read_arguments(void) {
-    static char text[128 * 1024], *argv[4096];
-    FILE *f = fopen("/proc/self/cmdline", "re");
-    size_t n = f != NULL ? fread(text, 1, sizeof text - 1, f) : 0, count = 0;
-    if (f != NULL)
-        fclose(f);
-    for (size_t at = 0; at < n && count + 1 < sizeof argv / sizeof *argv;
-         at += strlen(text + at) + 1)
-        argv[count++] = text + at;
-    return count > 0 ? argv : NULL;
-}
-
-/* SIGTERM waits until the new start can act on it. */
-static void hold_signals(int how) {
-    sigset_t held;
-    sigemptyset(&held);
-    sigaddset(&held, SIGTERM);
-    sigaddset(&held, SIGINT);
-    pthread_sigmask(how, &held, NULL);
-}
-
-void cluster_restarted(void) {
-    hold_signals(SIG_UNBLOCK);
-}
-
-_Noreturn void cluster_restart(struct cluster *c) {
-    hold_signals(SIG_BLOCK);
-    struct log_trouble trouble;
-    if (!replica_repair(&c->replica, &trouble))
-        log_fatal("data directory: %s", trouble.text);
-    char **argv = read_arguments();
-    if (argv != NULL)
-        execv("/proc/self/exe", argv);
-    log_fatal("cannot begin anew: %s: start the server again", strerror(errno));
+bool cluster_prepare_restart(struct cluster *c) {
+    struct log_trouble error;
+    bool ok = replica_repair(&c->replica, &error);
+    if (!ok)
+        log_error("data directory: %s", error.text);
+    return ok;
 }
 
 /* -- turns ----------------------------------------------------------------------------------- */
 
-static enum cluster_role won(struct cluster *c, struct barrier *barrier) {
+/* While it reads the past it knows only who has led: two nodes that take each other for the leader would pass
+ * connections on in circles. */
+static const struct node_peer *present_leader(const struct cluster *c) {
+    const struct node *n = &c->replica.node;
+    const struct node_peer *p = c->has_read_all ? node_leader(n) : NULL;
+    return p != NULL && strcmp(p->report.name, n->report.name) != 0 ? p : NULL;
+}
+
+static void relay_to_leader(struct cluster *c) {
+    c->has_read_all |= c->replica.node.is_at_end;
+    const struct node_peer *p = present_leader(c);
+    uint64_t sender = p != NULL ? p->sender : 0;
+    if (sender == c->leader_told)
+        return;
+    c->leader_told = sender;
+    fronts_lead_to(c->fronts, p != NULL ? p->report.doors : NULL,
+                   p != NULL ? p->report.relay_key : "");
+}
+
+static enum cluster_role won(struct cluster *c) {
+    struct barrier *barrier = &c->service->barrier;
     c->won_ms = clock_awake_ms();
     c->replica.node.report.is_cut_off = false;
     const struct node *n = &c->replica.node;
@@ -184,18 +197,16 @@ static enum cluster_role won(struct cluster *c, struct barrier *barrier) {
     return CLUSTER_WON;
 }
 
-enum cluster_role cluster_turn(struct cluster *c, struct barrier *barrier) {
+enum cluster_role cluster_turn(struct cluster *c) {
     struct replica *r = &c->replica;
     struct replica_next next;
     bool has_led = r->node.role == NODE_LEADS;
     enum node_event event = replica_turn(r, &next);
     if (next.is_busy)
-        loop_again(c->loop);
+        loop_again(c->service->loop);
     loop_timer_start(&c->due, next.due_ms - clock_awake_ms());
-    if (c->has_wrong_topic)
-        return CLUSTER_FAILED;
     if (event == NODE_WON)
-        return won(c, barrier);
+        return won(c);
     if (event == NODE_FAILED) {
         log_error("cluster: %s", next.why);
         return CLUSTER_FAILED;
@@ -205,42 +216,130 @@ enum cluster_role cluster_turn(struct cluster *c, struct barrier *barrier) {
                  has_led ? "leads no more" : "restarts");
         return CLUSTER_OVER;
     }
-    if (r->node.role != NODE_LEADS)
-        return CLUSTER_STANDS_BY;
-    return CLUSTER_LEADS;
+    if (r->node.role == NODE_LEADS)
+        return CLUSTER_LEADS;
+    relay_to_leader(c);
+    return CLUSTER_STANDS_BY;
 }
 
-/* While it reads the past it knows only who has led: two nodes that take each other for the leader would pass
- * connections on in circles. */
-static const struct node_peer *present_leader(struct cluster *c) {
+/* -- health ---------------------------------------------------------------------------------- */
+
+/* Time since a record of this node last came back from Kafka. */
+static int64_t unconfirmed_ms(const struct cluster *c) {
     const struct node *n = &c->replica.node;
-    c->has_read_all |= n->is_at_end;
-    const struct node_peer *p = c->has_read_all ? node_leader(n) : NULL;
-    return p != NULL && strcmp(p->report.name, n->report.name) != 0 ? p : NULL;
+    int64_t confirmed = c->started_ms;
+    for (const struct node_peer *p = n->peers; p < n->peers + NODES_MAX; p++)
+        confirmed = p->sender == n->me ? p->heard_ms : confirmed;
+    if (n->role == NODE_LEADS)
+        confirmed = n->answers_until_ms - NODE_LEASE_MS;
+    return clock_awake_ms() - confirmed;
 }
 
-bool cluster_leader(struct cluster *c, const char **ret_doors) {
-    const struct node_peer *p = present_leader(c);
-    uint64_t sender = p != NULL ? p->sender : 0;
-    if (sender == c->leader_told)
-        return false;
-    c->leader_told = sender;
-    *ret_doors = p != NULL ? p->report.doors : NULL;
-    return true;
+static bool is_disconnected(const struct cluster *c) {
+    return unconfirmed_ms(c) >= (c->replica.node.role == NODE_LEADS ? NODE_LEASE_MS : NODE_AWAY_MS);
 }
 
-/* -- looking --------------------------------------------------------------------------------- */
+static const char *why_not_ready(const struct cluster *c) {
+    const struct node *n = &c->replica.node;
+    if (c->service->draining)
+        return "is stopping or handing over";
+    if (is_disconnected(c))
+        return "gets no confirmation from Kafka";
+    if (n->report.is_full)
+        return "has a full disk";
+    if (n->role == NODE_LEADS)
+        return NULL;
+    if (!c->has_read_all)
+        return "has not caught up with the topic";
+    if (!node_is_eligible(n))
+        return "has an incomplete log";
+    const struct node_peer *leader = present_leader(c);
+    if (leader == NULL || node_is_away(n, leader))
+        return "knows no leader";
+    return fronts_are_cut_off(c->fronts) ? "cannot reach the leader" : NULL;
+}
+
+/* Brokers supply parts of error texts, and JSON requires valid UTF-8 even after truncation. */
+static void copy_ascii(char *to, size_t bytes, const char *from) {
+    size_t n = strnlen(from, bytes - 1);
+    for (size_t i = 0; i < n; i++)
+        to[i] = (char)(from[i] >= ' ' && from[i] <= '~' ? from[i] : '?');
+    to[n] = '\0';
+}
+
+static void report_worst_error(struct node *n) {
+    struct kafka_error errors[KAFKA_ERROR_KINDS];
+    const struct kafka_error *worst = NULL;
+    kafka_errors(n->carrier, errors);
+    for (const struct kafka_error *e = errors; e < errors + KAFKA_ERROR_KINDS; e++) {
+        if (e->is_current && (worst == NULL || (e->is_critical && !worst->is_critical)))
+            worst = e;
+    }
+    copy_ascii(n->report.error, sizeof n->report.error, worst != NULL ? worst->text : "");
+}
+
+static void compare_settings(struct cluster *c) {
+    const struct node *n = &c->replica.node;
+    for (unsigned i = 0; i < NODES_MAX && n->peers[i].sender != 0; i++) {
+        const struct node_peer *p = &n->peers[i];
+        char names[SETTING_NAMES_BYTES] = "";
+        if (p->sender != n->me && !node_is_away(n, p) && p->report.tags_epoch == n->judge.epoch)
+            shared_settings_compare(&c->shared, &p->report, names, sizeof names);
+        if (names[0] != '\0' && strcmp(names, c->different_settings[i]) != 0)
+            log_warn("cluster: settings of node %s differ from the leader's: %s", p->report.name,
+                     names);
+        memcpy(c->different_settings[i], names, sizeof names);
+    }
+}
+
+void cluster_housekeeping(struct cluster *c) {
+    struct node *n = &c->replica.node;
+    const struct node_peer *leader = present_leader(c);
+    report_worst_error(n);
+    shared_settings_tags(&c->shared, leader != NULL ? leader->report.public_key : "",
+                         n->report.tags);
+    n->report.tags_epoch = n->judge.epoch;
+    if (n->role == NODE_LEADS)
+        compare_settings(c);
+    else if (is_disconnected(c))
+        fronts_stop_waiting(
+            c->fronts); /* without Kafka, this node will not learn of a new leader */
+}
 
 static_assert(CLUSTER_NODES_MAX == NODES_MAX, "all nodes can be shown");
+static_assert(CLUSTER_ERROR_KINDS_MAX >= KAFKA_ERROR_KINDS, "all errors can be shown");
+
+static void add_errors(const struct node *n, struct cluster_view *view) {
+    struct kafka_error errors[KAFKA_ERROR_KINDS];
+    kafka_errors(n->carrier, errors);
+    for (const struct kafka_error *e = errors; e < errors + KAFKA_ERROR_KINDS; e++) {
+        struct cluster_error *to = &view->errors[view->error_count++];
+        *to = (struct cluster_error){.kind = e->kind,
+                                     .advice = e->advice,
+                                     .is_current = e->is_current,
+                                     .is_critical = e->is_critical,
+                                     .count = e->count};
+        copy_ascii(to->text, sizeof to->text, e->text);
+    }
+}
 
 void cluster_look(const struct cluster *c, struct cluster_view *ret) {
     const struct node *n = &c->replica.node;
     int64_t now = clock_awake_ms();
-    uint64_t end = log_durable(c->replica.log);
+    uint64_t end = n->role == NODE_LEADS ? n->report.position : n->judge.whole;
     *ret = (struct cluster_view){
         .epoch = n->judge.epoch,
-        .confirmed_ms_ago = now - (n->answers_until_ms - NODE_LEASE_MS),
+        .confirmed_ms_ago = unconfirmed_ms(c),
+        .name = n->report.name,
+        .leads = n->role == NODE_LEADS,
+        .is_full = n->report.is_full,
+        .is_disconnected = is_disconnected(c),
+        .not_ready = why_not_ready(c),
+        .behind_bytes = n->report.position > end ? 0 : end - n->report.position,
+        .foreign_records = n->foreign_records,
+        .connections = fronts_connections(c->fronts),
     };
+    add_errors(n, ret);
     for (const struct node_peer *p = n->peers; p < n->peers + NODES_MAX && p->sender != 0; p++) {
         bool leads = p->sender == n->judge.leader;
         ret->nodes[ret->count++] = (struct cluster_node){
@@ -252,17 +351,31 @@ void cluster_look(const struct cluster *c, struct cluster_view *ret) {
             .is_full = p->report.is_full,
             .behind_bytes = leads || p->report.position > end ? 0 : end - p->report.position,
             .heard_ms_ago = now - p->heard_ms,
+            .is_incomplete = p->report.is_incomplete,
+            .error = p->report.error,
+            .different_settings = c->different_settings[p - n->peers],
         };
     }
 }
 
 /* -- handing over ---------------------------------------------------------------------------- */
 
+static bool can_take_over(const struct node *n, const struct node_peer *p) {
+    return p->sender != n->me && !node_is_away(n, p) && !p->report.is_full &&
+           !p->report.is_incomplete;
+}
+
+/* Between equal logs the later report decides: the other node may just have stopped. */
+static bool is_closer(const struct node_peer *p, const struct node_peer *other) {
+    return p->report.position != other->report.position
+               ? p->report.position > other->report.position
+               : p->heard_ms > other->heard_ms;
+}
+
 static const char *closest(const struct node *n) {
     const struct node_peer *best = NULL;
     for (const struct node_peer *p = n->peers; p < n->peers + NODES_MAX && p->sender != 0; p++) {
-        if (p->sender != n->me && !node_is_away(n, p) && !p->report.is_full &&
-            (best == NULL || p->report.position > best->report.position))
+        if (can_take_over(n, p) && (best == NULL || is_closer(p, best)))
             best = p;
     }
     return best != NULL ? best->report.name : NULL;
@@ -281,7 +394,7 @@ const char *cluster_cut_off(const struct cluster *c) {
     if (clock_awake_ms() - c->won_ms < LEAD_MS)
         return NULL;
     for (const struct node_peer *p = n->peers; p < n->peers + NODES_MAX && p->sender != 0; p++) {
-        if (p->sender != n->me && p->report.is_cut_off && !p->report.is_full && !node_is_away(n, p))
+        if (p->report.is_cut_off && can_take_over(n, p))
             return p->report.name;
     }
     return NULL;
@@ -298,7 +411,8 @@ bool cluster_resign(struct cluster *c, const char *successor) {
         successor = closest(n);
     if (successor == NULL)
         return true; /* there is nobody else */
-    log_info("cluster: node %s hands over to %s", n->report.name, successor);
+    log_info("cluster: node %s hands over to %s, with %u connections open", n->report.name,
+             successor, fronts_connections(c->fronts));
     node_resign(n, successor);
     c->resigned_ms = now;
     return false;

@@ -5,11 +5,12 @@
 
 #include <stdint.h>
 
-struct barrier;
-struct engine;
+struct config;
+struct fronts;
 struct log;
 struct log_config;
-struct loop;
+struct service;
+struct tls_context;
 
 struct cluster;
 
@@ -17,22 +18,25 @@ enum cluster_role {
     CLUSTER_STANDS_BY,
     CLUSTER_WON, /* once: it leads from now on */
     CLUSTER_LEADS,
-    CLUSTER_OVER,   /* all in memory is void: cluster_restart */
+    CLUSTER_OVER,   /* the state in memory is invalid: restart as a standby */
     CLUSTER_FAILED, /* that was logged */
 };
 
-/* Reads what is in the directory. NULL: that was logged. */
-struct cluster *cluster_new(const struct cluster_settings *settings, const char *doors,
-                            const struct log_config *config, struct engine *engine,
-                            struct loop *loop, uint64_t seed);
+/* Opens the local log and joins the cluster. The front ends are standing by. Logs an error and returns NULL on
+ * failure. */
+struct cluster *cluster_new(const struct config *config, struct tls_context *tls,
+                            struct service *service, struct fronts *fronts,
+                            const struct log_config *log_config, uint64_t seed);
+/* Applies reloaded settings. Borrows both; `tls` may be NULL. */
+void cluster_configure(struct cluster *c, const struct config *config, struct tls_context *tls);
 void cluster_free(struct cluster *c);             /* not its log; NULL is fine */
 struct log *cluster_log(const struct cluster *c); /* NULL: nothing came yet */
 
 /* Each turn. */
-enum cluster_role cluster_turn(struct cluster *c, struct barrier *barrier);
+enum cluster_role cluster_turn(struct cluster *c);
 
-/* True when somebody else leads since the last call: *ret_doors says where; NULL: nobody. */
-bool cluster_leader(struct cluster *c, const char **ret_doors);
+/* Once a second: refreshes this node's report and examines those of the others. */
+void cluster_housekeeping(struct cluster *c);
 
 struct cluster_view; /* service/cluster.h */
 void cluster_look(const struct cluster *c, struct cluster_view *ret);
@@ -48,7 +52,5 @@ const char *cluster_cut_off(const struct cluster *c);
  * true: it leads no more, or nobody took over in time. What was appended is on disk. */
 bool cluster_resign(struct cluster *c, const char *successor);
 
-/* The process begins anew, with the same arguments; what it has open is closed. The log's thread has ended. */
-_Noreturn void cluster_restart(struct cluster *c);
-/* The new start handles signals: one that came in between is delivered now. */
-void cluster_restarted(void);
+/* Prepares the data directory for the next cluster_new. The log thread has ended. Logs any failure. */
+bool cluster_prepare_restart(struct cluster *c);

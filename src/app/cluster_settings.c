@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { SET_CLUSTER, SET_NODE, SET_NODE_HOST, SET_KAFKA_PROPERTIES };
+enum { SET_CLUSTER, SET_NODE, SET_NODE_HOST, SET_STATUS_HTTP, SET_KAFKA_PROPERTIES };
 
 #define PROPERTIES_BYTES_MAX (64 * 1024)
 
@@ -25,6 +25,11 @@ const struct setting cluster_rows[] = {
      .id = SET_NODE_HOST,
      .otherwise = "the machine's name",
      .help = "where other nodes reach this one, when it listens on all addresses"},
+    {.name = "status-http",
+     .value = "ADDR:PORT",
+     .id = SET_STATUS_HTTP,
+     .otherwise = "off",
+     .help = "address for this node's own health checks and metrics, as leader or standby"},
     {.name = "kafka-properties",
      .value = "FILE",
      .id = SET_KAFKA_PROPERTIES,
@@ -101,20 +106,33 @@ bool cluster_set(struct cluster_settings *c, int id, const char *text, struct tr
     case SET_NODE_HOST:
         c->host = text;
         return *text != '\0' || trouble_say(t, "must be a name or an address");
+    case SET_STATUS_HTTP:
+        return value_address_or_off(text, &c->status_host, &c->status_port, t);
     default:
         return cluster_properties(text, &c->properties, t);
     }
 }
 
-bool cluster_check(const struct cluster_settings *c, struct trouble *t) {
+bool cluster_check(const struct cluster_settings *c, bool may_be_public, struct trouble *t) {
     if (!c->brokers != !c->node)
         return trouble_say(t, "--cluster and --node go together");
+    const char *host = c->status_host;
+    if (host != NULL && c->brokers == NULL)
+        return trouble_say(t, "--status-http requires --cluster");
+    if (host != NULL && !may_be_public && strcmp(host, "localhost") != 0 &&
+        strcmp(host, "::1") != 0 && strncmp(host, "127.", 4) != 0)
+        return trouble_say(
+            t,
+            "--status-http %s is reachable from other machines: set --token, --token-file or --insecure",
+            host);
     return true;
 }
 
 void cluster_settings_release(struct cluster_settings *c) {
     free(c->brokers);
     free(c->topic);
+    free(c->status_host);
+    free(c->status_port);
     free(c->properties);
     *c = (struct cluster_settings){0};
 }

@@ -5,16 +5,18 @@
 #include "service/setting.h"
 
 struct cluster_settings {
-    char *brokers, *topic; /* NULL: it belongs to none */
-    char *properties;      /* of the client of Kafka; NULL: none */
-    const char *node;      /* its name */
-    const char *host;      /* where others reach it; NULL: the machine's name */
+    char *brokers, *topic;           /* NULL: it belongs to none */
+    char *properties;                /* of the client of Kafka; NULL: none */
+    const char *node;                /* its name */
+    const char *host;                /* where others reach it; NULL: the machine's name */
+    char *status_host, *status_port; /* NULL: no status port */
 };
 
 extern const struct setting cluster_rows[]; /* the last has no name */
 
 bool cluster_set(struct cluster_settings *c, int id, const char *text, struct trouble *t);
-bool cluster_check(const struct cluster_settings *c, struct trouble *t);
+/* `may_be_public`: listeners may leave loopback. */
+bool cluster_check(const struct cluster_settings *c, bool may_be_public, struct trouble *t);
 void cluster_settings_release(struct cluster_settings *c);
 
 /* "kafka://b1:9092,b2:9092/topic". The caller frees both. */

@@ -361,7 +361,8 @@ static bool check_all(struct config *c, struct fronts *fronts, struct trouble *t
     };
     c->identities.token = c->token;
     c->identities.token_name = c->token_name;
-    if (!fronts_check(fronts, &common, t) || !cluster_check(&c->cluster, t))
+    if (!fronts_check(fronts, &common, t) ||
+        !cluster_check(&c->cluster, c->token != NULL || c->insecure, t))
         return false;
     if ((int64_t)c->limits.payload_bytes_max + LIMIT_AROUND_PAYLOAD > c->segment_bytes)
         return trouble_say(

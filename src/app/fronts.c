@@ -87,18 +87,27 @@ static void stand_by_no_more(struct fronts *f) {
     f->is_standing_by = false;
 }
 
-void fronts_free(struct fronts *f) {
+void fronts_stop(struct fronts *f) {
     stand_by_no_more(f);
     for (unsigned i = 0; i < f->count; i++) {
-        for (unsigned k = 0; k < FRONT_DOORS; k++)
+        for (unsigned k = 0; k < FRONT_DOORS; k++) {
             listener_free(f->all[i].listeners[k]);
+            f->all[i].listeners[k] = NULL;
+        }
     }
     for (unsigned i = 0; i < f->count; i++) {
-        const struct front_at_work *a = &f->all[i];
+        struct front_at_work *a = &f->all[i];
         if (a->self != NULL && a->front->free != NULL)
             a->front->free(a->self);
-        if (a->settings != NULL)
-            a->front->settings_free(a->settings);
+        a->self = NULL;
+    }
+}
+
+void fronts_free(struct fronts *f) {
+    fronts_stop(f);
+    for (unsigned i = 0; i < f->count; i++) {
+        if (f->all[i].settings != NULL)
+            f->all[i].front->settings_free(f->all[i].settings);
     }
 }
 
@@ -156,8 +165,10 @@ static void turn_over(struct fronts *f, const struct service *s, struct tls_cont
         struct front_at_work *a = &f->all[i];
         for (unsigned k = 0; k < FRONT_DOORS; k++) {
             const struct listener_config config = config_of(a, k, s, tls);
-            if (a->listeners[k] != NULL)
-                listener_change(a->listeners[k], &config);
+            if (a->listeners[k] == NULL)
+                continue;
+            listener_change(a->listeners[k], &config);
+            relay_transfer_waiting(a->relays[k], &config);
         }
     }
     stand_by_no_more(f);
@@ -204,13 +215,41 @@ bool fronts_are_cut_off(const struct fronts *f) {
     return is_cut_off;
 }
 
-void fronts_lead_to(struct fronts *f, const char *addresses) {
+void fronts_trust_relays(struct fronts *f, const char *key) {
+    for (unsigned i = 0; i < f->count; i++) {
+        for (unsigned k = 0; k < FRONT_DOORS; k++) {
+            if (f->all[i].listeners[k] != NULL)
+                listener_trust_relays(f->all[i].listeners[k], key);
+        }
+    }
+}
+
+void fronts_set_fallback(struct fronts *f, const struct listener_config *config) {
+    for (unsigned i = 0; i < f->count; i++) {
+        for (unsigned k = 0; k < FRONT_DOORS; k++) {
+            if (f->all[i].relays[k] != NULL && f->all[i].front->protocol == config->protocol)
+                relay_set_fallback(f->all[i].relays[k], config);
+        }
+    }
+}
+
+void fronts_stop_waiting(struct fronts *f) {
+    for (unsigned i = 0; i < f->count; i++) {
+        for (unsigned k = 0; k < FRONT_DOORS; k++) {
+            if (f->all[i].relays[k] != NULL)
+                relay_stop_waiting(f->all[i].relays[k]);
+        }
+    }
+}
+
+void fronts_lead_to(struct fronts *f, const char *addresses, const char *relay_key) {
     for (unsigned i = 0; i < f->count; i++) {
         const struct front_at_work *a = &f->all[i];
         for (unsigned k = 0; k < FRONT_DOORS; k++) {
             if (a->relays[k] == NULL)
                 continue;
             char *address = address_of(addresses, a->names[k]);
+            relay_set_key(a->relays[k], relay_key);
             relay_to(a->relays[k], address);
             free(address);
         }
@@ -301,7 +340,6 @@ static void drain(struct front_at_work *a) {
 }
 
 void fronts_drain(struct fronts *f) {
-    notify("STOPPING=1\nSTATUS=finishing what is in flight");
     for (unsigned i = 0; i < f->count; i++) {
         for (unsigned k = 0; k < FRONT_DOORS; k++) {
             if (f->all[i].listeners[k] != NULL)

@@ -7,6 +7,7 @@
 
 struct buf;
 struct listener;
+struct listener_config;
 struct relay;
 struct tls_context;
 
@@ -28,6 +29,8 @@ struct fronts {
  * them. */
 void fronts_init(struct fronts *f, struct identities *who);
 void fronts_free(struct fronts *f);
+/* Closes listeners and connections but keeps the settings, so that the front ends can start again. */
+void fronts_stop(struct fronts *f);
 
 void fronts_source_is_read(struct fronts *f);
 /* False when `t` says what is wrong. Forgets those that the program was built without. */
@@ -41,8 +44,12 @@ bool fronts_start(struct fronts *f, struct service *s, struct tls_context *tls);
  * loop and the limits. False when that was told. Until fronts_start, only fronts_lead_to, _addresses, _say_where,
  * _reload, _drain, _inflight, _connections and _free may follow. */
 bool fronts_stand_by(struct fronts *f, struct service *s);
-/* Where the leader listens: what its fronts_addresses says; NULL: nobody leads now. */
-void fronts_lead_to(struct fronts *f, const char *addresses);
+/* Where the leader listens: what its fronts_addresses says; NULL: nobody leads now. `relay_key` is the leader's. */
+void fronts_lead_to(struct fronts *f, const char *addresses, const char *relay_key);
+/* Apply listener_trust_relays, relay_set_fallback (to one protocol's listeners) and relay_stop_waiting. */
+void fronts_trust_relays(struct fronts *f, const char *key);
+void fronts_set_fallback(struct fronts *f, const struct listener_config *config);
+void fronts_stop_waiting(struct fronts *f);
 /* Clients wait here for a leader that can't be reached. */
 bool fronts_are_cut_off(const struct fronts *f);
 /* Appends a line "NAME ADDRESS:PORT" for each listener, with `host` (a name or an address) where it listens on
@@ -59,7 +66,7 @@ void fronts_serve(struct fronts *f);
 int64_t fronts_turn(struct fronts *f, int64_t now);
 bool fronts_are_busy(const struct fronts *f);
 
-/* Takes no new connections, has the others end, and says so to systemd. */
+/* Takes no new connections, and has the others end. */
 void fronts_drain(struct fronts *f);
 unsigned fronts_inflight(const struct fronts *f);
 unsigned fronts_connections(const struct fronts *f);

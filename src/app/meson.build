@@ -12,4 +12,5 @@ core_sources += files(
   'resources.c',
   'restore.c',
   'serve.c',
+  'shared_settings.c',
 )

@@ -4,6 +4,7 @@
  *          -> SIGTERM: drain -> last commit -> exit 0
  *
  * A node of a cluster (app/cluster.h) listens first and stands by; what follows recovery comes when it leads.
+ * When it stops leading, it frees everything except its settings and the loop, and starts again as a standby.
  *
  * A failing disk or damaged data ends it at once (log_fatal): what was acknowledged is on disk, the
  * rest was not acknowledged. */
@@ -47,6 +48,9 @@
     (1024 * 1024)          /* that a standby lets wait for the disk: nobody waits for it */
 #define HAND_OVER_MS 200   /* for what is in flight when another node takes over */
 #define DRAIN_DISK_MS 2000 /* for the last words to be written, once nothing else is waited for */
+/* A leader that stepped down for being unreachable does not ask for the lead back for this long. Otherwise nodes
+ * that cannot reach each other would swap roles all the time. */
+#define YIELD_MS (5 * 60 * 1000)
 
 struct serve {
     struct service service;
@@ -67,9 +71,12 @@ struct serve {
     bool said_full, has_begun;
     bool is_serving; /* false: a node that stands by */
     bool has_failed;
+    bool is_resigning; /* jobs, timers and compaction have stopped, so that the log stops growing */
     bool is_handing_over;              /* it stops to stand by, not for good */
     char successor[NODE_NAME_MAX + 1]; /* who leads then; empty: anybody */
     int64_t drain_until;               /* on the loop's clock */
+    int64_t yields_until;              /* on the loop's clock */
+    bool is_reload_due;                /* SIGHUP came during a hand-over */
 };
 
 /* -- a turn ---------------------------------------------------------------------------------- */
@@ -168,12 +175,15 @@ static void drain(struct serve *v, int64_t most_ms);
 /* A leader makes way when its disk has no room, or when others can't reach it. */
 static void look_at_nodes(struct serve *v, bool is_full) {
     if (!v->is_serving) {
-        cluster_say_cut_off(v->cluster, fronts_are_cut_off(&v->fronts));
+        cluster_say_cut_off(v->cluster, loop_now(v->service.loop) >= v->yields_until &&
+                                            fronts_are_cut_off(&v->fronts));
         return;
     }
     const char *cut_off = cluster_cut_off(v->cluster);
-    if (cut_off != NULL)
+    if (cut_off != NULL) {
         log_warn("cluster: clients of node %s can't reach this one", cut_off);
+        v->yields_until = loop_now(v->service.loop) + YIELD_MS;
+    }
     if (cut_off == NULL && !(is_full && cluster_has_successor(v->cluster)))
         return;
     snprintf(v->successor, sizeof v->successor, "%s", cut_off != NULL ? cut_off : "");
@@ -184,6 +194,8 @@ static void look_at_nodes(struct serve *v, bool is_full) {
 static void on_housekeeping(struct loop_timer *t) {
     struct serve *v = (struct serve *)(void *)((char *)t - offsetof(struct serve, housekeeping));
     loop_timer_start(t, HOUSEKEEPING_MS);
+    if (v->cluster != NULL)
+        cluster_housekeeping(v->cluster);
     if (v->service.log == NULL)
         return;
     bool full = log_stats(v->service.log).full;
@@ -209,14 +221,17 @@ static void on_housekeeping(struct loop_timer *t) {
 
 /* -- stopping -------------------------------------------------------------------------------- */
 
-/* A node that leads no more stands by from then on. */
-static _Noreturn void begin_anew(struct serve *v) {
-    commits_release(&v->commits);
-    cluster_restart(v->cluster);
+/* Clients of other nodes wait for a stopping leader, and for a stopping standby that wins an election. */
+static void shorten_drain(struct serve *v) {
+    int64_t soon = loop_now(v->service.loop) + HAND_OVER_MS;
+    if (v->drain_until > soon && (!v->is_serving || cluster_has_successor(v->cluster)))
+        v->drain_until = soon;
 }
 
 static void on_drain(struct loop_timer *t) {
     struct serve *v = (struct serve *)(void *)((char *)t - offsetof(struct serve, drain));
+    if (v->cluster != NULL)
+        shorten_drain(v);
     bool late = loop_now(v->service.loop) >= v->drain_until;
     bool quiet =
         fronts_inflight(&v->fronts) == 0 && fronts_connections(&v->fronts) == 0 &&
@@ -227,6 +242,7 @@ static void on_drain(struct loop_timer *t) {
         return;
     }
     if (quiet || late) {
+        v->is_resigning = v->cluster != NULL;
         log_mark(v->service.log);
         size_t unwritten = log_unsynced_bytes(v->service.log);
         /* A disk that has no room keeps nobody for ever. */
@@ -239,8 +255,6 @@ static void on_drain(struct loop_timer *t) {
                          unwritten);
             if (late && !quiet)
                 log_warn("stopping with %u requests unanswered", fronts_inflight(&v->fronts));
-            if (v->is_handing_over)
-                begin_anew(v);
             loop_stop(v->service.loop);
             return;
         }
@@ -259,10 +273,13 @@ static void drain(struct serve *v, int64_t most_ms) {
 
 static void on_signal(void *ctx, int number) {
     struct serve *v = ctx;
-    if (v->service.draining)
+    if (v->service.draining && !v->is_handing_over)
         return;
+    v->is_handing_over = false;
+    notify("STOPPING=1\nSTATUS=finishing what is in flight");
     log_info("%s: finishing what is in flight", number == SIGINT ? "SIGINT" : "SIGTERM");
-    drain(v, LIMIT_DRAIN_MS);
+    if (!v->service.draining)
+        drain(v, LIMIT_DRAIN_MS);
 }
 
 /* -- settings -------------------------------------------------------------------------------- */
@@ -300,6 +317,7 @@ static void tell_waiting(const struct settings *s) {
 static void on_reloaded(struct reload *r) {
     struct serve *v = (struct serve *)(void *)((char *)r - offsetof(struct serve, reload));
     if (v->service.draining) {
+        v->is_reload_due = true;
         reload_discard(r);
         return;
     }
@@ -321,6 +339,8 @@ static void on_reloaded(struct reload *r) {
         alerts_allow_private(v->service.alerts, v->config->alerts_private);
     }
     fronts_reload(&v->fronts, &r->fronts, v->tls);
+    if (v->cluster != NULL)
+        cluster_configure(v->cluster, v->config, v->tls);
     fronts_free(&r->fronts);
     config_free(before);
     tls_context_free(tls_before);
@@ -332,6 +352,7 @@ static void on_reloaded(struct reload *r) {
 static void on_hangup(void *ctx, int number) {
     struct serve *v = ctx;
     (void)number;
+    v->is_reload_due = v->service.draining;
     if (v->service.draining)
         return;
     notify_reloading();
@@ -472,7 +493,7 @@ static enum hand_over hand_over(struct service *s, const char *name) {
         const struct cluster_node *n = &view.nodes[i];
         if (strcmp(n->name, name) != 0)
             continue;
-        if (n->leads || n->is_away || n->is_full)
+        if (n->leads || n->is_away || n->is_full || n->is_incomplete)
             return n->leads ? HAND_OVER_LEADS : HAND_OVER_UNFIT;
         snprintf(v->successor, sizeof v->successor, "%s", name);
         v->is_handing_over = true;
@@ -487,24 +508,16 @@ static const struct cluster_calls cluster_calls = {.look = look_at_cluster, .han
 static bool stand_by(struct serve *v) {
     uint64_t seed;
     struct log_config config;
-    char host[256] = "";
     if (!prepare(v, &seed, &config) || !fronts_stand_by(&v->fronts, &v->service))
         return false;
-    (void)gethostname(host, sizeof host - 1);
-    struct buf doors;
-    buf_init(&doors, SIZE_MAX);
-    fronts_addresses(&v->fronts, v->config->cluster.host ? v->config->cluster.host : host, &doors);
-    buf_add_byte(&doors, 0);
-    v->cluster = cluster_new(&v->config->cluster, (const char *)doors.p, &config, v->service.engine,
-                             v->service.loop, seed);
-    buf_release(&doors);
+    v->cluster = cluster_new(v->config, v->tls, &v->service, &v->fronts, &config, seed);
     v->service.cluster = &cluster_calls;
     return v->cluster != NULL;
 }
 
 static void work_in_cluster(struct serve *v) {
     struct cluster *c = v->cluster;
-    enum cluster_role role = cluster_turn(c, &v->service.barrier);
+    enum cluster_role role = cluster_turn(c);
     if (v->is_handing_over && !v->service.draining)
         drain(v, HAND_OVER_MS); /* whoever is connected has a moment to be answered */
     if (v->service.log == NULL && cluster_log(c) != NULL) {
@@ -517,17 +530,15 @@ static void work_in_cluster(struct serve *v) {
     }
     if (role == CLUSTER_LEADS)
         commits_confirmed(&v->commits);
-    const char *doors;
-    if (role == CLUSTER_STANDS_BY && cluster_leader(c, &doors))
-        fronts_lead_to(&v->fronts, doors);
     if (role == CLUSTER_WON && !v->service.draining)
         lead(v);
     if (role == CLUSTER_FAILED)
         stop(v, true);
-    if (role == CLUSTER_OVER && v->service.draining && !v->is_handing_over) {
-        stop(v, false);
-    } else if (role == CLUSTER_OVER) {
-        begin_anew(v);
+    if (role == CLUSTER_OVER) {
+        v->is_handing_over |= !v->service.draining;
+        v->service.draining = true;
+        v->is_resigning = v->is_serving;
+        loop_stop(v->service.loop);
     }
 }
 
@@ -535,7 +546,9 @@ static void on_turn(void *ctx) {
     struct serve *v = ctx;
     if (v->cluster != NULL)
         work_in_cluster(v);
-    if (v->is_serving)
+    if (v->is_resigning)
+        commits_turn(&v->commits, true, false);
+    else if (v->is_serving)
         on_serving_turn(v);
     else if (v->service.log != NULL && log_unsynced_bytes(v->service.log) > STAND_BY_BYTES)
         commits_turn(&v->commits, false, false); /* else with the look for room, once a second */
@@ -549,11 +562,9 @@ static void init(struct serve *v) {
     v->service.gauges = gauges;
     v->due_at = v->trim_at = TIME_NEVER;
     barrier_init(&v->service.barrier);
-    v->service.loop = v->reload.loop = loop_new();
     loop_on_turn(v->service.loop, on_turn, v);
     v->service.failures = failures_new();
     commits_init(&v->commits, v->service.loop, &v->service.barrier);
-    signal(SIGHUP, SIG_IGN); /* until on_hangup */
     loop_timer_init(v->service.loop, &v->due, on_due);
     loop_timer_init(v->service.loop, &v->housekeeping, on_housekeeping);
     loop_timer_init(v->service.loop, &v->drain, on_drain);
@@ -561,23 +572,56 @@ static void init(struct serve *v) {
 }
 
 static void release(struct serve *v) {
-    fronts_free(&v->fronts);
+    v->service.draining = true; /* for signals that arrive meanwhile */
+    fronts_stop(&v->fronts);
     alerts_free(v->service.alerts);
     commits_release(&v->commits);
+    if (v->is_handing_over && !v->has_failed)
+        v->has_failed = !cluster_prepare_restart(v->cluster);
     cluster_free(v->cluster);
-    tls_context_free(v->tls);
     failures_free(v->service.failures, loop_now(v->service.loop));
     loop_timer_close(&v->due);
     loop_timer_close(&v->housekeeping);
     loop_timer_close(&v->drain);
-    loop_free(v->service.loop);
+    loop_finish_asides(v->service.loop);
     history_free(v->service.history);
     subscribers_release(&v->service.subscribers);
     workers_release(&v->service.workers);
     engine_free(v->service.engine);
     log_free(v->service.log);
     log_dir_free(v->dir);
-    config_free(v->config);
+}
+
+/* Runs the server until it stops. Returns true if it is to run again, as a standby. */
+static bool run(struct serve *v, bool is_first) {
+    *v = (struct serve){.service.loop = v->reload.loop,
+                        .config = v->config,
+                        .tls = v->tls,
+                        .fronts = v->fronts,
+                        .reload = v->reload,
+                        .is_reload_due = v->is_reload_due,
+                        .yields_until = v->yields_until};
+    init(v);
+    bool is_node = v->config->cluster.brokers != NULL;
+    bool ok =
+        (!is_first || open_tls(v)) && (is_node ? stand_by(v) : open_log(v) && begin_serving(v));
+    v->has_failed = !ok;
+    if (ok && is_first) {
+        loop_on_signal(v->service.loop, SIGTERM, on_signal, v);
+        loop_on_signal(v->service.loop, SIGINT, on_signal, v);
+        loop_on_signal(v->service.loop, SIGHUP, on_hangup, v);
+    }
+    if (ok) {
+        loop_timer_start(&v->housekeeping, HOUSEKEEPING_MS);
+        fronts_say_where(&v->fronts);
+        if (v->is_reload_due)
+            on_hangup(v, SIGHUP);
+        loop_run(v->service.loop);
+        log_info("%s",
+                 v->is_handing_over && !v->has_failed ? "restarting as a standby" : "stopped");
+    }
+    release(v);
+    return v->is_handing_over && !v->has_failed;
 }
 
 /* --help, or --check: there is nothing to start. */
@@ -604,19 +648,14 @@ int serve_main(int argc, char **argv) {
     }
     if (v.config->settings->asks_for_help || v.config->is_check)
         return answer(&v);
-    init(&v);
-    bool is_node = v.config->cluster.brokers != NULL;
-    bool ok = open_tls(&v) && (is_node ? stand_by(&v) : open_log(&v) && begin_serving(&v));
-    if (ok) {
-        loop_on_signal(v.service.loop, SIGTERM, on_signal, &v);
-        loop_on_signal(v.service.loop, SIGINT, on_signal, &v);
-        loop_on_signal(v.service.loop, SIGHUP, on_hangup, &v);
-        cluster_restarted();
-        loop_timer_start(&v.housekeeping, HOUSEKEEPING_MS);
-        fronts_say_where(&v.fronts);
-        loop_run(v.service.loop);
-        log_info("stopped");
-    }
-    release(&v);
-    return ok && !v.has_failed ? 0 : 1;
+    signal(SIGHUP, SIG_IGN); /* until on_hangup */
+    v.reload.loop = loop_new();
+    bool is_first = true;
+    while (run(&v, is_first))
+        is_first = false;
+    loop_free(v.reload.loop);
+    fronts_free(&v.fronts);
+    tls_context_free(v.tls);
+    config_free(v.config);
+    return v.has_failed ? 1 : 0;
 }

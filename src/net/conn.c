@@ -270,8 +270,34 @@ static bool is_finishing_handshake(const struct conn *c) {
     return c->tls != NULL && !c->tls_ended && !tls_is_ready(c->tls) && c->out.n > 0;
 }
 
+/* Strips a relay's header from the start of the stream. Returns true if input remains for the protocol. */
+static bool receive_forwarded(struct conn *c, struct span *raw) {
+    if (c->forwarded == NULL && raw->p[0] != 0) {
+        c->may_be_forwarded = false;
+        return true;
+    }
+    if (c->forwarded == NULL)
+        c->forwarded = mem_alloc(sizeof *c->forwarded);
+    size_t missing = sizeof *c->forwarded - c->forwarded_bytes;
+    size_t n = raw->n < missing ? raw->n : missing;
+    memcpy((uint8_t *)c->forwarded + c->forwarded_bytes, raw->p, n);
+    c->forwarded_bytes += n;
+    *raw = span_of(raw->p + n, raw->n - n);
+    if (n < missing)
+        return false;
+    bool is_authentic = forwarded_apply(c->forwarded, listener_relay_key(c->listener), c->peer);
+    free(c->forwarded);
+    c->forwarded = NULL;
+    c->may_be_forwarded = false;
+    if (!is_authentic)
+        conn_close(c, CLOSE_PROTOCOL);
+    return is_authentic && raw->n > 0;
+}
+
 static void receive(struct conn *c, struct span raw) {
     c->active = true;
+    if (c->may_be_forwarded && !receive_forwarded(c, &raw))
+        return;
     if (c->finishing && !is_finishing_handshake(c)) {
         c->lingered_bytes += raw.n;
         if (c->lingered_bytes > CONN_LINGER_BYTES)
@@ -403,6 +429,7 @@ static void on_closed(uv_handle_t *handle) {
     free_in(c);
     buf_release(&c->out);
     tls_free(c->tls);
+    free(c->forwarded);
     free(c);
 }
 
@@ -414,14 +441,27 @@ static void start_closing(struct conn *c) {
     uv_close((uv_handle_t *)&c->tcp, on_closed);
 }
 
-void conn_accept(struct listener *listener, int fd, const char *peer) {
-    const struct listener_config *config = listener_config_of(listener);
-    struct conn *c = mem_alloc(sizeof *c);
-    c->listener = listener;
-    c->loop = listener_loop(listener);
+static void open_protocol(struct conn *c, const struct listener_config *config) {
     c->protocol = config->protocol;
     c->in_max = config->in_bytes_max;
     c->out_hold = CONN_OUT_HIGH;
+    if (config->tls != NULL)
+        c->tls = tls_new(config->tls);
+
+    bool is_welcome = c->protocol->opened(c, config->ctx);
+    if (c->closing)
+        return;
+    if (is_welcome)
+        conn_update_reading(c);
+    else
+        start_closing(c);
+}
+
+void conn_accept(struct listener *listener, int fd, const char *peer) {
+    struct conn *c = mem_alloc(sizeof *c);
+    c->listener = listener;
+    c->loop = listener_loop(listener);
+    c->may_be_forwarded = listener_relay_key(listener) != NULL;
     buf_init(&c->out, CONN_OUT_MAX);
     memcpy(c->peer, peer, strnlen(peer, sizeof c->peer - 1));
     uv_tcp_init(&c->loop->uv, &c->tcp);
@@ -436,16 +476,22 @@ void conn_accept(struct listener *listener, int fd, const char *peer) {
     /* A reply is written whole: there is nothing to wait for. A failure costs only time. */
     uv_tcp_nodelay(&c->tcp, 1);
     uv_tcp_keepalive(&c->tcp, 1, KEEPALIVE_S);
-    if (config->tls != NULL)
-        c->tls = tls_new(config->tls);
+    open_protocol(c, listener_config_of(listener));
+}
 
-    bool is_welcome = c->protocol->opened(c, config->ctx);
-    if (c->closing)
-        return;
-    if (is_welcome)
-        conn_update_reading(c);
-    else
-        start_closing(c);
+void conn_transfer(struct conn *c, const struct listener_config *config) {
+    assert(c->tls == NULL && !c->ended);
+    c->user = NULL;
+    c->deadline = 0;
+    c->paused = false;
+    open_protocol(c, config);
+    if (c->tls != NULL && c->unread.n > 0) {
+        struct span encrypted = c->unread;
+        void *memory = conn_take(c, encrypted.n);
+        receive(c, encrypted);
+        free(memory);
+    }
+    conn_schedule(c);
 }
 
 void conn_close(struct conn *c, enum close_reason reason) {

@@ -140,6 +140,8 @@ const char *listener_address(const struct listener *l);
 void listener_set_tls(struct listener *l, struct tls_context *tls);
 /* The same, with all that a connection is given: host and port are not looked at. */
 void listener_change(struct listener *l, const struct listener_config *config);
+/* Lets relays that know the key pass on the addresses of their clients (net/forwarded.h). Borrows the key. */
+void listener_trust_relays(struct listener *l, const char *key);
 /* Accepts no more; connections stay. */
 void listener_stop(struct listener *l);
 /* Stops, and closes what connections it has with CLOSE_SHUTDOWN. */

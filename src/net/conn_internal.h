@@ -18,6 +18,7 @@
 #pragma once
 
 #include "net/conn.h"
+#include "net/forwarded.h"
 #include "net/loop_internal.h"
 #include "net/tls.h"
 
@@ -60,6 +61,7 @@ struct conn {
     bool ending;    /* our end is to be sent behind the output */
     bool shut;      /* it was */
     bool closing;
+    bool may_be_forwarded;    /* the input may still begin with a struct forwarded */
     enum close_reason reason; /* of failing or finishing */
 
     struct loop *loop;
@@ -77,7 +79,9 @@ struct conn {
     struct tls *tls;
     size_t lingered_bytes;
 
-    char peer[56];
+    struct forwarded *forwarded; /* while it is being received */
+    size_t forwarded_bytes;
+    char peer[FORWARDED_ADDRESS_BYTES];
     uv_tcp_t tcp;
 };
 
@@ -85,6 +89,9 @@ struct conn {
 
 /* Takes over fd (closed on failure) and calls opened(). */
 void conn_accept(struct listener *listener, int fd, const char *peer);
+/* Moves a plain connection to another protocol, as if it had just been accepted. Nothing was consumed or sent
+ * yet. The previous protocol gets no further callback. */
+void conn_transfer(struct conn *c, const struct listener_config *config);
 /* Once a second for every connection. */
 void conn_sweep(struct conn *c, int64_t now);
 /* Has it looked at before the loop waits: input to offer, failed, or finishing. */
@@ -115,6 +122,7 @@ void listener_on_closing(struct listener *l);
 /* It is about to be freed. */
 void listener_remove(struct listener *l, struct conn *c);
 const struct listener_config *listener_config_of(const struct listener *l);
+const char *listener_relay_key(const struct listener *l); /* NULL: none */
 struct loop *listener_loop(const struct listener *l);
 /* True when the socket is connected to this very listener. */
 bool listener_is_reached_by(const struct listener *l, int fd);

@@ -34,6 +34,7 @@ struct listener {
     struct loop *loop;
     struct listener_config config; /* its host and port are not kept */
     char address[ADDRESS_SIZE];
+    const char *relay_key;
     int fd;
     uv_poll_t poll;
     uv_timer_t sweep;
@@ -335,6 +336,14 @@ void listener_set_tls(struct listener *l, struct tls_context *tls) {
 void listener_change(struct listener *l, const struct listener_config *config) {
     l->config = *config;
     l->config.host = l->config.port = NULL;
+}
+
+void listener_trust_relays(struct listener *l, const char *key) {
+    l->relay_key = key;
+}
+
+const char *listener_relay_key(const struct listener *l) {
+    return l->relay_key;
 }
 
 void listener_stop(struct listener *l) {

@@ -91,6 +91,13 @@ static void on_signal_closed(uv_handle_t *handle) {
     free(handle->data);
 }
 
+void loop_finish_asides(struct loop *l) {
+    loop_on_turn(l, NULL, NULL);
+    loop_on_wake(l, NULL, NULL);
+    while (l->asides > 0)
+        uv_run(&l->uv, UV_RUN_ONCE);
+}
+
 void loop_free(struct loop *l) {
     if (l == NULL)
         return;
@@ -102,8 +109,7 @@ void loop_free(struct loop *l) {
         uv_close((uv_handle_t *)&s->handle, on_signal_closed);
     }
 
-    while (l->asides > 0)
-        uv_run(&l->uv, UV_RUN_ONCE);
+    loop_finish_asides(l);
     /* The second turn is for what the callbacks of the first closed. */
     uv_run(&l->uv, UV_RUN_NOWAIT);
     uv_run(&l->uv, UV_RUN_NOWAIT);

@@ -51,6 +51,8 @@ struct loop_aside {
     void (*done)(struct loop_aside *a);
 };
 void loop_aside(struct loop *l, struct loop_aside *a);
+/* Outside loop_run: removes the turn and wake hooks, and runs until all such work is done. */
+void loop_finish_asides(struct loop *l);
 
 /* Milliseconds of this turn, on the same clock: cached, costs nothing. */
 int64_t loop_now(const struct loop *l);

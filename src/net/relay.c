@@ -17,6 +17,7 @@
 
 #include <netinet/in.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -50,6 +51,8 @@ struct relay {
     unsigned connecting;
     unsigned attempt_seen; /* reached another server than this one */
     int64_t wait_ms;
+    char key[FORWARDED_KEY_DIGITS + 1];
+    struct listener_config fallback; /* without a protocol: none */
 };
 
 /* -- the end of a passage -------------------------------------------------------------------- */
@@ -99,6 +102,20 @@ static void end(struct passage *p, enum close_reason reason) {
     if (p->client != NULL)
         let_client_go(p, reason);
     close_leader(p);
+}
+
+/* R1: the client's input is still complete. A client that has closed its side has usually given up. */
+static void transfer(struct passage *p, const struct listener_config *config) {
+    struct conn *c = p->client;
+    if (config->protocol == NULL || conn_is_ended(c) || c->finishing) {
+        conn_close(c, CLOSE_TIMEOUT);
+        return;
+    }
+    p->client = NULL;
+    if (p->state == CONNECTING && p->relay->leader.is_down)
+        destination_pause(&p->relay->leader);
+    close_leader(p);
+    conn_transfer(c, config);
 }
 
 /* Both sides have said their last. */
@@ -242,12 +259,26 @@ static bool is_circle(struct passage *p) {
     return false;
 }
 
+/* The send buffer of a new socket always has room for the header. */
+static bool send_client_address(struct passage *p) {
+    if (p->relay->key[0] == '\0')
+        return true;
+    struct forwarded header;
+    forwarded_init(&header, p->relay->key, conn_peer(p->client));
+    uv_buf_t all = {.base = (char *)&header, .len = sizeof header};
+    return uv_try_write((uv_stream_t *)&p->leader, &all, 1) == (int)sizeof header;
+}
+
 static void on_connected(uv_connect_t *request, int status) {
     struct passage *p = request->data;
     if (p->state == CLOSING)
         return;
     struct relay *r = p->relay;
     bool ok = status == 0 && !is_circle(p);
+    if (ok && !send_client_address(p)) {
+        status = UV_ECONNRESET;
+        ok = false;
+    }
     if (!ok) {
         destination_failed(&r->leader, p->attempt,
                            status != 0 ? uv_strerror(status) : "that is this server itself");
@@ -273,11 +304,6 @@ static bool is_loopback(const struct sockaddr *a) {
                                    : IN6_IS_ADDR_LOOPBACK(&in6->sin6_addr);
 }
 
-static bool is_near(const struct conn *c) {
-    const char *peer = conn_peer(c);
-    return strncmp(peer, "127.", 4) == 0 || strncmp(peer, "[::1]:", 6) == 0;
-}
-
 /* Connects, if there is an address to try. */
 static void start(struct passage *p) {
     struct relay *r = p->relay;
@@ -286,7 +312,7 @@ static void start(struct passage *p) {
     const struct sockaddr *to = destination_address(&r->leader);
     if (to == NULL)
         return;
-    if (is_loopback(to) && !is_near(p->client)) {
+    if (is_loopback(to) && !address_is_loopback(conn_peer(p->client))) {
         /* There it would be taken for a client on this machine, who may do more. */
         destination_warn(&r->leader, "it listens for its own machine only");
         end(p, CLOSE_LIMIT);
@@ -309,7 +335,8 @@ static void start(struct passage *p) {
 }
 
 bool relay_is_cut_off(const struct relay *r) {
-    return r->count > 0 && r->leader.text != NULL && r->leader.is_down;
+    return r->count > 0 && r->leader.text != NULL && r->leader.is_down &&
+           !address_is_loopback(r->leader.text);
 }
 
 static void on_destination_ready(struct destination *d) {
@@ -330,7 +357,7 @@ static void on_expired(struct conn *c) {
         return;
     }
     if (loop_now(p->relay->loop) >= p->until) {
-        conn_close(c, CLOSE_TIMEOUT);
+        transfer(p, &p->relay->fallback);
         return;
     }
     if (p->state == CONNECTING) {
@@ -409,6 +436,27 @@ void relay_free(struct relay *r) {
         end(p, CLOSE_SHUTDOWN);
     }
     free(r);
+}
+
+void relay_set_key(struct relay *r, const char *key) {
+    snprintf(r->key, sizeof r->key, "%s", key);
+}
+
+void relay_set_fallback(struct relay *r, const struct listener_config *config) {
+    r->fallback = *config;
+}
+
+void relay_transfer_waiting(struct relay *r, const struct listener_config *config) {
+    for (struct passage *p = r->passages, *next; p != NULL; p = next) {
+        next = p->next;
+        if (p->client != NULL && p->state != OPEN)
+            transfer(p, config);
+    }
+}
+
+void relay_stop_waiting(struct relay *r) {
+    if (r->fallback.protocol != NULL && (r->leader.text == NULL || r->leader.is_down))
+        relay_transfer_waiting(r, &r->fallback);
 }
 
 void relay_to(struct relay *r, const char *address) {

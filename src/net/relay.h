@@ -22,7 +22,18 @@ void relay_free(struct relay *r);
  * that changes, the connections that were passed on end, and those that wait go to the new leader. */
 void relay_to(struct relay *r, const char *address);
 
-/* There are clients, and the leader that they want can't be reached. */
+/* Sets the leader's key for passing on client addresses (net/forwarded.h). Empty: it does not accept them. */
+void relay_set_key(struct relay *r, const char *key);
+
+/* Clients that have waited for a leader in vain go to this protocol instead of being disconnected. */
+void relay_set_fallback(struct relay *r, const struct listener_config *config);
+/* Sends the waiting clients to the fallback now, if there is one and no leader can be reached. */
+void relay_stop_waiting(struct relay *r);
+/* Moves the waiting clients to another protocol: this server has become the leader. */
+void relay_transfer_waiting(struct relay *r, const struct listener_config *config);
+
+/* True while clients wait for an unreachable leader. A loopback address does not count: it is unreachable from
+ * other machines by configuration, which a change of leader would not repair. */
 bool relay_is_cut_off(const struct relay *r);
 
 extern const struct protocol relay_protocol; /* the listener's ctx is the relay */

@@ -3,6 +3,7 @@
  * needs, so a session holds bytes of its own only while the plain side has no room. */
 #include "net/tls.h"
 
+#include "base/le.h"
 #include "base/mem.h"
 
 #include <assert.h>
@@ -171,6 +172,13 @@ struct tls_context *tls_context_new(const char *cert_file, const char *key_file,
         return NULL;
     }
     return t;
+}
+
+uint64_t tls_context_fingerprint(const struct tls_context *t) {
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    return X509_digest(SSL_CTX_get0_certificate(t->ssl), EVP_sha256(), digest, NULL) == 1
+               ? le_get64(digest)
+               : 0;
 }
 
 void tls_context_free(struct tls_context *t) {

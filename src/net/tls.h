@@ -15,6 +15,8 @@ struct tls_context;
 struct tls_context *tls_context_new(const char *cert_file, const char *key_file, char *error,
                                     size_t error_bytes);
 void tls_context_free(struct tls_context *t);
+/* The first eight bytes of the SHA-256 fingerprint of the certificate. */
+uint64_t tls_context_fingerprint(const struct tls_context *t);
 
 /* The validity period of the server's own certificate, in milliseconds since the epoch; zeros for NULL. */
 struct tls_validity {

@@ -105,6 +105,7 @@ static void send_control(struct node *n, uint8_t kind, uint64_t epoch, struct sp
 static void send_report(struct node *n, uint8_t kind, uint64_t epoch) {
     struct buf text;
     buf_init(&text, SIZE_MAX);
+    n->report.is_incomplete = !node_is_eligible(n);
     report_put(&text, &n->report);
     send_control(n, kind, epoch, buf_span(&text));
     buf_release(&text);

@@ -7,6 +7,24 @@ static void put_text(struct json_writer *w, const char *name, const char *value)
     json_put_string(w, span_str(value));
 }
 
+static void put_optional(struct json_writer *w, const struct report *r) {
+    if (r->is_incomplete) {
+        json_name(w, "incomplete");
+        json_put_bool(w, true);
+    }
+    if (r->error[0] != '\0')
+        put_text(w, "error", r->error);
+    if (r->relay_key[0] != '\0')
+        put_text(w, "relay_key", r->relay_key);
+    if (r->public_key[0] != '\0')
+        put_text(w, "public_key", r->public_key);
+    if (r->tags[0] != '\0') {
+        put_text(w, "tags", r->tags);
+        json_name(w, "tags_epoch");
+        json_put_u64(w, r->tags_epoch);
+    }
+}
+
 void report_put(struct buf *out, const struct report *r) {
     struct json_writer w;
     json_writer_init(&w, out);
@@ -20,6 +38,7 @@ void report_put(struct buf *out, const struct report *r) {
     json_put_bool(&w, r->is_full);
     json_name(&w, "cut_off");
     json_put_bool(&w, r->is_cut_off);
+    put_optional(&w, r);
     json_end(&w, '}');
 }
 
@@ -32,6 +51,18 @@ static bool take_text(const struct json *v, const char *name, char *out, size_t 
         memcpy(out, text.p, text.n);
     out[text.n] = '\0';
     return strlen(out) == text.n;
+}
+
+/* A malformed optional member does not invalidate the report. */
+static void take_optional(const struct json *v, struct report *r) {
+    const struct json *incomplete = json_get(v, "incomplete"), *epoch = json_get(v, "tags_epoch");
+    r->is_incomplete = json_is(incomplete, JSON_BOOL) && json_bool(incomplete);
+    if (json_is(epoch, JSON_INTEGER) && json_integer(epoch) > 0)
+        r->tags_epoch = (uint64_t)json_integer(epoch);
+    (void)take_text(v, "error", r->error, sizeof r->error);
+    (void)take_text(v, "relay_key", r->relay_key, sizeof r->relay_key);
+    (void)take_text(v, "public_key", r->public_key, sizeof r->public_key);
+    (void)take_text(v, "tags", r->tags, sizeof r->tags);
 }
 
 bool report_get(struct span text, struct report *ret) {
@@ -49,6 +80,7 @@ bool report_get(struct span text, struct report *ret) {
         r.position = (uint64_t)json_integer(position);
         r.is_full = json_bool(full);
         r.is_cut_off = cut_off != NULL && json_bool(cut_off);
+        take_optional(v, &r);
         *ret = r;
     }
     json_free(v);

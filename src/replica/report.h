@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 
 #define NODE_NAME_MAX 63
+#define REPORT_TAGS_BYTES 257
 
 struct report {
     char name[NODE_NAME_MAX + 1];
@@ -12,6 +13,14 @@ struct report {
     uint64_t position; /* so far it has the log on its disk */
     bool is_full;      /* its disk has no room for new messages */
     bool is_cut_off;   /* clients wait there, and it can't reach the leader */
+
+    /* Optional: older nodes neither send nor read these. */
+    bool is_incomplete;           /* its log lacks records, so it cannot lead */
+    char error[256];              /* its current Kafka error */
+    char relay_key[33];           /* net/forwarded.h */
+    char public_key[65];          /* app/shared_settings.h */
+    char tags[REPORT_TAGS_BYTES]; /* of a standby's shared settings, keyed for the leader of: */
+    uint64_t tags_epoch;
 };
 
 void report_put(struct buf *out, const struct report *r);

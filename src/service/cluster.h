@@ -1,11 +1,11 @@
-/* The cluster that this server leads, for those who ask about it: which nodes there are, and how far each has the
- * log. A server that serves is the one that leads: it answers for all. Loop thread. */
+/* The state of the cluster as this node sees it, for the API, the metrics and the doctor. Loop thread. */
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
 #define CLUSTER_NODES_MAX 16
+#define CLUSTER_ERROR_KINDS_MAX 12
 
 struct cluster_node {
     const char *name, *version; /* valid for this turn */
@@ -15,6 +15,18 @@ struct cluster_node {
     bool is_full;          /* its disk has no room for new messages */
     uint64_t behind_bytes; /* of the log that it does not have on its disk yet */
     int64_t heard_ms_ago;
+    bool is_incomplete; /* its log lacks records, so it cannot lead */
+    const char *error;  /* its current Kafka error; empty: none */
+    const char
+        *different_settings; /* from the leader's, separated by ", "; known to the leader only */
+};
+
+/* One kind of error that Kafka reports to this node. */
+struct cluster_error {
+    const char *kind, *advice;
+    bool is_current, is_critical;
+    uint64_t count;
+    char text[512];
 };
 
 struct cluster_view {
@@ -24,6 +36,15 @@ struct cluster_view {
     int64_t confirmed_ms_ago;
     unsigned count;
     struct cluster_node nodes[CLUSTER_NODES_MAX];
+
+    /* This node. */
+    const char *name;
+    bool leads, is_full;
+    bool is_disconnected;  /* its records do not come back from Kafka */
+    const char *not_ready; /* completes "node NAME ..."; NULL: it is ready */
+    uint64_t behind_bytes, foreign_records;
+    unsigned connections, error_count;
+    struct cluster_error errors[CLUSTER_ERROR_KINDS_MAX];
 };
 
 struct service;
@@ -32,7 +53,7 @@ enum hand_over {
     HAND_OVER_BEGINS,  /* soon this server answers nobody, and then stands by */
     HAND_OVER_UNKNOWN, /* there is no node of that name */
     HAND_OVER_LEADS,   /* it leads already */
-    HAND_OVER_UNFIT,   /* it is away, or has no room */
+    HAND_OVER_UNFIT,   /* it is down or full, or its log is incomplete */
 };
 
 /* In `struct service`; NULL there: it belongs to no cluster. */

@@ -40,7 +40,7 @@ static void give(struct settings *s, const struct given *g) {
     s->given[s->given_count++] = *g;
 }
 
-static const struct settings_row *find_row(const struct settings *s, const char *name) {
+const struct settings_row *settings_find(const struct settings *s, const char *name) {
     for (size_t i = 0; i < s->row_count; i++) {
         if (strcmp(s->rows[i].setting->name, name) == 0)
             return &s->rows[i];
@@ -220,7 +220,7 @@ static unsigned line_before(const struct settings *s, const struct settings_row 
 }
 
 static bool take_line(struct settings *s, const struct settings_line *l, struct trouble *t) {
-    const struct settings_row *row = find_row(s, l->name);
+    const struct settings_row *row = settings_find(s, l->name);
     if (l->section.n > 0)
         return trouble_say(t, "%s:%u: [%.*s]: a server's file has no sections", s->file, l->line,
                            (int)(l->section.n < 64 ? l->section.n : 64),
@@ -266,7 +266,7 @@ static bool read_file(struct settings *s, struct trouble *t) {
 
 static size_t group_of(const struct settings *s, const struct settings_row *row) {
     const char *same_as = row->setting->same_as;
-    return (size_t)((same_as != NULL ? find_row(s, same_as) : row) - s->rows);
+    return (size_t)((same_as != NULL ? settings_find(s, same_as) : row) - s->rows);
 }
 
 /* The last of a group holds, with all others of its source where they are repeated. */
@@ -301,7 +301,7 @@ bool settings_read(struct settings *s, int argc, char **argv, struct trouble *t)
     if (!read_environment(s, t) || !read_options(s, argc, argv, t))
         return false;
     find_what_holds(s);
-    const struct given *named = settings_next(s, find_row(s, "config"), NULL);
+    const struct given *named = settings_next(s, settings_find(s, "config"), NULL);
     if (s->asks_for_help || named == NULL)
         return true;
     s->file = mem_strdup(named->text);

@@ -64,6 +64,8 @@ bool settings_apply(const struct settings *s, const struct settings_taker *taker
  * remembers which that were (`is_waiting`). Both have the same rows. */
 void settings_keep(struct settings *s, const struct settings *running);
 
+/* Returns NULL if there is no setting of that name. */
+const struct settings_row *settings_find(const struct settings *s, const char *name);
 /* What holds of a row: NULL before the first; returns NULL behind the last. */
 const struct given *settings_next(const struct settings *s, const struct settings_row *row,
                                   const struct given *after);

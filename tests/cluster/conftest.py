@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from lib.cluster import Cluster
-from lib.kafka import VERSION, Kafka, NotFetched
+from lib.kafka import VERSION, Kafka, NotFetched, install
 from lib.rabbitmq import CACHE
 
 topics = itertools.count(1)
@@ -13,17 +13,30 @@ times = pytest.StashKey[dict]()
 
 
 @pytest.fixture(scope="session")
-def kafka(tmp_path_factory):
+def kafka_cache():
+    """The directory in which Kafka is installed."""
     cache = CACHE / "nixie"
     needed = ["java"] if (cache / f"kafka-{VERSION}" / "complete").exists() else ["java", "mvn"]
     for program in needed:
         if shutil.which(program) is None:
             pytest.skip(f"Kafka needs {program}: scripts/setup test installs it")
     try:
-        brokers = Kafka(tmp_path_factory.mktemp("kafka"), cache)
+        install(cache)
     except NotFetched as e:
         pytest.skip(f"no Kafka: {e}")
-    with brokers as k:
+    return cache
+
+
+@pytest.fixture(scope="module")
+def broker(tmp_path_factory, kafka_cache):
+    """A Kafka cluster of one broker, which a test may stop."""
+    with Kafka(tmp_path_factory.mktemp("broker"), kafka_cache, brokers=1) as k:
+        yield k
+
+
+@pytest.fixture(scope="session")
+def kafka(tmp_path_factory, kafka_cache):
+    with Kafka(tmp_path_factory.mktemp("kafka"), kafka_cache) as k:
         yield k
 
 

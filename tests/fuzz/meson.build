@@ -9,6 +9,7 @@ fuzz_targets = [
   'filter',
   'fingerprint',
   'follow',
+  'forwarded',
   'frames',
   'history',
   'jobs_body',

@@ -31,6 +31,7 @@ unit_tests = [
   'filter_values',
   'fingerprint',
   'format',
+  'forwarded',
   'fronts',
   'glob',
   'group_table',

@@ -205,7 +205,7 @@ static void lead_to_fronts(void) {
     buf_add_str(&addresses, "pin 192.0.2.1:1\npinging 192.0.2.1:1\n"); /* not its name */
     fronts_addresses(&fronts, "unused", &addresses);
     buf_add_byte(&addresses, 0);
-    fronts_lead_to(&standby, (const char *)addresses.p);
+    fronts_lead_to(&standby, (const char *)addresses.p, "");
     buf_release(&addresses);
 }
 
@@ -270,7 +270,7 @@ static void a_standby_can_stop(void) {
     begin();
     set_up(&standby, "127.0.0.1:0");
     CHECK(fronts_stand_by(&standby, &service));
-    fronts_lead_to(&standby, NULL);
+    fronts_lead_to(&standby, NULL, "");
     struct fronts next;
     set_up(&next, "127.0.0.1:0");
     fronts_reload(&standby, &next, NULL);

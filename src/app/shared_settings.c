@@ -1,0 +1,118 @@
+#include "app/shared_settings.h"
+
+#include "app/config.h"
+#include "base/hash.h"
+#include "base/le.h"
+#include "net/tls.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+
+enum { TAG_DIGITS = 8, CERTIFICATE = 0 };
+
+/* Lists are hashed as sums, because the order of their entries has no meaning. */
+static uint64_t hash_text(const struct config *c, const char *name) {
+    const struct settings_row *row = settings_find(c->settings, name);
+    const struct given *g = row != NULL ? settings_next(c->settings, row, NULL) : NULL;
+    if (g == NULL && row != NULL && row->setting->otherwise != NULL)
+        return hash64(span_str(row->setting->otherwise), 0);
+    uint64_t sum = 0;
+    for (; g != NULL; g = settings_next(c->settings, row, g))
+        sum += hash64(span_str(g->text), 0);
+    return sum;
+}
+
+static uint64_t hash_token(const struct config *c) {
+    return c->token != NULL ? hash64(span_str(c->token), 0) : 0;
+}
+
+static uint64_t hash_users(const struct config *c) {
+    uint64_t sum = 0;
+    for (unsigned i = 0; i < c->identities.user_count; i++) {
+        const struct user *u = &c->identities.users[i];
+        sum += hash64(u->password, hash64(u->name, 2U * u->is_hashed + u->is_bounded));
+    }
+    return sum;
+}
+
+static uint64_t hash_permissions(const struct config *c) {
+    uint64_t sum = 0;
+    for (unsigned i = 0; i < c->identities.permission_count; i++) {
+        const struct permission *p = &c->identities.permissions[i];
+        uint64_t scope = hash64(p->vhost, hash64(p->user, 0));
+        sum += hash64(p->read, hash64(p->write, hash64(p->configure, scope)));
+    }
+    return sum;
+}
+
+static uint64_t hash_payload_max(const struct config *c) {
+    return (uint64_t)c->limits.payload_bytes_max << 32 | c->limits.payload_bytes_most;
+}
+
+static uint64_t hash_body_max(const struct config *c) {
+    return c->limits.body_bytes_max;
+}
+
+static uint64_t hash_alerts_private(const struct config *c) {
+    return c->alerts_private;
+}
+
+/* Tags are matched by position, also between versions: only append. */
+static const struct {
+    const char *name;
+    uint64_t (*hash)(const struct config *c); /* NULL: the text as it was given */
+} shared[] = {
+    [CERTIFICATE] = {"tls-cert", NULL},
+    {"token", hash_token},
+    {"amqp-user", hash_users},
+    {"amqp-permission", hash_permissions},
+    {"sqs-key", NULL},
+    {"http-names", NULL},
+    {"durability", NULL},
+    {"payload-max", hash_payload_max},
+    {"body-max", hash_body_max},
+    {"alerts-private", hash_alerts_private},
+    {"amqp-ack-timeout", NULL},
+    {"sqs-url", NULL},
+    {"sqs-account", NULL},
+    {"sqs-region", NULL},
+};
+#define SHARED_COUNT (sizeof shared / sizeof shared[0])
+static_assert(SHARED_COUNT <= SHARED_SETTINGS_MAX &&
+                  SHARED_SETTINGS_MAX * TAG_DIGITS < REPORT_TAGS_BYTES,
+              "all tags fit a report");
+
+void shared_settings_load(struct shared_settings *s, const struct config *config,
+                          const struct tls_context *tls) {
+    s->hashes[CERTIFICATE] = tls != NULL ? tls_context_fingerprint(tls) : 0;
+    for (size_t i = CERTIFICATE + 1; i < SHARED_COUNT; i++)
+        s->hashes[i] =
+            shared[i].hash != NULL ? shared[i].hash(config) : hash_text(config, shared[i].name);
+}
+
+void shared_settings_tags(const struct shared_settings *s, const char *public_key,
+                          char ret[static REPORT_TAGS_BYTES]) {
+    char secret[CRYPTO_KEY_DIGITS + 1];
+    ret[0] = '\0';
+    if (!key_pair_agree(&s->keys, public_key, secret))
+        return;
+    for (size_t i = 0; i < SHARED_COUNT; i++) {
+        uint8_t message[9] = {(uint8_t)i};
+        le_put64(message + 1, s->hashes[i]);
+        crypto_tag(secret, span_of(message, sizeof message), TAG_DIGITS, ret + i * TAG_DIGITS);
+    }
+}
+
+void shared_settings_compare(const struct shared_settings *s, const struct report *standby,
+                             char *ret, size_t bytes) {
+    char own[REPORT_TAGS_BYTES];
+    shared_settings_tags(s, standby->public_key, own);
+    size_t count = strnlen(standby->tags, strlen(own)) / TAG_DIGITS;
+    ret[0] = '\0';
+    for (size_t i = 0; i < count; i++) {
+        size_t n = strlen(ret);
+        if (memcmp(own + i * TAG_DIGITS, standby->tags + i * TAG_DIGITS, TAG_DIGITS) != 0)
+            snprintf(ret + n, bytes - n, "%s%s", n > 0 ? ", " : "", shared[i].name);
+    }
+}

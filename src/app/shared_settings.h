@@ -1,0 +1,29 @@
+/* The settings that must be equal on all nodes, and their comparison through the topic. A standby publishes one
+ * tag per setting, keyed with a secret that only it and the leader can derive, so a reader of the topic cannot test
+ * guesses of a password (docs/decisions/0042-standbys.md). Loop thread. */
+#pragma once
+
+#include "net/crypto.h"
+#include "replica/report.h"
+
+struct config;
+struct tls_context;
+
+#define SHARED_SETTINGS_MAX 32
+
+struct shared_settings {
+    struct key_pair keys;
+    uint64_t hashes[SHARED_SETTINGS_MAX]; /* of the values; they never leave the process */
+};
+
+/* Hashes the current values. `tls` may be NULL. */
+void shared_settings_load(struct shared_settings *s, const struct config *config,
+                          const struct tls_context *tls);
+
+/* Writes the tags for the node with that public key; none if it has no key. */
+void shared_settings_tags(const struct shared_settings *s, const char *public_key,
+                          char ret[static REPORT_TAGS_BYTES]);
+
+/* Writes the names of the settings that differ in a standby's report, separated by commas. */
+void shared_settings_compare(const struct shared_settings *s, const struct report *standby,
+                             char *ret, size_t bytes);

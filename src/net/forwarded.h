@@ -1,0 +1,25 @@
+/* The header in which a standby passes a client's address to the leader. It precedes the client's bytes, and so
+ * any TLS handshake. Its first byte is zero, which starts no HTTP, AMQP or TLS stream. Any thread. */
+#pragma once
+
+#include <stdbool.h>
+
+#define FORWARDED_KEY_DIGITS 32
+#define FORWARDED_ADDRESS_BYTES 56
+
+struct forwarded {
+    char magic[4];
+    char address[FORWARDED_ADDRESS_BYTES]; /* padded with NULs */
+    char tag[32];                          /* authenticates the members above */
+};
+
+void forwarded_init(struct forwarded *h, const char *key, const char *client);
+
+/* Replaces the socket's address in `peer` with the client's. Returns false if the header is not authentic.
+ * A loopback client of another machine keeps that machine's address, so a header never confers the rights of a
+ * local client. */
+bool forwarded_apply(const struct forwarded *h, const char *key,
+                     char peer[static FORWARDED_ADDRESS_BYTES]);
+
+/* For "ADDRESS:PORT", as conn_peer and listener_address format it. */
+bool address_is_loopback(const char *address);

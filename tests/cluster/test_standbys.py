@@ -1,0 +1,209 @@
+"""Standbys and hand-overs: client addresses, the status port, shared settings, and outages of Kafka. One broker is enough."""
+import contextlib
+import http.client
+import json
+import pathlib
+import re
+import signal
+import socket
+import ssl
+import subprocess
+
+import pika
+import pytest
+
+from lib.cluster import LOST, Cluster, wait_until
+from lib.kafka import free_ports
+from lib.server import run
+
+
+@pytest.fixture
+def join(broker, tmp_path):
+    """join(*flags) starts another node and waits until it is ready. The first one is the leader."""
+    cluster = Cluster(tmp_path, broker, tmp_path.name, nodes=0)
+    cluster.init("--segment-bytes", "4M")
+
+    def start(*flags, env=None, tls=None):
+        port, = free_ports(1)
+        node = cluster.new_node("abc"[len(cluster.nodes)], "--status-http", f"127.0.0.1:{port}", *flags)
+        node.status_port, node.tls = port, tls
+        cluster.nodes.append(node.start(env=env))
+        wait_for_role(node, "leader" if len(cluster.nodes) == 1 else "standby")
+        return node
+
+    yield start
+    cluster.stop()
+
+
+def request(node, path, body=None, port=None, token=None, source="127.0.0.1"):
+    """Returns the status (0 without a reply) and the body."""
+    options = {"host": "127.0.0.1", "port": port or node.port, "timeout": 30, "source_address": (source, 0)}
+    connection = http.client.HTTPSConnection(context=node.tls, **options) if node.tls else http.client.HTTPConnection(**options)
+    with contextlib.closing(connection), contextlib.suppress(*LOST):
+        connection.request("GET" if body is None else "POST", path, None if body is None else json.dumps(body),
+                           {"Authorization": f"Bearer {token}"} if token else {})
+        reply = connection.getresponse()
+        text = reply.read().decode()
+        return reply.status, json.loads(text) if text.startswith("{") else text
+    return 0, {}
+
+
+def status(node, path, **options):
+    return request(node, path, port=node.status_port, **options)
+
+
+def wait_for_role(node, role):
+    wait_until(lambda: status(node, "/readyz")[1].get("role") == role, f"{node.name} is ready as {role}")
+
+
+def facts(node, code, **options):
+    return [f["fact"] for f in request(node, "/doctor", **options)[1]["findings"] if f["code"] == code]
+
+
+def hand_over(leader, successor, **options):
+    wait_until(lambda: request(leader, "/cluster/lead", {"node": successor.name}, **options)[0] == 202, "the hand-over starts")
+
+
+def certificate(directory, name="server"):
+    """Returns the server's flags and a context for its clients."""
+    cert, key = directory / f"{name}.crt", directory / f"{name}.key"
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=test", "-addext",
+                    "subjectAltName=IP:127.0.0.1", "-out", cert, "-keyout", key], check=True, capture_output=True)
+    return ["--tls-cert", cert, "--tls-key", key], ssl.create_default_context(cafile=cert)
+
+
+def test_the_leader_sees_client_addresses(join, tmp_path):
+    flags, tls = certificate(tmp_path)
+    leader, standby = join(*flags, tls=tls), join(*flags, tls=tls)
+    for source in "127.0.0.7", "127.0.0.8":
+        assert request(standby, "/queues/q/messages", {"payload": "x"})[0] == 201
+        assert request(standby, "/queues/q/claim", {}, source=source)[0] == 200
+    with pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", standby.amqp_port)) as consumer:
+        consumer.channel().basic_consume("q", print)
+        port = consumer._impl._transport._sock.getsockname()[1]
+        assert {w["address"] for w in request(leader, "/workers")[1]["workers"]} == {"127.0.0.7", "127.0.0.8", f"127.0.0.1:{port}"}
+
+    without_key = b"\0NX\1" + b"127.0.0.9:9".ljust(56, b"\0") + b"0" * 32
+    for node in leader, standby:
+        with socket.create_connection(("127.0.0.1", node.amqp_port), 30) as s, contextlib.suppress(ConnectionResetError):
+            s.sendall(without_key + b"AMQP\0\0\x09\x01")
+            assert s.recv(1) == b""
+
+
+def test_different_settings_are_reported_until_they_are_equal(join, broker, tmp_path):
+    token, settings = "first-secret", tmp_path / "b.conf"
+    flags, tls = certificate(tmp_path)
+    leader = join("--token", token, "--amqp-user", "x:1", "--amqp-user", "y:2", *flags, tls=tls)
+    other, other_tls = certificate(tmp_path, "other")
+    settings.write_text(f"token = second-secret\namqp-user = x:3\nsqs-key = k:b-secret:x\ntls-cert = {other[1]}\ntls-key = {other[3]}\n")
+    standby = join("--config", settings, tls=other_tls)
+    expected = "settings of node b differ from the leader's: tls-cert, token, amqp-user, sqs-key"
+    wait_until(lambda: facts(leader, "D54", token=token) == [expected], "the doctor reports the difference")
+    assert expected in leader.stderr()
+    assert 'nixie_cluster_settings_differ{node="b"} 1' in request(leader, "/metrics", token=token)[1]
+    assert "token" in {n["name"]: n for n in request(leader, "/cluster", token=token)[1]["nodes"]}["b"]["different_settings"]
+    assert [status(standby, "/metrics", token=t)[0] for t in (None, token, "second-secret")] == [401, 401, 200]
+
+    def published():
+        topic = b"".join(f.read_bytes() for f in (broker.brokers[1].data / f"{tmp_path.name}-0").glob("*.log"))
+        assert b"-secret" not in topic
+        return set(re.findall(rb'"tags":"(\w+)"', topic))
+
+    standby.restart()
+    wait_until(lambda: len(published()) == 2, "the same settings give other tags after a restart")
+    wait_until(lambda: facts(leader, "D54", token=token), "the difference is still reported")
+
+    (tmp_path / "token").write_text(token + "\n")  # equal values, written differently
+    settings.write_text(f"token-file = {tmp_path}/token\namqp-user = y:2\namqp-user = x:1\ntls-cert = {flags[1]}\ntls-key = {flags[3]}\n")
+    standby.process.send_signal(signal.SIGHUP)
+    wait_until(lambda: not facts(leader, "D54", token=token), "the finding goes away")
+    standby.tls = tls
+    assert status(standby, "/metrics", token=token)[0] == 200
+
+
+def test_a_missing_listener_is_reported(join):
+    leader = join()
+    join()
+    assert not facts(leader, "D55")
+    leader.amqp = "off"
+    leader.restart()
+    wait_for_role(leader, "standby")
+    wait_until(lambda: facts(leader, "D55") == ["listeners differ: node b has amqp, node a does not"], "the finding")
+
+
+def test_nodes_answer_while_kafka_is_down(join, broker, tmp_path):
+    flags, tls = certificate(tmp_path)
+    leader, standby = join(*flags, tls=tls), join(*flags, tls=tls)
+    assert "nixie_node_leader 0" in status(standby, "/metrics")[1] and "nixie_node_leader 1" in status(leader, "/metrics")[1]
+    assert "nixie_build_info" in request(standby, "/metrics")[1]  # the API port still serves the leader's
+    broker.brokers[1].kill()
+    try:
+        with tls.wrap_socket(leader.connect(), server_hostname="127.0.0.1") as writer:
+            writer.sendall(b'POST /queues/q/messages HTTP/1.1\r\nHost: localhost\r\nContent-Length: 15\r\n\r\n{"payload":"x"}')
+            wait_until(lambda: facts(standby, "D50") and facts(standby, "D52"), "the leader's doctor reports the outage")
+        assert 'nixie_cluster_kafka_failing{kind="connection"} 1' in request(leader, "/metrics")[1]
+        assert any(e["current"] for e in request(leader, "/cluster")[1]["kafka_errors"])
+        wait_until(lambda: status(standby, "/readyz")[0] == 503, "the standby is not ready")
+        assert status(standby, "/healthz")[0] == 200 and not facts(leader, "D25")
+        assert 'nixie_node_kafka_failing{kind="connection"} 1' in status(standby, "/metrics")[1]
+
+        leader.kill()
+        assert "no record of node b" in run("doctor", "--server", f"https://{standby.http}", "--cacert", flags[1]).stdout
+        code, problem = request(standby, "/queues/q/messages", {"payload": "x" * 500000})
+        assert (code, problem["title"]) == (503, "no leader")
+    finally:
+        broker.start()
+    wait_for_role(standby, "leader")
+
+
+def test_a_waiting_client_is_served_by_the_standby_that_takes_over(join):
+    leader, standby = join(), join()
+    leader.kill()
+    assert request(standby, "/queues/q/messages", {"payload": "x"})[0] == 201
+
+
+def test_a_stopping_leader_does_not_wait_for_clients(join):
+    leader, standby = join(), join()
+    wait_until(lambda: [n["incomplete"] for n in request(leader, "/cluster")[1]["nodes"]] == [False, False], "a successor")
+    channel = pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", standby.amqp_port)).channel()
+    channel.queue_declare("jobs", durable=True)
+    channel.basic_publish("", "jobs", b"takes long")
+    next(channel.consume("jobs"))  # this consumer never answers again
+    with leader.connect() as uploader:
+        uploader.sendall(b"POST /queues/q/messages HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\n{")
+        leader.stop()
+    assert re.search(r"hands over to b, with [1-9]\d* connections open", leader.stderr())
+    wait_for_role(standby, "leader")
+    wait_until(lambda: request(standby, "/queues/jobs")[1]["counts"]["pending"] == 1, "the message is requeued")
+
+
+def test_a_former_leader_keeps_its_process_and_its_settings(join, tmp_path):
+    token = tmp_path / "token"
+    token.write_text("secret")
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind(str(tmp_path / "n"))
+        systemd.settimeout(30)
+        a, b = join("--token-file", token, env={"NOTIFY_SOCKET": str(tmp_path / "n")}), join("--token", "secret")
+        name = pathlib.Path(f"/proc/{a.process.pid}/comm").read_text()
+        token.unlink()  # the settings on disk are now invalid
+        for old, new in (a, b), (b, a):
+            hand_over(old, new, token="secret")
+            wait_for_role(old, "standby")
+            wait_for_role(new, "leader")
+        assert [request(a, "/queues", token=t)[0] for t in (None, "secret")] == [401, 200]
+        assert pathlib.Path(f"/proc/{a.process.pid}/comm").read_text() == name
+
+        hand_over(a, b, token="secret")
+        a.stop()  # SIGTERM during a hand-over is not lost
+        states = [systemd.recv(4096)]
+        while b"STOPPING=1" not in states[-1]:
+            states.append(systemd.recv(4096))
+        assert sum(b"READY=1" in state for state in states) >= 2
+
+
+@pytest.mark.parametrize("flags, message", [
+    (["--status-http", "127.0.0.1:0"], "requires --cluster"),
+    (["--status-http", "0.0.0.0:0", "--cluster", "kafka://127.0.0.1:1/t", "--node", "a"], "reachable from other machines")])
+def test_status_port_is_validated(flags, message):
+    done = run("serve", "--check", *flags)
+    assert done.returncode == 2 and message in done.stderr
