@@ -148,8 +148,11 @@ static int run_cluster(struct cli *cli, char **args) {
                    : show(cli->remote);
     if (strcmp(args[0], "init") == 0)
         return cli_usage_error(cli, "init comes first: nixie cluster init URL");
+    if (strcmp(args[0], "leave") == 0)
+        return cli_usage_error(cli, "leave comes first: nixie cluster leave DIR");
     if (strcmp(args[0], "lead") != 0)
-        return cli_usage_error(cli, "%s: must be lead or init", args[0]);
+        return cli_usage_error(cli, "%s: must be lead or init (or leave, on a stopped node)",
+                               args[0]);
     if (args[1] == NULL || args[1][0] == '\0')
         return cli_usage_error(cli, "lead needs the name of a node");
     int code = input_check_text(cli, "the node's name", args[1], LIMIT_QUEUE_NAME);
@@ -159,10 +162,11 @@ static int run_cluster(struct cli *cli, char **args) {
 const struct command cluster_command = {
     .name = "cluster",
     .summary = "List the nodes of a cluster, have another one lead, or begin a cluster",
-    .usage = "[lead NODE | init URL] [options]",
+    .usage = "[lead NODE | init URL | leave DIR] [options]",
     .help =
         "lead waits until NODE leads, for 30 s at most. Until then requests wait, or are refused for a moment.\n"
-        "init makes the topic that the nodes share; nixie cluster init --help says more.\n",
+        "init makes the topic that the nodes share; nixie cluster init --help says more.\n"
+        "leave converts a stopped node into a standalone server; see nixie cluster leave --help.\n",
     .examples = "  nixie cluster\n"
                 "  nixie cluster lead b --reason 'new kernel on a'\n"
                 "  nixie cluster init kafka://b1:9092,b2:9092,b3:9092/nixie\n",
