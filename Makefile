@@ -44,7 +44,7 @@ run: program
 	@scripts/run $(ADDRESS) $(DATA)
 
 test: needs-quick
-	@scripts/test build unit quick contract
+	@scripts/test build unit quick contract docs
 
 test-all: needs-conformance
 	@scripts/test
