@@ -53,8 +53,7 @@ struct problem problem_of(enum err e) {
     case ERR_REDRIVE_LIMIT:
         return problem(409, "redrive limit", "redrive_limit is reached; force overrides it");
     case ERR_TARGET_CYCLE:
-        return problem(409, "targets form a cycle",
-                       "dead letters of the queue would come back to it by the targets of others");
+        return problem(409, "targets form a cycle", "dead letters would come back to this queue");
     case ERR_TARGET_REFUSED:
         return problem(409, "target refused", "the target's allow_from does not name this queue");
     case ERR_EDITED:
@@ -81,6 +80,8 @@ struct problem problem_of(enum err e) {
         return no_room("disk full", "there is no room on the disk for this; nothing has changed");
     case ERR_MEMORY_FULL:
         return no_room("memory full", "memory-max is reached; retry when the backlog is smaller");
+    case ERR_OLD_NODE:
+        return problem(409, "upgrade incomplete", err_text(e));
     case ERR_IO:
     case ERR_CORRUPT:
     case ERR_LOCKED:

@@ -62,6 +62,8 @@ const char *err_text(enum err e) {
         return "the disk is full";
     case ERR_MEMORY_FULL:
         return "the memory limit is reached";
+    case ERR_OLD_NODE:
+        return "every node of the cluster must be upgraded first";
     case ERR_IO:
         return "a file operation failed";
     case ERR_CORRUPT:

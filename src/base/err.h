@@ -36,6 +36,7 @@ enum err {
     /* environment: nothing changed; may pass */
     ERR_DISK_FULL,   /* no room in the log for this kind of work */
     ERR_MEMORY_FULL, /* memory-max is reached: no new messages */
+    ERR_OLD_NODE,    /* a node of the cluster cannot read the record that this needs */
     ERR_IO,          /* a file call failed; errno says why */
 
     /* the log on disk */

@@ -18,6 +18,9 @@
 #define LOG_SEGMENT_BYTES_MIN (256 * 1024)
 #define LOG_RECORD_ALIGN 8
 #define LOG_FORMAT_VERSION 2 /* 1 had no dead letters' table; it was never released */
+/* The newest format of records that this program reads. Format 3 only adds record types and fields, so
+ * segment headers still carry LOG_FORMAT_VERSION. */
+#define LOG_RECORD_FORMAT 3
 
 /* A piece of the log that ends with a whole frame; or with the frame that ends a segment. */
 #define LOG_PIECE_WHOLE 1
@@ -206,6 +209,11 @@ void log_limit(struct log *log, int64_t bytes_max);
 
 /* -- with others (loop thread) ----------------------------------------------------------------- */
 
+/* Sets the newest record format that every node reads. */
+void log_limit_format(struct log *log, unsigned format);
+/* An operation that needs a record type or field of `format` checks this first, and otherwise fails with
+ * ERR_OLD_NODE or does without. Records that only copy existing state need no check. */
+bool log_allows_format(const struct log *log, unsigned format);
 /* They have everything below. */
 void log_confirm(struct log *log, uint64_t position);
 /* Sets the position of the checkpoint, until the copier's `synced` returns a newer one. */

@@ -64,6 +64,7 @@ struct log {
     struct chunk_list filling, taken, recent; /* recent: on disk, the oldest is filled next */
     unsigned recent_count;
     uint64_t end, durable, taken_end;
+    unsigned format_max;   /* of records, in a cluster; 0 = no limit */
     uint64_t confirmed;    /* UINT64_MAX: nobody has to */
     uint64_t kept;         /* the same: where the log would be cut by now */
     uint8_t *frame;        /* the open frame's header, in filling.last */

@@ -58,6 +58,14 @@ uint64_t log_oldest_needed(const struct log *log) {
     return log->drop_count > 0 ? log->drops[0].segment.number : log_oldest(log);
 }
 
+void log_limit_format(struct log *log, unsigned format) {
+    log->format_max = format;
+}
+
+bool log_allows_format(const struct log *log, unsigned format) {
+    return log->format_max == 0 || format <= log->format_max;
+}
+
 void log_checkpointed(struct log *log, uint64_t position) {
     log->kept = log->batch_kept = position;
 }

@@ -12,6 +12,7 @@
 
 #define TURN_BYTES (4 * 1024 * 1024)     /* followed in one turn */
 #define UNSYNCED_MOST (64 * 1024 * 1024) /* then the disk comes first */
+#define RETIRED_MS (3600 * 1000) /* a node that is silent this long no longer limits the format */
 #define SAVE_MS 1000
 #define STALL_MS 4000 /* a full standby without a new checkpoint for this long is stuck */
 #define WARNING_FIRST_MS 5000
@@ -152,6 +153,7 @@ static enum node_event open_directory(struct replica *r) {
 bool replica_open(struct replica *r, const struct log_config *config, struct engine *engine,
                   uint64_t seed, struct log_trouble *trouble) {
     r->engine = engine;
+    r->node.report.format = LOG_RECORD_FORMAT;
     r->unsynced_bytes_max = UNSYNCED_MOST;
     r->reader = (struct log_reader){.ctx = r, .record = read_record};
     r->copier = (struct log_copier){.ctx = r, .piece = on_piece, .synced = on_synced};
@@ -378,6 +380,17 @@ static enum node_event maintain_standby(struct replica *r) {
     return recover_space(r);
 }
 
+static unsigned common_format(const struct replica *r) {
+    const struct node *n = &r->node;
+    unsigned common = LOG_RECORD_FORMAT;
+    for (const struct node_peer *p = n->peers; p < n->peers + NODES_MAX && p->sender != 0; p++) {
+        unsigned format = p->report.format > 0 ? p->report.format : LOG_FORMAT_VERSION;
+        if (format < common && now_ms(r) - p->heard_ms < RETIRED_MS)
+            common = format;
+    }
+    return common;
+}
+
 static enum node_event maintain(struct replica *r) {
     struct node *n = &r->node;
     n->report.position = r->mode == REPLICA_OUTDATED ? r->saved_position : log_durable(r->log);
@@ -415,6 +428,8 @@ enum node_event replica_turn(struct replica *r, struct replica_next *ret) {
     if (r->last_event != NODE_NOTHING)
         return r->last_event;
     enum node_event event = read_some(r, ret);
+    if (r->log != NULL)
+        log_limit_format(r->log, common_format(r));
     if (event == NODE_NOTHING && r->log != NULL)
         event = maintain(r);
     if (event != NODE_NOTHING && event != NODE_WON) {

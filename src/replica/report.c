@@ -8,6 +8,10 @@ static void put_text(struct json_writer *w, const char *name, const char *value)
 }
 
 static void put_optional(struct json_writer *w, const struct report *r) {
+    if (r->format > 0) {
+        json_name(w, "format");
+        json_put_u64(w, r->format);
+    }
     if (r->is_incomplete) {
         json_name(w, "incomplete");
         json_put_bool(w, true);
@@ -59,6 +63,10 @@ static void take_optional(const struct json *v, struct report *r) {
     r->is_incomplete = json_is(incomplete, JSON_BOOL) && json_bool(incomplete);
     if (json_is(epoch, JSON_INTEGER) && json_integer(epoch) > 0)
         r->tags_epoch = (uint64_t)json_integer(epoch);
+    const struct json *format = json_get(v, "format");
+    if (json_is(format, JSON_INTEGER) && json_integer(format) > 0 &&
+        json_integer(format) <= UINT8_MAX)
+        r->format = (uint8_t)json_integer(format);
     (void)take_text(v, "error", r->error, sizeof r->error);
     (void)take_text(v, "relay_key", r->relay_key, sizeof r->relay_key);
     (void)take_text(v, "public_key", r->public_key, sizeof r->public_key);

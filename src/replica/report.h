@@ -15,6 +15,7 @@ struct report {
     bool is_cut_off;   /* clients wait there, and it can't reach the leader */
 
     /* Optional: older nodes neither send nor read these. */
+    uint8_t format;               /* its LOG_RECORD_FORMAT; 0 if it did not report one */
     bool is_incomplete;           /* its log lacks records, so it cannot lead */
     char error[256];              /* its current Kafka error */
     char relay_key[33];           /* net/forwarded.h */

@@ -89,6 +89,7 @@ enum fault fault_of(enum err e) {
         return FAULT_OVER_LIMIT;
     case ERR_DISK_FULL:
     case ERR_MEMORY_FULL:
+    case ERR_OLD_NODE:
         return FAULT_UNAVAILABLE;
     case ERR_INVALID:
     case ERR_TOO_LARGE:
