@@ -201,3 +201,19 @@ groups:
         annotations:
           summary: 'Kafka confirms nothing to the cluster: all requests wait'
           runbook_url: 'docs/runbook.md#nixienothingconfirmed'
+      - alert: NixieKafkaErrors
+        expr: 'max by (job, node) (nixie_cluster_node_kafka_failing) == 1'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'node {{ $labels.node }} has an unresolved Kafka error'
+          runbook_url: 'docs/runbook.md#nixiekafkaerrors'
+      - alert: NixieSettingsDiffer
+        expr: 'max by (job, node) (nixie_cluster_settings_differ) == 1'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'settings of node {{ $labels.node }} differ from those of the leader'
+          runbook_url: 'docs/runbook.md#nixiesettingsdiffer'

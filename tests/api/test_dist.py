@@ -229,6 +229,10 @@ VALUES = {
     "NixieNodeAway": (UP, 30, {**UP, 'nixie_cluster_node_up{job="j",node="b"}': "1+0x9 0+0x5 stale"}, 30),
     "NixieNodeBehind": ({**UP, 'nixie_cluster_behind_bytes{job="j",node="b"}': "9000000000+0x4 0+0x50"}, 20,
                         {**UP, 'nixie_cluster_behind_bytes{job="j",node="b"}': "0+0x9 300000000+0x50"}, 20),
+    "NixieKafkaErrors": ({'nixie_cluster_node_kafka_failing{job="j",node="b"}': "0+0x17 1+0x3"}, 20,
+                         {'nixie_cluster_node_kafka_failing{job="j",node="b"}': "0+0x4 1+0x30"}, 20),
+    "NixieSettingsDiffer": ({'nixie_cluster_settings_differ{job="j",node="b"}': "0+0x17 1+0x3"}, 20,
+                            {'nixie_cluster_settings_differ{job="j",node="b"}': "0+0x4 1+0x30"}, 20),
     "NixieNothingConfirmed": ({'nixie_cluster_confirmed_age_seconds{job="j"}': "0.4+0x20"}, 15,
                               {'nixie_cluster_confirmed_age_seconds{job="j"}': "0.4+0x9 31+60x20"}, 15),
 }

@@ -279,7 +279,7 @@ static bool wait_ms(struct progress *p, int64_t ms) {
 }
 
 /* remote_run, unless it is interrupted before it came to its end: then false. */
-static bool run(struct progress *p, const char *method) {
+static bool run_once(struct progress *p, const char *method) {
     CURLcode result = CURLE_ABORTED_BY_CALLBACK;
     int left = 1, queued;
     remote_prepare(p->r, method, 0);
@@ -297,6 +297,14 @@ static bool run(struct progress *p, const char *method) {
     (void)curl_multi_remove_handle(p->multi, p->r->easy);
     remote_complete(p->r, result);
     return left == 0;
+}
+
+static bool run(struct progress *p, const char *method) {
+    for (unsigned attempt = 1; run_once(p, method); attempt++) {
+        if (!remote_fail_over(p->r, method, attempt))
+            return true;
+    }
+    return false;
 }
 
 int progress_run(struct progress *p, const char *method) {
