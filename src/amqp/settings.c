@@ -140,8 +140,8 @@ static bool set_ack_timeout(struct amqp_settings *t, const char *text, struct tr
 
 static bool set_product(struct amqp_settings *t, const char *text, struct trouble *trouble) {
     t->product = text;
-    return (*text && span_is_utf8(span_str(text))) ||
-           trouble_say(trouble, "must be a name in UTF-8");
+    return (*text && strlen(text) <= LIMIT_AMQP_NAME && span_is_utf8(span_str(text))) ||
+           trouble_say(trouble, "must be a name in UTF-8 of at most %d bytes", LIMIT_AMQP_NAME);
 }
 
 bool amqp_settings_set(void *settings, int id, const char *text, struct trouble *trouble) {

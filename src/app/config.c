@@ -1,5 +1,6 @@
 #include "app/config.h"
 
+#include "app/preflight.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/setting.h"
@@ -309,7 +310,8 @@ static bool set_own(struct config *c, int id, const char *text, struct trouble *
     case SET_SUCCEEDED_MAX_PERCENT:
         return set_number(text, 0, 100, &c->succeeded_percent, t);
     case SET_SEGMENT_BYTES:
-        return value_number(text, true, LOG_SEGMENT_BYTES_MIN, 1 << 30, &c->segment_bytes, t);
+        return value_number(text, true, LOG_SEGMENT_BYTES_MIN, 1 << 30, &c->segment_bytes, t) &&
+               (c->segment_bytes % 8 == 0 || trouble_say(t, "must be a multiple of 8"));
     case SET_PAYLOAD_MAX:
         return set_bytes(text, 1, LIMIT_PAYLOAD_MOST, &c->limits.payload_bytes_max, t);
     case SET_BODY_MAX:
@@ -447,7 +449,7 @@ struct config *config_read(struct fronts *fronts, int argc, char **argv, struct 
     if (ok && c->settings->asks_for_help)
         print_help(c->settings);
     else if (ok)
-        ok = fill(c, fronts, t);
+        ok = fill(c, fronts, t) && preflight_new_log(c, t);
     if (ok)
         return c;
     fronts_free(fronts);
@@ -459,10 +461,11 @@ struct config *config_read(struct fronts *fronts, int argc, char **argv, struct 
 struct config *config_read_again(const struct config *running, struct fronts *fronts, int argc,
                                  char **argv, struct trouble *t) {
     struct config *c = config_new(fronts);
-    bool ok = settings_read(c->settings, argc, argv, t) && fill(c, fronts, t);
+    bool ok = settings_read(c->settings, argc, argv, t) && fill(c, fronts, t) &&
+              preflight_check(c, fronts, t);
     if (ok) {
         settings_keep(c->settings, running->settings);
-        ok = fill(c, fronts, t);
+        ok = fill(c, fronts, t) && preflight_check(c, fronts, t);
     }
     if (ok)
         return c;

@@ -1,5 +1,6 @@
 #include "app/reload.h"
 
+#include "app/preflight.h"
 #include "net/tls.h"
 
 bool reload_open_tls(const struct config *c, struct tls_context **ret_tls, struct trouble *t) {
@@ -19,11 +20,19 @@ void reload_discard(struct reload *r) {
     r->tls = NULL;
 }
 
+/* The certificate in use is accepted even after its expiry, so that other settings can still change. */
+static bool load_certificate(struct reload *r) {
+    return reload_open_tls(r->config, &r->tls, &r->trouble) &&
+           (tls_context_validity(r->tls).not_after ==
+                tls_context_validity(r->running_tls).not_after ||
+            preflight_certificate(r->config, r->tls, &r->trouble));
+}
+
 static void work(struct loop_aside *aside) {
     struct reload *r = (struct reload *)(void *)aside;
     r->tls = NULL;
     r->config = config_read_again(r->running, &r->fronts, r->argc, r->argv, &r->trouble);
-    if (r->config != NULL && !reload_open_tls(r->config, &r->tls, &r->trouble))
+    if (r->config != NULL && !load_certificate(r))
         reload_discard(r);
 }
 
@@ -32,18 +41,20 @@ static void on_done(struct loop_aside *aside) {
     r->is_busy = false;
     if (r->is_asked_again) { /* what was read may be half of what was saved */
         reload_discard(r);
-        reload_begin(r, r->running);
+        reload_begin(r, r->running, r->running_tls);
         return;
     }
     r->done(r);
 }
 
-void reload_begin(struct reload *r, const struct config *running) {
+void reload_begin(struct reload *r, const struct config *running,
+                  const struct tls_context *running_tls) {
     r->is_asked_again = r->is_busy;
     if (r->is_busy)
         return;
     r->is_busy = true;
     r->running = running;
+    r->running_tls = running_tls;
     r->aside = (struct loop_aside){.work = work, .done = on_done};
     loop_aside(r->loop, &r->aside);
 }

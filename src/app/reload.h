@@ -19,13 +19,15 @@ struct reload {
     struct fronts fronts;
     struct tls_context *tls;
     struct trouble trouble;
-    const struct config *running; /* stays as it is until `done` */
+    const struct config *running;          /* stays as it is until `done` */
+    const struct tls_context *running_tls; /* likewise; may be NULL */
     bool is_busy, is_asked_again;
 };
 
 /* False when `t` says what is wrong; *ret_tls is NULL when there is to be none. */
 bool reload_open_tls(const struct config *c, struct tls_context **ret_tls, struct trouble *t);
 /* Begins, or begins once more when it is at it. */
-void reload_begin(struct reload *r, const struct config *running);
+void reload_begin(struct reload *r, const struct config *running,
+                  const struct tls_context *running_tls);
 /* Frees the new ones, which nobody wants. */
 void reload_discard(struct reload *r);

@@ -3,10 +3,12 @@
 #include "base/limits.h"
 #include "base/logging.h"
 #include "engine/memory.h"
+#include "model/doctor_resources.h"
 
 #include <sys/resource.h>
 
 enum {
+    DAY_MS = 86400000,
     OTHER_DESCRIPTORS = 128, /* segments, listeners */
     RECOVERED_PERCENT = 95, /* below 100, so that a server at its limit does not log every second */
 };
@@ -42,6 +44,25 @@ static void watch_memory(struct resource_watch *w, const struct engine *e) {
     }
 }
 
+static void log_finding(void *ctx, const struct finding *f) {
+    (void)ctx;
+    log_warn("%.*s: %.*s", (int)f->fact.n, (const char *)f->fact.p, (int)f->fix.n,
+             (const char *)f->fix.p);
+}
+
+void resources_check_certificate(int64_t expires_at) {
+    doctor_check_certificate(expires_at, clock_now_ms(), log_finding, NULL);
+}
+
+/* Rounding away from zero makes the count change at the first look, once a day, and at the expiry. */
+static void watch_certificate(struct resource_watch *w, int64_t expires_at) {
+    int64_t left_ms = expires_at - clock_now_ms(), days = left_ms / DAY_MS + (left_ms > 0 ? 1 : -1);
+    if (days != w->certificate_days)
+        resources_check_certificate(expires_at);
+    w->certificate_days = days;
+}
+
 void resources_watch(struct resource_watch *w, const struct service *s) {
     watch_memory(w, s->engine);
+    watch_certificate(w, s->certificate_expires_at);
 }

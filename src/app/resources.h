@@ -9,8 +9,12 @@ void resources_limit_memory(struct service *s, int64_t bytes_max);
 /* Raises the limit on file descriptors as far as allowed, and warns if that is too low. */
 void resources_raise_descriptors(unsigned connections);
 
+/* Logs a warning if the certificate expires soon or has expired. expires_at is 0 without TLS. */
+void resources_check_certificate(int64_t expires_at);
+
 struct resource_watch {
     bool is_memory_full;
+    int64_t certificate_days; /* until its expiry, at the last look */
 };
 
 /* Call once a second. */

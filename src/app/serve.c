@@ -14,6 +14,7 @@
 #include "app/cluster.h"
 #include "app/config.h"
 #include "app/fronts.h"
+#include "app/preflight.h"
 #include "app/recover.h"
 #include "app/reload.h"
 #include "app/resources.h"
@@ -290,6 +291,8 @@ static void take_over(struct serve *v) {
     struct service_limits *l = &v->service.limits;
     log_level_set(c->log_level);
     log_format_set(c->log_format);
+    preflight_warn(c);
+    v->service.certificate_expires_at = tls_context_validity(v->tls).not_after;
     v->service.data = c->data;
     v->service.data_bytes_max = c->data_bytes_max;
     v->service.identities = &v->config->identities;
@@ -356,7 +359,7 @@ static void on_hangup(void *ctx, int number) {
     if (v->service.draining)
         return;
     notify_reloading();
-    reload_begin(&v->reload, v->config);
+    reload_begin(&v->reload, v->config, v->tls);
 }
 
 /* -- starting -------------------------------------------------------------------------------- */
@@ -431,17 +434,18 @@ static bool open_tls(struct serve *v) {
     bool ok = reload_open_tls(v->config, &v->tls, &t);
     if (!ok)
         log_error("%s", t.text);
+    else if (!preflight_certificate(v->config, v->tls, &t))
+        log_warn("%s", t.text);
+    v->service.certificate_expires_at = tls_context_validity(v->tls).not_after;
     return ok;
 }
 
 static bool has_large_segments(const struct serve *v) {
-    size_t wanted = v->config->limits.payload_bytes_max, most = log_frame_bytes_max(v->service.log);
-    if (wanted + LIMIT_AROUND_PAYLOAD <= most)
-        return true;
-    log_error("data directory %s: its segments are too small for --payload-max %zu: they keep the "
-              "size that they were made with, and hold payloads of up to %zu bytes",
-              v->config->data, wanted, most - LIMIT_AROUND_PAYLOAD);
-    return false;
+    struct trouble t;
+    bool ok = preflight_payload(v->config, log_frame_bytes_max(v->service.log), &t);
+    if (!ok)
+        log_error("%s", t.text);
+    return ok;
 }
 
 /* All that is there was read: this server goes on with it. */
@@ -624,14 +628,22 @@ static bool run(struct serve *v, bool is_first) {
     return v->is_handing_over && !v->has_failed;
 }
 
+static bool check_settings(struct serve *v, struct trouble *t) {
+    if (!reload_open_tls(v->config, &v->tls, t) || !preflight_certificate(v->config, v->tls, t) ||
+        !preflight_check(v->config, &v->fronts, t))
+        return false;
+    preflight_warn(v->config);
+    resources_check_certificate(tls_context_validity(v->tls).not_after);
+    config_print(v->config);
+    return true;
+}
+
 /* --help, or --check: there is nothing to start. */
 static int answer(struct serve *v) {
     struct trouble t;
-    bool ok = v->config->settings->asks_for_help || reload_open_tls(v->config, &v->tls, &t);
+    bool ok = v->config->settings->asks_for_help || check_settings(v, &t);
     if (!ok)
         fprintf(stderr, "nixie serve: %s\n", t.text);
-    else if (!v->config->settings->asks_for_help)
-        config_print(v->config);
     tls_context_free(v->tls);
     fronts_free(&v->fronts);
     config_free(v->config);

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 enum { MESSAGE_SIZE = 2048, EXIT_FATAL = 70 };
@@ -24,9 +25,9 @@ static const char *const names[] = {
 static atomic_int level_max = LOG_LEVEL_INFO;
 
 int log_format_parse(const char *name) {
-    return strcmp(name, "text") == 0   ? LOG_FORMAT_TEXT
-           : strcmp(name, "json") == 0 ? LOG_FORMAT_JSON
-                                       : -1;
+    return strcasecmp(name, "text") == 0   ? LOG_FORMAT_TEXT
+           : strcasecmp(name, "json") == 0 ? LOG_FORMAT_JSON
+                                           : -1;
 }
 
 void log_level_set(enum log_level level) {
@@ -35,7 +36,7 @@ void log_level_set(enum log_level level) {
 
 int log_level_parse(const char *name) {
     for (int i = 0; i <= LOG_LEVEL_DEBUG; i++) {
-        if (strcmp(name, names[i]) == 0)
+        if (strcasecmp(name, names[i]) == 0)
             return i;
     }
     return -1;

@@ -17,11 +17,15 @@ static bool fail(struct settings_file *f, const char *trouble) {
     return false;
 }
 
+/* A line ends with LF, CRLF or CR. */
 static struct span take_line(struct settings_file *f) {
-    const uint8_t *end = f->rest.n > 0 ? memchr(f->rest.p, '\n', f->rest.n) : NULL;
-    size_t n = end != NULL ? (size_t)(end - f->rest.p) : f->rest.n;
-    struct span line = span_of(f->rest.p, n);
-    n += end != NULL;
+    const uint8_t *p = f->rest.p;
+    size_t n = 0;
+    while (n < f->rest.n && p[n] != '\n' && p[n] != '\r')
+        n++;
+    struct span line = span_of(p, n);
+    n += n < f->rest.n && p[n] == '\r';
+    n += n < f->rest.n && p[n] == '\n';
     f->rest = span_of(f->rest.p + n, f->rest.n - n);
     f->line++;
     return encoding_trim(line);

@@ -134,6 +134,8 @@ struct listener_config {
 /* Listens; on failure NULL and a message in `error`. */
 struct listener *listener_new(struct loop *l, const struct listener_config *config, char *error,
                               size_t error_bytes);
+/* True when `host` is an address of this machine; probes with a free port. Any thread. */
+bool listener_can_bind(const char *host, char *error, size_t error_bytes);
 /* "127.0.0.1:8072" as bound. */
 const char *listener_address(const struct listener *l);
 /* For connections that come from now on; NULL: they are plain. */

@@ -299,6 +299,13 @@ static int listen_on(const struct listener_config *config, char *error, size_t e
     return fd;
 }
 
+bool listener_can_bind(const char *host, char *error, size_t error_bytes) {
+    int fd = listen_on(&(struct listener_config){.host = host, .port = "0"}, error, error_bytes);
+    if (fd >= 0)
+        close(fd);
+    return fd >= 0;
+}
+
 struct listener *listener_new(struct loop *loop, const struct listener_config *config, char *error,
                               size_t error_bytes) {
     int fd = listen_on(config, error, error_bytes);

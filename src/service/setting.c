@@ -19,23 +19,34 @@ bool trouble_say(struct trouble *t, const char *format, ...) {
     return false;
 }
 
+/* The power of two for K, M, G or T, also spelled like GB, Gi or GiB; -1 for any other text. */
+static int unit_shift(const char *unit) {
+    static const char letters[] = "KMGT";
+    const char *at = *unit != '\0' ? strchr(letters, toupper((unsigned char)*unit++)) : NULL;
+    unit += *unit == 'i';
+    unit += *unit == 'B' || *unit == 'b';
+    return at != NULL && *unit == '\0' ? 10 * (int)(at - letters + 1) : -1;
+}
+
+/* At most two decimals: in 1.000M the point could be a thousands separator. */
 static bool read_number(const char *text, bool units, int64_t low, int64_t high, int64_t *ret) {
     char *end;
     errno = 0;
     long long v = strtoll(text, &end, 10);
-    int shift = 0;
-    if (units && *end) {
-        static const char letters[] = "KMGT";
-        const char *at = strchr(letters, toupper((unsigned char)*end));
-        if (!at)
-            return false;
-        shift = 10 * (int)(at - letters + 1);
-        end++;
-    }
-    if (end == text || *end || errno || v < 0 || v > high >> shift)
+    if (end == text || errno || strchr(text, '-') != NULL || (*end && !units))
         return false;
-    *ret = (int64_t)v << shift;
-    return *ret >= low;
+    int64_t hundredths = 0;
+    bool has_unit = *end != '\0';
+    if (*end == '.') {
+        end++;
+        for (int64_t weight = 10; weight > 0 && isdigit((unsigned char)*end); weight /= 10)
+            hundredths += weight * (*end++ - '0');
+    }
+    int shift = has_unit ? unit_shift(end + (*end == ' ')) : 0;
+    if (shift < 0 || v > high >> shift)
+        return false;
+    *ret = ((int64_t)v << shift) + (hundredths << shift) / 100;
+    return *ret >= low && *ret <= high;
 }
 
 bool value_number(const char *text, bool units, int64_t low, int64_t high, int64_t *ret,
