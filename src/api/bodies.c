@@ -29,7 +29,7 @@ size_t content_bytes_max(size_t body_bytes_max) {
 
 static void read_payload(struct content *c, const struct fields *f, struct buf *bytes) {
     const struct json *text = json_get(f->object, "payload");
-    const struct json *base64 = json_get(f->object, "payload_base64");
+    const struct json *base64 = field_get(f, "payload_base64");
     if (base64 != NULL && json_is(text, JSON_NULL))
         text = NULL; /* as a message object has it */
     if (text == NULL && base64 == NULL) {
@@ -42,7 +42,11 @@ static void read_payload(struct content *c, const struct fields *f, struct buf *
         return;
     }
     if (text != NULL) {
-        c->payload = field_string(f, "payload", SIZE_MAX);
+        if (json_is(text, JSON_STRING))
+            c->payload = json_string(text);
+        else
+            field_error_add(f->errors, f->prefix, "payload", "wrong_type", "must be a string%s",
+                            json_count(text) > 0 ? ": serialize the JSON document first" : "");
         return;
     }
     struct span encoded = field_string(f, "payload_base64", SIZE_MAX);
@@ -60,7 +64,7 @@ static void read_payload(struct content *c, const struct fields *f, struct buf *
 
 static void read_headers(struct content *c, const struct fields *f, size_t bytes_max,
                          struct buf *bytes) {
-    const struct json *headers = json_get(f->object, "headers");
+    const struct json *headers = field_get(f, "headers");
     if (headers == NULL)
         return;
     if (!json_is(headers, JSON_OBJECT)) {
@@ -118,7 +122,7 @@ void enqueue_body_release(struct enqueue_body *b) {
 }
 
 static struct span read_idempotency_key(const struct fields *f, struct span header_key) {
-    if (json_get(f->object, "idempotency_key") == NULL) {
+    if (field_get(f, "idempotency_key") == NULL) {
         if (header_key.p != NULL && (header_key.n == 0 || header_key.n > LIMIT_IDEMPOTENCY_KEY))
             field_error_add(f->errors, "", "Idempotency-Key",
                             header_key.n == 0 ? "out_of_range" : "too_long",
@@ -188,7 +192,7 @@ static enum body_verdict read_batch(struct enqueue_body *b, const struct json *v
             field_error_add(errors, "", prefix, "wrong_type", "must be an object");
             continue;
         }
-        struct fields f = {.object = item, .prefix = prefix, .errors = errors};
+        struct fields f = {.object = item, .prefix = prefix, .errors = errors, .is_lenient = true};
         read_item(b, i, &f, span_of(NULL, 0));
         if (content_is_too_large(&b->contents[i], prefix, limits->payload_bytes_max, errors))
             return BODY_TOO_LARGE;
@@ -212,7 +216,7 @@ enum body_verdict enqueue_body_read(struct enqueue_body *b, const struct json *v
             return BODY_INVALID;
         }
         b->count = 1;
-        struct fields f = {.object = v, .prefix = "", .errors = errors};
+        struct fields f = {.object = v, .prefix = "", .errors = errors, .is_lenient = true};
         read_item(b, 0, &f, limits->header_key);
         if (content_is_too_large(&b->contents[0], "", limits->payload_bytes_max, errors))
             return BODY_TOO_LARGE;
@@ -229,7 +233,7 @@ void claim_body_read(struct claim_body *b, const struct json *v, const char *pre
                      struct field_errors *errors) {
     static const char *const names[] = {"lease_seconds", "count",          "wait_seconds",
                                         "worker",        "worker_version", NULL};
-    const struct fields f = {.object = v, .prefix = prefix, .errors = errors};
+    const struct fields f = {.object = v, .prefix = prefix, .errors = errors, .is_lenient = true};
     *b = (struct claim_body){
         .claim =
             {
@@ -239,7 +243,7 @@ void claim_body_read(struct claim_body *b, const struct json *v, const char *pre
                 .worker = field_string(&f, "worker", LIMIT_WORKER),
                 .worker_version = field_string(&f, "worker_version", LIMIT_WORKER),
             },
-        .has_count = json_get(v, "count") != NULL,
+        .has_count = field_get(&f, "count") != NULL,
         .wait_ms = 1000 * field_int(&f, "wait_seconds", 0, LIMIT_WAIT_SECONDS, 0),
     };
     fields_known(&f, names);
@@ -312,7 +316,7 @@ static struct settle read_settle(const struct fields *f, enum settle_action acti
 
 void settle_verb_read(struct settle *s, enum settle_action action, uint64_t id,
                       const struct json *v, struct field_errors *errors) {
-    const struct fields f = {.object = v, .prefix = "", .errors = errors};
+    const struct fields f = {.object = v, .prefix = "", .errors = errors, .is_lenient = true};
     *s = read_settle(&f, action, id, false);
     check_object(v, true, "body", errors);
 }
@@ -334,12 +338,12 @@ static void read_settle_item(struct settle *s, size_t i, const struct json *v,
         return;
     }
 
-    const struct fields f = {.object = v, .prefix = prefix, .errors = errors};
-    if (json_get(v, "id") == NULL)
+    const struct fields f = {.object = v, .prefix = prefix, .errors = errors, .is_lenient = true};
+    if (field_get(&f, "id") == NULL)
         field_error_add(errors, prefix, "id", "required", "is required");
     uint64_t id = (uint64_t)field_int(&f, "id", 1, (int64_t)LIMIT_ID, 1);
     int action = field_choice(&f, "action", actions, -1);
-    if (json_get(v, "action") == NULL)
+    if (field_get(&f, "action") == NULL)
         field_error_add(errors, prefix, "action", "required", "is required");
     if (action >= 0)
         *s = read_settle(&f, (enum settle_action)action, id, true);
@@ -351,7 +355,7 @@ void settle_body_read(struct settle_body *b, const struct json *v, struct field_
     b->has_claim = false;
     if (!check_object(v, false, "body", errors))
         return;
-    const struct fields f = {.object = v, .prefix = "", .errors = errors};
+    const struct fields f = {.object = v, .prefix = "", .errors = errors, .is_lenient = true};
     fields_known(&f, names);
 
     const struct json *items = json_get(v, "items");
@@ -368,7 +372,7 @@ void settle_body_read(struct settle_body *b, const struct json *v, struct field_
             read_settle_item(&b->items[i], i, json_at(items, i), errors);
     }
 
-    const struct json *claim = json_get(v, "claim");
+    const struct json *claim = field_get(&f, "claim");
     b->has_claim = claim != NULL;
     if (b->has_claim && check_object(claim, false, "claim", errors))
         claim_body_read(&b->claim, claim, "claim.", errors);

@@ -50,7 +50,8 @@ bool call_body(struct call *c, bool is_required, struct json **ret_json) {
         return false;
     }
     struct json_error error;
-    struct json *json = c->reading != NULL ? take_read(c, &error) : json_parse(body, &error);
+    struct json *json =
+        c->reading != NULL ? take_read(c, &error) : reading_parse(c->request, &error);
     if (json == NULL) {
         reply_problem(&c->reply, 400, error.is_json ? "unsupported JSON" : "malformed JSON",
                       "line %d, column %d: %s", error.line, error.column, error.text);

@@ -61,11 +61,6 @@ static bool admits(void *user, const struct request *r, struct reply *reply) {
     return false;
 }
 
-static bool is_from_consumer(const struct request *r) {
-    const struct route *route = route_find(r->method, r->path).route;
-    return route != NULL && (route->handle == handle_settle || route->handle == handle_fail);
-}
-
 /* -- replies --------------------------------------------------------------------------------- */
 
 /* True when the reply can be given to the server: it is whole, and held back until what it says is on
@@ -167,7 +162,7 @@ const struct http_handler api_handler = {
     .closed = closed,
     .is_ready = is_ready,
     .admits = admits,
-    .is_from_consumer = is_from_consumer,
+    .is_from_consumer = route_reports_failures,
     .handle = handle,
     .refuse = refuse,
     .now = now,

@@ -42,12 +42,19 @@ static bool is_too_much(struct span text) {
     return n > most;
 }
 
+struct json *reading_parse(const struct request *request, struct json_error *ret_error) {
+    struct json *json = json_parse(request->body, ret_error);
+    return json == NULL && route_reports_failures(request)
+               ? json_parse_lossy(request->body, ret_error)
+               : json;
+}
+
 static void read_body(struct loop_aside *a) {
     struct reading *r = (struct reading *)a;
     r->is_too_much = is_too_much(r->kept.request.body);
     if (r->is_too_much)
         return;
-    r->json = json_parse(r->kept.request.body, &r->error);
+    r->json = reading_parse(&r->kept.request, &r->error);
     if (r->is_enqueue && r->json != NULL)
         r->verdict = enqueue_body_read(&r->enqueue, r->json, &r->limits, &r->errors);
 }

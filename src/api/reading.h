@@ -30,3 +30,7 @@ bool reading_begin(struct api *api, struct connection *k, const struct request *
 /* `done` is called once more, in another turn. */
 void reading_come_again(struct reading *r);
 void reading_free(struct reading *r);
+
+/* Parses a request's body. Broken characters in a failure report are replaced, because refusing the report
+ * would lose it. Any thread. */
+struct json *reading_parse(const struct request *request, struct json_error *ret_error);

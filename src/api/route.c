@@ -139,3 +139,8 @@ struct match route_find(enum method method, struct span path) {
     }
     return m;
 }
+
+bool route_reports_failures(const struct request *r) {
+    const struct route *route = route_find(r->method, r->path).route;
+    return route != NULL && (route->handle == handle_settle || route->handle == handle_fail);
+}

@@ -30,3 +30,6 @@ struct match {
 
 /* HEAD finds the route of GET. */
 struct match route_find(enum method method, struct span path);
+
+/* True for the routes on which workers report failures. */
+bool route_reports_failures(const struct request *r);

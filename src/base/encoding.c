@@ -60,3 +60,15 @@ void encoding_narrow(struct span utf16, struct buf *out) {
     if (high != 0 || utf16.n % 2 != 0)
         add_utf8(0xfffd, out);
 }
+
+void encoding_repair(struct span text, struct buf *out) {
+    for (size_t i = 0, n; i < text.n; i += n) {
+        n = text.p[i] < 0xc0 ? 1 : text.p[i] < 0xe0 ? 2 : text.p[i] < 0xf0 ? 3 : 4;
+        if (n <= text.n - i && span_is_utf8(span_of(text.p + i, n))) {
+            buf_add(out, text.p + i, n);
+        } else {
+            add_utf8(0xfffd, out);
+            n = 1;
+        }
+    }
+}

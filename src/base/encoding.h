@@ -15,3 +15,6 @@ struct span encoding_trim(struct span s);
 
 /* Appends a text in UTF-16, with its mark or without, as UTF-8. Half a surrogate pair becomes U+FFFD. */
 void encoding_narrow(struct span utf16, struct buf *out);
+
+/* Appends a text, with U+FFFD for each byte that is not part of a UTF-8 character. */
+void encoding_repair(struct span text, struct buf *out);

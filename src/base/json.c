@@ -12,6 +12,7 @@
  * J4 No name holds a NUL; no two names of an object are equal, unless the text is foreign. */
 #include "base/json.h"
 
+#include "base/encoding.h"
 #include "base/hash.h"
 #include "base/json_text.h"
 #include "base/mem.h"
@@ -57,6 +58,8 @@ struct document {
     char strings[];
 };
 
+enum mode { MODE_STRICT, MODE_LOSSY, MODE_FOREIGN };
+
 struct reader {
     const uint8_t *begin, *at, *end;
     struct document *document;
@@ -65,7 +68,7 @@ struct reader {
     size_t pile_n, pile_cap;
     struct json first[PILE_FIRST];
     unsigned depth;
-    bool is_foreign;
+    enum mode mode;
     struct json_error *error;
 };
 
@@ -192,7 +195,7 @@ static bool push_real(struct reader *r, const uint8_t *start) {
     size_t n = (size_t)(r->at - start);
     memcpy(text, start, n);
     text[n] = '\0';
-    if (!r->is_foreign && !isfinite(strtod(text, NULL)))
+    if (r->mode != MODE_FOREIGN && !isfinite(strtod(text, NULL)))
         return REFUSE_AT(r, start, "a number that is too large");
     r->strings_end += n + 1;
     pile_push(r, (struct json){.kind = JSON_REAL, .n = (uint32_t)n, .text = text});
@@ -278,7 +281,7 @@ static char *put_utf8(char *p, uint32_t c) {
 }
 
 /* After "\u". Outside the first plane a character is written as two surrogates; one alone is none,
- * and in a foreign text the replacement character. */
+ * and outside strict mode the replacement character. */
 static bool read_unicode(struct reader *r) {
     const uint8_t *start = r->at - 2;
     uint32_t c;
@@ -295,7 +298,7 @@ static bool read_unicode(struct reader *r) {
         }
         if (low >= 0xdc00 && low <= 0xdfff) {
             c = 0x10000 + ((c - 0xd800) << 10) + (low - 0xdc00);
-        } else if (r->is_foreign) {
+        } else if (r->mode != MODE_STRICT) {
             c = 0xfffd;
             r->at = after;
         } else {
@@ -453,7 +456,7 @@ static bool read_object(struct reader *r) {
             return fail_expected(r, "',' or '}'");
     }
     const struct json *twice =
-        r->is_foreign ? NULL : find_double(r->pile + start, (r->pile_n - start) / 2);
+        r->mode == MODE_FOREIGN ? NULL : find_double(r->pile + start, (r->pile_n - start) / 2);
     if (twice != NULL) {
         struct span name = span_cut_utf8(span_of(twice->text, twice->n), NAME_QUOTED_BYTES);
         return REFUSE_AT(r, r->at, "two members named '%.*s' in the object that ends here",
@@ -499,7 +502,7 @@ static bool read_value(struct reader *r) {
     }
 }
 
-static struct json *parse(struct span text, bool is_foreign, struct json_error *ret_error) {
+static struct json *parse(struct span text, enum mode mode, struct json_error *ret_error) {
     const uint8_t *begin = text.n > 0 ? text.p : (const uint8_t *)"";
     if (text.n >= UINT32_MAX) {
         *ret_error = (struct json_error){.line = 1, .column = 1, .text = "the text is too long"};
@@ -517,10 +520,10 @@ static struct json *parse(struct span text, bool is_foreign, struct json_error *
     r.pile_n = 0;
     r.pile_cap = PILE_FIRST;
     r.depth = 0;
-    r.is_foreign = is_foreign;
+    r.mode = mode;
     r.error = ret_error;
     ret_error->is_json = false;
-    if (is_foreign)
+    if (mode == MODE_FOREIGN)
         r.at += json_mark_bytes(text);
 
     bool is_good = read_value(&r);
@@ -543,11 +546,23 @@ static struct json *parse(struct span text, bool is_foreign, struct json_error *
 }
 
 struct json *json_parse(struct span text, struct json_error *ret_error) {
-    return parse(text, false, ret_error);
+    return parse(text, MODE_STRICT, ret_error);
 }
 
 struct json *json_parse_foreign(struct span text, struct json_error *ret_error) {
-    return parse(text, true, ret_error);
+    return parse(text, MODE_FOREIGN, ret_error);
+}
+
+struct json *json_parse_lossy(struct span text, struct json_error *ret_error) {
+    struct json *root = parse(text, MODE_LOSSY, ret_error);
+    if (root != NULL || span_is_utf8(text))
+        return root;
+    struct buf repaired;
+    buf_init(&repaired, 3 * text.n);
+    encoding_repair(text, &repaired);
+    root = parse(buf_span(&repaired), MODE_LOSSY, ret_error);
+    buf_release(&repaired);
+    return root;
 }
 
 size_t json_mark_bytes(struct span text) {

@@ -33,6 +33,8 @@ struct json *json_parse(struct span text, struct json_error *ret_error);
  * Numbers may be of any size, of members of one name the last counts, half a surrogate pair is U+FFFD,
  * and a byte order mark may stand before the text. */
 struct json *json_parse_foreign(struct span text, struct json_error *ret_error);
+/* Like json_parse, but invalid UTF-8 and unpaired surrogates become U+FFFD. */
+struct json *json_parse_lossy(struct span text, struct json_error *ret_error);
 size_t json_mark_bytes(struct span text); /* of the byte order mark at its front: 3, or 0 */
 void json_free(struct json *root);        /* NULL is fine */
 

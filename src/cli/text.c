@@ -145,17 +145,6 @@ void text_add_json(struct span json, bool is_indented, unsigned margin, struct b
     }
 }
 
-void text_add_utf8(struct span s, struct buf *out) {
-    for (size_t i = 0; i < s.n;) {
-        struct character c = character_at(s, i);
-        if (c.is_utf8)
-            buf_add(out, s.p + i, c.n);
-        else
-            buf_add_str(out, "\xef\xbf\xbd");
-        i += c.n;
-    }
-}
-
 void text_add_segment(const char *s, struct buf *out) {
     struct span text = span_str(s);
     if (*s == '.') {

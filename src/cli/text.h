@@ -27,9 +27,6 @@ void text_add_clipped(struct span s, size_t columns, struct buf *out);
  * indented by `margin`. */
 void text_add_json(struct span json, bool is_indented, unsigned margin, struct buf *out);
 
-/* Appends s as UTF-8: what is not well-formed becomes U+FFFD. */
-void text_add_utf8(struct span s, struct buf *out);
-
 /* Appends s percent-encoded as one segment of a path, never "." or "..". */
 void text_add_segment(const char *s, struct buf *out);
 

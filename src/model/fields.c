@@ -2,6 +2,7 @@
 
 #include <assert.h>
 #include <inttypes.h>
+#include <math.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -53,6 +54,17 @@ void field_error_add_at(struct field_errors *e, const char *field, const char *c
 
 /* -- members --------------------------------------------------------------------------------- */
 
+const struct json *field_get(const struct fields *f, const char *name) {
+    const struct json *v = json_get(f->object, name);
+    return v != NULL && f->is_lenient && json_is(v, JSON_NULL) ? NULL : v;
+}
+
+/* Below 2^53, a double holds every whole number exactly. */
+static bool is_whole_real(const struct json *v) {
+    return json_is(v, JSON_REAL) && fabs(json_number(v)) < 0x1p53 &&
+           json_number(v) == floor(json_number(v));
+}
+
 /* What a message adds when a number, or true and false, stand in quotes. */
 static const char *hint_at_quotes(const struct json *v) {
     struct json_error ignored;
@@ -66,8 +78,8 @@ static const char *hint_at_quotes(const struct json *v) {
 static int64_t read_int(const struct fields *f, const char *name, const struct json *v, int64_t low,
                         int64_t high, int64_t fallback) {
     const char *code = "wrong_type";
-    if (json_is(v, JSON_INTEGER)) {
-        int64_t value = json_integer(v);
+    if (json_is(v, JSON_INTEGER) || (f->is_lenient && is_whole_real(v))) {
+        int64_t value = json_is(v, JSON_INTEGER) ? json_integer(v) : (int64_t)json_number(v);
         if (value >= low && value <= high)
             return value;
         code = "out_of_range";
@@ -80,20 +92,20 @@ static int64_t read_int(const struct fields *f, const char *name, const struct j
 
 int64_t field_int(const struct fields *f, const char *name, int64_t low, int64_t high,
                   int64_t fallback) {
-    const struct json *v = json_get(f->object, name);
+    const struct json *v = field_get(f, name);
     return v == NULL ? fallback : read_int(f, name, v, low, high, fallback);
 }
 
 int64_t field_int_or_null(const struct fields *f, const char *name, int64_t low, int64_t high,
                           int64_t fallback) {
-    const struct json *v = json_get(f->object, name);
+    const struct json *v = field_get(f, name);
     return v == NULL || json_is(v, JSON_NULL) ? fallback
                                               : read_int(f, name, v, low, high, fallback);
 }
 
 double field_number(const struct fields *f, const char *name, double low, double high,
                     double fallback) {
-    const struct json *v = json_get(f->object, name);
+    const struct json *v = field_get(f, name);
     if (v == NULL)
         return fallback;
 
@@ -110,7 +122,7 @@ double field_number(const struct fields *f, const char *name, double low, double
 }
 
 bool field_bool(const struct fields *f, const char *name, bool fallback) {
-    const struct json *v = json_get(f->object, name);
+    const struct json *v = field_get(f, name);
     if (v == NULL)
         return fallback;
     if (json_is(v, JSON_BOOL))
@@ -121,7 +133,7 @@ bool field_bool(const struct fields *f, const char *name, bool fallback) {
 }
 
 struct span field_string(const struct fields *f, const char *name, size_t most) {
-    const struct json *v = json_get(f->object, name);
+    const struct json *v = field_get(f, name);
     if (v == NULL)
         return span_of(NULL, 0);
     if (!json_is(v, JSON_STRING)) {
@@ -137,7 +149,7 @@ struct span field_string(const struct fields *f, const char *name, size_t most) 
 
 int field_choice(const struct fields *f, const char *name, const char *const names[],
                  int fallback) {
-    const struct json *v = json_get(f->object, name);
+    const struct json *v = field_get(f, name);
     if (v == NULL)
         return fallback;
     if (json_is(v, JSON_STRING)) {

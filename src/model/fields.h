@@ -38,7 +38,11 @@ struct fields {
     const struct json *object;
     const char *prefix;
     struct field_errors *errors;
+    bool is_lenient; /* null counts as absent, and 60.0 as a whole number */
 };
+
+/* The member, or NULL when it is absent. */
+const struct json *field_get(const struct fields *f, const char *name);
 
 /* Each gives `fallback` when the member is absent (or null, where null_is_absent); on a wrong type
  * or range an error is added and the fallback given. */

@@ -2,6 +2,7 @@
  * level of the tree is a run of them. */
 #include "sqs/form.h"
 
+#include "base/encoding.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "http/query.h"
@@ -106,18 +107,7 @@ static void put_text(struct json_writer *w, struct span text) {
     }
     struct buf mended;
     buf_init(&mended, 3 * text.n);
-    while (text.n > 0) {
-        size_t n = 1;
-        while (n < 4 && n < text.n && !span_is_utf8(span_of(text.p, n)))
-            n++;
-        bool is_good = span_is_utf8(span_of(text.p, n));
-        if (is_good)
-            buf_add(&mended, text.p, n);
-        else
-            buf_add_str(&mended, "\xef\xbf\xbd");
-        n = is_good ? n : 1;
-        text = span_of(text.p + n, text.n - n);
-    }
+    encoding_repair(text, &mended);
     json_put_string(w, buf_span(&mended));
     buf_release(&mended);
 }

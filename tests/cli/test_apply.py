@@ -263,3 +263,10 @@ def test_a_server_of_odd_words(fake, write):
     assert done.returncode == 0 and "\x1b" not in done.stdout
     assert all(json.loads(line) for line in f.cli.run("apply", "-f", write({"a": None}), "--dry-run").stdout.splitlines())
     assert "\x1b" not in f.cli.run("dump").stdout
+
+
+def test_durations_may_have_units(own, write):
+    text = "queues:\n  a: {owner: 5m, lease_seconds: 5m, backoff: {kind: list, list_seconds: [9, 1h30m]}}"
+    own.ok("apply", "-f", write(text), "--yes")
+    p = policy(own, "a")
+    assert (p["owner"], p["lease_seconds"], p["backoff"]["list_seconds"]) == ("5m", 300, [9, 5400])

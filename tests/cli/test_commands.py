@@ -424,3 +424,9 @@ def test_full_disk_under_standard_output(cli):
     with open("/dev/full", "wb") as full:
         done = subprocess.run([NIXIE, "ls", cli.queue], env=environment(cli.env), stdout=full, stderr=subprocess.PIPE, text=True)
     assert done.returncode == 1 and "No space left" in done.stderr
+
+
+def test_fail_replaces_invalid_utf8(cli):
+    cli.ok("enqueue", cli.queue, "x")
+    claimed, = cli.ok("claim", cli.queue)
+    assert cli.ok("fail", cli.queue, str(claimed["id"]), "--error", "caf\udce9")[0]["last_error"] == "caf\ufffd"

@@ -374,6 +374,11 @@ def test_a_file_that_went_through_windows(file, cli):
     cli.ok("import", file, "--dry-run")
 
 
+def test_blank_lines_at_the_end_are_ignored(file, cli):
+    file.write_bytes(file.read_bytes() + b"\n \r\n")
+    assert cli.ok("import", file, "--yes")[0]["known"] == 5
+
+
 def test_a_last_newline_is_not_missed(file, cli):
     file.write_bytes(file.read_bytes()[:-1])
     assert cli.ok("import", file, "--yes")[0]["known"] == 5

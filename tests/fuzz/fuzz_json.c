@@ -37,6 +37,13 @@ static void json_survives(struct span text) {
     buf_release(&second);
 }
 
+static void lossy_yields_utf8(struct span text) {
+    struct json_error error;
+    struct json *root = json_parse_lossy(text, &error);
+    assert(!json_is(root, JSON_STRING) || span_is_utf8(json_string(root)));
+    json_free(root);
+}
+
 static void base64_survives(struct span text) {
     struct buf bytes, again;
     buf_init(&bytes, text.n + 4);
@@ -52,6 +59,7 @@ static void base64_survives(struct span text) {
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct span text = span_of(data, size);
     json_survives(text);
+    lossy_yields_utf8(text);
     base64_survives(text);
     struct span cut = span_cut_utf8(text, size / 2);
     assert(!span_is_utf8(text) || span_is_utf8(cut));

@@ -1,4 +1,5 @@
 /* nixie succeed, fail, release, extend and replay. */
+#include "base/encoding.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"
 #include "cli/shared/verb.h"
@@ -21,6 +22,18 @@ static struct {
 } given = {
     .retry_after_s = OPTION_NOT_GIVEN, .delay_s = OPTION_NOT_GIVEN, .lease_s = OPTION_NOT_GIVEN};
 
+/* Error texts are often cut from another program's output, so they may be invalid UTF-8. */
+static void put_repaired(struct json_writer *w, const char *name, const char *text) {
+    if (text == NULL)
+        return;
+    struct buf repaired;
+    buf_init(&repaired, SIZE_MAX);
+    encoding_repair(span_str(text), &repaired);
+    buf_add_byte(&repaired, 0);
+    body_put_text(w, name, (const char *)repaired.p);
+    buf_release(&repaired);
+}
+
 static void write_settle(struct remote *r, const struct input_id *id) {
     struct span lease = given.lease != NULL ? span_str(given.lease) : id->lease;
     struct json_writer w;
@@ -31,9 +44,9 @@ static void write_settle(struct remote *r, const struct input_id *id) {
         json_name(&w, "lease");
         json_put_string(&w, lease);
     }
-    body_put_text(&w, "error", given.error);
-    body_put_text(&w, "error_class", given.error_class);
-    body_put_text(&w, "detail", given.detail);
+    put_repaired(&w, "error", given.error);
+    put_repaired(&w, "error_class", given.error_class);
+    put_repaired(&w, "detail", given.detail);
     body_put_flag(&w, "permanent", given.is_permanent);
     body_put_flag(&w, "force", given.is_forced);
     body_put_flag(&w, "clear_deaths", given.clears_deaths);
@@ -83,18 +96,15 @@ static const struct option_spec fail_options[] = {
      .letter = 'e',
      .value = "TEXT",
      .text = &given.error,
-     .max = INT64_MAX,
      .help = "what went wrong, in words"},
     {.name = "class",
      .letter = 'c',
      .value = "NAME",
      .text = &given.error_class,
-     .max = INT64_MAX,
      .help = "the error class, such as Timeout; it groups dead letters"},
     {.name = "detail",
      .value = "TEXT",
      .text = &given.detail,
-     .max = INT64_MAX,
      .help = "more, such as a stack trace"},
     {.name = "permanent", .flag = &given.is_permanent, .help = "no retry can help: dead at once"},
     {.name = "retry-after",

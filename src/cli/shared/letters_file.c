@@ -1,6 +1,7 @@
 #include "cli/shared/letters_file.h"
 
 #include "base/clock.h"
+#include "base/encoding.h"
 #include "cli/remote.h"
 
 #include <stdarg.h>
@@ -88,7 +89,11 @@ void letters_reader_release(struct letters_reader *r) {
 }
 
 int letters_reader_next(struct letters_reader *r, struct span *ret_line) {
-    return input_lines_next(&r->lines, r->cli, ret_line);
+    int got;
+    do /* editors add blank lines */
+        got = input_lines_next(&r->lines, r->cli, ret_line);
+    while (got > 0 && encoding_trim(*ret_line).n == 0);
+    return got;
 }
 
 uint64_t letters_reader_line(const struct letters_reader *r) {

@@ -92,7 +92,7 @@ int policy_file_read(const struct cli *cli, const char *path, struct policy_file
     *ret = (struct policy_file){0};
     buf_init(&text, POLICY_FILE_BYTES_MAX + 1);
     int code = input_read_text(cli, path, POLICY_FILE_BYTES_MAX, &text);
-    if (code < 0 && !yaml_read(buf_span(&text), &ret->yaml, &error))
+    if (code < 0 && !yaml_read(buf_span(&text), true, &ret->yaml, &error))
         say(&r, error.line, NULL, "", error.text);
     else if (code < 0)
         read_all(&r);

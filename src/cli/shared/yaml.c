@@ -1,6 +1,7 @@
 #include "cli/shared/yaml.h"
 
 #include "base/mem.h"
+#include "base/setting.h"
 #include "cli/text.h"
 
 #include <assert.h>
@@ -21,6 +22,7 @@ struct reader {
     struct yaml_error *error;
     struct buf json;
     unsigned json_line;
+    bool reads_durations;
 };
 
 static bool fail_at(struct reader *r, size_t line, const char *text) {
@@ -124,13 +126,31 @@ static struct span scalar_text(const yaml_event_t *e) {
     return span_of(e->data.scalar.value, e->data.scalar.length);
 }
 
-static void read_scalar(struct reader *r, const yaml_event_t *e) {
+/* True for the value of a member named *_seconds, and for the elements of such a list. */
+static bool is_in_seconds(const struct yaml *y, size_t node) {
+    const struct span suffix = span_str("_seconds");
+    const struct yaml_node *n = &y->nodes[y->nodes[node].is_element ? y->nodes[node].parent : node];
+    return n->name_bytes > suffix.n &&
+           span_equal(span_of(y->names.p + n->name_at + n->name_bytes - suffix.n, suffix.n),
+                      suffix);
+}
+
+/* Appends a duration with a unit, such as 5m, as seconds. Returns false for any other text. */
+static bool add_duration(struct buf *out, struct span text) {
+    int64_t ms;
+    if (setting_duration(text, &ms) != OK || text.p[text.n - 1] <= '9')
+        return false;
+    buf_printf(out, "%.15g", (double)ms / 1000);
+    return true;
+}
+
+static void read_scalar(struct reader *r, const yaml_event_t *e, size_t node) {
     struct span text = scalar_text(e);
     struct span json =
         e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE ? plain_json(text) : span_str("");
     if (json.n > 0)
         buf_add_span(&r->json, json);
-    else
+    else if (!r->reads_durations || !is_in_seconds(r->y, node) || !add_duration(&r->json, text))
         add_string(&r->json, text);
 }
 
@@ -198,7 +218,7 @@ static bool read_name(struct reader *r, const yaml_event_t *e, size_t node, size
 }
 
 static bool read_member(struct reader *r, const yaml_event_t *name, size_t node, unsigned depth) {
-    size_t member;
+    size_t member = 0;
     yaml_event_t e;
     if (!read_name(r, name, node, &member) || !next(r, &e))
         return false;
@@ -235,7 +255,7 @@ static bool read_value(struct reader *r, const yaml_event_t *e, size_t node, uns
     if (e->type == YAML_MAPPING_START_EVENT)
         return read_members(r, node, depth);
     assert(e->type == YAML_SCALAR_EVENT);
-    read_scalar(r, e);
+    read_scalar(r, e, node);
     return true;
 }
 
@@ -265,8 +285,10 @@ static bool read_document(struct reader *r) {
     return r->y->root != NULL || fail_at(r, (size_t)error.line - 1, error.text);
 }
 
-bool yaml_read(struct span text, struct yaml *ret, struct yaml_error *ret_error) {
-    struct reader r = {.text = text, .y = ret, .error = ret_error};
+bool yaml_read(struct span text, bool reads_durations, struct yaml *ret,
+               struct yaml_error *ret_error) {
+    struct reader r = {
+        .text = text, .y = ret, .error = ret_error, .reads_durations = reads_durations};
     int is_ready = yaml_parser_initialize(&r.parser);
     assert(is_ready);
     *ret = (struct yaml){0};

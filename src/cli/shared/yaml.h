@@ -29,8 +29,10 @@ struct yaml {
     struct buf names;
 };
 
-/* False and *ret_error when the text is not well-formed or more than that. */
-bool yaml_read(struct span text, struct yaml *ret, struct yaml_error *ret_error);
+/* False and *ret_error when the text is not well-formed or more than that. With `reads_durations`,
+ * a value such as 5m becomes a number in members named *_seconds. */
+bool yaml_read(struct span text, bool reads_durations, struct yaml *ret,
+               struct yaml_error *ret_error);
 void yaml_release(struct yaml *y);
 
 /* The node of a member of a node (the document's is 0); the node itself when it has none of that

@@ -1,6 +1,7 @@
 #include "cli/work/work.h"
 
 #include "base/clock.h"
+#include "base/encoding.h"
 #include "base/mem.h"
 #include "cli/text.h"
 
@@ -354,7 +355,7 @@ void task_add_detail(const struct task *task, struct buf *out) {
     for (int i = 0; i < 3 && task->stderr_bytes > kept && text.n > 0 && (text.p[0] & 0xc0) == 0x80;
          i++)
         text = span_of(text.p + 1, text.n - 1);
-    text_add_utf8(text, out);
+    encoding_repair(text, out);
     buf_release(&bytes);
 }
 
