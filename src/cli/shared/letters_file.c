@@ -89,11 +89,17 @@ void letters_reader_release(struct letters_reader *r) {
 }
 
 int letters_reader_next(struct letters_reader *r, struct span *ret_line) {
-    int got;
-    do /* editors add blank lines */
-        got = input_lines_next(&r->lines, r->cli, ret_line);
-    while (got > 0 && encoding_trim(*ret_line).n == 0);
-    return got;
+    for (;;) {
+        struct span line;
+        int got = input_lines_next(&r->lines, r->cli, &line);
+        if (got <= 0)
+            return got;
+        bool is_past_letters = r->lines.count > r->manifest.count + 1;
+        if (is_past_letters && encoding_trim(line).n == 0) /* editors add blank lines */
+            continue;
+        *ret_line = line;
+        return 1;
+    }
 }
 
 uint64_t letters_reader_line(const struct letters_reader *r) {
