@@ -81,13 +81,13 @@ static const struct setting rows[] = {
      .value = "ADDR:PORT",
      .id = SET_HTTP,
      .otherwise = "127.0.0.1:8072",
-     .help = "where to listen; port 0 picks a free one"},
+     .help = "HTTP and SQS listen address; port 0 picks a free port"},
     {.name = "http-names",
      .value = "NAME,...",
      .id = SET_HTTP_NAMES,
      .traits = SETTING_LIVE,
-     .otherwise = "on loopback without a token none, else any",
-     .help = "names it may be asked by, besides localhost"},
+     .otherwise = "any with --token or --insecure, otherwise none",
+     .help = "host names accepted in requests, in addition to localhost"},
     {0},
 };
 

@@ -18,13 +18,13 @@ const struct setting cluster_rows[] = {
      .value = "URL",
      .id = SET_CLUSTER,
      .otherwise = "none",
-     .help = "keep the log together with other nodes: kafka://HOST:PORT,HOST:PORT/TOPIC"},
-    {.name = "node", .value = "NAME", .id = SET_NODE, .help = "this node's name in the cluster"},
+     .help = "replicate the log through kafka://HOST:PORT,HOST:PORT/TOPIC"},
+    {.name = "node", .value = "NAME", .id = SET_NODE, .help = "unique name of this cluster node"},
     {.name = "node-host",
      .value = "HOST",
      .id = SET_NODE_HOST,
-     .otherwise = "the machine's name",
-     .help = "where other nodes reach this one, when it listens on all addresses"},
+     .otherwise = "the host name",
+     .help = "host advertised to other nodes when listening on all addresses"},
     {.name = "status-http",
      .value = "ADDR:PORT",
      .id = SET_STATUS_HTTP,
@@ -33,8 +33,7 @@ const struct setting cluster_rows[] = {
     {.name = "kafka-properties",
      .value = "FILE",
      .id = SET_KAFKA_PROPERTIES,
-     .help =
-         "how Kafka lets this client in: lines of name=value, such as security.protocol=SASL_SSL"},
+     .help = "librdkafka properties, such as security.protocol=SASL_SSL, one per line"},
     {0},
 };
 

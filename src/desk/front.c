@@ -138,8 +138,8 @@ static const struct setting rows[] = {
     {.name = "desk-url",
      .value = "URL",
      .traits = SETTING_LIVE,
-     .otherwise = "alerts have no links",
-     .help = "where browsers find this server, for links in alerts"},
+     .otherwise = "no links",
+     .help = "public URL of the web console, for links in alerts"},
     {0},
 };
 

@@ -8,6 +8,7 @@ from lib.amqp_raw import AmqpRaw, ack, capabilities, consume, message, method, q
 from lib.client import Client
 from lib.jobs import Jobs, bury
 from lib.observe import eventually, findings, metric, reload
+from lib.server import run
 
 BATCH = [{"payload": "x"}] * 1000
 
@@ -25,6 +26,8 @@ def client(server):
     yield c
     c.check_conservation()
     c.close()
+    server.stop()
+    assert run("log", "check", server.data).returncode == 0
 
 
 def fill(client):

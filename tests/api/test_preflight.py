@@ -33,6 +33,7 @@ def refusal(*args, **options):
     ("memory-max = 1.000G", "must be a whole number"),
     ("memory-max = -0.5G", "must be a whole number"),
     ("node-host = a.example:8072", "without a port"),
+    ("amqp-product = " + "x" * 256, "amqp-product"),
     ("node-host = 0.0.0.0", "other nodes can reach"),
 ])
 def test_check_and_reload_agree(start, conf, line, error):
