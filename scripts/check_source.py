@@ -28,16 +28,19 @@ MAY_INCLUDE = {
     "net": {"base"},
     "service": {"base", "model", "net", "log/log.h", "log/log_thread.h"} | VERBS,
     "replica": {"base", "engine/upkeep.h", "log/log.h", "log/log_tail.h", "log/record.h"},
+    "backup": {"base", "model", "log", "engine/lineage.h", "engine/queues.h", "engine/upkeep.h"},
     "alerts": {"base", "model", "net", "service/courier.h", "service/service.h"} | VERBS,
     "history": {"base", "model", "net", "service/service.h"} | VERBS,
-    "app": {"base", "model", "log", "engine", "net", "service", "replica", "alerts", "history", "http", "api", "amqp", "sqs", "desk", "cli"},
+    "app": {"base", "model", "log", "engine", "net", "service", "replica", "alerts", "history", "http", "api", "amqp", "sqs", "desk", "cli",
+            "backup"},
     "http": {"base", "net"},
     "api": PROTOCOL | {"alerts/alerts.h", "engine/upkeep.h", "history/history.h", "http", "log/log_copy.h", "service/cluster.h",
-                       "service/session.h"},
+                       "service/session.h", "engine/lineage.h"},
     "amqp": PROTOCOL,
     "sqs": PROTOCOL | {"http"},
     "desk": {"base", "http", "service/front.h"},
     "cli": {"base", "model"},
+    "cli/backup": {"base", "model", "backup", "cli", "log/format.h"},
 }
 
 # Headers of other projects, by their beginning, and the files of src/ that may know them.

@@ -1,12 +1,15 @@
 /* A copy of the log from a running server: GET /backup says what it is made of, GET /backup/segments/{number}
- * sends the bytes of a file, as fast as the client reads. Each piece is read on the aside thread. */
+ * sends the bytes of a file, as fast as the client reads. Each piece is read on the aside thread.
+ * POST /backup records that a copy was verified and stored. */
 #include "api/backup.h"
 
 #include "api/front.h"
 #include "api/parameters.h"
 #include "api/view.h"
+#include "engine/lineage.h"
 #include "http/stream.h"
 #include "log/log_copy.h"
+#include "model/backup.h"
 
 #include "base/mem.h"
 
@@ -116,7 +119,8 @@ static void send_file(struct call *c, struct log_copy *file, uint64_t from, uint
 /* -- the routes ------------------------------------------------------------------------------ */
 
 void handle_backup(struct call *c) {
-    (void)call_engine(c); /* the reply waits until all that it speaks of is on disk */
+    /* call_engine also makes the reply wait until the described log is on disk. */
+    const struct log_identity identity = engine_identity(call_engine(c));
     const struct log_extent log = log_extent(c->service->log);
     struct json_writer w;
     json_writer_init(&w, c->reply.body);
@@ -126,6 +130,8 @@ void handle_backup(struct call *c) {
     view_number(&w, "last_segment", log.last_segment);
     view_number(&w, "last_segment_bytes", log.last_bytes);
     view_time_as(&w, "at", c->now, VIEW_EXACT);
+    backup_id_put(&w, "log_id", identity.log_id);
+    view_number(&w, "generation", identity.generation);
     json_end(&w, '}');
 }
 
@@ -155,4 +161,51 @@ void handle_backup_segment(struct call *c) {
         send_file(c, file, from, to);
     else
         log_copy_free(file);
+}
+
+static uint64_t field_id(const struct fields *f, const char *name) {
+    uint64_t id = 0;
+    struct span text = field_string(f, name, SIZE_MAX);
+    if (text.p != NULL && !backup_id_parse(text, &id))
+        field_error_add(f->errors, "", name, "bad_encoding", "must be 16 hexadecimal digits");
+    return id;
+}
+
+static void record(struct call *c, const struct backup *b, const struct act *act) {
+    struct engine *engine = call_engine(c);
+    if (b->log_id != engine_identity(engine).log_id) {
+        reply_problem(&c->reply, 409, "another log", "the backup is not of this server's log");
+        return;
+    }
+    uint64_t entry;
+    enum err e = engine_record_backup(engine, c->now, b->id, b->at, act, &entry);
+    if (e != OK) {
+        reply_error(&c->reply, e);
+        return;
+    }
+    struct json_writer w;
+    json_writer_init(&w, c->reply.body);
+    json_begin(&w, '{');
+    view_number(&w, "audit_entry", entry);
+    json_end(&w, '}');
+}
+
+void handle_backup_record(struct call *c) {
+    static const char *const names[] = {"log_id", "backup_id", "at_ms", NULL};
+    struct json *json;
+    if (!call_body(c, true, &json))
+        return;
+    const struct fields f = {.object = json, .prefix = "", .errors = &c->api->errors};
+    struct backup b = {0};
+    b.log_id = field_id(&f, "log_id");
+    b.id = field_id(&f, "backup_id");
+    b.at = field_int(&f, "at_ms", 0, (int64_t)LIMIT_ID, 0);
+    fields_known(&f, names);
+    for (size_t i = 0; names[i] != NULL; i++)
+        if (json_get(json, names[i]) == NULL)
+            field_error_add(f.errors, "", names[i], "required", "is required");
+    struct act act = {0};
+    if (call_actor(c, &act.actor) && call_is_valid(c))
+        record(c, &b, &act);
+    json_free(json);
 }

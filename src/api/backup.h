@@ -5,3 +5,4 @@ struct call;
 
 void handle_backup(struct call *c);
 void handle_backup_segment(struct call *c);
+void handle_backup_record(struct call *c);

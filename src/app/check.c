@@ -1,6 +1,7 @@
 /* `nixie log check DIR`: verifies every frame of a directory that no server has open, and the
  * equation of conservation of what it holds. */
 #include "app/check.h"
+#include "app/salvage.h"
 #include "app/serve.h"
 #include "engine/queues.h"
 #include "engine/upkeep.h"
@@ -14,19 +15,20 @@
 
 static void print_help(void) {
     printf(
-        "usage: nixie log check DIR\n\n"
-        "Reads every byte of the log in a data directory, changes nothing, and says what it found\n"
-        "and where: segments, frames, a torn tail, damage; then checks that the state it leads to "
-        "is\n"
-        "whole and that nothing was lost in any queue:\n"
+        "usage: nixie log check DIR\n"
+        "       nixie log salvage DIR NEW\n\n"
+        "check reads every byte of the log in a data directory and reports its segments, a torn tail and\n"
+        "damage. It then verifies the resulting state and the conservation equation of each queue:\n"
         "  accepted + moved_in = pending + processing + parked + dead\n"
-        "                      + succeeded_total + discarded_total + moved_out\n"
-        "Best run while no server uses the directory: what is being written looks torn.\n\n"
-        "exit status: 0 all is well (a torn tail included); 1 damage, something is missing, the "
-        "equation\n"
-        "does not hold, or the directory cannot be read; 2 wrong usage\n\n"
-        "example:\n"
-        "  nixie log check /var/lib/nixie\n");
+        "                      + succeeded_total + discarded_total + moved_out\n\n"
+        "salvage copies everything that is intact in a damaged data directory or backup to the new data\n"
+        "directory NEW, and reports what is lost and what may be delivered again.\n\n"
+        "Neither command changes DIR. Stop the server first.\n\n"
+        "exit status: 0 success (check: a torn tail is allowed; salvage: NEW is usable, even if data was\n"
+        "lost); 1 check found damage, or a directory cannot be read or written; 2 wrong usage\n\n"
+        "examples:\n"
+        "  nixie log check /var/lib/nixie\n"
+        "  nixie log salvage /var/lib/nixie.damaged /var/lib/nixie\n");
 }
 
 struct balance {
@@ -92,6 +94,17 @@ static void print_findings(const struct log_findings *f, int64_t us) {
                f->torn_bytes, f->torn_position);
 }
 
+int check_report(struct engine *e, const struct log_findings *f, int64_t elapsed_us,
+                 const char *damage) {
+    if (f->end > 0)
+        print_findings(f, elapsed_us);
+    if (damage != NULL)
+        printf("damaged: %s\n" SALVAGE_HINT "\n", damage);
+    bool is_ok = damage == NULL && check_state(e);
+    printf("%s\n", is_ok ? "ok" : "NOT ok");
+    return is_ok ? 0 : 1;
+}
+
 int check_log(const struct checked *c) {
     struct engine *e = engine_new(1);
     struct log_config config = {
@@ -106,12 +119,7 @@ int check_log(const struct checked *c) {
     } else if (r == ERR_IO || r == ERR_VERSION) {
         status = cannot_check(c, trouble.text);
     } else {
-        if (f.end > 0)
-            print_findings(&f, clock_monotonic_us() - begin);
-        if (r != OK)
-            printf("damaged: %s\n", trouble.text);
-        status = r == OK && check_state(e) ? 0 : 1;
-        printf("%s\n", status == 0 ? "ok" : "NOT ok");
+        status = check_report(e, &f, clock_monotonic_us() - begin, r == OK ? NULL : trouble.text);
     }
     engine_free(e);
     return status;
@@ -130,17 +138,16 @@ static int check(const char *path) {
 }
 
 int log_main(int argc, char **argv) {
-    if (argc >= 3 && (strcmp(argv[2], "--help") == 0 || strcmp(argv[2], "-h") == 0)) {
-        print_help();
-        return 0;
-    }
-    if (argc == 4 && strcmp(argv[2], "check") == 0) {
-        if (strcmp(argv[3], "--help") == 0) {
+    for (int i = 2; i < argc; i++)
+        if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0) {
             print_help();
             return 0;
         }
+    if (argc == 4 && strcmp(argv[2], "check") == 0)
         return check(argv[3]);
-    }
-    fprintf(stderr, "usage: nixie log check DIR (see nixie log --help)\n");
+    if (argc == 5 && strcmp(argv[2], "salvage") == 0 && argv[3][0] != '-' && argv[4][0] != '-')
+        return salvage_run(argv[3], argv[4]);
+    fprintf(stderr,
+            "usage: nixie log check DIR, or nixie log salvage DIR NEW (see nixie log --help)\n");
     return 2;
 }

@@ -1,7 +1,9 @@
 /* Reading a whole log and saying what is in it: for `nixie log check` and `nixie restore`. */
 #pragma once
 
-#include "log/log_io.h"
+#include "log/log.h"
+
+struct engine;
 
 struct checked {
     const char *command, *path; /* for what is said on standard error */
@@ -11,3 +13,8 @@ struct checked {
 
 /* Verifies every byte, and that nothing was lost in any queue; changes nothing. 0 when all is well, else 1. */
 int check_log(const struct checked *c);
+
+/* Prints the result of reading a log into `e`. If `damage` is NULL, it also checks and prints the
+ * totals of each queue. Returns the exit status. */
+int check_report(struct engine *e, const struct log_findings *f, int64_t elapsed_us,
+                 const char *damage);

@@ -12,6 +12,9 @@ core_sources += files(
   'reload.c',
   'resources.c',
   'restore.c',
+  'salvage.c',
+  'salvage_report.c',
   'serve.c',
   'shared_settings.c',
+  'staging.c',
 )

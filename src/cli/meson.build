@@ -14,6 +14,7 @@ core_sources += files(
   'when.c',
   'backup/backup.c',
   'backup/folder.c',
+  'backup/source.c',
   'backup/tar.c',
   'bench/bench.c',
   'bench/http.c',

@@ -85,7 +85,9 @@ void engine_attach(struct engine *e, struct log *log) {
     assert(engine_is_whole(e));
     e->log = log;
     e->clean_end_seen = log_end(log);
-    if (e->st.engine_position == 0)
+    /* Without room, the log of an earlier release gets its identity during compaction. */
+    if (e->st.engine_position == 0 ||
+        (!e->st.is_identity_stored && log_has_room(log, LOG_USE_SETTLE, LOG_STATE_ROOM)))
         emit_engine(e);
     begin_parked_keys(e);
 }
@@ -300,16 +302,6 @@ void emit_gone(struct engine *e, const struct record_gone *r) {
     log_frame_end(e->log);
 }
 
-void emit_engine(struct engine *e) {
-    const struct record_engine r = engine_image(&e->st);
-    uint8_t meta[RECORD_META_MAX];
-    size_t n = record_engine_put(meta, &r), bytes = log_record_bytes(n, 0);
-    log_frame_begin(e->log, bytes);
-    uint64_t position = log_record_append(e->log, RECORD_ENGINE, span_of(meta, n), NULL, 0);
-    log_frame_end(e->log);
-    apply_engine(&e->st, &r, position, bytes);
-}
-
 /* -- shared by the verbs --------------------------------------------------------------------- */
 
 enum err find_message(const struct engine *e, struct span queue, uint64_t id, uint32_t *ret_slot) {
@@ -396,21 +388,28 @@ void read_message_head(struct engine *e, const struct slot *s, struct buf *into,
     read_message_but(e, s, LIMIT_PAYLOAD_AT_ONCE, into, ret);
 }
 
-void read_event(struct engine *e, uint64_t position, struct buf *into, struct record_event *ret,
-                size_t *ret_bytes) {
-    struct span meta, data;
-    *ret_bytes = log_record_size(e->log, position);
-    uint8_t type = log_record_read(e->log, position, *ret_bytes, into, &meta, &data);
+enum err event_of_record(const struct log_record *r, struct record_event *ret, size_t *ret_bytes) {
     struct record_state state;
     struct record_history line;
     struct record_run run;
-    enum err r = type == RECORD_STATE ? record_state_get(meta, data, &state)
-                 : type == RECORD_RUN ? record_run_get(meta, &run)
-                                      : record_history_get(meta, data, &line);
-    assert(r == OK);
-    if (type == RECORD_RUN)
-        *ret_bytes = run_event_bytes(&run);
-    *ret = type == RECORD_STATE ? state.event : type == RECORD_RUN ? run_event(&run) : line.event;
+    enum err e = r->type == RECORD_STATE ? record_state_get(r->meta, r->data, &state)
+                 : r->type == RECORD_RUN ? record_run_get(r->meta, &run)
+                                         : record_history_get(r->meta, r->data, &line);
+    if (e != OK)
+        return e;
+    *ret_bytes = r->type == RECORD_RUN ? run_event_bytes(&run) : r->bytes;
+    *ret = r->type == RECORD_STATE ? state.event
+           : r->type == RECORD_RUN ? run_event(&run)
+                                   : line.event;
+    return OK;
+}
+
+void read_event(struct engine *e, uint64_t position, struct buf *into, struct record_event *ret,
+                size_t *ret_bytes) {
+    struct log_record r = {.bytes = log_record_size(e->log, position)};
+    r.type = log_record_read(e->log, position, r.bytes, into, &r.meta, &r.data);
+    enum err err = event_of_record(&r, ret, ret_bytes);
+    assert(err == OK);
 }
 
 struct record_event read_claim(struct engine *e, uint64_t position, struct buf *into) {

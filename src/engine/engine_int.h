@@ -92,7 +92,14 @@ void emit_queue(struct engine *e, const struct record_queue *r);
  * differs in the ids only. */
 void emit_run(struct engine *e, uint64_t id, struct record_run *r);
 void emit_gone(struct engine *e, const struct record_gone *r);
+
+/* -- the engine record and the log's identity (lineage.c) -------------------------------------- */
+
+/* Both assign a log id if there is none. */
 void emit_engine(struct engine *e);
+void emit_engine_image(struct engine *e, const struct record_engine *r);
+/* True when the message's latest delivery was inherited from before the last restore or salvage. */
+bool delivery_predates_fork(struct engine *e, const struct slot *s);
 
 /* -- shared by the verbs --------------------------------------------------------------------- */
 
@@ -211,6 +218,9 @@ bool forget_deaths(struct engine *e, struct record_message *m);
 /* Makes of a change of a dead letter its discard. */
 void discard_change(struct record_state *r, int64_t now, enum discard_reason why, struct span text);
 
+/* Decodes the event of a state, run or history record, and its size as a record of its own. */
+enum err event_of_record(const struct log_record *r, struct record_event *ret,
+                         size_t *ret_bytes) MUST_CHECK;
 /* Reads a line of a story; spans are good until the next read into the same buffer. The record's
  * bytes come from its header. */
 void read_event(struct engine *e, uint64_t position, struct buf *into, struct record_event *ret,

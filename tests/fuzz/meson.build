@@ -5,6 +5,7 @@ fuzz_targets = [
   'amqp_session',
   'amqp_table',
   'body',
+  'damaged_log',
   'envelope',
   'filter',
   'fingerprint',

@@ -83,6 +83,7 @@ unit_tests = [
   'route',
   'rules',
   'runs',
+  'salvage',
   'scope',
   'sets',
   'setting',
@@ -113,11 +114,12 @@ foreach name : unit_tests
   endif
   test(name,
     executable('test_' + name,
-      ['test_' + name + '.c'] + (unit_on_disk.contains(name) ? sim_disk : []),
+      ['test_' + name + '.c'] + (unit_on_disk.contains(name) ? sim_disk : []) + (name == 'salvage' ? sim_world : []),
       include_directories: tests_include,
       dependencies: nixie_core_dep,
       override_options: ['b_lto=false'],
       link_args: as_they_are,
       gnu_symbol_visibility: 'hidden'),
+    timeout: name == 'salvage' ? 300 : 30,
     suite: 'unit')
 endforeach

@@ -386,6 +386,8 @@ static void audit_round_trip(void) {
             .reason = any_span(reason, sizeof reason),
             .result = any_span(result, sizeof result),
         };
+        if (r.action >= AUDIT_LEADER_CHANGED) /* these have no count */
+            r.count = 0;
         struct audit_entry s;
         struct span parts[AUDIT_SPANS];
         record_audit_spans(&r, parts);

@@ -1,260 +1,295 @@
-/* A backup in a folder, made by many runs. A segment is written under another name until it is whole and on
- * disk, and what it held before is its beginning; backup.json is replaced when everything it counts is there,
- * and only then older segments go. So whenever a run ends, the last backup that was finished can be restored,
- * and the next run goes on from what is there. */
-#include "cli/backup/store.h"
+/* An incremental backup in a folder. Wherever a run stops, the last finished backup restores:
+ *
+ * B1 The manifest defines the backup. Other segments are leftovers of an interrupted run.
+ * B2 A segment is written under a temporary name, and renamed once it is verified and synced.
+ * B3 A segment of the previous backup is replaced only if the server has that backup's last frame;
+ *    the new file then starts with the bytes of the old one.
+ * B4 The manifest is replaced only if the new backup is verified and continues the previous one.
+ * B5 Segments are deleted only after the manifest that omits them is durable. */
+#include "cli/backup/targets.h"
 
-#include "base/mem.h"
+#include "backup/files.h"
 
-#include <assert.h>
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/file.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define PART ".part"
-
-enum { PART_NAME_BYTES = BACKUP_NAME_BYTES + sizeof PART, COMPARED_BYTES = 64 * 1024 };
+#define SEGMENT_PART "segment" PART
+#define MANIFEST_PART BACKUP_FILE PART
 
 struct folder {
-    struct store store; /* first */
+    struct source *source;
     const char *path;
     int dir;
-    /* the segment at work */
-    int file;
-    char name[BACKUP_NAME_BYTES], part[PART_NAME_BYTES];
-    uint64_t at, held, bytes;
-    bool is_compared; /* it is as long already: nothing is written */
+    int part;                /* SEGMENT_PART, while it is written */
+    uint64_t newest_segment; /* before this run; 0 = none */
+    bool has_other_files;
+
+    struct backup previous;    /* zeros when no backup was finished */
+    struct verifier *contents; /* of the previous backup, if its manifest does not identify it */
+    bool is_same_history;      /* the server's log is known to continue the folder's */
+    bool is_unchanged;         /* it has recorded nothing but backups since */
 };
 
-static int fail(const struct folder *f, const char *name) {
-    int e = errno;
-    cli_error(f->store.cli, "%s/%s: %s%s", f->path, name, strerror(e),
-              e == ENOSPC || e == EDQUOT ? "; make room and run it again: it goes on from here"
-                                         : "");
+static int fail(const struct folder *f, const char *name, int error) {
+    cli_error(f->source->cli, "%s/%s: %s%s", f->path, name, strerror(error),
+              error == ENOSPC || error == EDQUOT
+                  ? "; make room and run it again: it goes on from here"
+                  : "");
     return CLI_FAILED;
+}
+
+static int refuse(const struct folder *f, const char *reason) {
+    cli_error(f->source->cli, "%s: %s", f->path, reason);
+    return CLI_CONFLICT;
+}
+
+static int refuse_other_log(const struct folder *f) {
+    return refuse(f, "holds a backup of another log, or of this one before it was restored: use "
+                     "another folder");
+}
+
+/* -- files ----------------------------------------------------------------------------------- */
+
+/* 0 or -errno. */
+static int write_all(void *ctx, struct span bytes) {
+    const int *fd = ctx;
+    while (bytes.n > 0) {
+        ssize_t n = write(*fd, bytes.p, bytes.n);
+        if (n < 0)
+            return -errno;
+        bytes = span_of(bytes.p + n, bytes.n - (size_t)n);
+    }
+    return 0;
+}
+
+/* Never truncates: the old file may be hard-linked from a copy of the folder. */
+static int create(const struct folder *f, const char *name) {
+    (void)unlinkat(f->dir, name, 0);
+    return openat(f->dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+}
+
+static int draft_manifest(const struct folder *f) {
+    int fd = create(f, MANIFEST_PART);
+    if (fd < 0)
+        return fail(f, MANIFEST_PART, errno);
+    struct buf text;
+    buf_init(&text, 1024);
+    backup_write(&f->source->log, &text);
+    int e = write_all(&fd, buf_span(&text));
+    if (e == 0 && (fsync(fd) != 0 || fsync(f->dir) != 0))
+        e = -errno;
+    buf_release(&text);
+    (void)close(fd);
+    return e < 0 ? fail(f, MANIFEST_PART, -e) : -1;
+}
+
+static int replace_manifest(const struct folder *f) {
+    int code = draft_manifest(f);
+    if (code < 0 &&
+        (renameat(f->dir, MANIFEST_PART, f->dir, BACKUP_FILE) != 0 || fsync(f->dir) != 0))
+        code = fail(f, BACKUP_FILE, errno);
+    return code;
+}
+
+static bool is_temporary(const char *name) {
+    size_t n = strlen(name), suffix = strlen(PART);
+    return strcmp(name, MANIFEST_PART) == 0 || (strncmp(name, "segment", strlen("segment")) == 0 &&
+                                                strcmp(name + n - suffix, PART) == 0);
+}
+
+struct pruning {
+    int dir;
+    uint64_t first, last; /* segments to keep */
+};
+
+static void prune_entry(void *ctx, const char *name) {
+    const struct pruning *p = ctx;
+    uint64_t number;
+    if (backup_segment_number(name, &number) ? number < p->first || number > p->last
+                                             : is_temporary(name))
+        (void)unlinkat(p->dir, name, 0);
+}
+
+static void prune(const struct folder *f, uint64_t first, uint64_t last) {
+    (void)directory_visit(f->dir, prune_entry, &(struct pruning){f->dir, first, last});
 }
 
 /* -- segments -------------------------------------------------------------------------------- */
 
-static uint64_t size_of(const struct folder *f, uint64_t number) {
+static int write_piece(void *ctx, struct span piece) {
+    struct folder *f = ctx;
+    int e = write_all(&f->part, piece);
+    return e < 0 ? fail(f, SEGMENT_PART, -e) : -1;
+}
+
+/* Every backup appends an audit entry to the log. That alone is no reason to replace a segment, and
+ * with it every off-site copy of the file. `intact` is the verified length of the existing file. */
+static bool adds_nothing(const struct folder *f, uint64_t intact) {
+    const struct backup *old = &f->previous, *log = &f->source->log;
+    return log->last_segment == old->last_segment && log->log_id == old->log_id &&
+           intact >= old->last_segment_bytes && f->source->verifier->last_change < backup_end(old);
+}
+
+/* Replaces the segment with its first `intact` bytes followed by the server's. */
+static int extend_segment(struct folder *f, uint64_t number, uint64_t intact) {
     char name[BACKUP_NAME_BYTES];
-    struct stat st;
     backup_segment_name(name, number);
-    return fstatat(f->dir, name, &st, AT_SYMLINK_NOFOLLOW) == 0 ? (uint64_t)st.st_size : 0;
-}
-
-static uint64_t held(struct store *s, uint64_t number, uint64_t bytes) {
-    (void)bytes;
-    return size_of((struct folder *)s, number);
-}
-
-static int copy_held(struct folder *f) {
-    int from = openat(f->dir, f->name, O_RDONLY | O_CLOEXEC);
-    if (from < 0)
-        return fail(f, f->name);
-    loff_t read = 0, written = 0;
-    ssize_t n = 1;
-    while (n > 0 && (uint64_t)read < f->held)
-        n = copy_file_range(from, &read, f->file, &written, f->held - (uint64_t)read, 0);
-    int code = n < 0 ? fail(f, f->part) : -1;
-    (void)close(from);
+    f->part = create(f, SEGMENT_PART);
+    if (f->part < 0)
+        return fail(f, SEGMENT_PART, errno);
+    int e = intact > 0 ? backup_segment_read(f->dir, number, intact, write_all, &f->part) : 0;
+    int code = e < 0 ? fail(f, name, -e)
+                     : source_fetch(f->source, number, intact, (struct sink){write_piece, f});
+    f->is_unchanged = code == -1 && number == f->previous.last_segment && adds_nothing(f, intact);
+    if (code == -1 && !f->is_unchanged &&
+        (fdatasync(f->part) != 0 || renameat(f->dir, SEGMENT_PART, f->dir, name) != 0))
+        code = fail(f, name, errno);
+    (void)close(f->part);
+    (void)unlinkat(f->dir, SEGMENT_PART, 0);
     return code;
 }
 
-static int begin(struct store *s, uint64_t number, uint64_t from, uint64_t bytes) {
-    struct folder *f = (struct folder *)s;
-    backup_segment_name(f->name, number);
-    (void)snprintf(f->part, sizeof f->part, "%s" PART, f->name);
-    f->at = from;
-    f->held = size_of(f, number);
-    f->bytes = bytes;
-    f->is_compared = f->held == bytes;
-    f->file = f->is_compared
-                  ? openat(f->dir, f->name, O_RDONLY | O_CLOEXEC)
-                  : openat(f->dir, f->part, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (f->file < 0)
-        return fail(f, f->is_compared ? f->name : f->part);
-    return f->is_compared || f->held == 0 ? -1 : copy_held(f);
-}
-
-/* True when the bytes are those that are here. */
-static bool compare(const struct folder *f, struct span piece) {
-    uint8_t here[COMPARED_BYTES];
-    for (size_t done = 0, n; done < piece.n; done += n) {
-        n = piece.n - done < sizeof here ? piece.n - done : sizeof here;
-        if (pread(f->file, here, n, (off_t)(f->at + done)) != (ssize_t)n ||
-            memcmp(here, piece.p + done, n) != 0)
-            return false;
+/* Keeps the intact part of an existing file and downloads the rest, which also repairs the folder. */
+static int copy_segment(struct folder *f, uint64_t number) {
+    struct source *s = f->source;
+    const struct backup *old = &f->previous;
+    uint64_t bytes = backup_segment_bytes(&s->log, number);
+    bool is_leftover = number < old->first_segment || number > old->last_segment;
+    struct segment_prefix held = backup_segment_prefix(f->dir, s->log.segment_bytes, number, bytes);
+    if (held.anchor.position != 0 && (is_leftover || held.anchor.position > old->anchor)) {
+        bool matches; /* the interrupted run may have copied another server */
+        int code = source_has_frame(s, held.anchor.position, held.anchor.sum, &matches);
+        if (code != -1)
+            return code;
+        if (!matches)
+            held.bytes = 0;
     }
-    return true;
-}
-
-static bool add(struct store *s, struct span piece) {
-    struct folder *f = (struct folder *)s;
-    if (piece.n > f->bytes - f->at) {
-        cli_error(s->cli, "the server sent more than was asked for");
-        return false;
+    if (held.bytes > 0 && !verifier_add_file(s->verifier, f->dir, number, held.bytes)) {
+        cli_error(s->cli, "%s: %s", f->path, s->verifier->error);
+        return CLI_FAILED;
     }
-    if (f->at < f->held) {
-        size_t n = f->held - f->at < piece.n ? (size_t)(f->held - f->at) : piece.n;
-        if (!compare(f, span_of(piece.p, n))) {
-            s->is_other = true;
-            return false;
-        }
-        f->at += n;
-        piece = span_of(piece.p + n, piece.n - n);
-    }
-    while (piece.n > 0) {
-        ssize_t n = pwrite(f->file, piece.p, piece.n, (off_t)f->at);
-        if (n < 0 && errno != EINTR) {
-            (void)fail(f, f->part);
-            return false;
-        }
-        size_t written = n < 0 ? 0 : (size_t)n;
-        f->at += written;
-        piece = span_of(piece.p + written, piece.n - written);
-    }
-    return true;
+    return held.bytes == bytes ? -1 : extend_segment(f, number, held.bytes);
 }
 
-static int end(struct store *s, bool is_whole) {
-    struct folder *f = (struct folder *)s;
-    int code = -1;
-    if (!f->is_compared && is_whole &&
-        (fdatasync(f->file) != 0 || renameat(f->dir, f->part, f->dir, f->name) != 0))
-        code = fail(f, f->part);
-    if (!f->is_compared && (!is_whole || code >= 0))
-        (void)unlinkat(f->dir, f->part, 0);
-    (void)close(f->file);
-    f->file = -1;
-    return code;
+/* -- lineage --------------------------------------------------------------------------------- */
+
+static int require_frame(struct folder *f, uint64_t position, uint64_t sum) {
+    int code = source_has_frame(f->source, position, sum, &f->is_same_history);
+    return code == -1 && !f->is_same_history ? refuse_other_log(f) : code;
 }
 
-/* -- all of it ------------------------------------------------------------------------------- */
-
-static int write_text(const struct folder *f, const struct backup *b) {
-    struct buf text;
-    buf_init(&text, 1024);
-    backup_write(b, &text);
-    int fd = openat(f->dir, BACKUP_FILE PART, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    bool is_written = fd >= 0 && write(fd, text.p, text.n) == (ssize_t)text.n && fsync(fd) == 0 &&
-                      renameat(f->dir, BACKUP_FILE PART, f->dir, BACKUP_FILE) == 0 &&
-                      fsync(f->dir) == 0;
-    int code = is_written ? -1 : fail(f, BACKUP_FILE);
-    if (fd >= 0)
-        (void)close(fd);
-    buf_release(&text);
-    return code;
+/* Segments without a manifest may be the only copy of some log. A first backup leaves a draft of
+ * its manifest, so that it can be resumed after the server has compacted those segments. */
+static int begin_first_backup(struct folder *f) {
+    const struct backup *log = &f->source->log;
+    struct backup draft;
+    f->is_same_history = f->newest_segment == 0 ||
+                         (backup_manifest_read(f->dir, MANIFEST_PART, &draft) == 0 &&
+                          draft.log_id == log->log_id && draft.generation == log->generation);
+    if (f->is_same_history)
+        return draft_manifest(f);
+    const struct frame_anchor anchor =
+        backup_segment_prefix(f->dir, log->segment_bytes, f->newest_segment, log->segment_bytes)
+            .anchor;
+    if (anchor.position < log->first_segment * log->segment_bytes)
+        return refuse_other_log(f);
+    int code = require_frame(f, anchor.position, anchor.sum);
+    return code == -1 ? draft_manifest(f) : code;
 }
 
-/* Calls for each file; false and errno when they cannot be listed. */
-static bool each_file(struct folder *f,
-                      void (*visit)(struct folder *f, const char *name, void *arg), void *arg) {
-    int fd = openat(f->dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR *dir = fd < 0 ? NULL : fdopendir(fd);
-    if (dir == NULL) {
-        if (fd >= 0)
-            (void)close(fd);
-        return false;
-    }
-    for (const struct dirent *e; (e = readdir(dir)) != NULL;)
-        if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0)
-            visit(f, e->d_name, arg);
-    (void)closedir(dir);
-    return true;
-}
-
-static void remove_older(struct folder *f, const char *name, void *arg) {
-    const struct backup *b = arg;
-    uint64_t number;
-    if (backup_segment_number(name, &number) && number < b->first_segment)
-        (void)unlinkat(f->dir, name, 0);
-}
-
-static int finish(struct store *s, const struct backup *b) {
-    struct folder *f = (struct folder *)s;
-    struct backup copy = *b;
-    if (fsync(f->dir) != 0)
-        return fail(f, "");
-    int code = write_text(f, b);
-    if (code < 0)
-        (void)each_file(f, remove_older, &copy);
-    return code;
-}
-
-static void folder_free(struct store *s) {
-    struct folder *f = (struct folder *)s;
-    assert(f->file < 0);
-    (void)close(f->dir);
-    free(f);
-}
-
-/* -- opening it ------------------------------------------------------------------------------ */
-
-static bool ends_with_part(const char *name) {
-    size_t n = strlen(name), end = sizeof PART - 1;
-    return n > end && strcmp(name + n - end, PART) == 0;
-}
-
-static void look_at(struct folder *f, const char *name, void *arg) {
-    bool *has_others = arg;
-    uint64_t number;
-    if (backup_segment_number(name, &number)) {
-        if (number > f->store.newest)
-            f->store.newest = number;
-    } else if (strcmp(name, BACKUP_FILE) != 0 && strcmp(name, "lost+found") != 0 &&
-               !ends_with_part(name)) {
-        *has_others = true;
-    }
-}
-
-/* A folder with other files is somebody's, or a data directory. */
-static int look(struct folder *f) {
-    bool has_others = false;
-    if (flock(f->dir, LOCK_EX | LOCK_NB) != 0) {
-        cli_error(f->store.cli, "%s: another backup is being written there", f->path);
-        return CLI_CONFLICT;
-    }
-    if (!each_file(f, look_at, &has_others))
-        return fail(f, "");
-    if (!has_others)
+/* If the server has compacted all of the previous backup's segments, the decision has to wait until
+ * the new ones are replayed. */
+static int check_lineage(struct folder *f) {
+    const struct backup *old = &f->previous, *log = &f->source->log;
+    if (old->last_segment == 0)
+        return begin_first_backup(f);
+    if (old->segment_bytes != log->segment_bytes || backup_end(log) < backup_end(old))
+        return refuse_other_log(f);
+    if (old->last_segment < log->first_segment)
         return -1;
-    cli_error(f->store.cli, "%s: holds other files: a backup needs a folder of its own", f->path);
-    return CLI_CONFLICT;
+    if (old->log_id != 0 && log->log_id != 0 && old->log_id != log->log_id)
+        return refuse_other_log(f);
+    return require_frame(f, old->anchor, old->id);
 }
 
-struct store *folder_new(const struct cli *cli, const char *path, int *ret_code) {
-    if (mkdir(path, 0700) != 0 && errno != EEXIST) {
-        cli_error(cli, "%s: %s", path, strerror(errno));
-        *ret_code = CLI_FAILED;
-        return NULL;
+/* -- a run ----------------------------------------------------------------------------------- */
+
+static int copy_snapshot(void *ctx) {
+    struct folder *f = ctx;
+    const struct backup *log = &f->source->log;
+    f->source->verifier->ancestor_id = f->previous.id;
+    int code = f->is_same_history ? -1 : check_lineage(f);
+    for (uint64_t number = log->first_segment; code == -1 && number <= log->last_segment; number++)
+        code = copy_segment(f, number);
+    return code;
+}
+
+static int commit(struct folder *f) {
+    struct source *s = f->source;
+    if (!f->is_same_history && !verifier_continues(s->verifier, &f->previous, f->contents)) {
+        prune(f, 0, f->newest_segment);
+        return refuse_other_log(f);
     }
-    int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (dir < 0) {
-        cli_error(cli, "%s: %s", path, strerror(errno));
-        *ret_code = CLI_FAILED;
-        return NULL;
+    if (f->is_unchanged) {
+        f->previous.at = s->log.at;
+        s->log = f->previous;
     }
-    struct folder *f = mem_alloc(sizeof *f);
-    *f = (struct folder){.store = {.held = held,
-                                   .begin = begin,
-                                   .add = add,
-                                   .end = end,
-                                   .finish = finish,
-                                   .free = folder_free,
-                                   .cli = cli},
-                         .path = path,
-                         .dir = dir,
-                         .file = -1};
-    *ret_code = look(f);
-    if (*ret_code < 0)
-        return &f->store;
-    folder_free(&f->store);
-    return NULL;
+    int code = replace_manifest(f);
+    if (code >= 0)
+        return code;
+    prune(f, s->log.first_segment, s->log.last_segment);
+    s->log.audit_entry = source_record(s);
+    return s->log.audit_entry != 0 ? replace_manifest(f) : -1;
+}
+
+static void note_entry(void *ctx, const char *name) {
+    struct folder *f = ctx;
+    uint64_t number;
+    if (!backup_segment_number(name, &number))
+        f->has_other_files |= strcmp(name, BACKUP_FILE) != 0 && !is_temporary(name);
+    else if (number > f->newest_segment)
+        f->newest_segment = number;
+}
+
+static int load_previous(struct folder *f) {
+    if (flock(f->dir, LOCK_EX | LOCK_NB) != 0)
+        return refuse(f, "another backup is being written there");
+    int e = directory_visit(f->dir, note_entry, f);
+    if (e < 0)
+        return fail(f, "", -e);
+    if (f->has_other_files)
+        return refuse(f, "holds other files: a backup needs a folder of its own");
+    e = backup_manifest_read(f->dir, BACKUP_FILE, &f->previous);
+    if (e == -ENOENT || e == -EBADMSG)
+        return -1;
+    if (e < 0)
+        return fail(f, BACKUP_FILE, -e);
+    if (f->previous.id != 0 && f->previous.log_id != 0)
+        return -1;
+    f->contents = verifier_new(&f->previous);
+    if (verifier_read_all(f->contents, f->dir, &f->previous))
+        return -1;
+    f->previous = (struct backup){0}; /* damaged: treated like segments without a manifest */
+    return -1;
+}
+
+int backup_to_folder(struct source *source, const char *path) {
+    struct folder f = {.source = source, .path = path};
+    f.dir = directory_ensure(path);
+    if (f.dir < 0) {
+        cli_error(source->cli, "%s: %s", path, strerror(-f.dir));
+        return CLI_FAILED;
+    }
+    int code = load_previous(&f);
+    if (code < 0)
+        code = source_copy(source, copy_snapshot, &f);
+    if (code < 0)
+        code = commit(&f);
+    verifier_free(f.contents);
+    (void)close(f.dir);
+    return code;
 }

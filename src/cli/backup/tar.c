@@ -1,30 +1,30 @@
-/* A backup as a tar archive (POSIX ustar) on standard output. Of a name that stands in it twice, the later one
- * counts, as for every tar. */
-#include "cli/backup/store.h"
+/* A backup as a tar archive (POSIX ustar) on standard output. The manifest comes last and is written
+ * only after verification, so the output of a failed run cannot be mistaken for a backup. */
+#include "cli/backup/targets.h"
 
 #include "base/clock.h"
-#include "base/mem.h"
 
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 enum { BLOCK_BYTES = 512, HEADER_SUM_AT = 148 };
 
 struct tar {
-    struct store store; /* first */
-    uint64_t number, bytes;
-    uint64_t left; /* of the file at work */
+    struct source *source;
+    uint64_t number; /* of the segment being copied */
+    bool has_header; /* its header is written */
     int64_t now_s;
 };
 
-static int put(const struct tar *t, const void *p, size_t n) {
-    if (fwrite(p, 1, n, stdout) == n)
-        return -1;
-    cli_error(t->store.cli, "standard output: %s", strerror(errno));
+static int fail(const struct tar *t) {
+    cli_error(t->source->cli, "standard output: %s", strerror(errno));
     return CLI_FAILED;
+}
+
+static int put(const struct tar *t, const void *p, size_t n) {
+    return fwrite(p, 1, n, stdout) == n ? -1 : fail(t);
 }
 
 /* Numbers are octal; the sum counts its own field as spaces. */
@@ -56,50 +56,38 @@ static int put_rest(const struct tar *t, uint64_t bytes) {
     return over == 0 ? -1 : put(t, zeros, BLOCK_BYTES - over);
 }
 
-static uint64_t held(struct store *s, uint64_t number, uint64_t bytes) {
-    const struct tar *t = (struct tar *)s;
-    return number < t->number || (number == t->number && bytes == t->bytes) ? bytes : 0;
-}
-
-static int begin(struct store *s, uint64_t number, uint64_t from, uint64_t bytes) {
-    struct tar *t = (struct tar *)s;
-    char name[BACKUP_NAME_BYTES];
-    (void)from; /* 0: it comes whole, or not at all */
-    backup_segment_name(name, number);
-    t->number = number;
-    t->bytes = t->left = bytes;
-    return put_header(t, name, bytes);
-}
-
-static bool add(struct store *s, struct span piece) {
-    struct tar *t = (struct tar *)s;
-    if (piece.n > t->left) {
-        cli_error(s->cli, "the server sent more than was asked for");
-        return false;
+/* The header waits for the first piece: until then the segment may turn out to be compacted. */
+static int put_piece(void *ctx, struct span piece) {
+    struct tar *t = ctx;
+    int code = -1;
+    if (!t->has_header) {
+        char name[BACKUP_NAME_BYTES];
+        backup_segment_name(name, t->number);
+        code = put_header(t, name, backup_segment_bytes(&t->source->log, t->number));
+        t->has_header = true;
     }
-    t->left -= piece.n;
-    return put(t, piece.p, piece.n) < 0;
+    return code < 0 ? put(t, piece.p, piece.n) : code;
 }
 
-/* The archive goes on as its header said; what was cut off is not counted by backup.json. */
-static int end(struct store *s, bool is_whole) {
-    static const char zeros[64 * 1024];
-    struct tar *t = (struct tar *)s;
-    (void)is_whole;
-    for (int code; t->left > 0; t->left -= t->left < sizeof zeros ? t->left : sizeof zeros) {
-        code = put(t, zeros, t->left < sizeof zeros ? (size_t)t->left : sizeof zeros);
-        if (code >= 0)
-            return code;
+static int put_segments(void *ctx) {
+    struct tar *t = ctx;
+    const struct backup *log = &t->source->log;
+    int code = -1;
+    for (t->number = log->first_segment; code == -1 && t->number <= log->last_segment;
+         t->number++) {
+        t->has_header = false;
+        code = source_fetch(t->source, t->number, 0, (struct sink){put_piece, t});
+        if (code == -1)
+            code = put_rest(t, backup_segment_bytes(log, t->number));
     }
-    return put_rest(t, t->bytes);
+    return code;
 }
 
-static int finish(struct store *s, const struct backup *b) {
+static int finish(const struct tar *t) {
     static const char zeros[2 * BLOCK_BYTES];
-    struct tar *t = (struct tar *)s;
     struct buf text;
     buf_init(&text, 1024);
-    backup_write(b, &text);
+    backup_write(&t->source->log, &text);
     int code = put_header(t, BACKUP_FILE, text.n);
     if (code < 0)
         code = put(t, text.p, text.n);
@@ -108,27 +96,21 @@ static int finish(struct store *s, const struct backup *b) {
     if (code < 0)
         code = put(t, zeros, sizeof zeros);
     buf_release(&text);
+    /* EINVAL: a pipe cannot be synced. */
+    if (code < 0 && (fflush(stdout) != 0 || (fsync(STDOUT_FILENO) != 0 && errno != EINVAL)))
+        code = fail(t);
     return code;
 }
 
-static void tar_free(struct store *s) {
-    free(s);
-}
-
-struct store *tar_new(const struct cli *cli, int *ret_code) {
-    if (isatty(STDOUT_FILENO)) {
-        *ret_code = cli_usage_error(cli, "-: standard output is a terminal; send it to a file or a "
-                                         "program");
-        return NULL;
-    }
-    struct tar *t = mem_alloc(sizeof *t);
-    t->now_s = clock_now_ms() / 1000;
-    t->store = (struct store){.held = held,
-                              .begin = begin,
-                              .add = add,
-                              .end = end,
-                              .finish = finish,
-                              .free = tar_free,
-                              .cli = cli};
-    return &t->store;
+int backup_to_tar(struct source *source) {
+    if (isatty(STDOUT_FILENO))
+        return cli_usage_error(source->cli,
+                               "-: standard output is a terminal; send it to a file or a program");
+    struct tar t = {.source = source, .now_s = clock_now_ms() / 1000};
+    int code = source_copy(source, put_segments, &t);
+    if (code < 0)
+        code = finish(&t);
+    if (code < 0)
+        (void)source_record(source);
+    return code;
 }

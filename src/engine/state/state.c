@@ -201,36 +201,6 @@ static void ledger_add(struct ledger *sum, const struct ledger *l) {
 
 /* -- queues ---------------------------------------------------------------------------------- */
 
-struct record_engine engine_image(const struct engine_state *st) {
-    return (struct record_engine){.next_id = st->next_id,
-                                  .next_queue = st->next_queue,
-                                  .next_dead_seq = st->next_dead_seq,
-                                  .next_audit = st->next_audit,
-                                  .next_group = st->next_group,
-                                  .next_job = st->next_job,
-                                  .next_exchange = st->topology.next_exchange,
-                                  .next_binding = st->topology.next_binding,
-                                  .next_pattern = st->topology.next_pattern,
-                                  .deleted = st->deleted};
-}
-
-void apply_engine(struct engine_state *st, const struct record_engine *r, uint64_t position,
-                  size_t bytes) {
-    st->next_id = r->next_id;
-    st->next_queue = r->next_queue;
-    st->next_dead_seq = r->next_dead_seq;
-    st->next_audit = r->next_audit;
-    st->next_group = r->next_group;
-    st->next_job = r->next_job;
-    st->topology.next_exchange = r->next_exchange;
-    st->topology.next_binding = r->next_binding;
-    st->topology.next_pattern = r->next_pattern;
-    st->deleted = r->deleted;
-    st->live_bytes += bytes - st->engine_bytes;
-    st->engine_position = position;
-    st->engine_bytes = bytes;
-}
-
 static void take_pause(struct engine_state *st, struct queue *q, const struct record_queue *r) {
     bool resumes = q->paused_at && !r->paused_at;
     char *texts = mem_alloc(r->paused_by.n + r->pause_reason.n + 1);
@@ -661,6 +631,7 @@ enum err apply_record(struct engine_state *st, const struct log_record *r) {
     case RECORD_ENGINE:
         if ((e = record_engine_get(r->meta, &engine)) == OK)
             apply_engine(st, &engine, r->position, r->bytes);
+        apply_identity(st, r->data);
         return e;
     case RECORD_QUEUE:
         if ((e = record_queue_get(r->meta, r->data, &queue)) == OK)

@@ -30,6 +30,7 @@
 #include "base/rng.h"
 #include "base/timers.h"
 #include "engine/state/by_name.h"
+#include "engine/state/engine_record.h"
 #include "engine/state/holders.h"
 #include "engine/state/parked_keys.h"
 #include "engine/state/renumbered.h"
@@ -334,6 +335,8 @@ struct engine_state {
     struct ledger deleted;
     uint64_t engine_position;
     size_t engine_bytes;
+    struct log_identity identity;
+    bool is_identity_stored; /* false when an earlier release wrote the newest engine record */
 
     struct slot **slot_pages;
     uint32_t slot_count, free_slot;
@@ -398,13 +401,9 @@ struct engine_state {
 
 void state_init(struct engine_state *st, uint64_t seed);
 void state_release(struct engine_state *st);
-/* What apply_engine takes back. */
-struct record_engine engine_image(const struct engine_state *st);
 
 /* -- apply: the only code that changes the durable state; decides nothing -------------------- */
 
-void apply_engine(struct engine_state *st, const struct record_engine *r, uint64_t position,
-                  size_t bytes);
 void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t position,
                  size_t bytes);
 void apply_queue_gone(struct engine_state *st, const struct record_queue_gone *r);

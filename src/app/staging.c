@@ -1,0 +1,166 @@
+#include "app/staging.h"
+
+#include "app/recover.h"
+#include "backup/files.h"
+#include "base/clock.h"
+#include "engine/upkeep.h"
+#include "history/file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define WORK_DIRECTORY "incomplete"
+/* Every release refuses a directory that has a spare but no segment. */
+#define MARKER "spare-0000000000000001"
+
+static bool fail(const struct staging *s, const char *reason) {
+    fprintf(stderr, "nixie %s: %s: %s\n", s->command, s->path, reason);
+    return false;
+}
+
+/* `e` is -errno, or not negative. */
+static bool check(const struct staging *s, int e) {
+    return e >= 0 || fail(s, strerror(-e));
+}
+
+static void count_entry(void *ctx, const char *name) {
+    (void)name;
+    ++*(unsigned *)ctx;
+}
+
+bool staging_begin(struct staging *s, const char *command, const char *path) {
+    *s = (struct staging){.command = command, .path = path, .work = -1};
+    s->target = directory_ensure(path);
+    unsigned entries = 0;
+    if (!check(s, s->target) || !check(s, directory_visit(s->target, count_entry, &entries)))
+        return false;
+    if (entries > 0)
+        return fail(s, "is not empty: existing data is never overwritten");
+    int marker = openat(s->target, MARKER, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (marker < 0)
+        return check(s, -errno);
+    close(marker);
+    s->is_marked = true;
+    char work[PATH_MAX + sizeof WORK_DIRECTORY];
+    snprintf(work, sizeof work, "%s/" WORK_DIRECTORY, path);
+    s->work = directory_ensure(work);
+    return check(s, s->work) && check(s, log_dir_open(work, &s->dir));
+}
+
+static void remove_entry(void *ctx, const char *name) {
+    const struct staging *s = ctx;
+    (void)unlinkat(s->work, name, 0);
+}
+
+void staging_release(struct staging *s) {
+    engine_free(s->engine);
+    log_free(s->log);
+    log_dir_free(s->dir);
+    if (s->work >= 0) {
+        (void)directory_visit(s->work, remove_entry, s);
+        close(s->work);
+        (void)unlinkat(s->target, WORK_DIRECTORY, AT_REMOVEDIR);
+    }
+    if (s->is_marked)
+        (void)unlinkat(s->target, MARKER, 0);
+    if (s->target >= 0)
+        close(s->target);
+}
+
+struct copy {
+    int fd;
+    int64_t offset;
+};
+
+static int copy_piece(void *ctx, struct span piece) {
+    struct copy *c = ctx;
+    bool is_zero = piece.p[0] == 0 && memcmp(piece.p, piece.p + 1, piece.n - 1) == 0;
+    int e = is_zero ? 0 : log_io_posix.write(NULL, c->fd, c->offset, piece.p, piece.n);
+    c->offset += (int64_t)piece.n;
+    return e;
+}
+
+bool staging_copy(struct staging *s, int from, const char *name, uint64_t bytes, uint64_t size) {
+    struct copy c = {.fd = log_io_posix.open(s->dir, name, true, (int64_t)size)};
+    if (c.fd < 0)
+        return check(s, c.fd);
+    int e = file_read_pieces(from, name, bytes, copy_piece, &c);
+    if (e == 0 && fsync(c.fd) != 0)
+        e = -errno;
+    close(c.fd);
+    if (e < 0)
+        fprintf(stderr, "nixie %s: cannot copy %s to %s: %s\n", s->command, name, s->path,
+                strerror(-e));
+    return e == 0;
+}
+
+/* Into a new engine; read-only if `ret_log` is NULL. */
+static bool read_log(struct staging *s, uint64_t segment_bytes, struct log **ret_log) {
+    uint64_t seed;
+    if (getrandom(&seed, sizeof seed, 0) != sizeof seed)
+        seed = (uint64_t)clock_now_ms();
+    engine_free(s->engine);
+    s->engine = engine_new(seed);
+    const struct log_config config = {
+        .io = &log_io_posix, .io_ctx = s->dir, .segment_bytes = (int64_t)segment_bytes};
+    struct log_trouble error;
+    if (recover(s->engine, &config, ret_log, &s->findings, &error) != OK)
+        return fail(s, error.text);
+    return s->findings.torn_bytes == 0 || fail(s, "the new log was damaged while it was written");
+}
+
+bool staging_open_log(struct staging *s, uint64_t segment_bytes) {
+    if (!read_log(s, segment_bytes, &s->log))
+        return false;
+    engine_attach(s->engine, s->log);
+    return true;
+}
+
+bool staging_flush(struct staging *s) {
+    if (!log_batch_take(s->log))
+        return true;
+    enum err e = log_batch_write(s->log);
+    if (e != OK)
+        return fail(s, strerror(e == ERR_DISK_FULL ? ENOSPC : errno));
+    log_batch_done(s->log);
+    return true;
+}
+
+/* Files that root creates are given to the directory's owner, who runs the server. 0 or -errno. */
+static int publish(const struct staging *s, const char *name) {
+    struct stat st;
+    if (geteuid() == 0 && (fstat(s->target, &st) != 0 ||
+                           fchownat(s->work, name, st.st_uid, st.st_gid, AT_SYMLINK_NOFOLLOW) != 0))
+        return -errno;
+    return renameat(s->work, name, s->target, name) != 0 ? -errno : 0;
+}
+
+bool staging_commit(struct staging *s) {
+    if (!staging_flush(s))
+        return false;
+    log_mark(s->log); /* in a batch of its own, so that it covers all the data */
+    if (!staging_flush(s))
+        return false;
+    log_free(s->log);
+    s->log = NULL;
+    char error[256];
+    if (!read_log(s, LOG_SEGMENT_BYTES, NULL))
+        return false;
+    if (!engine_verify(s->engine, error, sizeof error))
+        return fail(s, error);
+    /* Newest first: a server refuses to start until the oldest segment is there. */
+    for (uint64_t number = s->findings.last_segment; number >= s->findings.first_segment;
+         number--) {
+        char name[BACKUP_NAME_BYTES];
+        backup_segment_name(name, number);
+        if (!check(s, publish(s, name)))
+            return false;
+    }
+    (void)publish(s, HISTORY_FILE); /* optional */
+    return fsync(s->target) == 0 || check(s, -errno);
+}

@@ -1,0 +1,32 @@
+/* Builds a new data directory for `nixie restore` and `nixie log salvage`. The log is written in a
+ * subdirectory, verified, and then moved into place. Until then a server refuses to start on the
+ * directory. Functions that return false have printed the error. One thread. */
+#pragma once
+
+#include "log/log.h"
+
+struct staging {
+    const char *command, *path;
+    int target;     /* descriptor of `path` */
+    int work;       /* of the subdirectory, where the caller may create files */
+    bool is_marked; /* `path` holds the file that keeps servers out */
+    struct log_dir *dir;
+    struct log *log; /* after staging_open_log, like the next two */
+    struct engine *engine;
+    struct log_findings findings;
+};
+
+/* `path` must be missing or empty. Call staging_release whatever the result. */
+bool staging_begin(struct staging *s, const char *command, const char *path) MUST_CHECK;
+/* Removes everything that was not committed. */
+void staging_release(struct staging *s);
+
+/* Copies the first `bytes` of the file `name` in the directory `from`, and pads it to `size`. */
+bool staging_copy(struct staging *s, int from, const char *name, uint64_t bytes,
+                  uint64_t size) MUST_CHECK;
+/* Opens the copied segments, or starts an empty log, and attaches an engine. */
+bool staging_open_log(struct staging *s, uint64_t segment_bytes) MUST_CHECK;
+/* Writes the records appended so far. */
+bool staging_flush(struct staging *s) MUST_CHECK;
+/* Closes the log, reads it back, and moves it into place. */
+bool staging_commit(struct staging *s) MUST_CHECK;

@@ -1,0 +1,103 @@
+#include "backup/files.h"
+
+#include "base/mem.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { MANIFEST_BYTES_MAX = 4096, PIECE_BYTES = 256 * 1024 };
+
+int backup_manifest_read(int dir, const char *name, struct backup *ret) {
+    char text[MANIFEST_BYTES_MAX];
+    int fd = openat(dir, name, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return -errno;
+    ssize_t n = read(fd, text, sizeof text);
+    int e = n < 0 ? -errno : 0;
+    close(fd);
+    if (e < 0)
+        return e;
+    struct json_error error;
+    struct json *v = json_parse(span_of(text, (size_t)n), &error);
+    e = backup_read(v, ret) ? 0 : -EBADMSG;
+    json_free(v);
+    return e;
+}
+
+int file_read_pieces(int dir, const char *name, uint64_t bytes,
+                     int (*consume)(void *ctx, struct span piece), void *ctx) {
+    int fd = openat(dir, name, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return -errno;
+    uint8_t *piece = mem_grow(NULL, PIECE_BYTES);
+    int e = 0;
+    while (e == 0 && bytes > 0) {
+        ssize_t n = read(fd, piece, bytes < PIECE_BYTES ? (size_t)bytes : PIECE_BYTES);
+        if (n <= 0) {
+            e = n < 0 ? -errno : -ENODATA;
+            break;
+        }
+        e = consume(ctx, span_of(piece, (size_t)n));
+        bytes -= (uint64_t)n;
+    }
+    free(piece);
+    close(fd);
+    return e;
+}
+
+int backup_segment_read(int dir, uint64_t number, uint64_t bytes,
+                        int (*consume)(void *ctx, struct span piece), void *ctx) {
+    char name[BACKUP_NAME_BYTES];
+    backup_segment_name(name, number);
+    return file_read_pieces(dir, name, bytes, consume, ctx);
+}
+
+static int verify_piece(void *ctx, struct span piece) {
+    return frame_stream_add(ctx, piece) == OK ? 0 : -EBADMSG;
+}
+
+struct segment_prefix backup_segment_prefix(int dir, uint64_t segment_bytes, uint64_t number,
+                                            uint64_t bytes_max) {
+    struct frame_stream s;
+    frame_stream_init(&s, segment_bytes, number, NULL);
+    (void)backup_segment_read(dir, number, bytes_max, verify_piece,
+                              &s); /* an error ends the prefix */
+    frame_stream_release(&s);
+    return (struct segment_prefix){.bytes = s.position - number * segment_bytes,
+                                   .anchor = s.anchor};
+}
+
+int directory_ensure(const char *path) {
+    bool is_new = mkdir(path, 0700) == 0;
+    int dir = is_new || errno == EEXIST ? open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    if (dir < 0)
+        return -errno;
+    int parent = is_new ? openat(dir, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    if (parent >= 0) { /* the new entry has to survive a power failure, too */
+        (void)fsync(parent);
+        close(parent);
+    }
+    return dir;
+}
+
+int directory_visit(int dir, void (*visit)(void *ctx, const char *name), void *ctx) {
+    int fd = openat(dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return -errno;
+    DIR *entries = fdopendir(fd);
+    if (entries == NULL) {
+        int e = -errno;
+        close(fd);
+        return e;
+    }
+    for (const struct dirent *e; (e = readdir(entries)) != NULL;)
+        if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 &&
+            strcmp(e->d_name, "lost+found") != 0)
+            visit(ctx, e->d_name);
+    closedir(entries);
+    return 0;
+}

@@ -1,0 +1,38 @@
+/* Proves that a backup restores, by checking every frame and replaying it into an engine. Used by
+ * `nixie backup` while it copies and by `nixie restore`. Needs as much memory as a server with the
+ * same messages. Functions that return false have set `error`. One thread. */
+#pragma once
+
+#include "log/frame_stream.h"
+#include "model/backup.h"
+
+struct verifier {
+    struct frame_stream stream;
+    struct log_reader reader;
+    struct engine *engine;
+    uint64_t compacted;   /* the newest segment that the log says was compacted */
+    uint64_t last_change; /* position of the last record that does not merely record a backup */
+    uint64_t ancestor_id; /* set by the caller: a backup to look for in the audit log */
+    bool has_ancestor;    /* the log was backed up to it, or restored from it */
+    char error[256];
+};
+
+struct verifier *verifier_new(const struct backup *b);
+void verifier_free(struct verifier *v); /* NULL is fine */
+
+/* The next bytes of the backup's segments. */
+bool verifier_add(struct verifier *v, struct span bytes) MUST_CHECK;
+/* The same from the first `bytes` of a segment file in the directory `dir`. */
+bool verifier_add_file(struct verifier *v, int dir, uint64_t number, uint64_t bytes) MUST_CHECK;
+/* Checks that the bytes added so far do not end inside a frame. */
+bool verifier_end_segment(struct verifier *v) MUST_CHECK;
+/* Checks that all of `b` has arrived and that the state is consistent. Fills in the members of `b`
+ * that follow from its contents. */
+bool verifier_finish(struct verifier *v, struct backup *b) MUST_CHECK;
+/* Adds all segments of `b` from `dir`, and finishes. */
+bool verifier_read_all(struct verifier *v, int dir, struct backup *b) MUST_CHECK;
+
+/* True when the verified log is a later state of the backup `previous`, although the two have no
+ * segment in common. `contents` is `previous` replayed; it may be NULL if that has a log id. */
+bool verifier_continues(const struct verifier *v, const struct backup *previous,
+                        const struct verifier *contents);

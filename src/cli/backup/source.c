@@ -1,0 +1,184 @@
+#include "cli/backup/source.h"
+
+#include "log/format.h"
+
+#include <assert.h>
+#include <inttypes.h>
+
+enum { MEGABYTE = 1000 * 1000, PROBLEM_BYTES_MAX = 64 * 1024 };
+
+void source_init(struct source *s, const struct cli *cli) {
+    *s = (struct source){.cli = cli};
+    ticker_init(&s->ticker, cli, "MB copied", 0);
+}
+
+void source_release(struct source *s) {
+    verifier_free(s->verifier);
+}
+
+static int report_damage(struct source *s) {
+    ticker_clear(&s->ticker);
+    cli_error(s->cli,
+              "the server's log failed verification: %s; no backup was made, and earlier backups "
+              "are unchanged (see `nixie log --help`)",
+              s->verifier->error);
+    return CLI_FAILED;
+}
+
+/* -- segments -------------------------------------------------------------------------------- */
+
+struct download {
+    struct source *source;
+    struct sink sink;
+    uint64_t left;
+    int code;
+};
+
+static int accept_piece(struct download *d, struct span piece) {
+    struct source *s = d->source;
+    if (piece.n > d->left) {
+        cli_error(s->cli, "the server sent more than was requested");
+        return CLI_FAILED;
+    }
+    d->left -= piece.n;
+    s->received += piece.n;
+    ticker_count(&s->ticker, s->received / MEGABYTE);
+    return verifier_add(s->verifier, piece) ? d->sink.write(d->sink.ctx, piece) : report_damage(s);
+}
+
+static size_t on_piece(char *p, size_t size, size_t n, void *ctx) {
+    struct download *d = ctx;
+    struct remote *r = d->source->cli->remote;
+    struct span piece = span_of(p, size * n);
+    long status = 0;
+    if (curl_easy_getinfo(r->easy, CURLINFO_RESPONSE_CODE, &status) == CURLE_OK && status == 200) {
+        d->code = accept_piece(d, piece);
+        return d->code < 0 ? piece.n : 0;
+    }
+    if (piece.n > PROBLEM_BYTES_MAX - r->received.n)
+        return 0;
+    buf_add_span(&r->received, piece);
+    return piece.n;
+}
+
+/* Runs the request on a handle that streams the body and times out only when no data arrives. */
+static void stream_request(struct remote *r, struct download *d) {
+    CURL *shared = r->easy, *easy = curl_easy_duphandle(shared);
+    assert(easy != NULL);
+    r->easy = easy;
+    remote_prepare(r, "GET", 0);
+    bool is_set =
+        curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_piece) == CURLE_OK &&
+        curl_easy_setopt(easy, CURLOPT_WRITEDATA, d) == CURLE_OK &&
+        curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, 0L) == CURLE_OK &&
+        curl_easy_setopt(easy, CURLOPT_LOW_SPEED_LIMIT, 1L) == CURLE_OK &&
+        curl_easy_setopt(easy, CURLOPT_LOW_SPEED_TIME, (long)r->cli->timeout_s) == CURLE_OK;
+    assert(is_set);
+    remote_complete(r, curl_easy_perform(easy));
+    r->easy = shared;
+    curl_easy_cleanup(easy);
+}
+
+static void begin_range(struct remote *r, uint64_t number, uint64_t from, uint64_t to) {
+    remote_begin(r);
+    buf_printf(&r->path, "/backup/segments/%" PRIu64 "?from=%" PRIu64 "&to=%" PRIu64, number, from,
+               to);
+}
+
+static int check_range(const struct remote *r, uint64_t number, bool is_complete) {
+    if (r->status == 200 && is_complete)
+        return -1;
+    if (r->status == 404)
+        return SOURCE_COMPACTED;
+    if (r->status != 0 && !remote_is_success(r))
+        return remote_check(r, NULL);
+    cli_error(r->cli, "segment %" PRIu64 " was cut off: %s; run the backup again to resume", number,
+              r->status == 0 ? r->trouble : "the reply is too short");
+    return CLI_UNREACHABLE;
+}
+
+int source_fetch(struct source *s, uint64_t number, uint64_t from, struct sink sink) {
+    struct remote *r = s->cli->remote;
+    uint64_t to = backup_segment_bytes(&s->log, number);
+    struct download d = {.source = s, .sink = sink, .left = to - from, .code = -1};
+    begin_range(r, number, from, to);
+    stream_request(r, &d);
+    ticker_clear(&s->ticker);
+    int code = d.code >= 0 ? d.code : check_range(r, number, d.left == 0);
+    return code == -1 && !verifier_end_segment(s->verifier) ? report_damage(s) : code;
+}
+
+int source_has_frame(struct source *s, uint64_t position, uint64_t sum, bool *ret) {
+    struct remote *r = s->cli->remote;
+    uint64_t number = position / s->log.segment_bytes, offset = position % s->log.segment_bytes;
+    if (position + FRAME_HEADER_BYTES > backup_end(&s->log)) {
+        *ret = false;
+        return -1;
+    }
+    begin_range(r, number, offset, offset + FRAME_HEADER_BYTES);
+    remote_run(r, "GET", 0);
+    int code = check_range(r, number, r->received.n == FRAME_HEADER_BYTES);
+    if (code == -1)
+        *ret = frame_header_get(r->received.p).sum == sum;
+    return code;
+}
+
+/* -- snapshots ------------------------------------------------------------------------------- */
+
+static int describe(const struct source *s, struct backup *ret) {
+    struct remote *r = s->cli->remote;
+    remote_begin(r);
+    buf_add_str(&r->path, "/backup");
+    int code = remote_call(r, "GET", NULL);
+    if (code >= 0 || backup_read(r->reply, ret))
+        return code;
+    cli_error(s->cli, "the reply of %s does not describe a log", s->cli->server);
+    return CLI_FAILED;
+}
+
+/* The server at this address may have been replaced or restored between two requests. */
+static int describe_again(const struct source *s, struct backup *ret) {
+    int code = describe(s, ret);
+    if (code >= 0 || (ret->log_id == s->log.log_id && ret->generation == s->log.generation))
+        return code;
+    cli_error(s->cli, "the server switched to another log during the backup");
+    return CLI_CONFLICT;
+}
+
+int source_copy(struct source *s, int (*copy)(void *ctx), void *ctx) {
+    int code = describe(s, &s->log);
+    while (code < 0) {
+        verifier_free(s->verifier);
+        s->verifier = verifier_new(&s->log);
+        struct backup latest;
+        int copied = copy(ctx);
+        code = copied >= 0 ? copied : describe_again(s, &latest);
+        if (code >= 0)
+            break;
+        if (copied != SOURCE_COMPACTED)
+            return verifier_finish(s->verifier, &s->log) ? -1 : report_damage(s);
+        if (latest.first_segment <= s->log.first_segment) {
+            cli_error(s->cli, "the server has lost a segment of its log");
+            return CLI_FAILED;
+        }
+        s->log = latest;
+    }
+    return code;
+}
+
+uint64_t source_record(struct source *s) {
+    struct remote *r = s->cli->remote;
+    remote_begin(r);
+    buf_add_str(&r->path, "/backup");
+    buf_printf(&r->body,
+               "{\"log_id\":\"%016" PRIx64 "\",\"backup_id\":\"%016" PRIx64 "\",\"at_ms\":%" PRId64
+               "}",
+               s->log.log_id, s->log.id, s->log.at);
+    remote_run(r, "POST", 0);
+    bool is_older_server = r->status == 405;
+    if (is_older_server ||
+        remote_check(r, "the backup is valid, but the server did not record it") >= 0)
+        return 0;
+    int64_t entry = reply_number(r->reply, "audit_entry", 0);
+    return entry > 0 ? (uint64_t)entry : 0;
+}
