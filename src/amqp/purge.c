@@ -9,7 +9,7 @@
 struct purging {
     struct purging *next;
     struct channel *channel; /* NULL: it has ended, and nobody is told */
-    struct buf queue;
+    struct buf queue, user;
     struct purge purge;
     bool nowait;
 };
@@ -21,10 +21,15 @@ static void tell(struct channel *c, const struct purge *p, bool nowait) {
         channel_send(c, true, AMQP_QUEUE_PURGE_OK_METHOD, &ok);
 }
 
+static enum err step(struct amqp *a, struct span queue, struct span user, struct purge *p) {
+    const struct act act = {.actor = user, .reason = span_str("queue.purge over AMQP")};
+    return engine_queue_purge_some(a->service->engine, service_now(a->service), queue, &act, p);
+}
+
 void purge_begin(struct channel *c, struct span queue, bool nowait) {
     struct amqp *a = c->session->amqp;
     struct purge purge = {0};
-    enum err e = engine_queue_purge_some(a->service->engine, queue, &purge);
+    enum err e = step(a, queue, span_str(c->session->user), &purge);
     if (e != OK) {
         channel_fail_err(c, AMQP_QUEUE_PURGE_METHOD, e);
         return;
@@ -39,6 +44,8 @@ void purge_begin(struct channel *c, struct span queue, bool nowait) {
     p->nowait = nowait;
     buf_init(&p->queue, SIZE_MAX);
     buf_add_span(&p->queue, queue);
+    buf_init(&p->user, SIZE_MAX);
+    buf_add_str(&p->user, c->session->user);
     p->next = a->purgings;
     a->purgings = p;
     c->purging = p;
@@ -55,6 +62,7 @@ void purge_leave(struct channel *c) {
 
 static void purging_free(struct purging *p) {
     buf_release(&p->queue);
+    buf_release(&p->user);
     free(p);
 }
 
@@ -74,7 +82,7 @@ static void end(struct purging *p, enum err e) {
 bool purges_go_on(struct amqp *a) {
     for (struct purging **link = &a->purgings; *link != NULL;) {
         struct purging *p = *link;
-        enum err e = engine_queue_purge_some(a->service->engine, buf_span(&p->queue), &p->purge);
+        enum err e = step(a, buf_span(&p->queue), buf_span(&p->user), &p->purge);
         if (e == OK && !p->purge.is_over) {
             link = &p->next;
             continue;

@@ -213,6 +213,14 @@ static bool goes_alone(const struct queue *q, const struct record_state *r,
     return near_retries || (q->policy.deliveries_max && tries + 1 >= q->policy.deliveries_max);
 }
 
+/* max_retries cannot exceed LIMIT_POLICY_RETRIES. At that value it yields to a higher max_deliveries: the failure count
+ * stops short of the last two attempts, which are treated specially. */
+static void saturate_retries(const struct queue *q, uint8_t max_retries, struct message_image *m) {
+    if (max_retries == LIMIT_POLICY_RETRIES && q->policy.deliveries_max > max_retries &&
+        m->retry_count > max_retries - 3)
+        m->retry_count = LIMIT_POLICY_RETRIES - 3;
+}
+
 void fail_message(struct engine *e, struct slot *s, int64_t now, const struct failure *f) {
     uint32_t i = slot_find(&e->st, s->id);
     struct queue *q = queue_at(&e->st, s->queue);
@@ -233,6 +241,7 @@ void fail_message(struct engine *e, struct slot *s, int64_t now, const struct fa
     uint32_t tries = tries_of(&e->st, s);
     bool is_expiry = f->event == EVENT_LEASE_EXPIRED;
     if (v.what == RETRIES) {
+        saturate_retries(q, v.max_retries, &r.image);
         bool is_spent = is_last_delivery(e, q, s), is_spared = is_expiry && was_in_company;
         bool is_last = r.image.retry_count + 1 >= v.max_retries || is_spent;
         if (is_last && is_spared && !is_spent) {

@@ -398,57 +398,6 @@ enum err engine_queue_declare(struct engine *e, int64_t now, const struct queue_
     return OK;
 }
 
-/* Of one set, up to so many. True when none is left there. */
-static bool purge_set(struct engine *e, const struct queue *q, enum set set, struct purge *p,
-                      uint32_t most) {
-    const struct engine_state *st = &e->st;
-    enum gone_cause cause = set == SET_KEPT ? GONE_KEPT_LONG_ENOUGH : GONE_CLEARED;
-    struct record_gone gone = {.queue = q->number, .cause = cause, .ids = e->ids};
-    uint32_t i = set_first(st, q, set);
-    for (uint32_t n = 0; i && n < most;) {
-        const struct slot *s = slot_at(st, i);
-        unsigned line = slot_line(s);
-        uint64_t arrival = slot_arrival(st, s);
-        if (arrival > p->fence) {
-            /* So did those behind it in its line, which only this set has. */
-            i = set == SET_READY ? set_after(st, q, set, line + 1, 0) : 0;
-            continue;
-        }
-        gone_add(e, &gone, s);
-        n++;
-        p->count += set != SET_KEPT;
-        i = set_after(st, q, set, line, arrival);
-    }
-    gone_end(e, &gone);
-    return !i;
-}
-
-enum err engine_queue_purge_some(struct engine *e, struct span queue, struct purge *p) {
-    static const enum set sets[] = {SET_READY, SET_WAITING, SET_HELD, SET_PROCESSING, SET_KEPT};
-    struct queue *q = queue_in_use(&e->st, queue);
-    p->is_over = !q;
-    if (!q)
-        return p->fence ? OK : ERR_NO_QUEUE;
-    if (!has_room(e, (q->ready / RECORD_GONE_IDS + 1) * (RECORD_GONE_META_MAX + LOG_STATE_ROOM)))
-        return ERR_DISK_FULL;
-    if (!p->fence)
-        p->fence = e->st.next_id - 1;
-    if (purge_set(e, q, sets[p->sets_done], p, RECORD_GONE_IDS))
-        p->sets_done++;
-    p->is_over = p->sets_done == (p->takes_all ? sizeof sets / sizeof *sets : 1);
-    return OK;
-}
-
-enum err engine_queue_purge(struct engine *e, int64_t now, struct span queue, uint64_t *ret_n) {
-    (void)now;
-    struct purge p = {0};
-    enum err err = OK;
-    while (err == OK && !p.is_over)
-        err = engine_queue_purge_some(e, queue, &p);
-    *ret_n = p.count;
-    return err;
-}
-
 /* -- policies by pattern ------------------------------------------------------------------------ */
 
 static struct audit_entry policy_entry(int64_t now, enum audit_action action, struct span vhost,

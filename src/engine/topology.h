@@ -103,18 +103,22 @@ enum doctor_use engine_queue_use(const struct engine *e, struct span queue);
  * does nothing (the caller compares before). ERR_NO_VHOST, ERR_TOO_MANY_QUEUES, ERR_DISK_FULL. */
 enum err engine_queue_declare(struct engine *e, int64_t now, const struct queue_declare *d,
                               bool *ret_created) MUST_CHECK;
-/* A purge: all ready messages are discarded, on record; nothing is dead-lettered. Zeros at first. */
+enum purge_scope {
+    PURGE_READY,
+    PURGE_EXPIRED, /* dead letters with the reason `expired` */
+    PURGE_ALL,     /* both, and delayed, held and in-flight messages, and idempotency keys */
+};
+/* A purge discards messages without dead-lettering them. The caller sets the scope, and zeroes the rest. */
 struct purge {
-    /* Also those that wait for their time, or that workers have, and what is known by idempotency keys; set by the
-     * caller. */
-    bool takes_all;
-    unsigned sets_done; /* of them */
-    uint64_t fence;     /* what came later stays */
-    uint64_t count;     /* removed so far */
+    enum purge_scope scope;
+    uint64_t dead_cursor; /* the arrival of the last dead letter examined */
+    uint64_t fence;       /* what came later stays */
+    uint64_t count;       /* removed so far */
     bool is_over;
 };
 /* Removes up to a thousand. ERR_NO_QUEUE (once it has begun, that is its end), ERR_DISK_FULL. */
-enum err engine_queue_purge_some(struct engine *e, struct span queue, struct purge *p) MUST_CHECK;
+enum err engine_queue_purge_some(struct engine *e, int64_t now, struct span queue,
+                                 const struct act *act, struct purge *p) MUST_CHECK;
 /* The same at once. *ret_n of them. */
 enum err engine_queue_purge(struct engine *e, int64_t now, struct span queue,
                             uint64_t *ret_n) MUST_CHECK;

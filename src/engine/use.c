@@ -21,6 +21,9 @@ enum doctor_use engine_queue_use(const struct engine *e, struct span queue) {
     const struct slot *first = i ? slot_at(st, i) : NULL;
     if (lets_go(q, first ? slot_extra(st, first) : &none))
         return USE_DELAY;
+    const struct queue_place sources = {.target = queue};
+    if (!first && q->ledger.accepted == 0 && queue_behind(st, &sources))
+        return USE_LETTERS; /* an empty dead-letter queue */
     const struct letter *l = first ? slot_letter(st, first) : NULL;
     /* Old logs have those without a group. */
     if (l && l->died_at && (l->dead_seq || (!l->group && l->job_part == JOB_PART_NONE)))

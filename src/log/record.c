@@ -665,6 +665,14 @@ bool trail_has(struct span trail, uint64_t queue, enum reason reason) {
     return false;
 }
 
+bool trail_includes(struct span trail, uint64_t queue) {
+    for (size_t at = 0; at < trail.n; at += TRAIL_ENTRY_BYTES) {
+        if (le_get64(trail.p + at) == queue)
+            return true;
+    }
+    return false;
+}
+
 bool trail_leads_back(struct span trail, uint64_t from, uint64_t to) {
     for (size_t at = 0; at < trail.n; at += TRAIL_ENTRY_BYTES) {
         uint64_t queue = le_get64(trail.p + at);

@@ -377,6 +377,8 @@ bool trail_add(struct span trail, uint64_t queue, enum reason reason,
                uint8_t ret[static TRAIL_MAX * TRAIL_ENTRY_BYTES], size_t *ret_bytes);
 /* True when the message died there for that reason and was not rejected since. */
 bool trail_has(struct span trail, uint64_t queue, enum reason reason);
+/* True when the message died there, for any reason. */
+bool trail_includes(struct span trail, uint64_t queue);
 /* True when the message was in `to` before it first was in `from`: from there it comes back. */
 bool trail_leads_back(struct span trail, uint64_t from, uint64_t to);
 void record_audit_spans(const struct audit_entry *r, struct span ret[static AUDIT_SPANS]);

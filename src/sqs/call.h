@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/json.h"
+#include "engine/backlog.h"
 #include "engine/messages.h"
 #include "engine/queues.h"
 #include "engine/topology.h"
@@ -39,6 +40,7 @@ struct sqs {
 /* The state of a request that takes several loop iterations (comes_again). Zeroed before its first step. */
 struct progress {
     struct purge purge;
+    struct backlog_update backlog;
     struct list origins; /* StartMessageMoveTask: the messages whose destinations are authorized, */
     uint64_t fence;      /* and the newest dead letter when that check began */
 };

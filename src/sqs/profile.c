@@ -325,6 +325,14 @@ static void put_extras(const struct profile *p, struct buf *out) {
     json_end(&w, '}');
 }
 
+static bool update_backlog(struct call *c, struct span queue, const struct profile *p) {
+    struct backlog_update *u = &c->progress->backlog;
+    if (!call_check(c, engine_backlog_update(c->service->engine, queue, &p->policy, u)))
+        return false;
+    c->comes_again = !u->is_done;
+    return u->is_done;
+}
+
 bool profile_put(struct call *c, struct span queue, struct profile *p) {
     struct buf extras;
     buf_init(&extras, SIZE_MAX);
@@ -334,7 +342,7 @@ bool profile_put(struct call *c, struct span queue, struct profile *p) {
     bool is_created;
     bool is_good = extras.n <= LIMIT_EXTRAS ||
                    call_fail(c, FAULT_OVER_LIMIT, "The queue's tags and policy are too long.");
-    is_good = is_good &&
+    is_good = is_good && update_backlog(c, queue, p) &&
               call_check(c, engine_queue_put(e, c->now, queue, &p->policy, &p->texts, &act,
                                              &is_created)) &&
               call_check(c, engine_extras_put(e, queue, buf_span(&extras)));

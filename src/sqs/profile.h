@@ -51,5 +51,5 @@ void profile_get_canonical(const struct call *c, const struct profile *p, struct
 /* The attributes that can be set, in order; NULL behind the last. */
 const char *profile_name(size_t i);
 
-/* Makes the queue, or changes it. False: the call failed. */
+/* Makes the queue, or changes it and its messages. False: the call failed, or comes again. */
 bool profile_put(struct call *c, struct span queue, struct profile *p);

@@ -291,16 +291,25 @@ void list_dead_letter_source_queues(struct call *c) {
 
 /* -- their end ------------------------------------------------------------------------------- */
 
+/* False: the call failed, or comes again. */
+static bool purge(struct call *c, enum purge_scope scope) {
+    const struct act act = call_act(c);
+    struct purge *p = &c->progress->purge;
+    p->scope = scope;
+    if (!call_check(c, engine_queue_purge_some(c->service->engine, c->now, c->queue_name, &act, p)))
+        return false;
+    c->comes_again = !p->is_over;
+    return p->is_over;
+}
+
 void delete_queue(struct call *c) {
     const struct act act = call_act(c);
+    if (!purge(c, PURGE_EXPIRED))
+        return;
     (void)!engine_extras_put(c->service->engine, c->queue_name, span_of(NULL, 0));
     (void)call_check(c, engine_queue_vacate(c->service->engine, c->now, c->queue_name, &act));
 }
 
 void purge_queue(struct call *c) {
-    c->progress->purge.takes_all = true;
-    if (!call_check(
-            c, engine_queue_purge_some(c->service->engine, c->queue_name, &c->progress->purge)))
-        return;
-    c->comes_again = !c->progress->purge.is_over;
+    (void)purge(c, PURGE_ALL);
 }

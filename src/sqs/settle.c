@@ -1,4 +1,5 @@
 /* DeleteMessage, ChangeMessageVisibility, and their batches. */
+#include "engine/late_success.h"
 #include "sqs/batch.h"
 #include "sqs/handle.h"
 #include "sqs/operations.h"
@@ -38,8 +39,14 @@ static void delete_one(struct call *c, const struct json *in) {
         return;
     const struct settle item = {
         .action = SETTLE_SUCCEED, .id = h.id, .lease = h.lease, .is_late = !c->is_fifo};
-    if (settle(c, &item, &result) && result != OK && c->is_fifo &&
-        state_of(c, &h) != STATE_SUCCEEDED)
+    if (!settle(c, &item, &result) || result == OK)
+        return;
+    const struct late_success late = {
+        .queue = c->queue_name, .id = h.id, .lease = h.lease, .claimed_at = h.received_at};
+    result = engine_late_success(c->service->engine, c->now, &late, call_act(c).actor);
+    if (result != ERR_NO_MESSAGE)
+        (void)call_check(c, result);
+    else if (c->is_fifo && state_of(c, &h) != STATE_SUCCEEDED && state_of(c, &h) != STATE_DISCARDED)
         call_fail(c, FAULT_INVALID_PARAMETER,
                   "Value %.*s for parameter ReceiptHandle is invalid. Reason: The receipt handle "
                   "has expired.",

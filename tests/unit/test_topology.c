@@ -529,11 +529,11 @@ static void purge_in_pieces(void) {
     for (int i = 0; i < 2500; i++)
         publish(&r, "", "a");
     struct purge p = {0};
-    CHECK(engine_queue_purge_some(r.engine, s("a"), &p) == OK);
+    CHECK(engine_queue_purge_some(r.engine, r.now, s("a"), &(struct act){0}, &p) == OK);
     CHECK(!p.is_over && p.count == 1000);
     publish(&r, "", "a"); /* stays */
     while (!p.is_over)
-        CHECK(engine_queue_purge_some(r.engine, s("a"), &p) == OK);
+        CHECK(engine_queue_purge_some(r.engine, r.now, s("a"), &(struct act){0}, &p) == OK);
     CHECK(p.count == 2500 && ready(&r, "a") == 1);
     rig_end(&r);
 }

@@ -1,0 +1,107 @@
+/* Purging a queue, in bounded steps. Each step that discards messages is recorded in the audit log. */
+#include "engine/engine_int.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+/* The slots that one step removes. They are selected first, because removing a message releases the next of its key. */
+struct step {
+    uint32_t slots[RECORD_GONE_IDS];
+    uint32_t count;
+};
+
+static void select_set(const struct engine_state *st, const struct queue *q, enum set set,
+                       uint64_t fence, struct step *step) {
+    for (uint32_t i = set_first(st, q, set); i && step->count < RECORD_GONE_IDS;) {
+        const struct slot *s = slot_at(st, i);
+        if (slot_arrival(st, s) <= fence) {
+            step->slots[step->count++] = i;
+            i = set_after(st, q, set, slot_line(s), slot_arrival(st, s));
+        } else { /* only the ready set has further lines, which may hold older messages */
+            i = set == SET_READY ? set_after(st, q, set, slot_line(s) + 1, 0) : 0;
+        }
+    }
+}
+
+/* Returns true when all dead letters have been examined. */
+static bool select_expired(const struct engine_state *st, const struct queue *q, uint64_t *cursor,
+                           struct step *step) {
+    for (uint32_t n = 0; n < LIMIT_JOB_LOOKS && step->count < RECORD_GONE_IDS; n++) {
+        uint32_t i = set_after(st, q, SET_DEAD, 0, *cursor);
+        if (!i || q->dead_by[REASON_EXPIRED] == 0)
+            return true;
+        *cursor = slot_arrival(st, slot_at(st, i));
+        if (slot_extra(st, slot_at(st, i))->reason == REASON_EXPIRED)
+            step->slots[step->count++] = i;
+    }
+    return false;
+}
+
+static void remove_slots(struct engine *e, const struct queue *q, enum gone_cause cause,
+                         const uint32_t *slots, uint32_t count) {
+    struct record_gone gone = {.queue = q->number, .cause = cause, .ids = e->ids};
+    for (uint32_t k = 0; k < count; k++)
+        gone_add(e, &gone, slot_at(&e->st, slots[k]));
+    gone_end(e, &gone);
+}
+
+static void emit_audit(struct engine *e, struct audit_entry entry, const struct step *step) {
+    uint32_t letters = 0;
+    for (uint32_t k = 0; k < step->count; k++) {
+        const struct slot *s = slot_at(&e->st, step->slots[k]);
+        letters += slot_is_letter(s, slot_letter(&e->st, s));
+    }
+    char result[48];
+    snprintf(result, sizeof result, "purged; dead letters: %" PRIu32, letters);
+    entry.count = step->count;
+    entry.result = span_str(result);
+    log_frame_begin(e->log, audit_bytes(&entry));
+    append_audit(e, &entry);
+    log_frame_end(e->log);
+}
+
+enum err engine_queue_purge_some(struct engine *e, int64_t now, struct span queue,
+                                 const struct act *act, struct purge *p) {
+    const struct engine_state *st = &e->st;
+    const struct queue *q = queue_in_use(st, queue);
+    p->is_over = !q;
+    if (!q)
+        return p->fence ? OK : ERR_NO_QUEUE;
+    const struct act who = act_cut(act);
+    const struct audit_entry entry = entry_about(q, now, AUDIT_DISCARD, 0, &who, "");
+    if (!log_has_room(e->log, LOG_USE_SETTLE,
+                      RECORD_GONE_META_MAX + LOG_STATE_ROOM + audit_bytes(&entry)))
+        return ERR_DISK_FULL;
+    if (!p->fence)
+        p->fence = st->next_id - 1;
+
+    struct step step = {0};
+    if (p->scope == PURGE_ALL) {
+        select_set(st, q, SET_HELD, p->fence, &step);
+        select_set(st, q, SET_WAITING, p->fence, &step);
+        select_set(st, q, SET_PROCESSING, p->fence, &step);
+    }
+    if (p->scope != PURGE_EXPIRED)
+        select_set(st, q, SET_READY, p->fence, &step);
+    bool is_scanned = p->scope == PURGE_READY || select_expired(st, q, &p->dead_cursor, &step);
+    uint32_t discarded = step.count;
+    if (discarded > 0)
+        emit_audit(e, entry, &step); /* first, so that a crash cannot leave a removal unaudited */
+    if (p->scope == PURGE_ALL)
+        select_set(st, q, SET_KEPT, p->fence, &step);
+    remove_slots(e, q, GONE_CLEARED, step.slots, discarded);
+    remove_slots(e, q, GONE_KEPT_LONG_ENOUGH, step.slots + discarded, step.count - discarded);
+    p->count += discarded;
+    p->is_over = is_scanned && step.count < RECORD_GONE_IDS;
+    return OK;
+}
+
+enum err engine_queue_purge(struct engine *e, int64_t now, struct span queue, uint64_t *ret_n) {
+    const struct act act = {.actor = span_str("anonymous")};
+    struct purge p = {.scope = PURGE_READY};
+    enum err err = OK;
+    while (err == OK && !p.is_over)
+        err = engine_queue_purge_some(e, now, queue, &act, &p);
+    *ret_n = p.count;
+    return err;
+}
