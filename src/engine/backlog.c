@@ -40,7 +40,7 @@ static enum err update_message(struct engine *e, const struct slot *s,
         r.image.max_retries = policy->max_retries;
     if (r.image.expires_at == x->expires_at && r.image.max_retries == s->max_retries)
         return OK;
-    if (!log_has_room(e->log, LOG_USE_ACCEPT, LOG_STATE_ROOM))
+    if (!log_has_room(e->log, LOG_USE_OPTIONAL, LOG_STATE_ROOM))
         return ERR_DISK_FULL;
     emit_state(e, &r);
     return OK;

@@ -69,7 +69,7 @@ enum err engine_queue_purge_some(struct engine *e, int64_t now, struct span queu
         return p->fence ? OK : ERR_NO_QUEUE;
     const struct act who = act_cut(act);
     const struct audit_entry entry = entry_about(q, now, AUDIT_DISCARD, 0, &who, "");
-    if (!log_has_room(e->log, LOG_USE_SETTLE,
+    if (!log_has_room(e->log, LOG_USE_REMOVE,
                       RECORD_GONE_META_MAX + LOG_STATE_ROOM + audit_bytes(&entry)))
         return ERR_DISK_FULL;
     if (!p->fence)

@@ -63,3 +63,13 @@ def test_a_reload_closes_consumers_without_the_read_right(server, config, shop):
     with pytest.raises(pika.exceptions.ChannelClosedByBroker, match="read access to queue 'invoices'"):
         revoked.start_consuming()
     assert [kept.queue_declare(queue).method.consumer_count for queue in ("orders", "invoices")] == [1, 0]
+
+
+def test_the_audit_log_names_the_user_of_a_purge(server, shop):
+    channel = shop.channel()
+    channel.queue_declare("orders")
+    for _ in range(1001):  # two steps
+        channel.basic_publish("", "orders", b"")
+    channel.queue_purge("orders")
+    entries = Client(server).get("/audit?action=discard").json["entries"]
+    assert sorted((entry["actor"], entry["count"]) for entry in entries) == [("shop", 1), ("shop", 1000)]
