@@ -448,6 +448,12 @@ static void count_connections(struct world *w) {
     standby.pending_most = listener_count(standby.listener);
 }
 
+/* Another leader would have the same loopback address, so the standby must not ask for a hand-over. */
+static void check_not_cut_off(struct world *w) {
+    (void)w;
+    CHECK(!relay_is_cut_off(standby.relay));
+}
+
 static void circle_client(struct world *w) {
     lead_at(w, "127.0.0.1", standby.port);
     int fd = dial_port(standby.port, 0);
@@ -456,6 +462,7 @@ static void circle_client(struct world *w) {
     CHECK_EQ(poll(&p, 1, 250), 0);
     command(w, count_connections);
     CHECK(standby.pending_most < 5);
+    command(w, check_not_cut_off);
     lead_here(w);
     char text[5];
     CHECK_EQ(receive_all(fd, text, 5), 5);
