@@ -90,11 +90,17 @@ static void every_error_has_a_status(void) {
     CHECK(reply.retry_after_s > 0);
 }
 
+static void every_error_has_a_text(void) {
+    for (enum err e = OK; e <= ERR_VERSION; e++)
+        CHECK(err_text(e) != NULL);
+}
+
 int main(void) {
     buf_init(&body, 65536);
     RUN(problems);
     RUN(long_details_are_cut_at_a_character);
     RUN(every_error_has_a_status);
+    RUN(every_error_has_a_text);
     buf_release(&body);
     return check_done();
 }
