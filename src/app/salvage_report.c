@@ -19,6 +19,7 @@ static const struct {
     [SALVAGE_GROUP_LOST] = {"lost", "title, owner and note of cause groups"},
     [SALVAGE_JOB_LOST] = {"lost", "jobs"},
     [SALVAGE_JOB_PAUSED] = {"paused", "jobs"},
+    [SALVAGE_JOB_CANCELLED] = {"cancelled", "jobs"},
     [SALVAGE_EXCHANGE_LOST] = {"lost", "definition and bindings of exchanges"},
     [SALVAGE_AUDIT_LOST] = {"lost", "audit entries"},
 };

@@ -2,6 +2,7 @@
 #include "engine/salvage_int.h"
 
 #include "base/mem.h"
+#include "engine/vhosts.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -130,6 +131,18 @@ static void write_topology(struct salvage *v, struct engine *to) {
             write_bindings(v, to, t->exchanges[i]);
 }
 
+/* A vhost exists through its predeclared exchanges. */
+static void repair_vhosts(struct engine *to) {
+    const struct engine_state *st = &to->st;
+    for (uint32_t i = 1; i <= st->topology.exchange_count; i++)
+        engine_vhost_repair(to, exchange_at(st, i)->image.name);
+    for (uint32_t i = st->oldest_queue; i; i = queue_at(st, i)->newer) {
+        const struct queue *q = queue_at(st, i);
+        if (!q->dropping && q->amqp && q->amqp->image.is_declared)
+            engine_vhost_repair(to, span_of(q->name, q->name_bytes));
+    }
+}
+
 /* -- cause groups, jobs, the audit log ------------------------------------------------------- */
 
 static void write_group(struct salvage *v, struct engine *to, const struct group *g) {
@@ -148,6 +161,22 @@ static void write_group(struct salvage *v, struct engine *to, const struct group
     log_frame_begin(to->log, group_bytes(&r));
     append_group(to, &r);
     end_frame(v, to);
+}
+
+/* A lost record may have cancelled the job, or advanced its selection. */
+static void stop_uncertain_job(const struct salvage *v, const struct engine *to, struct job *j,
+                               int64_t now) {
+    struct record_job *r = &j->image;
+    if (j->position == 0 || j->position > v->last_gap || job_has_ended(j))
+        return;
+    if (r->selecting) {
+        r->state = JOB_CANCELLED;
+        r->ended_at = now;
+        report(v, to, SALVAGE_JOB_CANCELLED, 0, j->number);
+    } else if (r->state == JOB_RUNNING || r->state == JOB_SAMPLING) {
+        r->state = JOB_PAUSED;
+        report(v, to, SALVAGE_JOB_PAUSED, 0, j->number);
+    }
 }
 
 /* repair_letter counts the job's letters again. */
@@ -180,11 +209,6 @@ static void write_job(struct salvage *v, struct engine *to, const struct job *j)
     struct job_counts *c = &r.counts;
     c->selected =
         c->succeeded + c->died_again + c->open + c->discarded + job_skipped(c) + c->remaining;
-    /* A lost record may have cancelled it. */
-    if (j->position < v->last_gap && (r.state == JOB_RUNNING || r.state == JOB_SAMPLING)) {
-        r.state = JOB_PAUSED;
-        report(v, to, SALVAGE_JOB_PAUSED, 0, j->number);
-    }
     log_frame_begin(to->log, job_bytes(&r));
     append_job(to, &r);
     end_frame(v, to);
@@ -314,11 +338,14 @@ bool salvage_write(struct salvage *v, struct engine *to, int64_t now) {
         write_queue(v, to, queue_at(st, i), now);
     report_missing(v, to);
     write_topology(v, to);
+    repair_vhosts(to);
     for (uint32_t i = 1; i <= st->group_count; i++)
         if (st->groups[i])
             write_group(v, to, st->groups[i]);
-    for (uint32_t i = 0; i < st->job_count; i++)
+    for (uint32_t i = 0; i < st->job_count; i++) {
+        stop_uncertain_job(v, to, st->jobs[i], now);
         reset_job_counts(st->jobs[i]);
+    }
     write_messages(v, to);
     for (uint32_t i = 0; i < st->job_count; i++)
         write_job(v, to, st->jobs[i]);

@@ -69,10 +69,12 @@ void engine_vhosts(const struct engine *e,
     engine_exchanges(e, list_one, &l);
 }
 
-/* All its exchanges, the default one first. */
+/* The predeclared exchanges that it lacks, the default one first. */
 static void append_all(struct engine *e, struct span vhost, const struct vhost_settings *s) {
     for (size_t i = 0; i < PREDECLARED; i++) {
         (void)scope_name(vhost, span_str(predeclared[i].name), &e->scoped);
+        if (exchange_by_name(&e->st, buf_span(&e->scoped)))
+            continue;
         const struct record_exchange r = {.exchange = e->st.topology.next_exchange,
                                           .type = predeclared[i].type,
                                           .internal = predeclared[i].internal,
@@ -82,6 +84,14 @@ static void append_all(struct engine *e, struct span vhost, const struct vhost_s
                                           .name = buf_span(&e->scoped)};
         append_exchange(e, &r);
     }
+}
+
+void engine_vhost_repair(struct engine *e, struct span scoped) {
+    struct span vhost, name;
+    scope_split(scoped, &vhost, &name);
+    log_frame_begin(e->log, PREDECLARED * log_record_bytes(STATE_RECORD_BYTES, LIMIT_QUEUE_NAME));
+    append_all(e, vhost, &(struct vhost_settings){.default_type = QUEUE_CLASSIC});
+    log_frame_end(e->log);
 }
 
 enum err engine_vhost_put(struct engine *e, int64_t now, struct span vhost,

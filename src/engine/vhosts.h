@@ -1,4 +1,4 @@
-/* Deleting a vhost. What else there is of them is in engine/topology.h. Loop thread. */
+/* Deleting and repairing a vhost. What else there is of them is in engine/topology.h. Loop thread. */
 #pragma once
 
 #include "engine/topology.h"
@@ -7,3 +7,7 @@
  * queues, ERR_DISK_FULL: some of it may be gone. */
 enum err engine_vhost_delete(struct engine *e, int64_t now, struct span vhost,
                              const struct act *act) MUST_CHECK;
+
+/* Recreates the missing predeclared exchanges in the vhost of a queue or exchange. For salvage: it
+ * does not check for disk space. */
+void engine_vhost_repair(struct engine *e, struct span scoped);

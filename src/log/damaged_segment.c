@@ -91,16 +91,27 @@ static size_t find_frame(const struct damaged_segment *s, size_t at) {
     return at;
 }
 
-/* A payload may contain a copy of a record. So a candidate counts only if an unbroken sequence of
- * records leads from it to `end`, the next frame. */
+/* The size of an intact frame at `at` that belongs to another position, or 0. */
+static size_t foreign_frame_bytes(const struct damaged_segment *s, size_t at, size_t end) {
+    if (at + FRAME_HEADER_BYTES > end)
+        return 0;
+    const struct frame_header h = frame_header_get(s->p + at);
+    bool is_frame =
+        frame_header_plausible(&h, h.position, end - at) && frame_body_valid(s->p + at, &h);
+    return is_frame ? FRAME_HEADER_BYTES + (size_t)h.body_bytes : 0;
+}
+
+/* A payload or a misdirected write may contain a piece of a log. Its frames are skipped, together
+ * with the records that lead up to them. */
 static size_t find_record(const struct damaged_segment *s, size_t at, size_t end) {
     while (at < end) {
         size_t next = at;
         while (next < end && has_intact_meta(s, next))
             next += record_bytes(s, next);
-        if (next >= end)
+        size_t foreign = foreign_frame_bytes(s, next, end);
+        if (next > at && foreign == 0)
             return at;
-        at = next + LOG_RECORD_ALIGN;
+        at = next + (foreign > 0 ? foreign : LOG_RECORD_ALIGN);
     }
     return end;
 }
