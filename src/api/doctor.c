@@ -283,6 +283,7 @@ static void check_patient(struct round *d, const struct patient *p) {
     s.asked_at = later(q.claimed_at, later(d->started_at, q.created_at));
     s.is_asked = q.waiting > 0 || q.count[STATE_PROCESSING] > 0; /* or asks when it is done */
     s.is_paused = q.paused_at != 0;
+    s.expired = q.dead_by[REASON_EXPIRED];
     s.soonest_expiry = q.soonest_expiry;
     s.durations = q.durations;
     s.newest_at = newest_of(&q);

@@ -170,10 +170,27 @@ static int64_t mean_delay_ms(const struct backoff *b, unsigned n) {
     return wait_ms;
 }
 
+/* The policy field that ends a failing message first. */
+struct attempt_limit {
+    const char *name;
+    unsigned count;
+};
+
+static struct attempt_limit attempt_limit_of(const struct policy *p) {
+    if (p->deliveries_max > 0 &&
+        (p->deliveries_max < p->max_retries || p->max_retries == LIMIT_POLICY_RETRIES))
+        return (struct attempt_limit){"max_deliveries", p->deliveries_max};
+    return (struct attempt_limit){"max_retries", p->max_retries};
+}
+
 int64_t doctor_horizon_ms(const struct policy *p) {
+    unsigned attempts = attempt_limit_of(p).count;
     int64_t sum_ms = 0;
-    for (unsigned n = 1; n < p->max_retries; n++)
+    for (unsigned n = 1; n < attempts && n < p->max_retries; n++)
         sum_ms += mean_delay_ms(&p->backoff, n);
+    /* The policy of an SQS queue, whose workers fail by letting the lease expire. */
+    if (sum_ms == 0 && p->max_retries == LIMIT_POLICY_RETRIES)
+        return (attempts - 1) * p->lease_ms;
     return sum_ms;
 }
 
@@ -199,15 +216,15 @@ static void check_keeping(struct check *c) {
 
 static void check_retries(struct check *c) {
     unsigned retries = c->q->policy->max_retries;
-    if (retries > 1 && retries <= RETRIES_SENSIBLE)
+    const struct attempt_limit limit = attempt_limit_of(c->q->policy);
+    if (retries > 1 && limit.count <= RETRIES_SENSIBLE)
         return;
     if (retries <= 1) {
         buf_add_str(&c->fact, "max_retries is 1: the first failure is the last, whatever it was");
         buf_add_str(&c->fix, "max_retries: 5, with a backoff; and rules for what no retry helps");
     } else {
-        buf_printf(&c->fact,
-                   "max_retries is %u: a message that cannot succeed is worked on %u times",
-                   retries, retries);
+        buf_printf(&c->fact, "%s is %u: a message that cannot succeed is worked on %u times",
+                   limit.name, limit.count, limit.count);
         buf_add_str(&c->fix, "max_retries: 20 with a longer backoff; for outages a breaker");
     }
     tell(c, "D03", SEVERITY_WARN);
@@ -217,7 +234,8 @@ static void check_horizon(struct check *c) {
     int64_t horizon_ms = doctor_horizon_ms(c->q->policy);
     if (c->q->policy->breaker.is_on || horizon_ms >= HORIZON_LEAST_MS)
         return;
-    buf_printf(&c->fact, "max_retries of %u spans ", c->q->policy->max_retries);
+    const struct attempt_limit limit = attempt_limit_of(c->q->policy);
+    buf_printf(&c->fact, "%s of %u spans ", limit.name, limit.count);
     put_span(&c->fact, horizon_ms);
     buf_add_str(&c->fact, ", and there is no breaker: in a longer outage healthy messages die");
     buf_add_str(&c->fix, "breaker: {}, or a backoff and max_retries that span at least 15m "
@@ -395,6 +413,18 @@ static void check_expiry(struct check *c, const struct doctor_state *s) {
     tell(c, "D09", SEVERITY_CRITICAL);
 }
 
+/* SQS clients cannot see these, and expect retention to have deleted them. */
+static void check_expired(struct check *c, const struct doctor_state *s) {
+    if (s->expired == 0 || c->q->policy->ttl_ms == 0 || c->q->policy->keep_dead_ms > 0)
+        return;
+    buf_add_str(&c->fact, "the queue keeps ");
+    put_count(&c->fact, s->expired, "expired message");
+    buf_add_str(&c->fact, " on disk as dead letters, with no time limit");
+    fix_command(c, "dead",
+                " reason:expired; redrive or discard them, or set retention.dead_seconds");
+    tell(c, "D50", SEVERITY_WARN);
+}
+
 static void check_groups(struct check *c, const struct doctor_state *s) {
     const struct doctor_letters *l = &s->letters;
     if (l->waiting_groups > 0) {
@@ -500,6 +530,7 @@ void doctor_check_queue(const struct doctor_queue *q, doctor_found *found, void 
     if (q->state != NULL) {
         check_limit(&c, q->state);
         check_expiry(&c, q->state);
+        check_expired(&c, q->state);
         check_groups(&c, q->state);
         check_versions(&c, &q->state->letters);
         check_keys(&c, q->state->keys);

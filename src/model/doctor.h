@@ -98,6 +98,7 @@ struct doctor_state {
     bool is_asked;    /* a worker waits for work right now, or has some */
     bool is_paused;
     bool is_temporary;      /* exclusive or auto-delete: it ends with its consumer */
+    uint64_t expired;       /* dead letters with that reason */
     int64_t soonest_expiry; /* 0 = never */
     /* of attempts: [n] took up to 2^n ms; DOCTOR_ATTEMPT_BUCKETS, or NULL */
     const uint64_t *durations;
