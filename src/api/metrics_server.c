@@ -4,6 +4,7 @@
 #include "api/metrics.h"
 #include "engine/memory.h"
 #include "engine/queues.h"
+#include "engine/upkeep.h"
 #include "service/cluster.h"
 
 #include <dirent.h>
@@ -59,6 +60,17 @@ static void put_syncs(struct buf *out, const struct disk_view *disk) {
     buf_printf(out, "\n%s_count %llu\n", name, (unsigned long long)sum);
 }
 
+static void put_space_losses(struct buf *out, const struct service *s) {
+    const struct space_losses losses = engine_space_losses(s->engine);
+    put_one(out, "nixie_disk_full_discards_evicted_total", "counter",
+            "Discarded messages removed before the end of their undo period.",
+            losses.discards_evicted);
+    put_one(out, "nixie_disk_full_failures_shortened_total", "counter",
+            "Failure reports stored without their full text.", losses.failures_shortened);
+    put_one(out, "nixie_disk_full_histories_dropped_total", "counter",
+            "Attempt histories dropped by compaction.", losses.histories_dropped);
+}
+
 static void put_log(struct buf *out, const struct service *s, const struct engine_stats *engine) {
     const struct disk_view disk = service_disk(s);
     put_one(out, "nixie_log_bytes", "gauge", "What the log takes on disk.", disk.bytes);
@@ -76,6 +88,7 @@ static void put_log(struct buf *out, const struct service *s, const struct engin
     put_one(out, "nixie_log_segments_made_total", "counter", "Segments begun.", disk.segments_made);
     put_one(out, "nixie_log_segments_removed_total", "counter", "Segments cleaned and removed.",
             disk.segments_removed);
+    put_space_losses(out, s);
     put_one(out, "nixie_log_full", "gauge", "1 when there is no room for new messages.",
             service_has_room(s) ? 0 : 1);
 }

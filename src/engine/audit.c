@@ -16,10 +16,10 @@ struct audit_entry entry_about(const struct queue *q, int64_t now, enum audit_ac
                                 .result = span_str(result)};
 }
 
-enum err emit_state_audited(struct engine *e, const struct record_state *r,
+enum err emit_state_audited(struct engine *e, enum log_use use, const struct record_state *r,
                             const struct audit_entry *entry) {
     size_t bytes = state_bytes(r) + audit_bytes(entry);
-    if (!log_has_room(e->log, LOG_USE_SETTLE, bytes))
+    if (!log_has_room(e->log, use, bytes))
         return ERR_DISK_FULL;
     log_frame_begin(e->log, bytes);
     append_state(e, r);
@@ -36,7 +36,7 @@ enum err engine_leader_changed(struct engine *e, int64_t now, struct span node,
                                       .scope = node,
                                       .actor = who.actor,
                                       .reason = who.reason};
-    if (!log_has_room(e->log, LOG_USE_SETTLE, audit_bytes(&entry)))
+    if (!log_has_room(e->log, LOG_USE_OPTIONAL, audit_bytes(&entry)))
         return ERR_DISK_FULL;
     log_frame_begin(e->log, audit_bytes(&entry));
     append_audit(e, &entry);

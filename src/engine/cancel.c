@@ -2,6 +2,7 @@
  * that takes them, too. What is taken back ends as if somebody had killed and discarded it in one act: no
  * death is counted, and undiscarding makes it a dead letter, which does nothing until it is sent again. */
 #include "engine/jobs.h"
+#include "engine/space.h"
 
 #include "model/fingerprint.h"
 
@@ -98,7 +99,7 @@ enum err engine_hurry(struct engine *e, int64_t now, struct span queue, uint64_t
     struct record_state r = change_of(e, s, now, EVENT_NONE);
     r.image.next_at = now; /* not 0: it has waited, and no length limit may take it */
     r.image.is_retry = false;
-    err = emit_state_audited(e, &r, &entry);
+    err = emit_state_audited(e, LOG_USE_OPTIONAL, &r, &entry);
     if (err == OK)
         (void)relieve(e, now);
     return err;
@@ -271,7 +272,8 @@ uint32_t change_waiting(struct engine *e, struct job *j, int64_t now) {
     w.walk.reads_most = LIMIT_JOB_READS;
     w.is_confirmed = j->has_count_max;
     uint64_t ids[FRAME_MESSAGES] = {0};
-    uint32_t n = w.is_over ? 0 : next_waiting(e, &w, ids, FRAME_MESSAGES);
+    uint32_t max = space_step_size(e, FRAME_MESSAGES, job_bytes(&r));
+    uint32_t n = w.is_over ? 0 : next_waiting(e, &w, ids, max);
     if (w.is_confirmed && r.counts.selected + n >= j->count_max) {
         n = (uint32_t)(j->count_max - r.counts.selected);
         w.is_over = true;

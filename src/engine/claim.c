@@ -206,7 +206,7 @@ static uint32_t next_ready(struct engine *e, struct queue *q, int64_t now, uint3
                            uint32_t *reads) {
     uint32_t i;
     while ((i = first_ready(e, q, now, last)) &&
-           log_has_room(e->log, LOG_USE_SETTLE, LOG_DEATH_ROOM)) {
+           log_has_room(e->log, LOG_USE_CLAIM, LOG_DEATH_ROOM)) {
         if (q->breaker == BREAKER_HALF_OPEN && !slot_at(&e->st, i)->held)
             i = breaker_select_probe(e, q, i); /* a held message continues its key's batch */
         struct slot *s = slot_at(&e->st, i);

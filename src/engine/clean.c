@@ -2,57 +2,67 @@
  * goes (L5). Records of state need no look: whatever they say of a living message is in its image
  * when that is carried, and an image is never younger than its changes. */
 #include "engine/park.h"
+#include "engine/space.h"
 #include "engine/upkeep.h"
 
 #include <assert.h>
 
-/* Begins when the log is more than twice what lives in it, and not for less than two segments. */
 #define CLEAN_STEP_MIN ((size_t)32 * 1024)
-#define FRAME_ROOM 32 /* around each message that is carried */
-#define CLEAN_PACE 4  /* bytes read for each byte appended since the last step */
+#define CLEAN_PACE 4 /* bytes read for each byte appended since the last step */
 #define MESSAGE_KEPT ((size_t)1024 * 1024) /* memory of a larger one goes at the end of the turn */
 
-/* What succeeded messages take of the log beyond their share of the room: none of it is carried. */
-static uint64_t surplus(const struct engine *e) {
-    uint64_t room = log_bytes(e->log) + log_room(e->log);
-    uint64_t most = room / 100 * e->succeeded_percent;
-    return e->st.succeeded_bytes > most ? e->st.succeeded_bytes - most : 0;
+static bool has_room(const struct engine *e, size_t bytes) {
+    return log_has_room(e->log, LOG_USE_CLEAN, bytes);
 }
 
-/* A succeeded message makes way, but for what keeps its idempotency key known. True when nothing of
- * it is to be carried. */
-static bool make_way(struct engine *e, const struct slot *s, struct record_message *m) {
-    if (s->state != STATE_SUCCEEDED || surplus(e) == 0)
-        return false;
-    if (slot_set(s) == SET_KEPT) {
-        m->is_emptied = true;
-        m->trail = m->origin = m->headers = m->key = m->envelope = m->payload = (struct span){0};
-        return false;
-    }
+static bool should_evict(const struct engine *e, const struct slot *s) {
+    if (s->state == STATE_SUCCEEDED)
+        return space_succeeded_surplus(e) > 0 || space_evicts(e, s);
+    return s->state == STATE_DISCARDED && space_evicts(e, s);
+}
+
+static enum err evict(struct engine *e, const struct slot *s) {
+    if (!has_room(e, log_record_bytes(RECORD_GONE_META_MAX, 0)))
+        return ERR_DISK_FULL;
+    bool is_discarded = s->state == STATE_DISCARDED;
     uint64_t id = s->id;
-    emit_gone(e, &(struct record_gone){.queue = queue_at(&e->st, s->queue)->number,
-                                       .cause = GONE_KEPT_LONG_ENOUGH,
-                                       .count = 1,
-                                       .ids = &id});
-    return true;
+    e->space_losses.discards_evicted += is_discarded;
+    emit_gone(e,
+              &(struct record_gone){.queue = queue_at(&e->st, s->queue)->number,
+                                    .cause = is_discarded ? GONE_DISCARDED : GONE_KEPT_LONG_ENOUGH,
+                                    .count = 1,
+                                    .ids = &id});
+    return OK;
 }
 
-static void carry_message(struct engine *e, const struct slot *s) {
+static enum err carry_message(struct engine *e, const struct slot *s) {
+    bool is_evicted = should_evict(e, s);
+    if (is_evicted && slot_set(s) != SET_KEPT)
+        return evict(e, s);
     struct record_message m;
     read_message(e, s, &e->message, &m);
-    if (make_way(e, s, &m))
-        return;
+    if (is_evicted) { /* only its idempotency key is still needed */
+        m.is_emptied = true;
+        m.trail = m.origin = m.headers = m.key = m.envelope = m.payload = (struct span){0};
+    }
     m.how = MESSAGE_CARRIED;
     m.queue = queue_at(&e->st, s->queue)->number;
     m.image = slot_image(&e->st, s);
     m.idempotency_until = slot_extra(&e->st, s)->idempotency_until;
-    struct carry c;
-    carry_plan(e, s, &m, &c);
-    log_frame_begin(e->log, c.bytes);
-    carry_append(e, &m, &c);
-    log_frame_end(e->log);
-    e->cleaned_bytes += c.bytes;
+    bool drops_history = is_evicted ? space_evicts(e, s) : space_drops_history(e, s);
+    struct carry c = {.bytes = message_bytes(&m)};
+    if (!drops_history)
+        carry_plan(e, s, &m, &c);
+    bool fits = has_room(e, c.bytes);
+    if (fits) {
+        log_frame_begin(e->log, c.bytes);
+        carry_append(e, &m, &c);
+        log_frame_end(e->log);
+        e->cleaned_bytes += c.bytes;
+        e->space_losses.histories_dropped += drops_history && !is_evicted;
+    }
     carry_release(&c);
+    return fits ? OK : ERR_DISK_FULL;
 }
 
 static void carry_group(struct engine *e, const struct group *g) {
@@ -162,8 +172,7 @@ static enum err clean_triage_record(struct engine *e, const struct log_record *r
 
 /* -- the oldest segment, record by record ---------------------------------------------------- */
 
-static enum err clean_record(void *ctx, const struct log_record *r) {
-    struct engine *e = ctx;
+static enum err carry_if_live(struct engine *e, const struct log_record *r) {
     struct record_message m;
     struct record_queue image;
     enum err err = OK;
@@ -171,7 +180,11 @@ static enum err clean_record(void *ctx, const struct log_record *r) {
         err = record_message_get(r->meta, r->data, &m);
         uint32_t i = err == OK ? slot_find(&e->st, m.id) : 0;
         if (i && slot_position(slot_at(&e->st, i)) == r->position)
-            carry_message(e, slot_at(&e->st, i));
+            err = carry_message(e, slot_at(&e->st, i));
+    } else if (r->type == RECORD_STATE || r->type == RECORD_HISTORY || r->type == RECORD_RUN) {
+        return OK; /* copied with their message */
+    } else if (!has_room(e, log_record_bytes(RECORD_META_MAX, r->data.n))) {
+        return ERR_DISK_FULL;
     } else if (r->type == RECORD_QUEUE) {
         err = record_queue_get(r->meta, r->data, &image);
         struct queue *q = err == OK ? queue_by_number(&e->st, image.queue) : NULL;
@@ -187,36 +200,57 @@ static enum err clean_record(void *ctx, const struct log_record *r) {
     return err;
 }
 
-static void end_segment(struct engine *e) {
+struct step {
+    struct engine *engine;
+    bool is_blocked; /* a record found no room */
+};
+
+static enum err clean_record(void *ctx, const struct log_record *r) {
+    struct step *step = ctx;
+    enum err err = carry_if_live(step->engine, r);
+    assert(err == OK || err == ERR_DISK_FULL);
+    step->is_blocked = err != OK;
+    return err;
+}
+
+/* False when there is no room. */
+static bool end_segment(struct engine *e) {
     uint8_t meta[RECORD_META_MAX];
     size_t n = record_cleaned_put(meta, log_oldest(e->log));
+    if (!has_room(e, log_record_bytes(n, 0)))
+        return false;
     log_frame_begin(e->log, log_record_bytes(n, 0));
     log_record_append(e->log, RECORD_CLEANED, span_of(meta, n), NULL, 0);
     log_frame_end(e->log);
     apply_cleaned(&e->st);
     log_clean_drop(e->log);
+    e->cleaning = false;
+    e->segments_left -= e->segments_left > 0;
+    return true;
 }
 
-/* What could be won by cleaning all of the log. */
-static uint64_t garbage(const struct engine *e) {
-    uint64_t needed = e->st.live_bytes - surplus(e) + FRAME_ROOM * e->st.messages;
-    uint64_t written = log_bytes(e->log) - log_skipped(e->log);
-    return written > needed ? written - needed : 0;
-}
+/* -- scheduling ------------------------------------------------------------------------------- */
 
-/* Room is made before it is missing: when there is little beside the reserves, and less than could be
- * won. */
-static bool is_short_of_room(const struct engine *e) {
-    uint64_t segment = log_frame_bytes_max(e->log), all = garbage(e);
-    return all > 2 * segment && log_room(e->log) < 4 * segment + all / 4;
-}
-
+/* With ample space, compaction keeps the log and the reserve for its debt below twice the live data. */
 static bool is_due(const struct engine *e) {
-    uint64_t bytes = log_bytes(e->log), segment = log_frame_bytes_max(e->log);
-    if (!log_can_clean(e->log))
-        return false;
-    return is_short_of_room(e) ||
-           (bytes > 2 * (e->st.live_bytes - surplus(e)) && bytes > 2 * segment);
+    uint64_t bytes = log_bytes(e->log) + e->st.footprint.demand.debt.bytes;
+    return bytes > 2 * (e->st.live_bytes - space_succeeded_surplus(e)) &&
+           log_bytes(e->log) > 2 * log_frame_bytes_max(e->log);
+}
+
+/* The gain of a pass is only an estimate. After two passes without other writes, nothing is left to gain. */
+static bool is_futile(struct engine *e) {
+    uint64_t frames = log_stats(e->log).frames;
+    if (frames != e->clean_frames_seen)
+        e->segments_left = 2 * (log_bytes(e->log) / log_frame_bytes_max(e->log) + 1);
+    e->clean_frames_seen = frames;
+    return e->segments_left == 0;
+}
+
+/* Other writes may use the space of dropped segments, so on a full disk the files must be back before
+ * compaction takes more. */
+static bool may_begin_segment(const struct engine *e) {
+    return !log_is_dropping(e->log) || log_room(e->log) > 3 * log_frame_bytes_max(e->log);
 }
 
 static size_t pace(struct engine *e) {
@@ -233,25 +267,38 @@ void engine_keep_succeeded(struct engine *e, unsigned percent) {
     e->succeeded_percent = percent;
 }
 
+/* Compacts about `bytes` of the oldest segment. False when there is no room to continue. */
+static bool compact(struct engine *e, size_t bytes) {
+    struct step step = {.engine = e};
+    const struct log_reader reader = {.ctx = &step, .record = clean_record};
+    e->cleaning = true;
+    if (log_clean_read(e->log, bytes, &reader))
+        step.is_blocked = !end_segment(e);
+    e->clean_end_seen = log_end(e->log);
+    e->clean_frames_seen = log_stats(e->log).frames;
+    log_set_stalled(e->log, step.is_blocked && !log_is_dropping(e->log));
+    return !step.is_blocked;
+}
+
 static bool clean_step(struct engine *e) {
     if (e->message.cap > MESSAGE_KEPT)
         buf_release(&e->message);
     size_t bytes = pace(e);
-    if (!e->cleaning && !is_due(e))
+    bool is_urgent = space_is_urgent(e);
+    if (!e->cleaning && !is_urgent && !is_due(e)) {
+        log_set_stalled(e->log, false);
         return false;
-    if (is_short_of_room(e))
-        bytes = LIMIT_CLEAN_BYTES;
-    /* What is carried needs room, too: at most what is read, and the frames around it. */
-    if (!log_can_clean(e->log) || !log_has_room(e->log, LOG_USE_CLEAN, 2 * bytes))
-        return false;
-    e->cleaning = true;
-    struct log_reader reader = {.ctx = e, .record = clean_record};
-    if (log_clean_read(e->log, bytes, &reader)) {
-        end_segment(e);
-        e->cleaning = false;
     }
-    e->clean_end_seen = log_end(e->log);
-    return e->cleaning || is_due(e);
+    if (is_futile(e)) {
+        log_set_stalled(e->log, space_is_exhausted(e));
+        return false;
+    }
+    int64_t segment = log_space(e->log).segment;
+    if ((int64_t)log_bytes(e->log) < segment && (int64_t)log_room(e->log) > segment)
+        log_roll(e->log); /* all garbage is in the segment that is being written */
+    if (!log_can_clean(e->log) || !(e->cleaning || may_begin_segment(e)))
+        return false;
+    return compact(e, is_urgent ? LIMIT_CLEAN_BYTES : bytes);
 }
 
 bool engine_clean(struct engine *e) {

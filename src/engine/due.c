@@ -2,6 +2,7 @@
  * on their way out, jobs. */
 #include "engine/guard.h"
 #include "engine/park.h"
+#include "engine/space.h"
 #include "engine/unrouted.h"
 #include "engine/upkeep.h"
 #include "engine/vacate.h"
@@ -44,6 +45,15 @@ static int64_t lease_ends_at(const struct engine *e, const struct slot *s) {
     return ends_at + e->away_ms > soonest ? ends_at + e->away_ms : soonest;
 }
 
+/* An expired message that should move to another queue waits for room instead of becoming a dead letter
+ * here: its queue may only be a delay. */
+static bool must_wait_to_move(const struct engine *e, const struct slot *s) {
+    const struct queue *q = queue_at(&e->st, s->queue);
+    bool has_target = q->texts.target.n > 0 || (q->amqp && q->amqp->effective.has_dlx);
+    size_t bytes = slot_record_bytes(s) + slot_extra(&e->st, s)->history_bytes;
+    return has_target && !space_allows_move(e, bytes + LOG_DEATH_ROOM + LIMIT_DETAIL, 0);
+}
+
 /* False when it has to wait for room. */
 static bool message_due(struct engine *e, uint32_t i, int64_t now) {
     struct slot *s = slot_at(&e->st, i);
@@ -76,7 +86,9 @@ static bool message_due(struct engine *e, uint32_t i, int64_t now) {
     }
     if (!has_room(e, LOG_DEATH_ROOM))
         return false;
-    if (s->state == STATE_PENDING) {
+    if (s->state == STATE_PENDING && must_wait_to_move(e, s)) {
+        timers_set(&e->st.timers, i, now + FULL_DISK_PAUSE_MS);
+    } else if (s->state == STATE_PENDING) {
         expire_message(e, s, now);
     } else if (s->state == STATE_PROCESSING && x->is_excused) {
         release_message(e, s, now, 0);
@@ -255,7 +267,7 @@ uint32_t queue_empty_some(struct engine *e, struct queue *q, uint32_t most) {
 static bool queue_due(struct engine *e, struct queue *q, int64_t now, uint32_t budget,
                       uint32_t *ret_done) {
     *ret_done = 1;
-    if (!has_room(e, RECORD_GONE_META_MAX + LOG_STATE_ROOM))
+    if (!log_has_room(e->log, LOG_USE_REMOVE, RECORD_GONE_META_MAX + LOG_STATE_ROOM))
         return false;
     if (queue_is_emptying(q)) {
         *ret_done = queue_empty_some(e, q, budget);

@@ -1,4 +1,5 @@
 #include "engine/park.h"
+#include "engine/space.h"
 
 #include "base/mem.h"
 
@@ -23,7 +24,7 @@ struct engine *engine_new(uint64_t seed) {
     buf_init(&e->facts, SIZE_MAX);
     buf_init(&e->intakes, SIZE_MAX);
     buf_init(&e->scoped, SIZE_MAX);
-    e->emptied_seen = UINT64_MAX;
+    e->emptied_seen = e->clean_frames_seen = UINT64_MAX;
     e->succeeded_percent = 100;
     e->ids = mem_alloc(RECORD_GONE_IDS * sizeof *e->ids);
     return e;
@@ -84,6 +85,7 @@ bool engine_is_whole(const struct engine *e) {
 void engine_attach(struct engine *e, struct log *log) {
     assert(engine_is_whole(e));
     e->log = log;
+    engine_report_demand(e, log);
     e->clean_end_seen = log_end(log);
     /* Without room, the log of an earlier release gets its identity during compaction. */
     if (e->st.engine_position == 0 ||
@@ -109,6 +111,7 @@ void append_message(struct engine *e, const struct record_message *r) {
     uint64_t position =
         log_record_append(e->log, RECORD_MESSAGE, span_of(meta, n), data, MESSAGE_SPANS);
     apply_message(&e->st, r, position, log_record_bytes(n, spans_bytes(data, MESSAGE_SPANS)));
+    engine_report_demand(e, e->log);
 }
 
 static size_t event_bytes(const struct record_event *ev) {
@@ -122,6 +125,12 @@ size_t state_bytes(const struct record_state *r) {
 }
 
 void append_state(struct engine *e, const struct record_state *r) {
+    struct record_state fitted;
+    if (r->event.event == EVENT_FAILED) {
+        fitted = *r;
+        space_fit_failure(e, &fitted.event);
+        r = &fitted;
+    }
     uint8_t meta[RECORD_META_MAX];
     size_t n = record_state_put(meta, r);
     assert(n <= STATE_RECORD_BYTES);
@@ -130,6 +139,7 @@ void append_state(struct engine *e, const struct record_state *r) {
     uint64_t position =
         log_record_append(e->log, RECORD_STATE, span_of(meta, n), data, EVENT_SPANS);
     apply_state(&e->st, r, position, log_record_bytes(n, spans_bytes(data, EVENT_SPANS)));
+    engine_report_demand(e, e->log);
     assert(e->st.orphans == 0);
     if (e->st.parked_keys && r->image.state == STATE_PENDING)
         (void)park_if_parked(e, slot_find(&e->st, r->id));
@@ -143,6 +153,7 @@ void append_history(struct engine *e, const struct record_history *r, uint64_t *
     uint64_t position =
         log_record_append(e->log, RECORD_HISTORY, span_of(meta, n), data, EVENT_SPANS);
     apply_history(&e->st, r, position, log_record_bytes(n, spans_bytes(data, EVENT_SPANS)));
+    engine_report_demand(e, e->log);
     *ret_position = position;
 }
 
@@ -167,6 +178,7 @@ void append_gone(struct engine *e, const struct record_gone *r) {
     size_t n = record_gone_put(meta, r);
     log_record_append(e->log, RECORD_GONE, span_of(meta, n), NULL, 0);
     apply_gone(&e->st, r);
+    engine_report_demand(e, e->log);
     assert(e->st.orphans == 0);
 }
 
@@ -287,6 +299,7 @@ void emit_run(struct engine *e, uint64_t id, struct record_run *r) {
         log_frame_end(e->log);
     }
     apply_run(&e->st, r, e->run);
+    engine_report_demand(e, e->log);
     assert(e->st.orphans == 0);
 }
 

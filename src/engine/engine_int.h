@@ -46,6 +46,10 @@ struct engine {
     bool cleaning;
     unsigned succeeded_percent; /* of the room, for succeeded messages */
     uint64_t cleaned_bytes;
+    uint64_t clean_frames_seen; /* frames in the log's statistics after the last step */
+    uint64_t segments_left;     /* to compact before giving up, unless something else is written */
+    struct space_losses space_losses;
+    bool is_lossless;        /* engine_disable_losses */
     uint64_t clean_end_seen; /* log_end at the last step: the pace follows what was appended */
     uint64_t *ids;           /* RECORD_GONE_IDS, for removals and selections */
     uint64_t run;            /* position of the record that emit_run adds to, 0 = it begins one */
@@ -119,7 +123,7 @@ enum err find_letter(const struct engine *e, struct span queue, uint64_t id,
 struct audit_entry entry_about(const struct queue *q, int64_t now, enum audit_action action,
                                uint64_t id, const struct act *who, const char *result);
 /* The change and its entry as one frame. ERR_DISK_FULL. */
-enum err emit_state_audited(struct engine *e, const struct record_state *r,
+enum err emit_state_audited(struct engine *e, enum log_use use, const struct record_state *r,
                             const struct audit_entry *entry) MUST_CHECK;
 
 /* Makes the queue when it is missing. ERR_TOO_MANY_QUEUES, ERR_DISK_FULL. */

@@ -13,7 +13,7 @@ enum err engine_extras_put(struct engine *e, struct span queue, struct span extr
         return OK;
     struct record_queue r = queue_image(q);
     r.extras = extras;
-    if (!log_has_room(e->log, LOG_USE_SETTLE, queue_bytes(&r)))
+    if (!log_has_room(e->log, extras.n > 0 ? LOG_USE_OPTIONAL : LOG_USE_REMOVE, queue_bytes(&r)))
         return ERR_DISK_FULL;
     emit_queue(e, &r);
     return OK;

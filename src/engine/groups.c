@@ -1,5 +1,5 @@
 /* Cause groups: where a death belongs, and what people see and say of them. */
-#include "engine/engine_int.h"
+#include "engine/space.h"
 
 #include "base/mem.h"
 #include "model/fingerprint.h"
@@ -84,8 +84,9 @@ void group_choose(struct engine *e, int64_t now, const struct queue *q,
         g = group_by_key(&e->st, key, q->place);
     }
     *ret = (struct group_choice){0};
-    if (!g && e->st.live_groups >= LIMIT_GROUPS) {
-        ret->forgotten = find_forgettable(e);
+    bool has_room = space_allows_diagnostics(e, 0);
+    if (!g && (e->st.live_groups >= LIMIT_GROUPS || !has_room)) {
+        ret->forgotten = has_room ? find_forgettable(e) : 0;
         if (!ret->forgotten) {
             facts = &other;
             key = fingerprint_v1(facts);
@@ -368,7 +369,7 @@ enum err engine_group_change(struct engine *e, int64_t now, uint64_t key,
                                       .reason = who.reason,
                                       .result = buf_span(&e->result)};
     size_t bytes = group_bytes(&image) + audit_bytes(&entry);
-    if (!log_has_room(e->log, LOG_USE_SETTLE, bytes))
+    if (!log_has_room(e->log, LOG_USE_OPTIONAL, bytes))
         return ERR_DISK_FULL;
     log_frame_begin(e->log, bytes);
     append_group(e, &image);

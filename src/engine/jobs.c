@@ -285,6 +285,23 @@ static void forget_oldest(struct engine *e) {
     }
 }
 
+enum log_use job_log_use(enum job_kind kind) {
+    return kind == JOB_PURGE     ? LOG_USE_REMOVE
+           : kind == JOB_REDRIVE ? LOG_USE_OPTIONAL
+                                 : LOG_USE_SETTLE;
+}
+
+/* A job and its audit entries stay in the log, so it may start from the reserve only if its queue has
+ * candidates. */
+static enum log_use start_use(const struct engine *e, const struct record_job *r) {
+    const struct queue *q = queue_by_number(&e->st, r->queue);
+    if (!q)
+        return job_log_use(r->kind);
+    uint64_t count =
+        r->kind == JOB_CANCEL ? q->count[STATE_PENDING] : q->count[STATE_DEAD] + q->moved_letters;
+    return count > 0 ? job_log_use(r->kind) : LOG_USE_OPTIONAL;
+}
+
 enum err engine_job_start(struct engine *e, int64_t now, const struct job_new *job,
                           uint32_t *ret_number) {
     struct record_job r;
@@ -296,7 +313,7 @@ enum err engine_job_start(struct engine *e, int64_t now, const struct job_new *j
     const struct act who = {.actor = r.actor, .reason = r.reason};
     struct audit_entry entry = job_entry(&r, now, AUDIT_JOB_CREATED, &who);
     entry.result = span_str(job_kind_name(r.kind));
-    if (!log_has_room(e->log, LOG_USE_SETTLE, job_bytes(&r) + audit_bytes(&entry)))
+    if (!log_has_room(e->log, start_use(e, &r), job_bytes(&r) + audit_bytes(&entry)))
         return ERR_DISK_FULL;
     if (e->st.job_count >= LIMIT_JOBS_KEPT)
         forget_oldest(e);
@@ -368,7 +385,8 @@ enum err engine_job_change(struct engine *e, int64_t now, uint32_t number,
     say_change(e, change);
     struct audit_entry entry = job_entry(&r, now, AUDIT_JOB_CHANGED, &who);
     entry.result = buf_span(&e->result);
-    if (!log_has_room(e->log, LOG_USE_SETTLE, job_bytes(&r) + audit_bytes(&entry)))
+    enum log_use use = r.state == JOB_CANCELLED ? LOG_USE_SETTLE : LOG_USE_OPTIONAL;
+    if (!log_has_room(e->log, use, job_bytes(&r) + audit_bytes(&entry)))
         return ERR_DISK_FULL;
     emit_job(e, &r, &entry);
     j->due_ns = now * 1000000;

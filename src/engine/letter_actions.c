@@ -108,7 +108,7 @@ enum err engine_replay(struct engine *e, int64_t now, struct span queue, uint64_
                                            force ? "sent again, forced" : "sent again");
     struct renewal renewal;
     renewal_plan(e, s, to, clear_deaths, audit_bytes(&entry), &r, &renewal);
-    if (!log_has_room(e->log, LOG_USE_SETTLE, renewal.bytes))
+    if (!log_has_room(e->log, LOG_USE_OPTIONAL, renewal.bytes))
         err = ERR_DISK_FULL;
     if (err == OK) {
         log_frame_begin(e->log, renewal.bytes);
@@ -309,7 +309,7 @@ enum err engine_discard(struct engine *e, int64_t now, struct span queue, uint64
     discard_change(&r, now, why, who.reason);
     struct audit_entry entry = entry_about(queue_at(&e->st, s->queue), now, AUDIT_DISCARD, id, &who,
                                            discard_reason_name(why));
-    return emit_state_audited(e, &r, &entry);
+    return emit_state_audited(e, LOG_USE_SETTLE, &r, &entry);
 }
 
 static struct record_state undiscarded(struct engine *e, const struct slot *s, int64_t now,
@@ -338,7 +338,7 @@ enum err engine_undiscard(struct engine *e, int64_t now, struct span queue, uint
     struct audit_entry entry =
         entry_about(queue_at(&e->st, s->queue), now, AUDIT_UNDISCARD, id, &who,
                     r.image.state == STATE_PENDING ? "pending again" : "dead again");
-    return emit_state_audited(e, &r, &entry);
+    return emit_state_audited(e, LOG_USE_OPTIONAL, &r, &entry);
 }
 
 /* -- taking back what a job did --------------------------------------------------------------- */
@@ -392,7 +392,7 @@ enum err engine_undo_discards(struct engine *e, int64_t now, const struct act *a
                                 .result = span_str(result)};
     size_t one = log_record_bytes(STATE_RECORD_BYTES, who.actor.n + who.reason.n);
     size_t bytes = UNDONE_A_FRAME * one + audit_bytes(&entry);
-    if (!log_has_room(e->log, LOG_USE_SETTLE, bytes))
+    if (!log_has_room(e->log, LOG_USE_OPTIONAL, bytes))
         return ERR_DISK_FULL;
     uint32_t looks = LIMIT_JOB_LOOKS, i = next_discarded(e, j, u, &looks);
     if (!i)

@@ -163,7 +163,7 @@ enum err engine_key_park(struct engine *e, int64_t now, struct span queue, struc
                                       .reason = who.reason,
                                       .result = key};
     size_t bytes = parked_key_bytes(&r) + audit_bytes(&entry);
-    if (!log_has_room(e->log, LOG_USE_SETTLE, bytes))
+    if (!log_has_room(e->log, parked ? LOG_USE_OPTIONAL : LOG_USE_SETTLE, bytes))
         return ERR_DISK_FULL;
     log_frame_begin(e->log, bytes);
     append_audit(e, &entry);

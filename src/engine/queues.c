@@ -64,7 +64,8 @@ static enum err emit_audited(struct engine *e, const struct record_queue *r, int
     size_t bytes = queue_bytes(r) + audit_bytes(&entry);
     if (r->dropping)
         return emit_dropping(e, r, &entry);
-    if (!log_has_room(e->log, LOG_USE_SETTLE, bytes))
+    enum log_use use = action == AUDIT_QUEUE_RESUMED ? LOG_USE_SETTLE : LOG_USE_OPTIONAL;
+    if (!log_has_room(e->log, use, bytes))
         return ERR_DISK_FULL;
     log_frame_begin(e->log, bytes);
     append_audit(e, &entry); /* first: its spans may point into what the queue's image replaces */
@@ -213,7 +214,7 @@ enum err engine_queue_vacate(struct engine *e, int64_t now, struct span queue,
 bool queue_make_way(struct engine *e, struct queue *q, uint32_t *budget) {
     while (q->deleted_at && !q->dropping && queue_rest(q) > 0) {
         if (*budget == 0 ||
-            !log_has_room(e->log, LOG_USE_SETTLE, RECORD_GONE_META_MAX + LOG_STATE_ROOM))
+            !log_has_room(e->log, LOG_USE_REMOVE, RECORD_GONE_META_MAX + LOG_STATE_ROOM))
             return false;
         uint32_t most = *budget < LIMIT_TICK_MESSAGES ? *budget : LIMIT_TICK_MESSAGES;
         *budget -= queue_empty_some(e, q, most);

@@ -7,6 +7,7 @@
  * A letter goes in one frame: it is either still dead and remaining, or on its way and open. */
 #include "engine/envelopes.h"
 #include "engine/jobs.h"
+#include "engine/space.h"
 #include "engine/vacate.h"
 
 #include <assert.h>
@@ -276,6 +277,7 @@ static uint32_t change_in_place(struct engine *e, struct job *j, int64_t now, ui
     if (most > FRAME_LETTERS)
         most = FRAME_LETTERS;
     size_t one = log_record_bytes(STATE_RECORD_BYTES, sizeof actor + 32 + j->image.reason.n);
+    most = space_step_size(e, most, one);
     log_frame_begin(e->log, most * one);
     while (n < most && (i = next_letter(e, j)) && !goes_alone(e, j, i)) {
         struct record_state r = change_by(e, j, i, now, actor);
@@ -435,12 +437,21 @@ static uint32_t redrive_some(struct engine *e, struct job *j, struct queue *to, 
     return change_in_place(e, j, now, most);
 }
 
+/* A redrive may write the whole message again. */
+static bool has_room_for_next(struct engine *e, struct job *j) {
+    if (j->image.kind != JOB_REDRIVE)
+        return log_has_room(e->log, job_log_use(j->image.kind), LOG_DEATH_ROOM);
+    uint32_t i = next_letter(e, j);
+    const struct slot *s = i ? slot_at(&e->st, i) : NULL;
+    size_t bytes = s ? slot_record_bytes(s) + slot_extra(&e->st, s)->history_bytes : 0;
+    return space_allows_move(e, bytes + LOG_DEATH_ROOM, j->image.patch.n > 0 ? bytes : 0);
+}
+
 static uint32_t send_some(struct engine *e, struct job *j, struct queue *to, int64_t now,
                           uint32_t most) {
     uint32_t sent = 0, tries = 0;
     while (sent < most && tries < LIMIT_JOB_LETTERS && j->image.counts.remaining > 0 &&
-           log_has_room(e->log, LOG_USE_SETTLE, LOG_DEATH_ROOM) &&
-           log_unsynced_bytes(e->log) < UNSYNCED_MOST) {
+           has_room_for_next(e, j) && log_unsynced_bytes(e->log) < UNSYNCED_MOST) {
         uint32_t left = most - sent;
         uint64_t remained = j->image.counts.remaining;
         uint32_t n = j->image.kind == JOB_PURGE     ? purge_some(e, j, left)
@@ -581,7 +592,9 @@ bool job_due(struct engine *e, struct job *j, int64_t now, uint32_t *ret_done) {
     timers_clear(&e->st.timers, TIMER_OF_JOB | j->number);
     if (j->image.state != JOB_SAMPLING && j->image.state != JOB_RUNNING)
         return true;
-    if (!log_has_room(e->log, LOG_USE_SETTLE, 2 * RECORD_JOB_LETTERS_META_MAX + LIMIT_PATCH)) {
+    /* Waiting here blocks all timers, so a redrive waits for its own class in send_some. */
+    enum log_use use = j->image.kind == JOB_PURGE ? LOG_USE_REMOVE : LOG_USE_SETTLE;
+    if (!log_has_room(e->log, use, 2 * RECORD_JOB_LETTERS_META_MAX + LIMIT_PATCH)) {
         plan_next(e, j, now);
         return false;
     }

@@ -111,16 +111,21 @@ static enum err settle_one(struct engine *e, int64_t now, struct queue *q,
     return OK;
 }
 
+/* Failure texts need no room here: they are shortened if they do not fit. */
+static bool has_room_to_settle(const struct engine *e, const struct settle *items, size_t n) {
+    for (size_t i = 0; i < n; i++)
+        if (items[i].action != SETTLE_SUCCEED)
+            return log_has_room(e->log, LOG_USE_SETTLE, LOG_DEATH_ROOM + n * SETTLE_BYTES);
+    return log_has_room(e->log, LOG_USE_REMOVE, LOG_STATE_ROOM + n * STATE_RECORD_BYTES);
+}
+
 enum err engine_settle(struct engine *e, int64_t now, struct span queue, const struct settle *items,
                        size_t n, enum err *ret_results) {
     assert(n > 0 && n <= LIMIT_BATCH);
     struct queue *q = queue_in_use(&e->st, queue);
     if (!q)
         return ERR_NO_QUEUE;
-    size_t bytes = LOG_DEATH_ROOM;
-    for (size_t i = 0; i < n; i++)
-        bytes += LOG_STATE_ROOM + items[i].error_class.n + items[i].error.n + items[i].detail.n;
-    if (!log_has_room(e->log, LOG_USE_SETTLE, bytes))
+    if (!has_room_to_settle(e, items, n))
         return ERR_DISK_FULL;
     e->run = 0;
     for (size_t i = 0; i < n; i++)

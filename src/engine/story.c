@@ -109,7 +109,7 @@ static size_t shorten(struct engine *e, const struct slot *s) {
     size_t n = read_lines(e, slot_extra(&e->st, s)->history, &kept);
     struct story_line *lines = (struct story_line *)(void *)kept.p;
     size_t bytes = choose_lines(lines, n, error, s->deliveries, log_frame_bytes_max(e->log));
-    bool has_room = log_has_room(e->log, LOG_USE_CLEAN, bytes);
+    bool has_room = log_has_room(e->log, LOG_USE_OPTIONAL, bytes);
     if (has_room) {
         log_frame_begin(e->log, bytes);
         append_lines(e, s->id, lines, n, error);

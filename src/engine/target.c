@@ -1,6 +1,6 @@
 /* Dead-letter targets: a message that dies moves on to the queue that its own names, in the frame of
  * its death; without a valid target it stays dead where it died. */
-#include "engine/engine_int.h"
+#include "engine/space.h"
 
 #include <assert.h>
 #include <string.h>
@@ -99,7 +99,7 @@ void target_find(struct engine *e, const struct queue *q, const struct slot *s, 
         t->carry.count = 0;
         t->bytes = message_bytes(m) + around;
     }
-    if (t->bytes <= most && (!copies || log_has_room(e->log, LOG_USE_SETTLE, t->bytes))) {
+    if (t->bytes <= most && space_allows_move(e, t->bytes, copies)) {
         t->bytes += log_record_bytes(GROUP_ROOM, 0); /* its cause there may be new */
         return;
     }

@@ -177,7 +177,7 @@ static size_t most_numbers(const struct engine *e, size_t beside) {
 /* Begins the frame of what takes their bindings, with `bytes` for that. False: no room for all. */
 static bool begin_with_orphans(struct engine *e, size_t bytes, const struct orphans *o) {
     size_t n = number_of_orphans(o), most = most_numbers(e, bytes);
-    if (!has_room(e, bytes + n * number_bytes()))
+    if (!log_has_room(e->log, LOG_USE_REMOVE, bytes + n * number_bytes()))
         return false;
     log_frame_begin(e->log, bytes + (n < most ? n : most) * number_bytes());
     return true;
@@ -388,7 +388,8 @@ enum err engine_queue_declare(struct engine *e, int64_t now, const struct queue_
     a->type = d->type;
     a->settings = d->settings;
     a->arguments = d->arguments;
-    if (!log_has_room(e->log, LOG_USE_ACCEPT, queue_bytes(&r)))
+    /* Consumers declare a queue before they read it, even if another protocol created it. */
+    if (!log_has_room(e->log, q && !was_deleted ? LOG_USE_SETTLE : LOG_USE_ACCEPT, queue_bytes(&r)))
         return ERR_DISK_FULL;
     emit_queue(e, &r);
     if (q)

@@ -47,7 +47,21 @@ int64_t engine_newest_change(const struct engine *e);
  * is more the oldest go, whatever their queue's retention says. Their idempotency keys stay known. */
 void engine_keep_succeeded(struct engine *e, unsigned percent);
 
+/* Tells the log how much space to reserve for the stored messages. An attached engine does this itself; a
+ * standby calls it after applying records. */
+void engine_report_demand(const struct engine *e, struct log *log);
+
+/* Data given up on a full disk since the start (docs/disk-space.md). */
+struct space_losses {
+    uint64_t discards_evicted, failures_shortened, histories_dropped;
+};
+struct space_losses engine_space_losses(const struct engine *e);
+
 /* -- for tests and tools ---------------------------------------------------------------------- */
+
+/* Keeps all history, failure texts, cause groups and finished messages on a full disk, so that the state
+ * can be compared with a model. Such a disk may be impossible to empty. */
+void engine_disable_losses(struct engine *e);
 
 /* A checksum over the durable state, independent of positions in the log: two engines that agree
  * hold the same. Slow. */

@@ -169,6 +169,15 @@ static bool verify_names(const struct engine *e, const struct complaint *c) {
                                   (unsigned long long)n, (unsigned long long)named);
 }
 
+static bool verify_footprint(const struct engine *e, const struct complaint *c) {
+    struct footprint sum = {0};
+    for (uint32_t i = 1; i <= e->st.slot_count; i++)
+        if (slot_at(&e->st, i)->id)
+            footprint_add(&sum, &e->st, slot_at(&e->st, i));
+    return memcmp(&sum, &e->st.footprint, sizeof sum) == 0 ||
+           complain(c, "the space reserved for messages is counted wrong");
+}
+
 bool engine_verify(const struct engine *e, char *text, size_t text_bytes) {
     struct complaint c = {text, text_bytes};
     struct recount all = {.live_bytes = e->st.engine_bytes};
@@ -177,7 +186,7 @@ bool engine_verify(const struct engine *e, char *text, size_t text_bytes) {
             return false;
     if (!verify_names(e, &c) || !verify_letters(e, &c) || !verify_lines(e, &c))
         return false;
-    if (!verify_topology(e, &c))
+    if (!verify_topology(e, &c) || !verify_footprint(e, &c))
         return false;
     all.live_bytes += triage_live_bytes(e) + topology_live_bytes(e);
     all.timers += job_timers(e);

@@ -22,6 +22,7 @@ static const unsigned FLOOR[] = {[LOG_USE_ACCEPT] = 18,
 
 /* A frame's header, a mark after it, and the frame that ends the segment. */
 #define FRAMING_BYTES (3 * FRAME_HEADER_BYTES)
+#define SMALL_FRAME_BYTES (40 * 1024) /* the largest failure report */
 /* Frame headers and `cleaned` records add less than this fraction to the data that compaction copies. */
 #define OVERHEAD_DIVISOR 256
 
@@ -73,15 +74,20 @@ unsigned log_spares_wanted(const struct log *log) {
            (unsigned)((s.debt + s.overhead + s.promised + s.segment * 3 / 4) / s.segment);
 }
 
-/* How far a frame moves the end of the log: it may have to skip to the next segment. */
-static uint64_t advance_of(const struct log *log, size_t bytes) {
+/* How far a write moves the end of the log: a frame that does not fit skips to the next segment. Outcomes
+ * and removals ask once for many small frames. */
+static uint64_t advance_of(const struct log *log, enum log_use use, size_t bytes) {
     uint64_t left = log->segment_bytes - log->end % log->segment_bytes;
     uint64_t framed = bytes + FRAMING_BYTES;
-    return framed <= left ? framed : left + SEGMENT_HEADER_BYTES + framed;
+    bool is_divisible =
+        (use == LOG_USE_SETTLE || use == LOG_USE_REMOVE) && left > SMALL_FRAME_BYTES;
+    if (framed <= left)
+        return framed;
+    return (is_divisible ? SMALL_FRAME_BYTES : left) + SEGMENT_HEADER_BYTES + framed;
 }
 
 bool log_has_room(const struct log *log, enum log_use use, size_t bytes) {
-    uint64_t advance = advance_of(log, bytes);
+    uint64_t advance = advance_of(log, use, bytes);
     if (advance > log_room(log))
         return false;
     if (use == LOG_USE_CLEAN || (use == LOG_USE_REMOVE && log->is_stalled))

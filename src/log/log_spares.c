@@ -55,7 +55,9 @@ static uint64_t files_left(const struct log *log) {
 }
 
 static void tell_room(struct log *log, uint64_t files) {
-    uint64_t spares = log->is_allocated || files > 0 ? log->spares : 0;
+    /* Sparse spares count only while the file system has room for them. */
+    bool has_spares = log->is_allocated || files > 0 || !log_is_space_scarce(log);
+    uint64_t spares = has_spares ? log->spares : 0;
     uint64_t segments = log->last_segment + 1 + spares + files;
     log->capacity = (log->file_count - log->spares + spares + files) * log->segment_bytes;
     atomic_store_explicit(&log->room_end, segments * log->segment_bytes, memory_order_release);

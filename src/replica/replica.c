@@ -394,6 +394,7 @@ static unsigned common_format(const struct replica *r) {
 static enum node_event maintain(struct replica *r) {
     struct node *n = &r->node;
     n->report.position = r->mode == REPLICA_OUTDATED ? r->saved_position : log_durable(r->log);
+    engine_report_demand(r->engine, r->log);
     n->report.is_full = log_stats(r->log).full;
     if (n->role != NODE_LEADS)
         return n->role == NODE_REPUBLISHES ? republish(r) : maintain_standby(r);

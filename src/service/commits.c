@@ -124,6 +124,8 @@ void commits_turn(struct commits *c, bool is_urgent, bool is_streamed) {
     } else if (is_waited_for) {
         if (!c->is_out && !waits_for_company(c))
             push(c);
+    } else if (log_is_dropping(c->log)) {
+        push(c); /* compaction may be waiting for the space */
     } else if (!c->is_lazy && log_end(c->log) > log_durable(c->log)) {
         c->is_lazy = true;
         loop_timer_start(&c->lazy, LAZY_MS);

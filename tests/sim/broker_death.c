@@ -69,7 +69,6 @@ struct ways {
     uint64_t queues[BROKER_QUEUES];
     bool by_exchange;
     bool has_no_room; /* there is a target, and it is full */
-    size_t most;      /* with those that perhaps were full */
     struct broker_envelope envelope;
     uint8_t priority; /* as it was asked for, or else as it was */
 };
@@ -252,7 +251,6 @@ static void leave_full_out(struct broker_run *r, const struct broker_message *x,
             broker_overflow(r->b, to) != LENGTH_DROP_HEAD || to->native.policy.messages_max > 0;
         bool engine_says = r->op->kind == BROKER_TICK && may_refuse && d;
         bool takes = engine_says ? went_to(d, to->number) : broker_takes(r->b, to, x->bytes);
-        w->most += engine_says || takes;
         if (takes)
             w->queues[n++] = w->queues[i];
     }
@@ -273,9 +271,9 @@ static void find_ways(struct broker_run *r, struct broker_message *x, enum reaso
     leave_full_out(r, x, d, w);
     if (has_target && d && !d->went && x->deliveries + x->redrive_count > LONG_STORY)
         w->n = 0; /* it does not fit a frame with its story, perhaps: the engine says */
-    w->has_no_room = has_target && w->n == 0;
-    if (r->op->full && w->most > 1 && d && !d->went) /* copies want room: the engine says */
+    if (r->op->full && d && !d->went) /* a move needs disk space: the engine decides */
         w->n = 0;
+    w->has_no_room = has_target && w->n == 0;
     x->is_unroutable = w->by_exchange && w->n == 0;
 }
 

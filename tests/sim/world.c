@@ -151,6 +151,7 @@ static void try_open(struct world *w, struct log_findings *ret_found) {
         if (attempt < 3 && rng_below(&w->rng, 6) == 0)
             crash_io_die_in(w->disk, 1 + (unsigned)rng_below(&w->rng, 10));
         w->engine = engine_new(rng_u64(&w->rng));
+        engine_disable_losses(w->engine); /* liveness.c runs with them */
         struct log_reader reader = engine_reader(w->engine);
         struct log_trouble trouble = {{0}};
         enum err e = log_open(&config, &reader, &w->log, ret_found, &trouble);

@@ -73,6 +73,7 @@ void world_run(struct world *w, struct op *op) {
     world_spoil_guards(w, op, true);
     op->error = got.error = world_do(w, op, &got);
     world_spoil_guards(w, op, false);
+    op->full |= op->kind != OP_TICK && is_tight(w->log);
     op->end = log_end(w->log);
     w->report->operations++;
     note_op(w, op, &got);

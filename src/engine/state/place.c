@@ -126,6 +126,7 @@ static void enter_set(struct engine_state *st, struct queue *q, uint32_t i) {
     struct slot *s = slot_at(st, i);
     enum set set = slot_set(s);
     set_add(st, q, set, i);
+    footprint_add(&st->footprint, st, s);
     q->held += set == SET_HELD;
     if (set == SET_READY) {
         q->ready++;
@@ -151,6 +152,7 @@ static void leave_set(struct engine_state *st, struct queue *q, uint32_t i) {
     struct slot *s = slot_at(st, i);
     enum set set = slot_set(s);
     set_remove(st, q, set, i);
+    footprint_remove(&st->footprint, st, s);
     q->held -= set == SET_HELD;
     if (set == SET_READY) {
         q->ready--;

@@ -525,9 +525,11 @@ void apply_history(struct engine_state *st, const struct record_history *r, uint
         st->orphans++;
         return;
     }
+    footprint_remove(&st->footprint, st, slot_at(st, i));
     if (r->event.previous == 0 && slot_at(st, i)->extra) /* it begins anew, shorter */
         forget_story(st, extra_at(st, slot_at(st, i)->extra));
     remember(st, slot_at(st, i), r->event.event, r->is_error, position, bytes);
+    footprint_add(&st->footprint, st, slot_at(st, i));
     if (slot_at(st, i)->state == STATE_SUCCEEDED)
         st->succeeded_bytes += bytes;
 }

@@ -31,6 +31,7 @@
 #include "base/timers.h"
 #include "engine/state/by_name.h"
 #include "engine/state/engine_record.h"
+#include "engine/state/footprint.h"
 #include "engine/state/holders.h"
 #include "engine/state/parked_keys.h"
 #include "engine/state/renumbered.h"
@@ -393,6 +394,7 @@ struct engine_state {
     struct timers timers;
     struct holders holders;
     uint64_t hash_seed;
+    struct footprint footprint;
     uint64_t live_bytes;
     uint64_t succeeded_bytes; /* of them: of succeeded messages and their stories */
     /* records of messages unknown since the last RECORD_CLEANED: must be 0 when the log was read */
