@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "sim/broker_world.h"
+#include "sim/liveness.h"
 #include "sim/seeds.h"
 
 #include <errno.h>
@@ -99,6 +100,10 @@ static const char *const control_names[CONTROL_COUNT] = {
     [CONTROL_UNROUTABLE_UNMARKED] = "unroutable-unmarked",
     [CONTROL_ROUTE_UNUSED] = "route-unused",
     [CONTROL_BINDING_FORGOTTEN] = "binding-forgotten",
+    [CONTROL_COMPACTION_STOPS] = "compaction-stops",
+    [CONTROL_RESERVE_SPENT] = "reserve-spent",
+    [CONTROL_TIMERS_STOP] = "timers-stop",
+    [CONTROL_BREAKER_STAYS_OPEN] = "breaker-stays-open",
 };
 
 struct options {
@@ -139,6 +144,8 @@ static void run_seed(const void *ctx) {
         w->kind->step(w);
     }
     report->step = steps + 1;
+    if (o->control == CONTROL_NONE || o->control >= CONTROL_LIVENESS)
+        liveness_check(w);
     w->kind->settle_all(w);
     world_free(w);
 }
@@ -280,12 +287,12 @@ static void fixed_seeds(const struct options *o) {
 }
 
 /* Each must be found out within a few seeds. */
-static void controls(const struct options *o) {
+static void controls(const struct options *o, const struct world_kind *kind) {
     for (int c = CONTROL_NONE + 1; c < CONTROL_COUNT; c++) {
         struct options broken = *o;
         broken.control = (enum control)c;
-        broken.kind = c >= CONTROL_BROKERS ? &world_of_brokers : &world_of_queues;
-        if (!is_asked_for(o, broken.kind))
+        broken.kind = kind;
+        if (c < CONTROL_LIVENESS && (c >= CONTROL_BROKERS) != (kind == &world_of_brokers))
             continue;
         uint64_t seed = 1;
         while (seed <= CONTROL_SEEDS_MAX && try_seed(&broken, seed, CONTROL_STEPS))
@@ -414,8 +421,9 @@ int main(int argc, char **argv) {
            (unsigned long long)totals.operations, (unsigned long long)totals.power_losses,
            (unsigned long long)totals.kills, (unsigned long long)totals.restarts,
            (unsigned long long)totals.faults, (unsigned long long)totals.cleaned);
-    if (o.fixed)
-        controls(&o);
+    for (size_t i = 0; o.fixed && i < WORLDS; i++)
+        if (is_asked_for(&o, worlds[i]))
+            controls(&o, worlds[i]);
     printf("%llu passed, %llu failed\n", (unsigned long long)passed, (unsigned long long)failed);
     return failed != 0;
 }

@@ -85,6 +85,12 @@ enum control {
     CONTROL_UNROUTABLE_UNMARKED,                 /* a letter that leads nowhere is not marked */
     CONTROL_ROUTE_UNUSED,                        /* what waits for a route goes on waiting */
     CONTROL_BINDING_FORGOTTEN,                   /* it was made, and is not there */
+    /* liveness.c, in both worlds: */
+    CONTROL_LIVENESS,
+    CONTROL_COMPACTION_STOPS = CONTROL_LIVENESS,
+    CONTROL_RESERVE_SPENT,
+    CONTROL_TIMERS_STOP,
+    CONTROL_BREAKER_STAYS_OPEN,
     CONTROL_COUNT
 };
 
