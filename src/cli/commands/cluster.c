@@ -162,11 +162,11 @@ static int run_cluster(struct cli *cli, char **args) {
 const struct command cluster_command = {
     .name = "cluster",
     .summary = "List the nodes of a cluster, have another one lead, or begin a cluster",
-    .usage = "[lead NODE | init URL | leave DIR] [options]",
+    .usage = "[lead NODE | init URL] [options]",
     .help =
         "lead waits until NODE leads, for 30 s at most. Until then requests wait, or are refused for a moment.\n"
         "init makes the topic that the nodes share; nixie cluster init --help says more.\n"
-        "leave converts a stopped node into a standalone server; see nixie cluster leave --help.\n",
+        "leave DIR converts a stopped node into a standalone server; see nixie cluster leave --help.\n",
     .examples = "  nixie cluster\n"
                 "  nixie cluster lead b --reason 'new kernel on a'\n"
                 "  nixie cluster init kafka://b1:9092,b2:9092,b3:9092/nixie\n",
