@@ -29,4 +29,8 @@ await page.locator('[data-id=discarded]').filter({ hasText: /^63$/ }).waitFor();
 await page.goto(`${url}/#/redrive/${given.job}`);
 await page.getByRole('link', { name: 'Redrive the 4' }).click();
 await button('Redrive 4').waitFor();
+
+await page.goto(`${url}/#/activity?queue=audited`);
+const [audit] = await Promise.all([page.waitForEvent('download'), button('Export').click()]);
+await audit.saveAs(given.audit);
 await done();

@@ -12,8 +12,12 @@ def test_counts_are_exact(desk, tmp_path):
     job = desk.client.post("/redrives", {"queue": "again", "all": True}).json["id"]
     desk.work("again", 8, "fail", permanent=True)
     desk.bury("again", 4, "Boom", str)
-    file = tmp_path / "letters.ndjson"
-    desk.play("exact_counts", file=str(file), job=job)
+    desk.client.put("/queues/audited", {})
+    for _ in range(1000):
+        desk.client.post("/queues/audited/pause", {})
+    file, audit = tmp_path / "letters.ndjson", tmp_path / "audit.json"
+    desk.play("exact_counts", file=str(file), audit=str(audit), job=job)
+    assert len(json.loads(audit.read_text())["entries"]) == 1001
     assert len(file.read_text().splitlines()) == 1 + 63
     assert run("import", str(file), "--dry-run", "--server", desk.url).returncode == 0
 

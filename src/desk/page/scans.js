@@ -66,3 +66,33 @@ export const exportFile = (queue, q) => withProgress(async (report) => {
     cursor = next;
   }
 });
+
+/** Up to `limit` audit entries, newest first. @param {Query} query @param {number} limit */
+export const findAuditEntries = (query, limit) => withProgress(async (report) => {
+  const entries = [];
+  for (let { before } = query; ;) {
+    const page = await get('/audit', { ...query, before, order: 'newest', limit: Math.min(1000, limit - entries.length) });
+    entries.push(...page.entries);
+    if (!page.next || entries.length >= limit) return { entries, count: entries.length, next: page.next };
+    report(`Searching: ${num(entries.length)} found so far.`);
+    before = page.next;
+  }
+});
+
+/** @param {string} fileName @param {() => Promise<Blob>} load */
+export function exportButton(fileName, load) {
+  const failed = h('span', { class: 'error', role: 'alert' });
+  const button = h('button', { onclick: async () => {
+    button.disabled = true;
+    failed.textContent = '';
+    try {
+      const href = URL.createObjectURL(await load());
+      h('a', { href, download: fileName }).click();
+      URL.revokeObjectURL(href);
+    } catch (problem) {
+      failed.textContent = /** @type {Error} */ (problem).message;
+    }
+    button.disabled = false;
+  } }, 'Export');
+  return [button, failed];
+}

@@ -1,6 +1,6 @@
 // Who did what, and why.
 /** @import { Entry, Screen } from '../../types.js' */
-import { address, get } from '../api.js';
+import { exportButton, findAuditEntries } from '../scans.js';
 import { h, here, more, same, table, to, when } from '../ui.js';
 
 /** @type {Record<string, string>} */
@@ -27,7 +27,7 @@ function deed(e) {
 
 /** @type {Screen} */
 export async function activity(_, { queue, actor, after }) {
-  const { entries, next } = await get('/audit', { queue, actor, order: 'newest', before: after, limit: 50 });
+  const { entries, next } = await findAuditEntries({ queue, actor, before: after }, 50);
   const only = [queue && ['queue', queue], actor && ['actor', actor]].filter(Boolean);
   return [
     h('h1', {}, 'Who did what, and why'),
@@ -40,5 +40,5 @@ export async function activity(_, { queue, actor, after }) {
       ],
     }),
     h('p', { class: 'pages' }, here().query.after && h('a', { href: same({ after: null }) }, 'Newest'), next && h('a', { href: same({ after: next }) }, 'Older'),
-      h('a', { href: address('/audit', { queue, actor, order: 'newest', limit: 1000 }), download: 'audit.json' }, 'Export'))];
+      exportButton('audit.json', async () => new Blob([JSON.stringify(await findAuditEntries({ queue, actor }, Infinity))])))];
 }

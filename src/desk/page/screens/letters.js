@@ -1,31 +1,13 @@
 // The letters that a filter finds.
 /** @import { Page, Screen } from '../../types.js' */
 import { lettersTable } from '../letters_table.js';
-import { exportFile, findLetters } from '../scans.js';
+import { exportButton, exportFile, findLetters } from '../scans.js';
 import { act, acts, filterBox, h } from '../ui.js';
 import { count, num, quoted } from '../words.js';
 import { discardDialog, redriveDialog } from './acts.js';
 import { filterError, tabs } from './causes.js';
 
 const PAGE = 50;
-
-/** @param {string} queue @param {string} filter */
-function exportButton(queue, filter) {
-  const failed = h('span', { class: 'error', role: 'alert' });
-  const button = h('button', { onclick: async () => {
-    button.disabled = true;
-    failed.textContent = '';
-    try {
-      const href = URL.createObjectURL(await exportFile(queue, filter));
-      h('a', { href, download: 'letters.ndjson' }).click();
-      URL.revokeObjectURL(href);
-    } catch (problem) {
-      failed.textContent = /** @type {Error} */ (problem).message;
-    }
-    button.disabled = false;
-  } }, 'Export');
-  return [button, failed];
-}
 
 /** @param {string} queue @param {string} filter */
 const matchesOtherQueues = async (queue, filter) => (await findLetters({ q: `(${filter}) -queue:${quoted(queue)}`, limit: 1, payload: 'no' })).letters.length > 0;
@@ -51,7 +33,7 @@ export async function letters(_, query) {
     q && total > 0 && acts(
       act('redrive', `Redrive ${said} …`, { key: 'r', main: true, off }),
       act('discard', `Discard ${said} …`, { key: 'd', off }),
-      off ? [act('export', 'Export', { off }), h('span', { class: 'soft' }, off)] : exportButton(queue, q)),
+      off ? [act('export', 'Export', { off }), h('span', { class: 'soft' }, off)] : exportButton('letters.ndjson', () => exportFile(queue, q))),
     !error && lettersTable(page, { total: said, filter: q ?? '', canAct: one }),
     canAct && query.do === 'redrive' && await redriveDialog({ queue, filter }), canAct && query.do === 'discard' && await discardDialog({ queue, filter })];
 }
