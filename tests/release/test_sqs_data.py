@@ -50,6 +50,7 @@ def fill_over_sqs(sqs, queue, kind):
 def snapshot(client, sqs):
     queues = [url.rpartition("/")[2] for url in sqs("ListQueues")["QueueUrls"]]
     result = picture(client)
+    result["audit"] = {entry["number"]: entry for entry in result.pop("/audit?limit=1000")["entries"]}  # a restore adds an entry
     for queue in result["queues"].values():
         queue.pop("no_worker_since", None)  # measured from the start of the server
     for queue in queues:
