@@ -81,6 +81,16 @@ void import_refuse(struct import *im, const char *kind, struct span name, const 
     json_end(&im->w, '}');
 }
 
+void import_warn(struct import *im, struct span text) {
+    if (im->warning_count == NOT_CARRIED_MAX)
+        return;
+    if (im->warning_count++ > 0)
+        buf_add_byte(&im->warnings, ',');
+    struct json_writer w;
+    json_writer_init(&w, &im->warnings);
+    json_put_string(&w, text);
+}
+
 static void put_section(struct json_writer *w, const char *name, const struct section *s) {
     json_name(w, name);
     json_begin(w, '{');
@@ -94,6 +104,12 @@ static void put_report(struct import *im) {
     struct json_writer *w = &im->w;
     json_end(w, ']');
     view_number(w, "not_carried_count", im->not_carried);
+    if (im->warning_count > 0) {
+        json_name(w, "warnings");
+        json_begin(w, '[');
+        json_put_raw(w, buf_span(&im->warnings));
+        json_end(w, ']');
+    }
     put_section(w, "vhosts", &im->vhosts);
     put_section(w, "exchanges", &im->exchanges);
     put_section(w, "queues", &im->queues);
@@ -300,8 +316,9 @@ static void import_free(struct import *im) {
     json_free(im->definitions);
     free(im->made.places);
     free(im->users.places);
-    struct buf *const buffers[] = {&im->report, &im->vhost_text,  &im->actor, &im->reason,
-                                   &im->source, &im->destination, &im->texts, &im->what};
+    struct buf *const buffers[] = {&im->report, &im->vhost_text, &im->actor,
+                                   &im->reason, &im->source,     &im->destination,
+                                   &im->texts,  &im->what,       &im->warnings};
     for (size_t i = 0; i < sizeof buffers / sizeof buffers[0]; i++)
         buf_release(buffers[i]);
     free(im);
@@ -411,6 +428,7 @@ static struct import *import_new(struct call *c, struct json *definitions) {
     buf_init(&im->source, LIMIT_QUEUE_NAME);
     buf_init(&im->destination, LIMIT_QUEUE_NAME);
     buf_init(&im->texts, SIZE_MAX);
+    buf_init(&im->warnings, SIZE_MAX);
     buf_init(&im->what, SIZE_MAX);
     loop_timer_init(c->service->loop, &im->timer, on_timer);
     im->next = api->imports;

@@ -38,6 +38,8 @@ struct import {
     struct span vhost; /* of entries that name none */
     struct section vhosts, exchanges, queues, bindings, policies;
     uint64_t not_carried;
+    struct buf warnings; /* JSON strings, separated by commas */
+    unsigned warning_count;
     struct json_writer w;           /* of the list in the report */
     struct names made;              /* by a dry run */
     struct names users;             /* what permissions say of them (definitions_users.c) */
@@ -67,6 +69,8 @@ struct span import_vhost_of(const struct import *im, const struct json *item);
 /* Adds a line to the report: "queue 'orders' in vhost '/'" (vhost NULL: "user 'x'"), and why. */
 void import_refuse(struct import *im, const char *kind, struct span name, const struct span *vhost,
                    const char *format, ...) __attribute__((format(printf, 5, 6)));
+/* Reports an entry that is imported, but may not behave as it did. */
+void import_warn(struct import *im, struct span text);
 
 void names_add(struct names *s, char kind, struct span name);
 bool names_have(const struct names *s, char kind, struct span name);

@@ -337,11 +337,15 @@ static void report_void_arguments(struct import *im, const char *kind, struct sp
                                   struct span vhost, const struct json *arguments) {
     for (size_t i = 0; json_is(arguments, JSON_OBJECT) && i < json_count(arguments); i++) {
         struct span header = span_cut_utf8(json_name_at(arguments, i), 64);
-        if (argument_is_text(json_member_at(arguments, i), span_str("undefined")))
-            import_refuse(
-                im, kind, name, &vhost,
-                "argument '%.*s' is imported as the string \"undefined\"; to match any value of the header, change it to null and import again",
-                (int)header.n, (const char *)header.p);
+        if (!argument_is_text(json_member_at(arguments, i), span_str("undefined")))
+            continue;
+        buf_clear(&im->what);
+        buf_printf(
+            &im->what,
+            "%s '%.*s' in vhost '%.*s': argument '%.*s' is imported as the string \"undefined\"; to match any value of the header, change it to null and import again",
+            kind, (int)name.n, (const char *)name.p, (int)vhost.n, (const char *)vhost.p,
+            (int)header.n, (const char *)header.p);
+        import_warn(im, buf_span(&im->what));
     }
 }
 

@@ -5,6 +5,7 @@ import pika
 import pytest
 
 from lib.client import Client
+from lib.server import run
 
 
 @pytest.fixture
@@ -28,11 +29,14 @@ def test_an_exported_presence_binding_is_reported_with_its_remedy(server, channe
     def report(value):
         binding = {"source": "amq.headers", "vhost": "/", "destination": "q", "destination_type": "queue", "routing_key": "",
                    "arguments": {"invoice-id": value}}
-        return Client(server).post("/definitions", {"bindings": [binding]}).json["not_carried"]
+        done = run("import-rabbitmq", "-", "-o", "table", "--server", f"127.0.0.1:{server.port}",
+                   stdin=json.dumps({"bindings": [binding]}).encode())
+        assert done.returncode == 0, done
+        return [line for line in done.stdout.splitlines() if line.startswith("warning")]
 
     channel.queue_declare("q", durable=True)
     (line,) = report("undefined")
-    assert "invoice-id" in str(line) and "null and import again" in str(line)
+    assert "invoice-id" in line and "null and import again" in line
     assert report(None) == []
     channel.basic_publish("amq.headers", "", b"a", pika.BasicProperties(headers={"invoice-id": 1}))
     assert channel.basic_get("q")[2] == b"a"

@@ -47,6 +47,11 @@ static void print_page(const struct json *report, const char *const *sections) {
     }
     if (all > (int64_t)n)
         out_line(span_str("  and others, which are not listed"));
+    const struct json *warnings = json_get(report, "warnings");
+    for (size_t i = 0; json_is(warnings, JSON_ARRAY) && i < json_count(warnings); i++) {
+        if (json_is(json_at(warnings, i), JSON_STRING))
+            out_fact("warning", json_string(json_at(warnings, i)));
+    }
     buf_release(&text);
 }
 
