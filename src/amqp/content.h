@@ -96,7 +96,7 @@ struct content_out {
     uint32_t delivery_count, acquired_count;
     bool has_id; /* x-nixie-id, x-nixie-lease */
     uint64_t id;
-    uint32_t lease;
+    uint32_t lease, generation;
 };
 
 /* Appends the header frame of a delivery. Never more than frame_max (at least FRAME_MAX_LEAST), which

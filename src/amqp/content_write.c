@@ -162,7 +162,7 @@ static void add_counts(struct work *w) {
         add_number(w->out, "x-nixie-id", 'l', c->id);
         char text[48];
         struct buf receipt = {.p = (uint8_t *)text, .cap = sizeof text, .max = sizeof text};
-        receipt_write(c->id, c->lease, &receipt);
+        receipt_write(c->id, c->lease, c->generation, &receipt);
         add_string(w->out, "x-nixie-lease", buf_span(&receipt));
     }
 }

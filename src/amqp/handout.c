@@ -80,6 +80,7 @@ void handout_write(struct buf *out, const struct handout *h) {
         .has_id = h->with_ids,
         .id = m->id,
         .lease = m->deliveries,
+        .generation = m->generation,
     };
     if (h->is_quorum)
         content.delivery_count = content.acquired_count = returns;

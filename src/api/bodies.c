@@ -285,8 +285,9 @@ static struct settle read_settle(const struct fields *f, enum settle_action acti
                                  bool is_item) {
     struct settle s = {.action = action, .id = id, .delay_ms = -1};
     struct span lease = field_string(f, "lease", SIZE_MAX);
-    if (lease.p != NULL)
-        s.lease = receipt_read(lease, id);
+    s.has_token = lease.p != NULL;
+    if (s.has_token)
+        s.lease = receipt_read(lease, id, &s.generation);
 
     switch (action) {
     case SETTLE_SUCCEED:

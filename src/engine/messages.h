@@ -88,7 +88,9 @@ struct settle {
     enum settle_action action;
     enum tried tried;
     uint64_t id;
-    uint32_t lease;   /* deliveries at the claim; 0 = whoever holds it */
+    uint32_t lease;      /* deliveries at the claim; 0 = whoever holds it */
+    bool has_token;      /* the client presented a token, which may predate a restore */
+    uint32_t generation; /* named by that token */
     int64_t delay_ms; /* fail: instead of the backoff; release: until due again; -1 = not given */
     int64_t lease_ms; /* extend: from now; 0 = the queue's */
     bool permanent;   /* fail: dead at once */

@@ -66,10 +66,20 @@ static void fail(struct engine *e, struct slot *s, int64_t now, const struct set
     fail_message(e, s, now, &f);
 }
 
+/* A restored log repeats delivery numbers. A token of another generation is valid only for the
+ * delivery that both generations share. */
+static bool is_from_lost_history(struct engine *e, const struct slot *s,
+                                 const struct settle *item) {
+    return item->has_token && item->generation != e->st.identity.generation &&
+           !delivery_predates_fork(e, s);
+}
+
 static enum err settle_one(struct engine *e, int64_t now, struct queue *q,
                            const struct settle *item) {
     uint32_t i = slot_find(&e->st, item->id);
     struct slot *s = i ? slot_at(&e->st, i) : NULL;
+    if (s && is_from_lost_history(e, s, item))
+        return s->queue == q->place ? ERR_STALE_LEASE : ERR_NO_MESSAGE;
     if (!s || s->queue != q->place)
         return ERR_NO_MESSAGE;
     bool is_late = item->is_late && item->lease <= s->deliveries;

@@ -5,7 +5,27 @@
 
 #include <string.h>
 
-uint32_t receipt_read(struct span text, uint64_t id) {
+uint32_t receipt_take_generation(struct span *text, unsigned fields) {
+    size_t at = 0;
+    while (at < text->n && fields > 0)
+        fields -= text->p[at++] == '-';
+    uint64_t generation;
+    if (fields > 0 || !number_parse(span_of(text->p + at, text->n - at), UINT32_MAX, &generation) ||
+        generation == 0)
+        return 0;
+    text->n = at - 1;
+    return (uint32_t)generation;
+}
+
+void receipt_add_generation(uint32_t generation, struct buf *out) {
+    if (generation == 0)
+        return;
+    buf_add_byte(out, '-');
+    buf_add_u64(out, generation);
+}
+
+uint32_t receipt_read(struct span text, uint64_t id, uint32_t *ret_generation) {
+    uint32_t generation = receipt_take_generation(&text, 2);
     const uint8_t *dash = text.n > 0 ? memchr(text.p, '-', text.n) : NULL;
     if (dash == NULL)
         return RECEIPT_NONE;
@@ -15,11 +35,13 @@ uint32_t receipt_read(struct span text, uint64_t id) {
         return RECEIPT_NONE;
     if (!number_parse(span_of(dash + 1, text.n - n - 1), LIMIT_DELIVERIES, &lease) || lease == 0)
         return RECEIPT_NONE;
+    *ret_generation = generation;
     return (uint32_t)lease;
 }
 
-void receipt_write(uint64_t id, uint32_t lease, struct buf *out) {
+void receipt_write(uint64_t id, uint32_t lease, uint32_t generation, struct buf *out) {
     buf_add_u64(out, id);
     buf_add_byte(out, '-');
     buf_add_u64(out, lease);
+    receipt_add_generation(generation, out);
 }

@@ -8,7 +8,8 @@ struct handle {
     uint64_t id;
     uint32_t lease;
     int64_t received_at;
-    uint32_t queue; /* a hash of its name */
+    uint32_t queue;      /* a hash of its name */
+    uint32_t generation; /* a suffix, as in service/receipt.h */
 };
 void handle_write(const struct handle *h, struct buf *out);
 bool handle_read(struct span text, struct handle *ret);

@@ -143,7 +143,7 @@ static struct handle answer_message(struct call *c, const struct receive *r, uin
     struct message_view m;
     enum err e = engine_message(c->service->engine, c->queue_name, id, &m);
     assert(e == OK); /* it was claimed a moment ago */
-    struct handle h = {id, m.deliveries, received_at, handle_of_queue(c->queue_name)};
+    struct handle h = {id, m.deliveries, received_at, handle_of_queue(c->queue_name), m.generation};
     char text[UUID_TEXT];
     message_id_write(m.created_at, id, text);
 

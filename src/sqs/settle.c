@@ -37,8 +37,12 @@ static void delete_one(struct call *c, const struct json *in) {
     enum err result;
     if (!read_handle(c, in, &h, &text))
         return;
-    const struct settle item = {
-        .action = SETTLE_SUCCEED, .id = h.id, .lease = h.lease, .is_late = !c->is_fifo};
+    const struct settle item = {.action = SETTLE_SUCCEED,
+                                .id = h.id,
+                                .has_token = true,
+                                .generation = h.generation,
+                                .lease = h.lease,
+                                .is_late = !c->is_fifo};
     if (!settle(c, &item, &result) || result == OK)
         return;
     const struct late_success late = {
@@ -85,6 +89,8 @@ static void change_one(struct call *c, const struct json *in) {
      * has failed: it may have been its last receive. */
     const struct settle item = {.action = visibility_s > 0 ? SETTLE_EXTEND : SETTLE_FAIL,
                                 .id = h.id,
+                                .has_token = true,
+                                .generation = h.generation,
                                 .lease = visibility_s > 0 || c->is_fifo ? h.lease : 0,
                                 .is_late = visibility_s > 0 && !c->is_fifo,
                                 .lease_ms = visibility_s * 1000,

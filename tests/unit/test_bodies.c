@@ -186,18 +186,21 @@ static void many_settled(void) {
 }
 
 static void receipts(void) {
-    CHECK_EQ(receipt_read(span_str("42-3"), 42), 3);
+    uint32_t generation = 1;
+    CHECK_EQ(receipt_read(span_str("42-3"), 42, &generation), 3);
+    CHECK_EQ(generation, 0);
     static const char *const wrong[] = {"",      "42",    "42-",    "-3",
                                         "42-0",  "43-3",  "042-3",  "42-03",
-                                        "42-3 ", " 42-3", "42-3-1", "42-99999999",
+                                        "42-3 ", " 42-3", "42-3-0", "42-99999999",
                                         "+42-3", "42-3x", "x",      "18446744073709551658-3"};
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++)
-        CHECK_EQ(receipt_read(span_str(wrong[i]), 42), RECEIPT_NONE);
+        CHECK_EQ(receipt_read(span_str(wrong[i]), 42, &generation), RECEIPT_NONE);
 
     struct buf token;
     buf_init(&token, 64);
-    receipt_write(LIMIT_ID, LIMIT_DELIVERIES, &token);
-    CHECK_EQ(receipt_read(buf_span(&token), LIMIT_ID), LIMIT_DELIVERIES);
+    receipt_write(LIMIT_ID, LIMIT_DELIVERIES, UINT32_MAX, &token);
+    CHECK_EQ(receipt_read(buf_span(&token), LIMIT_ID, &generation), LIMIT_DELIVERIES);
+    CHECK_EQ(generation, UINT32_MAX);
     buf_release(&token);
 }
 
