@@ -126,6 +126,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }}: the disk will be full within four hours, whoever writes to it'
           runbook_url: 'docs/runbook.md#nixiediskfillsup'
+      - alert: NixieBackupStale
+        expr: 'time() - (nixie_backup_timestamp_seconds > 0) > 26 * 3600'
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }}: the newest verified backup is more than 26 hours old'
+          runbook_url: 'docs/runbook.md#nixiebackupstale'
       - alert: NixieServerErrors
         expr: 'increase(nixie_http_requests_total{code="5xx"}[5m]) > 5'
         labels:

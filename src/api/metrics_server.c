@@ -2,6 +2,7 @@
 #include "api/cluster_metrics.h"
 #include "api/front.h"
 #include "api/metrics.h"
+#include "engine/lineage.h"
 #include "engine/memory.h"
 #include "engine/queues.h"
 #include "engine/upkeep.h"
@@ -69,6 +70,16 @@ static void put_space_losses(struct buf *out, const struct service *s) {
             "Failure reports stored without their full text.", losses.failures_shortened);
     put_one(out, "nixie_disk_full_histories_dropped_total", "counter",
             "Attempt histories dropped by compaction.", losses.histories_dropped);
+}
+
+static void put_backup(struct buf *out, const struct engine *engine, int64_t now) {
+    int64_t at = engine_identity(engine).backup_at;
+    put_one(out, "nixie_backup_timestamp_seconds", "gauge",
+            "Snapshot time of the newest verified backup; 0 if there is none.",
+            (uint64_t)at / 1000);
+    if (at > 0)
+        put_one(out, "nixie_backup_age_seconds", "gauge", "Age of the newest verified backup.",
+                now > at ? (uint64_t)(now - at) / 1000 : 0);
 }
 
 static void put_log(struct buf *out, const struct service *s, const struct engine_stats *engine) {
@@ -197,6 +208,7 @@ void metrics_put_server(const struct call *c, const struct engine_stats *stats, 
     put_http(out, c->api);
     put_fronts(out, c->service);
     put_log(out, c->service, stats);
+    put_backup(out, c->service->engine, c->now);
     put_clock(out, c->service);
     metrics_put_cluster(out, c->service);
     put_engine(out, stats);

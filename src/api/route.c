@@ -72,6 +72,7 @@ static const struct route routes[] = {
     {METHOD_GET, "/stats", handle_stats, ACCESS_WORK},
     {METHOD_GET, "/events", handle_events, ACCESS_WORK},
     {METHOD_GET, "/backup", handle_backup, ACCESS_WORK},
+    {METHOD_POST, "/backup", handle_backup_record, ACCESS_WORK},
     {METHOD_GET, "/backup/segments/{key}", handle_backup_segment, ACCESS_WORK},
     {METHOD_POST, "/session", handle_session_begin, ACCESS_OPEN},
     {METHOD_DELETE, "/session", handle_session_end, ACCESS_OPEN},

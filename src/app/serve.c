@@ -18,6 +18,7 @@
 #include "app/recover.h"
 #include "app/reload.h"
 #include "app/resources.h"
+#include "app/salvage.h"
 #include "base/clock.h"
 #include "base/limits.h"
 #include "base/notify.h"
@@ -421,7 +422,11 @@ static bool open_log(struct serve *v) {
     int64_t begin = clock_monotonic_us();
     enum err r = recover(v->service.engine, &config, &v->service.log, &findings, &trouble);
     if (r != OK) {
-        log_error("data directory %s: %s", v->config->data, trouble.text);
+        const char *hint = r == ERR_CORRUPT ? "; " SALVAGE_HINT
+                           : r == ERR_VERSION
+                               ? "; if it was not, its header is damaged: " SALVAGE_HINT
+                               : "";
+        log_error("data directory %s: %s%s", v->config->data, trouble.text, hint);
         return false;
     }
     report_findings(&findings, v->service.engine, clock_monotonic_us() - begin);

@@ -272,6 +272,8 @@ def provoke_backup(client, queue):
     yield result
     for number, query in ((about.json["last_segment"], "?to=64"), (about.json["last_segment"], "?from=x"), (0, "")):
         yield one("get", "/backup/segments/{id}", mid=number, query=query)
+    for log_id in (about.json["log_id"], "0" * 16, "x"):
+        yield one("post", "/backup", {"log_id": log_id, "backup_id": "1" * 16, "at_ms": 0})
 
 
 def provoke_scans(client, queue):

@@ -80,8 +80,8 @@ const struct command serve_command = {
 
 const struct command log_command = {
     .name = "log",
-    .summary = "Check a data directory, offline",
-    .usage = "check DIR",
+    .summary = "Check or salvage a data directory, offline",
+    .usage = "check DIR | salvage DIR NEW",
 };
 
 const struct command restore_command = {
