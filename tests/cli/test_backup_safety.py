@@ -145,6 +145,27 @@ def test_leftovers_of_another_server_are_not_mixed_in(source, folder, tmp_path):
     assert not any(b"bbbb" in data for data in contents(folder).values())
 
 
+def test_useless_leftovers_make_room(source, mount_disk):
+    folder = mount_disk(2) / "backup"
+    backup(source, folder)
+    for number in range(100, 107):
+        (folder / f"segment-{number:016}").write_bytes(b"x" * 256 * 1024)
+    fill(source, "q", 600)
+    backup(source, folder)
+
+
+def test_an_archive_survives_compaction_while_it_is_written(source, folder):
+    fill(source, "q", 600)
+    with subprocess.Popen([NIXIE, "backup", "-", "--timeout", "120"], env=environment(server_env(source)), stdout=subprocess.PIPE) as run:
+        start = run.stdout.read(1024)  # the command now blocks on the pipe, within the first segment
+        compact_past(source, 3)
+        archive = start + run.stdout.read()
+    assert run.returncode == 0
+    folder.mkdir()
+    subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
+    assert manifest(folder)["first_segment"] > 3 and "queue q: 600 accepted" in restore(folder)
+
+
 def test_a_failed_first_backup_is_resumed_after_compaction(source, folder):
     fill(source, "q", 300)
     place = locate(source.data, "q-00299-")

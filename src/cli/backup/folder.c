@@ -5,7 +5,7 @@
  * B3 A segment of the previous backup is replaced only if the server has that backup's last frame;
  *    the new file then starts with the bytes of the old one.
  * B4 The manifest is replaced only if the new backup is verified and continues the previous one.
- * B5 Segments are deleted only after the manifest that omits them is durable. */
+ * B5 A segment is deleted only if a durable manifest omits it. */
 #include "cli/backup/targets.h"
 
 #include "backup/files.h"
@@ -118,6 +118,19 @@ static void prune(const struct folder *f, uint64_t first, uint64_t last) {
     (void)directory_visit(f->dir, prune_entry, &(struct pruning){f->dir, first, last});
 }
 
+static bool includes(const struct backup *b, uint64_t segment) {
+    return segment >= b->first_segment && segment <= b->last_segment;
+}
+
+/* Otherwise failed runs would accumulate until no run has room to succeed. */
+static void remove_useless_leftover(void *ctx, const char *name) {
+    const struct folder *f = ctx;
+    uint64_t number;
+    if (backup_segment_number(name, &number) && !includes(&f->previous, number) &&
+        !includes(&f->source->log, number))
+        (void)unlinkat(f->dir, name, 0);
+}
+
 /* -- segments -------------------------------------------------------------------------------- */
 
 static int write_piece(void *ctx, struct span piece) {
@@ -158,7 +171,7 @@ static int copy_segment(struct folder *f, uint64_t number) {
     struct source *s = f->source;
     const struct backup *old = &f->previous;
     uint64_t bytes = backup_segment_bytes(&s->log, number);
-    bool is_leftover = number < old->first_segment || number > old->last_segment;
+    bool is_leftover = !includes(old, number);
     struct segment_prefix held = backup_segment_prefix(f->dir, s->log.segment_bytes, number, bytes);
     if (held.anchor.position != 0 && (is_leftover || held.anchor.position > old->anchor)) {
         bool matches; /* the interrupted run may have copied another server */
@@ -223,6 +236,8 @@ static int copy_snapshot(void *ctx) {
     const struct backup *log = &f->source->log;
     f->source->verifier->ancestor_id = f->previous.id;
     int code = f->is_same_history ? -1 : check_lineage(f);
+    if (code == -1 && f->previous.log_id != 0 && f->previous.log_id == log->log_id)
+        (void)directory_visit(f->dir, remove_useless_leftover, f);
     for (uint64_t number = log->first_segment; code == -1 && number <= log->last_segment; number++)
         code = copy_segment(f, number);
     return code;
