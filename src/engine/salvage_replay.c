@@ -253,7 +253,9 @@ enum err salvage_record(struct salvage *v, const struct log_record *r) {
 void salvage_record_meta(struct salvage *v, const struct log_record *r) {
     struct record_message m;
     if (r->type != RECORD_MESSAGE || record_message_get(r->meta, r->data, &m) != OK) {
-        salvage_gap(v, r->position, r->bytes);
+        /* Other records with data do not decide the fate of a message or job. */
+        if (r->type == RECORD_STATE || r->type == RECORD_QUEUE || r->type == RECORD_JOB)
+            salvage_gap(v, r->position, r->bytes);
         return;
     }
     const struct slot *earlier = prepare_message(v, &m);
