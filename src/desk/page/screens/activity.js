@@ -14,6 +14,7 @@ const deeds = {
 /** @param {Entry} e */
 function deed(e) {
   const target = e.target ?? '';
+  if (['backup', 'restore', 'salvage'].includes(e.action)) return [e.action, `: ${e.result}`];
   if (e.action.startsWith('job')) {
     // Only its first entry says of what kind it is.
     const kind = e.action !== 'job_created' ? 'job' : e.result?.startsWith('redrive') ? 'redrive' : 'discard';
