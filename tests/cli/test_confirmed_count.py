@@ -1,9 +1,11 @@
 """The number in a confirmation prompt is the number of messages affected."""
+import json
+
 from deadtools import Terminal, bury, counts, jobs
 
 
 def test_the_prompt_and_the_list_include_matches_beyond_the_first_pages(cli):
-    bury(cli, 5300, payload=lambda i: '{"wanted":%d}' % (i < 3 or i >= 5290))
+    bury(cli, 5300, payload=lambda i: json.dumps({"wanted": int(i < 3 or i >= 5290)}))
     assert len(cli.run("dead", cli.queue, "payload.wanted:1").stdout.splitlines()) == 13
     terminal = Terminal(cli, "discard", cli.queue, "payload.wanted:1", "--why", "test")
     terminal.until(r"Discard 13 letters of \S+\? \[y/N\] ")
