@@ -90,7 +90,7 @@ def test_refused_trim_is_retried(single):
     client = Client(node)
     for _ in range(40):
         client.queue("large").enqueue("x" * 900_000)
-    assert client.raw("DELETE", "/queues/large?discard=yes", b"", {}).status < 300
+    assert client.raw("DELETE", "/queues/large?discard=true", b"", {}).status < 300
     assert_reported(node, "trim", "cannot delete old records")
     assert topic.first_offset() == 0
     topic.allow("Delete")
