@@ -15,11 +15,11 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 # -- who may include whom (ARCHITECTURE.md) --------------------------------------------------------
 # A folder means all its headers, a path just that one. Every folder may include its own. A folder within another that
 # is listed goes by its own line alone.
-VERBS = {"engine/backlog.h", "engine/late_success.h",
+VERBS = {"engine/backlog.h", "engine/late_success.h", "engine/tokens.h",
          "engine/extras.h", "engine/happened.h", "engine/letters.h", "engine/messages.h", "engine/queues.h", "engine/topology.h", "engine/topology_walk.h",
          "engine/memory.h", "engine/vhosts.h"}
 PROTOCOL = VERBS | {"base", "model", "net", "service/barrier.h", "service/failures.h", "service/front.h", "service/identity.h", "service/receipt.h",
-                    "service/service.h", "service/setting.h", "service/settings.h", "service/subscribers.h"}
+                    "service/service.h", "service/setting.h", "service/settings.h", "service/subscribers.h", "service/principal.h"}
 MAY_INCLUDE = {
     "base": set(),
     "model": {"base"},
@@ -48,9 +48,9 @@ MAY_INCLUDE = {
 FOREIGN = {
     "uv.h": "net/",
     "openssl/hmac.h": ("alerts/sign.c", "net/crypto.c", "service/session.c", "sqs/sign.c"),
-    "openssl/evp.h": ("net/crypto.c", "service/identity.c"),
+    "openssl/evp.h": ("net/crypto.c", "service/identity.c", "service/principal.c"),
     "openssl/md5.h": "sqs/md5.c",
-    "openssl/crypto.h": ("net/crypto.c", "service/identity.c", "service/session.c", "sqs/sign.c"),
+    "openssl/crypto.h": ("net/crypto.c", "service/identity.c", "service/principal.c", "service/session.c", "sqs/sign.c"),
     "openssl/": ("net/crypto.c", "net/tls.c"),
     "llhttp.h": "http/",
     "xxhash.h": "base/hash.c",

@@ -21,6 +21,7 @@ static const struct {
     [SALVAGE_JOB_PAUSED] = {"paused", "jobs"},
     [SALVAGE_JOB_CANCELLED] = {"cancelled", "jobs"},
     [SALVAGE_EXCHANGE_LOST] = {"lost", "definition and bindings of exchanges"},
+    [SALVAGE_TOKENS_REVOKED] = {"revoked", "tokens created before the damage, in total"},
     [SALVAGE_AUDIT_LOST] = {"lost", "audit entries"},
 };
 

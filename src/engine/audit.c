@@ -45,7 +45,8 @@ enum err engine_leader_changed(struct engine *e, int64_t now, struct span node,
 }
 
 static bool is_wanted(const struct audit_query *q, const struct audit_entry *entry) {
-    return (q->queue.n == 0 || span_equal(q->queue, entry->queue)) &&
+    return queue_patterns_match(q->permitted, entry->queue) &&
+           (q->queue.n == 0 || span_equal(q->queue, entry->queue)) &&
            (q->actor.n == 0 || span_equal(q->actor, entry->actor)) &&
            (q->action == 0 || (int)entry->action == q->action);
 }

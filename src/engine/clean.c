@@ -3,6 +3,7 @@
  * when that is carried, and an image is never younger than its changes. */
 #include "engine/park.h"
 #include "engine/space.h"
+#include "engine/tokens.h"
 #include "engine/upkeep.h"
 
 #include <assert.h>
@@ -192,6 +193,8 @@ static enum err carry_if_live(struct engine *e, const struct log_record *r) {
             image = queue_image(q);
             emit_queue(e, &image);
         }
+    } else if (r->type == RECORD_TOKEN) {
+        err = token_relocate(e, r);
     } else if (r->type == RECORD_ENGINE && e->st.engine_position == r->position) {
         emit_engine(e);
     } else {

@@ -393,3 +393,7 @@ void walk_begin_step(struct walk *w);
 
 /* Cut to what is kept. */
 struct act act_cut(const struct act *act);
+
+static inline bool queue_is_permitted(const struct queue *q, struct span patterns) {
+    return queue_patterns_match(patterns, span_of(q->name, q->name_bytes));
+}

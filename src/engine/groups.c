@@ -303,6 +303,8 @@ void engine_groups(struct engine *e, int64_t now, const struct group_query *quer
         const struct group *g = group_at(&e->st, i);
         if (queue_at(&e->st, g->queue)->dropping || (!query->with_empty && g->count + g->open == 0))
             continue;
+        if (!queue_is_permitted(queue_at(&e->st, g->queue), query->permitted))
+            continue;
         if (query->filter) {
             struct group_view v = brief_of(e, g);
             if (filter_eval(query->filter, ask_group, &v) != VERDICT_YES)

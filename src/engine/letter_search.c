@@ -344,6 +344,8 @@ static struct letter_place start_of(const struct letter_query *q, int64_t low, i
 
 static void add_head(struct engine *e, const struct walk *w, const struct group *g,
                      struct letter_place start) {
+    if (!queue_is_permitted(queue_at(&e->st, g->queue), w->query.permitted))
+        return;
     enum verdict verdict = VERDICT_YES;
     if (w->query.filter) {
         struct look k = {.st = &e->st, .group = g};
@@ -378,6 +380,8 @@ static bool add_named(struct engine *e, const struct walk *w, struct letter_plac
         const struct letter *l = s ? slot_letter(st, s) : NULL;
         if (!s || !slot_is_letter(s, l) || goes_with_queue(q, s->state != STATE_DEAD) ||
             (w->only && q != w->only))
+            continue;
+        if (!queue_is_permitted(queue_at(st, group_at(st, l->group)->queue), w->query.permitted))
             continue;
         struct head h = {.place = {l->died_at, l->dead_seq},
                          .letter = slot_extra(st, s)->letter,

@@ -88,6 +88,7 @@ enum err engine_import(struct engine *e, int64_t now, struct span queue,
 /* -- dead letters: finding (letter_search.c) -------------------------------------------------------- */
 
 struct letter_query {
+    struct span permitted;       /* queue patterns (model/access.h); empty = all */
     const struct filter *filter; /* of FILTER_LETTERS; NULL = all */
     struct span queue;           /* empty = of all queues */
     bool oldest_first;           /* else newest death first */
@@ -176,6 +177,7 @@ enum group_order {
     GROUPS_BY_HOUR, /* deaths in the last 60 minutes */
 };
 struct group_query {
+    struct span permitted;       /* queue patterns (model/access.h); empty = all */
     const struct filter *filter; /* of FILTER_GROUPS; NULL = all */
     struct span queue;           /* empty = of all queues */
     enum group_order order;      /* times and counts: the greatest first */
@@ -329,8 +331,9 @@ enum err engine_job_change(struct engine *e, int64_t now, uint32_t number,
 /* -- the audit (audit.c) --------------------------------------------------------------------- */
 
 struct audit_query {
-    uint64_t after;    /* only numbers above */
-    bool newest_first; /* then: only numbers below `before` (0 = from the newest) */
+    struct span permitted; /* queue patterns (model/access.h); empty = all */
+    uint64_t after;        /* only numbers above */
+    bool newest_first;     /* then: only numbers below `before` (0 = from the newest) */
     uint64_t before;
     struct span queue; /* empty = all */
     struct span actor; /* empty = all */

@@ -37,6 +37,7 @@ core_sources += files(
   'space.c',
   'story.c',
   'target.c',
+  'tokens.c',
   'topology.c',
   'topology_walk.c',
   'unrouted.c',
@@ -67,5 +68,6 @@ core_sources += files(
   'state/sets.c',
   'state/slots.c',
   'state/state.c',
+  'state/token_table.c',
   'state/topology_table.c',
 )

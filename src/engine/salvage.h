@@ -23,6 +23,7 @@ enum salvage_finding {
     SALVAGE_JOB_PAUSED,
     SALVAGE_JOB_CANCELLED,
     SALVAGE_EXCHANGE_LOST,
+    SALVAGE_TOKENS_REVOKED, /* a count of named tokens */
     SALVAGE_AUDIT_LOST,
 };
 

@@ -329,6 +329,16 @@ static void report_missing(const struct salvage *v, const struct engine *to) {
     free(keys);
 }
 
+/* Drops the tokens that a lost record may have revoked. */
+static void write_tokens(struct salvage *v, struct engine *to) {
+    const struct token_table *tokens = &v->st.tokens;
+    for (size_t i = 0; i < tokens->count; i++)
+        if (tokens->items[i].position > v->last_gap)
+            copy_record(v, to, tokens->items[i].position);
+    if (to->st.tokens.count < tokens->count)
+        report(v, to, SALVAGE_TOKENS_REVOKED, 0, tokens->count - to->st.tokens.count);
+}
+
 bool salvage_write(struct salvage *v, struct engine *to, int64_t now) {
     struct engine_state *st = &v->st;
     struct record_engine counters = engine_image(st);
@@ -349,6 +359,7 @@ bool salvage_write(struct salvage *v, struct engine *to, int64_t now) {
     write_messages(v, to);
     for (uint32_t i = 0; i < st->job_count; i++)
         write_job(v, to, st->jobs[i]);
+    write_tokens(v, to);
     write_audit(v, to, now);
     return !v->has_failed;
 }

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "base/hash.h"
+#include "model/access.h"
 #include "model/exchange.h"
 #include "model/policy.h"
 #include "model/triage.h"
@@ -38,6 +39,8 @@ enum record_type {
     RECORD_RUN =
         22, /* messages that were claimed for the first time, or succeeded at that attempt */
     RECORD_PARKED_KEY = 23, /* a key that a person parked, or parked no more */
+    RECORD_TOKEN = 26,      /* format 3: a named token */
+    RECORD_TOKEN_GONE = 27, /* format 3: its revocation */
 };
 
 #define RECORD_META_MAX 2048 /* of all but RECORD_GONE and RECORD_JOB_LETTERS */
@@ -451,3 +454,8 @@ enum err record_pattern_get(struct span meta, struct span data,
 enum err record_parked_key_get(struct span meta, struct span data,
                                struct record_parked_key *ret) MUST_CHECK;
 enum err record_number_get(struct span meta, uint64_t *ret) MUST_CHECK;
+
+size_t record_token_put(uint8_t meta[static RECORD_META_MAX], const struct token *t);
+enum err record_token_get(struct span meta, struct token *ret) MUST_CHECK;
+size_t record_token_gone_put(uint8_t meta[static RECORD_META_MAX], uint64_t id);
+enum err record_token_gone_get(struct span meta, uint64_t *ret_id) MUST_CHECK;

@@ -1,4 +1,5 @@
 core_sources += files(
+  'access.c',
   'alert.c',
   'arn.c',
   'backup.c',

@@ -94,6 +94,8 @@ static const char *const audit_actions[AUDIT_ACTION_COUNT] = {
     [AUDIT_BACKUP] = "backup",
     [AUDIT_RESTORE] = "restore",
     [AUDIT_SALVAGE] = "salvage",
+    [AUDIT_TOKEN_CREATED] = "token_created",
+    [AUDIT_TOKEN_REVOKED] = "token_revoked",
 };
 
 const char *audit_action_name(enum audit_action a) {

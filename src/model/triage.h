@@ -115,8 +115,10 @@ enum audit_action {
     AUDIT_BACKUP = 23,  /* the target is the backup id */
     AUDIT_RESTORE = 24, /* the same */
     AUDIT_SALVAGE = 25,
+    AUDIT_TOKEN_CREATED = 26, /* the scope is its name */
+    AUDIT_TOKEN_REVOKED = 27,
 };
-#define AUDIT_ACTION_COUNT 26
+#define AUDIT_ACTION_COUNT 28
 const char *audit_action_name(enum audit_action a); /* "replay", "job_created" */
 int audit_action_parse(struct span name);           /* -1 when it is none */
 

@@ -129,6 +129,7 @@ void state_release(struct engine_state *st) {
     lines_release(st);
     crowds_release(st);
     audit_release(st);
+    token_table_release(&st->tokens);
     renumbered_release(&st->renumbered);
     free(st->keys);
     hash_index_release(&st->by_id);
@@ -661,6 +662,9 @@ enum err apply_record(struct engine_state *st, const struct log_record *r) {
         return e;
     case RECORD_PARKED_KEY:
         return apply_parked_key_record(st, r);
+    case RECORD_TOKEN:
+    case RECORD_TOKEN_GONE:
+        return apply_token_record(st, r);
     case RECORD_CLEANED:
         if ((e = record_cleaned_get(r->meta, &number)) == OK)
             apply_cleaned(st);

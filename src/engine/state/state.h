@@ -29,6 +29,7 @@
 #include "base/hash_index.h"
 #include "base/rng.h"
 #include "base/timers.h"
+#include "engine/state/audit_table.h"
 #include "engine/state/by_name.h"
 #include "engine/state/engine_record.h"
 #include "engine/state/footprint.h"
@@ -36,6 +37,7 @@
 #include "engine/state/parked_keys.h"
 #include "engine/state/renumbered.h"
 #include "engine/state/seen.h"
+#include "engine/state/token_table.h"
 #include "engine/state/topology_table.h"
 #include "log/log.h"
 #include "log/record.h"
@@ -319,17 +321,6 @@ struct queue {
     struct queue *next_woken;
 };
 
-/* Where the entries of the audit lie: numbers first..first + count - 1. */
-struct audit_place {
-    uint64_t position; /* 0 = not seen yet (while the log is read) */
-    uint32_t bytes;
-};
-struct audit_index {
-    struct audit_place *places; /* a ring of cap */
-    uint64_t first;
-    size_t count, cap, begin; /* begin: where `first` is in the ring */
-};
-
 struct engine_state {
     uint64_t next_id, next_queue, next_dead_seq, next_audit;
     uint32_t next_group, next_job;
@@ -338,6 +329,7 @@ struct engine_state {
     size_t engine_bytes;
     struct log_identity identity;
     bool is_identity_stored; /* false when an earlier release wrote the newest engine record */
+    struct token_table tokens;
 
     struct slot **slot_pages;
     uint32_t slot_count, free_slot;
@@ -514,11 +506,6 @@ void job_wake(struct engine_state *st, struct job *j);
 /* The same for those that wait for room in the queue; NULL: in any. */
 void jobs_wake_for_room(struct engine_state *st, const struct queue *q);
 void jobs_release(struct engine_state *st);
-
-/* -- the audit (audit_table.c) ----------------------------------------------------------------- */
-
-const struct audit_place *audit_at(const struct engine_state *st, uint64_t number); /* or NULL */
-void audit_release(struct engine_state *st);
 
 /* -- ordered sets (sets.c): treaps through the slots' own links ------------------------------ */
 

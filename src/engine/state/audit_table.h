@@ -1,0 +1,21 @@
+/* The index of the audit log. Internal to src/engine/. */
+#pragma once
+
+#include <stddef.h>
+#include <stdint.h>
+
+struct engine_state;
+
+/* Where the entries of the audit lie: numbers first..first + count - 1. */
+struct audit_place {
+    uint64_t position; /* 0 = not seen yet (while the log is read) */
+    uint32_t bytes;
+};
+struct audit_index {
+    struct audit_place *places; /* a ring of cap */
+    uint64_t first;
+    size_t count, cap, begin; /* begin: where `first` is in the ring */
+};
+
+const struct audit_place *audit_at(const struct engine_state *st, uint64_t number); /* or NULL */
+void audit_release(struct engine_state *st);
