@@ -52,7 +52,7 @@ enum err engine_record_backup(struct engine *e, int64_t now, uint64_t backup_id,
                                       .actor = cut.actor,
                                       .reason = cut.reason,
                                       .result = span_str("backup verified")};
-    if (!log_has_room(e->log, LOG_USE_SETTLE, LOG_STATE_ROOM + audit_bytes(&entry)))
+    if (!log_has_room(e->log, LOG_USE_OPTIONAL, LOG_STATE_ROOM + audit_bytes(&entry)))
         return ERR_DISK_FULL;
     struct log_identity identity = e->st.identity;
     /* Concurrent backups finish in any order. */

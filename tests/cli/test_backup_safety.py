@@ -6,9 +6,9 @@ import subprocess
 import pytest
 
 from lib.client import Client
-from lib.server import NIXIE, environment
+from lib.server import NIXIE, Server, environment
 from lib.sqs import connect
-from lib.storage import backup, compact_past, contents, fill, flip, locate, overwrite, restore, server_env, small_server
+from lib.storage import SMALL, backup, compact_past, contents, fill, flip, locate, overwrite, restore, server_env, small_server
 
 
 @pytest.fixture
@@ -196,6 +196,15 @@ def test_the_backup_time_survives_compaction_restart_and_restore(source, folder,
     with small_server(tmp_path / "new") as new:
         assert backup_time(new) == about["at_ms"] // 1000
         assert [e["action"] for e in Client(new).get("/audit").json["entries"]] == ["restore"]
+
+
+def test_a_full_server_is_backed_up(folder, tmp_path):
+    with Server(tmp_path / "data", *SMALL, "--data-max-bytes", "3M", test_clock=False) as server:
+        client, accepted = Client(server), 0
+        while client.post("/queues/q/messages", {"payload": "x" * 50000}).status == 201:
+            accepted += 1
+        backup(server, folder)
+    assert f"queue q: {accepted} accepted" in restore(folder, tmp_path / "new")
 
 
 # -- identifiers after a restore ------------------------------------------------------------------------------------------
