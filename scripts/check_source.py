@@ -176,6 +176,21 @@ def no_banned_function():
                 yield f"{name}:{number}: {m.group(1)} is banned (CONTRIBUTING.md)"
 
 
+def engine_reads_only_the_effective_policy():
+    """A protocol's queue settings reach the engine's operations only through model/effective_policy.h."""
+    may_use = {  # the files that compile, store or display the sources
+        r"\bQUEUE_QUORUM\b": (),
+        r"(?<!\br)->amqp\b": ("state/declaration.c",),
+        r"\br->amqp\b": ("state/",),
+        r"\bqueue_(declaration|merged_settings)\b": ("state/", "topology.c"),
+    }
+    for name in tree("src/engine/*.[ch]"):
+        for number, line in enumerate(code_of(name).splitlines(), 1):
+            for pattern, files in may_use.items():
+                if (m := re.search(pattern, line)) and not any(f"/{f}" in name for f in files):
+                    yield f"{name}:{number}: {m.group()} is protocol-specific; read the effective policy"
+
+
 def prose_wraps():
     """Tables, headings and code are as wide as they are; so is one word, which a code span is, too."""
     for name in tree("*.md"):
@@ -202,6 +217,7 @@ RULES = [
     every_source_is_built,
     files_and_functions_are_short,
     no_banned_function,
+    engine_reads_only_the_effective_policy,
     prose_wraps,
     nothing_is_left_to_do,
 ]

@@ -165,13 +165,10 @@ static uint32_t nearest(const struct engine_state *st, const struct queue *q, bo
     return first;
 }
 
-/* A quorum queue that names no levels has two. Every third message is one of the lower if that is older,
- * so that they are not starved: RabbitMQ does the same. */
+/* With two priority levels, every third delivery goes to the lower level if its message is older. */
 static bool is_turn_of_lower(const struct queue *q) {
-    const struct queue_amqp *a = q->amqp;
     const struct queue_tally *t = tally_of(q);
-    return a && a->image.type == QUEUE_QUORUM && a->effective.max_priority < 0 && t &&
-           t->claims % 3 == 2;
+    return q->effective.priority_levels == PRIORITY_TWO_LEVELS && t && t->claims % 3 == 2;
 }
 
 /* In a queue that goes in batches those behind the last one that was handed out, while they may go with it;

@@ -58,7 +58,7 @@ static size_t leave_cycles_out(struct routes *r, const struct envelope *v) {
 
 bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now, enum reason reason,
                       struct target *t) {
-    const struct queue_settings *s = &q->amqp->effective;
+    const struct dead_topic *topic = &q->effective.dead_topic;
     struct record_message *m = &t->message;
     struct span vhost, name;
     scope_split(span_of(q->name, q->name_bytes), &vhost, &name);
@@ -66,9 +66,9 @@ bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now, enum
     unpack(m->envelope, name, &v);
     note_priority(&v, t);
     enum reason as = reason_of(reason);
-    envelope_die(&v, name, as, now, s->dlx, s->has_dlrk ? &s->dlrk : NULL);
+    envelope_die(&v, name, as, now, topic->name, topic->has_key ? &topic->key : NULL);
 
-    struct exchange *x = scope_name(vhost, s->dlx, &e->scoped)
+    struct exchange *x = scope_name(vhost, topic->name, &e->scoped)
                              ? exchange_by_name(&e->st, buf_span(&e->scoped))
                              : NULL;
     struct routes *r = &e->routed;

@@ -10,10 +10,8 @@
 
 #include <string.h>
 
-/* Queues of AMQP without a dead-letter exchange keep no letters that nobody rejected. */
 static bool is_discarded(const struct queue *q, enum reason reason) {
-    const struct queue_amqp *a = q->amqp;
-    return a && a->image.is_declared && !a->effective.has_dlx && !a->keeps &&
+    return q->effective.discards_evicted &&
            (reason == REASON_EXPIRED || reason == REASON_MAX_LENGTH);
 }
 
@@ -60,7 +58,7 @@ static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, 
         target_release(&target);
         return;
     }
-    if (target.is_unroutable && keeps_unrouted(e, q)) {
+    if (target.is_unroutable && q->effective.dead_topic.waits_for_route) {
         target_release(&target);
         if (wait_for_route(e, s, now, facts->reason, r))
             emit_state(e, r);
@@ -382,7 +380,7 @@ void reject_message(struct engine *e, struct slot *s, int64_t now, const struct 
 
 /* So many more tries, and it is over the limit of its queue's settings: 0 = it is. */
 static int64_t tries_left(const struct engine *e, const struct queue *q, const struct slot *s) {
-    int64_t limit = q->amqp ? q->amqp->effective.delivery_limit : NO_LIMIT_GIVEN;
+    int64_t limit = q->effective.returns_max;
     int64_t left = limit < 0 ? INT64_MAX : limit + 1 - (int64_t)tries_of(&e->st, s);
     return left > 0 ? left : 0;
 }

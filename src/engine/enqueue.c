@@ -41,8 +41,7 @@ static int64_t smaller_ttl(int64_t a, int64_t b) {
 }
 
 void set_ttl(struct record_message *m, const struct queue *q, int64_t now, int64_t ttl_ms) {
-    if (q->amqp)
-        ttl_ms = smaller_ttl(ttl_ms, q->amqp->effective.message_ttl_ms);
+    ttl_ms = smaller_ttl(ttl_ms, q->effective.ttl_max_ms);
     /* None at all: it may still be taken within the same millisecond. */
     if (ttl_ms == 0)
         ttl_ms = 1;
@@ -50,36 +49,18 @@ void set_ttl(struct record_message *m, const struct queue *q, int64_t now, int64
     m->image.expires_at = ttl_ms < 0 ? 0 : now + ttl_ms;
 }
 
-/* A quorum queue has two levels without being asked, as in RabbitMQ: from this one on it is high. */
-#define QUORUM_HIGH 5
-
-uint8_t priority_in(const struct queue *q, uint8_t priority) {
-    int64_t most = q->amqp ? q->amqp->effective.max_priority : -1;
-    if (most < 0) {
-        bool is_quorum = q->amqp && q->amqp->image.type == QUEUE_QUORUM;
-        return is_quorum && priority >= QUORUM_HIGH ? QUORUM_HIGH : 0;
-    }
-    return priority > most ? (uint8_t)most : priority;
-}
-
 uint8_t priority_of_letter(const struct queue *q, uint8_t priority) {
-    return q->amqp && q->amqp->image.is_declared ? priority_in(q, priority) : priority;
+    return effective_priority(&q->effective, priority, q->effective.resets_moved_priority);
 }
 
 enum intake intake_of(const struct queue *q, uint64_t messages, uint64_t bytes) {
     if (!queue_fits(q, messages, bytes))
         return q->policy.overflow == OVERFLOW_DEAD ? INTAKE_KILLS : INTAKE_REFUSES;
-    enum length_overflow overflow = queue_overflow(q);
-    if (overflow == LENGTH_DROP_HEAD)
+    const struct ready_limit *limit = &q->effective.ready;
+    if (limit->overflow == READY_DROP_OLDEST ||
+        ready_limit_allows(limit, q->ready + messages, q->ready_bytes + bytes))
         return INTAKE_TAKES;
-    const struct queue_settings *s = &q->amqp->effective;
-    bool fits =
-        (s->max_length < 0 || q->ready + messages <= (uint64_t)s->max_length) &&
-        (s->max_length_bytes < 0 || q->ready_bytes + bytes <= (uint64_t)s->max_length_bytes);
-    if (fits)
-        return INTAKE_TAKES;
-    return overflow == LENGTH_REJECT_PUBLISH_DLX && s->has_dlx ? INTAKE_REFUSES_DEAD
-                                                               : INTAKE_REFUSES;
+    return limit->overflow == READY_REJECT ? INTAKE_REFUSES : INTAKE_REFUSES_DEAD;
 }
 
 struct record_message message_for(const struct engine *e, const struct queue *q, int64_t now,
@@ -88,13 +69,12 @@ struct record_message message_for(const struct engine *e, const struct queue *q,
     const struct policy *p = &q->policy;
     int64_t delay_ms = m->delay_ms < 0 ? p->delay_ms : m->delay_ms;
     int64_t ttl_ms = m->ttl_ms < 0 ? p->ttl_ms : m->ttl_ms; /* 0 = none */
-    bool is_by_settings = envelope.n > 0 || (q->amqp && q->amqp->image.is_declared);
     struct record_message r = {
         .id = e->st.next_id,
         .queue = q->number,
         .image = {.state = STATE_PENDING,
                   .max_retries = m->max_retries ? m->max_retries : p->max_retries,
-                  .priority = is_by_settings ? priority_in(q, m->priority) : m->priority,
+                  .priority = effective_priority(&q->effective, m->priority, envelope.n > 0),
                   .updated_at = now,
                   .next_at = delay_ms > 0 ? now + delay_ms : 0},
         .created_at = now,
@@ -188,15 +168,13 @@ struct small_limit engine_small_limit(const struct engine *e, struct span queue,
     if (!q)
         return (struct small_limit){0};
     const struct policy *p = &q->policy;
-    bool refuses = queue_overflow(q) != LENGTH_DROP_HEAD;
-    /* -1 = none is the largest of all */
-    int64_t length = refuses ? q->amqp->effective.max_length : -1;
-    int64_t length_bytes = refuses ? q->amqp->effective.max_length_bytes : -1;
+    const struct ready_limit *ready = &q->effective.ready;
+    bool refuses = ready->overflow != READY_DROP_OLDEST;
     const struct small_limit limits[] = {
         {"max_messages", "messages", messages, p->messages_max ? p->messages_max : UINT64_MAX},
         {"max_bytes", "bytes of payload", bytes, p->bytes_max ? p->bytes_max : UINT64_MAX},
-        {"x-max-length", "messages", messages, (uint64_t)length},
-        {"x-max-length-bytes", "bytes of payload", bytes, (uint64_t)length_bytes},
+        {"x-max-length", "messages", messages, refuses ? ready->messages : UNLIMITED},
+        {"x-max-length-bytes", "bytes of payload", bytes, refuses ? ready->bytes : UNLIMITED},
     };
     for (size_t i = 0; i < sizeof limits / sizeof *limits; i++)
         if (limits[i].asked > limits[i].most)

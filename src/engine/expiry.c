@@ -12,7 +12,7 @@ bool engine_expires_changed(struct engine *e, struct span *ret_queue, int64_t *r
         if (q->dropping)
             continue;
         *ret_queue = span_of(q->name, q->name_bytes);
-        *ret_ms = q->amqp ? q->amqp->effective.expires_ms : -1;
+        *ret_ms = q->effective.idle_expiry_ms;
         return true;
     }
     return false;

@@ -49,6 +49,7 @@ core_sources += files(
   'vhosts.c',
   'state/audit_table.c',
   'state/by_name.c',
+  'state/declaration.c',
   'state/crowds.c',
   'state/footprint.c',
   'state/engine_record.c',

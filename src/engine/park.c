@@ -66,7 +66,7 @@ static void hold_some(struct engine *e, struct queue *q, struct park_work *work)
 static bool let_go(struct engine *e, const struct queue *q, uint32_t i, int64_t now) {
     const struct slot *s = slot_at(&e->st, i);
     bool is_limited =
-        q->amqp && (q->amqp->effective.max_length >= 0 || q->amqp->effective.max_length_bytes >= 0);
+        q->effective.ready.messages != UNLIMITED || q->effective.ready.bytes != UNLIMITED;
     if (!is_limited || s->aside) {
         move(e, i, 0);
         return true;

@@ -109,6 +109,8 @@ enum err engine_queue_put(struct engine *e, int64_t now, struct span queue,
     enum err err = check_target(e, queue, texts);
     if (err != OK)
         return err;
+    if (texts && texts->extensions.n > 0 && !log_allows_format(e->log, 3))
+        return ERR_OLD_NODE;
     *ret_created = !q || q->deleted_at;
     if (q && !queue_bring_back(e, q))
         return ERR_DISK_FULL;
@@ -181,8 +183,8 @@ struct record_queue image_of_deleted(const struct queue *q, int64_t now) {
     }
     r.deleted_at = now;
     r.amqp = (struct record_queue_amqp){.settings = queue_settings_none(),
-                                        .expired = q->amqp ? q->amqp->image.expired : 0,
-                                        .max_length = q->amqp ? q->amqp->image.max_length : 0};
+                                        .expired = r.amqp.expired,
+                                        .max_length = r.amqp.max_length};
     r.paused_at = 0;
     r.paused_by = r.pause_reason = (struct span){0};
     r.breaker = BREAKER_CLOSED;

@@ -190,29 +190,25 @@ static uint64_t room_beside(uint64_t count, uint64_t most, uint64_t open) {
 /* How many letters of the job the queue can take now, when the next has so many bytes. */
 static uint64_t room_in(const struct job *j, const struct queue *q, uint64_t bytes) {
     const struct policy *p = &q->policy;
-    const struct queue_settings *s = q->amqp ? &q->amqp->effective : NULL;
+    const struct ready_limit *limit = &q->effective.ready;
     uint64_t room = UINT64_MAX, open = j->image.counts.open;
     uint64_t live = q->count[STATE_PENDING] + q->count[STATE_PROCESSING] + q->count[STATE_PARKED];
     if (p->messages_max)
         room = room_beside(live, p->messages_max, open);
-    if (s && s->max_length >= 0) {
-        uint64_t ready = room_beside(q->ready, (uint64_t)s->max_length, open);
+    if (limit->messages != UNLIMITED) {
+        uint64_t ready = room_beside(q->ready, limit->messages, open);
         room = ready < room ? ready : room;
     }
-    bool has_bytes = p->bytes_max || (s && s->max_length_bytes >= 0);
-    bool fits =
-        queue_fits(q, 1, bytes) &&
-        !(s && s->max_length_bytes >= 0 && q->ready_bytes + bytes > (uint64_t)s->max_length_bytes);
+    bool has_bytes = p->bytes_max || limit->bytes != UNLIMITED;
+    bool fits = queue_fits(q, 1, bytes) && q->ready_bytes + bytes <= limit->bytes;
     return !has_bytes ? room : fits && room > 0 ? 1 : 0;
 }
 
 /* Whether a letter of so many bytes would wait for ever. */
 static bool never_fits(const struct queue *q, uint64_t bytes) {
     const struct policy *p = &q->policy;
-    const struct queue_settings *s = q->amqp ? &q->amqp->effective : NULL;
-    return (p->bytes_max && bytes > p->bytes_max) ||
-           (s && (s->max_length == 0 ||
-                  (s->max_length_bytes >= 0 && bytes > (uint64_t)s->max_length_bytes)));
+    const struct ready_limit *limit = &q->effective.ready;
+    return (p->bytes_max && bytes > p->bytes_max) || !ready_limit_allows(limit, 1, bytes);
 }
 
 /* -- sending --------------------------------------------------------------------------------- */

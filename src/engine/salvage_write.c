@@ -138,7 +138,7 @@ static void repair_vhosts(struct engine *to) {
         engine_vhost_repair(to, exchange_at(st, i)->image.name);
     for (uint32_t i = st->oldest_queue; i; i = queue_at(st, i)->newer) {
         const struct queue *q = queue_at(st, i);
-        if (!q->dropping && q->amqp && q->amqp->image.is_declared)
+        if (!q->dropping && queue_is_declared(q))
             engine_vhost_repair(to, span_of(q->name, q->name_bytes));
     }
 }

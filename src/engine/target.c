@@ -60,7 +60,7 @@ static bool find_by_policy(struct engine *e, const struct queue *q, enum reason 
 
 void target_find(struct engine *e, const struct queue *q, const struct slot *s, int64_t now,
                  enum reason reason, struct target *t) {
-    bool has_exchange = q->amqp && q->amqp->effective.has_dlx;
+    bool has_exchange = q->effective.dead_topic.is_set;
     if (!has_exchange && q->texts.target.n == 0)
         return;
     struct record_message *m = &t->message;
@@ -124,7 +124,7 @@ static void append_line(struct engine *e, const struct slot *s, int64_t now,
 
 /* It goes on by itself when its time there is over. */
 static bool is_to_wait(const struct queue *q, const struct record_message *m) {
-    bool leads_on = (q->amqp && q->amqp->effective.has_dlx) ||
+    bool leads_on = q->effective.dead_topic.is_set ||
                     (q->texts.target.n > 0 && q->policy.target_reasons & 1U << REASON_EXPIRED);
     return m->image.expires_at && leads_on;
 }

@@ -341,24 +341,19 @@ enum err engine_queue_amqp(const struct engine *e, struct span queue, struct que
     const struct queue *q = queue_in_use(&e->st, queue);
     if (!q)
         return ERR_NO_QUEUE;
-    const struct queue_amqp *a = q->amqp;
-    *ret = (struct queue_amqp_view){.durable = true, .effective = queue_settings_none()};
-    if (!a)
-        return OK;
-    const struct pattern *p = a->pattern ? pattern_by_number(&e->st, a->pattern) : NULL;
-    ret->effective = a->effective;
-    ret->unrouted = q->unrouted;
-    ret->policy = p ? p->image.policy.name : (struct span){0};
-    ret->expired = a->image.expired;
-    ret->max_length = a->image.max_length;
-    if (!a->image.is_declared)
-        return OK;
-    ret->is_declared = true;
-    ret->durable = a->image.durable;
-    ret->exclusive = a->image.exclusive;
-    ret->auto_delete = a->image.auto_delete;
-    ret->type = a->image.type;
-    ret->arguments = a->image.arguments;
+    const struct record_queue_amqp d = queue_declaration(q);
+    const struct pattern *p = queue_pattern(&e->st, q);
+    *ret = (struct queue_amqp_view){.is_declared = d.is_declared,
+                                    .durable = d.durable || !d.is_declared,
+                                    .exclusive = d.exclusive,
+                                    .auto_delete = d.auto_delete,
+                                    .type = d.type,
+                                    .arguments = d.arguments,
+                                    .effective = queue_merged_settings(q),
+                                    .policy = p ? p->image.policy.name : (struct span){0},
+                                    .expired = d.expired,
+                                    .max_length = d.max_length,
+                                    .unrouted = q->unrouted};
     return OK;
 }
 
@@ -368,7 +363,7 @@ enum err engine_queue_declare(struct engine *e, int64_t now, const struct queue_
     struct queue *q = queue_by_name(&e->st, d->name);
     bool was_deleted = q && q->deleted_at;
     *ret_created = false;
-    if (q && q->amqp && q->amqp->image.is_declared)
+    if (q && queue_is_declared(q))
         return OK;
     if (!has_vhost(e, d->name))
         return ERR_NO_VHOST;
@@ -500,11 +495,9 @@ static bool begin_queues(struct engine *e, int64_t now) {
         next = q->newer;
         if (q->number <= e->begun)
             continue;
-        const struct queue_amqp *a = q->amqp;
-        bool is_transient = a && a->image.is_declared && (!a->image.durable || a->image.exclusive);
         if (budget == 0 || !has_room(e, LOG_STATE_ROOM + queue_room(q)))
             return false;
-        if (is_transient && !q->dropping) {
+        if (q->effective.is_transient && !q->dropping) {
             if (!drop_transient(e, q, now))
                 return false;
             budget--;

@@ -6,25 +6,6 @@
 #define WAIT_MS_LEAST 1000
 #define WAIT_MS_MOST ((int64_t)3600 * 1000)
 
-/* -1: it says nothing. */
-static int strategy_of(const struct json *settings, const char *name) {
-    const struct json *v = json_get(settings, name);
-    return json_is(v, JSON_STRING) ? span_equal_str(json_string(v), "at-least-once") : -1;
-}
-
-bool keeps_unrouted(const struct engine *e, const struct queue *q) {
-    const struct queue_amqp *a = q->amqp;
-    struct json_error error;
-    struct json *arguments =
-        a && a->image.arguments.n ? json_parse(a->image.arguments, &error) : NULL;
-    int strategy = strategy_of(arguments, "x-dead-letter-strategy");
-    json_free(arguments);
-    const struct pattern *p = a && a->pattern ? pattern_by_number(&e->st, a->pattern) : NULL;
-    if (strategy < 0 && p)
-        strategy = strategy_of(p->definition, "dead-letter-strategy");
-    return strategy == 1;
-}
-
 bool wait_for_route(const struct engine *e, const struct slot *s, int64_t now, enum reason reason,
                     struct record_state *r) {
     bool waited = is_unrouted(s, slot_extra(&e->st, s));

@@ -5,8 +5,6 @@
 
 #include "engine/engine_int.h"
 
-/* True when the queue keeps what it cannot dead-letter yet. */
-bool keeps_unrouted(const struct engine *e, const struct queue *q);
 /* Makes of the change of a message that dies of `reason` that of one that waits. False when it waits
  * already, and its time is not over: nothing is to be written. */
 bool wait_for_route(const struct engine *e, const struct slot *s, int64_t now, enum reason reason,

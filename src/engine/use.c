@@ -6,9 +6,8 @@
 
 /* Its messages go on when their time is over: the queue's, or their own. */
 static bool lets_go(const struct queue *q, const struct extra *first) {
-    return q->amqp && q->amqp->effective.has_dlx &&
-           (q->amqp->effective.message_ttl_ms >= 0 || q->ledger.moved_out > 0 ||
-            first->expires_at > 0);
+    return q->effective.dead_topic.is_set &&
+           (q->effective.ttl_max_ms >= 0 || q->ledger.moved_out > 0 || first->expires_at > 0);
 }
 
 enum doctor_use engine_queue_use(const struct engine *e, struct span queue) {

@@ -42,8 +42,7 @@ bool engine_vhost_is_there(const struct engine *e, struct span vhost) {
 enum err engine_vhost(const struct engine *e, struct span vhost, struct vhost_settings *ret) {
     const struct exchange *x = default_exchange(e, vhost);
     *ret = (struct vhost_settings){.reads_deaths = x && x->image.reads_deaths,
-                                   .default_type =
-                                       x && x->image.makes_quorum ? QUEUE_QUORUM : QUEUE_CLASSIC};
+                                   .default_type = x ? x->image.default_queue_type : QUEUE_CLASSIC};
     return x ? OK : ERR_NO_VHOST;
 }
 
@@ -79,7 +78,8 @@ static void append_all(struct engine *e, struct span vhost, const struct vhost_s
                                           .type = predeclared[i].type,
                                           .internal = predeclared[i].internal,
                                           .reads_deaths = i == 0 && s->reads_deaths,
-                                          .makes_quorum = i == 0 && s->default_type == QUEUE_QUORUM,
+                                          .default_queue_type =
+                                              i == 0 ? s->default_type : QUEUE_CLASSIC,
                                           .durable = true,
                                           .name = buf_span(&e->scoped)};
         append_exchange(e, &r);
@@ -99,8 +99,8 @@ enum err engine_vhost_put(struct engine *e, int64_t now, struct span vhost,
     if (!scope_vhost_is_valid(vhost) || vhost.n > VHOST_NAME_MAX)
         return ERR_INVALID;
     const struct exchange *x = default_exchange(e, vhost);
-    bool makes_quorum = s->default_type == QUEUE_QUORUM;
-    if (x && x->image.reads_deaths == s->reads_deaths && x->image.makes_quorum == makes_quorum)
+    if (x && x->image.reads_deaths == s->reads_deaths &&
+        x->image.default_queue_type == s->default_type)
         return OK;
     if (!x && e->st.topology.live_exchanges + PREDECLARED > LIMIT_EXCHANGES)
         return ERR_TOO_MANY_EXCHANGES;
@@ -120,7 +120,7 @@ enum err engine_vhost_put(struct engine *e, int64_t now, struct span vhost,
     if (x) {
         struct record_exchange r = x->image;
         r.reads_deaths = s->reads_deaths;
-        r.makes_quorum = makes_quorum;
+        r.default_queue_type = s->default_type;
         append_exchange(e, &r);
     } else {
         append_all(e, vhost, s);

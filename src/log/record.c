@@ -365,19 +365,22 @@ size_t record_queue_put(uint8_t meta[static RECORD_META_MAX], const struct recor
     put64(&o, r->alone_claims);
     struct span texts[QUEUE_SPANS];
     record_queue_spans(r, texts);
-    for (int i = 0; i < QUEUE_SPANS - 1; i++)
+    for (int i = 0; i < QUEUE_SPANS - QUEUE_OPTIONAL_SPANS; i++)
         put32(&o, texts[i].n);
     policy_put(&o, &r->policy);
     put8(&o, r->has_amqp);
     if (r->has_amqp)
         amqp_put(&o, &r->amqp);
     put_time(&o, r->deleted_at);
-    if (r->policy.processing_max || r->policy.rate_milli || r->extras.n > 0) { /* few have any */
+    bool has_optional = r->extras.n > 0 || r->texts.extensions.n > 0;
+    if (r->policy.processing_max || r->policy.rate_milli || has_optional) { /* few have any */
         put64(&o, r->policy.processing_max);
         put32(&o, r->policy.rate_milli);
     }
-    if (r->extras.n > 0)
+    if (has_optional)
         put32(&o, r->extras.n);
+    if (r->texts.extensions.n > 0)
+        put32(&o, r->texts.extensions.n);
     assert(o.n <= RECORD_META_MAX);
     return o.n;
 }
@@ -389,6 +392,7 @@ void record_queue_spans(const struct record_queue *r, struct span ret[static QUE
     ret[POLICY_TEXTS + 2] = r->amqp.settings.dlx;
     ret[POLICY_TEXTS + 3] = r->amqp.settings.dlrk;
     ret[POLICY_TEXTS + 4] = r->extras;
+    ret[POLICY_TEXTS + 5] = r->texts.extensions;
 }
 
 enum err record_queue_get(struct span meta, struct span data, struct record_queue *ret) {
@@ -414,11 +418,11 @@ enum err record_queue_get(struct span meta, struct span data, struct record_queu
     r.breaker_until = get_time(&in);
     r.breaker_opened = get64(&in);
     r.alone_claims = get64(&in);
-    size_t n[QUEUE_SPANS - 1];
-    struct span texts[QUEUE_SPANS - 1];
-    for (int i = 0; i < QUEUE_SPANS - 1; i++)
+    size_t n[QUEUE_SPANS - QUEUE_OPTIONAL_SPANS];
+    struct span texts[QUEUE_SPANS - QUEUE_OPTIONAL_SPANS];
+    for (int i = 0; i < QUEUE_SPANS - QUEUE_OPTIONAL_SPANS; i++)
         n[i] = get32(&in);
-    for (int i = 0; i < QUEUE_SPANS - 1; i++)
+    for (int i = 0; i < QUEUE_SPANS - QUEUE_OPTIONAL_SPANS; i++)
         texts[i] = get_data(&in, &data, n[i]);
     r.texts = policy_texts_of(texts);
     r.breaker_cause = texts[POLICY_TEXTS];
@@ -435,6 +439,8 @@ enum err record_queue_get(struct span meta, struct span data, struct record_queu
     }
     if (in.left.n > 0)
         r.extras = get_data(&in, &data, get32(&in));
+    if (in.left.n > 0)
+        r.texts.extensions = get_data(&in, &data, get32(&in));
     r.amqp.arguments = texts[POLICY_TEXTS + 1];
     r.amqp.settings.dlx = texts[POLICY_TEXTS + 2];
     r.amqp.settings.dlrk = texts[POLICY_TEXTS + 3];

@@ -100,7 +100,8 @@ struct record_queue {
     struct span extras; /* what front ends keep with it: a JSON object, or empty */
 };
 #define QUEUE_AMQP_SPANS 3
-#define QUEUE_SPANS (POLICY_TEXTS + 1 + QUEUE_AMQP_SPANS + 1)
+#define QUEUE_OPTIONAL_SPANS 2 /* their lengths are at the end of the record, if present */
+#define QUEUE_SPANS (POLICY_TEXTS + 1 + QUEUE_AMQP_SPANS + QUEUE_OPTIONAL_SPANS)
 
 /* What there is of a message once it died. */
 struct letter_image {
@@ -259,7 +260,7 @@ struct record_exchange {
     enum exchange_type type;
     bool durable, auto_delete, internal, has_alternate;
     bool reads_deaths; /* a default exchange's: its vhost takes x-death of clients for its own */
-    bool makes_quorum; /* the same: queues that name no type are quorum queues there */
+    enum queue_type default_queue_type; /* the same: for queues declared without a type */
     struct span name, alternate, arguments;
 };
 #define EXCHANGE_SPANS 3

@@ -24,7 +24,7 @@ size_t record_exchange_put(uint8_t meta[static RECORD_META_MAX], const struct re
     put8(&o, r->type);
     put8(&o, (r->durable ? 1U : 0U) | (r->auto_delete ? 2U : 0U) | (r->internal ? 4U : 0U) |
                  (r->has_alternate ? 8U : 0U) | (r->reads_deaths ? 16U : 0U) |
-                 (r->makes_quorum ? 32U : 0U));
+                 (r->default_queue_type == QUEUE_QUORUM ? 32U : 0U));
     struct span texts[EXCHANGE_SPANS];
     record_exchange_spans(r, texts);
     sizes_put(&o, texts, EXCHANGE_SPANS);
@@ -41,7 +41,7 @@ enum err record_exchange_get(struct span meta, struct span data, struct record_e
     r.internal = (flags & 4) != 0;
     r.has_alternate = (flags & 8) != 0;
     r.reads_deaths = (flags & 16) != 0;
-    r.makes_quorum = (flags & 32) != 0;
+    r.default_queue_type = flags & 32 ? QUEUE_QUORUM : QUEUE_CLASSIC;
     size_t name = get32(&in), alternate = get32(&in), arguments = get32(&in);
     r.name = get_data(&in, &data, name);
     r.alternate = get_data(&in, &data, alternate);

@@ -1,5 +1,6 @@
 #include "model/policy.h"
 
+#include "model/policy_extensions.h"
 #include "model/policy_guards.h"
 
 #include <stdio.h>
@@ -226,7 +227,10 @@ struct policy policy_from_json(const struct json *v, struct field_errors *errors
     }
 
     const struct fields f = {.object = v, .prefix = "", .errors = errors};
-    fields_known(&f, names);
+    const char *all_names[sizeof names / sizeof *names + POLICY_EXTENSIONS_MAX];
+    memcpy(all_names, names, sizeof names);
+    policy_extension_names(all_names + sizeof names / sizeof *names - 1);
+    fields_known(&f, all_names);
     p.max_retries = (uint8_t)field_int(&f, "max_retries", 1, LIMIT_POLICY_RETRIES, p.max_retries);
     backoff_from_json(json_get(v, "backoff"), "", errors, &p.backoff);
     p.lease_ms = 1000 * field_int(&f, "lease_seconds", 1, LIMIT_LEASE_SECONDS, p.lease_ms / 1000);

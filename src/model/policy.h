@@ -74,9 +74,10 @@ struct policy_texts {
     struct span
         allow_from;     /* JSON array of names of queues that may target this one; empty = all */
     struct span alerts; /* JSON array (model/alert.h), or empty */
+    struct span extensions; /* JSON object (model/policy_extensions.h), or empty */
 };
-#define POLICY_TEXTS 6
-#define POLICY_JSON_TEXTS 3 /* of them */
+#define POLICY_TEXTS 6      /* without the extensions, which are stored separately */
+#define POLICY_JSON_TEXTS 4 /* rules, allow_from, alerts, extensions */
 void policy_texts_spans(const struct policy_texts *t, struct span ret[static POLICY_TEXTS]);
 struct policy_texts policy_texts_of(const struct span spans[static POLICY_TEXTS]);
 bool policy_texts_equal(const struct policy_texts *a, const struct policy_texts *b);

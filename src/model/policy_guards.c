@@ -2,6 +2,7 @@
 
 #include "model/alert.h"
 #include "model/message.h"
+#include "model/policy_extensions.h"
 #include "model/rules.h"
 
 #include <assert.h>
@@ -49,7 +50,7 @@ bool policy_texts_equal(const struct policy_texts *a, const struct policy_texts 
         if (!span_equal(x[i], y[i]))
             return false;
     }
-    return true;
+    return span_equal(a->extensions, b->extensions);
 }
 
 bool policy_admits(const struct policy_texts *t, struct span from) {
@@ -219,6 +220,10 @@ static void read_json_texts(const struct fields *f, struct buf *memory, struct p
     struct piece r = keep_json(f, "rules", rules, memory);
     struct piece a = keep_json(f, "allow_from", allowed, memory);
     struct piece l = keep_json(f, "alerts", alerts, memory);
+    struct piece x = {.at = memory->n};
+    policy_extensions_read(f, memory);
+    x.n = memory->n - x.at;
+    t->extensions = span_at(memory, x);
     t->rules = span_at(memory, r);
     t->allow_from = span_at(memory, a);
     t->alerts = span_at(memory, l);
@@ -332,4 +337,5 @@ void policy_guards_write(const struct policy *p, const struct policy_texts *t,
     write_target(p, t->target, w);
     put_json_or_null(w, "allow_from", t->allow_from);
     put_json_or_null(w, "alerts", t->alerts);
+    policy_extensions_write(t->extensions, w);
 }

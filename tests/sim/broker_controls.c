@@ -11,8 +11,7 @@
 
 static struct saved_queue {
     uint64_t number;
-    bool is_hidden, keeps, durable, exclusive;
-    struct queue_settings effective;
+    bool is_hidden;
 } queues[SAVED_MOST];
 static struct saved_exchange {
     uint64_t number;
@@ -28,12 +27,6 @@ static void save_all(struct engine_state *st) {
             continue;
         struct saved_queue *s = &queues[queue_count++];
         *s = (struct saved_queue){.number = q->number};
-        if (q->amqp)
-            *s = (struct saved_queue){.number = q->number,
-                                      .keeps = q->amqp->keeps,
-                                      .durable = q->amqp->image.durable,
-                                      .exclusive = q->amqp->image.exclusive,
-                                      .effective = q->amqp->effective};
     }
     for (uint32_t i = 1; i <= st->topology.exchange_count && exchange_count < SAVED_MOST; i++) {
         const struct exchange *x = exchange_at(st, i);
@@ -51,12 +44,7 @@ static void mend_all(struct engine_state *st) {
             continue;
         if (s->is_hidden)
             q->dropping = false;
-        if (!q->amqp)
-            continue;
-        q->amqp->keeps = s->keeps;
-        q->amqp->image.durable = s->durable;
-        q->amqp->image.exclusive = s->exclusive;
-        q->amqp->effective = s->effective;
+        queue_take_settings(st, q);
     }
     for (size_t i = 0; i < exchange_count; i++) {
         struct exchange *x = exchange_by_number(st, exchanges[i].number);
@@ -67,41 +55,40 @@ static void mend_all(struct engine_state *st) {
     }
 }
 
-static void spoil_amqp(enum control control, struct queue_amqp *a) {
-    struct queue_settings *s = &a->effective;
-    bool refuses = s->overflow == LENGTH_REJECT_PUBLISH || s->overflow == LENGTH_REJECT_PUBLISH_DLX;
+static void spoil_policy(enum control control, struct engine_state *st, struct queue *q) {
+    struct effective_policy *s = &q->effective;
+    bool refuses = s->ready.overflow != READY_DROP_OLDEST;
     switch ((int)control) {
     case CONTROL_SETTINGS_UNMERGED:
-        *s = queue_settings_merge(&a->image.settings, NULL, a->image.type);
+        queue_compile_policy(st, q, NULL);
         break;
     case CONTROL_TTL_FORGOTTEN:
-        s->message_ttl_ms = -1;
+        s->ttl_max_ms = -1;
         break;
     case CONTROL_RETURNS_UNBOUND:
-        s->delivery_limit = NO_LIMIT_GIVEN;
+        s->returns_max = -1;
         break;
     case CONTROL_DLX_FORGOTTEN:
-        s->has_dlx = false;
+        s->dead_topic.is_set = false;
         break;
     case CONTROL_DLRK_FORGOTTEN:
-        s->has_dlrk = false;
+        s->dead_topic.has_key = false;
         break;
     case CONTROL_LENGTH_FORGOTTEN:
-        s->max_length = s->max_length_bytes = -1;
+        s->ready.messages = s->ready.bytes = UNLIMITED;
         break;
     case CONTROL_REFUSED_KEPT:
         if (refuses)
-            s->max_length = s->max_length_bytes = -1;
+            s->ready.messages = s->ready.bytes = UNLIMITED;
         break;
     case CONTROL_PRIORITY_FORGOTTEN:
-        s->max_priority = -1;
+        s->priority_max = 0;
         break;
     case CONTROL_KEEP_FORGOTTEN:
-        a->keeps = false;
+        s->discards_evicted = queue_is_declared(q) && !s->dead_topic.is_set;
         break;
     case CONTROL_TRANSIENT_KEPT:
-        a->image.durable = true;
-        a->image.exclusive = false;
+        s->is_transient = false;
         break;
     default:
         break;
@@ -112,8 +99,7 @@ static void spoil_settings(struct world *w) {
     struct engine_state *st = &w->engine->st;
     for (size_t i = 0; i < queue_count; i++) {
         struct queue *q = queue_by_number(st, queues[i].number);
-        if (q->amqp)
-            spoil_amqp(w->control, q->amqp);
+        spoil_policy(w->control, st, q);
     }
     for (size_t i = 0; i < exchange_count; i++) {
         struct exchange *x = exchange_by_number(st, exchanges[i].number);

@@ -117,7 +117,8 @@ static void put_enqueued(struct broker_run *r, struct broker_queue *q,
     x->tag = item->tag;
     x->bytes = item->bytes;
     x->headers = item->headers;
-    x->priority = q->is_declared ? broker_priority_in(r->b, q, item->priority) : item->priority;
+    bool has_levels = q->is_declared && (q->declare.is_quorum || q->declare.settings.priority >= 0);
+    x->priority = has_levels ? broker_priority_in(r->b, q, item->priority) : item->priority;
     x->envelope.expiration_ms = -1;
     take_times(r, x, item->delay_ms, item->ttl_ms, -1);
     if (dies)

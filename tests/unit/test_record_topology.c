@@ -77,7 +77,7 @@ static void exchange_round_trip(void) {
                                     .internal = any_bool(),
                                     .has_alternate = any_bool(),
                                     .reads_deaths = any_bool(),
-                                    .makes_quorum = any_bool(),
+                                    .default_queue_type = any_bool() ? QUEUE_QUORUM : QUEUE_CLASSIC,
                                     .name = any_span(texts[0], 255),
                                     .alternate = any_span(texts[1], 255),
                                     .arguments = any_span(texts[2], sizeof texts[2])};
@@ -90,7 +90,7 @@ static void exchange_round_trip(void) {
         CHECK(s.exchange == r.exchange && s.type == r.type && s.durable == r.durable &&
               s.auto_delete == r.auto_delete && s.internal == r.internal &&
               s.has_alternate == r.has_alternate && s.reads_deaths == r.reads_deaths &&
-              s.makes_quorum == r.makes_quorum && span_equal(s.name, r.name) &&
+              s.default_queue_type == r.default_queue_type && span_equal(s.name, r.name) &&
               span_equal(s.alternate, r.alternate) && span_equal(s.arguments, r.arguments));
         cuts_are_corrupt(read_exchange, m, data);
         changes_are_corrupt_or_sane(read_exchange, m, data);

@@ -16,29 +16,17 @@ static void add(struct queue_numbers *l, uint64_t number) {
 /* -- lengths ------------------------------------------------------------------------------------- */
 
 bool queue_is_over(const struct queue *q) {
-    if (!q->amqp || q->dropping || q->deleted_at)
-        return false;
-    const struct queue_settings *s = &q->amqp->effective;
-    return (s->max_length >= 0 && q->ready > (uint64_t)s->max_length) ||
-           (s->max_length_bytes >= 0 && q->ready_bytes > (uint64_t)s->max_length_bytes);
+    return !ready_limit_allows(&q->effective.ready, q->ready, q->ready_bytes) && !q->dropping &&
+           !q->deleted_at;
 }
 
-enum length_overflow queue_overflow(const struct queue *q) {
-    int overflow = q->amqp ? q->amqp->effective.overflow : -1;
-    bool is_dlx_of_quorum =
-        overflow == LENGTH_REJECT_PUBLISH_DLX && q->amqp->image.type == QUEUE_QUORUM;
-    return overflow < 0 || is_dlx_of_quorum ? LENGTH_DROP_HEAD : (enum length_overflow)overflow;
-}
-
-/* It may take what is new; of a classic queue, as in RabbitMQ, also what was handed out and given back.
- * What died or failed, and is to be tried again, stays, and so does what waited for its time. */
+/* A length limit never drops retries, redriven messages or messages that were delayed. */
 enum lane queue_last_lane_to_lose(const struct queue *q) {
-    bool is_classic = q->amqp->image.is_declared && q->amqp->image.type != QUEUE_QUORUM;
-    return is_classic ? LANE_RETURNED : LANE_NEW;
+    return q->effective.ready.drops_returned ? LANE_RETURNED : LANE_NEW;
 }
 
 static bool loses_head(const struct queue *q) {
-    return queue_is_over(q) && queue_overflow(q) == LENGTH_DROP_HEAD &&
+    return queue_is_over(q) && q->effective.ready.overflow == READY_DROP_OLDEST &&
            (q->ready_in[LANE_NEW] > 0 || q->ready_in[LANE_MANY] + q->ready_in[LANE_MOST] > 0 ||
             (queue_last_lane_to_lose(q) == LANE_RETURNED && q->ready_in[LANE_RETURNED] > 0));
 }

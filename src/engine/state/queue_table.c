@@ -79,6 +79,7 @@ struct queue *queue_new(struct engine_state *st, uint64_t number) {
     st->queues[q->place] = q;
     q->number = number;
     q->policy = policy_default();
+    q->effective = effective_policy_default();
     q->trim_at = q->trim_next_at = q->dead_trim_at = TIME_NEVER;
     hash_index_add(&st->queues_by_number, q->place);
     link_by_age(st, q);
@@ -105,18 +106,24 @@ void queue_take_texts(struct queue *q, const struct record_queue *r) {
     struct span spans[QUEUE_SPANS];
     record_queue_spans(r, spans);
     bool has_new_rules = !span_equal(q->texts.rules, r->texts.rules);
-    if (spans_bytes(spans, QUEUE_SPANS) == 0 && !q->texts_memory)
-        return;
-    char *memory = spans_keep(spans, QUEUE_SPANS);
+    bool has_new_extensions = !span_equal(q->texts.extensions, r->texts.extensions);
+    char *memory =
+        spans_bytes(spans, QUEUE_SPANS) || q->texts_memory ? spans_keep(spans, QUEUE_SPANS) : NULL;
     free(q->texts_memory); /* r may point into the old ones */
     q->texts_memory = memory;
     q->texts = policy_texts_of(spans);
     q->breaker_cause = spans[POLICY_TEXTS];
     q->extras = spans[POLICY_TEXTS + 4];
-    if (q->amqp) {
-        q->amqp->image.arguments = spans[POLICY_TEXTS + 1];
-        q->amqp->image.settings.dlx = spans[POLICY_TEXTS + 2];
-        q->amqp->image.settings.dlrk = spans[POLICY_TEXTS + 3];
+    q->texts.extensions = spans[POLICY_TEXTS + 5];
+    struct record_queue_amqp declaration = r->amqp;
+    declaration.arguments = spans[POLICY_TEXTS + 1];
+    declaration.settings.dlx = spans[POLICY_TEXTS + 2];
+    declaration.settings.dlrk = spans[POLICY_TEXTS + 3];
+    queue_set_declaration(q, &declaration);
+    if (has_new_extensions) {
+        struct json_error error;
+        json_free(q->extensions);
+        q->extensions = q->texts.extensions.n ? json_parse(q->texts.extensions, &error) : NULL;
     }
     if (!has_new_rules)
         return;
@@ -137,7 +144,8 @@ static void queue_destroy(struct queue *q) {
     free(q->texts_memory);
     rules_free(q->rules);
     free(q->guard);
-    free(q->amqp);
+    json_free(q->extensions);
+    queue_release_declaration(q);
     free(q);
 }
 
@@ -253,11 +261,8 @@ struct record_queue queue_image(const struct queue *q) {
         .pause_reason = span_of(q->pause_texts + q->paused_by_bytes, q->pause_reason_bytes),
     };
     memcpy(r.deaths_by, q->deaths_by, sizeof r.deaths_by);
-    r.amqp.settings = queue_settings_none();
-    if (q->amqp) {
-        r.amqp = q->amqp->image;
-        r.has_amqp = r.amqp.is_declared || r.amqp.expired || r.amqp.max_length;
-    }
+    r.amqp = queue_declaration(q);
+    r.has_amqp = r.amqp.is_declared || r.amqp.expired || r.amqp.max_length;
     return r;
 }
 

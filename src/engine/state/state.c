@@ -218,19 +218,10 @@ static void take_pause(struct engine_state *st, struct queue *q, const struct re
         queue_wake(st, q);
 }
 
-/* Its texts are taken with the queue's. */
-static void take_amqp(struct queue *q, const struct record_queue *r) {
-    if (r->has_amqp)
-        queue_need_amqp(q)->image = r->amqp;
-    else if (q->amqp)
-        q->amqp->image = (struct record_queue_amqp){.settings = queue_settings_none()};
-}
-
 /* What waits for a route may find one, or room, when a queue comes or goes, or may hold more. */
 static bool may_open_routes(const struct queue *q, const struct record_queue *r) {
-    bool was_declared = q->amqp && q->amqp->image.is_declared;
     return !q->deleted_at != !r->deleted_at ||
-           was_declared != (r->has_amqp && r->amqp.is_declared) ||
+           queue_is_declared(q) != (r->has_amqp && r->amqp.is_declared) ||
            q->policy.messages_max != r->policy.messages_max ||
            q->policy.bytes_max != r->policy.bytes_max;
 }
@@ -268,7 +259,6 @@ void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t
     q->breaker_opened = r->breaker_opened;
     q->alone_claims = r->alone_claims;
     queue_leave_order(st, q);
-    take_amqp(q, r);
     queue_take_texts(q, r);
     take_pause(st, q, r);
     if ((lets_more || has_new_limits) && q->ready > 0)
@@ -543,9 +533,9 @@ void apply_gone(struct engine_state *st, const struct record_gone *r) {
     if (r->cause == GONE_RETENTION)
         q->ledger.expired += r->count;
     if (r->cause == GONE_EXPIRED)
-        queue_need_amqp(q)->image.expired += r->count;
+        queue_count_evicted(q, r->count, 0);
     if (r->cause == GONE_MAX_LENGTH)
-        queue_need_amqp(q)->image.max_length += r->count;
+        queue_count_evicted(q, 0, r->count);
     for (uint32_t k = 0; k < r->count; k++) {
         uint32_t i = slot_find(st, r->ids[k]);
         if (!i) {

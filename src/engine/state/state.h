@@ -31,6 +31,7 @@
 #include "base/timers.h"
 #include "engine/state/audit_table.h"
 #include "engine/state/by_name.h"
+#include "engine/state/declaration.h"
 #include "engine/state/engine_record.h"
 #include "engine/state/footprint.h"
 #include "engine/state/holders.h"
@@ -238,16 +239,6 @@ struct claimer {
 };
 #define CLAIMERS 16
 
-/* What AMQP has to say of a queue; only of those that it declared, or that a policy by pattern
- * matches, or that discarded something for their settings. */
-struct queue_amqp {
-    struct record_queue_amqp image; /* its spans point into the queue's texts_memory */
-    /* derived: the arguments' with those of the policy that matches */
-    struct queue_settings effective; /* the policy's texts are the policy's */
-    uint32_t pattern;                /* number of that policy, 0 = none */
-    bool keeps;                      /* what would be discarded rests as a dead letter */
-};
-
 struct queue {
     uint32_t place;  /* in the queue table */
     uint64_t number; /* for ever its own */
@@ -264,10 +255,11 @@ struct queue {
     uint32_t routed;   /* the routing that found it last (route.c) */
     /* the trial that came by last, and what came to it by that (publish.c) */
     uint64_t trial, tried, tried_bytes;
-    struct queue_amqp *amqp; /* or NULL */
+    struct queue_amqp *amqp; /* private to declaration.c */
     int64_t created_at;
     int64_t deleted_at; /* it only holds its dead letters (vacate.h); 0 = it is in use */
     struct policy policy;
+    struct effective_policy effective;
     struct ledger ledger;
     uint64_t deliveries, failures;
     uint64_t deaths_by[REASON_COUNT];
@@ -279,6 +271,7 @@ struct queue {
     struct span extras;        /* the same */
     char *texts_memory;
     struct rules *rules;
+    struct json *extensions; /* texts.extensions, parsed; or NULL */
     enum breaker_state breaker;
     int64_t breaker_at, breaker_until;
     uint64_t breaker_opened;
@@ -651,15 +644,13 @@ struct pattern *pattern_by_number(const struct engine_state *st, uint32_t number
 struct pattern *pattern_by_name(const struct engine_state *st, struct span vhost, struct span name);
 struct record_binding binding_image(const struct engine_state *st, const struct binding *b);
 
-struct queue_amqp *queue_need_amqp(struct queue *q);
-/* Its effective settings, anew. */
+/* Finds the matching pattern policy and recompiles the effective policy. */
 void queue_take_settings(struct engine_state *st, struct queue *q);
 
 /* -- queues that are noted (noted.c) --------------------------------------------------------- */
 
 /* More is ready than its settings allow. */
 bool queue_is_over(const struct queue *q);
-enum length_overflow queue_overflow(const struct queue *q); /* what happens then */
 /* Up to which lane its length may take what is ready. */
 enum lane queue_last_lane_to_lose(const struct queue *q);
 /* Notes it when it is longer than its settings allow and drops what is too much. */

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "base/number.h"
+#include "model/rabbitmq_policy.h"
 #include "model/scope.h"
 
 #include <assert.h>
@@ -357,11 +358,6 @@ struct pattern *pattern_by_name(const struct engine_state *st, struct span vhost
     return NULL;
 }
 
-static bool applies_to_queue(enum policy_applies a, enum queue_type type) {
-    return a == APPLIES_ALL || a == APPLIES_QUEUES ||
-           a == (type == QUEUE_QUORUM ? APPLIES_QUORUM : APPLIES_CLASSIC);
-}
-
 static bool goes_before(const struct pattern *a, const struct pattern *b) {
     const struct pattern_policy *p = &a->image.policy, *q = &b->image.policy;
     return p->priority != q->priority ? p->priority > q->priority
@@ -377,7 +373,8 @@ static const struct pattern *pattern_for(struct engine_state *st, struct span sc
     for (uint32_t i = 0; i < st->topology.pattern_count; i++) {
         const struct pattern *p = st->topology.patterns[i];
         enum policy_applies a = p->image.policy.applies;
-        if (is_queue ? !applies_to_queue(a, type) : a != APPLIES_ALL && a != APPLIES_EXCHANGES)
+        if (is_queue ? !rabbitmq_policy_applies(a, type)
+                     : a != APPLIES_ALL && a != APPLIES_EXCHANGES)
             continue;
         if (span_equal(p->image.policy.vhost, vhost) && (!best || goes_before(p, best)) &&
             p->expression &&
@@ -389,50 +386,12 @@ static const struct pattern *pattern_for(struct engine_state *st, struct span sc
 
 /* -- settings that follow -------------------------------------------------------------------- */
 
-struct queue_amqp *queue_need_amqp(struct queue *q) {
-    if (!q->amqp) {
-        q->amqp = mem_alloc(sizeof *q->amqp);
-        q->amqp->image.settings = q->amqp->effective = queue_settings_none();
-    }
-    return q->amqp;
-}
-
-/* What stands only among the arguments. */
-static void take_arguments(struct queue_amqp *a) {
-    struct json_error error;
-    struct json *v = a->image.arguments.n ? json_parse(a->image.arguments, &error) : NULL;
-    const struct json *keep = json_get(v, "x-nixie-keep");
-    const struct json *timeout = json_get(v, "x-consumer-timeout");
-    a->keeps = json_is(keep, JSON_BOOL) && json_bool(keep);
-    a->image.settings.consumer_timeout_ms =
-        json_is(timeout, JSON_INTEGER) ? json_integer(timeout) : -1;
-    uint64_t ms;
-    if (json_is(timeout, JSON_STRING) && number_parse(json_string(timeout), INT64_MAX, &ms))
-        a->image.settings.consumer_timeout_ms = (int64_t)ms;
-    json_free(v);
-}
-
 void queue_take_settings(struct engine_state *st, struct queue *q) {
-    if (!q->name || (!q->amqp && st->topology.pattern_count == 0))
+    if (!q->name)
         return;
-    enum queue_type type = q->amqp ? q->amqp->image.type : QUEUE_CLASSIC;
-    const struct pattern *p =
-        q->dropping ? NULL : pattern_for(st, span_of(q->name, q->name_bytes), true, type);
-    if (!p && !q->amqp)
-        return;
-    struct queue_amqp *a = queue_need_amqp(q);
-    int64_t expires_ms = a->effective.expires_ms;
-    a->pattern = p ? p->number : 0;
-    take_arguments(a);
-    a->effective = queue_settings_merge(&a->image.settings, p ? &p->settings : NULL, type);
-    if (a->effective.expires_ms != expires_ms)
-        queue_note_expires(st, q);
-    if (!p && !a->image.is_declared && !a->image.expired && !a->image.max_length) {
-        free(a);
-        q->amqp = NULL;
-        return;
-    }
-    queue_note_length(st, q);
+    struct span name = span_of(q->name, q->name_bytes);
+    queue_compile_policy(
+        st, q, q->dropping ? NULL : pattern_for(st, name, true, queue_declaration(q).type));
 }
 
 /* (RabbitMQ's default exchange has no alternate one, whatever a policy says: what is published to a

@@ -1,0 +1,78 @@
+#include "engine/state/declaration.h"
+
+#include "base/mem.h"
+#include "engine/state/state.h"
+#include "model/rabbitmq_policy.h"
+
+#include <stdlib.h>
+
+/* Allocated only for queues that need it. */
+struct queue_amqp {
+    struct record_queue_amqp image;
+    struct queue_settings merged;
+    uint32_t pattern; /* its number, 0 = none */
+};
+
+static struct queue_amqp *need_amqp(struct queue *q) {
+    if (!q->amqp) {
+        q->amqp = mem_alloc(sizeof *q->amqp);
+        q->amqp->image.settings = q->amqp->merged = queue_settings_none();
+    }
+    return q->amqp;
+}
+
+struct record_queue_amqp queue_declaration(const struct queue *q) {
+    return q->amqp ? q->amqp->image : (struct record_queue_amqp){.settings = queue_settings_none()};
+}
+
+bool queue_is_declared(const struct queue *q) {
+    return q->amqp && q->amqp->image.is_declared;
+}
+
+void queue_set_declaration(struct queue *q, const struct record_queue_amqp *d) {
+    if (d->is_declared || d->expired || d->max_length)
+        need_amqp(q)->image = *d;
+    else
+        queue_release_declaration(q);
+}
+
+void queue_count_evicted(struct queue *q, uint64_t expired, uint64_t over_length) {
+    struct record_queue_amqp *d = &need_amqp(q)->image;
+    d->expired += expired;
+    d->max_length += over_length;
+}
+
+void queue_release_declaration(struct queue *q) {
+    free(q->amqp);
+    q->amqp = NULL;
+}
+
+void queue_compile_policy(struct engine_state *st, struct queue *q, const struct pattern *pattern) {
+    int64_t idle_expiry_ms = q->effective.idle_expiry_ms;
+    q->effective = effective_policy_default();
+    if (pattern || q->amqp) {
+        struct queue_amqp *a = need_amqp(q);
+        const struct queue_declare d = {.durable = a->image.durable,
+                                        .exclusive = a->image.exclusive,
+                                        .type = a->image.type,
+                                        .settings = a->image.settings,
+                                        .arguments = a->image.arguments};
+        const struct rabbitmq_sources sources = {.declaration = a->image.is_declared ? &d : NULL,
+                                                 .pattern = pattern ? &pattern->settings : NULL,
+                                                 .definition =
+                                                     pattern ? pattern->definition : NULL};
+        a->pattern = pattern ? pattern->number : 0;
+        a->merged = rabbitmq_policy_compile(&sources, &q->effective);
+    }
+    if (q->effective.idle_expiry_ms != idle_expiry_ms)
+        queue_note_expires(st, q);
+    queue_note_length(st, q);
+}
+
+const struct pattern *queue_pattern(const struct engine_state *st, const struct queue *q) {
+    return q->amqp && q->amqp->pattern ? pattern_by_number(st, q->amqp->pattern) : NULL;
+}
+
+struct queue_settings queue_merged_settings(const struct queue *q) {
+    return q->amqp ? q->amqp->merged : queue_settings_none();
+}

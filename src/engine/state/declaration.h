@@ -1,0 +1,25 @@
+/* A queue's stored AMQP declaration and its matching pattern policy. They are only sources of the
+ * effective policy: struct queue_amqp is opaque so that operations cannot depend on them. */
+#pragma once
+
+#include "log/record.h"
+#include "model/effective_policy.h"
+
+struct engine_state;
+struct pattern;
+struct queue;
+
+/* The stored form; without a declaration, its is_declared is false. */
+struct record_queue_amqp queue_declaration(const struct queue *q);
+bool queue_is_declared(const struct queue *q);
+/* The spans of `d` must live as long as the queue's texts. */
+void queue_set_declaration(struct queue *q, const struct record_queue_amqp *d);
+/* Counts messages that were discarded without a dead letter. */
+void queue_count_evicted(struct queue *q, uint64_t expired, uint64_t over_length);
+void queue_release_declaration(struct queue *q);
+
+/* Recompiles q->effective. `pattern` is the matching pattern policy, or NULL. */
+void queue_compile_policy(struct engine_state *st, struct queue *q, const struct pattern *pattern);
+/* For display: that pattern policy, and its settings merged with the declaration's. */
+const struct pattern *queue_pattern(const struct engine_state *st, const struct queue *q);
+struct queue_settings queue_merged_settings(const struct queue *q);

@@ -1,0 +1,71 @@
+/* The effective policy of a queue: protocol-neutral behavior, compiled from the queue's declaration
+ * and the pattern policy that matches it. The engine recompiles it whenever a source changes and never
+ * stores it. Plain data; spans are borrowed from the sources. Any thread. */
+#pragma once
+
+#include "base/bytes.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define UNLIMITED UINT64_MAX
+
+/* The fate of a new message that would exceed a ready_limit. */
+enum ready_overflow {
+    READY_DROP_OLDEST,           /* accepted; the oldest ready message dies */
+    READY_REJECT,                /* refused */
+    READY_REJECT_AND_DEAD_LETTER /* refused, and published to the dead-letter topic */
+};
+
+/* A length limit that counts only messages that are ready for delivery. */
+struct ready_limit {
+    uint64_t messages, bytes; /* or UNLIMITED */
+    enum ready_overflow overflow;
+    bool drops_returned; /* READY_DROP_OLDEST also drops messages that a consumer returned */
+};
+
+enum priority_levels {
+    PRIORITY_AS_SENT,
+    PRIORITY_CAPPED,    /* at priority_max */
+    PRIORITY_TWO_LEVELS /* 0 and PRIORITY_HIGH; the lower level gets one delivery in three */
+};
+#define PRIORITY_HIGH 5
+
+/* The topic that receives the queue's dead letters. It takes precedence over a target queue. */
+struct dead_topic {
+    bool is_set, has_key;
+    bool waits_for_route; /* an unroutable dead letter waits until a route exists */
+    struct span name;     /* within the queue's vhost; empty is the default topic */
+    struct span key;      /* replaces the message's routing key */
+};
+
+struct effective_policy {
+    struct ready_limit ready;
+    int64_t ttl_max_ms;     /* upper bound on the TTL of every message; -1 = none */
+    int64_t returns_max;    /* how often consumers may return a message; -1 = unlimited */
+    int64_t idle_expiry_ms; /* the queue is deleted when unused for this long; -1 = never */
+    enum priority_levels priority_levels;
+    uint8_t priority_max;
+    bool resets_moved_priority; /* under PRIORITY_AS_SENT, messages from other queues get 0 */
+    bool discards_evicted;      /* expired and dropped messages leave no dead letter */
+    bool is_transient;          /* the queue is deleted when the server starts */
+    struct dead_topic dead_topic;
+};
+
+struct effective_policy effective_policy_default(void);
+
+/* The level at which a message is queued. `needs_levels`: the priority is only a hint, which a queue
+ * without configured levels ignores. */
+static inline uint8_t effective_priority(const struct effective_policy *p, uint8_t priority,
+                                         bool needs_levels) {
+    if (p->priority_levels == PRIORITY_AS_SENT)
+        return needs_levels ? 0 : priority;
+    if (p->priority_levels == PRIORITY_TWO_LEVELS)
+        return priority >= PRIORITY_HIGH ? PRIORITY_HIGH : 0;
+    return priority < p->priority_max ? priority : p->priority_max;
+}
+
+static inline bool ready_limit_allows(const struct ready_limit *l, uint64_t messages,
+                                      uint64_t bytes) {
+    return messages <= l->messages && bytes <= l->bytes;
+}

@@ -1,0 +1,19 @@
+/* Optional policy members that are stored together as one JSON object, so that adding one needs no
+ * change to the queue record. A member that is not set is absent from the policy's JSON. Any thread. */
+#pragma once
+
+#include "model/fields.h"
+
+#define POLICY_EXTENSIONS_MAX 8
+
+/* Fills in their names, followed by NULL. */
+void policy_extension_names(const char *ret[static POLICY_EXTENSIONS_MAX + 1]);
+/* Validates the extensions of a policy object and appends their stored form, if any is set. */
+void policy_extensions_read(const struct fields *policy, struct buf *out);
+/* Writes the stored extensions as members of the open object. */
+void policy_extensions_write(struct span stored, struct json_writer *w);
+
+/* One member of the parsed stored form, or NULL. */
+static inline const struct json *policy_extension(const struct json *extensions, const char *name) {
+    return extensions ? json_get(extensions, name) : NULL;
+}
