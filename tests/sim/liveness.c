@@ -183,6 +183,18 @@ static void start_job(struct server *s, struct span queue, enum job_kind kind) {
 
 /* -- faults ----------------------------------------------------------------------------------- */
 
+/* A pattern policy left by the run must not expire or drop the messages of this check. */
+static void override_pattern_policies(struct server *s) {
+    const struct pattern_policy empty = {.vhost = span_str("/"),
+                                         .name = span_str("liveness"),
+                                         .pattern = span_str("^liveness"),
+                                         .priority = INT32_MAX,
+                                         .definition = span_str("{}")};
+    if (s->engine->st.topology.pattern_count > 0 &&
+        engine_pattern_policy_put(s->engine, s->now, &empty, &OPERATOR) != OK)
+        world_fail(s->world, "liveness: cannot override the pattern policies");
+}
+
 static void fill_guarded_queue(struct server *s) {
     struct policy policy = policy_default();
     policy.breaker.is_on = true;
@@ -328,6 +340,7 @@ void liveness_check(struct world *w) {
     memset(filler, 'x', sizeof filler);
     crash_io_capacity(s.disk, 0);
     start(&s);
+    override_pattern_policies(&s);
     fill_guarded_queue(&s);
     commit(&s);
     int64_t bytes = crash_io_counts(s.disk).bytes;
