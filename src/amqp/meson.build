@@ -26,6 +26,7 @@ core_sources += files(
   'method.c',
   'names.c',
   'publish.c',
+  'publish_options.c',
   'purge.c',
   'queue_methods.c',
   'registry.c',

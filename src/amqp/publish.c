@@ -5,6 +5,7 @@
  * basic.return is written at once, so that it is before its confirm. */
 #include "amqp/content.h"
 #include "amqp/front.h"
+#include "amqp/publish_options.h"
 
 #include "base/mem.h"
 #include "model/scope.h"
@@ -196,6 +197,15 @@ static bool check_properties(struct channel *c, const struct content_head *conte
     return true;
 }
 
+/* False: the channel failed. */
+static bool read_options(struct channel *c, const struct content_head *content,
+                         struct message_new *m) {
+    const char *error = publish_options_read(content, m);
+    if (error != NULL)
+        channel_fail(c, CODE_PRECONDITION_FAILED, METHOD, "invalid message: %s", error);
+    return error == NULL;
+}
+
 /* The keys of the method, CC and BCC. False: the channel failed. */
 static bool read_keys(struct channel *c, const struct publication *p, struct envelope *v) {
     size_t n = 1;
@@ -317,6 +327,10 @@ static enum published_how publish(struct channel *c, const struct publication *p
     v->expiration = content_text(p->content, PLACE_EXPIRATION);
     if (!read_keys(c, p, v) || !read_list(c, content, &v->properties))
         return PUBLISH_FAILED;
+    struct message_new options = {.delay_ms = -1};
+    if (!read_options(c, p->content, &options))
+        return PUBLISH_FAILED;
+    m.options = &options;
     m.headers = read_headers(a, content);
     m.priority = content_priority(p->content);
     if (!scope_name(session_vhost(c->session), p->exchange, &a->name))

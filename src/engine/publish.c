@@ -11,7 +11,8 @@
 static void put_all(struct engine *e, int64_t now, const struct message_new *m,
                     const struct publish *p, const enum intake *intakes, struct published *ret) {
     const struct routes *r = &e->published;
-    size_t one = log_record_bytes(STATE_RECORD_BYTES, m->headers.n + m->payload.n + e->envelope.n);
+    size_t one = log_record_bytes(STATE_RECORD_BYTES,
+                                  m->key.n + m->headers.n + m->payload.n + e->envelope.n);
     size_t most = log_frame_bytes_max(e->log) / one, left = 0;
     for (size_t i = 0; i < r->n; i++) {
         if (intakes[i] != INTAKE_TAKES)
@@ -135,7 +136,8 @@ static enum err put(struct engine *e, int64_t now, const struct publish *p, size
     const struct message_new m = {.payload = p->payload,
                                   .headers = p->headers,
                                   .priority = p->priority,
-                                  .delay_ms = -1,
+                                  .key = p->options ? p->options->key : (struct span){0},
+                                  .delay_ms = p->options ? p->options->delay_ms : -1,
                                   .ttl_ms = -1};
     buf_clear(&e->intakes);
     enum intake *intakes = (void *)buf_reserve(&e->intakes, r->n * sizeof *intakes);
@@ -169,7 +171,9 @@ enum err engine_publish(struct engine *e, int64_t now, const struct publish *p,
     size_t was_at = rest->at;
     buf_clear(&e->envelope);
     envelope_pack(&e->envelope, p->envelope);
-    size_t one = log_record_bytes(STATE_RECORD_BYTES, p->headers.n + p->payload.n + e->envelope.n);
+    size_t one =
+        log_record_bytes(STATE_RECORD_BYTES, (p->options ? p->options->key.n : 0) + p->headers.n +
+                                                 p->payload.n + e->envelope.n);
     if (rest->queues)
         go_on(e, queues_at_once(one), rest);
     enum err err = rest->queues ? OK : find_queues(e, p);

@@ -172,6 +172,7 @@ struct publish {
     struct span headers;   /* JSON, or empty: what a headers exchange looks at, and filters */
     uint8_t priority;      /* as published: a queue without max_priority takes it as 0 */
     int64_t expiration_ms; /* -1 = none */
+    const struct message_new *options; /* ordering key and delay, or NULL */
     /* ERR_QUEUE_FULL, and nothing is done, when a queue would refuse it that somebody waits at: they may
      * take what fills it. */
     bool may_come_again;

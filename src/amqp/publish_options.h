@@ -1,0 +1,9 @@
+/* Publish options that AMQP has no property for, which publishers set as x-nixie-* headers. Pure; any
+ * thread. */
+#pragma once
+
+#include "amqp/content.h"
+
+/* Sets the options in `m`, whose spans then borrow from the content. Returns NULL, or a static
+ * description of the first invalid header. */
+const char *publish_options_read(const struct content_head *content, struct message_new *m);

@@ -1,0 +1,36 @@
+"""The x-nixie-* headers of AMQP publishers."""
+import pika
+import pytest
+
+from lib.client import Client, seconds
+
+
+def publish(channel, queue, body, headers):
+    channel.basic_publish("", queue, body, pika.BasicProperties(headers=headers), mandatory=True)
+
+
+def test_ordering_key_holds_back_later_messages(broker, channel, queue):
+    Client(broker).queue(queue).put(order="block")
+    for body in ("a1", "a2", "b1"):
+        publish(channel, queue, body, {"x-nixie-key": body[0]})
+    first, properties, body = channel.basic_get(queue)
+    assert (body, properties.headers) == (b"a1", {"x-nixie-key": "a"})
+    assert [channel.basic_get(queue)[2] for _ in range(2)] == [b"b1", None]
+    channel.basic_ack(first.delivery_tag)
+    assert channel.basic_get(queue)[2] == b"a2"
+
+
+def test_delay(broker, channel, queue):
+    publish(channel, queue, "later", {"x-nixie-delay": 3_600_000})
+    assert channel.basic_get(queue)[2] is None
+    [message] = Client(broker).queue(queue).all()
+    assert seconds(message["available_at"]) - seconds(message["created_at"]) == pytest.approx(3600, abs=1)
+
+
+@pytest.mark.parametrize(("name", "value"), [
+    ("x-nixie-key", 7), ("x-nixie-key", "k" * 256),
+    ("x-nixie-delay", -1), ("x-nixie-delay", "soon"), ("x-nixie-delay", 2**63 - 1),
+])
+def test_invalid_option_closes_the_channel(channel, queue, name, value):
+    with pytest.raises(pika.exceptions.ChannelClosedByBroker, match=f"406.*{name} must be"):
+        publish(channel, queue, "x", {name: value})
