@@ -87,8 +87,8 @@ static void declare_new(struct channel *c, const struct place *x, struct exchang
         return;
     }
     if (want->has_alternate &&
-        (!access_exchange(c, RIGHT_READ, x->plain, AMQP_EXCHANGE_DECLARE_METHOD) ||
-         !access_exchange(c, RIGHT_WRITE, want->alternate, AMQP_EXCHANGE_DECLARE_METHOD)))
+        (!access_exchange(c, ACTION_CONSUME, x->plain, AMQP_EXCHANGE_DECLARE_METHOD) ||
+         !access_exchange(c, ACTION_ROUTE_TO, want->alternate, AMQP_EXCHANGE_DECLARE_METHOD)))
         return;
     enum err e = want->arguments.n > LIMIT_HEADERS
                      ? ERR_TOO_LARGE
@@ -103,7 +103,7 @@ static void declare(struct channel *c, const amqp_exchange_declare_t *m) {
     struct place x;
     struct exchange_view is;
     if (!name_read(c, m->exchange, method, &a->name, &x) || is_default(c, &x, method) ||
-        !access_exchange(c, m->passive ? RIGHT_ANY : RIGHT_CONFIGURE, x.plain, method))
+        !access_exchange(c, m->passive ? ACTION_INSPECT : ACTION_DECLARE, x.plain, method))
         return;
     bool is_there = engine_exchange(a->service->engine, x.scoped, &is) == OK;
     if (m->passive) {
@@ -147,7 +147,7 @@ static void delete_exchange(struct channel *c, const amqp_exchange_delete_t *m) 
                      TEXT(x.plain), TEXT(session_vhost(c->session)));
         return;
     }
-    if (!access_exchange(c, RIGHT_CONFIGURE, x.plain, method))
+    if (!access_exchange(c, ACTION_CONFIGURE, x.plain, method))
         return;
     enum err e =
         engine_exchange_delete(a->service->engine, service_now(a->service), x.scoped, m->if_unused);
@@ -171,10 +171,10 @@ static bool read_ends(struct channel *c, amqp_bytes_t source, amqp_bytes_t desti
     struct amqp *a = c->session->amqp;
     return name_read(c, destination, method, &a->name, &ret->destination) &&
            !is_default(c, &ret->destination, method) &&
-           access_exchange(c, RIGHT_WRITE, ret->destination.plain, method) &&
+           access_exchange(c, ACTION_ROUTE_TO, ret->destination.plain, method) &&
            name_read(c, source, method, &a->scratch, &ret->source) &&
            !is_default(c, &ret->source, method) &&
-           access_exchange(c, RIGHT_READ, ret->source.plain, method);
+           access_exchange(c, ACTION_CONSUME, ret->source.plain, method);
 }
 
 /* What a headers exchange matches by. False: the channel failed. */

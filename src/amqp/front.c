@@ -105,6 +105,10 @@ static void *start(struct service *s, const void *settings) {
 static void reload(void *self, const void *settings) {
     struct amqp *a = self;
     a->config = config_of(settings);
+}
+
+static void reauthorize(void *self) {
+    const struct amqp *a = self;
     for (struct session *s = a->sessions; s != NULL; s = s->next)
         access_renew(s);
 }
@@ -159,6 +163,7 @@ const struct front amqp_front = {
     .settings_free = amqp_settings_free,
     .start = start,
     .reload = reload,
+    .reauthorize = reauthorize,
     .protocol = &amqp_protocol,
     .work = work,
     .serve = serve,

@@ -29,6 +29,7 @@
 #include "base/limits.h"
 #include "net/budget.h"
 #include "net/loop.h"
+#include "service/principal.h"
 
 struct session;
 struct channel;
@@ -127,7 +128,7 @@ struct session {
     struct session *next_dirty, **link_dirty;   /* of amqp.dirty; link NULL = not on it */
     struct session *next_failed, **link_failed; /* the same of amqp.failed */
     struct amqp_queue *exclusive;               /* queues that are this connection's */
-    const struct rights *rights;                /* what it may do; NULL: everything */
+    struct principal principal;
 };
 
 struct span session_vhost(const struct session *s);
@@ -204,16 +205,15 @@ enum err auth_read(bool is_amqplain, struct span response, struct credentials *r
 
 /* -- who may do what (access.c) -------------------------------------------------------------------------- */
 
-/* Sets what the session's user may do in the vhost; false: it may not go there. */
-bool access_open(struct session *s, struct span vhost);
-/* The users and permissions are others than before. Ends a session whose user is gone, or may not be where it
- * is. */
+/* Closes the connection, or its consuming channels, if they are no longer authorized. */
 void access_renew(struct session *s);
-/* True when it may do (one of) that with the queue or exchange of that name, or with the exchange that a
- * publishing names. False: 403, and the channel failed. */
-bool access_queue(struct channel *c, enum right right, struct span name, uint32_t method);
-bool access_exchange(struct channel *c, enum right right, struct span name, uint32_t method);
+/* Names are relative to the connection's vhost. False: access was denied, and the channel failed. */
+bool access_queue(struct channel *c, enum action action, struct span name, uint32_t method);
+bool access_exchange(struct channel *c, enum action action, struct span name, uint32_t method);
 bool access_publish(struct channel *c, struct span exchange);
+/* A token that publishes to the default exchange needs access to the queue of each routing key. */
+bool access_routing_keys(struct channel *c, struct span exchange, const struct span *keys,
+                         size_t n);
 
 /* -- heartbeats (heartbeat.c) --------------------------------------------------------------------------- */
 
@@ -314,7 +314,7 @@ bool name_read_queue(struct channel *c, amqp_bytes_t given, uint32_t method, str
                      struct place *ret);
 /* Also looks it up: 403 when the user may not do that, 404 when there is none, 405 when it is another
  * connection's. *ret_view is valid until the next call on the engine. */
-bool name_find_queue(struct channel *c, amqp_bytes_t given, enum right right, uint32_t method,
+bool name_find_queue(struct channel *c, amqp_bytes_t given, enum action action, uint32_t method,
                      struct buf *into, struct place *ret, struct queue_amqp_view *ret_view);
 /* False and 405 when it is another connection's. */
 bool name_may_use(struct channel *c, const struct place *queue, uint32_t method);

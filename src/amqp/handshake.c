@@ -173,12 +173,14 @@ static void start_ok(struct session *s, const amqp_connection_start_ok_t *m) {
                      "response of the authentication mechanism %s is ill-formed", name);
         return;
     }
-    if (!identity_is_user(s->amqp->service->identities, c.user, c.password,
-                          is_loopback(conn_peer(s->conn)))) {
+    s->principal = authenticate_password(s->amqp->service, c.user, c.password,
+                                         is_loopback(conn_peer(s->conn)));
+    if (s->principal.kind == PRINCIPAL_NONE) {
         refuse(s, name, c.user);
         return;
     }
     s->user = text_of(c.user);
+    s->principal.user = span_str(s->user);
     s->phase = AWAIT_TUNE_OK;
     amqp_connection_tune_t tune = {
         .channel_max = LIMIT_AMQP_CHANNELS,
@@ -224,7 +226,7 @@ static void open_session(struct session *s, const amqp_connection_open_t *m) {
                      TEXT(vhost));
         return;
     }
-    if (!access_open(s, vhost)) {
+    if (!principal_may_enter(s->amqp->service, &s->principal, vhost)) {
         session_fail(s, CODE_NOT_ALLOWED, AMQP_CONNECTION_OPEN_METHOD,
                      "access to vhost '%.*s' refused for user '%s'", TEXT(vhost), s->user);
         return;

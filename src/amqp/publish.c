@@ -224,7 +224,7 @@ static bool read_keys(struct channel *c, const struct publication *p, struct env
     }
     v->key_count = (uint8_t)n;
     v->bcc_count = (uint8_t)(n - shown);
-    return true;
+    return access_routing_keys(c, p->exchange, v->keys, n);
 }
 
 /* The headers as JSON, for headers exchanges and for people. */

@@ -103,8 +103,8 @@ static bool fits_type(struct channel *c, const struct place *q, const struct que
 /* Asked of who gives a queue its exchange, once. */
 static bool may_dead_letter(struct channel *c, const struct place *q,
                             const struct queue_settings *s) {
-    return !s->has_dlx || (access_queue(c, RIGHT_READ, q->plain, DECLARE) &&
-                           access_exchange(c, RIGHT_WRITE, s->dlx, DECLARE));
+    return !s->has_dlx || (access_queue(c, ACTION_CONSUME, q->plain, DECLARE) &&
+                           access_exchange(c, ACTION_ROUTE_TO, s->dlx, DECLARE));
 }
 
 /* False: the channel failed. Creates the queue when there is none. */
@@ -175,7 +175,7 @@ static struct json *read_arguments(struct channel *c, const struct place *q,
 static bool declare_active(struct channel *c, const amqp_queue_declare_t *m,
                            const struct place *q) {
     struct amqp *a = c->session->amqp;
-    if (!access_queue(c, RIGHT_CONFIGURE, q->plain, DECLARE))
+    if (!access_queue(c, ACTION_DECLARE, q->plain, DECLARE))
         return false;
     struct json *arguments = read_arguments(c, q, m);
     if (arguments == NULL)
@@ -233,7 +233,7 @@ static void declare(struct channel *c, const amqp_queue_declare_t *m) {
         return;
     }
     if (m->passive) {
-        if (!name_find_queue(c, m->queue, RIGHT_ANY, DECLARE, &a->name, &q, &view))
+        if (!name_find_queue(c, m->queue, ACTION_INSPECT, DECLARE, &a->name, &q, &view))
             return;
         registry_touch(a, q.scoped, view.effective.expires_ms);
     } else {
@@ -277,7 +277,7 @@ static bool read_exchange(struct channel *c, amqp_bytes_t given, uint32_t method
     if (!name_read(c, given, method, &c->session->amqp->scratch, ret))
         return false;
     if (ret->plain.n > 0)
-        return access_exchange(c, RIGHT_READ, ret->plain, method);
+        return access_exchange(c, ACTION_CONSUME, ret->plain, method);
     channel_fail(c, CODE_ACCESS_REFUSED, method, "operation not permitted on the default exchange");
     return false;
 }
@@ -309,7 +309,7 @@ static void bind(struct channel *c, const amqp_queue_bind_t *m) {
     struct place q, x;
     struct queue_amqp_view view;
     struct exchange_view exchange;
-    if (!name_find_queue(c, m->queue, RIGHT_WRITE, method, &a->name, &q, &view) ||
+    if (!name_find_queue(c, m->queue, ACTION_ROUTE_TO, method, &a->name, &q, &view) ||
         !read_exchange(c, m->exchange, method, &x))
         return;
     if (engine_exchange(engine, x.scoped, &exchange) != OK) {
@@ -337,7 +337,7 @@ static void unbind(struct channel *c, const amqp_queue_unbind_t *m) {
     const uint32_t method = AMQP_QUEUE_UNBIND_METHOD;
     struct place q, x;
     if (!name_read_queue(c, m->queue, method, &a->name, &q) ||
-        !access_queue(c, RIGHT_WRITE, q.plain, method) || !name_may_use(c, &q, method) ||
+        !access_queue(c, ACTION_ROUTE_TO, q.plain, method) || !name_may_use(c, &q, method) ||
         !read_exchange(c, m->exchange, method, &x))
         return;
     const struct binding_new b =
@@ -357,7 +357,7 @@ static void purge(struct channel *c, const amqp_queue_purge_t *m) {
     struct amqp *a = c->session->amqp;
     struct place q;
     struct queue_amqp_view view;
-    if (!name_find_queue(c, m->queue, RIGHT_READ, AMQP_QUEUE_PURGE_METHOD, &a->name, &q, &view))
+    if (!name_find_queue(c, m->queue, ACTION_OPERATE, AMQP_QUEUE_PURGE_METHOD, &a->name, &q, &view))
         return;
     purge_begin(c, q.scoped, m->nowait);
 }
@@ -382,7 +382,7 @@ static void delete_queue(struct channel *c, const amqp_queue_delete_t *m) {
     const uint32_t method = AMQP_QUEUE_DELETE_METHOD;
     struct place q;
     if (!name_read_queue(c, m->queue, method, &a->name, &q) ||
-        !access_queue(c, RIGHT_CONFIGURE, q.plain, method) || !name_may_use(c, &q, method))
+        !access_queue(c, ACTION_CONFIGURE, q.plain, method) || !name_may_use(c, &q, method))
         return;
     uint64_t ready = ready_in(a, q.scoped);
     if (!may_delete(c, &q, m, ready))

@@ -1,3 +1,4 @@
+#include "api/access.h"
 #include "api/front.h"
 #include "api/parameters.h"
 #include "api/view.h"
@@ -59,6 +60,7 @@ static struct audit_query read_query(struct call *c) {
     struct field_errors *errors = &c->api->errors;
     query_read(c->request->query, names, values, &c->api->scratch, errors);
     struct audit_query q = {
+        .permitted = call_queues(c),
         .after = parameter_number(values[0], "after", 0, LIMIT_ID, 0, errors),
         .before = parameter_number(values[1], "before", 1, LIMIT_ID, 0, errors),
         .limit = parameter_number(values[2], "limit", 1, LIMIT_BATCH, 100, errors),
@@ -112,7 +114,7 @@ static void reply_object(struct call *c, const struct audit_query *query) {
 
 void handle_audit(struct call *c) {
     const struct audit_query query = read_query(c);
-    if (!call_is_valid(c))
+    if (!call_is_valid(c) || !call_require_if_named(c, ACTION_READ, query.queue))
         return;
     if (!c->request->is_accepted) {
         reply_object(c, &query);

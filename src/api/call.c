@@ -1,17 +1,16 @@
 /* One request on its way to its handler: what is the same for all of them. */
+#include "api/access.h"
 #include "api/front.h"
 #include "api/parameters.h"
 #include "api/reading.h"
 #include "api/route.h"
 #include "engine/upkeep.h"
 #include "history/history.h"
-#include "http/origin.h"
 
 #include "base/clock.h"
 #include "engine/topology.h"
 
 #include <string.h>
-#include <strings.h>
 
 enum {
     TICKS_MAX = 10000, /* of a test clock's jump: each moves many messages */
@@ -81,10 +80,9 @@ bool call_enqueue_body(struct call *c, struct json **ret_json, struct enqueue_bo
 }
 
 bool call_actor(struct call *c, struct span *ret_actor) {
-    const struct identities *who = c->service->identities;
     struct span actor = c->request->headers[HEADER_ACTOR];
-    if (actor.p == NULL) {
-        *ret_actor = span_str(who->token != NULL ? who->token_name : "anonymous");
+    if (actor.p == NULL || c->principal.kind == PRINCIPAL_NAMED_TOKEN) {
+        *ret_actor = principal_name(c->service, &c->principal);
         return true;
     }
     struct field_errors *errors = &c->api->errors;
@@ -131,48 +129,6 @@ bool call_body_is_good(struct call *c, enum body_verdict verdict) {
                       errors->items[0].message);
         break;
     }
-    return false;
-}
-
-/* -- who may --------------------------------------------------------------------------------- */
-
-struct span bearer_token(const struct request *r) {
-    static const char scheme[] = "Bearer ";
-    const size_t n = sizeof scheme - 1;
-    struct span given = r->authorization;
-    if (given.n < n || strncasecmp((const char *)given.p, scheme, n) != 0)
-        return span_of(NULL, 0);
-    given = span_of(given.p + n, given.n - n);
-    while (given.n > 0 && *given.p == ' ')
-        given = span_of(given.p + 1, given.n - 1);
-    return given;
-}
-
-static bool is_from_here(const struct api *api, const struct request *r, struct reply *reply) {
-    const struct origin_rules rules = {.asks_for_token = api->service->identities->token != NULL,
-                                       .names = api->service->names};
-    struct request_failure failure;
-    if (origin_is_good(&rules, r, &failure))
-        return true;
-    reply_problem(reply, failure.status, failure.status == 400 ? "malformed request" : "forbidden",
-                  "%s", failure.detail);
-    return false;
-}
-
-bool call_is_allowed(const struct api *api, const struct request *r, struct reply *reply) {
-    if (!is_from_here(api, r, reply))
-        return false;
-    struct span given = bearer_token(r);
-    if (identity_has_token(api->service->identities, given) ||
-        (given.n == 0 && session_is_allowed(api, r)))
-        return true;
-    struct match m = route_find(r->method, r->path);
-    if (m.route != NULL && m.route->access == ACCESS_OPEN)
-        return true;
-    reply_problem(reply, 401, "unauthorized",
-                  given.n > 0 ? "the token is not this server's"
-                              : "this needs the header Authorization: Bearer TOKEN");
-    reply->is_challenge = true;
     return false;
 }
 
@@ -242,7 +198,7 @@ static bool read_key(struct call *c, struct span encoded) {
 /* Finds the route and reads its path; NULL when the reply is set. */
 static const struct route *find_route(struct call *c) {
     const struct request *r = c->request;
-    if (!is_path_good(c) || !call_is_allowed(c->api, r, &c->reply))
+    if (!is_path_good(c) || !request_authenticate(c->api, r, &c->reply, &c->principal))
         return NULL;
     struct match m = route_find(r->method, r->path);
     if (m.allowed == 0) {
@@ -295,7 +251,7 @@ static bool must_come_again(struct call *c, const struct route *route) {
 void call_dispatch(struct call *c) {
     c->api->errors.count = 0;
     const struct route *route = find_route(c);
-    if (route == NULL)
+    if (route == NULL || !call_require_route(c, route))
         return;
     if (route->access == ACCESS_WORK && !is_at_work(c, route->method != METHOD_GET))
         return;

@@ -1,4 +1,5 @@
 /* GET /doctor: the findings of model/doctor.h over a page of queues, some queues a turn. */
+#include "api/access.h"
 #include "api/cluster_findings.h"
 #include "api/kept.h"
 #include "api/parameters.h"
@@ -80,6 +81,8 @@ static void add_patient(struct round *d, const struct queue_view *q) {
 
 static bool collect(void *ctx, const struct queue_view *q) {
     struct round *d = ctx;
+    if (!queue_patterns_match(work_queues(&d->work), q->name))
+        return true;
     d->is_last = d->n < d->limit;
     if (d->is_last)
         add_patient(d, q);
@@ -91,7 +94,8 @@ static bool find_sharer(void *ctx, const struct queue_view *q) {
     struct round *d = ctx;
     keep(&d->sharer_seen, q->name);
     bool goes_on = --d->sharer_looks > 0;
-    if (q->texts->target.n == 0 || q->texts->owner.n == 0)
+    if (q->texts->target.n == 0 || q->texts->owner.n == 0 ||
+        !queue_patterns_match(work_queues(&d->work), q->name))
         return goes_on;
     for (size_t i = 0; i < d->n; i++) {
         struct patient *p = &d->patients[i];
@@ -373,7 +377,8 @@ void handle_doctor(struct call *c) {
     struct field_errors *errors = &c->api->errors;
     query_read(c->request->query, names, values, &c->api->scratch, errors);
     size_t limit = parameter_number(values[1], "limit", 1, QUEUES_MOST, QUEUES_MOST, errors);
-    if (!call_is_valid(c))
+    if (!call_is_valid(c) || !call_require_if_named(c, ACTION_MONITOR, values[0]) ||
+        !call_require_if_named(c, ACTION_MONITOR, values[2]))
         return;
     if (!barrier_may_answer(&c->service->barrier)) { /* the state of the queues may be stale */
         struct cluster_view view;
@@ -383,12 +388,14 @@ void handle_doctor(struct call *c) {
     }
 
     struct round *d = mem_alloc(sizeof *d);
-    *d = (struct round){.engine = call_engine(c),
-                        .now = c->now,
-                        .started_at = c->api->started_at,
-                        .with_server = values[0].n == 0 && values[2].n == 0,
-                        .limit = limit,
-                        .is_last = true};
+    *d =
+        (struct round){.work = {.api = c->api, .principal = c->principal},
+                       .engine = call_engine(c),
+                       .now = c->now,
+                       .started_at = c->api->started_at,
+                       .with_server = values[0].n == 0 && values[2].n == 0 && call_queues(c).n == 0,
+                       .limit = limit,
+                       .is_last = true};
     struct queue_view q;
     enum err e;
     if (values[0].n > 0) {

@@ -1,12 +1,13 @@
 #include "api/events.h"
 
+#include "api/access.h"
 #include "api/front.h"
 #include "api/parameters.h"
 #include "api/view.h"
 #include "api/view_triage.h"
 
 #include "alerts/alerts.h"
-#include "base/hash.h"
+#include "api/kept.h"
 #include "base/mem.h"
 #include "base/number.h"
 #include "http/stream.h"
@@ -33,15 +34,17 @@ enum {
 struct happening {
     char *text; /* as sent: "id: ...\nevent: ...\ndata: ...\n\n" */
     size_t bytes;
-    uint64_t queue; /* hash of its name; 0 = of none */
+    struct span queue;  /* stored after the text; empty for a server-wide event */
+    enum action action; /* required to receive it */
 };
 
 struct reader {
     struct stream stream; /* first: see reader_of */
     struct events *events;
     struct reader *next, **link;
-    uint64_t at;    /* the next event */
-    uint64_t queue; /* only of that; 0 = all */
+    uint64_t at;       /* the next event */
+    struct kept queue; /* empty = all */
+    struct principal principal;
     int64_t heard_at;
 };
 
@@ -75,19 +78,16 @@ static void forget_first(struct events *e) {
     *v = (struct happening){0};
 }
 
-static uint64_t key_of(struct span queue) {
-    return queue.n == 0 ? 0 : hash64(queue, 0) | 1;
-}
-
 /* An id names the run of the server, too: another one counts anew. */
 static void add_id(const struct events *e, uint64_t n, struct buf *out) {
     buf_printf(out, "id: %" PRId64 "-%" PRIu64 "\n", e->api->started_at, n);
 }
 
 /* `data` is one line. */
-static void put(struct events *e, const char *kind, struct span queue, struct span data) {
+static void put(struct events *e, const char *kind, enum action action, struct span queue,
+                struct span data) {
     struct buf out;
-    buf_init(&out, data.n + 200);
+    buf_init(&out, data.n + queue.n + 200);
     add_id(e, e->end, &out);
     buf_printf(&out, "event: %s\ndata: ", kind);
     buf_add_span(&out, data);
@@ -95,9 +95,13 @@ static void put(struct events *e, const char *kind, struct span queue, struct sp
     while (e->end - e->first == LIMIT_EVENTS ||
            (e->end > e->first && e->bytes + out.n > LIMIT_EVENTS_BYTES))
         forget_first(e);
-    e->bytes += out.n;
-    e->ring[e->end++ % LIMIT_EVENTS] =
-        (struct happening){.text = (char *)out.p, .bytes = out.n, .queue = key_of(queue)};
+    size_t bytes = out.n;
+    buf_add_span(&out, queue);
+    e->bytes += bytes;
+    e->ring[e->end++ % LIMIT_EVENTS] = (struct happening){.text = (char *)out.p,
+                                                          .bytes = bytes,
+                                                          .queue = span_of(out.p + bytes, queue.n),
+                                                          .action = action};
 }
 
 /* -- readers --------------------------------------------------------------------------------- */
@@ -137,7 +141,8 @@ static void write_on(struct reader *r) {
     while (r->at < e->told && r->at >= e->first && stream_has_room(&r->stream)) {
         while (r->at < e->told && piece.n < PIECE_BYTES) {
             const struct happening *v = &e->ring[r->at++ % LIMIT_EVENTS];
-            if (r->queue == 0 || r->queue == v->queue)
+            if ((r->queue.n == 0 || span_equal(kept(&r->queue), v->queue)) &&
+                authorize(e->api->service, &r->principal, v->action, v->queue))
                 buf_add(&piece, v->text, v->bytes);
         }
         if (piece.n > 0)
@@ -187,7 +192,7 @@ static void on_entry(void *ctx, const struct audit_entry *entry) {
     struct events *e = ctx;
     struct json_writer w = begin(e);
     view_audit_entry(entry, &w);
-    put(e, "change", entry->queue, buf_span(&e->text));
+    put(e, "change", ACTION_READ, entry->queue, buf_span(&e->text));
     e->audit = entry->number;
 }
 
@@ -209,7 +214,7 @@ static void look_at_audit(struct events *e) {
         view_number(&w, "count", newest - e->audit);
         view_number(&w, "after", e->audit);
         json_end(&w, '}');
-        put(e, "more_changes", span_of(NULL, 0), buf_span(&e->text));
+        put(e, "more_changes", ACTION_READ, span_of(NULL, 0), buf_span(&e->text));
     }
     e->audit = newest;
 }
@@ -220,7 +225,7 @@ static void on_group(void *ctx, const struct group_view *g) {
         return;
     struct json_writer w = begin(e);
     view_group(g, &w);
-    put(e, "deaths", g->queue, buf_span(&e->text));
+    put(e, "deaths", ACTION_MONITOR, g->queue, buf_span(&e->text));
 }
 
 static void look_at_causes(struct events *e, int64_t now) {
@@ -238,7 +243,7 @@ static void on_breaker(void *ctx, const struct queue_view *q) {
     view_breaker(q, &w);
     view_number(&w, "ready", q->ready);
     json_end(&w, '}');
-    put(e, "breaker", q->name, buf_span(&e->text));
+    put(e, "breaker", ACTION_MONITOR, q->name, buf_span(&e->text));
 }
 
 static void ignore_breaker(void *ctx, const struct queue_view *q) {
@@ -275,7 +280,7 @@ static void look_at_alerts(struct events *e) {
             continue;
         buf_init(&queue, SIZE_MAX);
         if (is_an_alert(m.payload, &queue))
-            put(e, "alert", buf_span(&queue), m.payload);
+            put(e, "alert", ACTION_MONITOR, buf_span(&queue), m.payload);
         buf_release(&queue);
     }
 }
@@ -385,7 +390,7 @@ void handle_events(struct call *c) {
     struct span queue = parameter_text(values[0], "queue", LIMIT_QUEUE_NAME, errors);
     struct span after = c->request->headers[HEADER_LAST_EVENT_ID];
     after = after.n > 0 ? after : values[1];
-    if (!call_is_valid(c))
+    if (!call_is_valid(c) || !call_require_if_named(c, ACTION_MONITOR, queue))
         return;
     if (e->reader_count >= LIMIT_EVENTS_READERS) {
         reply_problem(&c->reply, 503, "too many readers", "%d read the events already",
@@ -397,7 +402,8 @@ void handle_events(struct call *c) {
     struct reader *r = mem_alloc(sizeof *r);
     r->stream = (struct stream){
         .more = on_more, .closed = on_closed, .drain = on_drain, .ends_with_peer = true};
-    r->queue = key_of(queue);
+    keep(&r->queue, queue);
+    r->principal = c->principal;
     r->heard_at = loop_now(c->service->loop);
     uint64_t seen = 0;
     bool is_known = after.n > 0 && read_id(e, after, &seen) && seen + 1 >= e->first;

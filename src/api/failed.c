@@ -15,10 +15,13 @@ static uint8_t add(char *out, size_t n, size_t size, struct span s) {
     return (uint8_t)(n + s.n);
 }
 
-void asked_keep(struct asked *a, const struct api *api, const struct request *r) {
+void asked_keep(struct asked *a, const struct api *api, const struct principal *p,
+                const struct request *r) {
     const struct identities *who = api->service->identities;
     struct span user = r->headers[HEADER_ACTOR];
-    if (user.p == NULL)
+    if (p->kind == PRINCIPAL_NAMED_TOKEN)
+        user = principal_name(api->service, p);
+    else if (user.p == NULL)
         user = span_str(who->token != NULL ? who->token_name : "anonymous");
     a->user_bytes = add(a->user, 0, sizeof a->user, user);
     a->what_bytes = add(a->what, 0, sizeof a->what, span_str(method_name(r->method)));

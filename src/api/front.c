@@ -170,6 +170,11 @@ static void reload(void *self, const void *settings) {
     api->http.limits = limits_of(api->service);
 }
 
+/* Includes the requests of the APIs that share the port. */
+static void reauthorize(void *self) {
+    http_server_reauthorize(&((struct api *)self)->http);
+}
+
 static void drain(void *self) {
     http_server_drain(&((struct api *)self)->http);
 }
@@ -192,6 +197,7 @@ const struct front api_front = {
     .settings_free = settings_free,
     .start = start,
     .reload = reload,
+    .reauthorize = reauthorize,
     .protocol = &http_protocol,
     .drain = drain,
     .inflight = inflight,

@@ -10,6 +10,7 @@
 #include "http/request.h"
 #include "http/server.h"
 #include "service/identity.h"
+#include "service/principal.h"
 
 struct events;
 struct reading;
@@ -61,6 +62,7 @@ struct call {
     struct service *service;
     struct connection *connection;
     const struct request *request;
+    struct principal principal;
     struct reading *reading; /* of its body, when that was large (api/reading.h); else NULL */
     struct span queue;       /* of the path, decoded */
     uint64_t id;             /* of the path: a message's or a job's */
@@ -76,8 +78,8 @@ struct call {
 /* The engine, which is only reached through here. */
 struct engine *call_engine(struct call *c);
 
-/* Who makes the request: the header Nixie-Actor, else the name of the token, else "anonymous";
- * UTF-8, at most LIMIT_ACTOR bytes. False when the reply is set (422): ill-formed or too long. */
+/* The name for the audit log: a named token's, else the header Nixie-Actor, else the principal's.
+ * False when the reply is set (422): the header is ill-formed or longer than LIMIT_ACTOR. */
 bool call_actor(struct call *c, struct span *ret_actor);
 
 /* The request's body as JSON. False when the reply is set: malformed, or missing where it is
@@ -115,14 +117,8 @@ void call_answer(struct connection *k, struct reply *r);
 
 extern const struct http_handler api_handler; /* self: the struct api */
 
-/* True when the request comes from where it may, and carries the token or needs none; else the reply
- * is set (400, 401, 403). */
-bool call_is_allowed(const struct api *api, const struct request *r, struct reply *reply);
-/* The token in the Authorization header; empty if there is none. */
-struct span bearer_token(const struct request *r);
-
-/* True when the request has the cookie of a session, and comes from a page of this server (session.c). */
-bool session_is_allowed(const struct api *api, const struct request *r);
+/* The principal of the session cookie, if the request comes from a page of this server (session.c). */
+struct principal session_principal(const struct api *api, const struct request *r);
 
 /* Imports that are not done are left so. */
 void definitions_release(struct api *api);
@@ -233,6 +229,11 @@ void handle_definitions_post(struct call *c);
 /* session.c */
 void handle_session_begin(struct call *c);
 void handle_session_end(struct call *c);
+
+/* tokens.c */
+void handle_token_create(struct call *c);
+void handle_tokens(struct call *c);
+void handle_token_revoke(struct call *c);
 
 /* info.c */
 void handle_root(struct call *c);

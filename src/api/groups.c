@@ -1,3 +1,4 @@
+#include "api/access.h"
 #include "api/front.h"
 #include "api/parameters.h"
 #include "api/view.h"
@@ -71,7 +72,10 @@ void view_group(const struct group_view *g, struct json_writer *w) {
 
 /* The key of the path; false when the reply is set. */
 static bool read_key(struct call *c, uint64_t *ret_key) {
-    if (group_key_parse(c->key, ret_key))
+    struct group_view g;
+    if (group_key_parse(c->key, ret_key) &&
+        (engine_group(call_engine(c), c->now, *ret_key, &g) != OK ||
+         call_permits(c, ACTION_MONITOR, g.queue)))
         return true;
     reply_error(&c->reply, ERR_NO_GROUP);
     return false;
@@ -192,6 +196,7 @@ void handle_groups(struct call *c) {
     if (values[0].n > 0)
         filter = call_filter(c, values[0], "q", FILTER_GROUPS);
     query.filter = filter;
+    query.permitted = call_queues(c);
     if (call_is_valid(c))
         reply_groups(c, &query);
     filter_free(filter);

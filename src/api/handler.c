@@ -1,4 +1,5 @@
 /* What the HTTP server asks the API (http/server.h). */
+#include "api/access.h"
 #include "api/failed.h"
 #include "api/front.h"
 #include "api/parts.h"
@@ -14,8 +15,9 @@ struct caller {
     struct barrier_waiter commit; /* first. Holds a reply back, or the next request */
     struct api *api;
     struct connection *connection;
-    bool skips_commit;  /* of the current call */
-    struct asked asked; /* what is answered later */
+    struct principal principal; /* of the current call, once it is dispatched */
+    bool skips_commit;          /* of the current call */
+    struct asked asked;         /* what is answered later */
 };
 
 static void on_commit(struct barrier_waiter *w) {
@@ -49,15 +51,26 @@ static bool is_ready(void *user) {
 static void tell_failed(const struct caller *caller, const struct request *r,
                         const struct reply *reply) {
     struct asked asked;
-    asked_keep(&asked, caller->api, r);
+    asked_keep(&asked, caller->api, &caller->principal, r);
     asked_tell_failed(caller->api, caller->connection, &asked, reply);
 }
 
 static bool admits(void *user, const struct request *r, struct reply *reply) {
-    const struct caller *caller = user;
-    if (call_is_allowed(caller->api, r, reply))
+    struct caller *caller = user;
+    caller->principal = (struct principal){0};
+    if (request_authenticate(caller->api, r, reply, &caller->principal))
         return true;
     tell_failed(caller, r, reply);
+    return false;
+}
+
+static bool is_still_authorized(void *user, struct reply *reply) {
+    const struct caller *caller = user;
+    struct service *s = caller->api->service;
+    if (caller->principal.kind == PRINCIPAL_NONE ||
+        principal_is_valid(s, &caller->principal, service_now(s)))
+        return true;
+    reply_invalid_token(reply, caller->principal.kind == PRINCIPAL_NAMED_TOKEN);
     return false;
 }
 
@@ -98,6 +111,7 @@ static enum outcome dispatch(struct caller *caller, struct call *call) {
     call->connection = caller->connection;
     call->now = service_now(api->service);
     call_dispatch(call);
+    caller->principal = call->principal;
     caller->skips_commit = call->skips_commit;
     if (call->comes_again)
         return OUTCOME_AGAIN;
@@ -105,7 +119,7 @@ static enum outcome dispatch(struct caller *caller, struct call *call) {
         tell_failed(caller, call->request, &call->reply);
     if (!call->waits && complete(caller, &call->reply, call->is_stateful))
         return OUTCOME_REPLY;
-    asked_keep(&caller->asked, api, call->request);
+    asked_keep(&caller->asked, api, &caller->principal, call->request);
     return OUTCOME_LATER;
 }
 
@@ -130,6 +144,7 @@ static void on_read(struct reading *r) {
 
 static enum outcome handle(void *user, const struct request *r, struct reply *reply) {
     struct caller *caller = user;
+    caller->principal.kind = PRINCIPAL_NONE;
     if (r->body.n >= LIMIT_BODY_AT_ONCE &&
         reading_begin(caller->api, caller->connection, r, on_read))
         return OUTCOME_LATER;
@@ -162,6 +177,7 @@ const struct http_handler api_handler = {
     .closed = closed,
     .is_ready = is_ready,
     .admits = admits,
+    .is_still_authorized = is_still_authorized,
     .is_from_consumer = route_reports_failures,
     .handle = handle,
     .refuse = refuse,

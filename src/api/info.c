@@ -25,6 +25,7 @@ void handle_root(struct call *c) {
     view_str(&w, "doctor", "/doctor");
     view_str(&w, "cluster", "/cluster");
     view_str(&w, "config", "/config");
+    view_str(&w, "tokens", "/tokens");
     view_str(&w, "backup", "/backup");
     view_str(&w, "openapi", "/openapi.json");
     view_str(&w, "metrics", "/metrics");

@@ -1,4 +1,5 @@
 /* Jobs over many dead letters: redrives, discards and purges. */
+#include "api/access.h"
 #include "api/front.h"
 #include "api/job_plan.h"
 #include "api/job_view.h"
@@ -14,6 +15,16 @@ static bool is_redrive(enum job_kind kind) {
     return kind == JOB_REDRIVE;
 }
 
+/* Filters and patches quote payload values, so they require ACTION_READ. */
+static void put_job(const struct call *c, struct job_view j, enum job_shown shown,
+                    struct json_writer *w) {
+    if (!call_permits(c, ACTION_READ, j.queue))
+        j.filter = j.patch = (struct span){0};
+    json_begin(w, '{');
+    view_job(&j, shown, w);
+    json_end(w, '}');
+}
+
 static void reply_job(struct call *c, uint32_t number) {
     struct job_view j;
     enum err e = engine_job(call_engine(c), c->now, number, &j);
@@ -24,9 +35,7 @@ static void reply_job(struct call *c, uint32_t number) {
     assert(job_counts_hold(&j.counts));
     struct json_writer w;
     json_writer_init(&w, c->reply.body);
-    json_begin(&w, '{');
-    view_job(&j, SHOWN_WHOLE, &w);
-    json_end(&w, '}');
+    put_job(c, j, SHOWN_WHOLE, &w);
 }
 
 /* True when there is a queue of that name, or none is named; false when the reply is set. */
@@ -62,7 +71,11 @@ static bool reply_known(struct call *c, struct job_new *job) {
     job->idempotency_key = key;
     if (engine_job_find(call_engine(c), c->now, job->kind, key, &number) != OK)
         return false;
-    reply_job(c, number);
+    if (call_sees_job(c, number))
+        reply_job(c, number);
+    else
+        reply_problem(&c->reply, 409, "idempotency key in use",
+                      "a job on another queue has this key");
     return true;
 }
 
@@ -77,8 +90,8 @@ static bool has_good_key(struct call *c) {
 
 /* The body was read. A plan goes on with both after the call. */
 static void plan_or_start(struct call *c, struct job_body *b, struct json **json) {
-    if (!has_good_key(c) || !call_actor(c, &b->job.act.actor) || !check_queue(c, b->job.queue) ||
-        !check_queue(c, b->job.to))
+    if (!has_good_key(c) || !call_require_job(c, &b->job) || !call_actor(c, &b->job.act.actor) ||
+        !check_queue(c, b->job.queue) || !check_queue(c, b->job.to))
         return;
     if (b->is_dry_run)
         job_plan_reply(c, b, json);
@@ -130,6 +143,7 @@ void handle_cancels(struct call *c) {
 /* -- reading --------------------------------------------------------------------------------- */
 
 struct job_page {
+    const struct call *call;
     struct json_writer w;
     bool is_redrives; /* else what is no redrive: discards, purges, cancels */
     uint64_t count, limit;
@@ -137,11 +151,10 @@ struct job_page {
 
 static bool put_listed(void *ctx, const struct job_view *j) {
     struct job_page *page = ctx;
-    if (is_redrive(j->kind) != page->is_redrives)
+    if (is_redrive(j->kind) != page->is_redrives ||
+        !call_permits(page->call, ACTION_MONITOR, j->queue))
         return true;
-    json_begin(&page->w, '{');
-    view_job(j, SHOWN_LISTED, &page->w);
-    json_end(&page->w, '}');
+    put_job(page->call, *j, SHOWN_LISTED, &page->w);
     return ++page->count < page->limit && page->w.out->n < LIMIT_REPLY;
 }
 
@@ -150,7 +163,8 @@ static void list(struct call *c, bool is_redrives) {
     struct span values[2];
     struct field_errors *errors = &c->api->errors;
     query_read(c->request->query, names, values, &c->api->scratch, errors);
-    struct job_page page = {.is_redrives = is_redrives,
+    struct job_page page = {.call = c,
+                            .is_redrives = is_redrives,
                             .limit =
                                 parameter_number(values[0], "limit", 1, LIMIT_BATCH, 100, errors)};
     uint32_t before = (uint32_t)parameter_number(values[1], "before", 1, UINT32_MAX, 0, errors);
@@ -194,6 +208,7 @@ static bool find(struct call *c, bool is_redrive_wanted, struct sought *ret) {
     *ret = (struct sought){.number = (uint32_t)c->id, .is_redrive = is_redrive_wanted};
     /* Not engine_job, which would count what is new since. */
     engine_jobs(call_engine(c), c->now, 0, ret->number + 1, is_sought, ret);
+    ret->is_found = ret->is_found && call_sees_job(c, ret->number);
     if (!ret->is_found)
         reply_error(&c->reply, ERR_NO_JOB);
     return ret->is_found;
@@ -217,6 +232,12 @@ void handle_discards_read(struct call *c) {
 
 static void change(struct call *c, const struct sought *s, const struct job_change *change,
                    const struct act *act) {
+    struct job_view j;
+    if (change->has_state && change->state == JOB_RUNNING && call_queues(c).n > 0 &&
+        engine_job(call_engine(c), c->now, s->number, &j) == OK &&
+        !call_require_job(
+            c, &(struct job_new){.kind = j.kind, .queue = j.queue, .to = j.to, .home = j.home}))
+        return;
     enum err e = engine_job_change(call_engine(c), c->now, s->number, change, act);
     if (e == OK)
         reply_job(c, s->number);

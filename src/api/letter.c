@@ -1,4 +1,5 @@
 /* Acting on one dead letter. */
+#include "api/access.h"
 #include "api/front.h"
 #include "api/jobs_body.h"
 #include "api/parameters.h"
@@ -81,7 +82,7 @@ void handle_replay(struct call *c) {
     struct replay_body b;
     struct act act;
     replay_body_read(&b, json, &c->api->errors);
-    if (call_is_valid(c) && call_actor(c, &act.actor)) {
+    if (call_is_valid(c) && call_require_origin(c) && call_actor(c, &act.actor)) {
         act.reason = b.reason;
         enum err e =
             engine_replay(call_engine(c), c->now, c->queue, c->id, b.force, b.clear_deaths, &act);
@@ -152,7 +153,7 @@ static void refuse_copy(struct call *c, const struct edit *edit) {
 
 static void edit(struct call *c, const struct edit_body *b) {
     struct act act = {.reason = b->reason};
-    if (!call_actor(c, &act.actor))
+    if (!call_require_origin(c) || !call_actor(c, &act.actor))
         return;
     uint64_t id;
     enum err e = engine_edit(call_engine(c), c->now, c->queue, c->id, &b->edit, &act, &id);

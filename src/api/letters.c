@@ -1,3 +1,4 @@
+#include "api/access.h"
 #include "api/front.h"
 #include "api/kept.h"
 #include "api/letters_body.h"
@@ -100,7 +101,7 @@ static void put_next(struct page *p) {
     struct api *api = p->work.api;
     struct message_view m;
     enum err e = parts_message(api, (struct span){0}, p->ids[p->at++], p->flags, &m);
-    if (e != OK || !m.is_letter)
+    if (e != OK || !m.is_letter || !queue_patterns_match(work_queues(&p->work), m.queue))
         return;
     const struct letter_place place = {.died_at = m.died_at, .dead_seq = m.dead_seq};
     if (p->with_attempts)
@@ -120,6 +121,7 @@ static bool write_page(struct work *work) {
     struct page *p = (struct page *)work;
     struct json_writer *w = &p->w;
     if (!p->is_found) {
+        p->search.query.permitted = work_queues(work);
         if (!engine_letters_some(work->api->service->engine, &p->search)) {
             work->looked_at = p->search.looked_at;
             work->matched = p->search.total;
@@ -166,7 +168,7 @@ static void page_free(struct work *w) {
 
 void handle_dead(struct call *c) {
     struct search s = read_search(c);
-    if (!call_is_valid(c)) {
+    if (!call_is_valid(c) || !call_require_if_named(c, ACTION_READ, s.query.queue)) {
         filter_free(s.filter);
         return;
     }
@@ -216,8 +218,11 @@ static void reply_taken(struct call *c, const struct letters_body *b) {
 
 static void import(struct call *c, const struct letters_body *b, bool dry_run) {
     struct act act = {.reason = b->reason};
-    if (!call_actor(c, &act.actor))
+    if (!call_require(c, ACTION_OPERATE, b->queue) || !call_actor(c, &act.actor))
         return;
+    for (size_t i = 0; i < b->count; i++) /* a later redrive may send them there */
+        if (!call_require_if_named(c, ACTION_ROUTE_TO, b->items[i].origin))
+            return;
     enum err e = engine_import(call_engine(c), c->now, b->queue, b->items, b->count, dry_run, &act,
                                c->api->imported);
     if (e == OK)

@@ -1,4 +1,5 @@
 core_sources += files(
+  'access.c',
   'audit.c',
   'backup.c',
   'bodies.c',
@@ -48,6 +49,7 @@ core_sources += files(
   'stats.c',
   'status.c',
   'story.c',
+  'tokens.c',
   'topology_body.c',
   'undo.c',
   'vhosts.c',

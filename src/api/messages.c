@@ -1,3 +1,4 @@
+#include "api/access.h"
 #include "api/front.h"
 #include "api/parts.h"
 #include "api/story.h"
@@ -52,6 +53,23 @@ void call_refuse_verb(struct call *c, enum err e) {
 
 /* -- enqueue --------------------------------------------------------------------------------- */
 
+/* The earlier message may be another producer's, so its content requires ACTION_READ. */
+static void reply_duplicate(struct call *c, uint64_t id) {
+    struct message_view m;
+    if (engine_message_in_parts(call_engine(c), (struct span){0}, id, &m, NULL) != OK ||
+        call_permits(c, ACTION_READ, m.queue)) {
+        call_show(c, id);
+        return;
+    }
+    struct json_writer w;
+    json_writer_init(&w, c->reply.body);
+    json_begin(&w, '{');
+    view_number(&w, "id", id);
+    view_text(&w, "queue", c->queue);
+    view_str(&w, "status", state_name(m.state));
+    json_end(&w, '}');
+}
+
 static void reply_batch(struct call *c, const struct enqueued *enqueued, size_t count) {
     struct json_writer w;
     json_writer_init(&w, c->reply.body);
@@ -99,8 +117,10 @@ static void enqueue(struct call *c, const struct enqueue_body *body) {
         reply_error(&c->reply, e);
     } else if (body->is_batch) {
         reply_batch(c, api->enqueued, body->count);
+    } else if (api->enqueued[0].duplicate) {
+        reply_duplicate(c, api->enqueued[0].id);
     } else {
-        c->reply.status = api->enqueued[0].duplicate ? 200 : 201;
+        c->reply.status = 201;
         call_show(c, api->enqueued[0].id);
     }
 }
@@ -114,7 +134,7 @@ static void forgive_repeated(struct call *c) {
     if (engine_key_find(call_engine(c), c->now, c->queue, key, &id) != OK)
         return;
     reply_init(&c->reply, c->reply.body);
-    call_show(c, id);
+    reply_duplicate(c, id);
 }
 
 void handle_enqueue(struct call *c) {
@@ -140,7 +160,7 @@ void handle_message(struct call *c) {
 
 void handle_any_message(struct call *c) {
     struct message_view m;
-    if (message_of(c, (struct span){0}, c->id, &m) == OK)
+    if (message_of(c, (struct span){0}, c->id, &m) == OK && call_permits(c, ACTION_READ, m.queue))
         reply_view(c, &m, VIEW_DETAIL);
     else
         reply_problem(&c->reply, 404, problem_of(ERR_NO_MESSAGE).title,

@@ -3,6 +3,7 @@
  * moment. The text of thousands of queues is long: another thread makes it of that copy. */
 #include "api/metrics.h"
 
+#include "api/access.h"
 #include "api/front.h"
 #include "engine/queues.h"
 #include "engine/topology.h"
@@ -34,6 +35,7 @@ struct metrics {
     struct connection *connection; /* NULL when it is gone */
     struct buf text, *out;
     const struct engine *engine; /* loop thread only */
+    struct span permitted;       /* the caller's queue patterns; loop thread only */
     int64_t now;
     struct buf names;
     struct numbers *queues;
@@ -44,6 +46,8 @@ struct metrics {
 
 static bool copy_queue(void *ctx, const struct queue_view *q) {
     struct metrics *m = ctx;
+    if (!queue_patterns_match(m->permitted, q->name))
+        return true;
     if (m->count == QUEUES_SHOWN_MAX || m->names.n + 2 * LIMIT_QUEUE_NAME > NAMES_BYTES_MAX)
         return false;
     if (m->count == m->cap) {
@@ -410,7 +414,8 @@ static void put_queues(const struct metrics *m) {
 
 static void write_aside(struct loop_aside *a) {
     struct metrics *m = (struct metrics *)a;
-    metrics_put_descriptors(m->out);
+    if (m->permitted.n == 0)
+        metrics_put_descriptors(m->out);
     put_queues(m);
 }
 
@@ -442,7 +447,8 @@ void handle_metrics(struct call *c) {
         /* What it counts may come to nothing, and a counter that goes back looks like a jump: nothing is
          * told but that. */
         c->reply.content_type = METRICS_TYPE;
-        metrics_put_cluster(c->reply.body, c->service);
+        if (call_permits(c, ACTION_MONITOR, WHOLE_SERVER))
+            metrics_put_cluster(c->reply.body, c->service);
         return;
     }
     struct metrics *m = mem_alloc(sizeof *m);
@@ -455,13 +461,17 @@ void handle_metrics(struct call *c) {
     buf_init(&m->names, NAMES_BYTES_MAX + 2 * LIMIT_QUEUE_NAME);
     struct engine *engine = call_engine(c);
     m->engine = engine;
+    m->permitted = call_queues(c);
     enum err e = engine_queues(engine, span_of(NULL, 0), copy_queue, m);
     assert(e == OK);
 
-    const struct engine_stats stats = engine_stats(engine);
-    metrics_put_server(c, &stats, m->out);
-    put_one(m->out, "nixie_queues_not_shown", "gauge", "Queues without series of their own here.",
-            stats.queues > m->count ? stats.queues - m->count : 0);
+    if (m->permitted.n == 0) {
+        const struct engine_stats stats = engine_stats(engine);
+        metrics_put_server(c, &stats, m->out);
+        put_one(m->out, "nixie_queues_not_shown", "gauge",
+                "Queues without series of their own here.",
+                stats.queues > m->count ? stats.queues - m->count : 0);
+    }
     connection_set_later(c->connection, &m->later);
     c->waits = true;
     loop_aside(c->service->loop, &m->aside);

@@ -1,3 +1,4 @@
+#include "api/access.h"
 #include "api/front.h"
 #include "api/parameters.h"
 #include "api/ranking.h"
@@ -64,6 +65,8 @@ static void unmask(struct call *c, struct policy_texts *texts, struct buf *alert
 
 static void put_queue(struct call *c, const struct policy *policy, const struct policy_texts *texts,
                       const struct act *act) {
+    if (!call_require_if_named(c, ACTION_ROUTE_TO, texts->target))
+        return;
     bool is_created = false;
     enum err e =
         engine_queue_put(call_engine(c), c->now, c->queue, policy, texts, act, &is_created);
@@ -230,6 +233,8 @@ struct queue_page {
 
 static bool add_queue(void *ctx, const struct queue_view *q) {
     struct queue_page *page = ctx;
+    if (!call_permits(page->call, ACTION_INSPECT, q->name))
+        return true;
     view_whole_queue(page->call->service, page->call->now, q, page->has_no_policy, &page->w);
     return ++page->count < page->limit;
 }
@@ -270,6 +275,8 @@ void handle_queues(struct call *c) {
         return;
     }
 
+    if (!call_require_if_named(c, ACTION_INSPECT, values[4]))
+        return;
     struct json_writer *w = &page.w;
     json_writer_init(w, c->reply.body);
     json_begin(w, '{');

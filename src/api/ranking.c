@@ -61,7 +61,7 @@ static void rank(struct ranking *r, struct span name, uint64_t value) {
 static bool see(void *ctx, const struct queue_view *q) {
     struct ranking *r = ctx;
     keep(&r->at, q->name);
-    if (!has_part(q->name, kept(&r->part)))
+    if (!has_part(q->name, kept(&r->part)) || !queue_patterns_match(work_queues(&r->work), q->name))
         return ++r->looks < LOOKS;
     r->queues++;
     bool is_idle = q->ready > 0 && q->waiting == 0 && q->count[STATE_PROCESSING] == 0;

@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "http/request.h"
+#include "model/access.h"
 
 struct call;
 
@@ -13,12 +14,21 @@ enum access {
     ACCESS_WORK,  /* likewise, and is refused while draining or overloaded */
 };
 
+/* The resource on which a route's action is authorized. */
+enum route_resource {
+    ON_SERVER,   /* all queues: refused for a token with queue patterns */
+    ON_QUEUE,    /* the queue of the path */
+    ON_RESOLVED, /* the handler authorizes each queue that it resolves or lists (api/access.h) */
+};
+
 struct route {
     enum method method;
     const char
         *path; /* segments; {queue}, {id}, {job} and {key} stand for any one that is not empty */
     void (*handle)(struct call *c);
     enum access access;
+    enum action action;
+    enum route_resource resource;
 };
 
 struct match {

@@ -19,13 +19,14 @@ static void set_cookie(struct call *c, const char *name, const char *value, int 
                  value, seconds, is_secure(c) ? "; Secure" : "");
 }
 
-bool session_is_allowed(const struct api *api, const struct request *r) {
+struct principal session_principal(const struct api *api, const struct request *r) {
     /* Pages on other ports of a machine are "same site": their requests have the cookie, too. */
     const struct origin_rules rules = {.names = api->service->names};
     struct request_failure failure;
     struct span cookies = request_header(r, "Cookie");
-    return cookies.n > 0 && origin_is_good(&rules, r, &failure) &&
-           session_is_good(api->service->identities, cookies, service_now(api->service));
+    if (cookies.n == 0 || !origin_is_good(&rules, r, &failure))
+        return (struct principal){0};
+    return session_authenticate(api->service, cookies, service_now(api->service));
 }
 
 void handle_session_begin(struct call *c) {
@@ -37,18 +38,18 @@ void handle_session_begin(struct call *c) {
     const struct fields f = {.object = json, .prefix = "", .errors = &c->api->errors};
     struct span token = field_string(&f, "token", SIZE_MAX);
     fields_known(&f, names);
-    bool is_known = identity_has_token(who, token);
+    const struct principal p = authenticate_token(c->service, token, c->now);
     json_free(json);
     if (!call_is_valid(c))
         return;
-    if (!is_known) {
+    if (p.kind == PRINCIPAL_NONE) {
         reply_problem(&c->reply, 401, "unauthorized", "the token is not this server's");
         return;
     }
     c->reply.status = 204;
     if (who->token == NULL)
         return;
-    const struct session_cookie cookie = session_begin(who, c->now);
+    const struct session_cookie cookie = session_begin(c->service, &p, c->now);
     set_cookie(c, cookie.name, cookie.value, SESSION_SECONDS);
 }
 
@@ -56,6 +57,6 @@ void handle_session_end(struct call *c) {
     c->reply.status = 204;
     if (c->service->identities->token == NULL)
         return;
-    const struct session_cookie cookie = session_begin(c->service->identities, c->now);
+    const struct session_cookie cookie = session_begin(c->service, &c->principal, c->now);
     set_cookie(c, cookie.name, "over", 0);
 }

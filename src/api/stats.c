@@ -1,4 +1,5 @@
 /* GET /stats: what happened in a queue, or in all, as columns of numbers for charts. */
+#include "api/access.h"
 #include "api/front.h"
 #include "api/parameters.h"
 #include "api/view.h"
@@ -144,7 +145,7 @@ void handle_stats(struct call *c) {
     query_read(c->request->query, names, values, &c->api->scratch, errors);
     struct span queue = parameter_text(values[0], "queue", LIMIT_QUEUE_NAME, errors);
     const struct span_of_time t = read_span(c, values, errors);
-    if (!call_is_valid(c))
+    if (!call_is_valid(c) || !call_require(c, ACTION_MONITOR, queue))
         return;
     assert(t.step > 0);
     const struct history_query q = {

@@ -1,5 +1,6 @@
 #include "api/status.h"
 
+#include "api/access.h"
 #include "api/cluster_findings.h"
 #include "api/cluster_metrics.h"
 #include "api/front.h"
@@ -78,6 +79,7 @@ static enum outcome handle(void *user, const struct request *r, struct reply *re
     const struct origin_rules rules = {.asks_for_token = identities->token != NULL,
                                        .names = s->names};
     const struct endpoint *e = find_endpoint(r->path);
+    const struct principal p = authenticate_token(s->service, bearer_token(r), clock_now_ms());
     struct request_failure failure;
     if (!origin_is_good(&rules, r, &failure)) {
         reply_problem(reply, failure.status,
@@ -89,9 +91,12 @@ static enum outcome handle(void *user, const struct request *r, struct reply *re
     } else if (r->method != METHOD_GET && r->method != METHOD_HEAD) {
         reply_problem(reply, 405, "method not allowed", "this route is read-only");
         reply->allowed = 1U << METHOD_GET | 1U << METHOD_HEAD;
-    } else if (e->needs_token && !identity_has_token(identities, bearer_token(r))) {
+    } else if (e->needs_token && p.kind == PRINCIPAL_NONE) {
         reply_problem(reply, 401, "unauthorized", "this route requires the node's token");
         reply->is_challenge = true;
+    } else if (e->needs_token && !authorize(s->service, &p, ACTION_MONITOR, WHOLE_SERVER)) {
+        reply_problem(reply, 403, "forbidden",
+                      "this route requires the role monitor on all queues");
     } else {
         struct cluster_view view;
         s->service->cluster->look(s->service, &view);

@@ -1,4 +1,5 @@
 /* POST /discards/{id}/undo: its letters are dead again, some of them in each turn. */
+#include "api/access.h"
 #include "api/view.h"
 #include "api/work.h"
 
@@ -43,6 +44,10 @@ void handle_discards_undo(struct call *c) {
     static const char *const names[] = {"reason", "dry_run", NULL};
     struct json *json;
     struct span actor;
+    if (!call_sees_job(c, (uint32_t)c->id)) {
+        reply_error(&c->reply, ERR_NO_JOB);
+        return;
+    }
     if (!call_body(c, false, &json))
         return;
     const struct fields f = {.object = json, .prefix = "", .errors = &c->api->errors};

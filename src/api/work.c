@@ -112,6 +112,7 @@ static void attach(struct call *c, struct work *w) {
 
 void work_begin(struct call *c, struct work *w) {
     w->api = c->api;
+    w->principal = c->principal;
     w->now = c->now;
     buf_init(&w->body, c->reply.body->max);
     reply_init(&w->reply, &w->body);
@@ -133,9 +134,13 @@ void work_begin(struct call *c, struct work *w) {
     attach(c, w);
 }
 
+struct span work_queues(const struct work *w) {
+    return principal_queues(w->api->service, &w->principal);
+}
+
 void handle_scan(struct call *c) {
     struct work **entry = c->id ? scan_entry(c->api, c->id) : NULL;
-    if (entry == NULL) {
+    if (entry == NULL || !principal_equal(&(*entry)->principal, &c->principal)) {
         reply_problem(&c->reply, 404, "no such scan",
                       "the scan has ended or expired; repeat the original request");
         return;

@@ -16,6 +16,7 @@ struct work {
     void (*release)(
         struct work *w); /* what it holds, and itself; also when nobody waits any more */
     struct reply reply;
+    struct principal principal;
     int64_t now;  /* of the request */
     bool is_scan; /* cleared by the owner before it writes its reply over several steps */
     uint64_t looked_at, matched; /* a scan's progress, updated by `step` */
@@ -33,5 +34,7 @@ struct work {
 
 /* Answers the call by it. `release` is called at its end. */
 void work_begin(struct call *c, struct work *w);
+/* The caller's queue patterns, valid for one step. */
+struct span work_queues(const struct work *w);
 /* Frees all suspended scans. */
 void work_release_scans(struct api *api);

@@ -1,4 +1,5 @@
 /* GET /workers: who claims from what (service/workers.h). */
+#include "api/access.h"
 #include "api/front.h"
 #include "api/parameters.h"
 #include "api/view.h"
@@ -6,6 +7,7 @@
 struct page {
     struct json_writer w;
     struct span queue; /* empty: all */
+    struct span permitted;
     bool without_silent;
     int64_t now;
     uint64_t count, limit;
@@ -46,6 +48,7 @@ static void put_worker(struct json_writer *w, const struct worker *worker, int64
 static bool add_worker(void *ctx, const struct worker *worker) {
     struct page *page = ctx;
     if ((page->queue.n > 0 && !span_equal(page->queue, worker->who.queue)) ||
+        !queue_patterns_match(page->permitted, worker->who.queue) ||
         (page->without_silent && worker_state(worker, page->now) == WORKER_SILENT))
         return true;
     put_worker(&page->w, worker, page->now);
@@ -61,10 +64,11 @@ void handle_workers(struct call *c) {
         .queue = parameter_text(values[0], "queue", LIMIT_QUEUE_NAME, errors),
         .limit = parameter_number(values[1], "limit", 1, LIMIT_BATCH, 100, errors),
         .without_silent = values[3].p != NULL && !parameter_flag(values[3], "silent", errors),
+        .permitted = call_queues(c),
         .now = c->now,
     };
     uint64_t after = parameter_number(values[2], "after", 0, UINT32_MAX, 0, errors);
-    if (!call_is_valid(c))
+    if (!call_is_valid(c) || !call_require_if_named(c, ACTION_MONITOR, page.queue))
         return;
     struct workers *all = &c->service->workers;
     workers_forget(all, c->now);

@@ -289,6 +289,13 @@ void fronts_say_where(const struct fronts *f) {
 
 /* -- each turn ------------------------------------------------------------------------------- */
 
+void fronts_reauthorize(struct fronts *f) {
+    for (unsigned i = 0; i < f->count; i++) {
+        if (f->all[i].front->reauthorize != NULL)
+            f->all[i].front->reauthorize(f->all[i].self);
+    }
+}
+
 void fronts_work(struct fronts *f) {
     for (unsigned i = 0; i < f->count; i++) {
         if (f->all[i].front->work != NULL)

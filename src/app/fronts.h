@@ -61,6 +61,7 @@ void fronts_reload(struct fronts *f, struct fronts *next, struct tls_context *tl
 /* "listening ..." on standard output; and to systemd, that the server is ready. */
 void fronts_say_where(const struct fronts *f);
 
+void fronts_reauthorize(struct fronts *f);
 void fronts_work(struct fronts *f);
 void fronts_serve(struct fronts *f);
 int64_t fronts_turn(struct fronts *f, int64_t now);

@@ -130,6 +130,10 @@ static void look_for_absence(struct serve *v, int64_t now) {
 static void on_serving_turn(struct serve *v) {
     int64_t now = service_now(&v->service);
     look_for_absence(v, now);
+    if (now >= v->service.reauthorize_at) {
+        v->service.reauthorize_at = TIME_NEVER;
+        fronts_reauthorize(&v->fronts);
+    }
     int64_t due = TIME_NEVER;
     begin_engine(v, now);
     subscribers_wake(&v->service.subscribers);
@@ -297,6 +301,7 @@ static void take_over(struct serve *v) {
     v->service.data = c->data;
     v->service.data_bytes_max = c->data_bytes_max;
     v->service.identities = &v->config->identities;
+    v->service.reauthorize_at = 0;
     v->service.settings = c->settings;
     l->connections_max = c->limits.connections_max;
     l->inflight_max = c->limits.inflight_max;

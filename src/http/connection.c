@@ -627,3 +627,23 @@ void http_server_drain(struct http_server *h) {
             conn_close(k->conn, CLOSE_SHUTDOWN);
     }
 }
+
+void http_server_reauthorize(struct http_server *h) {
+    for (struct connection *k = h->connections, *following; k != NULL; k = following) {
+        following = k->next;
+        if (k->later == NULL && k->stream == NULL)
+            continue;
+        struct reply r;
+        reply_init(&r, &h->body);
+        if (handler_of(k)->is_still_authorized(connection_user(k), &r))
+            continue;
+        if (k->later == NULL) {
+            conn_close(k->conn, CLOSE_DONE);
+            continue;
+        }
+        k->later->closed(k->later);
+        k->later = NULL;
+        r.closes = true;
+        connection_answer(k, &r);
+    }
+}

@@ -28,6 +28,9 @@ struct http_handler {
     /* Of a request only the head is here: is its body to come? False when the reply is set, which is the
      * connection's last. */
     bool (*admits)(void *user, const struct request *r, struct reply *reply);
+    /* For http_server_reauthorize: may the waiting or streaming request continue? False when the
+ * reply is set. */
+    bool (*is_still_authorized)(void *user, struct reply *reply);
     /* True for the head of a request that settles messages: its body never waits behind uploads. May be NULL. */
     bool (*is_from_consumer)(const struct request *r);
     /* The reply is an empty 200 at first. The request ends with the call (but connection_keep). */
@@ -84,6 +87,8 @@ void http_server_share(struct http_server *h, const struct http_guest *guest);
 void http_server_release(struct http_server *h);
 /* Whoever waits is told so (struct later), idle connections are closed, busy ones after their reply. */
 void http_server_drain(struct http_server *h);
+/* Refuses the waiting requests and breaks the streams that are no longer authorized. */
+void http_server_reauthorize(struct http_server *h);
 
 /* -- a connection, for its handler ----------------------------------------------------------- */
 

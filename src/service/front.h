@@ -51,6 +51,9 @@ struct front {
     /* They were read again: what may change while it runs does, and nobody is disconnected for it. What
      * the service says has changed already. The old settings go, with their texts and identities. May be NULL. */
     void (*reload)(void *self, const void *settings);
+    /* A credential was revoked, expired or reloaded: ends the streams, polls and connections that are
+ * no longer authorized. May be NULL. */
+    void (*reauthorize)(void *self);
     const struct protocol *protocol; /* of its connections; the listeners' ctx is self */
     /* First in a turn: does what the input amounts to, and goes on with what was begun. May be NULL. */
     void (*work)(void *self);

@@ -63,7 +63,7 @@ void identities_sort(struct identities *i) {
 /* -- who is it? ------------------------------------------------------------------------------ */
 
 bool identity_has_token(const struct identities *i, struct span given) {
-    return i->token == NULL || is_same(given, span_str(i->token));
+    return i->token != NULL && is_same(given, span_str(i->token));
 }
 
 /* Which digest it is, its length says. */
@@ -132,6 +132,17 @@ bool identity_exists(const struct identities *i, struct span name) {
 }
 
 /* -- what may they do? ----------------------------------------------------------------------- */
+
+enum right right_for(enum action action) {
+    static const enum right rights[] = {
+        [ACTION_INSPECT] = RIGHT_ANY,         [ACTION_MONITOR] = RIGHT_ANY,
+        [ACTION_READ] = RIGHT_READ,           [ACTION_PRODUCE] = RIGHT_WRITE,
+        [ACTION_CONSUME] = RIGHT_READ,        [ACTION_DECLARE] = RIGHT_CONFIGURE,
+        [ACTION_ROUTE_TO] = RIGHT_WRITE,      [ACTION_OPERATE] = RIGHT_READ,
+        [ACTION_CONFIGURE] = RIGHT_CONFIGURE, [ACTION_ADMINISTER] = RIGHT_NONE,
+    };
+    return rights[action];
+}
 
 enum { RIGHTS = 3 }; /* bits of enum right, in their order */
 

@@ -1,12 +1,10 @@
-/* Who somebody is, and what they may do, whatever protocol they speak. Who may come is gathered at the
- * start, sorted once, then only looked up. Names, passwords and expressions are the caller's, and outlive
- * this. Loop thread.
- *
- * There are two ways to be known: the server's token, whose holders may do everything, and a user's name
- * and password, with rights for each vhost. */
+/* The credentials in the settings: the server token, and users with permissions for each vhost. They
+ * are collected, sorted once, and then only read. Names, passwords and expressions are borrowed. Front
+ * ends check access through service/principal.h. Loop thread. */
 #pragma once
 
 #include "base/err.h"
+#include "model/access.h"
 #include "model/expression.h"
 
 #include <stdbool.h>
@@ -51,7 +49,7 @@ void identities_release(struct identities *i);
 
 /* -- who is it? ------------------------------------------------------------------------------ */
 
-/* True when that is the token, or none is asked for. */
+/* True when that is the server token. */
 bool identity_has_token(const struct identities *i, struct span given);
 /* True when there is such a user with that password. is_near: the user is on this machine. */
 bool identity_is_user(const struct identities *i, struct span name, struct span password,
@@ -61,7 +59,10 @@ bool identity_exists(const struct identities *i, struct span name);
 
 /* -- what may they do? ----------------------------------------------------------------------- */
 
-enum right { RIGHT_CONFIGURE = 1, RIGHT_WRITE = 2, RIGHT_READ = 4, RIGHT_ANY = 7 };
+enum right { RIGHT_NONE = 0, RIGHT_CONFIGURE = 1, RIGHT_WRITE = 2, RIGHT_READ = 4, RIGHT_ANY = 7 };
+
+/* The right that lets a user perform the action. */
+enum right right_for(enum action action);
 
 /* Sets *ret_rights to what the user may do in the vhost (NULL: everything); false: not go there. */
 bool identity_rights(struct identities *i, struct span user, struct span vhost,

@@ -4,6 +4,7 @@ core_sources += files(
   'courier.c',
   'failures.c',
   'identity.c',
+  'principal.c',
   'receipt.c',
   'service.c',
   'session.c',

@@ -65,6 +65,7 @@ struct service {
     const char *data;               /* its directory */
     int64_t data_bytes_max;         /* 0: the disk decides */
     struct identities *identities;
+    int64_t reauthorize_at;          /* when the `reauthorize` hooks are due (service/front.h) */
     const struct settings *settings; /* what the server was told */
     bool is_open;                    /* no token, and other machines can reach it */
     const char *names; /* besides loopback's, that it may be asked by; NULL: any (http/origin.h) */

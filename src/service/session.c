@@ -1,6 +1,9 @@
 #include "service/session.h"
 
 #include "base/number.h"
+#include "engine/tokens.h"
+#include "service/identity.h"
+#include "service/service.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -22,20 +25,24 @@ static void sign(const struct identities *i, const char *text, unsigned bytes, c
     ret_hex[(size_t)2 * bytes] = '\0';
 }
 
-/* The cookie of a session that ends then, in seconds since the epoch. */
-static struct session_cookie make(const struct identities *i, uint64_t end) {
+/* "END.SIGNATURE", or "END.ID.SIGNATURE" for a named token. `end` is in seconds since the epoch. */
+static struct session_cookie make(const struct identities *i, uint64_t end,
+                                  const struct principal *p) {
     struct session_cookie c = {0};
-    char text[40], name[2 * NAME_BYTES + 1], hex[2 * SIGNATURE_BYTES + 1];
+    char id[24] = "", text[56], name[2 * NAME_BYTES + 1], hex[2 * SIGNATURE_BYTES + 1];
     sign(i, "name", NAME_BYTES, name);
     snprintf(c.name, sizeof c.name, "nixie-%s", name);
-    snprintf(text, sizeof text, "session %" PRIu64, end);
+    if (p->kind == PRINCIPAL_NAMED_TOKEN)
+        snprintf(id, sizeof id, ".%" PRIu64, p->credential);
+    snprintf(text, sizeof text, "session %" PRIu64 "%s", end, id);
     sign(i, text, SIGNATURE_BYTES, hex);
-    snprintf(c.value, sizeof c.value, "%" PRIu64 ".%s", end, hex);
+    snprintf(c.value, sizeof c.value, "%" PRIu64 "%s.%s", end, id, hex);
     return c;
 }
 
-struct session_cookie session_begin(const struct identities *i, int64_t now) {
-    return make(i, (uint64_t)(now / 1000) + SESSION_SECONDS);
+struct session_cookie session_begin(const struct service *s, const struct principal *p,
+                                    int64_t now) {
+    return make(s->identities, (uint64_t)(now / 1000) + SESSION_SECONDS, p);
 }
 
 /* The next "name=value" of the header. */
@@ -54,25 +61,44 @@ static bool next_cookie(struct span *rest, struct span *ret_name, struct span *r
     return true;
 }
 
-static bool is_good(const struct identities *i, struct span value, int64_t now) {
-    const uint8_t *point = value.n > 0 ? memchr(value.p, '.', value.n) : NULL;
-    uint64_t end;
-    if (point == NULL ||
-        !number_parse(span_of(value.p, (size_t)(point - value.p)), INT64_MAX, &end) ||
-        end <= (uint64_t)(now / 1000))
+/* Removes a number and the period after it. */
+static bool next_number(struct span *rest, uint64_t max, uint64_t *ret) {
+    const uint8_t *period = rest->n > 0 ? memchr(rest->p, '.', rest->n) : NULL;
+    if (period == NULL)
         return false;
-    const struct session_cookie c = make(i, end);
-    return value.n == strlen(c.value) && CRYPTO_memcmp(value.p, c.value, value.n) == 0;
+    struct span digits = span_of(rest->p, (size_t)(period - rest->p));
+    *rest = span_of(period + 1, rest->n - digits.n - 1);
+    return number_parse(digits, max, ret);
 }
 
-bool session_is_good(const struct identities *i, struct span cookies, int64_t now) {
-    if (i->token == NULL)
-        return true;
-    struct span name, value;
-    const struct session_cookie own = make(i, 0);
-    while (next_cookie(&cookies, &name, &value)) {
-        if (span_equal_str(name, own.name) && is_good(i, value, now))
-            return true;
+static struct principal verify(struct service *s, struct span value, int64_t now) {
+    const struct principal none = {0};
+    struct span rest = value;
+    uint64_t end, id;
+    if (!next_number(&rest, INT64_MAX / 1000, &end) || end <= (uint64_t)(now / 1000))
+        return none;
+    struct principal p = authenticate_token(s, span_str(s->identities->token), now);
+    if (next_number(&rest, UINT64_MAX, &id)) {
+        const struct token *t = engine_token(s->engine, id);
+        if (t == NULL)
+            return none;
+        p = (struct principal){
+            .kind = PRINCIPAL_NAMED_TOKEN, .credential = id, .expires_at = t->expires_at};
     }
-    return false;
+    if (p.expires_at == 0 || p.expires_at > (int64_t)end * 1000)
+        p.expires_at = (int64_t)end * 1000;
+    const struct session_cookie c = make(s->identities, end, &p);
+    bool is_signed = value.n == strlen(c.value) && CRYPTO_memcmp(value.p, c.value, value.n) == 0;
+    return is_signed && principal_is_valid(s, &p, now) ? p : none;
+}
+
+struct principal session_authenticate(struct service *s, struct span cookies, int64_t now) {
+    struct principal p = {0};
+    struct span name, value;
+    const struct session_cookie own = make(s->identities, 0, &p);
+    while (p.kind == PRINCIPAL_NONE && next_cookie(&cookies, &name, &value)) {
+        if (span_equal_str(name, own.name))
+            p = verify(s, value, now);
+    }
+    return p;
 }

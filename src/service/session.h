@@ -1,19 +1,17 @@
-/* What a browser has in place of the server's token, so that no page can read that: a cookie with the time at which it
- * ends, signed with the token. Nothing is kept of it; a new token ends all sessions. Loop thread. */
+/* Web console sessions. A cookie holds its expiry and the id of a named token, if any, and is signed
+ * with the server token. The server stores nothing: revoking a named token ends its sessions, and
+ * replacing the server token ends all of them. Requires a server token. Loop thread. */
 #pragma once
 
-#include "service/identity.h"
-
-#include <stdint.h>
+#include "service/principal.h"
 
 struct session_cookie {
-    char name
-        [24]; /* of this token, as servers on other ports of a machine get each other's cookies */
-    char value[56];
+    char name[24]; /* differs by server token, because browsers share cookies between ports */
+    char value[80];
 };
 #define SESSION_SECONDS (12 * 3600)
 
-/* There is a token. */
-struct session_cookie session_begin(const struct identities *i, int64_t now);
-/* True when the header Cookie has one that is good, or no token is asked for. */
-bool session_is_good(const struct identities *i, struct span cookies, int64_t now);
+struct session_cookie session_begin(const struct service *s, const struct principal *p,
+                                    int64_t now);
+/* `cookies` is the Cookie header. Returns PRINCIPAL_NONE if it has no valid session. */
+struct principal session_authenticate(struct service *s, struct span cookies, int64_t now);

@@ -1,7 +1,6 @@
 #include "sqs/access.h"
 
 #include "base/clock.h"
-#include "model/scope.h"
 #include "sqs/operations.h"
 #include "sqs/settings.h"
 #include "sqs/signature.h"
@@ -78,7 +77,7 @@ static bool check(struct call *c, const char *wrong, const struct signature *s) 
     if (!is_in_time(c, s) || (!is_head && !is_right(c, s, key)))
         return false;
     c->key = key;
-    c->user = key->user;
+    c->principal = (struct principal){.kind = PRINCIPAL_USER, .user = key->user};
     return true;
 }
 
@@ -94,23 +93,12 @@ bool access_is_signed(struct call *c) {
 
 /* -- what may they do? --------------------------------------------------------------------------- */
 
-bool access_allows(const struct call *c, enum right right, struct span queue) {
-    struct identities *who = c->service->identities;
-    uint8_t text[SCOPE_VHOST_BYTES];
-    struct span vhost, name;
-    const struct rights *rights;
-    if (c->user.p == NULL)
-        return true;
-    scope_split(queue, &vhost, &name);
-    return identity_rights(who, c->user, scope_vhost_plain(vhost, text), &rights) &&
-           rights_allow(who, rights, right, name);
+bool access_allows(const struct call *c, enum action action, struct span queue) {
+    return authorize(c->service, &c->principal, action, queue);
 }
 
 bool access_is_restricted(const struct call *c) {
-    const struct rights *rights;
-    return c->user.p != NULL &&
-           (!identity_rights(c->service->identities, c->user, span_str("/"), &rights) ||
-            rights != NULL);
+    return !access_allows(c, ACTION_ROUTE_TO, WHOLE_SERVER);
 }
 
 static bool is_exclusive(const struct call *c, struct span queue) {
@@ -118,13 +106,13 @@ static bool is_exclusive(const struct call *c, struct span queue) {
     return engine_queue_amqp(c->service->engine, queue, &view) == OK && view.exclusive;
 }
 
-bool access_require(struct call *c, enum right right, struct span queue) {
-    if (!access_allows(c, right, queue))
+bool access_require(struct call *c, enum action action, struct span queue) {
+    if (!access_allows(c, action, queue))
         return call_fail(c, FAULT_ACCESS_DENIED,
                          "User: %.*s is not authorized to perform: sqs:%s on resource: %.*s",
-                         SPAN_ARGS(c->user), c->operation->name, SPAN_ARGS(queue));
+                         SPAN_ARGS(call_user(c)), c->operation->name, SPAN_ARGS(queue));
     /* Any client may send to an exclusive queue: that is how replies reach its owner. */
-    if (!(right & RIGHT_WRITE) && is_exclusive(c, queue))
+    if (!(right_for(action) & RIGHT_WRITE) && is_exclusive(c, queue))
         return call_fail(c, FAULT_ACCESS_DENIED,
                          "The queue %.*s is exclusive to an AMQP connection.", SPAN_ARGS(queue));
     return true;
@@ -132,13 +120,10 @@ bool access_require(struct call *c, enum right right, struct span queue) {
 
 /* -- long polls ---------------------------------------------------------------------------------- */
 
-static struct span secret_of(const struct call *c) {
-    return c->key != NULL ? c->key->secret : span_str(c->service->identities->token);
-}
-
 void access_save(const struct call *c, struct credential *ret) {
-    *ret = (struct credential){.secret_hash = hash64(secret_of(c), 0)};
+    *ret = (struct credential){.principal = c->principal};
     if (c->key != NULL) {
+        ret->secret_hash = hash64(c->key->secret, 0);
         memcpy(ret->key_id, c->key->id.p, c->key->id.n);
         ret->key_id_bytes = c->key->id.n;
     }
@@ -146,10 +131,13 @@ void access_save(const struct call *c, struct credential *ret) {
 
 bool access_recheck(struct call *c, const struct credential *saved) {
     c->key = sqs_settings_key(c->sqs->settings, span_of(saved->key_id, saved->key_id_bytes));
-    c->user = c->key != NULL ? c->key->user : span_of(NULL, 0);
-    struct span secret = secret_of(c);
-    if ((access_has_keys(c->sqs) && c->key == NULL) ||
-        (secret.n > 0 && hash64(secret, 0) != saved->secret_hash))
+    c->principal = saved->principal;
+    if (c->principal.kind == PRINCIPAL_USER)
+        c->principal.user = c->key != NULL ? c->key->user : span_of(NULL, 0);
+    if (c->key != NULL
+            ? hash64(c->key->secret, 0) != saved->secret_hash
+            : !principal_is_valid(c->service, &c->principal, c->now) ||
+                  (access_has_keys(c->sqs) && c->principal.kind != PRINCIPAL_NAMED_TOKEN))
         return call_fail(c, FAULT_INVALID_TOKEN, NULL);
-    return access_require(c, c->operation->right, c->queue_name);
+    return access_require(c, c->operation->action, c->queue_name);
 }

@@ -1,5 +1,4 @@
-/* Who sent a request, and what they may do: the users of service/identity.h, known by their access keys. Without any
- * keys, everybody who gets here may do everything. Loop thread. */
+/* Authenticates access keys, and authorizes SQS operations (service/principal.h). Loop thread. */
 #pragma once
 
 #include "service/identity.h"
@@ -7,20 +6,20 @@
 #include "sqs/settings.h"
 
 bool access_has_keys(const struct sqs *s);
-/* With keys: true when one of them signed the request, and c->user is set; else the call failed. Of a head whose body
+/* With keys: true when one of them signed the request, and c->principal is set; else the call failed. Of a head whose body
  * is yet to come it says what can be known by then. */
 bool access_is_signed(struct call *c);
 
-/* The user has a right to do (one of) that with the queue. */
-bool access_allows(const struct call *c, enum right right, struct span queue);
-/* Fails the call with AccessDenied unless the user has the right. Pass the name that goes to the engine, never a
+bool access_allows(const struct call *c, enum action action, struct span queue);
+/* Fails the call with AccessDenied unless the action is authorized. Pass the name that goes to the engine, never a
  * request member, and check before reporting whether the queue exists. */
-bool access_require(struct call *c, enum right right, struct span queue) MUST_CHECK;
+bool access_require(struct call *c, enum action action, struct span queue) MUST_CHECK;
 /* True when permissions limit the user to some queues. */
 bool access_is_restricted(const struct call *c);
 
 /* Identifies the key or token of a request that may outlive the settings which authenticated it. */
 struct credential {
+    struct principal principal;
     uint8_t key_id[SQS_KEY_ID_MAX];
     size_t key_id_bytes;
     uint64_t secret_hash;

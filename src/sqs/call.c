@@ -39,10 +39,13 @@ bool call_check(struct call *c, enum err e) {
 }
 
 struct act call_act(const struct call *c) {
-    const struct identities *who = c->service->identities;
-    if (c->user.p != NULL)
-        return (struct act){.actor = c->user};
-    return (struct act){.actor = span_str(who->token != NULL ? who->token_name : "anonymous")};
+    return (struct act){.actor = principal_name(c->service, &c->principal)};
+}
+
+struct span call_user(const struct call *c) {
+    bool has_name =
+        c->principal.kind == PRINCIPAL_USER || c->principal.kind == PRINCIPAL_NAMED_TOKEN;
+    return has_name ? principal_name(c->service, &c->principal) : span_of(NULL, 0);
 }
 
 /* -- members --------------------------------------------------------------------------------- */

@@ -10,6 +10,7 @@
 #include "engine/topology.h"
 #include "http/server.h"
 #include "model/arn.h"
+#include "service/principal.h"
 #include "service/service.h"
 #include "sqs/answer.h"
 #include "sqs/attempts.h"
@@ -63,7 +64,7 @@ struct call {
     enum fault fault;
     struct span region;
     const struct access_key *key; /* that signed the request, or NULL; valid until a reload */
-    struct span user; /* whose key signed it; p NULL: nobody had to. While the request is at work */
+    struct principal principal;
     struct queue_view
         queue;    /* that QueueUrl names, for operations that need one; before the next verb */
     bool is_fifo; /* that queue */
@@ -82,6 +83,8 @@ bool call_check(struct call *c, enum err e);
 void call_complete(struct call *c, struct reply *r);
 /* Who did it, for the audit. */
 struct act call_act(const struct call *c);
+/* The name of the user or named token; {NULL, 0} for other principals. */
+struct span call_user(const struct call *c);
 
 /* -- members of the request ------------------------------------------------------------------ */
 

@@ -24,6 +24,12 @@ struct caller {
     struct sqs *sqs;
     struct connection *connection;
     struct progress progress;
+    struct { /* the waiting request, for is_still_authorized */
+        struct credential credential;
+        const struct operation *operation;
+        bool is_xml;
+        struct buf queue;
+    } poll;
 };
 
 static void on_commit(struct barrier_waiter *w) {
@@ -35,12 +41,14 @@ static void *opened(void *self, struct connection *k) {
     caller->commit.done = on_commit;
     caller->sqs = self;
     caller->connection = k;
+    buf_init(&caller->poll.queue, SIZE_MAX);
     return caller;
 }
 
 static void closed(void *user) {
     struct caller *caller = user;
     barrier_cancel(&caller->sqs->service->barrier, &caller->commit);
+    buf_release(&caller->poll.queue);
     free(caller);
 }
 
@@ -73,7 +81,7 @@ static struct span region_of(const struct sqs_settings *t, const struct request 
     return n > 0 ? span_of(s.p, n) : span_str("us-east-1");
 }
 
-/* The server's token, which an SDK sends as that of its session: AWS_SESSION_TOKEN. */
+/* A token, which an SDK sends as that of its session: AWS_SESSION_TOKEN. */
 static struct span token_of(const struct request *r) {
     struct span token = request_header(r, "X-Amz-Security-Token");
     return token.p != NULL ? token : form_find(r->query, "X-Amz-Security-Token");
@@ -87,11 +95,11 @@ static bool is_allowed(struct call *c) {
     struct request_failure failure;
     if (!origin_is_good(&rules, c->request, &failure))
         return call_fail(c, FAULT_ACCESS_DENIED, "%s", failure.detail);
-    if (has_keys)
+    const struct principal p = authenticate_token(c->service, token_of(c->request), c->now);
+    if (has_keys && p.kind != PRINCIPAL_NAMED_TOKEN)
         return access_is_signed(c);
-    return s->identities->token == NULL ||
-           identity_has_token(s->identities, token_of(c->request)) ||
-           call_fail(c, FAULT_INVALID_TOKEN, NULL);
+    c->principal = p;
+    return p.kind != PRINCIPAL_NONE || call_fail(c, FAULT_INVALID_TOKEN, NULL);
 }
 
 static bool is_at_work(struct call *c) {
@@ -134,7 +142,7 @@ static bool find_queue(struct call *c) {
     if (!queue_of_url(url, &c->sqs->name))
         return call_fail(c, FAULT_QUEUE_DOES_NOT_EXIST, NULL);
     c->queue_name = buf_span(&c->sqs->name);
-    if (!access_require(c, c->operation->right, c->queue_name))
+    if (!access_require(c, c->operation->action, c->queue_name))
         return false;
     c->comes_again = !engine_queue_is_free(c->service->engine, c->queue_name);
     enum err e = engine_queue_brief(c->service->engine, c->queue_name, &c->queue);
@@ -171,7 +179,7 @@ static void tell_failed(const struct call *c) {
         .protocol = "sqs",
         .peer = connection_peer(c->connection),
         .what = span_str(c->operation != NULL ? c->operation->name : "a request"),
-        .user = c->user,
+        .user = call_user(c),
         .why = message->n > 0 ? first_line(buf_span(message)) : span_str(form->text),
         .code = form->status,
         .is_warning = fault_is_ours(c->fault) || fault_is_refusal(c->fault),
@@ -190,6 +198,29 @@ void call_complete(struct call *c, struct reply *r) {
         service_wait(s, &caller->commit);
 }
 
+static void save_poll(struct caller *caller, const struct call *c) {
+    access_save(c, &caller->poll.credential);
+    caller->poll.operation = c->operation;
+    caller->poll.is_xml = c->is_xml;
+    buf_clear(&caller->poll.queue);
+    buf_add_span(&caller->poll.queue, c->queue_name);
+}
+
+static bool is_still_authorized(void *user, struct reply *reply) {
+    const struct caller *caller = user;
+    struct call c = {.sqs = caller->sqs,
+                     .service = caller->sqs->service,
+                     .now = service_now(caller->sqs->service),
+                     .operation = caller->poll.operation,
+                     .is_xml = caller->poll.is_xml,
+                     .queue_name = buf_span(&caller->poll.queue)};
+    buf_clear(&c.sqs->message);
+    if (access_recheck(&c, &caller->poll.credential))
+        return true;
+    wire_end(&c, reply);
+    return false;
+}
+
 static enum outcome handle(void *user, const struct request *r, struct reply *reply) {
     struct caller *caller = user;
     struct call c;
@@ -199,7 +230,9 @@ static enum outcome handle(void *user, const struct request *r, struct reply *re
         return OUTCOME_AGAIN;
     caller->progress = (struct progress){0};
     caller->sqs->requests++;
-    if (!c.waits)
+    if (c.waits)
+        save_poll(caller, &c);
+    else
         call_complete(&c, reply);
     trim(&caller->sqs->form);
     trim(&caller->sqs->texts);
@@ -234,6 +267,7 @@ const struct http_handler sqs_handler = {
     .opened = opened,
     .closed = closed,
     .admits = admits,
+    .is_still_authorized = is_still_authorized,
     .handle = handle,
     .refuse = refuse,
     .now = now,

@@ -16,7 +16,7 @@ enum { RATE_MOST = 500, RESULTS_MOST = 10 };
 /* -- queues by their ARN ------------------------------------------------------------------------- */
 
 /* Resolves and authorizes the queue of an ARN. False: the call failed. */
-static bool find_queue(struct call *c, const char *name, struct span arn, enum right right,
+static bool find_queue(struct call *c, const char *name, struct span arn, enum action action,
                        struct queue_view *ret) {
     struct span queue;
     if (!queue_of_arn(arn, &queue)) {
@@ -26,7 +26,7 @@ static bool find_queue(struct call *c, const char *name, struct span arn, enum r
                   name);
         return false;
     }
-    if (!access_require(c, right, queue))
+    if (!access_require(c, action, queue))
         return false;
     if (engine_queue_brief(c->service->engine, queue, ret) == OK && ret->deleted_at == 0)
         return true;
@@ -121,7 +121,7 @@ struct sources {
 static bool add_source(void *ctx, const struct queue_view *q) {
     struct sources *s = ctx;
     s->has_some |= q->deleted_at == 0;
-    s->has_closed |= !access_allows(s->call, RIGHT_WRITE, q->name);
+    s->has_closed |= !access_allows(s->call, ACTION_ROUTE_TO, q->name);
     return true;
 }
 
@@ -137,7 +137,7 @@ static bool read_rate(struct call *c, int64_t *ret) {
 
 static bool check_destination(struct call *c, struct span arn, const struct queue_view *source,
                               struct queue_view *ret) {
-    if (!find_queue(c, "DestinationArn", arn, RIGHT_WRITE, ret))
+    if (!find_queue(c, "DestinationArn", arn, ACTION_ROUTE_TO, ret))
         return false;
     if (span_equal(ret->name, source->name))
         return call_fail(c, FAULT_INVALID_PARAMETER,
@@ -154,7 +154,7 @@ static bool check(struct call *c, struct job_new *job) {
     int64_t rate;
     if (!member_needed(c, c->in, "SourceArn", &source_arn) ||
         !member_text(c, c->in, "DestinationArn", &arn) || !read_rate(c, &rate) ||
-        !find_queue(c, "SourceArn", source_arn, c->operation->right, &source))
+        !find_queue(c, "SourceArn", source_arn, c->operation->action, &source))
         return false;
     struct sources sources = {.call = c};
     const struct queue_range range = {.target = source.name};
@@ -201,7 +201,7 @@ static bool authorize_origins(struct call *c, struct job_new *job) {
         if (!call_check(c, engine_message_in_parts(e, job->queue, id, &m, NULL)))
             return false;
         if (m.state != STATE_SUCCEEDED && m.origin.n > 0 &&
-            !access_require(c, RIGHT_WRITE, m.origin))
+            !access_require(c, ACTION_ROUTE_TO, m.origin))
             return false;
         bytes += m.payload.n + m.headers.n;
     }
@@ -286,7 +286,7 @@ void list_message_move_tasks(struct call *c) {
     if (!member_needed(c, c->in, "SourceArn", &arn) ||
         !member_number(c, c->in, "MaxResults", 1, RESULTS_MOST, 1,
                        "MaxResults must be an integer between 1 and 10.", &most) ||
-        !find_queue(c, "SourceArn", arn, c->operation->right, &c->queue))
+        !find_queue(c, "SourceArn", arn, c->operation->action, &c->queue))
         return;
     struct profile p;
     c->queue_name = c->queue.name;
@@ -314,7 +314,7 @@ static bool cancel(struct call *c, struct span id, struct span arn) {
     struct engine *e = c->service->engine;
     struct queue_view source;
     struct job_view view;
-    if (!find_queue(c, "SourceArn", arn, c->operation->right, &source))
+    if (!find_queue(c, "SourceArn", arn, c->operation->action, &source))
         return false;
     struct search s = {.source = source.name, .id = id};
     engine_jobs(e, c->now, JOB_REDRIVE, 0, find_by_id, &s);

@@ -9,7 +9,7 @@ struct operation {
     void (*run)(struct call *c);
     /* Required on the operation's queue. The handler checks the queue of QueueUrl; an operation calls
      * access_require for every queue that it resolves itself. */
-    enum right right;
+    enum action action;
     bool has_queue;    /* it needs a QueueUrl, and that there is such a queue */
     bool has_result;   /* else the reply has no body in JSON */
     const char *space; /* of its XML, when it is another service's; or NULL */

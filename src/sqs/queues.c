@@ -82,7 +82,7 @@ void create_queue(struct call *c) {
         !member_map(c, c->in, "Attributes", &attributes) ||
         !member_map(c, c->in, member(c->in, "tags") != NULL ? "tags" : "Tags", &tags) ||
         !fifo_check_name(c, name, attributes, &is_fifo) ||
-        !access_require(c, c->operation->right, name))
+        !access_require(c, c->operation->action, name))
         return;
     c->queue_name = name;
     if (!engine_queue_is_free(c->service->engine, name)) {
@@ -213,7 +213,7 @@ void get_queue_attributes(struct call *c) {
 void get_queue_url(struct call *c) {
     struct span name;
     if (!member_needed(c, c->in, "QueueName", &name) ||
-        !access_require(c, c->operation->right, name))
+        !access_require(c, c->operation->action, name))
         return;
     if (engine_queue_brief(c->service->engine, name, &c->queue) != OK || c->queue.deleted_at != 0)
         call_fail(c, FAULT_QUEUE_DOES_NOT_EXIST, NULL);
@@ -233,7 +233,7 @@ struct listing {
 static bool list_one(void *ctx, const struct queue_view *q) {
     struct listing *l = ctx;
     struct call *c = l->call;
-    if (q->deleted_at != 0 || !access_allows(c, RIGHT_ANY, q->name))
+    if (q->deleted_at != 0 || !access_allows(c, ACTION_INSPECT, q->name))
         return true;
     l->has_more = l->count == l->most;
     if (l->has_more)

@@ -266,6 +266,14 @@ def provoke_breaker(client, queue):
         yield result
 
 
+def provoke_tokens(client):
+    body = {"name": "described", "roles": ["read"]}
+    for method, template, reply in [*(("post", "/tokens", client.post("/tokens", b)) for b in (body, body, {})),
+                                    ("get", "/tokens", client.get("/tokens")),
+                                    *(("delete", "/tokens/{key}", client.delete("/tokens/described")) for _ in range(2))]:
+        yield (method, template, str(reply.status)), reply
+
+
 def provoke_backup(client, queue):
     one = requester(client, queue)
     _, about = result = one("get", "/backup")
@@ -471,7 +479,7 @@ def test_every_status_it_names_really_happens(api, client, queue):
     happened = {}
     letters = client.queue(queue.name + "-letters")
     for (method, template, status), reply in itertools.chain(provoke(client, queue), provoke_letters(client, letters), provoke_topology(client, queue),
-                                                             provoke_backup(client, queue),
+                                                             provoke_backup(client, queue), provoke_tokens(client),
                                                              provoke_scans(client, client.queue(queue.name + "-scans")),
                                                              provoke_breaker(client, client.queue(queue.name + "-breaker"))):
         happened.setdefault((method, plain(template)), set()).add(status)

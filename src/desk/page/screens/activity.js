@@ -10,6 +10,7 @@ const deeds = {
   key_parked: 'parked a key of', key_unparked: 'unparked a key of',
   policy_changed: 'changed the policy', policy_deleted: 'deleted the policy', vhost_changed: 'changed the vhost',
   leader_changed: 'had another node lead',
+  token_created: 'created a token', token_revoked: 'revoked a token',
 };
 /** @param {Entry} e */
 function deed(e) {

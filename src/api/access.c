@@ -1,0 +1,144 @@
+#include "api/access.h"
+
+#include "engine/queues.h"
+#include "http/origin.h"
+
+#include <stdio.h>
+#include <strings.h>
+
+/* -- authentication -------------------------------------------------------------------------- */
+
+struct span bearer_token(const struct request *r) {
+    static const char scheme[] = "Bearer ";
+    const size_t n = sizeof scheme - 1;
+    struct span given = r->authorization;
+    if (given.n < n || strncasecmp((const char *)given.p, scheme, n) != 0)
+        return span_of(NULL, 0);
+    given = span_of(given.p + n, given.n - n);
+    while (given.n > 0 && *given.p == ' ')
+        given = span_of(given.p + 1, given.n - 1);
+    return given;
+}
+
+static bool check_origin(const struct service *s, const struct request *r, struct reply *reply) {
+    const struct origin_rules rules = {.asks_for_token = s->identities->token != NULL,
+                                       .names = s->names};
+    struct request_failure failure;
+    if (origin_is_good(&rules, r, &failure))
+        return true;
+    reply_problem(reply, failure.status, failure.status == 400 ? "malformed request" : "forbidden",
+                  "%s", failure.detail);
+    return false;
+}
+
+void reply_invalid_token(struct reply *reply, bool is_named) {
+    reply_problem(reply, 401, "unauthorized",
+                  is_named ? "the token is unknown, has expired, or was revoked"
+                           : "the token is not this server's");
+    reply->is_challenge = true;
+}
+
+bool request_authenticate(const struct api *api, const struct request *r, struct reply *reply,
+                          struct principal *ret) {
+    struct service *s = api->service;
+    if (!check_origin(s, r, reply))
+        return false;
+    struct span token = bearer_token(r);
+    *ret = authenticate_token(s, token, service_now(s));
+    if (ret->kind == PRINCIPAL_NONE && token.n == 0)
+        *ret = session_principal(api, r);
+    if (ret->kind != PRINCIPAL_NONE)
+        return true;
+    const struct route *route = route_find(r->method, r->path).route;
+    if (route != NULL && route->access == ACCESS_OPEN)
+        return true;
+    if (token.n > 0)
+        reply_invalid_token(reply, token_text_is_named(token));
+    else
+        reply_problem(reply, 401, "unauthorized",
+                      "this needs the header Authorization: Bearer TOKEN");
+    reply->is_challenge = true;
+    return false;
+}
+
+/* -- authorization --------------------------------------------------------------------------- */
+
+bool call_permits(const struct call *c, enum action action, struct span queue) {
+    return authorize(c->service, &c->principal, action, queue);
+}
+
+struct span call_queues(const struct call *c) {
+    return principal_queues(c->service, &c->principal);
+}
+
+bool call_sees_job(struct call *c, uint32_t number) {
+    struct job_view j;
+    return call_queues(c).n == 0 || (engine_job(call_engine(c), c->now, number, &j) == OK &&
+                                     call_permits(c, ACTION_MONITOR, j.queue));
+}
+
+static bool require_role(struct call *c, enum action action) {
+    if (principal_has_role_for(c->service, &c->principal, action))
+        return true;
+    char text[80];
+    struct buf roles = {.p = (uint8_t *)text, .cap = sizeof text, .max = sizeof text};
+    for (enum role role = 0; role < ROLE_COUNT; role++) {
+        if (action_roles(action) & 1U << role) {
+            buf_add_str(&roles, roles.n == 0 ? "" : role == ROLE_ADMIN ? " or " : ", ");
+            buf_add_str(&roles, role_name(role));
+        }
+    }
+    struct span name = principal_name(c->service, &c->principal);
+    reply_problem(&c->reply, 403, "forbidden", "token %.*s needs the role %.*s for this request",
+                  (int)name.n, (const char *)name.p, (int)roles.n, text);
+    return false;
+}
+
+bool call_require(struct call *c, enum action action, struct span queue) {
+    if (call_permits(c, action, queue))
+        return true;
+    if (!require_role(c, action))
+        return false;
+    struct span name = principal_name(c->service, &c->principal);
+    if (queue.n == 0)
+        reply_problem(&c->reply, 403, "forbidden",
+                      "token %.*s is limited to some queues, but this request covers all of them",
+                      (int)name.n, (const char *)name.p);
+    else
+        reply_problem(&c->reply, 403, "forbidden", "token %.*s has no access to %.*s", (int)name.n,
+                      (const char *)name.p, span_is_utf8(queue) ? (int)queue.n : 0,
+                      (const char *)queue.p);
+    return false;
+}
+
+bool call_require_route(struct call *c, const struct route *route) {
+    if (route->access == ACCESS_OPEN)
+        return true;
+    if (route->resource == ON_RESOLVED)
+        return require_role(c, route->action);
+    return call_require(c, route->action, route->resource == ON_QUEUE ? c->queue : WHOLE_SERVER);
+}
+
+bool call_require_if_named(struct call *c, enum action action, struct span queue) {
+    return queue.n == 0 || call_require(c, action, queue);
+}
+
+bool call_require_origin(struct call *c) {
+    struct message_view m;
+    if (call_queues(c).n == 0 ||
+        engine_message_in_parts(call_engine(c), c->queue, c->id, &m, NULL) != OK)
+        return true;
+    return m.state == STATE_DEAD || call_require_if_named(c, ACTION_ROUTE_TO, m.origin);
+}
+
+bool call_require_job(struct call *c, const struct job_new *job) {
+    struct queue_view q;
+    if (!call_require(c, ACTION_OPERATE, job->queue))
+        return false;
+    if (job->kind != JOB_REDRIVE || job->to.n > 0)
+        return call_require_if_named(c, ACTION_ROUTE_TO, job->to);
+    /* Dead letters that came from other queues return there. */
+    bool stays = !job->home &&
+                 (engine_queue_brief(call_engine(c), job->queue, &q) != OK || q.moved_letters == 0);
+    return stays || call_require(c, ACTION_ROUTE_TO, WHOLE_SERVER);
+}

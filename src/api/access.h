@@ -1,0 +1,30 @@
+/* Authentication and authorization of API requests. The route table gives each route its action. The
+ * handler of an ON_RESOLVED route uses these functions on the queues that it resolves. Loop thread. */
+#pragma once
+
+#include "api/front.h"
+#include "api/route.h"
+
+/* The token in the Authorization header; empty if there is none. */
+struct span bearer_token(const struct request *r);
+/* Checks the origin and the token or session cookie. A public route passes with PRINCIPAL_NONE. False
+ * when the reply is set (400, 401, 403). */
+bool request_authenticate(const struct api *api, const struct request *r, struct reply *reply,
+                          struct principal *ret) MUST_CHECK;
+void reply_invalid_token(struct reply *reply, bool is_named);
+
+bool call_permits(const struct call *c, enum action action, struct span queue);
+/* The caller's queue patterns; empty if it has access to all queues. */
+struct span call_queues(const struct call *c);
+/* False for a job outside the caller's queues, which is then reported as missing. */
+bool call_sees_job(struct call *c, uint32_t number);
+
+/* These set a 403 and return false if access is denied. Check before revealing whether a queue exists. */
+bool call_require(struct call *c, enum action action, struct span queue) MUST_CHECK;
+bool call_require_route(struct call *c, const struct route *route) MUST_CHECK;
+/* For the optional `queue` parameter of a list: passes if it is empty. */
+bool call_require_if_named(struct call *c, enum action action, struct span queue) MUST_CHECK;
+/* For the queue to which a replay or an edit sends the message of the path. */
+bool call_require_origin(struct call *c) MUST_CHECK;
+/* For all queues that a job reads or writes. */
+bool call_require_job(struct call *c, const struct job_new *job) MUST_CHECK;
