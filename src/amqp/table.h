@@ -31,10 +31,7 @@ enum err table_read(struct method_pool *p, struct span wire, amqp_table_t *ret) 
 /* At most TABLE_DEPTH_MAX deep, of letters that table_read gives. */
 void table_write(const amqp_table_t *t, struct buf *out);
 
-/* Appends the table as a JSON object. Strings that are no UTF-8, and bytes: {"base64": "..."};
- * timestamps: whole numbers; decimals: numbers; void, and what is no finite number: null. Of equal
- * keys the first counts; keys that JSON cannot have (no UTF-8, a NUL in it) are left out, and so is
- * `skip` (or NULL) at the top. */
+/* Appends the table as a JSON object, as headers_to_json does (model/value.h). */
 void table_to_json(const amqp_table_t *t, const char *skip, struct buf *out);
 
 /* The other way (model/header_table.h). */

@@ -4,7 +4,6 @@
 #include "base/json.h"
 #include "base/limits.h"
 #include "cli/text.h"
-#include "model/arn.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -166,7 +165,7 @@ void input_ids_release(struct input_ids *in) {
 bool input_parse_id(struct span text, uint64_t *ret) {
     int64_t v;
     if (text_number(text, 1, (int64_t)LIMIT_ID, &v) != OK)
-        return id_of_message_uuid(text, ret);
+        return false;
     *ret = (uint64_t)v;
     return true;
 }

@@ -68,6 +68,7 @@ core_sources += files(
   'shared/editor.c',
   'shared/job.c',
   'shared/letters.c',
+  'shared/find_message.c',
   'shared/letters_file.c',
   'shared/line_diff.c',
   'shared/patch_args.c',

@@ -233,6 +233,9 @@ static enum verdict ask_group(void *ctx, const struct filter_term *t) {
     case WORD_KEY:
     case WORD_WORKER:
     case WORD_TRACE:
+    case WORD_MESSAGE_ID:
+    case WORD_CORRELATION_ID:
+    case WORD_CONTENT_TYPE:
     case WORD_HEADER:
     case WORD_PAYLOAD:
         break;

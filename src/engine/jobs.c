@@ -302,12 +302,25 @@ static enum log_use start_use(const struct engine *e, const struct record_job *r
     return count > 0 ? job_log_use(r->kind) : LOG_USE_OPTIONAL;
 }
 
+/* An older node that took over the job could not parse these filter words. */
+static bool filter_needs_format_3(const struct record_job *r) {
+    struct filter *f = r->filter.n > 0
+                           ? filter_parse_kept(r->filter, job_filter_scope(r->kind), r->ages_from)
+                           : NULL;
+    bool is_new = f && (filter_has(f, WORD_MESSAGE_ID) || filter_has(f, WORD_CORRELATION_ID) ||
+                        filter_has(f, WORD_CONTENT_TYPE));
+    filter_free(f);
+    return is_new;
+}
+
 enum err engine_job_start(struct engine *e, int64_t now, const struct job_new *job,
                           uint32_t *ret_number) {
     struct record_job r;
     enum err err = job_image_of_new(e, now, job, &r);
     if (err != OK)
         return err;
+    if (!log_allows_format(e->log, 3) && filter_needs_format_3(&r))
+        return ERR_OLD_NODE;
     if (e->st.jobs_active >= LIMIT_JOBS_ACTIVE)
         return ERR_TOO_MANY_JOBS;
     const struct act who = {.actor = r.actor, .reason = r.reason};

@@ -2,7 +2,9 @@
  * or the memory of a letter rules out is never read from disk, and the work of a call is bounded. */
 #include "engine/engine_int.h"
 
+#include "model/arn.h"
 #include "model/fingerprint.h"
+#include "model/metadata.h"
 #include "model/trace.h"
 
 #include <assert.h>
@@ -141,6 +143,12 @@ static const struct json *header_of(const struct json *headers, struct span name
     return json_get(headers, text);
 }
 
+static bool property_matches(const struct filter_term *t, const struct message_view *v,
+                             enum standard_property which) {
+    struct span value = metadata_unpack(v->envelope).properties[which];
+    return value.p != NULL && term_matches_text(t, value);
+}
+
 static enum verdict ask_disk(struct look *k, const struct filter_term *t) {
     const struct message_view *v = k->view;
     const struct json *root;
@@ -156,6 +164,13 @@ static enum verdict ask_disk(struct look *k, const struct filter_term *t) {
         return known(term_matches_text(t, v->worker));
     case WORD_TRACE:
         return known(trace_id_of(v->headers, trace) && term_matches_text(t, span_str(trace)));
+    case WORD_MESSAGE_ID:
+        return known(property_matches(t, v, STANDARD_MESSAGE_ID) ||
+                     message_uuid_matches(t->pattern, v->created_at, message_first_id(v)));
+    case WORD_CORRELATION_ID:
+        return known(property_matches(t, v, STANDARD_CORRELATION_ID));
+    case WORD_CONTENT_TYPE:
+        return known(property_matches(t, v, STANDARD_CONTENT_TYPE));
     case WORD_HEADER:
         root = parsed(v->headers, &k->headers, &k->headers_parsed);
         return ask_json(t, v->headers, root, header_of(root, t->name));

@@ -1,9 +1,11 @@
 #include "model/arn.h"
 
 #include "base/limits.h"
+#include "base/number.h"
 #include "model/ascii.h"
 
 #include <string.h>
+#include <strings.h>
 
 bool queue_of_arn(struct span arn, struct span *ret_name) {
     struct span parts[6];
@@ -35,4 +37,14 @@ bool id_of_message_uuid(struct span uuid, uint64_t *ret_id) {
         return false;
     *ret_id = id;
     return true;
+}
+
+bool message_uuid_matches(struct span uuid, int64_t created_at, uint64_t id) {
+    char prefix[] = "tttttttt-tttt";
+    uint64_t named;
+    if (!id_of_message_uuid(uuid, &named) || named != id)
+        return false;
+    number_put_hex((uint64_t)created_at >> 16, 8, prefix);
+    number_put_hex((uint64_t)created_at, 4, prefix + 9);
+    return strncasecmp(prefix, (const char *)uuid.p, sizeof prefix - 1) == 0;
 }

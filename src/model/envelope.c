@@ -21,7 +21,7 @@ enum {
     HAS_BCC = 1 << 2,
     HAS_EXPIRATION = 1 << 3,
     HAS_DEATHS = 1 << 4,
-    FLAGS_KNOWN = (1 << 5) - 1
+    PUBLIC_FLAGS = ENVELOPE_NULL_PAYLOAD | ENVELOPE_EMPTY_KEY | ENVELOPE_HEADER_LIST
 };
 
 enum {
@@ -102,7 +102,7 @@ static void put_death(struct buf *out, const struct death *d) {
 
 static bool is_nothing(const struct envelope *v) {
     return v->exchange.n == 0 && v->key_count == 0 && v->properties.n == 0 &&
-           v->expiration.n == 0 && v->death_count == 0;
+           v->expiration.n == 0 && v->death_count == 0 && v->flags == 0;
 }
 
 void envelope_pack(struct buf *out, const struct envelope *v) {
@@ -113,7 +113,7 @@ void envelope_pack(struct buf *out, const struct envelope *v) {
     unsigned flags = (v->exchange.n > 0 ? HAS_EXCHANGE : 0U) |
                      (v->key_count != 1 ? HAS_KEY_COUNT : 0U) | (v->bcc_count > 0 ? HAS_BCC : 0U) |
                      (v->expiration.n > 0 ? HAS_EXPIRATION : 0U) |
-                     (v->death_count > 0 ? HAS_DEATHS : 0U);
+                     (v->death_count > 0 ? HAS_DEATHS : 0U) | v->flags;
     buf_add_byte(out, (uint8_t)flags);
     if (flags & HAS_EXCHANGE)
         put_text(out, v->exchange);
@@ -232,7 +232,7 @@ static void get_deaths(struct reader *r, struct envelope *v) {
 enum err envelope_unpack(struct span packed, struct envelope *ret) {
     /* Not the arrays: an envelope is large, most have one key and no death. */
     ret->exchange = ret->properties = ret->expiration = span_of(NULL, 0);
-    ret->key_count = ret->bcc_count = ret->death_count = 0;
+    ret->flags = ret->key_count = ret->bcc_count = ret->death_count = 0;
     if (packed.n == 0)
         return OK;
 
@@ -245,11 +245,12 @@ enum err envelope_unpack(struct span packed, struct envelope *ret) {
         key_count = get_byte(&r);
     if (flags & HAS_BCC)
         bcc_count = get_byte(&r);
-    if (flags & ~FLAGS_KNOWN || key_count > ENVELOPE_KEYS || (has_count && key_count == 1) ||
-        bcc_count > key_count || ((flags & HAS_BCC) && bcc_count == 0))
+    if (key_count > ENVELOPE_KEYS || (has_count && key_count == 1) || bcc_count > key_count ||
+        ((flags & HAS_BCC) && bcc_count == 0))
         return ERR_CORRUPT;
     for (unsigned i = 0; i < key_count; i++)
         ret->keys[i] = get_text(&r);
+    ret->flags = flags & PUBLIC_FLAGS;
     ret->key_count = key_count;
     ret->bcc_count = bcc_count;
     ret->expiration = get_text_if(&r, flags & HAS_EXPIRATION);

@@ -1,7 +1,6 @@
-/* What AMQP knows of a message beside its payload and headers: where it was published to and by which
- * keys, its properties as on the wire, when it expires, and where it died before. Packed into one
- * span of bytes that the log keeps with the message; a message that came by another way has none.
- * Pure functions; any thread. */
+/* A message's routing keys, properties, typed headers and dead-lettering history, packed into one span
+ * that the log stores with it. A message with none of these has no envelope. model/metadata.h is the
+ * protocol-neutral interface to it. Pure functions; any thread. */
 #pragma once
 
 #include "base/err.h"
@@ -27,10 +26,18 @@ struct death {
     struct span expiration; /* decimal milliseconds, as the publisher wrote it; empty = none */
 };
 
+/* Stored by value, from record format 3. */
+enum envelope_flag {
+    ENVELOPE_NULL_PAYLOAD = 1 << 5, /* an empty payload is null */
+    ENVELOPE_EMPTY_KEY = 1 << 6,    /* the key is empty, not null */
+    ENVELOPE_HEADER_LIST = 1 << 7,  /* the HTTP API always shows header_list */
+};
+
 struct envelope {
+    uint8_t flags;        /* enum envelope_flag */
     struct span exchange; /* last published to, within its vhost; empty: the default exchange */
     struct span keys[ENVELOPE_KEYS];
-    uint8_t key_count; /* with those of BCC */
+    uint8_t key_count; /* with those of BCC; 0: sent directly to a queue */
     uint8_t bcc_count; /* of them, at the end */
     /* The property list of AMQP 0-9-1 (flags, then values), without the header BCC and without
      * `expiration`; empty: no property. The headers' table is in it, exactly as it came. */

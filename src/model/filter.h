@@ -39,13 +39,16 @@ enum filter_word {
     WORD_JOB,        /* number: the last job that selected it */
     WORD_EDITED,     /* yes or no (the numbers 1 and 0): an edited copy was sent in its place */
     /* on disk */
-    WORD_ENQUEUED, /* time: when it was first accepted */
-    WORD_MESSAGE,  /* text: error message of its last failure */
-    WORD_KEY,      /* text: ordering key */
-    WORD_WORKER,   /* text: worker of its last failure */
-    WORD_TRACE,    /* text: trace id of the header traceparent, lower case hex */
-    WORD_HEADER,   /* header.NAME: value of a header */
-    WORD_PAYLOAD,  /* payload.PATH: value in a JSON payload */
+    WORD_ENQUEUED,       /* time: when it was first accepted */
+    WORD_MESSAGE,        /* text: error message of its last failure */
+    WORD_KEY,            /* text: ordering key */
+    WORD_WORKER,         /* text: worker of its last failure */
+    WORD_TRACE,          /* text: trace id of the header traceparent, lower case hex */
+    WORD_MESSAGE_ID,     /* text: the standard property, or a whole SQS MessageId */
+    WORD_CORRELATION_ID, /* text */
+    WORD_CONTENT_TYPE,   /* text */
+    WORD_HEADER,         /* header.NAME: value of a header */
+    WORD_PAYLOAD,        /* payload.PATH: value in a JSON payload */
     /* of cause groups only */
     WORD_STATE, /* text: open, acknowledged, resolved */
     WORD_OWNER, /* text */

@@ -1,9 +1,13 @@
 #include "model/filter_queue.h"
 
 void filter_add_queue(struct span name, struct buf *out) {
-    buf_add_str(out, "queue:\"");
-    for (size_t i = 0; i < name.n; i++) {
-        uint8_t c = name.p[i];
+    filter_add_term("queue", name, out);
+}
+
+void filter_add_term(const char *word, struct span value, struct buf *out) {
+    buf_printf(out, "%s:\"", word);
+    for (size_t i = 0; i < value.n; i++) {
+        uint8_t c = value.p[i];
         if (c < 0x20 || c == 0x7f) {
             buf_printf(out, "\\x%02x", c);
             continue;

@@ -5,3 +5,5 @@
 
 /* Appends it as text, escaped. */
 void filter_add_queue(struct span name, struct buf *out);
+/* The same for any filter word that takes text. */
+void filter_add_term(const char *word, struct span value, struct buf *out);

@@ -21,6 +21,7 @@ core_sources += files(
   'identifier.c',
   'log_identity.c',
   'message.c',
+  'metadata.c',
   'normalise.c',
   'patch.c',
   'plan.c',
@@ -36,4 +37,5 @@ core_sources += files(
   'told.c',
   'trace.c',
   'triage.c',
+  'value.c',
 )

@@ -2,8 +2,11 @@
 
 #include "base/mem.h"
 #include "base/number.h"
+#include "model/value.h"
 #include "sqs/md5.h"
 
+#include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -13,6 +16,13 @@
 #define BODY_ENCODING "Nixie.BodyEncoding"
 
 enum { ATTRIBUTES_MAX = 10, NAME_MAX_BYTES = 256, DIGITS_MAX = 38 };
+
+/* SQS has no fields for the standard properties, so they travel as String attributes. */
+static const char *const property_names[STANDARD_PROPERTY_COUNT] = {
+    [STANDARD_MESSAGE_ID] = "Nixie.MessageId",
+    [STANDARD_CORRELATION_ID] = "Nixie.CorrelationId",
+    [STANDARD_CONTENT_TYPE] = "Nixie.ContentType",
+};
 
 void attributes_release(struct attributes *a) {
     free(a->items);
@@ -278,8 +288,20 @@ static struct span dump(struct attributes *a, const struct json *v) {
     return span_of(a->bytes.p + at, a->bytes.n - at);
 }
 
-static void take(struct attributes *a, struct span name, const struct json *v, struct span type) {
-    const struct json *bytes = json_get(v, "base64");
+/* Skips a header that SQS cannot represent. AWS.DataTypes overrides the default type. */
+static void add_header(struct attributes *a, struct span name, const char *default_type,
+                       const struct json *label, struct span value) {
+    struct span type = json_is(label, JSON_STRING) && json_string(label).n > 0
+                           ? json_string(label)
+                           : span_str(default_type);
+    if (name.n > 0 && value.n > 0 && text_is_plain(name) &&
+        (is_type(type, "Binary") || text_is_plain(value)))
+        add(a, name, type, value);
+}
+
+static void add_json_header(struct attributes *a, struct span name, const struct json *v,
+                            const struct json *label) {
+    const struct json *bytes = json_count(v) == 1 ? json_get(v, "base64") : NULL;
     struct span value;
     const char *otherwise = "String";
     if (json_is(v, JSON_STRING)) {
@@ -290,10 +312,30 @@ static void take(struct attributes *a, struct span name, const struct json *v, s
         value = dump(a, v);
         otherwise = json_is(v, JSON_INTEGER) || json_is(v, JSON_REAL) ? "Number" : otherwise;
     }
-    type = type.n > 0 ? type : span_str(otherwise);
-    /* Headers of others may hold what a client of SQS can't be given. */
-    if (value.n > 0 && text_is_plain(name) && (is_type(type, "Binary") || text_is_plain(value)))
-        add(a, name, type, value);
+    add_header(a, name, otherwise, label, value);
+}
+
+static void add_typed_header(struct attributes *a, const struct typed_header *h,
+                             const struct json *types) {
+    const struct value *v = &h->value;
+    char name[HEADER_NAME_MAX + 1];
+    snprintf(name, sizeof name, "%.*s", (int)h->name.n, (const char *)h->name.p);
+    const struct json *label = json_get(types, name);
+    if (v->type == VALUE_NULL || !isfinite(v->real))
+        return;
+    if (v->type == VALUE_STRING || v->type == VALUE_BINARY) {
+        bool is_text = v->type == VALUE_STRING && span_is_utf8(v->bytes);
+        add_header(a, h->name, is_text ? "String" : "Binary", label, v->bytes);
+        return;
+    }
+    size_t at = a->bytes.n;
+    if (v->type == VALUE_DECIMAL && v->scale < DIGITS_MAX)
+        decimal_format(v, &a->bytes);
+    else
+        value_to_json(v, &a->bytes);
+    bool is_json = v->type == VALUE_BOOLEAN || v->type == VALUE_ARRAY || v->type == VALUE_TABLE;
+    add_header(a, h->name, is_json ? "String" : "Number", label,
+               span_of(a->bytes.p + at, a->bytes.n - at));
 }
 
 static struct span system_text(const struct json *headers, const char *name) {
@@ -302,27 +344,50 @@ static struct span system_text(const struct json *headers, const char *name) {
                                                                     : span_of(NULL, 0);
 }
 
-void attributes_of_headers(struct span headers, const struct json *names, struct attributes *a) {
+static void add_json_headers(struct attributes *a, size_t text_bytes, const struct json *names) {
+    const struct json *types = json_get(a->memory, TYPES);
+    (void)buf_reserve(&a->bytes, 2 * text_bytes + 64); /* so that values do not move */
+    for (size_t i = 0; i < json_count(a->memory); i++) {
+        struct span name = json_name_at(a->memory, i);
+        const struct json *v = json_member_at(a->memory, i);
+        if (!begins_with(name, "AWS.") && !json_is(v, JSON_NULL) && is_asked(names, name))
+            add_json_header(a, name, v, json_get(types, (const char *)name.p));
+    }
+}
+
+static void add_typed_headers(struct attributes *a, struct span list, const struct json *names) {
+    const struct json *types = json_get(a->memory, TYPES);
+    bool *omitted = headers_find_omitted(list);
+    struct typed_header h;
+    /* So that values do not move: an encoded byte becomes at most six bytes of text. */
+    (void)buf_reserve(&a->bytes, 8 * list.n + 64);
+    for (size_t i = 0; typed_header_next(&list, &h); i++)
+        if (!omitted[i] && !begins_with(h.name, "AWS.") && is_asked(names, h.name))
+            add_typed_header(a, &h, types);
+    free(omitted);
+}
+
+void attributes_of_message(const struct message_view *m, const struct json *names,
+                           struct attributes *a) {
     struct json_error error;
     *a = (struct attributes){0};
     buf_init(&a->bytes, SIZE_MAX);
-    a->memory = headers.n > 0 ? json_parse(headers, &error) : NULL;
-    const struct json *types = json_get(a->memory, TYPES);
+    a->memory = m->headers.n > 0 ? json_parse(m->headers, &error) : NULL;
     a->trace = system_text(a->memory, TRACE);
     a->deduplication = system_text(a->memory, DEDUPLICATION);
-    size_t n = json_is(a->memory, JSON_OBJECT) ? json_count(a->memory) : 0;
-    if (n == 0 || json_count(names) == 0)
+    if (json_count(names) == 0 || m->headers.n + m->envelope.n == 0)
         return;
-    /* What is written anew is at most as long as it was. */
-    (void)buf_reserve(&a->bytes, 2 * headers.n + 64);
-    a->items = mem_alloc(n * sizeof *a->items);
-    for (size_t i = 0; i < n; i++) {
-        struct span name = json_name_at(a->memory, i);
-        const struct json *v = json_member_at(a->memory, i);
-        if (begins_with(name, "AWS.") || json_is(v, JSON_NULL) || !is_asked(names, name))
-            continue;
-        const struct json *type = json_get(types, (const char *)name.p);
-        take(a, name, v, json_is(type, JSON_STRING) ? json_string(type) : span_of(NULL, 0));
+    const struct metadata meta = metadata_unpack(m->envelope);
+    size_t n = meta.headers.p != NULL ? headers_count(meta.headers) : json_count(a->memory);
+    a->items = mem_alloc((n + STANDARD_PROPERTY_COUNT) * sizeof *a->items);
+    if (meta.headers.p != NULL)
+        add_typed_headers(a, meta.headers, names);
+    else if (json_is(a->memory, JSON_OBJECT))
+        add_json_headers(a, m->headers.n, names);
+    for (size_t i = 0; i < STANDARD_PROPERTY_COUNT; i++) {
+        struct span name = span_str(property_names[i]);
+        if (is_asked(names, name) && member(a->memory, property_names[i]) == NULL)
+            add_header(a, name, "String", NULL, meta.properties[i]);
     }
     qsort(a->items, a->n, sizeof *a->items, compare);
 }

@@ -4,6 +4,7 @@
  * have such a name. */
 #pragma once
 
+#include "model/metadata.h"
 #include "sqs/call.h"
 
 struct attribute {
@@ -27,8 +28,10 @@ bool attributes_read(struct call *c, const struct json *entry, struct attributes
 /* Appends them as headers; nothing when there are none. */
 void attributes_put_headers(const struct attributes *a, struct buf *out);
 
-/* Those in headers, whoever sent them, that `names` ask for: "All", "*", ".*", a name, or a prefix "foo.*". */
-void attributes_of_headers(struct span headers, const struct json *names, struct attributes *a);
+/* The headers and standard properties of a message that `names` ask for: "All", "*", ".*", a name, or a prefix
+ * "foo.*". Spans may point into the message. */
+void attributes_of_message(const struct message_view *m, const struct json *names,
+                           struct attributes *a);
 /* Adds the attribute that marks a base64-encoded body, if `names` ask for it. */
 void attributes_mark_base64(const struct json *names, struct attributes *a);
 /* Says them, and their MD5, when there are any. */

@@ -87,7 +87,7 @@ static void put_fifo(struct system_attributes *s, const struct message_view *m,
     if (!names_ask_for(s->names, "MessageDeduplicationId"))
         return;
     if (m->origin.n > 0) {
-        message_id_write(m->created_at, m->id, id);
+        message_id_write(m->created_at, message_first_id(m), id);
         deduplication = span_str(id);
     } else if (deduplication.n == 0) {
         hash = sign_hash(m->payload);
@@ -145,7 +145,7 @@ static struct handle answer_message(struct call *c, const struct receive *r, uin
     assert(e == OK); /* it was claimed a moment ago */
     struct handle h = {id, m.deliveries, received_at, handle_of_queue(c->queue_name), m.generation};
     char text[UUID_TEXT];
-    message_id_write(m.created_at, id, text);
+    message_id_write(m.created_at, message_first_id(&m), text);
 
     answer_item(&c->out);
     answer_str(&c->out, "MessageId", text);
@@ -153,7 +153,7 @@ static struct handle answer_message(struct call *c, const struct receive *r, uin
     handle_write(&h, &c->sqs->texts);
     answer_text(&c->out, "ReceiptHandle", buf_span(&c->sqs->texts));
     struct attributes a;
-    attributes_of_headers(m.headers, r->attributes, &a);
+    attributes_of_message(&m, r->attributes, &a);
     if (answer_body(c, m.payload))
         attributes_mark_base64(r->attributes, &a);
     answer_system(c, r, &m, first_received, &a);

@@ -1,4 +1,6 @@
 /* Whatever headers a message has, a client of SQS is told a whole result, in both forms. */
+#include "model/properties.h"
+#include "model/value.h"
 #include "sqs/attributes.h"
 
 #include <assert.h>
@@ -9,7 +11,16 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct json_error error;
     struct json *names = json_parse(span_str("[\"All\"]"), &error);
     struct attributes a;
-    attributes_of_headers(span_of(data, size), names, &a);
+    struct message_view m = {.headers = span_of(data, size)};
+    struct buf envelope, view;
+    buf_init(&envelope, SIZE_MAX);
+    buf_init(&view, SIZE_MAX);
+    if (properties_headers_check(m.headers)) { /* a typed list instead of JSON */
+        metadata_pack(&(struct metadata){.headers = m.headers}, 0, &envelope);
+        headers_to_json(m.headers, NULL, &view);
+        m = (struct message_view){.headers = buf_span(&view), .envelope = buf_span(&envelope)};
+    }
+    attributes_of_message(&m, names, &a);
     for (int is_xml = 0; is_xml < 2; is_xml++) {
         struct buf out;
         struct answer answer;
@@ -26,6 +37,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         buf_release(&out);
     }
     attributes_release(&a);
+    buf_release(&view);
+    buf_release(&envelope);
     json_free(names);
     return 0;
 }

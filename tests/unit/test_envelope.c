@@ -150,7 +150,6 @@ static bool is_corrupt(const char *bytes, size_t n) {
 }
 
 static void other_forms_are_refused(void) {
-    CHECK(is_corrupt("\x20\x01k", 3));                         /* an unknown flag */
     CHECK(is_corrupt("\x02\x00", 2));                          /* nothing, at length */
     CHECK(is_corrupt("\x02\x01\x01k", 4));                     /* one key, counted */
     CHECK(is_corrupt("\x04\x00\x01k", 4));                     /* no BCC, counted */

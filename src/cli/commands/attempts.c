@@ -75,7 +75,7 @@ static const struct option_spec options[] = {
 static int run_attempts(struct cli *cli, char **args) {
     int64_t id = 0;
     const char *queue = NULL;
-    int code = story_read_args(cli, args, &queue, &id);
+    int code = story_read_args(cli, args, false, &queue, &id);
     if (code >= 0)
         return code;
 

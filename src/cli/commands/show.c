@@ -86,17 +86,20 @@ static int show(struct remote *r, const char *queue, int64_t id) {
     return code;
 }
 
-static bool is_payload;
+static bool is_payload, is_message_id;
 
 static const struct option_spec options[] = {
     {.name = "payload", .flag = &is_payload, .help = "only the payload, byte for byte"},
+    {.name = "message-id",
+     .flag = &is_message_id,
+     .help = "treat ID as the sender's message id, even if it is a number"},
     OPTION_END,
 };
 
 static int run_show(struct cli *cli, char **args) {
     int64_t id = 0;
     const char *queue = NULL;
-    int code = story_read_args(cli, args, &queue, &id);
+    int code = story_read_args(cli, args, is_message_id, &queue, &id);
     if (code >= 0)
         return code;
     return is_payload ? show_payload(cli->remote, queue, id) : show(cli->remote, queue, id);
@@ -107,6 +110,7 @@ const struct command show_command = {
     .summary = "Show a message and its whole story",
     .usage = "[QUEUE] ID [options]",
     .examples = "  nixie show 42\n"
+                "  nixie show orders order-1017\n"
                 "  nixie show emails 42 --payload > payload.bin\n",
     .args_min = 1,
     .args_max = 2,

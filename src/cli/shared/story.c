@@ -1,6 +1,7 @@
 #include "cli/shared/story.h"
 
 #include "cli/input.h"
+#include "cli/shared/find_message.h"
 #include "cli/text.h"
 
 #include <stdio.h>
@@ -14,10 +15,21 @@ int story_read_id(const struct cli *cli, const char *arg, int64_t *ret_id) {
     return -1;
 }
 
-int story_read_args(const struct cli *cli, char **args, const char **ret_queue, int64_t *ret_id) {
+int story_read_args(const struct cli *cli, char **args, bool is_message_id, const char **ret_queue,
+                    int64_t *ret_id) {
     *ret_queue = args[1] != NULL ? args[0] : NULL;
+    const char *arg = args[*ret_queue != NULL];
+    uint64_t id;
     int code = *ret_queue != NULL ? input_check_queue(cli, *ret_queue) : -1;
-    return code < 0 ? story_read_id(cli, args[*ret_queue != NULL], ret_id) : code;
+    if (code >= 0)
+        return code;
+    if (is_message_id || !input_parse_id(span_str(arg), &id)) {
+        code = find_by_message_id(cli->remote, *ret_queue, arg, ret_id);
+        *ret_queue = NULL; /* it may have moved to a dead-letter queue */
+        if (code < 0 || is_message_id)
+            return code;
+    }
+    return story_read_id(cli, arg, ret_id);
 }
 
 /* Runs the GET that was begun; the reply is the caller's. The queue's name may be the server's. */

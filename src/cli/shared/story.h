@@ -6,8 +6,10 @@
 
 /* "42" as an id: -1, or CLI_USAGE and said. */
 int story_read_id(const struct cli *cli, const char *arg, int64_t *ret_id);
-/* Arguments [QUEUE] ID; *ret_queue is NULL when there is no QUEUE. */
-int story_read_args(const struct cli *cli, char **args, const char **ret_queue, int64_t *ret_id);
+/* Arguments [QUEUE] ID; *ret_queue is NULL when the queue is unknown. If ID is not a number, or with
+ * `is_message_id`, it is looked up on the server (find_message.h). */
+int story_read_args(const struct cli *cli, char **args, bool is_message_id, const char **ret_queue,
+                    int64_t *ret_id);
 
 /* The message of an id, in `queue` or (NULL) wherever it is. -1 and the message, which the caller
  * frees; else the exit code, said. */
