@@ -422,7 +422,7 @@ static void check_expired(struct check *c, const struct doctor_state *s) {
     buf_add_str(&c->fact, " on disk as dead letters, with no time limit");
     fix_command(c, "dead",
                 " reason:expired; redrive or discard them, or set retention.dead_seconds");
-    tell(c, "D50", SEVERITY_WARN);
+    tell(c, "D43", SEVERITY_WARN);
 }
 
 static void check_groups(struct check *c, const struct doctor_state *s) {

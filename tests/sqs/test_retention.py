@@ -120,10 +120,10 @@ def test_expired_messages_are_reported_and_removed(client, queue, action):
     fill(queue, 12)
     native.fail(native.claim(), error="kept", permanent=True)
     queue.pass_time(5 * DAY)
-    assert "1199 expired messages" in findings(client)[queue.name, "D50"]
+    assert "1199 expired messages" in findings(client)[queue.name, "D43"]
     queue(action)
     assert dead_by_reason(queue) == {"permanent": 1}
-    assert (queue.name, "D50") not in findings(client)
+    assert (queue.name, "D43") not in findings(client)
     assert sum(entry["count"] for entry in client.get("/audit?action=discard").json["entries"]) == 1199
 
 
