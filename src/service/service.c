@@ -41,8 +41,17 @@ bool service_is_behind(const struct service *s) {
     return log_unsynced_bytes(s->log) >= LIMIT_UNSYNCED;
 }
 
+/* data-max-bytes less the space reserved for stored messages, so that alerts fire before messages are
+ * refused. The file system's free space already excludes it. 0 = no limit. */
+static uint64_t usable_limit(const struct service *s) {
+    const struct log_space space = log_space(s->log);
+    int64_t reserved = space.debt + space.promised;
+    int64_t left = s->data_bytes_max > space.used ? s->data_bytes_max - space.used : 0;
+    return (uint64_t)(s->data_bytes_max - (reserved < left ? reserved : left));
+}
+
 static uint64_t capacity_bytes(const struct service *s) {
-    uint64_t most = (uint64_t)s->data_bytes_max;
+    uint64_t most = usable_limit(s);
     struct statvfs disk;
     if (s->data == NULL || statvfs(s->data, &disk) != 0)
         return most;
