@@ -51,7 +51,8 @@ static bool must_wait_to_move(const struct engine *e, const struct slot *s) {
     const struct queue *q = queue_at(&e->st, s->queue);
     bool has_target = q->texts.target.n > 0 || q->effective.dead_topic.is_set;
     size_t bytes = slot_record_bytes(s) + slot_extra(&e->st, s)->history_bytes;
-    return has_target && !space_allows_move(e, bytes + LOG_DEATH_ROOM + LIMIT_DETAIL, 0);
+    return has_target && !e->is_lossless &&
+           !space_allows_move(e, bytes + LOG_DEATH_ROOM + LIMIT_DETAIL, 0);
 }
 
 /* False when it has to wait for room. */

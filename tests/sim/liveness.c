@@ -14,8 +14,9 @@
 #define HEALTHY_MESSAGES 20
 #define HOUR_MS INT64_C(3600000)
 
-#define BACKLOG span_str("liveness.backlog")
-#define GUARDED span_str("liveness.guarded")
+/* In a vhost of their own, so that no policy of the run matches them. */
+#define BACKLOG span_str("//liveness/backlog")
+#define GUARDED span_str("//liveness/guarded")
 
 enum remedy { CONSUME, CANCEL, DISCARD, PURGE_LETTERS, PURGE_QUEUE, DELETE, REMEDY_COUNT };
 

@@ -114,10 +114,11 @@ struct op {
     bool is_rest;    /* a tick that goes on where a crash ended it */
     uint64_t *ended; /* the messages whose leases had ended by then */
     size_t ended_count;
-    enum err error; /* what the engine said, where only it can know (ERR_DISK_FULL) */
-    uint64_t end;   /* position in the log after it */
-    unsigned limit; /* frames of it to apply; UINT32_MAX = all */
-    uint64_t *seen; /* what was looked up in the engine, in order */
+    bool ended_tight; /* the disk may have had no room to move a dead letter */
+    enum err error;   /* what the engine said, where only it can know (ERR_DISK_FULL) */
+    uint64_t end;     /* position in the log after it */
+    unsigned limit;   /* frames of it to apply; UINT32_MAX = all */
+    uint64_t *seen;   /* what was looked up in the engine, in order */
     size_t seen_count, seen_cap, seen_next;
 };
 

@@ -42,7 +42,7 @@ int target_with_room(struct run *r, const struct model_message *x, enum reason r
     bool depends_on_order = r->tick && (p->messages_max || p->bytes_max);
     if (!depends_on_order && queue_is_full(r->m, to, 1, x->payload.bytes))
         return -1;
-    if (!depends_on_order && !r->op->full &&
+    if (!depends_on_order && !r->op->ended_tight &&
         x->payload.bytes + x->headers.bytes + 4000 * x->deliveries < BIG_BYTES)
         return to;
     return remember(r, r->look && engine_has(r, x, &v)) ? -1 : to;

@@ -73,7 +73,8 @@ void world_run(struct world *w, struct op *op) {
     world_spoil_guards(w, op, true);
     op->error = got.error = world_do(w, op, &got);
     world_spoil_guards(w, op, false);
-    op->full |= op->kind != OP_TICK && is_tight(w->log);
+    op->ended_tight = is_tight(w->log);
+    op->full |= op->kind != OP_TICK && op->ended_tight;
     op->end = log_end(w->log);
     w->report->operations++;
     note_op(w, op, &got);
@@ -147,6 +148,7 @@ static bool is_part_of_tick(struct world *w, struct op *op, char *text, size_t t
     op->is_rest = true;
     note_ended(w, op);
     (void)world_do(w, op, &unused);
+    op->ended_tight |= is_tight(w->log);
     world_commit_safely(w);
     char wrong[200];
     model_apply(&w->scratch, op, w->engine, &unused, wrong, sizeof wrong);
