@@ -26,6 +26,7 @@ struct amqp *amqp_new(struct service *s, const struct amqp_config *config) {
     buf_init(&a->name, PACKED_MOST);
     buf_init(&a->json, JSON_MOST);
     buf_init(&a->packed, PACKED_MOST);
+    buf_init(&a->packed_envelope, PACKED_MOST + ENVELOPE_BYTES_MAX);
     buf_init(&a->headers, PACKED_MOST);
     buf_init(&a->sink, CONN_OUT_MAX);
     heartbeat_init(a);
@@ -45,6 +46,7 @@ void amqp_free(struct amqp *a) {
     buf_release(&a->name);
     buf_release(&a->json);
     buf_release(&a->packed);
+    buf_release(&a->packed_envelope);
     buf_release(&a->headers);
     buf_release(&a->sink);
     free(a);
@@ -64,6 +66,7 @@ int64_t amqp_turn(struct amqp *a, int64_t now) {
         loop_again(a->service->loop);
     trim(&a->json);
     trim(&a->packed);
+    trim(&a->packed_envelope);
     trim(&a->headers);
     trim(&a->scratch);
     trim(&a->sink);

@@ -59,7 +59,7 @@ struct amqp {
     struct envelope *envelope; /* of the message at work: it is large */
     int64_t expire_at;         /* the next x-expires is due then, or later (registry.c) */
     struct method_pool *pool;  /* memory of the method at work */
-    struct buf scratch, name, json, packed, headers;
+    struct buf scratch, name, json, packed, packed_envelope, headers;
     /* sessions: those that were written to, those that failed and must still give back what they
      * have (session.c); heartbeats (heartbeat.c) */
     struct session *dirty, *failed;

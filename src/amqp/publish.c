@@ -306,54 +306,75 @@ static enum published_how publish_answer(struct channel *c, const struct publica
     return PUBLISH_DONE;
 }
 
-/* `is_first`: when a queue is full that has consumers, they come before its limit. `trial`: NULL, or
- * nothing is done (engine/topology.h). */
-static enum published_how publish(struct channel *c, const struct publication *p, bool is_first,
-                                  struct publish_trial *trial) {
+/* Translates the content; the spans borrow from the front end's buffers. False: the channel failed. */
+static bool read_message(struct channel *c, const struct publication *p, struct message_new *m) {
     struct amqp *a = c->session->amqp;
     struct envelope *v = a->envelope;
-    struct publish m = {
-        .envelope = v, .payload = p->body, .may_come_again = is_first, .trial = trial};
-    m.rest = trial == NULL ? &c->publishing->rest : NULL;
-    m.is_admitted = c->is_tx && trial == NULL;
-    struct published done = {0};
-    if (!check_properties(c, p->content, &m.expiration_ms))
-        return PUBLISH_FAILED;
-    if (p->exchange.n == 0 && reply_is_address(p->key))
-        return trial != NULL ? PUBLISH_DONE : publish_answer(c, p);
     struct content_head without;
     const struct content_head *content = read_deaths(c, p, v, &without);
     v->exchange = p->exchange;
     v->expiration = content_text(p->content, PLACE_EXPIRATION);
-    if (!read_keys(c, p, v) || !read_list(c, content, &v->properties))
+    if (!read_keys(c, p, v) || !read_list(c, content, &v->properties) ||
+        !read_options(c, p->content, m))
+        return false;
+    buf_clear(&a->packed_envelope);
+    envelope_pack(&a->packed_envelope, v);
+    m->envelope = buf_span(&a->packed_envelope);
+    m->payload = p->body;
+    m->headers = read_headers(a, content);
+    m->priority = content_priority(p->content);
+    return true;
+}
+
+/* `is_first`: the consumers of a full queue are served before it refuses the message. `trial`: NULL, or
+ * this is a dry run (engine/publish.h). */
+static enum published_how publish(struct channel *c, const struct publication *p, bool is_first,
+                                  struct publish_trial *trial) {
+    struct amqp *a = c->session->amqp;
+    int64_t expiration_ms;
+    if (!check_properties(c, p->content, &expiration_ms))
         return PUBLISH_FAILED;
-    struct message_new options = {.delay_ms = -1};
-    if (!read_options(c, p->content, &options))
+    if (p->exchange.n == 0 && reply_is_address(p->key))
+        return trial != NULL ? PUBLISH_DONE : publish_answer(c, p);
+    struct message_new m = {.priority_is_hint = true,
+                            .delay_ms = -1,
+                            .ttl_ms = -1,
+                            .ignores_memory_max = c->is_tx && trial == NULL};
+    if (expiration_ms >= 0) /* 0 allows a delivery within the same millisecond */
+        m.ttl_max_ms = expiration_ms > 0 ? expiration_ms : 1;
+    if (!read_message(c, p, &m))
         return PUBLISH_FAILED;
-    m.options = &options;
-    m.headers = read_headers(a, content);
-    m.priority = content_priority(p->content);
     if (!scope_name(session_vhost(c->session), p->exchange, &a->name))
         return fail_publish(c, p, ERR_NO_EXCHANGE);
-    m.exchange = buf_span(&a->name);
-
-    enum err e = engine_publish(a->service->engine, service_now(a->service), &m, &done);
-    if (e == ERR_QUEUE_FULL) {
+    /* As in RabbitMQ, unless the message has an idempotency key: its retry could not complete a partial publish. */
+    bool is_partial = m.idempotency_key.n == 0;
+    struct publish_rest *rest = &c->publishing->rest;
+    const struct publish request = {.topic = buf_span(&a->name),
+                                    .messages = &m,
+                                    .count = 1,
+                                    .is_partial = is_partial,
+                                    .consumers_first = is_first,
+                                    .rest = is_partial && trial == NULL ? rest : NULL,
+                                    .trial = trial};
+    struct enqueued done;
+    enum err e = engine_publish(a->service->engine, service_now(a->service), &request, &done);
+    if (e == ERR_QUEUE_FULL && is_first) {
         service_serve(a->service);
         return publish(c, p, false, NULL);
     }
-    if (e != OK)
+    if (e != OK && e != ERR_QUEUE_FULL)
         return fail_publish(c, p, e);
-    if (m.rest != NULL && m.rest->queues != NULL) {
+    bool is_refused = e == ERR_QUEUE_FULL || done.refused > 0;
+    if (trial != NULL)
+        return is_refused ? PUBLISH_REFUSED : PUBLISH_DONE;
+    if (rest->queues != NULL) {
         go_on_later(c);
         return PUBLISH_GOES_ON;
     }
-    if (trial != NULL)
-        return done.refused > 0 ? PUBLISH_REFUSED : PUBLISH_DONE;
-    if (p->mandatory && done.queues == 0 && done.refused == 0)
+    if (p->mandatory && !is_refused && done.queues == 0 && !done.duplicate)
         handout_return(c, p);
-    confirm(c, p->seq, done.refused > 0);
-    return done.refused > 0 ? PUBLISH_REFUSED : PUBLISH_DONE;
+    confirm(c, p->seq, is_refused);
+    return is_refused ? PUBLISH_REFUSED : PUBLISH_DONE;
 }
 
 enum published_how publish_now(struct channel *c, const struct publication *p) {

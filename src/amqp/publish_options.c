@@ -36,6 +36,9 @@ const char *publish_options_read(const struct content_head *content, struct mess
             continue;
         if (span_equal_str(item.key, "x-nixie-key") && !read_string(&item, LIMIT_KEY, &m->key))
             return "x-nixie-key must be a UTF-8 string of at most 255 bytes";
+        if (span_equal_str(item.key, "x-nixie-idempotency-key") &&
+            !read_string(&item, LIMIT_IDEMPOTENCY_KEY, &m->idempotency_key))
+            return "x-nixie-idempotency-key must be a string of at most 255 bytes";
         if (span_equal_str(item.key, "x-nixie-delay") && !read_delay(&item, &m->delay_ms))
             return "x-nixie-delay must be an integer number of milliseconds, from 0 to 365 days";
     }

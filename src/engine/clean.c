@@ -4,6 +4,7 @@
 #include "engine/park.h"
 #include "engine/space.h"
 #include "engine/tokens.h"
+#include "engine/topic_keys.h"
 #include "engine/upkeep.h"
 
 #include <assert.h>
@@ -136,6 +137,8 @@ static enum err clean_topology_record(struct engine *e, const struct log_record 
         const struct pattern *p = err == OK ? pattern_by_number(&e->st, pattern.pattern) : NULL;
         if (p && p->position == r->position)
             carry_pattern(e, p);
+    } else if (r->type == RECORD_TOPIC_KEY) {
+        err = topic_key_relocate(e, r);
     } else if (r->type == RECORD_PARKED_KEY) {
         err = record_parked_key_get(r->meta, r->data, &key);
         if (err == OK)

@@ -3,6 +3,7 @@
 #include "engine/guard.h"
 #include "engine/park.h"
 #include "engine/space.h"
+#include "engine/topic_keys.h"
 #include "engine/unrouted.h"
 #include "engine/upkeep.h"
 #include "engine/vacate.h"
@@ -330,6 +331,7 @@ int64_t engine_tick(struct engine *e, int64_t now) {
         done += (uint32_t)((log_end(e->log) - end) / BYTES_A_MESSAGE);
         budget -= done < budget ? done : budget;
     }
+    int64_t keys_at = topic_keys_expire(e, now);
     bool is_rerouted = reroute(e, now);
     int64_t next = relieve_next(e, now);
     if (next != TIME_NEVER)
@@ -337,5 +339,5 @@ int64_t engine_tick(struct engine *e, int64_t now) {
     if (!is_rerouted)
         return now + BEHIND_PAUSE_MS;
     first = timers_first(&st->timers);
-    return first ? first->at : TIME_NEVER;
+    return first && first->at < keys_at ? first->at : keys_at;
 }

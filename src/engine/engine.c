@@ -22,7 +22,6 @@ struct engine *engine_new(uint64_t seed) {
     buf_init(&e->envelope, SIZE_MAX);
     buf_init(&e->onward, SIZE_MAX);
     buf_init(&e->facts, SIZE_MAX);
-    buf_init(&e->intakes, SIZE_MAX);
     buf_init(&e->scoped, SIZE_MAX);
     e->emptied_seen = e->clean_frames_seen = UINT64_MAX;
     e->succeeded_percent = 100;
@@ -46,7 +45,7 @@ void engine_free(struct engine *e) {
     buf_release(&e->envelope);
     buf_release(&e->onward);
     buf_release(&e->facts);
-    buf_release(&e->intakes);
+    free(e->copies);
     buf_release(&e->scoped);
     routes_release(&e->published);
     routes_release(&e->routed);

@@ -23,14 +23,16 @@ struct engine {
     struct buf envelope; /* of what is published */
     struct buf onward;   /* of what is dead-lettered */
     struct buf facts;    /* of a failure, as a message's headers tell it */
-    struct buf intakes;  /* of a publishing, a queue each */
     struct buf scoped;   /* a name */
     struct routes published, routed;
-    int64_t back_at, away_ms; /* engine_came_back */
-    int64_t first_tick_at;    /* since when workers could come */
-    uint64_t begun;           /* engine_begin: the queue it has come to */
-    uint32_t made_way;        /* engine_queue_is_free: messages removed since engine_trim */
-    uint64_t emptied_seen;    /* st.emptied_groups when no group could be forgotten */
+    struct copy *copies; /* of the current publish */
+    size_t copies_cap;
+    const struct queue *full_queue; /* engine_full_queue */
+    int64_t back_at, away_ms;       /* engine_came_back */
+    int64_t first_tick_at;          /* since when workers could come */
+    uint64_t begun;                 /* engine_begin: the queue it has come to */
+    uint32_t made_way;              /* engine_queue_is_free: messages removed since engine_trim */
+    uint64_t emptied_seen;          /* st.emptied_groups when no group could be forgotten */
     struct long_stories {
         uint64_t *ids; /* of messages */
         size_t count, cap;
@@ -147,10 +149,9 @@ enum intake {
     INTAKE_REFUSES_DEAD, /* the same; its sender is told that it was refused */
 };
 enum intake intake_of(const struct queue *q, uint64_t messages, uint64_t bytes);
-/* The message to be appended. expiration_ms: -1 = none; with an envelope it was published. */
+/* The message to be appended. */
 struct record_message message_for(const struct engine *e, const struct queue *q, int64_t now,
-                                  const struct message_new *m, int64_t expiration_ms,
-                                  struct span envelope);
+                                  const struct message_new *m);
 /* For so long in that queue: its settings' time to live, when ttl_ms (-1 = none) is not less. */
 void set_ttl(struct record_message *m, const struct queue *q, int64_t now, int64_t ttl_ms);
 /* The priority level of a message that arrives from another queue. */

@@ -38,6 +38,7 @@ core_sources += files(
   'story.c',
   'target.c',
   'tokens.c',
+  'topic_keys.c',
   'topology.c',
   'topology_walk.c',
   'unrouted.c',
@@ -70,5 +71,6 @@ core_sources += files(
   'state/slots.c',
   'state/state.c',
   'state/token_table.c',
+  'state/topic_key_table.c',
   'state/topology_table.c',
 )

@@ -1,6 +1,7 @@
 /* The verbs of messages: enqueue, claim, settle, take back, read. engine.h says what holds for all verbs. */
 #pragma once
 
+#include "engine/publish.h"
 #include "log/log_part.h"
 #include "model/message.h"
 #include "model/triage.h"
@@ -10,17 +11,6 @@
 struct engine;
 
 /* -- producing ------------------------------------------------------------------------------- */
-
-struct enqueued {
-    uint64_t id;
-    bool duplicate; /* known idempotency key: id is the first message's */
-};
-
-/* All n (1..LIMIT_BATCH) or none; makes the queue when it is missing. ret: n entries.
- * ERR_QUEUE_FULL, ERR_TOO_MANY_QUEUES, ERR_TOO_LARGE (the batch does not fit one frame),
- * ERR_DISK_FULL. */
-enum err engine_enqueue(struct engine *e, int64_t now, struct span queue,
-                        const struct message_new *items, size_t n, struct enqueued *ret) MUST_CHECK;
 
 /* A limit of a queue that so many (`asked`) would exceed even if the queue was empty; name NULL: none. */
 struct small_limit {

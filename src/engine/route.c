@@ -200,17 +200,19 @@ static void visit(const struct engine_state *st, struct routes *r, struct exchan
         add_exchange(r, exchange_by_name(st, buf_span(&r->name)));
 }
 
-/* As they are when they were bound in the order in which they were made. */
-static bool are_in_order(const struct routes *r) {
-    for (size_t i = 1; i < r->n; i++)
-        if (r->queues[i - 1]->number > r->queues[i]->number)
-            return false;
-    return true;
-}
-
 static int compare_queues(const void *a, const void *b) {
     uint64_t x = (*(struct queue *const *)a)->number, y = (*(struct queue *const *)b)->number;
     return x < y ? -1 : x > y;
+}
+
+/* Makes the order independent of compaction and recovery. Usually the queues are already sorted. */
+static void sort_queues(struct routes *r, size_t from) {
+    for (size_t i = from + 1; i < r->n; i++) {
+        if (r->queues[i - 1]->number > r->queues[i]->number) {
+            qsort(r->queues + from, r->n - from, sizeof *r->queues, compare_queues);
+            return;
+        }
+    }
 }
 
 /* A number that no queue and no exchange bears. */
@@ -232,10 +234,14 @@ void route(struct engine_state *st, struct exchange *x, const struct message_key
     r->name.max = SIZE_MAX;
     add_exchange(r, x);
     for (size_t i = 0; i < r->exchange_count; i++)
-        visit(st, r, r->exchanges[i], m);
+        if (!r->exchanges[i]->image.is_delayed)
+            visit(st, r, r->exchanges[i], m);
+    sort_queues(r, 0);
+    r->first_delayed = r->n;
+    for (size_t i = 0, seen = r->exchange_count; i < r->exchange_count; i++)
+        if (i >= seen || r->exchanges[i]->image.is_delayed)
+            visit(st, r, r->exchanges[i], m);
+    sort_queues(r, r->first_delayed);
     json_free(r->headers);
     r->headers = NULL;
-    /* The same order whatever was read or carried when. */
-    if (!are_in_order(r))
-        qsort(r->queues, r->n, sizeof *r->queues, compare_queues);
 }

@@ -15,6 +15,8 @@ struct message_keys {
 struct routes {
     struct queue **queues; /* each once, oldest first */
     size_t n, cap;
+    /* The queues from this index on are reached only through a delayed exchange, and sorted separately. */
+    size_t first_delayed;
     /* -- while it is looked for */
     struct exchange **exchanges;
     size_t exchange_count, exchange_cap;

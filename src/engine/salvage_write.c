@@ -114,6 +114,9 @@ static void write_bindings(struct salvage *v, struct engine *to, const struct ex
 
 static void write_topology(struct salvage *v, struct engine *to) {
     const struct topology *t = &v->st.topology;
+    /* A key is kept only if no gap can have held its message: a retry must be able to replace a lost one. */
+    for (uint32_t i = 0; v->last_gap == 0 && i < t->keys.by_hash.count; i++)
+        copy_record(v, to, topic_key_at(&t->keys, i)->position);
     for (uint32_t i = t->pattern_count; i-- > 0;) { /* the newest of each name */
         const struct pattern *p = t->patterns[i];
         if (pattern_by_name(&to->st, p->image.policy.vhost, p->image.policy.name) == NULL)

@@ -57,6 +57,7 @@ static struct exchange_view view_of(const struct exchange *x) {
                                   .durable = r->durable,
                                   .auto_delete = r->auto_delete,
                                   .internal = r->internal,
+                                  .is_delayed = r->is_delayed,
                                   .arguments = r->arguments,
                                   .alternate = x->alternate,
                                   .has_alternate = x->has_alternate,
@@ -95,11 +96,14 @@ enum err engine_exchange_declare(struct engine *e, int64_t now, const struct exc
         return ERR_TOO_LARGE;
     if (e->st.topology.live_exchanges >= LIMIT_EXCHANGES)
         return ERR_TOO_MANY_EXCHANGES;
+    if (x->is_delayed && !log_allows_format(e->log, 3))
+        return ERR_OLD_NODE;
     const struct record_exchange r = {.exchange = e->st.topology.next_exchange,
                                       .type = x->type,
                                       .durable = x->durable,
                                       .auto_delete = x->auto_delete,
                                       .internal = x->internal,
+                                      .is_delayed = x->is_delayed,
                                       .has_alternate = x->has_alternate,
                                       .name = x->name,
                                       .alternate = x->alternate,

@@ -9,6 +9,7 @@
  * Source of the rules: AMQP 0-9-1 and RabbitMQ's documentation of exchanges, dead letters, policies. */
 #pragma once
 
+#include "engine/publish.h"
 #include "model/doctor.h"
 #include "model/envelope.h"
 #include "model/exchange.h"
@@ -45,7 +46,7 @@ void engine_vhosts(const struct engine *e,
 struct exchange_view {
     struct span name;
     enum exchange_type type;
-    bool durable, auto_delete, internal;
+    bool durable, auto_delete, internal, is_delayed;
     struct span arguments, alternate;
     bool has_alternate; /* by its own argument, or else by a policy; the name within the vhost */
     uint64_t bindings;  /* from it */
@@ -146,53 +147,6 @@ enum err engine_pattern_policy_delete(struct engine *e, int64_t now, struct span
                                       const struct act *act) MUST_CHECK; /* ERR_NO_POLICY */
 void engine_pattern_policies(const struct engine *e,
                              bool (*f)(void *ctx, const struct pattern_policy *p), void *ctx);
-
-/* -- publishing -------------------------------------------------------------------------------- */
-
-/* Publishings that are only tried, one after the other: what would come of them together. Zeros are a
- * new one. */
-struct publish_trial {
-    uint64_t number;
-    size_t room;
-};
-
-/* The queues, by number, that a publishing is still to go to. Zeros are none; publish_rest_release frees
- * it before it is done. */
-struct publish_rest {
-    uint64_t *queues;
-    size_t count, at;
-    unsigned taken, refused; /* by those before */
-};
-void publish_rest_release(struct publish_rest *r);
-
-struct publish {
-    struct span exchange;            /* scoped */
-    const struct envelope *envelope; /* exchange and keys are the names within the vhost */
-    struct span payload;
-    struct span headers;   /* JSON, or empty: what a headers exchange looks at, and filters */
-    uint8_t priority;      /* as published: a queue without max_priority takes it as 0 */
-    int64_t expiration_ms; /* -1 = none */
-    const struct message_new *options; /* ordering key and delay, or NULL */
-    /* ERR_QUEUE_FULL, and nothing is done, when a queue would refuse it that somebody waits at: they may
-     * take what fills it. */
-    bool may_come_again;
-    bool is_admitted; /* its transaction passed the trial: ERR_MEMORY_FULL must not interrupt it */
-    /* Not NULL: nothing is done, and the answer is what it would be. A queue that somebody waits at is
-     * taken to have room. */
-    struct publish_trial *trial;
-    /* Not NULL: no more than LIMIT_PUBLISH_QUEUES queues get it at once. While there are others in
-     * `rest`, the same publishing is to be given again, in another turn. */
-    struct publish_rest *rest;
-};
-struct published {
-    unsigned queues;  /* that have it */
-    unsigned refused; /* that were full and reject */
-};
-/* Routes the message and puts it into each queue found, once, in one frame (in several when they do
- * not fit one, or are more than LIMIT_PUBLISH_QUEUES). None found: OK with queues == 0, and the message is gone (the publisher is told if
- * it asked). ERR_QUEUE_FULL only as above. ERR_NO_EXCHANGE, ERR_REFUSED (the exchange is internal), ERR_TOO_LARGE, ERR_DISK_FULL. */
-enum err engine_publish(struct engine *e, int64_t now, const struct publish *p,
-                        struct published *ret) MUST_CHECK;
 
 /* -- who waits comes before a limit ------------------------------------------------------------- */
 

@@ -5,7 +5,7 @@
 
 uint64_t topology_live_bytes(const struct engine *e) {
     const struct topology *t = &e->st.topology;
-    uint64_t bytes = 0;
+    uint64_t bytes = t->keys.by_hash.count * topic_key_bytes();
     for (uint32_t i = 1; i <= t->exchange_count; i++)
         bytes += t->exchanges[i] ? t->exchanges[i]->image_bytes : 0;
     for (uint32_t i = 1; i <= t->binding_count; i++)
@@ -62,6 +62,9 @@ uint64_t sum_topology(const struct engine *e) {
         record_binding_spans(&r, spans);
         sum += sum_record(meta, record_binding_put(meta, &r), spans, BINDING_SPANS);
     }
+    for (uint32_t i = 0; i < t->keys.by_hash.count; i++)
+        sum += sum_record(meta, record_topic_key_put(meta, &topic_key_at(&t->keys, i)->image), NULL,
+                          0);
     for (uint32_t i = 0; i < t->pattern_count; i++) {
         struct span spans[PATTERN_SPANS];
         record_pattern_spans(&t->patterns[i]->image, spans);

@@ -468,7 +468,8 @@ enum {
     MESSAGE_IS_EMPTIED = 1,
     MESSAGE_HAS_ORIGIN_ID = 2,
     MESSAGE_HAS_UNTRIED = 4,
-    MESSAGE_MORE_MOST = 7
+    MESSAGE_HAS_PUBLISH_ID = 8,
+    MESSAGE_MORE_MOST = 15
 };
 
 size_t record_message_put(uint8_t meta[static RECORD_META_MAX], const struct record_message *r) {
@@ -497,12 +498,15 @@ size_t record_message_put(uint8_t meta[static RECORD_META_MAX], const struct rec
         put64(&o, r->crowd_key);
     unsigned more = (r->is_emptied ? MESSAGE_IS_EMPTIED : 0U) |
                     (r->origin_id ? MESSAGE_HAS_ORIGIN_ID : 0U) |
-                    (r->image.untried ? MESSAGE_HAS_UNTRIED : 0U);
+                    (r->image.untried ? MESSAGE_HAS_UNTRIED : 0U) |
+                    (r->publish_id ? MESSAGE_HAS_PUBLISH_ID : 0U);
     if (more)
         put8(&o, more);
     if (r->origin_id)
         put64(&o, r->origin_id);
     put_untried(&o, &r->image);
+    if (r->publish_id)
+        put64(&o, r->publish_id);
     return o.n;
 }
 
@@ -531,6 +535,7 @@ enum err record_message_get(struct span meta, struct span data, struct record_me
     r.is_emptied = (more & MESSAGE_IS_EMPTIED) != 0;
     r.origin_id = more & MESSAGE_HAS_ORIGIN_ID ? get64(&in) : 0;
     r.image.untried = more & MESSAGE_HAS_UNTRIED ? get16(&in) : 0;
+    r.publish_id = more & MESSAGE_HAS_PUBLISH_ID ? get64(&in) : 0;
     if (more > MESSAGE_MORE_MOST || (has_more && more == 0))
         in.bad = true;
     r.trail = get_data(&in, &data, trail);

@@ -38,9 +38,11 @@ enum record_type {
     RECORD_PATTERN_GONE = 21,
     RECORD_RUN =
         22, /* messages that were claimed for the first time, or succeeded at that attempt */
-    RECORD_PARKED_KEY = 23, /* a key that a person parked, or parked no more */
-    RECORD_TOKEN = 26,      /* format 3: a named token */
-    RECORD_TOKEN_GONE = 27, /* format 3: its revocation */
+    RECORD_PARKED_KEY = 23,         /* a key that a person parked, or parked no more */
+    RECORD_TOKEN = 26,              /* format 3: a named token */
+    RECORD_TOKEN_GONE = 27,         /* format 3: its revocation */
+    RECORD_TOPIC_KEY = 29,          /* format 3: an idempotency key of a topic */
+    RECORD_TOPIC_KEYS_EXPIRED = 30, /* format 3: removes the keys that expire by a given time */
 };
 
 #define RECORD_META_MAX 2048 /* of all but RECORD_GONE and RECORD_JOB_LETTERS */
@@ -184,11 +186,12 @@ struct record_message {
     int64_t ttl_ms;            /* 0 = none; a replay begins it anew */
     int64_t idempotency_until; /* 0 = no key */
     struct hash128 idempotency_hash;
-    uint64_t crowd_key; /* hash of queue and key, where the image has a crowd */
-    uint64_t parent_id; /* of what it is an edited copy of, 0 = none */
-    uint64_t origin_id; /* imported: the id it had, when it could not keep that; 0 = none */
-    struct span trail;  /* where it was dead-lettered before: struct trail_entry (record.c) */
-    struct span origin; /* name of the queue it was accepted in, when that is another */
+    uint64_t crowd_key;  /* hash of queue and key, where the image has a crowd */
+    uint64_t parent_id;  /* of what it is an edited copy of, 0 = none */
+    uint64_t publish_id; /* format 3: shared by the copies of a published message; 0 = none */
+    uint64_t origin_id;  /* imported: the id it had, when it could not keep that; 0 = none */
+    struct span trail;   /* where it was dead-lettered before: struct trail_entry (record.c) */
+    struct span origin;  /* name of the queue it was accepted in, when that is another */
     struct span headers, key;
     struct span envelope; /* packed (model/envelope.h), or empty */
     struct span payload;
@@ -259,6 +262,7 @@ struct record_exchange {
     uint64_t exchange; /* number */
     enum exchange_type type;
     bool durable, auto_delete, internal, has_alternate;
+    bool is_delayed;   /* format 3 */
     bool reads_deaths; /* a default exchange's: its vhost takes x-death of clients for its own */
     enum queue_type default_queue_type; /* the same: for queues declared without a type */
     struct span name, alternate, arguments;
@@ -273,6 +277,13 @@ struct record_binding {
     struct span key, arguments;
 };
 #define BINDING_SPANS 2
+
+struct record_topic_key {
+    struct hash128 hash; /* of the exchange's number and the key */
+    uint64_t id;         /* the publish id */
+    int64_t until;
+};
+#define TOPIC_KEY_META_BYTES 32
 
 /* A policy for the queues and exchanges whose names match. */
 struct record_pattern {
@@ -408,6 +419,7 @@ void record_binding_spans(const struct record_binding *r, struct span ret[static
 void record_pattern_spans(const struct record_pattern *r, struct span ret[static PATTERN_SPANS]);
 size_t record_exchange_put(uint8_t meta[static RECORD_META_MAX], const struct record_exchange *r);
 size_t record_binding_put(uint8_t meta[static RECORD_META_MAX], const struct record_binding *r);
+size_t record_topic_key_put(uint8_t meta[static RECORD_META_MAX], const struct record_topic_key *r);
 size_t record_pattern_put(uint8_t meta[static RECORD_META_MAX], const struct record_pattern *r);
 void record_parked_key_spans(const struct record_parked_key *r,
                              struct span ret[static PARKED_KEY_SPANS]);
@@ -450,6 +462,8 @@ enum err record_exchange_get(struct span meta, struct span data,
                              struct record_exchange *ret) MUST_CHECK;
 enum err record_binding_get(struct span meta, struct span data,
                             struct record_binding *ret) MUST_CHECK;
+enum err record_topic_key_get(struct span meta, struct span data,
+                              struct record_topic_key *ret) MUST_CHECK;
 enum err record_pattern_get(struct span meta, struct span data,
                             struct record_pattern *ret) MUST_CHECK;
 enum err record_parked_key_get(struct span meta, struct span data,

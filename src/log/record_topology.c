@@ -24,7 +24,7 @@ size_t record_exchange_put(uint8_t meta[static RECORD_META_MAX], const struct re
     put8(&o, r->type);
     put8(&o, (r->durable ? 1U : 0U) | (r->auto_delete ? 2U : 0U) | (r->internal ? 4U : 0U) |
                  (r->has_alternate ? 8U : 0U) | (r->reads_deaths ? 16U : 0U) |
-                 (r->default_queue_type == QUEUE_QUORUM ? 32U : 0U));
+                 (r->default_queue_type == QUEUE_QUORUM ? 32U : 0U) | (r->is_delayed ? 64U : 0U));
     struct span texts[EXCHANGE_SPANS];
     record_exchange_spans(r, texts);
     sizes_put(&o, texts, EXCHANGE_SPANS);
@@ -35,19 +35,40 @@ enum err record_exchange_get(struct span meta, struct span data, struct record_e
     struct in in = {.left = meta};
     struct record_exchange r = {.exchange = get64(&in)};
     r.type = get_up_to(&in, EXCHANGE_LOCAL_RANDOM);
-    unsigned flags = get_up_to(&in, 63);
+    unsigned flags = get_up_to(&in, 127);
     r.durable = (flags & 1) != 0;
     r.auto_delete = (flags & 2) != 0;
     r.internal = (flags & 4) != 0;
     r.has_alternate = (flags & 8) != 0;
     r.reads_deaths = (flags & 16) != 0;
     r.default_queue_type = flags & 32 ? QUEUE_QUORUM : QUEUE_CLASSIC;
+    r.is_delayed = (flags & 64) != 0;
     size_t name = get32(&in), alternate = get32(&in), arguments = get32(&in);
     r.name = get_data(&in, &data, name);
     r.alternate = get_data(&in, &data, alternate);
     r.arguments = get_data(&in, &data, arguments);
     *ret = r;
     return r.exchange == 0 ? ERR_CORRUPT : done(&in, data);
+}
+
+size_t record_topic_key_put(uint8_t meta[static RECORD_META_MAX],
+                            const struct record_topic_key *r) {
+    struct out o = {meta, 0};
+    put64(&o, r->hash.lo);
+    put64(&o, r->hash.hi);
+    put64(&o, r->id);
+    put_time(&o, r->until);
+    assert(o.n == TOPIC_KEY_META_BYTES);
+    return o.n;
+}
+
+enum err record_topic_key_get(struct span meta, struct span data, struct record_topic_key *ret) {
+    struct in in = {.left = meta};
+    ret->hash.lo = get64(&in);
+    ret->hash.hi = get64(&in);
+    ret->id = get64(&in);
+    ret->until = get_time(&in);
+    return ret->id == 0 || ret->id > LIMIT_ID ? ERR_CORRUPT : done(&in, data);
 }
 
 /* -- bindings -------------------------------------------------------------------------------- */

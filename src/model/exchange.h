@@ -21,6 +21,7 @@ struct exchange_new {
     struct span name;
     enum exchange_type type;
     bool durable, auto_delete, internal;
+    bool is_delayed;       /* x-delayed-message: routes by `type`, and honors the header x-delay */
     struct span arguments; /* a JSON object as text, or empty */
     /* exchange for what finds no queue here: its name within the vhost */
     struct span alternate;

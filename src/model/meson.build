@@ -35,6 +35,7 @@ core_sources += files(
   'stack_trace.c',
   'token.c',
   'told.c',
+  'topic.c',
   'trace.c',
   'triage.c',
   'value.c',

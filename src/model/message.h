@@ -96,11 +96,16 @@ struct message_new {
     struct span headers; /* a JSON object as text, or empty */
     struct span key;     /* ordering key, or empty */
     struct span idempotency_key;
-    uint8_t max_retries; /* 0 = the queue's */
+    struct span envelope;    /* packed (model/envelope.h), or empty */
+    struct span routing_key; /* for a topic, unless the envelope has routing keys */
+    uint8_t max_retries;     /* 0 = the queue's */
     uint8_t priority;
-    int64_t delay_ms;        /* -1 = the queue's */
-    int64_t ttl_ms;          /* -1 = the queue's, 0 = none */
-    bool ignores_memory_max; /* an alert, which is needed most when a backlog fills the memory */
+    bool priority_is_hint; /* ignored by a queue without priority levels */
+    int64_t delay_ms;      /* -1 = the queue's */
+    int64_t ttl_ms;        /* -1 = the queue's, 0 = none */
+    int64_t ttl_max_ms;    /* an upper bound on that TTL; 0 = none */
+    /* For an alert, which is needed most when a backlog fills the memory, and for an admitted transaction. */
+    bool ignores_memory_max;
 };
 
 /* The terms of conservation that are totals: of one queue, or of all queues that were deleted. */
@@ -168,10 +173,11 @@ struct message_view {
     uint32_t redrive_count;  /* replays and redrives; its generation is one more */
     uint32_t job;            /* the last job that took it, 0 = none */
     enum job_part job_part;
-    uint64_t edited_to; /* id of the newest edited copy */
-    uint64_t parent_id; /* of what it is an edited copy of */
-    uint64_t origin_id; /* the id it had where it was imported from, when that is another */
-    struct span origin; /* the queue it was accepted in, when that is another */
+    uint64_t edited_to;  /* id of the newest edited copy */
+    uint64_t parent_id;  /* of what it is an edited copy of */
+    uint64_t publish_id; /* shared by the copies of a published message, or 0 */
+    uint64_t origin_id;  /* the id it had where it was imported from, when that is another */
+    struct span origin;  /* the queue it was accepted in, when that is another */
     enum discard_reason discard_reason;
     struct span envelope; /* packed (model/envelope.h), or empty */
     /* its queue's dead-letter exchange led nowhere: it is dead, or pending until there is a way */

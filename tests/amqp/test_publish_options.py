@@ -34,3 +34,25 @@ def test_delay(broker, channel, queue):
 def test_invalid_option_closes_the_channel(channel, queue, name, value):
     with pytest.raises(pika.exceptions.ChannelClosedByBroker, match=f"406.*{name} must be"):
         publish(channel, queue, "x", {name: value})
+
+
+@pytest.mark.parametrize("exchange", ["", "amq.direct"])
+def test_duplicate_is_confirmed_and_dropped(channel, queue, exchange):
+    channel.queue_bind(queue, "amq.direct")
+    for body, key in (("first", "a"), ("retry", "a"), ("other", "b")):
+        channel.basic_publish(exchange, queue, body, pika.BasicProperties(headers={"x-nixie-idempotency-key": queue + key}), mandatory=True)
+    assert [channel.basic_get(queue, auto_ack=True)[2] for _ in range(3)] == [b"first", b"other", None]
+
+
+def test_idempotent_publish_reaches_all_queues_or_none(channel, queue):
+    small = f"{queue}-small"
+    channel.queue_declare(small, durable=True, arguments={"x-max-length": 1, "x-overflow": "reject-publish"})
+    publish(channel, small, "filler", None)
+    for name in (queue, small):
+        channel.queue_bind(name, "amq.direct", queue)
+    properties = pika.BasicProperties(headers={"x-nixie-idempotency-key": queue})
+    with pytest.raises(pika.exceptions.NackError):
+        channel.basic_publish("amq.direct", queue, "x", properties)
+    channel.queue_purge(small)
+    channel.basic_publish("amq.direct", queue, "x", properties)
+    assert [channel.queue_declare(name, passive=True).method.message_count for name in (queue, small)] == [1, 1]

@@ -118,14 +118,25 @@ static enum err do_publish(struct world *w, struct broker_op *op, struct broker_
                           .properties = span_of(properties, op->priority ? sizeof properties : 0)};
     for (int i = 0; i < op->key_count; i++)
         v.keys[i] = text_of(op->keys[i]);
-    const struct publish p = {.exchange = place_name(op->name),
-                              .envelope = &v,
-                              .payload = model_bytes(0, op->tag, op->bytes),
-                              .headers = table_text(op->headers),
-                              .priority = op->priority,
-                              .expiration_ms = op->expiration_ms};
-    struct published done;
+    struct buf packed;
+    buf_init(&packed, SIZE_MAX);
+    envelope_pack(&packed, &v);
+    struct message_new m = {.envelope = buf_span(&packed),
+                            .payload = model_bytes(0, op->tag, op->bytes),
+                            .headers = table_text(op->headers),
+                            .priority = op->priority,
+                            .priority_is_hint = true,
+                            .delay_ms = -1,
+                            .ttl_ms = -1};
+    if (op->expiration_ms >= 0)
+        m.ttl_max_ms = op->expiration_ms > 0 ? op->expiration_ms : 1;
+    const struct publish p = {
+        .topic = place_name(op->name), .messages = &m, .count = 1, .is_partial = true};
+    struct enqueued done;
     enum err e = engine_publish(w->engine, op->now, &p, &done);
+    buf_release(&packed);
+    if (e != OK)
+        return e;
     got->queues = done.queues;
     got->refused = done.refused;
     return e;

@@ -113,7 +113,7 @@ static void refused_and_dead_lettered(void) {
     declare(&r, "dlq", NULL);
     const char *key = "work";
     CHECK(publish(&r, "", "work") == 1);
-    struct published done = publish_all(&r, "", &key, 1, 0, NULL, -1, "2");
+    struct enqueued done = publish_all(&r, "", &key, 1, 0, NULL, -1, "2");
     CHECK(done.queues == 0 && done.refused == 1);
     CHECK(ready(&r, "work") == 1 && ready(&r, "dlq") == 1);
     CHECK(view(&r, "work").ledger.accepted == 2 && view(&r, "work").ledger.moved_out == 1);
@@ -421,13 +421,12 @@ static void priorities(void) {
     struct rig r;
     begin(&r);
     declare(&r, "work", "{\"x-max-length\":2,\"x-max-priority\":5}");
-    static struct envelope v = {.key_count = 1};
-    v.keys[0] = s("work");
     const uint8_t given[] = {9, 1, 3, 4};
-    struct published done;
+    struct enqueued done;
     for (int i = 0; i < 4; i++) {
-        const struct publish p = {
-            .envelope = &v, .payload = s("x"), .priority = given[i], .expiration_ms = -1};
+        const struct message_new m = {
+            .routing_key = s("work"), .payload = s("x"), .priority = given[i]};
+        const struct publish p = {.messages = &m, .count = 1, .is_partial = true};
         CHECK(engine_publish(r.engine, r.now, &p, &done) == OK);
     }
     CHECK(message(&r, "work", hold(&r, "work")).priority == 5);

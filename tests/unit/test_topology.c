@@ -412,10 +412,9 @@ static void lengths(void) {
     CHECK(ready(&r, "bytes") == 0);
     declare(&r, "reject", "{\"x-max-length\":1,\"x-overflow\":\"reject-publish\"}");
     CHECK(publish(&r, "", "reject") == 1);
-    static struct envelope v = {.key_count = 1};
-    v.keys[0] = s("reject");
-    const struct publish p = {.envelope = &v, .payload = s("x"), .expiration_ms = -1};
-    struct published done;
+    const struct message_new m = {.routing_key = s("reject"), .payload = s("x")};
+    const struct publish p = {.messages = &m, .count = 1, .is_partial = true};
+    struct enqueued done;
     CHECK(engine_publish(r.engine, r.now, &p, &done) == OK);
     CHECK(done.queues == 0 && done.refused == 1);
     CHECK(ready(&r, "reject") == 1);
@@ -438,13 +437,11 @@ static void lengths_of_what_is_left(void) {
     CHECK(engine_trim(r.engine, r.now) > r.now);
     CHECK(ready(&r, "drop") == 2 && !engine_is_over(drop));
     CHECK(publish(&r, "", "reject") == 1);
-    static struct envelope v = {.key_count = 1};
-    v.keys[0] = s("reject");
-    struct publish p = {
-        .envelope = &v, .payload = s("x"), .expiration_ms = -1, .may_come_again = true};
-    struct published done;
+    const struct message_new m = {.routing_key = s("reject"), .payload = s("x")};
+    struct publish p = {.messages = &m, .count = 1, .is_partial = true, .consumers_first = true};
+    struct enqueued done;
     CHECK(engine_publish(r.engine, r.now, &p, &done) == ERR_QUEUE_FULL);
-    p.may_come_again = false;
+    p.consumers_first = false;
     CHECK(engine_publish(r.engine, r.now, &p, &done) == OK && done.refused == 1);
     engine_unwatch(r.engine, drop);
     engine_unwatch(r.engine, reject);

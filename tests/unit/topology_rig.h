@@ -65,10 +65,9 @@ static inline void policy(struct rig *r, const char *name, const char *pattern, 
 }
 
 /* With all that may be said; NULL is empty, the expiration in milliseconds, or -1. */
-static inline struct published publish_all(struct rig *r, const char *to, const char *const *keys,
-                                           uint8_t key_count, uint8_t bcc_count,
-                                           const char *headers, int64_t expiration_ms,
-                                           const char *payload) {
+static inline struct enqueued publish_all(struct rig *r, const char *to, const char *const *keys,
+                                          uint8_t key_count, uint8_t bcc_count, const char *headers,
+                                          int64_t expiration_ms, const char *payload) {
     static struct envelope v;
     static char expiration[24];
     v = (struct envelope){.exchange = s(to), .key_count = key_count, .bcc_count = bcc_count};
@@ -78,19 +77,26 @@ static inline struct published publish_all(struct rig *r, const char *to, const 
         snprintf(expiration, sizeof expiration, "%lld", (long long)expiration_ms);
         v.expiration = s(expiration);
     }
-    const struct publish p = {.exchange = s(to),
-                              .envelope = &v,
-                              .payload = s(payload),
-                              .headers = s(headers),
-                              .expiration_ms = expiration_ms};
-    struct published done;
+    struct buf packed;
+    buf_init(&packed, SIZE_MAX);
+    envelope_pack(&packed, &v);
+    struct message_new m = {.envelope = buf_span(&packed),
+                            .payload = s(payload),
+                            .headers = s(headers),
+                            .delay_ms = -1,
+                            .ttl_ms = -1};
+    if (expiration_ms >= 0)
+        m.ttl_max_ms = expiration_ms > 0 ? expiration_ms : 1;
+    const struct publish p = {.topic = s(to), .messages = &m, .count = 1, .is_partial = true};
+    struct enqueued done;
     CHECK(engine_publish(r->engine, r->now, &p, &done) == OK);
+    buf_release(&packed);
     return done;
 }
 
 static inline unsigned publish_with(struct rig *r, const char *to, const char *key,
                                     const char *headers, const char *payload) {
-    struct published done = publish_all(r, to, &key, 1, 0, headers, -1, payload);
+    struct enqueued done = publish_all(r, to, &key, 1, 0, headers, -1, payload);
     CHECK(done.refused == 0);
     return done.queues;
 }

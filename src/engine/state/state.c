@@ -652,6 +652,9 @@ enum err apply_record(struct engine_state *st, const struct log_record *r) {
         return e;
     case RECORD_PARKED_KEY:
         return apply_parked_key_record(st, r);
+    case RECORD_TOPIC_KEY:
+    case RECORD_TOPIC_KEYS_EXPIRED:
+        return apply_topic_key_record(st, r);
     case RECORD_TOKEN:
     case RECORD_TOKEN_GONE:
         return apply_token_record(st, r);

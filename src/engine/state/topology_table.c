@@ -7,6 +7,7 @@
 #include "base/number.h"
 #include "model/rabbitmq_policy.h"
 #include "model/scope.h"
+#include "model/topic.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -81,6 +82,7 @@ void topology_init(struct engine_state *st) {
     struct topology *t = &st->topology;
     t->next_exchange = t->next_binding = 1;
     t->next_pattern = 1;
+    topic_key_table_init(&t->keys);
     hash_index_init(&t->exchanges_by_number, st, exchange_number_hash, exchange_number_link);
     hash_index_init(&t->exchanges_by_name, st, exchange_name_hash, exchange_name_link);
     hash_index_init(&t->bindings_by_number, st, binding_number_hash, binding_number_link);
@@ -516,6 +518,7 @@ void apply_exchange(struct engine_state *st, const struct record_exchange *r, ui
     struct span vhost, name;
     scope_split(x->image.name, &vhost, &name);
     x->is_default = name.n == 0;
+    x->idempotency_window_ms = topic_idempotency_window_ms(x->image.arguments);
     exchange_take_settings(st, x);
     for (uint32_t i = is_new ? x->first : 0; i; i = binding_at(st, i)->next)
         index_by_key(st, i);
@@ -548,6 +551,7 @@ void apply_exchange_gone(struct engine_state *st, uint64_t number) {
 
 void topology_release(struct engine_state *st) {
     struct topology *t = &st->topology;
+    topic_key_table_release(&t->keys);
     for (uint32_t i = 1; i <= t->binding_count; i++)
         if (t->bindings[i])
             binding_destroy(t->bindings[i]);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/hash_index.h"
+#include "engine/state/topic_key_table.h"
 #include "log/record.h"
 #include "model/expression.h"
 
@@ -16,10 +17,11 @@ struct exchange {
     /* derived: its own alternate exchange or a policy's; the name within the vhost */
     bool has_alternate;
     struct span alternate;
-    uint32_t first, last; /* places of the bindings from it, in order of creation */
-    uint64_t from, to;    /* how many there are from it, and to it */
-    uint64_t losing;      /* of those from it, while a verb looks what it takes; else 0 */
-    uint32_t routed;      /* the routing that came by last */
+    int64_t idempotency_window_ms; /* derived from its arguments */
+    uint32_t first, last;          /* places of the bindings from it, in order of creation */
+    uint64_t from, to;             /* how many there are from it, and to it */
+    uint64_t losing;               /* of those from it, while a verb looks what it takes; else 0 */
+    uint32_t routed;               /* the routing that came by last */
     uint64_t position;
     size_t image_bytes;
     uint32_t next_by_number, next_by_name;
@@ -79,6 +81,7 @@ struct topology {
     uint32_t pattern_count, pattern_cap;
     uint32_t routing; /* the number of the last one */
     uint64_t trials;
+    struct topic_key_table keys;
     /* Queues that may be longer than their settings say: to be looked at; and those that somebody
      * waits at, who comes first. */
     struct queue_numbers over, over_awaited;

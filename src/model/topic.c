@@ -1,0 +1,72 @@
+#include "model/topic.h"
+
+#define DELAY_MS_MAX (LIMIT_DELAY_SECONDS * INT64_C(1000))
+
+static struct json *parse(struct span text) {
+    struct json_error error;
+    return text.n > 0 ? json_parse(text, &error) : NULL;
+}
+
+static bool is_window(const struct json *v) {
+    return json_is(v, JSON_INTEGER) && json_integer(v) >= 1 &&
+           json_integer(v) <= TOPIC_WINDOW_SECONDS_MAX;
+}
+
+bool topic_type_read(struct exchange_new *x, struct span name) {
+    int type = exchange_type_parse(name);
+    if (type >= 0)
+        x->type = (enum exchange_type)type;
+    x->is_delayed = span_equal_str(name, TOPIC_DELAYED_TYPE);
+    return type >= 0 || x->is_delayed;
+}
+
+const char *topic_arguments_read(struct exchange_new *x) {
+    struct json *arguments = parse(x->arguments);
+    const struct json *window = json_get(arguments, TOPIC_WINDOW_ARGUMENT);
+    const struct json *routing = json_get(arguments, TOPIC_ROUTING_ARGUMENT);
+    int type = json_is(routing, JSON_STRING) ? exchange_type_parse(json_string(routing)) : -1;
+    const char *error = NULL;
+    if (window != NULL && !is_window(window))
+        error = TOPIC_WINDOW_ARGUMENT " must be an integer from 1 to 604800";
+    else if (x->is_delayed && type < 0)
+        error = TOPIC_ROUTING_ARGUMENT " must be direct, fanout, topic or headers";
+    else if (x->is_delayed)
+        x->type = (enum exchange_type)type;
+    json_free(arguments);
+    return error;
+}
+
+const char *topic_type_name(enum exchange_type type, bool is_delayed) {
+    return is_delayed ? TOPIC_DELAYED_TYPE : exchange_type_name(type);
+}
+
+int64_t topic_idempotency_window_ms(struct span arguments) {
+    struct json *object = parse(arguments);
+    const struct json *v = json_get(object, TOPIC_WINDOW_ARGUMENT);
+    int64_t seconds = is_window(v) ? json_integer(v) : TOPIC_WINDOW_SECONDS_DEFAULT;
+    json_free(object);
+    return seconds * 1000;
+}
+
+/* Some clients can send only strings as headers. */
+static double decimal(struct span text) {
+    double value = 0;
+    for (size_t i = 0; i < text.n; i++) {
+        if (text.p[i] < '0' || text.p[i] > '9')
+            return 0;
+        value = value * 10 + (text.p[i] - '0');
+    }
+    return value;
+}
+
+int64_t topic_delay_ms(struct span headers) {
+    struct json *object = parse(headers);
+    const struct json *v = json_get(object, "x-delay");
+    double ms = 0;
+    if (json_is(v, JSON_INTEGER) || json_is(v, JSON_REAL))
+        ms = json_number(v);
+    else if (json_is(v, JSON_STRING))
+        ms = decimal(json_string(v));
+    json_free(object);
+    return ms <= 0 ? 0 : ms < (double)DELAY_MS_MAX ? (int64_t)ms : DELAY_MS_MAX;
+}

@@ -1,0 +1,23 @@
+/* The arguments of a topic (exchange) that affect publishing. `arguments` and `headers` are JSON objects as
+ * text, or empty. Pure functions; any thread. */
+#pragma once
+
+#include "model/exchange.h"
+
+#define TOPIC_DELAYED_TYPE "x-delayed-message"
+#define TOPIC_ROUTING_ARGUMENT "x-delayed-type"
+#define TOPIC_WINDOW_ARGUMENT "x-nixie-idempotency-window-seconds"
+#define TOPIC_WINDOW_SECONDS_DEFAULT 3600
+#define TOPIC_WINDOW_SECONDS_MAX 604800
+
+/* Sets x->type and x->is_delayed from the declared type. False if it is unknown. */
+bool topic_type_read(struct exchange_new *x, struct span name) MUST_CHECK;
+/* Validates x->arguments, and sets the type by which a delayed exchange routes. Returns NULL, or a static
+ * description of the error. */
+const char *topic_arguments_read(struct exchange_new *x) MUST_CHECK;
+/* The type as it is declared. */
+const char *topic_type_name(enum exchange_type type, bool is_delayed);
+
+int64_t topic_idempotency_window_ms(struct span arguments);
+/* The delay that the header x-delay asks of a delayed exchange; 0 if it is absent or invalid. */
+int64_t topic_delay_ms(struct span headers);
