@@ -43,7 +43,7 @@ struct cli {
     int64_t timeout_s;
     struct remote *remote; /* the server, ready when a command runs (cli/remote.h) */
     /* what those above point to when it was made here, not given */
-    char *own_token, *own_actor, *own_cacert;
+    char *own_token, *own_token_file, *own_actor, *own_cacert;
     bool quiet; /* no notes or progress on stderr; errors still */
 };
 

@@ -56,6 +56,7 @@ core_sources += files(
   'commands/settle.c',
   'commands/show.c',
   'commands/stats.c',
+  'commands/token.c',
   'commands/top.c',
   'commands/vhosts.c',
   'commands/workers.c',

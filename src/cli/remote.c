@@ -4,11 +4,13 @@
 #include "cli/guess.h"
 #include "cli/options.h"
 #include "cli/servers.h"
+#include "cli/settings.h"
 #include "cli/text.h"
 
 #include <assert.h>
 #include <ctype.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
@@ -71,8 +73,6 @@ void remote_init(struct remote *r, const struct cli *cli) {
 
     remote_header(r, "Content-Type: ", "application/json");
     remote_header(r, "Expect:", "");
-    if (cli->token != NULL)
-        remote_header(r, "Authorization: Bearer ", cli->token);
     if (cli->actor != NULL)
         remote_header(r, "Nixie-Actor: ", cli->actor);
     r->common = r->headers;
@@ -89,6 +89,10 @@ void remote_init(struct remote *r, const struct cli *cli) {
     SET(CURLOPT_ERRORBUFFER, r->trouble);
     SET(CURLOPT_WRITEFUNCTION, on_body);
     SET(CURLOPT_WRITEDATA, r);
+    if (cli->token != NULL) {
+        SET(CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
+        SET(CURLOPT_XOAUTH2_BEARER, cli->token);
+    }
     if (cli->cacert != NULL)
         SET(CURLOPT_CAINFO, cli->cacert);
 }
@@ -97,6 +101,7 @@ void remote_release(struct remote *r) {
     json_free(r->reply);
     curl_easy_cleanup(r->easy);
     curl_slist_free_all(r->headers);
+    free(r->token);
     buf_release(&r->path);
     buf_release(&r->body);
     buf_release(&r->received);
@@ -257,7 +262,22 @@ bool remote_select_server(const struct cli *cli) {
     return is_found;
 }
 
+bool remote_refresh_token(struct remote *r) {
+    char *token = r->status == 401 ? client_reread_token(r->cli) : NULL;
+    if (token == NULL || strcmp(token, r->token != NULL ? r->token : r->cli->token) == 0) {
+        free(token);
+        return false;
+    }
+    free(r->token);
+    r->token = token;
+    SET(CURLOPT_XOAUTH2_BEARER, token);
+    clear_reply(r);
+    return true;
+}
+
 bool remote_fail_over(struct remote *r, const char *method, unsigned attempt) {
+    if (remote_refresh_token(r))
+        return true;
     /* libcurl reconnects when a reused connection breaks, so a connect error alone does not prove that
      * nothing was sent. */
     long sent_bytes = 1;

@@ -18,6 +18,7 @@
 struct remote {
     const struct cli *cli;
     const char *server; /* URL of the server that the newest request went to */
+    char *token;        /* replaces cli->token after remote_refresh_token */
     CURL *easy;
     struct curl_slist *headers, *common; /* the last one that all requests have */
     char queue[LIMIT_QUEUE_NAME + 1]; /* that the request is about; "": none, or too long a name */
@@ -65,6 +66,8 @@ void remote_prepare(struct remote *r, const char *method, int64_t wait_s);
 void remote_complete(struct remote *r, CURLcode result);
 /* Returns true if the completed attempt (counted from 1) should be repeated, and prepares for that. */
 bool remote_fail_over(struct remote *r, const char *method, unsigned attempt);
+/* After a 401, rereads the token file. Returns true if it has a new token for the following requests. */
+bool remote_refresh_token(struct remote *r);
 
 /* Members of a body; none when text is NULL, v is OPTION_NOT_GIVEN, or is_set false. */
 void body_put_text(struct json_writer *w, const char *name, const char *utf8);

@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { SERVER_BYTES_MAX = 4096, TOKEN_FILE_BYTES_MAX = 2 * SETTING_TOKEN_BYTES };
@@ -171,8 +172,23 @@ static int read_token(struct cli *cli, const char *path) {
     buf_init(&text, TOKEN_FILE_BYTES_MAX + 1);
     int code = input_read_file(cli, path, TOKEN_FILE_BYTES_MAX, &text);
     code = code >= 0 ? CLI_USAGE : take_token(cli, path, buf_span(&text));
+    cli->own_token_file = mem_strdup(path);
     buf_release(&text);
     return code;
+}
+
+char *client_reread_token(const struct cli *cli) {
+    struct stat st;
+    if (cli->own_token_file == NULL || stat(cli->own_token_file, &st) != 0 || !S_ISREG(st.st_mode))
+        return NULL;
+    struct buf text;
+    struct span token;
+    buf_init(&text, TOKEN_FILE_BYTES_MAX + 1);
+    bool is_valid = input_read_file(cli, cli->own_token_file, TOKEN_FILE_BYTES_MAX, &text) < 0 &&
+                    setting_token(buf_span(&text), &token) == NULL;
+    char *copy = is_valid ? text_of(token) : NULL;
+    buf_release(&text);
+    return copy;
 }
 
 /* Of each source the token goes before the file of one. */
@@ -283,6 +299,7 @@ int client_settle(struct cli *cli) {
 void client_settings_release(struct cli *cli) {
     servers_free(cli->servers);
     free(cli->own_token);
+    free(cli->own_token_file);
     free(cli->own_actor);
     free(cli->own_cacert);
 }

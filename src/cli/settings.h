@@ -19,3 +19,5 @@
 int client_settle(struct cli *cli);
 /* Frees what client_settle made. */
 void client_settings_release(struct cli *cli);
+/* The current content of the token file, which the caller frees. NULL if there is no such file. */
+char *client_reread_token(const struct cli *cli);

@@ -55,6 +55,7 @@
     X(backup)                                                                                      \
     X(restore)                                                                                     \
     X(bench)                                                                                       \
+    X(token)                                                                                       \
     X(config)                                                                                      \
     X(cluster)                                                                                     \
     X(log)                                                                                         \

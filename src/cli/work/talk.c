@@ -382,6 +382,10 @@ static void on_reply(struct work *w, struct talk *x, CURLcode result, int64_t no
     const struct remote *r = &x->remote;
     leave(w, x);
     remote_complete(&x->remote, result);
+    if (remote_refresh_token(&x->remote)) {
+        take_back(x, now_ms);
+        return;
+    }
     if (r->status == 0 || r->status == 408 || r->status == 429 || r->status >= 500 ||
         (remote_is_success(r) && (r->reply == NULL || !results_fit(x)))) {
         trouble(w, x, now_ms);
