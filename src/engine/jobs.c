@@ -285,10 +285,11 @@ static void forget_oldest(struct engine *e) {
     }
 }
 
-enum log_use job_log_use(enum job_kind kind) {
-    return kind == JOB_PURGE     ? LOG_USE_REMOVE
-           : kind == JOB_REDRIVE ? LOG_USE_OPTIONAL
-                                 : LOG_USE_SETTLE;
+enum log_use job_log_use(const struct record_job *r) {
+    if (r->kind != JOB_REDRIVE)
+        return r->kind == JOB_PURGE ? LOG_USE_REMOVE : LOG_USE_SETTLE;
+    /* Copies add live data, and so does the origin of a message that moves to another queue. */
+    return r->patch.n > 0 || r->to ? LOG_USE_OPTIONAL : LOG_USE_CLAIM;
 }
 
 /* A job and its audit entries stay in the log, so it may start from the reserve only if its queue has
@@ -296,10 +297,10 @@ enum log_use job_log_use(enum job_kind kind) {
 static enum log_use start_use(const struct engine *e, const struct record_job *r) {
     const struct queue *q = queue_by_number(&e->st, r->queue);
     if (!q)
-        return job_log_use(r->kind);
+        return job_log_use(r);
     uint64_t count =
         r->kind == JOB_CANCEL ? q->count[STATE_PENDING] : q->count[STATE_DEAD] + q->moved_letters;
-    return count > 0 ? job_log_use(r->kind) : LOG_USE_OPTIONAL;
+    return count > 0 ? job_log_use(r) : LOG_USE_OPTIONAL;
 }
 
 /* An older node that took over the job could not parse these filter words. */
@@ -398,7 +399,9 @@ enum err engine_job_change(struct engine *e, int64_t now, uint32_t number,
     say_change(e, change);
     struct audit_entry entry = job_entry(&r, now, AUDIT_JOB_CHANGED, &who);
     entry.result = buf_span(&e->result);
-    enum log_use use = r.state == JOB_CANCELLED ? LOG_USE_SETTLE : LOG_USE_OPTIONAL;
+    enum log_use use = r.state == JOB_CANCELLED    ? LOG_USE_SETTLE
+                       : r.state != j->image.state ? job_log_use(&r)
+                                                   : LOG_USE_OPTIONAL;
     if (!log_has_room(e->log, use, job_bytes(&r) + audit_bytes(&entry)))
         return ERR_DISK_FULL;
     emit_job(e, &r, &entry);

@@ -54,4 +54,4 @@ uint32_t change_waiting(struct engine *e, struct job *j, int64_t now);
 void settle_sample(struct record_job *r);
 
 /* The class of the writes that carry out a job of this kind. */
-enum log_use job_log_use(enum job_kind kind);
+enum log_use job_log_use(const struct record_job *r);

@@ -7,6 +7,7 @@
  * A letter goes in one frame: it is either still dead and remaining, or on its way and open. */
 #include "engine/envelopes.h"
 #include "engine/jobs.h"
+#include "engine/memory.h"
 #include "engine/space.h"
 #include "engine/vacate.h"
 
@@ -22,6 +23,8 @@
 #define UNSYNCED_MOST ((uint64_t)1024 * 1024)
 #define LOOKS_PER_LETTER 5 /* so many letters looked at take as long as one that is changed */
 #define MOVES_PER_LETTER 5 /* one that is written anew takes as long as so many changed in place */
+#define SCARCE_OPEN_MAX                                                                            \
+    100 /* unfinished messages at which a redrive waits if disk or memory is full */
 #define BUSY_PAUSE_MS 5
 #define FULL_PAUSE_MS 50 /* before looking again whether a full queue has room */
 
@@ -433,14 +436,20 @@ static uint32_t redrive_some(struct engine *e, struct job *j, struct queue *to, 
     return change_in_place(e, j, now, most);
 }
 
-/* A redrive may write the whole message again. */
+/* A redrive may write the whole message again. It is also the only way to work off dead letters that fill the disk or
+ * the memory, so it then continues at the pace of the consumers. */
 static bool has_room_for_next(struct engine *e, struct job *j) {
     if (j->image.kind != JOB_REDRIVE)
-        return log_has_room(e->log, job_log_use(j->image.kind), LOG_DEATH_ROOM);
+        return log_has_room(e->log, job_log_use(&j->image), LOG_DEATH_ROOM);
     uint32_t i = next_letter(e, j);
     const struct slot *s = i ? slot_at(&e->st, i) : NULL;
     size_t bytes = s ? slot_record_bytes(s) + slot_extra(&e->st, s)->history_bytes : 0;
-    return space_allows_move(e, bytes + LOG_DEATH_ROOM, j->image.patch.n > 0 ? bytes : 0);
+    bool is_copy = j->image.patch.n > 0, is_ahead = j->image.counts.open >= SCARCE_OPEN_MAX;
+    if (is_ahead && is_copy && engine_memory_is_full(e))
+        return false;
+    if (!is_ahead && job_log_use(&j->image) == LOG_USE_CLAIM)
+        return log_has_room(e->log, LOG_USE_CLAIM, bytes + LOG_DEATH_ROOM);
+    return space_allows_move(e, bytes + LOG_DEATH_ROOM, is_copy ? bytes : 0);
 }
 
 static uint32_t send_some(struct engine *e, struct job *j, struct queue *to, int64_t now,
