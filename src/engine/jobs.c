@@ -2,6 +2,8 @@
  * job_plan.c. */
 #include "engine/jobs.h"
 
+#include "engine/space.h"
+
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -293,9 +295,12 @@ enum log_use job_log_use(const struct record_job *r) {
 }
 
 /* A job and its audit entries stay in the log, so it may start from the reserve only if its queue has
- * candidates. */
+ * candidates, and from the deliveries' part only if it removes them all. */
 static enum log_use start_use(const struct engine *e, const struct record_job *r) {
     const struct queue *q = queue_by_number(&e->st, r->queue);
+    bool removes_all = q && r->kind != JOB_REDRIVE && r->filter.n == 0;
+    if (!removes_all && !space_allows_job(e))
+        return LOG_USE_OPTIONAL;
     if (!q)
         return job_log_use(r);
     uint64_t count =

@@ -6,6 +6,7 @@
 #define NEARLY_FULL 24
 #define DROP_RETRY_HISTORY 18
 #define DROP_LETTER_HISTORY 16
+#define REFUSE_JOBS 14
 #define EXHAUSTED 10
 
 /* A shortened failure report must fit SETTLE_BYTES. */
@@ -105,6 +106,12 @@ void space_fit_failure(struct engine *e, struct record_event *failure) {
 bool space_allows_move(const struct engine *e, size_t bytes, size_t copy_bytes) {
     return log_has_room(e->log, LOG_USE_OPTIONAL, copy_bytes) &&
            log_has_room(e->log, LOG_USE_CLAIM, bytes);
+}
+
+bool space_allows_job(const struct engine *e) {
+    const struct log_space s = log_space(e->log);
+    return attainable(e, &s) + (int64_t)e->st.footprint.retry_history_bytes >=
+           eighths(&s, REFUSE_JOBS);
 }
 
 uint32_t space_step_size(const struct engine *e, uint32_t count, size_t bytes) {

@@ -35,5 +35,8 @@ void space_fit_failure(struct engine *e, struct record_event *failure);
 /* True when a dead letter can be written to its target. `copy_bytes` of the `bytes` are additional copies. */
 bool space_allows_move(const struct engine *e, size_t bytes, size_t copy_bytes);
 
+/* True when deliveries can continue after storing a job that turns out to free nothing. */
+bool space_allows_job(const struct engine *e);
+
 /* How many of `count` changes of `bytes` each fit in one step of a job; at least one. */
 uint32_t space_step_size(const struct engine *e, uint32_t count, size_t bytes);

@@ -46,3 +46,18 @@ def test_sqs_errors_name_the_exhausted_resource(tmp_path, setting, cause):
         with pytest.raises(Failure, match=cause):
             for _ in range(100):
                 queue.send("x" * 10_000)
+
+
+@pytest.mark.parametrize("path, fields", [("/queues/q/cancel", {}), ("/discards", {"why": "test"}), ("/redrives", {"queue": "q"})])
+def test_jobs_that_match_nothing_cannot_stop_deliveries(tmp_path, path, fields):
+    with serve(tmp_path / "data", "--data-max-bytes", "4M") as server:
+        backlog = Backlog(server)
+        backlog.fill(10_000, 1)
+        assert backlog.work("fail", count=1, permanent=True)
+        job = {"filter": "key:none", "reason": "r" * 1000, **fields}
+        assert backlog.client.post(path, job).status == 202
+        while any(backlog.client.post(path, job).status == 202 for _ in range(100)):
+            pass
+        eventually(lambda: backlog.work("succeed"), 20)
+        backlog.drain()
+        backlog.wait_for_room()
