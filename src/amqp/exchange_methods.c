@@ -1,6 +1,8 @@
 /* exchange.declare, delete, bind, unbind. */
 #include "amqp/equivalence.h"
 
+#include "model/topic.h"
+
 #include <string.h>
 
 static bool is_default(struct channel *c, const struct place *x, uint32_t method) {
@@ -38,7 +40,9 @@ static struct span arguments_text(struct amqp *a, const amqp_table_t *arguments)
 static bool is_equivalent(struct channel *c, const struct place *x, const struct exchange_new *want,
                           const struct exchange_view *is) {
     const struct declared d = {"exchange", x, AMQP_EXCHANGE_DECLARE_METHOD};
-    return is_same_text(c, &d, "type", span_str(exchange_type_name(want->type)),
+    return is_same_text(c, &d, "type", span_str(topic_type_name(want->type, want->is_delayed)),
+                        span_str(topic_type_name(is->type, is->is_delayed))) &&
+           is_same_text(c, &d, TOPIC_ROUTING_ARGUMENT, span_str(exchange_type_name(want->type)),
                         span_str(exchange_type_name(is->type))) &&
            is_same_flag(c, &d, "durable", want->durable, is->durable) &&
            is_same_flag(c, &d, "auto_delete", want->auto_delete, is->auto_delete) &&
@@ -76,6 +80,20 @@ static bool read_alternate(struct channel *c, const struct place *x, const amqp_
     return true;
 }
 
+/* False: the channel failed. */
+static bool read_type(struct channel *c, struct span type, struct exchange_new *want) {
+    const uint32_t method = AMQP_EXCHANGE_DECLARE_METHOD;
+    if (!topic_type_read(want, type)) {
+        channel_fail(c, CODE_PRECONDITION_FAILED, method, "unknown exchange type '%.*s'",
+                     TEXT(type));
+        return false;
+    }
+    const char *error = topic_arguments_read(want);
+    if (error != NULL)
+        channel_fail(c, CODE_PRECONDITION_FAILED, method, "invalid argument: %s", error);
+    return error == NULL;
+}
+
 static void declare_new(struct channel *c, const struct place *x, struct exchange_new *want,
                         const amqp_table_t *arguments) {
     struct amqp *a = c->session->amqp;
@@ -110,20 +128,15 @@ static void declare(struct channel *c, const amqp_exchange_declare_t *m) {
         if (!is_there)
             fail_missing(c, &x, method);
     } else {
-        int type = exchange_type_parse(method_span(m->type));
-        if (type < 0) {
-            channel_fail(c, CODE_PRECONDITION_FAILED, method, "unknown exchange type '%.*s'",
-                         TEXT(method_span(m->type)));
-            return;
-        }
         struct exchange_new want = {
             .name = x.scoped,
-            .type = (enum exchange_type)type,
             .durable = m->durable,
             .auto_delete = m->auto_delete,
             .internal = m->internal,
             .arguments = arguments_text(a, &m->arguments),
         };
+        if (!read_type(c, method_span(m->type), &want))
+            return;
         if (is_there)
             (void)is_equivalent(c, &x, &want, &is);
         else

@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "engine/topology_walk.h"
 #include "model/scope.h"
+#include "model/topic.h"
 #include "net/loop.h"
 
 #include <stddef.h>
@@ -40,6 +41,7 @@ struct entry {
         } policy;
         struct {
             bool durable, auto_delete, internal, to_exchange;
+            bool is_delayed;
             bool needs_type; /* its vhost would make it another */
             bool is_refused; /* by RabbitMQ, whatever its arguments */
             int type;
@@ -140,6 +142,7 @@ static void copy_exchange(void *ctx, const struct exchange_view *v) {
                             .thing = {.durable = v->durable,
                                       .auto_delete = v->auto_delete,
                                       .internal = v->internal,
+                                      .is_delayed = v->is_delayed,
                                       .type = (int)v->type}};
     if (is_wanted(ctx, vhost) && !is_reserved(name))
         add(ctx, e, texts, 3);
@@ -279,7 +282,7 @@ static void put_exchange(struct export *x, const struct entry *e) {
     json_begin(w, '{');
     view_text(w, "name", text_at(x, e, 1));
     view_vhost_name(w, "vhost", text_at(x, e, 0));
-    view_str(w, "type", exchange_type_name((enum exchange_type)e->thing.type));
+    view_str(w, "type", topic_type_name((enum exchange_type)e->thing.type, e->thing.is_delayed));
     view_flag(w, "durable", e->thing.durable);
     view_flag(w, "auto_delete", e->thing.auto_delete);
     view_flag(w, "internal", e->thing.internal);

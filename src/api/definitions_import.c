@@ -163,7 +163,7 @@ static void compare_exchange(struct import *im, const struct exchange_new *x,
                              struct span vhost) {
     const char *differs = NULL;
     char argument[64];
-    if (x->type != there->type)
+    if (x->type != there->type || x->is_delayed != there->is_delayed)
         differs = "type";
     else if (x->durable != there->durable)
         differs = "durable";

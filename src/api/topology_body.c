@@ -1,6 +1,7 @@
 #include "api/topology_body.h"
 
 #include "model/expression.h"
+#include "model/topic.h"
 
 #include <assert.h>
 #include <string.h>
@@ -109,13 +110,10 @@ void exchange_read(struct exchange_new *x, const struct fields *f, struct buf *t
     *x = (struct exchange_new){.name = required_string(f, "name", LIMIT_QUEUE_NAME)};
     unsigned errors_before = f->errors->count;
     struct span type = required_string(f, "type", LIMIT_QUEUE_NAME);
-    int number = exchange_type_parse(type);
-    if (number >= 0)
-        x->type = (enum exchange_type)number;
-    else if (f->errors->count == errors_before)
+    if (!topic_type_read(x, type) && f->errors->count == errors_before)
         field_error_add(f->errors, f->prefix, "type", "out_of_range",
-                        "must be direct, fanout, topic or headers, not %.*s", (int)type.n,
-                        (const char *)type.p);
+                        "must be direct, fanout, topic, headers or x-delayed-message, not %.*s",
+                        (int)type.n, (const char *)type.p);
     x->durable = field_bool(f, "durable", true);
     x->auto_delete = field_bool(f, "auto_delete", false);
     x->internal = field_bool(f, "internal", false);
@@ -126,6 +124,10 @@ void exchange_read(struct exchange_new *x, const struct fields *f, struct buf *t
                                      .errors = f->errors};
     x->has_alternate = json_get(arguments.object, "alternate-exchange") != NULL;
     x->alternate = field_string(&arguments, "alternate-exchange", LIMIT_QUEUE_NAME);
+    const char *error = topic_arguments_read(x);
+    if (error != NULL)
+        field_error_add(f->errors, f->prefix, "arguments", "out_of_range", "are invalid: %s",
+                        error);
 }
 
 /* -- queues ---------------------------------------------------------------------------------- */

@@ -248,7 +248,8 @@ def test_a_queue_that_cannot_be_made_is_told(client, vhost, entry, said):
 
 
 @pytest.mark.parametrize("entry, said", [
-    ({"type": "x-delayed-message"}, "type must be direct, fanout, topic or headers, not x-delayed-message"),
+    ({"type": "x-delayed-message"}, "arguments are invalid: x-delayed-type must be direct, fanout, topic or headers"),
+    ({"type": "x-consistent-hash"}, "type must be direct, fanout, topic, headers or x-delayed-message, not x-consistent-hash"),
     ({"arguments": {"alternate-exchange": 7}}, "arguments.alternate-exchange must be a string"),
     ({"internal": "yes"}, "internal must be true or false"),
 ])
