@@ -70,6 +70,8 @@ static void put_space_losses(struct buf *out, const struct service *s) {
             "Failure reports stored without their full text.", losses.failures_shortened);
     put_one(out, "nixie_disk_full_histories_dropped_total", "counter",
             "Attempt histories dropped by compaction.", losses.histories_dropped);
+    put_one(out, "nixie_disk_full_audit_entries_dropped_total", "counter",
+            "Audit entries removed to leave room for messages.", losses.audit_entries_dropped);
 }
 
 static void put_backup(struct buf *out, const struct engine *engine, int64_t now) {

@@ -95,6 +95,20 @@ static void carry_audit(struct engine *e, const struct log_record *r) {
     apply_audit(&e->st, &entry, position, bytes);
 }
 
+/* Always keeps the newest entry. */
+static void trim_audit(struct engine *e) {
+    uint64_t surplus = space_audit_surplus(e);
+    if (surplus == 0 || e->st.audit.count < 2 || !log_allows_format(e->log, 3) ||
+        !log_has_room(e->log, LOG_USE_REMOVE, LOG_STATE_ROOM))
+        return;
+    struct record_engine r = engine_image(&e->st);
+    r.audit_floor = e->st.audit.first;
+    for (uint64_t freed = 0; freed < surplus && r.audit_floor + 1 < r.next_audit; r.audit_floor++)
+        freed += audit_at(&e->st, r.audit_floor)->bytes;
+    e->space_losses.audit_entries_dropped += r.audit_floor - e->st.audit.first;
+    emit_engine_image(e, &r);
+}
+
 static void carry_exchange(struct engine *e, const struct exchange *x) {
     struct record_exchange image = x->image;
     log_frame_begin(e->log, exchange_bytes(&image));
@@ -308,6 +322,7 @@ static bool clean_step(struct engine *e) {
 }
 
 bool engine_clean(struct engine *e) {
+    trim_audit(e);
     bool has_long_stories = stories_shorten(e);
     return clean_step(e) || has_long_stories;
 }

@@ -346,6 +346,8 @@ bool salvage_write(struct salvage *v, struct engine *to, int64_t now) {
     struct engine_state *st = &v->st;
     struct record_engine counters = engine_image(st);
     counters.next_audit = st->next_audit > LIMIT_AUDIT ? st->next_audit - LIMIT_AUDIT : 1;
+    if (counters.next_audit < counters.audit_floor)
+        counters.next_audit = counters.audit_floor;
     emit_engine_image(to, &counters);
     for (uint32_t i = st->oldest_queue; i; i = queue_at(st, i)->newer)
         write_queue(v, to, queue_at(st, i), now);

@@ -4,6 +4,7 @@
  * deliveries below 13 (log/log_space.c). */
 #define AMPLE 32
 #define NEARLY_FULL 24
+#define FULL 22
 #define DROP_RETRY_HISTORY 18
 #define DROP_LETTER_HISTORY 16
 #define REFUSE_JOBS 14
@@ -86,6 +87,16 @@ bool space_drops_history(const struct engine *e, const struct slot *slot) {
     int64_t others = (int64_t)e->st.footprint.retry_history_bytes;
     return slot_is_scattered(&e->st, slot) &&
            (deficit > others || attainable(e, &s) + others < eighths(&s, DROP_LETTER_HISTORY));
+}
+
+/* Only data-max-bytes counts, so that another program cannot erase the audit log by filling the file system. */
+uint64_t space_audit_surplus(const struct engine *e) {
+    const struct log_space s = log_space(e->log);
+    int64_t usable = s.limit - eighths(&s, FULL), bytes = (int64_t)e->st.audit.bytes;
+    if (usable <= 0 || bytes <= usable / 2 || available(&s) >= eighths(&s, NEARLY_FULL) ||
+        e->is_lossless)
+        return 0;
+    return (uint64_t)(bytes - usable / 4);
 }
 
 bool space_allows_diagnostics(const struct engine *e, size_t bytes) {

@@ -17,6 +17,9 @@
 /* Bytes of succeeded messages beyond their configured share of the space. */
 uint64_t space_succeeded_surplus(const struct engine *e);
 
+/* Bytes of the oldest audit entries that must go to leave room for messages. */
+uint64_t space_audit_surplus(const struct engine *e);
+
 /* True when compaction should run at full speed: space is short, and a pass is likely to help. */
 bool space_is_urgent(const struct engine *e);
 /* True when even removals are about to be refused. */

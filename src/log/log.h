@@ -128,6 +128,7 @@ void log_set_demand(struct log *log, const struct log_demand *demand);
 
 /* All in bytes. */
 struct log_space {
+    int64_t limit; /* data-max-bytes, rounded down to whole segments; 0 = none */
     int64_t segment;
     int64_t used, free; /* data that compaction has passed is free, even if its file still exists */
     int64_t over_limit; /* the part of used + free that exceeds bytes_max */

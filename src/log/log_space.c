@@ -58,6 +58,7 @@ struct log_space log_space(const struct log *log) {
     int64_t capacity = (int64_t)log->capacity, limit = (int64_t)log->bytes_max;
     int64_t segment = (int64_t)log->segment_bytes;
     return (struct log_space){
+        .limit = limit / segment * segment,
         .segment = segment,
         .used = used,
         .free = capacity - used,

@@ -278,6 +278,8 @@ size_t record_engine_put(uint8_t meta[static RECORD_META_MAX], const struct reco
     put64(&o, r->next_binding);
     put32(&o, r->next_pattern);
     ledger_put(&o, &r->deleted);
+    if (r->audit_floor)
+        put64(&o, r->audit_floor);
     return o.n;
 }
 
@@ -294,6 +296,7 @@ enum err record_engine_get(struct span meta, struct record_engine *ret) {
     r.next_binding = get64(&in);
     r.next_pattern = get32(&in);
     r.deleted = ledger_get(&in);
+    r.audit_floor = in.left.n > 0 ? get64(&in) : 0;
     *ret = r;
     return done(&in, no_data);
 }

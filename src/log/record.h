@@ -60,6 +60,7 @@ struct record_engine {
     uint64_t next_exchange, next_binding;
     uint32_t next_pattern;
     struct ledger deleted;
+    uint64_t audit_floor; /* format 3: audit entries below this number were removed; 0 = none */
 };
 
 struct record_queue_gone {

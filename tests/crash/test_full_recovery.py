@@ -2,7 +2,7 @@
 import pytest
 
 from lib.full_disk import Backlog, eventually
-from lib.server import Server
+from lib.server import Server, run
 from lib.sqs import Failure, Raw
 from lib.sqs_queue import Queue
 
@@ -61,3 +61,22 @@ def test_jobs_that_match_nothing_cannot_stop_deliveries(tmp_path, path, fields):
         eventually(lambda: backlog.work("succeed"), 20)
         backlog.drain()
         backlog.wait_for_room()
+
+
+def test_the_audit_log_cannot_fill_the_disk(tmp_path):
+    def oldest_entry(server):
+        return Backlog(server).client.get("/audit?order=oldest&limit=1").json["entries"][0]
+
+    with serve(tmp_path / "data", "--data-max-bytes", "1M") as server:
+        backlog = Backlog(server)
+        for i in range(1, backlog.fill(10, 50) + 1):
+            eventually(lambda i=i: backlog.call("DELETE", f"/messages/{i}?reason={'r' * 500}"), 20)
+        backlog.wait_for_room()
+        assert run("backup", tmp_path / "backup", "--server", f"127.0.0.1:{server.port}").returncode == 0
+        server.restart(kill=True)
+        oldest = oldest_entry(server)
+        assert oldest["action"] == "cancel"
+    salvage = run("log", "salvage", tmp_path / "data", tmp_path / "new")
+    assert salvage.returncode == 0, salvage
+    with serve(tmp_path / "new") as server:
+        assert oldest_entry(server) == oldest

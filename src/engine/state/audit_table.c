@@ -37,6 +37,7 @@ static void grow(struct audit_index *a, size_t need) {
 static void forget_first(struct engine_state *st) {
     struct audit_index *a = &st->audit;
     st->live_bytes -= place_at(a, a->first)->bytes;
+    a->bytes -= place_at(a, a->first)->bytes;
     a->first++;
     a->begin = (a->begin + 1) & (a->cap - 1);
     a->count--;
@@ -69,8 +70,15 @@ void apply_audit(struct engine_state *st, const struct audit_entry *r, uint64_t 
     }
     struct audit_place *p = place_at(a, r->number);
     st->live_bytes += bytes - p->bytes;
+    a->bytes += bytes - p->bytes;
     *p = (struct audit_place){.position = position, .bytes = (uint32_t)bytes};
     while (a->count > LIMIT_AUDIT)
+        forget_first(st);
+}
+
+void apply_audit_floor(struct engine_state *st, uint64_t floor) {
+    st->audit.floor = floor;
+    while (st->audit.count > 0 && st->audit.first < floor)
         forget_first(st);
 }
 

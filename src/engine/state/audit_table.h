@@ -14,8 +14,11 @@ struct audit_place {
 struct audit_index {
     struct audit_place *places; /* a ring of cap */
     uint64_t first;
+    uint64_t floor;           /* entries below this number were removed to free disk space */
+    uint64_t bytes;           /* of all entries in the log */
     size_t count, cap, begin; /* begin: where `first` is in the ring */
 };
 
 const struct audit_place *audit_at(const struct engine_state *st, uint64_t number); /* or NULL */
+void apply_audit_floor(struct engine_state *st, uint64_t floor);
 void audit_release(struct engine_state *st);

@@ -10,7 +10,8 @@ struct record_engine engine_image(const struct engine_state *st) {
                                   .next_exchange = st->topology.next_exchange,
                                   .next_binding = st->topology.next_binding,
                                   .next_pattern = st->topology.next_pattern,
-                                  .deleted = st->deleted};
+                                  .deleted = st->deleted,
+                                  .audit_floor = st->audit.floor};
 }
 
 void apply_engine(struct engine_state *st, const struct record_engine *r, uint64_t position,
@@ -25,6 +26,7 @@ void apply_engine(struct engine_state *st, const struct record_engine *r, uint64
     st->topology.next_binding = r->next_binding;
     st->topology.next_pattern = r->next_pattern;
     st->deleted = r->deleted;
+    apply_audit_floor(st, r->audit_floor);
     st->live_bytes += bytes - st->engine_bytes;
     st->engine_position = position;
     st->engine_bytes = bytes;
