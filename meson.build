@@ -85,6 +85,10 @@ foreach folder : ['base', 'model', 'log', 'engine', 'net', 'service', 'replica',
   subdir('src' / folder)
 endforeach
 
+# --git-dir keeps Git from reporting an unrelated repository that encloses an unpacked source archive.
+core_sources += vcs_tag(input: 'src/base/commit.c.in', output: 'commit.c', fallback: 'unknown',
+  command: ['git', '--git-dir=' + meson.project_source_root() / '.git', 'rev-parse', '--short', 'HEAD'])
+
 src_include = include_directories('src')
 core_dependencies = [threads, libm, libuv, openssl, libcurl, pcre2, yaml, ncurses, librabbitmq, rdkafka, xxhash, llhttp]
 

@@ -90,7 +90,7 @@ static void put_states(const struct metrics *m) {
     static const enum state states[] = {STATE_PENDING, STATE_PROCESSING, STATE_PARKED, STATE_DEAD,
                                         STATE_SUCCEEDED};
     const char *name = "nixie_queue_messages";
-    put_head(m->out, name, "gauge", "Messages by state; succeeded: what retention still holds.");
+    put_head(m->out, name, "gauge", "Messages by state; succeeded counts only retained messages.");
     for (size_t i = 0; i < m->count; i++) {
         for (size_t s = 0; s < sizeof states / sizeof states[0]; s++)
             put_sample(m, name, &m->queues[i], "state", state_name(states[s]),
@@ -152,19 +152,19 @@ static void put_min_ttl(const struct metrics *m, const char *name) {
 
 static void put_dead(const struct metrics *m) {
     const char *name = "nixie_dead_messages";
-    put_head(m->out, name, "gauge", "Dead letters by the reason of their death.");
+    put_head(m->out, name, "gauge", "Dead letters by reason.");
     put_reasons(m, name, false);
     name = "nixie_dead_lettered_total";
     put_head(m->out, name, "counter", "Messages that became dead letters, by reason.");
     put_reasons(m, name, true);
     name = "nixie_redrive_outcome_total";
-    put_head(m->out, name, "counter", "What became of messages that were sent again.");
+    put_head(m->out, name, "counter", "Outcomes of redriven messages.");
     put_outcomes(m, name);
     name = "nixie_dead_min_ttl_seconds";
     put_head(m->out, name, "gauge", "Time until retention discards the next dead letter.");
     put_min_ttl(m, name);
     name = "nixie_dead_retention_seconds";
-    put_head(m->out, name, "gauge", "How long retention keeps a dead letter.");
+    put_head(m->out, name, "gauge", "Retention period for dead letters.");
     put_retention(m, name);
 }
 
@@ -199,7 +199,7 @@ static void put_histogram(const struct metrics *m, const struct numbers *n, cons
 
 static void put_deliveries(const struct metrics *m) {
     put_head(m->out, "nixie_message_deliveries", "histogram",
-             "How often a message had been handed out when it succeeded or died; since the start.");
+             "Deliveries per message at success or dead-lettering, since server start.");
     for (size_t i = 0; i < m->count; i++) {
         put_histogram(m, &m->queues[i], "succeeded", &m->queues[i].tally.succeeded);
         put_histogram(m, &m->queues[i], "died", &m->queues[i].tally.died);
@@ -330,63 +330,60 @@ static const struct {
                       "Payload and headers of pending, processing, parked and dead messages."},
     [SERIES_OLDEST] = {"nixie_queue_oldest_ready_age_seconds", "gauge",
                        "Age of the oldest message that can be claimed now, 0 when there is none."},
-    [SERIES_PAUSED] = {"nixie_queue_paused", "gauge",
-                       "1 when its claims get nothing until it is resumed."},
+    [SERIES_PAUSED] = {"nixie_queue_paused", "gauge", "1 if the queue is paused."},
     [SERIES_HOLDS] = {"nixie_queue_conservation_holds", "gauge",
                       "1 when every accepted message is accounted for."},
     [SERIES_ACCEPTED] = {"nixie_accepted_total", "counter", "Messages accepted."},
     [SERIES_SUCCEEDED] = {"nixie_succeeded_total", "counter", "Messages that succeeded."},
-    [SERIES_DISCARDED] = {"nixie_discarded_total", "counter",
-                          "Messages discarded by a policy or a person, also those whose "
-                          "discard was undone."},
+    [SERIES_DISCARDED] =
+        {"nixie_discarded_total", "counter",
+         "Messages discarded by a policy or an operator, including undone discards."},
     [SERIES_UNDISCARDED] = {"nixie_undiscarded_total", "counter", "Discards that were undone."},
     [SERIES_EXPIRED] = {"nixie_dead_expired_total", "counter",
                         "Dead letters discarded by retention."},
     [SERIES_MOVED_IN] =
         {"nixie_moved_in_total", "counter",
-         "Messages that came from another queue: redriven, dead-lettered or delayed there."},
+         "Messages moved in from another queue by a redrive, dead-lettering or a delay."},
     [SERIES_MOVED_OUT] =
         {"nixie_moved_out_total", "counter",
-         "Messages that went to another queue: redriven, dead-lettered or delayed."},
-    [SERIES_DELIVERIES] = {"nixie_deliveries_total", "counter", "Messages handed to a worker."},
+         "Messages moved to another queue by a redrive, dead-lettering or a delay."},
+    [SERIES_DELIVERIES] = {"nixie_deliveries_total", "counter", "Messages delivered to workers."},
     [SERIES_FAILURES] = {"nixie_failures_total", "counter",
-                         "Failed attempts, expired leases among them."},
+                         "Failed attempts, including expired leases."},
     [SERIES_DEATHS] = {"nixie_deaths_total", "counter", "Messages that became dead letters."},
     [SERIES_REDRIVEN] = {"nixie_redriven_total", "counter",
-                         "Dead letters sent again, by a person or a job."},
+                         "Dead letters resent by an operator or a job."},
     [SERIES_REDRIVEN_AGAIN] = {"nixie_redriven_again_total", "counter",
-                               "Of them, those that had been sent again before; since the "
-                               "start."},
+                               "Redrives of previously redriven messages, since server start."},
     [SERIES_CLAIMS] = {"nixie_claims_total", "counter",
-                       "Messages handed to a worker since the start."},
+                       "Messages delivered to workers since server start."},
     [SERIES_REDELIVERIES] = {"nixie_redeliveries_total", "counter",
-                             "Of the claims, messages that had been handed out before."},
-    [SERIES_RETRIES] = {"nixie_retries_total", "counter",
-                        "Of the claims, messages that had failed before."},
-    [SERIES_FAILING_OLDEST] = {"nixie_failing_oldest_age_seconds", "gauge",
-                               "Time since the first failure of the message that has been "
-                               "failing for longest, as far as it is known."},
+                             "Claims of previously delivered messages."},
+    [SERIES_RETRIES] = {"nixie_retries_total", "counter", "Claims of previously failed messages."},
+    [SERIES_FAILING_OLDEST] =
+        {"nixie_failing_oldest_age_seconds", "gauge",
+         "Time since the first failure of the longest-failing known message."},
     [SERIES_DEAD_OLDEST] = {"nixie_dead_oldest_age_seconds", "gauge",
-                            "Time since the oldest death among the dead letters, 0 when there "
-                            "is none."},
-    [SERIES_GROUPS] = {"nixie_dead_groups", "gauge", "Cause groups that have letters."},
+                            "Age of the oldest dead letter; 0 if there is none."},
+    [SERIES_GROUPS] = {"nixie_dead_groups", "gauge", "Cause groups that contain dead letters."},
     [SERIES_HELD] = {"nixie_queue_held", "gauge",
-                     "Pending messages that wait behind the head of their key."},
-    [SERIES_KEYS_PARKED] = {"nixie_keys_parked", "gauge",
-                            "Keys that wait for a decision about their dead head."},
-    [SERIES_KEYS_PARKED_OLDEST] = {"nixie_keys_parked_oldest_age_seconds", "gauge",
-                                   "Time since the oldest death in a queue with parked keys, 0 "
-                                   "when there is none."},
+                     "Pending messages blocked by an earlier message with the same key."},
+    [SERIES_KEYS_PARKED] = {"nixie_keys_parked", "gauge", "Keys blocked by a dead letter."},
+    [SERIES_KEYS_PARKED_OLDEST] =
+        {"nixie_keys_parked_oldest_age_seconds", "gauge",
+         "Age of the oldest dead letter in a queue with parked keys; 0 if there is none."},
     [SERIES_KEYS_PARKED_BY_HAND] = {"nixie_keys_parked_by_hand", "gauge",
-                                    "Keys that people parked."},
+                                    "Keys parked by an operator."},
     [SERIES_ALONE] = {"nixie_alone_claims_total", "counter",
-                      "Messages handed out alone, because they may have ended their worker."},
-    [SERIES_BREAKER] = {"nixie_queue_breaker_state", "gauge", "0 closed, 1 open, 2 half open."},
+                      "Isolated deliveries of messages suspected of crashing a worker."},
+    [SERIES_BREAKER] = {"nixie_queue_breaker_state", "gauge",
+                        "Circuit breaker state: 0 closed, 1 open, 2 half open."},
     [SERIES_BREAKER_OPENED] = {"nixie_breaker_opened_total", "counter",
-                               "Times that the breaker opened."},
+                               "Times the circuit breaker opened."},
     [SERIES_BREAKER_HELD] = {"nixie_breaker_held", "gauge",
-                             "Ready messages that wait because the breaker is not closed."},
-    [SERIES_CONSUMERS] = {"nixie_queue_consumers", "gauge", "Claims that wait for a message now."},
+                             "Ready messages held back by the circuit breaker."},
+    [SERIES_CONSUMERS] = {"nixie_queue_consumers", "gauge",
+                          "Claims currently waiting for a message."},
 };
 
 static void put_needs_consumers(const struct metrics *m) {
@@ -468,8 +465,7 @@ void handle_metrics(struct call *c) {
     if (m->permitted.n == 0) {
         const struct engine_stats stats = engine_stats(engine);
         metrics_put_server(c, &stats, m->out);
-        put_one(m->out, "nixie_queues_not_shown", "gauge",
-                "Queues without series of their own here.",
+        put_one(m->out, "nixie_queues_not_shown", "gauge", "Queues omitted from per-queue metrics.",
                 stats.queues > m->count ? stats.queues - m->count : 0);
     }
     connection_set_later(c->connection, &m->later);

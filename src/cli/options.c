@@ -36,15 +36,15 @@ static void common_specs(struct cli *cli, bool *is_help,
         {.name = "token",
          .value = "TOKEN",
          .text = &cli->token,
-         .help = "the token (NIXIE_TOKEN; others can see a command line)"},
+         .help = "access token (NIXIE_TOKEN); command lines are visible to other users"},
         {.name = "cacert",
          .value = "FILE",
          .text = &cli->cacert,
-         .help = "certificates to trust for https (NIXIE_CACERT)"},
+         .help = "CA certificates to trust for HTTPS (NIXIE_CACERT)"},
         {.name = "actor",
          .value = "NAME",
          .text = &cli->actor,
-         .help = "your name, for the audit (NIXIE_ACTOR; default the user's name)"},
+         .help = "name to record in the audit log (NIXIE_ACTOR; default: your user name)"},
         {.name = "output",
          .letter = 'o',
          .value = "FORMAT",
@@ -55,18 +55,18 @@ static void common_specs(struct cli *cli, bool *is_help,
          .text = &cli->format_name,
          .is = "json",
          .is_whole = true,
-         .help = "the same as -o json"},
+         .help = "same as -o json"},
         {.name = "timeout",
          .value = "S",
          .seconds = &cli->timeout_s,
          .min = 1,
          .max = TIMEOUT_MAX_S,
-         .help = "give up when no reply comes in S seconds (default 30)"},
+         .help = "request timeout in seconds (default 30)"},
         {.name = "quiet",
          .letter = 'q',
          .flag = &cli->quiet,
-         .help = "no notes, no progress; errors only"},
-        {.name = "help", .letter = 'h', .flag = is_help, .help = "this text"},
+         .help = "suppress notes and progress, but not errors"},
+        {.name = "help", .letter = 'h', .flag = is_help, .help = "print this help"},
         {.name = NULL},
     };
     memcpy(specs, all, sizeof all);
@@ -103,12 +103,10 @@ void options_print_common(void) {
     (void)puts("\nCommon options:");
     print_specs(specs);
     (void)puts(
-        "\nSeconds may be written as 90, 90s, 5m, 1h30m, 2d or 1w."
-        "\n\nExit status: 0 done; 1 failed; 2 wrong usage; 3 partly done; 4 not found, or "
-        "nothing to claim;"
-        "\n5 conflict (state, lease, queue not empty); 6 denied; 7 server unreachable; 10, 11 "
-        "what nixie doctor found;"
-        "\n130 interrupted.");
+        "\nDurations may be written as 90, 90s, 5m, 1h30m, 2d or 1w.\n\n"
+        "Exit status: 0 done; 1 failed; 2 usage error; 3 partly done; 4 not found, or nothing to claim;\n"
+        "5 conflict (state, lease, queue not empty); 6 denied; 7 server unreachable; 10, 11 doctor findings;\n"
+        "130 interrupted.");
 }
 
 void options_print_help(const struct command *c) {

@@ -52,21 +52,21 @@ static inline bool option_has_value(const struct option_spec *spec) {
 #define OPTION_LIMIT(to)                                                                           \
     {                                                                                              \
         .name = "limit", .letter = 'n', .value = "N", .number = (to), .min = 1, .max = INT64_MAX,  \
-        .help = "at most N (default 100)"                                                          \
+        .help = "list at most N results (default 100)"                                             \
     }
 /* Without it a command that changes something asks (cli/ask.h). */
 #define OPTION_YES(to)                                                                             \
-    { .name = "yes", .letter = 'y', .flag = (to), .help = "do not ask" }
+    { .name = "yes", .letter = 'y', .flag = (to), .help = "do not ask for confirmation" }
 #define OPTION_REASON(to)                                                                          \
     {                                                                                              \
         .name = "reason", .value = "TEXT", .text = (to), .max = LIMIT_AUDIT_REASON,                \
-        .help = "the reason, for the audit"                                                        \
+        .help = "reason to record in the audit log"                                                \
     }
 /* Beside arguments that cli/shared/subject.h reads. */
 #define OPTION_QUEUE(to)                                                                           \
     {                                                                                              \
         .name = "queue", .value = "QUEUE", .text = (to),                                           \
-        .help = "the queue, even if its name looks like a filter"                                  \
+        .help = "queue name, for names that look like a filter"                                    \
     }
 
 /* Reads what stands before the command: stops at the first argument, whose index it returns in

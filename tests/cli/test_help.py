@@ -49,10 +49,23 @@ def test_help_of_what_main_runs_itself(command):
     assert f"nixie {command}" in done.stdout
 
 
-def test_version():
-    assert re.fullmatch(r"nixie \d+\.\d+\.\d+\n", run("version").stdout)
-    assert run("--version").stdout == run("-V").stdout == run("version").stdout
-    assert re.fullmatch(r'\{"version": "[\d.]+"\}\n', run("version", "-o", "json").stdout)
+def test_version_option():
+    assert re.fullmatch(r"nixie \d+\.\d+\.\d+\n", run("--version").stdout)
+    assert run("--version").stdout == run("-V").stdout
+
+
+def test_version_command_includes_the_commit():
+    version = run("--version").stdout.split()[1]
+    commit = re.fullmatch(rf"nixie {version} \(commit (\w+)\)\n", run("version").stdout)[1]
+    assert re.fullmatch("[0-9a-f]{7,}" if pathlib.Path(ROOT, ".git").exists() else "unknown", commit)
+    assert run("version", "-o", "json").stdout == f'{{"version": "{version}", "commit": "{commit}"}}\n'
+
+
+def test_overview_groups_commands_like_the_manual():
+    rows = re.findall(r"^\| ([^|]+) \| (`[^|]+) \|", pathlib.Path(ROOT, "docs/commands.md").read_text(), re.M)
+    groups = re.findall(r"^(.+):\n((?:  [a-z].*\n)+)", run("--help").stdout, re.M)
+    documented = {task: set(re.findall(r"`([a-z-]+)", commands)) for task, commands in rows}
+    assert documented and documented == {task: {line.split()[0] for line in lines.splitlines()} for task, lines in groups}
 
 
 @pytest.mark.parametrize("args, said", [

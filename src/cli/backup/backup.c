@@ -42,7 +42,7 @@ static int run(struct cli *cli, char **args) {
 
 const struct command backup_command = {
     .name = "backup",
-    .summary = "Make a verified backup of a running server",
+    .summary = "Create a verified backup of a running server",
     .usage = "DIR|- [options]",
     .help =
         "Exits 0 only if the result can be restored. Backups into the same folder are incremental, and a failed\n"

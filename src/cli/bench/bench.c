@@ -199,7 +199,7 @@ static const struct option_spec options[] = {
      .number = &given.connections,
      .min = 1,
      .max = LOAD_CONNECTIONS_MAX,
-     .help = "connections (default 64, in batches 16, latency 1)"},
+     .help = "number of connections (default 64; 16 in batch modes; 1 in latency mode)"},
     {.name = "messages",
      .letter = 'n',
      .value = "N",
@@ -219,32 +219,32 @@ static const struct option_spec options[] = {
      .number = &given.size,
      .min = 0,
      .max = LIMIT_PAYLOAD_MOST,
-     .help = "bytes of a payload (default 256)"},
+     .help = "payload size in bytes (default 256)"},
     {.name = "batch",
      .letter = 'b',
      .value = "N",
      .number = &given.batch,
      .min = 1,
      .max = LIMIT_BATCH,
-     .help = "messages a request in the batch modes (default 100)"},
+     .help = "messages per request in batch modes (default 100)"},
     {.name = "keys",
      .value = "N",
      .number = &given.keys,
      .min = 1,
      .max = UINT32_MAX,
-     .help = "give the messages N ordering keys in turn (default none)"},
+     .help = "distribute messages over N ordering keys (default none)"},
     {.name = "first-key",
      .value = "N",
      .number = &given.first_key,
      .min = 0,
      .max = UINT32_MAX,
-     .help = "the number of the first of them (default 0)"},
+     .help = "number of the first ordering key (default 0)"},
     {.name = "combined",
      .flag = &given.is_combined,
      .help = "cycle, batch-cycle: settle and claim the next in one request"},
     {.name = "reconnect",
      .flag = &given.reconnects,
-     .help = "go on with a new connection when one breaks, as a client of a cluster does"},
+     .help = "reconnect after a connection failure, for example during failover"},
     OPTION_END,
 };
 
@@ -263,17 +263,17 @@ static int run_bench(struct cli *cli, char **args) {
 
 const struct command bench_command = {
     .name = "bench",
-    .summary = "Put a running server under load and measure it",
+    .summary = "Measure the throughput and latency of a running server",
     .usage = "[QUEUE] [options]",
     .help =
-        "Each connection sends its next request when it has the reply to the last one. Modes:\n"
-        "  enqueue        one message a request\n"
-        "  cycle          enqueue, claim, succeed: three requests a message, with --combined two\n"
+        "Each connection has one request in flight. Modes:\n"
+        "  enqueue        one message per request\n"
+        "  cycle          enqueue, claim, succeed: three requests per message, or two with --combined\n"
         "  latency        enqueue on one connection\n"
-        "  batch-enqueue  arrays of --batch messages\n"
-        "  batch-cycle    the same, then a claim of as many, then one settle of all\n"
-        "QUEUE is \"bench\" when it is not given. Messages that are only enqueued stay there. A cycle takes\n"
-        "what is first in the queue: give it one of its own.\n",
+        "  batch-enqueue  enqueue --batch messages per request\n"
+        "  batch-cycle    enqueue, claim and settle --batch messages per request\n"
+        "QUEUE defaults to \"bench\". Use a dedicated queue: enqueue modes leave their messages behind,\n"
+        "and cycle modes consume any message in the queue.\n",
     .examples = "  nixie bench\n"
                 "  nixie bench load -m enqueue -c 256 -n 1000000\n"
                 "  nixie bench -m batch-cycle --combined --for 30s -o json\n"

@@ -68,7 +68,7 @@ static bool with_details;
 static const struct option_spec options[] = {
     {.name = "detail",
      .flag = &with_details,
-     .help = "in a table, also show details, such as stack traces"},
+     .help = "include error details, such as stack traces, in table output"},
     OPTION_END,
 };
 
@@ -94,7 +94,7 @@ static int run_attempts(struct cli *cli, char **args) {
 
 const struct command attempts_command = {
     .name = "attempts",
-    .summary = "Show the story of a message: every attempt, and what people and jobs did",
+    .summary = "Show a message's attempt history, including operator and job actions",
     .usage = "[QUEUE] ID [options]",
     .examples = "  nixie attempts 42\n"
                 "  nixie attempts emails 42 --detail\n",

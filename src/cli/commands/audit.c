@@ -169,22 +169,25 @@ static int check(const struct cli *cli, const struct listing *l) {
 static struct listing given = {.limit = 100, .after = OPTION_NOT_GIVEN, .before = OPTION_NOT_GIVEN};
 
 static const struct option_spec options[] = {
-    {.name = "queue", .value = "QUEUE", .text = &given.queue, .help = "only about this queue"},
+    {.name = "queue",
+     .value = "QUEUE",
+     .text = &given.queue,
+     .help = "only entries for this queue"},
     {.name = "actor",
      .value = "NAME",
      .text = &given.actor,
      .max = LIMIT_ACTOR,
-     .help = "only by NAME"},
+     .help = "only entries by actor NAME"},
     {.name = "action",
      .value = "ACTION",
      .text = &given.action,
-     .help = "only of this kind, such as replay or job_created"},
+     .help = "only entries with this action, such as replay or job_created"},
     {.name = "after",
      .value = "N",
      .number = &given.after,
      .max = INT64_MAX,
      .help = "only entries after number N"},
-    {.name = "newest", .flag = &given.is_newest_first, .help = "the newest first"},
+    {.name = "newest", .flag = &given.is_newest_first, .help = "list the newest entries first"},
     {.name = "before",
      .value = "N",
      .number = &given.before,
@@ -192,11 +195,11 @@ static const struct option_spec options[] = {
      .max = INT64_MAX,
      .help = "with --newest: only entries before number N"},
     OPTION_LIMIT(&given.limit),
-    {.name = "all", .letter = 'a', .flag = &given.is_all, .help = "all of them"},
+    {.name = "all", .letter = 'a', .flag = &given.is_all, .help = "list all results"},
     {.name = "follow",
      .letter = 'f',
      .flag = &given.is_following,
-     .help = "print new entries until interrupted, beginning with the newest 10 or --after"},
+     .help = "print new entries until interrupted, starting with the last 10 or from --after"},
     OPTION_END,
 };
 
@@ -213,7 +216,7 @@ static int run_audit(struct cli *cli, char **args) {
 
 const struct command audit_command = {
     .name = "audit",
-    .summary = "Show who did what to dead letters, causes, jobs and queues",
+    .summary = "Show the audit log of administrative changes",
     .usage = "[options]",
     .examples = "  nixie audit --newest\n"
                 "  nixie audit --queue emails --actor ann\n"

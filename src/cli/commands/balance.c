@@ -113,11 +113,11 @@ static int run_balance(struct cli *cli, char **args) {
 
 const struct command balance_command = {
     .name = "balance",
-    .summary = "Add up what came into queues and what became of it",
+    .summary = "Verify that every message is accounted for",
     .usage = "[QUEUE...] [options]",
     .help =
-        "accepted + moved in = pending + processing + parked + dead + succeeded + discarded + moved out.\n"
-        "The exit status is 1 if this is not true for every queue.\n",
+        "Checks the conservation equation, and exits with status 1 if any queue violates it:\n"
+        "  accepted + moved in = pending + processing + parked + dead + succeeded + discarded + moved out\n",
     .examples = "  nixie balance\n"
                 "  nixie balance emails emails.dead\n",
     .args_max = -1,

@@ -55,13 +55,13 @@ static const struct option_spec options[] = {
      .number = &given.count,
      .min = 1,
      .max = LIMIT_BATCH,
-     .help = "up to N messages (default 1)"},
+     .help = "claim up to N messages (default 1)"},
     {.name = "lease",
      .value = "S",
      .seconds = &given.lease_s,
      .min = 1,
      .max = LIMIT_LEASE_SECONDS,
-     .help = "for S seconds (default: the queue's)"},
+     .help = "lease duration (visibility timeout) in seconds (default: from the queue policy)"},
     {.name = "wait",
      .letter = 'w',
      .value = "S",
@@ -72,12 +72,12 @@ static const struct option_spec options[] = {
      .value = "NAME",
      .text = &given.worker,
      .max = LIMIT_WORKER,
-     .help = "the worker's name in the message's story"},
+     .help = "worker name to record in the attempt history"},
     {.name = "worker-version",
      .value = "V",
      .text = &given.worker_version,
      .max = LIMIT_WORKER,
-     .help = "the worker's version"},
+     .help = "worker version to record in the attempt history"},
     OPTION_END,
 };
 
@@ -87,11 +87,11 @@ static int run_claim(struct cli *cli, char **args) {
 
 const struct command claim_command = {
     .name = "claim",
-    .summary = "Claim messages from a queue for the time of a lease",
+    .summary = "Receive messages from a queue under a lease",
     .usage = "QUEUE [options]",
     .help =
-        "Finish each message with succeed, fail or release before its lease runs out, which counts as a\n"
-        "failure; nixie work does that for a command. The exit status is 4 when there is nothing to claim.\n",
+        "Settle each message with succeed, fail or release. An expired lease counts as a failure.\n"
+        "nixie work claims and settles automatically. The exit status is 4 if no message is available.\n",
     .examples = "  nixie claim emails\n"
                 "  nixie claim emails --count 100 --lease 10m --wait 20 > claimed.ndjson\n",
     .args_min = 1,

@@ -32,12 +32,12 @@ static const struct option_spec options[] = {
      .value = "C",
      .text = &error_class,
      .max = LIMIT_ERROR_CLASS,
-     .help = "the failure's error class (default empty)"},
+     .help = "error class to test (default empty)"},
     {.name = "message",
      .value = "M",
      .text = &message,
      .max = LIMIT_ERROR,
-     .help = "its error message (default empty)"},
+     .help = "error message to test (default empty)"},
     OPTION_END,
 };
 
@@ -47,11 +47,11 @@ static int run_classify(struct cli *cli, char **args) {
 
 const struct command classify_command = {
     .name = "classify",
-    .summary = "Say which rule of a queue would take a failure, and why",
+    .summary = "Show which retry rule matches an error, and why",
     .usage = "QUEUE [--class C] [--message M] [options]",
     .help =
-        "The rules of the queue's policy are tried in order on the error class and message. When none matches, the\n"
-        "message is retried with the queue's own backoff and limit.\n",
+        "The queue's rules are matched in order against the error class and message. If none matches,\n"
+        "the queue's default backoff and retry limit apply.\n",
     .examples = "  nixie classify emails --class Http429 --message 'too many requests'\n"
                 "  nixie classify emails --class DatabaseDown -o json\n",
     .args_min = 1,

@@ -137,7 +137,9 @@ static int lead(struct remote *r, const char *node) {
 
 static const struct option_spec options[] = {
     OPTION_REASON(&reason),
-    {.name = "no-wait", .flag = &is_not_waiting, .help = "do not wait until that node leads"},
+    {.name = "no-wait",
+     .flag = &is_not_waiting,
+     .help = "do not wait for the node to become leader"},
     OPTION_END,
 };
 
@@ -161,11 +163,11 @@ static int run_cluster(struct cli *cli, char **args) {
 
 const struct command cluster_command = {
     .name = "cluster",
-    .summary = "List the nodes of a cluster, have another one lead, or begin a cluster",
+    .summary = "Show replication status, trigger a failover, or create or leave a cluster",
     .usage = "[lead NODE | init URL] [options]",
     .help =
-        "lead waits until NODE leads, for 30 s at most. Until then requests wait, or are refused for a moment.\n"
-        "init makes the topic that the nodes share; nixie cluster init --help says more.\n"
+        "lead makes NODE the leader and waits up to 30 s. Requests may be briefly delayed or refused.\n"
+        "init creates the cluster's Kafka topic; see nixie cluster init --help.\n"
         "leave DIR converts a stopped node into a standalone server; see nixie cluster leave --help.\n",
     .examples = "  nixie cluster\n"
                 "  nixie cluster lead b --reason 'new kernel on a'\n"

@@ -4,64 +4,82 @@
 
 #include "cli/context.h"
 
-#define COMMANDS(X)                                                                                \
+#define COMMANDS_BY_TASK(TASK, X)                                                                  \
+    TASK("Run the server")                                                                         \
     X(serve)                                                                                       \
-    X(queues)                                                                                      \
+    X(config)                                                                                      \
+    X(token)                                                                                       \
+    X(version)                                                                                     \
+    TASK("Send and process messages")                                                              \
     X(enqueue)                                                                                     \
+    X(work)                                                                                        \
     X(claim)                                                                                       \
     X(succeed)                                                                                     \
     X(fail)                                                                                        \
     X(release)                                                                                     \
     X(extend)                                                                                      \
-    X(replay)                                                                                      \
+    TASK("Inspect or reschedule messages")                                                         \
     X(ls)                                                                                          \
     X(show)                                                                                        \
-    X(dead)                                                                                        \
-    X(groups)                                                                                      \
-    X(group)                                                                                       \
-    X(attempts)                                                                                    \
-    X(diff)                                                                                        \
-    X(redrive)                                                                                     \
-    X(jobs)                                                                                        \
-    X(discard)                                                                                     \
     X(cancel)                                                                                      \
     X(hurry)                                                                                       \
-    X(undiscard)                                                                                   \
-    X(edit)                                                                                        \
-    X(purge)                                                                                       \
-    X(top)                                                                                         \
-    X(stats)                                                                                       \
-    X(workers)                                                                                     \
+    TASK("Configure queues")                                                                       \
+    X(queues)                                                                                      \
+    X(apply)                                                                                       \
+    X(dump)                                                                                        \
+    X(classify)                                                                                    \
+    X(plan)                                                                                        \
+    TASK("Stop and restart deliveries")                                                            \
     X(pause)                                                                                       \
     X(resume)                                                                                      \
     X(park)                                                                                        \
     X(unpark)                                                                                      \
-    X(classify)                                                                                    \
-    X(doctor)                                                                                      \
-    X(plan)                                                                                        \
-    X(balance)                                                                                     \
-    X(apply)                                                                                       \
-    X(dump)                                                                                        \
+    TASK("Investigate dead letters")                                                               \
+    X(groups)                                                                                      \
+    X(group)                                                                                       \
+    X(dead)                                                                                        \
+    X(attempts)                                                                                    \
+    X(diff)                                                                                        \
+    TASK("Resolve dead letters")                                                                   \
+    X(replay)                                                                                      \
+    X(redrive)                                                                                     \
+    X(jobs)                                                                                        \
+    X(edit)                                                                                        \
+    X(discard)                                                                                     \
+    X(undiscard)                                                                                   \
+    X(purge)                                                                                       \
+    TASK("Copy dead letters")                                                                      \
     X(export)                                                                                      \
     X(import)                                                                                      \
+    TASK("Monitor")                                                                                \
+    X(top)                                                                                         \
+    X(stats)                                                                                       \
+    X(workers)                                                                                     \
+    X(doctor)                                                                                      \
+    X(balance)                                                                                     \
+    X(audit)                                                                                       \
+    TASK("Manage AMQP topology")                                                                   \
     X(import_rabbitmq)                                                                             \
-    X(import_sqs)                                                                                  \
-    X(policies)                                                                                    \
-    X(policy)                                                                                      \
     X(vhosts)                                                                                      \
     X(vhost)                                                                                       \
-    X(audit)                                                                                       \
-    X(work)                                                                                        \
+    X(policies)                                                                                    \
+    X(policy)                                                                                      \
+    TASK("Import SQS queues")                                                                      \
+    X(import_sqs)                                                                                  \
+    TASK("Protect data")                                                                           \
     X(backup)                                                                                      \
     X(restore)                                                                                     \
-    X(bench)                                                                                       \
-    X(token)                                                                                       \
-    X(config)                                                                                      \
-    X(cluster)                                                                                     \
     X(log)                                                                                         \
-    X(completion)                                                                                  \
-    X(version)                                                                                     \
-    X(help)
+    TASK("Manage a cluster")                                                                       \
+    X(cluster)                                                                                     \
+    TASK("Generate load")                                                                          \
+    X(bench)                                                                                       \
+    TASK("Get help")                                                                               \
+    X(help)                                                                                        \
+    X(completion)
+
+#define COMMAND_SKIP_TASK(title)
+#define COMMANDS(X) COMMANDS_BY_TASK(COMMAND_SKIP_TASK, X)
 
 #define COMMAND_DECLARE(name) extern const struct command name##_command;
 COMMANDS(COMMAND_DECLARE)

@@ -32,12 +32,12 @@ static int run_completion(struct cli *cli, char **args) {
 
 const struct command completion_command = {
     .name = "completion",
-    .summary = "Print the script that completes commands in a shell",
+    .summary = "Print a shell completion script",
     .usage = "bash|zsh|fish [options]",
     .help =
-        "Debian's package and make install put it where new shells find it. The scripts ask nixie completion words\n"
-        "-- WORD..., which prints what could stand in place of the last WORD: commands, options and their values,\n"
-        "words of filters, and, if the server answers within 2 seconds, the names of its queues.\n",
+        "The Debian package and make install already install these scripts. They call\n"
+        "nixie completion words -- WORD... to complete the last WORD: commands, options, option values,\n"
+        "filter fields and, if the server responds within 2 seconds, queue names.\n",
     .examples = "  source <(nixie completion bash)\n"
                 "  nixie completion fish > ~/.config/fish/completions/nixie.fish\n",
     .args_min = 1,

@@ -62,12 +62,12 @@ static int run_config(struct cli *cli, char **args) {
 
 const struct command config_command = {
     .name = "config",
-    .summary = "Show the settings that the server runs with, and where each comes from",
+    .summary = "Show the running server's settings and their sources",
     .usage = "[options]",
     .help =
-        "The server itself tells: an option that it was started with, a variable of its\n"
-        "environment, the line of its file, or the default. What was changed there and does not\n"
-        "hold yet is noted. Before a start, nixie serve --check tells the same of a file.\n",
+        "The source is a command-line option, an environment variable, a line of the configuration file,\n"
+        "or the default. Changes that need a reload or restart are reported. To validate a configuration\n"
+        "before starting the server, use nixie serve --check.\n",
     .examples = "  nixie config\n"
                 "  nixie config -o ndjson | grep payload-max\n",
     .run = run_config,

@@ -110,13 +110,15 @@ static const char *queue, *cursor;
 static const struct option_spec options[] = {
     OPTION_QUEUE(&queue),
     OPTION_LIMIT(&given.limit),
-    {.name = "all", .letter = 'a', .flag = &given.is_all, .help = "all of them"},
-    {.name = "oldest", .flag = &given.letters.is_oldest_first, .help = "the oldest death first"},
-    {.name = "payload", .flag = &given.letters.has_payload, .help = "with their payloads"},
+    {.name = "all", .letter = 'a', .flag = &given.is_all, .help = "list all results"},
+    {.name = "oldest",
+     .flag = &given.letters.is_oldest_first,
+     .help = "list the oldest dead letters first"},
+    {.name = "payload", .flag = &given.letters.has_payload, .help = "include payloads"},
     {.name = "cursor",
      .value = "TEXT",
      .text = &cursor,
-     .help = "go on where an earlier list ended"},
+     .help = "continue from the cursor of a previous listing"},
     OPTION_END,
 };
 
@@ -133,12 +135,12 @@ static int run_dead(struct cli *cli, char **args) {
 
 const struct command dead_command = {
     .name = "dead",
-    .summary = "List dead letters, newest death first",
+    .summary = "List or search dead letters (DLQ), newest first",
     .usage = "[QUEUE] [FILTER] [options]",
     .help =
-        "An argument with a colon is the filter, unless a queue has that name; any other is the queue. --queue\n"
-        "takes any name. A filter may be given in several arguments; put < > * and quotation marks into quotes,\n"
-        "or the shell takes them.\n",
+        "An argument that contains a colon is a filter, unless a queue has that name. Any other argument\n"
+        "is the queue; use --queue if the name is ambiguous. A filter may span several arguments. Quote\n"
+        "< > * and quotation marks to protect them from the shell.\n",
     .examples = "  nixie dead\n"
                 "  nixie dead emails 'error:Timeout* age:>2h'\n"
                 "  nixie dead emails payload.customer.id:123 --all -o ndjson > letters.ndjson\n",

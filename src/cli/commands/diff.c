@@ -374,7 +374,7 @@ static int run_diff(struct cli *cli, char **args) {
 
 const struct command diff_command = {
     .name = "diff",
-    .summary = "Show what differs between two attempts of a message, or two messages",
+    .summary = "Compare two messages, or two attempts of a message",
     .usage = "ID[@ATTEMPT] ID[@ATTEMPT] | ID ATTEMPT ATTEMPT [options]",
     .examples = "  nixie diff 42 1 3\n"
                 "  nixie diff 42@1 42@3\n"

@@ -152,13 +152,13 @@ static int end_some(struct cli *cli, char **args) {
 #define OPTION_FILTER                                                                              \
     {                                                                                              \
         .name = "filter", .value = "FILTER", .text = &filter,                                      \
-        .help = "all that match, as a job, instead of ids"                                         \
+        .help = "select messages by filter instead of by id, and run as a job"                     \
     }
 
 static const struct option_spec discard_options[] = {
     OPTION_WHY,
     OPTION_FILTER,
-    BULK_OPTIONS(bulk, "all dead letters of the queue"),
+    BULK_OPTIONS(bulk, "select all dead letters in the queue"),
     OPTION_END,
 };
 
@@ -171,11 +171,11 @@ static int run_discard(struct cli *cli, char **args) {
 
 const struct command discard_command = {
     .name = "discard",
-    .summary = "Discard dead letters; for a day this can be undone",
+    .summary = "Discard dead letters (can be undone for 24 hours)",
     .usage = "QUEUE ID... | FILTER | --all, --why REASON [options]",
     .help =
-        "With - as the id, ids are read from standard input, one a line. With a filter or --all the command shows\n"
-        "how many letters match, and asks; then a job of the server discards them.\n",
+        "Use - as the id to read ids from standard input, one per line. With a filter or --all, the command\n"
+        "shows the number of matches, asks for confirmation, and starts a server-side job.\n",
     .examples = "  nixie discard emails 42 43 --why obsolete\n"
                 "  nixie discard emails 'error:NoSuchAddress age:>7d' --why \"bad data\"\n",
     .args_min = 1,
@@ -188,7 +188,7 @@ const struct command discard_command = {
 static const struct option_spec cancel_options[] = {
     OPTION_WHY,
     OPTION_FILTER,
-    BULK_OPTIONS(bulk, "all pending messages of the queue"),
+    BULK_OPTIONS(bulk, "select all pending messages in the queue"),
     OPTION_END,
 };
 
@@ -204,11 +204,11 @@ static int run_cancel(struct cli *cli, char **args) {
 
 const struct command cancel_command = {
     .name = "cancel",
-    .summary = "Take back messages that have not died: scheduled, ready, or between retries",
+    .summary = "Discard pending messages: ready, scheduled or awaiting a retry",
     .usage = "QUEUE ID... | FILTER | --all [--why REASON] [options]",
     .help =
-        "They are discarded, on record; for a day, undiscard turns them into dead letters. Messages that a worker\n"
-        "has are left alone. With - as the id, ids are read from standard input, one a line.\n",
+        "The cancellation is recorded, and for 24 hours undiscard can restore the messages as dead letters.\n"
+        "In-flight messages are unaffected. Use - as the id to read ids from standard input, one per line.\n",
     .examples = "  nixie cancel reminders 42 --reason 'the order was cancelled'\n"
                 "  nixie cancel reminders payload.order:1234\n",
     .args_min = 1,
@@ -226,9 +226,9 @@ static int run_hurry(struct cli *cli, char **args) {
 
 const struct command hurry_command = {
     .name = "hurry",
-    .summary = "Make messages due now that are scheduled or wait for a retry",
+    .summary = "Deliver scheduled messages or pending retries now",
     .usage = "QUEUE ID... [options]",
-    .help = "With - as the id, ids are read from standard input, one a line.\n",
+    .help = "Use - as the id to read ids from standard input, one per line.\n",
     .examples = "  nixie hurry reminders 42\n",
     .args_min = 2,
     .args_max = -1,
@@ -243,7 +243,7 @@ static const struct option_spec undiscard_options[] = {
      .number = &job,
      .min = 1,
      .max = UINT32_MAX,
-     .help = "all letters that job N discarded and that still exist, instead of ids"},
+     .help = "restore the dead letters discarded by job N, instead of listing ids"},
     OPTION_REASON(&bulk.reason),
     OPTION_END,
 };
@@ -258,10 +258,10 @@ static int run_undiscard(struct cli *cli, char **args) {
 
 const struct command undiscard_command = {
     .name = "undiscard",
-    .summary = "Make discarded letters dead letters again",
+    .summary = "Restore discarded messages as dead letters",
     .usage = "QUEUE ID... | --job N [options]",
     .help =
-        "This works for 24 hours after the discard. With - as the id, ids are read from standard input, one a line.\n",
+        "A discard can be undone for 24 hours. Use - as the id to read ids from standard input, one per line.\n",
     .examples = "  nixie undiscard emails 42\n"
                 "  nixie undiscard emails --job 7\n",
     .args_min = 1,

@@ -195,8 +195,7 @@ static const struct option_spec options[] = {
      .letter = 'f',
      .value = "FILE",
      .text = &file,
-     .help = "check the policies in FILE (-: standard input), as nixie apply takes them; no "
-             "server is asked"},
+     .help = "check a policy file for nixie apply offline (-: standard input)"},
     OPTION_END,
 };
 
@@ -206,11 +205,11 @@ static int run_doctor(struct cli *cli, char **args) {
 
 const struct command doctor_command = {
     .name = "doctor",
-    .summary = "Report what is likely to cause trouble in queues and their policies",
+    .summary = "Diagnose problems with the server, queues and policies",
     .usage = "[QUEUE] [-f FILE] [options]",
     .help =
-        "Each finding has a code, a severity, a fact and a fix; docs/doctor.md lists the codes. Exit status 0\n"
-        "when there is nothing above info, 10 when the worst is a warning, 11 when it is critical.\n",
+        "Each finding has a code, a severity, a description and a fix; docs/doctor.md lists the codes.\n"
+        "The exit status reflects the highest severity: 0 for none or info, 10 for warning, 11 for critical.\n",
     .examples = "  nixie doctor\n"
                 "  nixie doctor emails -o json\n"
                 "  nixie doctor -f queues.yaml || exit\n",

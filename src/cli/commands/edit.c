@@ -264,14 +264,14 @@ static const struct option_spec options[] = {
     {.name = "payload",
      .value = "FILE",
      .text = &given.file,
-     .help = "the copy's payload is the content of FILE (-: standard input)"},
+     .help = "read the new payload from FILE (-: standard input)"},
     {.name = "headers",
      .flag = &given.is_headers,
      .help = "edit the headers, as JSON, instead of the payload"},
     PATCH_OPTION_SET(given.patch_args),
     PATCH_OPTION_REMOVE(given.patch_args),
     PATCH_OPTION_HEADER(given.patch_args),
-    {.name = "force", .flag = &given.force, .help = "also when a copy was sent already"},
+    {.name = "force", .flag = &given.force, .help = "send even if an edited copy was already sent"},
     OPTION_REASON(&given.reason),
     OPTION_YES(&given.is_sure),
     OPTION_END,
@@ -293,11 +293,11 @@ static int run_edit(struct cli *cli, char **args) {
 
 const struct command edit_command = {
     .name = "edit",
-    .summary = "Send a changed copy of a dead letter in its place",
+    .summary = "Resend a modified copy of a dead letter",
     .usage = "QUEUE ID [options]",
     .help =
-        "Without an option that says what to change, the payload is opened in $VISUAL, $EDITOR or vi. The command\n"
-        "shows the changes, and asks. The letter itself stays as it was, marked with the copy's id.\n",
+        "Unless an option specifies the change, the payload opens in $VISUAL, $EDITOR or vi. The command\n"
+        "shows the changes and asks for confirmation. The original is kept and records the id of the copy.\n",
     .examples =
         "  nixie edit emails 42\n"
         "  nixie edit emails 42 --set 'payload.to=\"ann@example.org\"' --header tenant=acme --yes\n"

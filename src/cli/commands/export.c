@@ -211,7 +211,7 @@ static const struct option_spec options[] = {
     {.name = "to",
      .value = "FILE",
      .text = &given.to,
-     .help = "write to FILE, which is replaced only when everything is written"},
+     .help = "write to FILE, replacing it only when the export is complete"},
     OPTION_END,
 };
 
@@ -232,11 +232,11 @@ static int run_export(struct cli *cli, char **args) {
 
 const struct command export_command = {
     .name = "export",
-    .summary = "Write dead letters, with everything known about them, to a file",
+    .summary = "Export dead letters with their attempt histories",
     .usage = "QUEUE [FILTER] [options]",
     .help =
-        "The first line has their number and a checksum; then follows one letter a line. The letters stay where\n"
-        "they are.\n",
+        "The first line is a manifest with a count and a checksum, followed by one dead letter per line.\n"
+        "The dead letters remain in the queue.\n",
     .examples = "  nixie export emails > emails.ndjson\n"
                 "  nixie export emails error:Timeout --to timeouts.ndjson\n",
     .args_max = -1,

@@ -385,19 +385,21 @@ static int check(const struct cli *cli, const char *key, const struct change *c)
 static struct change given;
 
 static const struct option_spec options[] = {
-    {.name = "ack", .flag = &given.acks, .help = "acknowledge it: somebody is working on it"},
-    {.name = "resolve", .flag = &given.resolves, .help = "resolve it: the problem is fixed"},
-    {.name = "open", .flag = &given.opens, .help = "open it again"},
+    {.name = "ack",
+     .flag = &given.acks,
+     .help = "mark the cause as acknowledged (under investigation)"},
+    {.name = "resolve", .flag = &given.resolves, .help = "mark the cause as resolved"},
+    {.name = "open", .flag = &given.opens, .help = "reopen the cause"},
     {.name = "owner",
      .value = "NAME",
      .text = &given.owner,
      .max = LIMIT_OWNER,
-     .help = "who is responsible for it; empty: nobody"},
+     .help = "set the owner; an empty value clears it"},
     {.name = "note",
      .value = "TEXT",
      .text = &given.note,
      .max = LIMIT_NOTE,
-     .help = "a note for others; empty: none"},
+     .help = "set a note; an empty value clears it"},
     OPTION_REASON(&given.reason),
     OPTION_END,
 };
@@ -420,11 +422,11 @@ static int run_group(struct cli *cli, char **args) {
 
 const struct command group_command = {
     .name = "group",
-    .summary = "Show a cause and one full error of it, or change its state",
+    .summary = "Show a cause group with a sample error, or update its state",
     .usage = "KEY [--ack | --resolve | --open] [options]",
     .help =
-        "The beginning of a key is enough if no other key begins with it. State, owner and note stay when the\n"
-        "letters are gone. A resolved cause that comes back is open again, and marked as regressed.\n",
+        "A unique prefix of the key is sufficient. The state, owner and note are kept when the group\n"
+        "becomes empty. A resolved cause that recurs is reopened and marked as regressed.\n",
     .examples = "  nixie group v1:0123\n"
                 "  nixie group v1:0123 --ack --owner ann --note 'waiting for the provider'\n"
                 "  nixie group v1:0123 --resolve --reason 'fixed in 1.4.3'\n",

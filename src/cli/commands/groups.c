@@ -157,12 +157,12 @@ static const struct option_spec options[] = {
      .value = "ORDER",
      .text = &given.sort,
      .choices = OPTION_CHOICES("last_seen", "count", "first_seen", "title", "last_hour"),
-     .help = "last_seen (default), count, first_seen, title or last_hour"},
+     .help = "sort by last_seen (default), count, first_seen, title or last_hour"},
     OPTION_LIMIT(&given.limit),
     {.name = "all",
      .letter = 'a',
      .flag = &given.with_empty,
-     .help = "also causes that have no letters left"},
+     .help = "include groups that have no dead letters left"},
     OPTION_END,
 };
 
@@ -178,10 +178,11 @@ static int run_groups(struct cli *cli, char **args) {
 
 const struct command groups_command = {
     .name = "groups",
-    .summary = "List the causes that dead letters have in common",
+    .summary = "List dead letters grouped by cause",
     .usage = "[QUEUE] [FILTER] [options]",
     .help =
-        "An argument with a colon is the filter, unless a queue has that name; any other is the queue.\n",
+        "An argument that contains a colon is a filter, unless a queue has that name. Any other argument\n"
+        "is the queue.\n",
     .examples = "  nixie groups\n"
                 "  nixie groups emails state:open --sort count\n",
     .args_max = -1,

@@ -1,4 +1,5 @@
 /* nixie help and nixie version; and what stands in the overview for commands that main() runs itself. */
+#include "base/commit.h"
 #include "cli/commands/commands.h"
 #include "cli/guess.h"
 #include "cli/options.h"
@@ -86,7 +87,7 @@ const struct command log_command = {
 
 const struct command restore_command = {
     .name = "restore",
-    .summary = "Check a backup, and make a data directory of it",
+    .summary = "Verify a backup and restore it to a data directory",
     .usage = "BACKUP [DIR]",
 };
 
@@ -102,14 +103,16 @@ int version_print(const struct cli *cli) {
 
 static int run_version(struct cli *cli, char **args) {
     (void)args;
-    if (cli->format_name == NULL)
-        cli->format = FORMAT_TABLE;
-    return version_print(cli);
+    if (cli->format_name == NULL || cli->format == FORMAT_TABLE)
+        (void)printf("nixie " NIXIE_VERSION " (commit %s)\n", build_commit);
+    else
+        (void)printf("{\"version\": \"" NIXIE_VERSION "\", \"commit\": \"%s\"}\n", build_commit);
+    return out_check(cli, CLI_DONE);
 }
 
 const struct command version_command = {
     .name = "version",
-    .summary = "Print the version of this program",
+    .summary = "Print the version and commit",
     .usage = "[options]",
     .examples = "  nixie version\n",
     .run = run_version,
@@ -119,11 +122,13 @@ const struct command version_command = {
 
 int help_print_overview(const struct cli *cli) {
     (void)puts("Usage: nixie COMMAND [arguments and options]\n\n"
-               "A durable message queue whose dead letters keep their story.\n\nCommands:");
-    for (size_t i = 0; i < COMMAND_COUNT; i++)
-        (void)printf("  %-15s %s\n", commands[i]->name, commands[i]->summary);
-    (void)puts("\n"
-               "nixie help COMMAND, or nixie COMMAND --help, says more, with examples.");
+               "A durable message queue with built-in retries, dead-letter analysis and redrive.");
+#define PRINT_TASK(title) (void)printf("\n%s:\n", title);
+#define PRINT_COMMAND(c) (void)printf("  %-15s %s\n", c##_command.name, c##_command.summary);
+    COMMANDS_BY_TASK(PRINT_TASK, PRINT_COMMAND)
+#undef PRINT_COMMAND
+#undef PRINT_TASK
+    (void)puts("\nRun nixie help COMMAND or nixie COMMAND --help for options and examples.");
     options_print_common();
     return out_check(cli, CLI_DONE);
 }
@@ -150,7 +155,7 @@ static int run_help(struct cli *cli, char **args) {
 
 const struct command help_command = {
     .name = "help",
-    .summary = "Print the help of a command",
+    .summary = "Show help for a command",
     .usage = "[COMMAND]",
     .examples = "  nixie help work\n",
     .args_max = 1,

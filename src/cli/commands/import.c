@@ -251,8 +251,10 @@ static const struct option_spec options[] = {
     {.name = "queue",
      .value = "QUEUE",
      .text = &given.queue,
-     .help = "import into QUEUE instead of the queue they came from"},
-    {.name = "dry-run", .flag = &given.is_dry, .help = "only say what would be done"},
+     .help = "import into QUEUE instead of the original queue"},
+    {.name = "dry-run",
+     .flag = &given.is_dry,
+     .help = "preview the import without changing anything"},
     OPTION_YES(&given.is_sure),
     OPTION_REASON(&given.reason),
     OPTION_END,
@@ -275,11 +277,11 @@ static int run_import(struct cli *cli, char **args) {
 
 const struct command import_command = {
     .name = "import",
-    .summary = "Import exported letters as dead letters",
+    .summary = "Import dead letters from an export file",
     .usage = "FILE|- [options]",
     .help =
-        "First the whole file is checked, then the server is asked in a dry run. A damaged file is refused as a\n"
-        "whole. Letters that exist already are left alone; one whose id is taken gets a new id.\n",
+        "The whole file is validated first, locally and in a dry run on the server; nothing is imported from\n"
+        "a damaged file. Existing dead letters are skipped. A dead letter whose id is in use gets a new id.\n",
     .examples = "  nixie import emails.ndjson --dry-run\n"
                 "  nixie import emails.ndjson --queue emails-from-old-server --yes\n",
     .args_min = 1,

@@ -16,13 +16,13 @@ static const char *vhost, *reason;
 static bool is_dry, is_strict;
 
 static const struct option_spec options[] = {
-    {.name = "dry-run", .flag = &is_dry, .help = "only say what would be done"},
+    {.name = "dry-run", .flag = &is_dry, .help = "preview the import without changing anything"},
     OPTION_STRICT(&is_strict),
     {.name = "vhost",
      .value = "VHOST",
      .text = &vhost,
      .max = LIMIT_QUEUE_NAME,
-     .help = "for entries without a vhost, as in the export of a single vhost (/)"},
+     .help = "vhost for entries that have none, as in a single-vhost export (default /)"},
     OPTION_REASON(&reason),
     OPTION_END,
 };
@@ -46,11 +46,11 @@ static int run_import_rabbitmq(struct cli *cli, char **args) {
 
 const struct command import_rabbitmq_command = {
     .name = "import-rabbitmq",
-    .summary = "Import RabbitMQ's exported definitions",
+    .summary = "Import definitions exported from RabbitMQ",
     .usage = "FILE|- [options]",
     .help =
-        "Imports vhosts, exchanges, queues, bindings and policies, and reports what cannot be carried over. What\n"
-        "exists already stays as it is, except policies, which are changed; so the import can be repeated.\n",
+        "Imports vhosts, exchanges, queues, bindings and policies, and reports unsupported items. The import\n"
+        "is safe to repeat: existing policies are updated, and other existing objects are unchanged.\n",
     .examples = "  rabbitmqctl export_definitions - | nixie import-rabbitmq - --dry-run\n"
                 "  nixie import-rabbitmq definitions.json --strict\n",
     .args_min = 1,

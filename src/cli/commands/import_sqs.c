@@ -358,7 +358,7 @@ static int read_folder(struct import *im, const char *path) {
 static bool is_dry, is_strict;
 
 static const struct option_spec options[] = {
-    {.name = "dry-run", .flag = &is_dry, .help = "only say what would be done"},
+    {.name = "dry-run", .flag = &is_dry, .help = "preview the import without changing anything"},
     OPTION_STRICT(&is_strict),
     OPTION_END,
 };
@@ -399,14 +399,13 @@ static int run_import_sqs(struct cli *cli, char **args) {
 
 const struct command import_sqs_command = {
     .name = "import-sqs",
-    .summary = "Import queues of Amazon SQS",
+    .summary = "Import queue definitions from Amazon SQS",
     .usage = "FILE|FOLDER|- ... [options]",
     .help =
-        "Imports queues with their attributes, as the AWS CLI prints them in JSON or YAML: one or many in a file. A\n"
-        "queue gets the settings that CreateQueue gives it, and the command reports what cannot be carried over. What\n"
-        "exists already stays as it is; so the import can be repeated. Messages are not imported.\n"
-        "\n"
-        "A server with access keys wants one of them in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.\n",
+        "Reads queue attributes in the JSON or YAML output of the AWS CLI; a file may describe several\n"
+        "queues. Queues are configured as by CreateQueue, and unsupported attributes are reported. Existing\n"
+        "queues are unchanged, so the import is safe to repeat. Messages are not imported.\n\n"
+        "If the server requires access keys, set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.\n",
     .examples =
         "  aws sqs get-queue-attributes --queue-url URL --attribute-names All | nixie import-sqs - --dry-run\n"
         "  nixie import-sqs queues/ --strict\n",

@@ -300,25 +300,25 @@ static const struct option_spec options[] = {
     {.name = "watch",
      .letter = 'w',
      .flag = &given.watches,
-     .help = "follow it until it ends; exit 0 when all of its letters succeeded"},
-    {.name = "pause", .flag = &given.change.pauses, .help = "pause it: no more letters are sent"},
+     .help = "follow the job until it ends; exit 0 if all its messages succeeded"},
+    {.name = "pause", .flag = &given.change.pauses, .help = "pause the job"},
     {.name = "resume",
      .flag = &given.change.resumes,
-     .help = "continue it, also after it stopped by itself"},
+     .help = "resume a paused or automatically stopped job"},
     {.name = "cancel",
      .flag = &given.change.cancels,
-     .help = "end it; the remaining letters stay dead"},
+     .help = "cancel the job; the remaining dead letters are unaffected"},
     {.name = "undo",
      .flag = &given.undoes,
-     .help = "a discard that has ended: bring its letters back, those of the last 24 hours"},
+     .help = "restore the dead letters that a finished job discarded in the last 24 hours"},
     {.name = "rate",
      .value = "N",
      .text = &given.change.rate,
-     .help = "from now on at most N letters a second, or none: no limit"},
+     .help = "change the rate limit to N messages per second, or none"},
     {.name = "stop-if",
      .value = "P",
      .text = &given.change.stop_if,
-     .help = "stop when more than P (such as 5%) died again, or never"},
+     .help = "stop if more than P (such as 5%) are dead-lettered again, or never"},
     OPTION_REASON(&given.change.reason),
     {.name = "limit",
      .letter = 'n',
@@ -326,9 +326,9 @@ static const struct option_spec options[] = {
      .number = &given.limit,
      .min = 1,
      .max = 100000,
-     .help = "list the newest N (default 20)"},
+     .help = "list the newest N jobs (default 20)"},
     PROGRESS_OPTION(&given.progress,
-                    "with --watch: the job as JSON on standard error, once a second"),
+                    "with --watch: print JSON progress to standard error every second"),
     OPTION_END,
 };
 
@@ -342,11 +342,11 @@ static int run_jobs(struct cli *cli, char **args) {
 
 const struct command jobs_command = {
     .name = "jobs",
-    .summary = "List the server's jobs, or watch, pause, resume or cancel one",
+    .summary = "List, watch, pause, resume or cancel bulk jobs",
     .usage = "[ID [--watch] [--pause | --resume | --cancel | --undo] [options]]",
     .help =
-        "Ctrl-C stops watching a job, which continues. Exit status of --watch: 0 when all of its letters succeeded\n"
-        "(or were discarded), 3 when not all did, or when the job stopped by itself.\n",
+        "Ctrl-C stops watching but does not stop the job. With --watch, the exit status is 0 if all messages\n"
+        "succeeded (or were discarded), and 3 if some did not or the job stopped automatically.\n",
     .examples = "  nixie jobs\n"
                 "  nixie jobs 7 --watch\n"
                 "  nixie jobs 7 --rate 10 --reason 'the provider is slow'\n",

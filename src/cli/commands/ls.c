@@ -146,19 +146,20 @@ static const struct option_spec options[] = {
      .value = "STATUS",
      .text = &given.status,
      .choices = OPTION_CHOICES("pending", "processing", "parked", "succeeded", "dead", "discarded"),
-     .help = "only pending, processing, parked, succeeded, dead or discarded ones"},
+     .help =
+         "only messages in this state: pending, processing, parked, succeeded, dead or discarded"},
     OPTION_LIMIT(&given.limit),
     {.name = "offset",
      .value = "N",
      .number = &given.offset,
      .max = LIMIT_OFFSET,
-     .help = "skip the first N"},
+     .help = "skip the first N messages"},
     {.name = "after",
      .value = "ID",
      .number = &given.after,
      .max = (int64_t)LIMIT_ID,
-     .help = "only messages younger than ID"},
-    {.name = "all", .letter = 'a', .flag = &given.is_all, .help = "all of them"},
+     .help = "only messages newer than ID"},
+    {.name = "all", .letter = 'a', .flag = &given.is_all, .help = "list all results"},
     OPTION_END,
 };
 
@@ -175,11 +176,12 @@ static int run_ls(struct cli *cli, char **args) {
 
 const struct command ls_command = {
     .name = "ls",
-    .summary = "List the messages of a queue, oldest first",
+    .summary = "List or search the messages in a queue, oldest first",
     .usage = "QUEUE [FILTER] [options]",
     .help =
-        "A filter is written as for nixie dead, with the words for messages that have not died: error, key, payload.PATH\n"
-        "and others; worker is also who has a message. All messages are looked at until enough match.\n",
+        "Filters use the syntax of nixie dead, limited to fields that apply to live messages, such as error,\n"
+        "key and payload.PATH. worker also matches the current lease holder. The queue is scanned until\n"
+        "enough messages match.\n",
     .examples = "  nixie ls emails\n"
                 "  nixie ls emails --status discarded\n"
                 "  nixie ls emails payload.customer.id:123 'age:>1h'\n"

@@ -58,11 +58,11 @@ static int run_park(struct cli *cli, char **args) {
 
 const struct command park_command = {
     .name = "park",
-    .summary = "Park a key: nobody gets its messages, all others flow",
+    .summary = "Suspend delivery for one ordering key",
     .usage = "QUEUE [KEY] [options]",
     .help =
-        "Its messages are kept, those that wait and those that still come, until nixie unpark lets\n"
-        "them go on. A time to live goes on meanwhile. Without KEY, lists the parked keys.\n",
+        "Existing and new messages with the key are held until nixie unpark. Their time to live keeps\n"
+        "running. Other keys are unaffected. Without KEY, the command lists the parked keys.\n",
     .examples = "  nixie park orders customer-17 --reason 'ticket 812'\n"
                 "  nixie park orders\n",
     .args_min = 1,
@@ -74,7 +74,7 @@ const struct command park_command = {
 
 const struct command unpark_command = {
     .name = "unpark",
-    .summary = "Unpark a key: its messages go on, in order",
+    .summary = "Resume delivery for a parked key",
     .usage = "QUEUE KEY [options]",
     .examples = "  nixie unpark orders customer-17\n",
     .args_min = 2,

@@ -37,10 +37,9 @@ static int run_pause(struct cli *cli, char **args) {
 
 const struct command pause_command = {
     .name = "pause",
-    .summary = "Pause a queue: no messages are claimed from it",
+    .summary = "Suspend delivery from a queue",
     .usage = "QUEUE [options]",
-    .help =
-        "Everything else goes on: it takes new messages, and those that are claimed can be settled.\n",
+    .help = "A paused queue still accepts new messages, and in-flight messages can be settled.\n",
     .examples = "  nixie pause emails --reason 'provider is down'\n",
     .args_min = 1,
     .args_max = 1,

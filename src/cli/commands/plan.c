@@ -307,11 +307,11 @@ static int print(const struct cli *cli, const struct plan_inputs *in) {
 static struct given given = {.attempts = OPTION_NOT_GIVEN, .lease_s = OPTION_NOT_GIVEN};
 
 static const struct option_spec options[] = {
-    {.name = "rate", .value = "N/s", .text = &given.rate, .help = "messages a second"},
+    {.name = "rate", .value = "N/s", .text = &given.rate, .help = "messages per second"},
     {.name = "outage",
      .value = "TIME",
      .text = &given.outage,
-     .help = "how long every attempt fails"},
+     .help = "duration of an outage in which every attempt fails"},
     {.name = "backoff",
      .value = "BACKOFF",
      .text = &given.backoff,
@@ -321,29 +321,29 @@ static const struct option_spec options[] = {
      .number = &given.attempts,
      .min = 1,
      .max = LIMIT_POLICY_RETRIES,
-     .help = "a message is dead after N failures"},
+     .help = "dead-letter a message after N failed attempts"},
     {.name = "poison",
      .value = "SHARE",
      .text = &given.poison,
-     .help = "the share of messages that kill their worker: 0.00001, 0.001% or 1/100000"},
+     .help = "fraction of messages that crash their worker: 0.00001, 0.001% or 1/100000"},
     {.name = "handler",
      .value = "TIME",
      .text = &given.handler,
-     .help = "how long a message takes, or how long poison takes to kill its worker"},
+     .help = "time to process a message, or for a poison message to crash its worker"},
     {.name = "lease",
      .value = "S",
      .seconds = &given.lease_s,
      .min = 1,
      .max = LIMIT_LEASE_SECONDS,
-     .help = "when a message whose worker is gone is handed out again"},
+     .help = "time until the message of a crashed worker is redelivered"},
     {.name = "transient",
      .value = "SHARE",
      .text = &given.transient,
-     .help = "the share of attempts that fail by chance"},
+     .help = "fraction of attempts that fail with a transient error"},
     {.name = "queue",
      .value = "QUEUE",
      .text = &given.queue,
-     .help = "take backoff, attempts and lease from its policy, where not given"},
+     .help = "use this queue's backoff, attempts and lease as defaults"},
     OPTION_END,
 };
 
@@ -358,12 +358,12 @@ static int run_plan(struct cli *cli, char **args) {
 
 const struct command plan_command = {
     .name = "plan",
-    .summary = "Calculate what limits mean in an outage, with poison, and by chance",
+    .summary = "Estimate how many messages a retry policy dead-letters",
     .usage = "[options]",
     .help =
-        "This only calculates; a server is asked only with --queue. Results that need options you did not give are\n"
-        "left out. With exp the first wait is BASE * FACTOR, and each further one FACTOR times as long, up to CAP;\n"
-        "with list the last wait is repeated. TIME can also be written as 200ms.\n",
+        "The server is contacted only with --queue. Estimates whose inputs are missing are omitted.\n"
+        "With exp, the first delay is BASE * FACTOR and each later delay grows by FACTOR, up to CAP.\n"
+        "With list, the last delay repeats. TIME also accepts milliseconds, such as 200ms.\n",
     .examples = "  nixie plan --rate 2000/s --outage 10m --backoff fixed:60s --attempts 5\n"
                 "  nixie plan --rate 2000/s --poison 1/100000 --handler 2s --lease 60s\n"
                 "  nixie plan --rate 50/s --outage 30m --transient 1% --queue emails\n",

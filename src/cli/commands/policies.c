@@ -52,7 +52,7 @@ static int list(struct remote *r, const char *vhost) {
 static const char *vhost;
 
 static const struct option_spec policies_options[] = {
-    OPTION_VHOST(&vhost, "only those of VHOST"),
+    OPTION_VHOST(&vhost, "only policies in VHOST"),
     OPTION_END,
 };
 
@@ -63,7 +63,7 @@ static int run_policies(struct cli *cli, char **args) {
 
 const struct command policies_command = {
     .name = "policies",
-    .summary = "List the policies by pattern, as RabbitMQ has them",
+    .summary = "List RabbitMQ-style pattern policies",
     .usage = "[options]",
     .examples = "  nixie policies\n"
                 "  nixie policies --vhost shop -o ndjson\n",
@@ -150,18 +150,18 @@ static int read_arguments(const struct cli *cli, struct change *c, char **args) 
 static struct change given = {.priority = OPTION_NOT_GIVEN};
 
 static const struct option_spec policy_options[] = {
-    OPTION_VHOST(&given.vhost, "the vhost of the queues and exchanges (/)"),
+    OPTION_VHOST(&given.vhost, "vhost of the policy (default /)"),
     {.name = "apply-to",
      .value = "WHAT",
      .text = &given.applies,
      .max = LIMIT_QUEUE_NAME,
-     .help = "all, queues, exchanges, classic_queues or quorum_queues (all)"},
+     .help = "all, queues, exchanges, classic_queues or quorum_queues (default all)"},
     {.name = "priority",
      .value = "N",
      .number = &given.priority,
      .min = 0,
      .max = INT32_MAX,
-     .help = "when several match, the one with the highest priority applies (0)"},
+     .help = "the matching policy with the highest priority applies (default 0)"},
     OPTION_REASON(&given.reason),
     OPTION_END,
 };
@@ -178,10 +178,11 @@ static int run_policy(struct cli *cli, char **args) {
 
 const struct command policy_command = {
     .name = "policy",
-    .summary = "Create, change or delete a policy by pattern",
+    .summary = "Create, update or delete a pattern policy",
     .usage = "put NAME PATTERN DEFINITION | delete NAME [options]",
     .help =
-        "It takes effect at once on all queues and exchanges whose names match PATTERN, a regular expression.\n",
+        "The policy applies immediately to all queues and exchanges whose names match the regular\n"
+        "expression PATTERN.\n",
     .examples =
         "  nixie policy put dlx '^orders\\.' '{\"dead-letter-exchange\": \"dead\"}' --apply-to queues\n"
         "  nixie policy delete dlx\n",

@@ -103,8 +103,8 @@ static const struct option_spec options[] = {
     {.name = "confirm",
      .value = "NAME",
      .text = &given.confirmed,
-     .help = "the queue's name once more, instead of being asked for it"},
-    PROGRESS_OPTION(&given.progress, "the job as JSON on standard error, once a second"),
+     .help = "confirm with the queue name instead of at a prompt"},
+    PROGRESS_OPTION(&given.progress, "print JSON progress to standard error every second"),
     BULK_OPTION_FENCE(&given.fence),
     OPTION_END,
 };
@@ -126,9 +126,9 @@ static int run_purge(struct cli *cli, char **args) {
 
 const struct command purge_command = {
     .name = "purge",
-    .summary = "Discard all dead letters of a queue for good",
+    .summary = "Permanently discard all dead letters in a queue",
     .usage = "QUEUE --reason TEXT [options]",
-    .help = "This cannot be undone. The command asks for the queue's name.\n",
+    .help = "This cannot be undone. The command asks you to confirm by typing the queue name.\n",
     .examples = "  nixie purge emails-test --reason 'load test'\n"
                 "  nixie purge emails-test --reason 'load test' --confirm emails-test\n",
     .args_min = 1,

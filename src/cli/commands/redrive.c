@@ -56,36 +56,34 @@ static const struct option_spec options[] = {
     {.name = "rate",
      .value = "N",
      .text = &given.rate,
-     .help = "at most N letters a second (default: as fast as it can)"},
+     .help = "rate limit in messages per second (default: unlimited)"},
     {.name = "sample",
      .value = "N",
      .number = &given.sample,
      .max = JOB_SAMPLE_MAX,
-     .help = "send N first and wait for their outcomes (default 10 of more than 100)"},
+     .help = "send N first and wait for their outcomes (default 10 if more than 100 match)"},
     {.name = "hold",
      .flag = &given.hold,
-     .help = "stop after the sample, until nixie jobs resume goes on"},
+     .help = "pause after the sample; continue with nixie jobs ID --resume"},
     {.name = "stop-if",
      .value = "P",
      .text = &given.stop_if,
-     .help = "stop when more than P (such as 5%) died again, or never (default 20%)"},
+     .help = "stop if more than P (such as 5%) are dead-lettered again, or never (default 20%)"},
     {.name = "to",
      .value = "QUEUE",
      .text = &given.to,
      .help =
-         "to another queue (default: each letter's own; from a dead-letter queue, as with --home)"},
+         "destination queue (default: the same queue; for a dead-letter queue, as with --home)"},
     {.name = "home",
      .flag = &given.home,
-     .help = "each to the queue that first accepted it, for a dead-letter queue shared by many"},
+     .help = "send each message to its original queue; useful with a shared dead-letter queue"},
     {.name = "force",
      .flag = &given.force,
-     .help = "also letters at their redrive limit, and edited ones"},
-    {.name = "clear-deaths",
-     .flag = &given.clear_deaths,
-     .help = "start x-death again from nothing"},
+     .help = "include dead letters that were edited or have reached the redrive limit"},
+    {.name = "clear-deaths", .flag = &given.clear_deaths, .help = "reset the x-death header"},
     PATCH_OPTION_SET(given.patch_args),
     PATCH_OPTION_REMOVE(given.patch_args),
-    BULK_OPTIONS(bulk, "all dead letters of the queue"),
+    BULK_OPTIONS(bulk, "select all dead letters in the queue"),
     OPTION_END,
 };
 
@@ -103,13 +101,14 @@ static int run_redrive(struct cli *cli, char **args) {
 
 const struct command redrive_command = {
     .name = "redrive",
-    .summary = "Send dead letters again, as a job of the server",
+    .summary = "Resend dead letters in bulk, with a canary sample and a rate limit",
     .usage = "QUEUE FILTER | --all [options]",
     .help =
-        "The command shows how many letters match, and asks. The job then sends a sample, waits for its outcomes,\n"
-        "and sends the rest, unless too many died again. Letters that die later are not included. With --set and\n"
-        "--remove a changed copy of each letter is sent; removals are done first. Ctrl-C stops watching the job,\n"
-        "which continues. Exit status: 0 all letters succeeded, 3 not all, 4 none matched. See nixie-redrive(1).\n",
+        "Shows the number of matches, asks for confirmation, and starts a server-side job. The job sends a\n"
+        "sample first, then the rest unless too many are dead-lettered again. Later dead letters are\n"
+        "excluded. --set and --remove send modified copies; removals are applied first. Ctrl-C stops\n"
+        "watching but does not stop the job. The exit status is 0 if all messages succeeded, 3 if some did\n"
+        "not, and 4 if none matched. See nixie-redrive(1).\n",
     .examples =
         "  nixie redrive emails error:Timeout --sample 10 --rate 50 --stop-if 5% --reason 'fixed in 1.4.3'\n"
         "  nixie redrive emails --all --to emails-slow --dry-run\n"

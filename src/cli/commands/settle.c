@@ -70,18 +70,18 @@ static int settle(struct cli *cli, char **args) {
 #define OPTION_LEASE                                                                               \
     {                                                                                              \
         .name = "lease", .value = "TOKEN", .text = &given.lease, .max = LIMIT_KEY,                 \
-        .help = "the claim's token; refused when it is no longer current"                          \
+        .help = "lease token of the claim; a stale token is refused"                               \
     }
 
 static const struct option_spec succeed_options[] = {OPTION_LEASE, OPTION_END};
 
 const struct command succeed_command = {
     .name = "succeed",
-    .summary = "Settle claimed messages: they succeeded",
+    .summary = "Acknowledge claimed messages (ack)",
     .usage = "QUEUE ID... [options]",
     .help =
-        "With - as the id, ids are read from standard input, one a line. The output of nixie claim works, too;\n"
-        "its leases are then used.\n",
+        "Use - as the id to read ids from standard input, one per line. The output of nixie claim is also\n"
+        "accepted, in which case its lease tokens are used.\n",
     .examples = "  nixie succeed emails 42 43\n"
                 "  nixie succeed emails - < claimed.ndjson\n",
     .args_min = 2,
@@ -96,17 +96,19 @@ static const struct option_spec fail_options[] = {
      .letter = 'e',
      .value = "TEXT",
      .text = &given.error,
-     .help = "what went wrong, in words"},
+     .help = "error message"},
     {.name = "class",
      .letter = 'c',
      .value = "NAME",
      .text = &given.error_class,
-     .help = "the error class, such as Timeout; it groups dead letters"},
+     .help = "error class, such as Timeout; used to group dead letters"},
     {.name = "detail",
      .value = "TEXT",
      .text = &given.detail,
-     .help = "more, such as a stack trace"},
-    {.name = "permanent", .flag = &given.is_permanent, .help = "no retry can help: dead at once"},
+     .help = "error details, such as a stack trace"},
+    {.name = "permanent",
+     .flag = &given.is_permanent,
+     .help = "dead-letter immediately, without retries"},
     {.name = "retry-after",
      .value = "S",
      .seconds = &given.retry_after_s,
@@ -118,9 +120,9 @@ static const struct option_spec fail_options[] = {
 
 const struct command fail_command = {
     .name = "fail",
-    .summary = "Settle claimed messages: they failed, and are retried or die",
+    .summary = "Report claimed messages as failed, to retry or dead-letter them (nack)",
     .usage = "QUEUE ID... [options]",
-    .help = "With - as the id, ids are read from standard input, one a line.\n",
+    .help = "Use - as the id to read ids from standard input, one per line.\n",
     .examples = "  nixie fail emails 42 --class Timeout --error 'no answer from smtp.example.org'\n"
                 "  nixie fail emails 42 --permanent --error 'no such address'\n",
     .args_min = 2,
@@ -135,16 +137,16 @@ static const struct option_spec release_options[] = {
      .value = "S",
      .seconds = &given.delay_s,
      .max = LIMIT_DELAY_SECONDS,
-     .help = "not claimable for S seconds"},
+     .help = "delay delivery by S seconds"},
     OPTION_LEASE,
     OPTION_END,
 };
 
 const struct command release_command = {
     .name = "release",
-    .summary = "Give claimed messages back, without counting a failure",
+    .summary = "Requeue claimed messages without counting a failure",
     .usage = "QUEUE ID... [options]",
-    .help = "With - as the id, ids are read from standard input, one a line.\n",
+    .help = "Use - as the id to read ids from standard input, one per line.\n",
     .examples = "  nixie release emails 42 --delay 30\n",
     .args_min = 2,
     .args_max = -1,
@@ -160,16 +162,16 @@ static const struct option_spec extend_options[] = {
      .seconds = &given.lease_s,
      .min = 1,
      .max = LIMIT_LEASE_SECONDS,
-     .help = "the lease ends S seconds from now (default: the queue's)"},
+     .help = "expire the lease S seconds from now (default: from the queue policy)"},
     OPTION_LEASE,
     OPTION_END,
 };
 
 const struct command extend_command = {
     .name = "extend",
-    .summary = "Renew the lease of claimed messages",
+    .summary = "Extend the lease (visibility timeout) of claimed messages",
     .usage = "QUEUE ID... [options]",
-    .help = "With - as the id, ids are read from standard input, one a line.\n",
+    .help = "Use - as the id to read ids from standard input, one per line.\n",
     .examples = "  nixie extend emails 42 --seconds 10m --lease 42-1\n",
     .args_min = 2,
     .args_max = -1,
@@ -181,19 +183,17 @@ const struct command extend_command = {
 static const struct option_spec replay_options[] = {
     {.name = "force",
      .flag = &given.is_forced,
-     .help = "also beyond the queue's redrive_limit, and when an edited copy was sent"},
-    {.name = "clear-deaths",
-     .flag = &given.clears_deaths,
-     .help = "start x-death again from nothing"},
+     .help = "replay even if redrive_limit is reached or an edited copy was sent"},
+    {.name = "clear-deaths", .flag = &given.clears_deaths, .help = "reset the x-death header"},
     OPTION_REASON(&given.reason),
     OPTION_END,
 };
 
 const struct command replay_command = {
     .name = "replay",
-    .summary = "Make dead messages pending again, with all their retries",
+    .summary = "Resend dead letters by id, resetting their retry count",
     .usage = "QUEUE ID... [options]",
-    .help = "With - as the id, ids are read from standard input, one a line.\n",
+    .help = "Use - as the id to read ids from standard input, one per line.\n",
     .examples = "  nixie replay emails 42\n"
                 "  nixie dead emails error:Timeout -o ndjson | nixie replay emails -\n",
     .args_min = 2,

@@ -89,7 +89,7 @@ static int show(struct remote *r, const char *queue, int64_t id) {
 static bool is_payload, is_message_id;
 
 static const struct option_spec options[] = {
-    {.name = "payload", .flag = &is_payload, .help = "only the payload, byte for byte"},
+    {.name = "payload", .flag = &is_payload, .help = "print only the raw payload"},
     {.name = "message-id",
      .flag = &is_message_id,
      .help = "treat ID as the sender's message id, even if it is a number"},
@@ -107,7 +107,7 @@ static int run_show(struct cli *cli, char **args) {
 
 const struct command show_command = {
     .name = "show",
-    .summary = "Show a message and its whole story",
+    .summary = "Show a message and its attempt history",
     .usage = "[QUEUE] ID [options]",
     .examples = "  nixie show 42\n"
                 "  nixie show orders order-1017\n"

@@ -17,12 +17,12 @@ static const struct option_spec options[] = {
     {.name = "from",
      .value = "TIME",
      .text = &from,
-     .help = "when to begin: a time, or how long ago, as 24h (default 1h)"},
-    {.name = "to", .value = "TIME", .text = &to, .help = "when to end (default now)"},
+     .help = "start of the range: a timestamp, or an age such as 24h (default 1h)"},
+    {.name = "to", .value = "TIME", .text = &to, .help = "end of the range (default now)"},
     {.name = "resolution",
      .value = "DURATION",
      .text = &resolution,
-     .help = "how long one number counts, in whole minutes, as 10m"},
+     .help = "interval per data point in whole minutes, such as 10m"},
     OPTION_END,
 };
 
@@ -105,10 +105,11 @@ static int run_stats(struct cli *cli, char **args) {
 
 const struct command stats_command = {
     .name = "stats",
-    .summary = "Show what happened over time, in a queue or in all",
+    .summary = "Show statistics over time for one queue or all queues",
     .usage = "[QUEUE] [options]",
-    .help = "The server remembers each minute of the last day, and each ten minutes of the last "
-            "week. The last bar is under way; what waits is as it is now.\n",
+    .help =
+        "The server keeps one day at 1-minute resolution and one week at 10-minute resolution.\n"
+        "The last interval is incomplete and shows the current backlog.\n",
     .examples = "  nixie stats\n"
                 "  nixie stats emails --from 24h --resolution 1h\n"
                 "  nixie stats emails --from 7d -o json\n",

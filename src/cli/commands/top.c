@@ -419,10 +419,10 @@ static int run_top(struct cli *cli, char **args) {
 
 const struct command top_command = {
     .name = "top",
-    .summary = "Watch the queues and the causes of death on the terminal",
+    .summary = "Monitor queues and failure causes in real time",
     .usage = "[options]",
     .help =
-        "Refreshed each second. Keys: tab switches between queues and causes, s sorts by another column, q ends.\n",
+        "Refreshes every second. Tab switches between queues and causes, s changes the sort column, q quits.\n",
     .examples = "  nixie top\n",
     .run = run_top,
 };

@@ -37,7 +37,7 @@ static int run_vhosts(struct cli *cli, char **args) {
 
 const struct command vhosts_command = {
     .name = "vhosts",
-    .summary = "List AMQP's vhosts",
+    .summary = "List AMQP virtual hosts",
     .usage = "[options]",
     .examples = "  nixie vhosts\n",
     .run = run_vhosts,
@@ -151,12 +151,12 @@ static const struct option_spec options[] = {
      .text = &given.client_x_death,
      .max = LIMIT_QUEUE_NAME,
      .help =
-         "opaque, or read: treated as the message's history, as RabbitMQ did before 4.0 (opaque)"},
+         "handling of a published x-death header: opaque (default), or read as history like RabbitMQ before 4.0"},
     {.name = "default-queue-type",
      .value = "TYPE",
      .text = &given.default_type,
      .max = LIMIT_QUEUE_NAME,
-     .help = "classic or quorum, for AMQP queues declared without a type (classic)"},
+     .help = "type of AMQP queues declared without one: classic (default) or quorum"},
     OPTION_REASON(&given.reason),
     OPTION_YES(&given.is_sure),
     OPTION_END,
@@ -177,10 +177,11 @@ static int run_vhost(struct cli *cli, char **args) {
 
 const struct command vhost_command = {
     .name = "vhost",
-    .summary = "Create a vhost, change its settings, or delete it",
+    .summary = "Create, update or delete a virtual host",
     .usage = "put|delete NAME [options]",
     .help =
-        "put sets what is not given to its default. delete shows what is in the vhost, and asks first.\n",
+        "put resets omitted settings to their defaults. delete shows the contents of the vhost and asks for\n"
+        "confirmation.\n",
     .examples = "  nixie vhost put shop\n"
                 "  nixie vhost put / --client-x-death read\n"
                 "  nixie vhost delete shop\n",

@@ -68,17 +68,17 @@ static int run_workers(struct cli *cli, char **args) {
 static const struct option_spec options[] = {
     {.name = "active",
      .flag = &is_without_silent,
-     .help = "leave out those that were silent for the last minute"},
+     .help = "omit workers that have been silent for a minute"},
     OPTION_END,
 };
 
 const struct command workers_command = {
     .name = "workers",
-    .summary = "List the workers: who claims from which queue, and what came of it",
+    .summary = "List workers with their queues and results",
     .usage = "[QUEUE] [options]",
     .help =
-        "STATE is working (it has messages in hand), waiting (for the next message), idle (it was heard within the last\n"
-        "minute) or silent. Messages are counted since the server started, or the worker came.\n",
+        "STATE is working (has messages in flight), waiting (for a message), idle (seen in the last minute)\n"
+        "or silent. Counts begin when the worker is first seen, and are reset by a server restart.\n",
     .examples = "  nixie workers\n"
                 "  nixie workers emails --active\n",
     .args_max = 1,

@@ -32,12 +32,12 @@ struct bulk {
 #define BULK_OPTION_FENCE(to)                                                                      \
     {                                                                                              \
         .name = "fence", .value = "N", .number = (to), .max = INT64_MAX,                           \
-        .help = "nothing newer than fence N, as printed by --dry-run"                              \
+        .help = "exclude messages newer than fence (cutoff) N, as printed by --dry-run"            \
     }
 #define BULK_OPTION_AGES(to)                                                                       \
     {                                                                                              \
         .name = "ages-from-ms", .value = "N", .number = (to), .min = 1, .max = INT64_MAX,          \
-        .help = "ages in the filter count from this moment, printed by --dry-run as ages_from_ms"  \
+        .help = "reference time for ages in the filter, printed by --dry-run as ages_from_ms"      \
     }
 
 /* The options that all such commands share; `to` is a struct bulk, `what` says what --all is. */
@@ -47,15 +47,15 @@ struct bulk {
          .value = "TEXT",                                                                          \
          .text = &(to).name,                                                                       \
          .max = LIMIT_JOB_NAME,                                                                    \
-         .help = "a name for the job"},                                                            \
+         .help = "name of the job"},                                                               \
         OPTION_REASON(&(to).reason), OPTION_YES(&(to).is_sure),                                    \
         {.name = "dry-run",                                                                        \
          .flag = &(to).is_dry_run,                                                                 \
-         .help = "only print what would be done, as JSON"},                                        \
+         .help = "print the plan as JSON without running it"},                                     \
         {.name = "no-wait",                                                                        \
          .flag = &(to).is_not_waiting,                                                             \
-         .help = "print the job as soon as it is created, and do not wait for it"},                \
-        PROGRESS_OPTION(&(to).progress, "the job as JSON on standard error, once a second"),       \
+         .help = "print the new job and exit without waiting for it"},                             \
+        PROGRESS_OPTION(&(to).progress, "print JSON progress to standard error every second"),     \
         BULK_OPTION_FENCE(&(to).fence), BULK_OPTION_AGES(&(to).ages_from_ms)
 
 /* Checks what was given, b->subject included: -1, or CLI_USAGE and said. */

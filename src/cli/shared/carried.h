@@ -7,7 +7,7 @@
 #define OPTION_STRICT(flag_)                                                                       \
     {                                                                                              \
         .name = "strict", .flag = (flag_),                                                         \
-        .help = "exit with 1 when something could not be carried over"                             \
+        .help = "exit with status 1 if any item could not be imported"                             \
     }
 
 /* The report is {"dry_run": false, SECTION: {"made": 1, "changed": 0, "there": 2}, "not_carried": [{"what": "", "why":

@@ -13,7 +13,7 @@ struct patch_args {
 #define PATCH_OPTION_SET(to)                                                                       \
     {                                                                                              \
         .name = "set", .value = "PATH=VALUE", .list = &(to).sets,                                  \
-        .help = "set payload.a.b or header.NAME to JSON, or else to a text; may be repeated"       \
+        .help = "set payload.a.b or header.NAME to a JSON value or a string; may be repeated"      \
     }
 #define PATCH_OPTION_REMOVE(to)                                                                    \
     {                                                                                              \
@@ -23,7 +23,7 @@ struct patch_args {
 #define PATCH_OPTION_HEADER(to)                                                                    \
     {                                                                                              \
         .name = "header", .letter = 'H', .value = "K=V", .list = &(to).headers,                    \
-        .help = "set a header to a text; may be repeated"                                          \
+        .help = "set a header to a string; may be repeated"                                        \
     }
 
 bool patch_args_given(const struct patch_args *args);

@@ -373,7 +373,7 @@ static const struct option_spec options[] = {
      .number = &work.task_count,
      .min = 1,
      .max = WORK_TASKS_MAX,
-     .help = "run N at the same time (default 1)"},
+     .help = "run up to N commands concurrently (default 1)"},
     {.name = "once", .flag = &work.is_once, .help = "wait for one message, process it, then exit"},
     {.name = "until-empty",
      .flag = &work.is_until_empty,
@@ -383,39 +383,39 @@ static const struct option_spec options[] = {
      .seconds = &work.lease_s,
      .min = 1,
      .max = LIMIT_LEASE_SECONDS,
-     .help = "claim for S seconds, and renew after a third of that (default 60)"},
+     .help = "lease duration in seconds; renewed after a third has elapsed (default 60)"},
     {.name = "kill-after",
      .value = "S",
      .seconds = &work.kill_after_s,
      .min = 1,
      .max = LIMIT_DELAY_SECONDS,
-     .help = "end a command that runs longer; its message fails (timeout)"},
+     .help = "time limit per command; exceeding it fails the message (timeout)"},
     {.name = "grace",
      .value = "S",
      .seconds = &work.grace_s,
      .min = 0,
      .max = LIMIT_DELAY_SECONDS,
-     .help = "when stopped, end commands that still run S seconds later (default: wait for them)"},
+     .help = "on shutdown, terminate running commands after S seconds (default: wait for them)"},
     {.name = "retry-now",
      .value = "N",
      .number = &work.retry_now,
      .min = 0,
      .max = WORK_RETRY_NOW_MAX,
-     .help = "run a failed command again, up to N times, as one attempt"},
+     .help = "rerun a failed command up to N times within one attempt"},
     {.name = "retry-now-delay",
      .value = "D",
      .text = &delay,
-     .help = "how long to wait before that, such as 200ms or 5s (default 0)"},
+     .help = "delay between those reruns, such as 200ms or 5s (default 0)"},
     {.name = "worker",
      .value = "NAME",
      .text = &work.worker,
      .max = LIMIT_WORKER,
-     .help = "the worker's name in the message's story (default HOST:PID)"},
+     .help = "worker name to record in the attempt history (default HOST:PID)"},
     {.name = "worker-version",
      .value = "V",
      .text = &work.worker_version,
      .max = LIMIT_WORKER,
-     .help = "the worker's version"},
+     .help = "worker version to record in the attempt history"},
     OPTION_END,
 };
 
@@ -439,18 +439,18 @@ const struct command work_command = {
     .summary = "Run a command for each message",
     .usage = "QUEUE [options] -- COMMAND [ARGUMENT...]",
     .help =
-        "The command gets the payload on standard input. Its environment has NIXIE_ID, NIXIE_QUEUE, NIXIE_ATTEMPT,\n"
-        "NIXIE_LEASE, NIXIE_KEY (if there is one), NIXIE_HEADERS (JSON), and NIXIE_HEADER_NAME for each header.\n"
-        "What becomes of the message:\n"
-        "  exit status 0      succeeded\n"
-        "  exit status 65     failed for good: dead at once\n"
-        "  any other, signal  failed: retried, or dead after its last retry; the error class is \"exit N\" or\n"
-        "                     the signal's name, the error the last line of standard error, the detail its end\n"
-        "With --retry-now a failed command is first run again here; for the server that is the same attempt.\n"
-        "The lease is renewed while the command runs. After SIGTERM or SIGINT nothing more is claimed, running\n"
-        "commands may finish, and messages that fail then are given back without counting a failure. A second\n"
-        "signal, or the end of --grace, terminates the commands and gives their messages back; a third one kills\n"
-        "them. The exit status is 0 when the worker ended as asked, whatever became of the messages.\n",
+        "The command receives the payload on standard input. Its environment contains NIXIE_ID, NIXIE_QUEUE,\n"
+        "NIXIE_ATTEMPT, NIXIE_LEASE, NIXIE_KEY (if set), NIXIE_HEADERS (JSON), and NIXIE_HEADER_NAME for each\n"
+        "header. The lease is renewed while it runs. Its exit status determines the outcome:\n"
+        "  0                success\n"
+        "  65               permanent failure: the message is dead-lettered immediately\n"
+        "  other, a signal  failure: the message is retried, or dead-lettered after its last attempt\n"
+        "The error class is \"exit N\" or the signal name. The last line of standard error becomes the error\n"
+        "message, and its tail the error detail. Reruns with --retry-now count as a single attempt.\n\n"
+        "On SIGTERM or SIGINT the worker stops claiming and waits for running commands; messages that then\n"
+        "fail are released without counting a failure. A second signal, or the end of --grace, terminates\n"
+        "the commands and releases their messages. A third signal kills them. After a normal shutdown the\n"
+        "worker exits with status 0, regardless of message outcomes.\n",
     .examples =
         "  nixie work emails -- ./send-mail\n"
         "  nixie work images -j 4 --kill-after 5m -- convert - -resize 100x100 \"/srv/thumbs/out.png\"\n"
