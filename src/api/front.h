@@ -209,8 +209,13 @@ void handle_alerts_snooze(struct call *c);
 void handle_classify(struct call *c);
 void handle_queues(struct call *c);
 void handle_queue(struct call *c);
-void handle_queue_put(struct call *c);
+void handle_queue_effective(struct call *c);
 void handle_queue_delete(struct call *c);
+void reply_queue(struct call *c, unsigned status);
+
+/* queue_settings.c */
+void handle_queue_put(struct call *c);
+void handle_queue_patch(struct call *c);
 
 /* policies.c */
 void handle_vhosts(struct call *c);

@@ -40,6 +40,8 @@ core_sources += files(
   'parts.c',
   'policies.c',
   'problem.c',
+  'queue_document.c',
+  'queue_settings.c',
   'queues.c',
   'ranking.c',
   'reading.c',

@@ -1,11 +1,12 @@
 #include "api/access.h"
 #include "api/front.h"
 #include "api/parameters.h"
+#include "api/queue_document.h"
 #include "api/ranking.h"
 #include "api/view.h"
 
 #include "alerts/alerts.h"
-#include "model/alert.h"
+#include "model/policy_report.h"
 
 #include <inttypes.h>
 
@@ -23,13 +24,17 @@ void view_whole_queue(struct service *s, int64_t now, const struct queue_view *q
     view_queue(q, &more, w);
 }
 
-static void reply_queue(struct call *c, unsigned status) {
+void reply_queue(struct call *c, unsigned status) {
     struct queue_view q;
     enum err e = engine_queue(call_engine(c), c->queue, &q);
     if (e != OK) {
         reply_error(&c->reply, e);
         return;
     }
+    struct queue_amqp_view amqp;
+    char etag[ETAG_BYTES];
+    queue_etag(&q, engine_queue_amqp(call_engine(c), c->queue, &amqp) == OK ? &amqp : NULL, etag);
+    reply_header(&c->reply, "ETag", "\"%s\"", etag);
     c->reply.status = status;
     struct json_writer w;
     json_writer_init(&w, c->reply.body);
@@ -40,83 +45,35 @@ void handle_queue(struct call *c) {
     reply_queue(c, 200);
 }
 
-/* The parameters `reason` and `dry_run`, and who. False when the reply is set. */
-static bool read_act(struct call *c, struct act *ret_act, bool *ret_is_dry_run) {
-    static const char *const names[] = {"reason", "dry_run", NULL};
-    struct span values[2];
-    struct field_errors *errors = &c->api->errors;
-    query_read(c->request->query, names, values, &c->api->scratch, errors);
-    ret_act->reason = parameter_text(values[0], "reason", LIMIT_AUDIT_REASON, errors);
-    *ret_is_dry_run = parameter_flag(values[1], "dry_run", errors);
-    return call_actor(c, &ret_act->actor) && call_is_valid(c);
+static void put_setting(void *ctx, const struct reported_setting *s) {
+    struct json_writer *w = ctx;
+    json_begin(w, '{');
+    view_str(w, "name", s->name);
+    json_name(w, "value");
+    json_put_raw(w, s->value);
+    view_str(w, "origin", policy_origin_name(s->origin));
+    view_text_or_null(w, "source", s->source);
+    view_flag(w, "overrides", s->overrides);
+    json_end(w, '}');
 }
 
-/* Puts the queue's own secrets where masks stand; the alerts are then in `alerts`. */
-static void unmask(struct call *c, struct policy_texts *texts, struct buf *alerts) {
-    struct field_errors *errors = &c->api->errors;
+void handle_queue_effective(struct call *c) {
     struct queue_view q;
-    bool is_there = engine_queue_brief(call_engine(c), c->queue, &q) == OK;
-    alerts_unmask(texts->alerts, is_there ? q.texts->alerts : span_of(NULL, 0), alerts, errors);
-    texts->alerts = buf_span(alerts);
-    if (alerts->n > LIMIT_POLICY_TEXT)
-        field_error_add(errors, "", "alerts", "too_long", "must be at most %d bytes as JSON",
-                        LIMIT_POLICY_TEXT);
-}
-
-static void put_queue(struct call *c, const struct policy *policy, const struct policy_texts *texts,
-                      const struct act *act) {
-    if (!call_require_if_named(c, ACTION_ROUTE_TO, texts->target))
-        return;
-    bool is_created = false;
-    enum err e =
-        engine_queue_put(call_engine(c), c->now, c->queue, policy, texts, act, &is_created);
-    if (e == OK) {
-        alerts_note(c->service->alerts, c->queue, c->now);
-        reply_queue(c, is_created ? 201 : 200);
-    } else if (e == ERR_NOT_EMPTY) {
-        reply_problem(&c->reply, 409, "the queue is not empty",
-                      "its order can be changed only while it holds no message");
-    } else {
+    enum err e = engine_queue_brief(call_engine(c), c->queue, &q);
+    if (e != OK) {
         reply_error(&c->reply, e);
+        return;
     }
-}
-
-/* What a put would do: only that can tell whether a secret is another. */
-static void reply_stand(struct call *c, const struct policy *policy,
-                        const struct policy_texts *texts) {
-    struct queue_view q;
     struct json_writer w;
-    bool is_there = engine_queue_brief(call_engine(c), c->queue, &q) == OK;
-    bool is_same = is_there && policy_equal(policy, q.policy) && policy_texts_equal(texts, q.texts);
     json_writer_init(&w, c->reply.body);
     json_begin(&w, '{');
-    view_flag(&w, "dry_run", true);
-    view_str(&w, "action", !is_there ? "create" : is_same ? "none" : "change");
+    view_text(&w, "queue", q.name);
+    json_name(&w, "settings");
+    json_begin(&w, '[');
+    const struct policy_sources sources = {q.policy, q.texts, q.effective, q.protocols};
+    policy_report(&sources, put_setting, &w);
+    json_end(&w, ']');
     json_end(&w, '}');
-}
-
-void handle_queue_put(struct call *c) {
-    struct json *json;
-    if (!call_body(c, false, &json))
-        return;
-    struct policy_texts texts;
-    struct policy policy = policy_from_json(json, &c->api->errors, &c->api->policy, &texts);
-    struct buf alerts;
-    buf_init(&alerts, ALERTS_MAX * LIMIT_POLICY_TEXT);
-    if (c->api->errors.count == 0) {
-        alerts_check_urls(c->service->alerts, texts.alerts, &c->api->errors);
-        unmask(c, &texts, &alerts);
-    }
-    struct act act;
-    bool is_dry_run = false;
-    if (read_act(c, &act, &is_dry_run)) {
-        if (is_dry_run)
-            reply_stand(c, &policy, &texts);
-        else
-            put_queue(c, &policy, &texts, &act);
-    }
-    buf_release(&alerts);
-    json_free(json);
 }
 
 static void pause_queue(struct call *c, bool paused) {

@@ -3,8 +3,8 @@
 #include "api/bodies.h"
 #include "service/receipt.h"
 
+#include "api/queue_document.h"
 #include "base/clock.h"
-#include "model/alert.h"
 #include "model/fingerprint.h"
 #include "model/trace.h"
 
@@ -358,18 +358,6 @@ static void put_conservation(struct json_writer *w, const struct queue_view *q) 
     json_end(w, '}');
 }
 
-/* Secrets of alerts are for those who set them. */
-static void put_policy(struct json_writer *w, const struct queue_view *q) {
-    struct policy_texts texts = *q->texts;
-    struct buf alerts;
-    buf_init(&alerts, 2 * LIMIT_POLICY_TEXT);
-    alerts_mask(texts.alerts, &alerts);
-    texts.alerts = buf_span(&alerts);
-    json_name(w, "policy");
-    policy_to_json(q->policy, &texts, w);
-    buf_release(&alerts);
-}
-
 void view_queue(const struct queue_view *q, const struct queue_more *more, struct json_writer *w) {
     json_begin(w, '{');
     view_text(w, "queue", q->name);
@@ -377,7 +365,7 @@ void view_queue(const struct queue_view *q, const struct queue_more *more, struc
     if (q->deleted_at != 0)
         view_time(w, "deleted_at", q->deleted_at);
     if (!more->has_no_policy)
-        put_policy(w, q);
+        view_queue_settings(q, more->amqp, w);
     put_counts(w, q);
     put_letters(w, q);
     json_name(w, "deaths_by_hour");

@@ -10,6 +10,7 @@ core_sources += files(
   'hash_table.c',
   'json.c',
   'json_edit.c',
+  'json_merge.c',
   'json_write.c',
   'log_line.c',
   'log_output.c',

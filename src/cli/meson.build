@@ -77,6 +77,7 @@ core_sources += files(
   'shared/progress.c',
   'shared/queue_state.c',
   'shared/queue_walk.c',
+  'shared/settings_patch.c',
   'shared/spool.c',
   'shared/sqs_export.c',
   'shared/story.c',

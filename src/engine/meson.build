@@ -13,7 +13,6 @@ core_sources += files(
   'expiry.c',
   'groups.c',
   'guard.c',
-  'extras.c',
   'happened.c',
   'import.c',
   'job_plan.c',

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
+#include "model/protocol_settings.h"
 
 #include <assert.h>
 #include <string.h>
@@ -102,9 +103,34 @@ static enum err check_target(const struct engine *e, struct span queue,
     return to && !policy_admits(&to->texts, queue) ? ERR_TARGET_REFUSED : OK;
 }
 
+/* A change of a protocol's local fields, such as a modification time, is not audited. */
+static enum err put_protocols(struct engine *e, int64_t now, const struct queue *q,
+                              const struct queue_config *config, const struct act *act) {
+    struct record_queue r = queue_image(q);
+    r.extras = config->protocols ? *config->protocols : q->extras;
+    if (config->is_always_audited || !protocol_settings_equal(r.extras, q->extras))
+        return emit_audited(e, &r, now, AUDIT_QUEUE_CHANGED, act, "protocol settings");
+    if (span_equal(r.extras, q->extras))
+        return OK;
+    if (!log_has_room(e->log, LOG_USE_OPTIONAL, queue_bytes(&r)))
+        return ERR_DISK_FULL;
+    emit_queue(e, &r);
+    return OK;
+}
+
 enum err engine_queue_put(struct engine *e, int64_t now, struct span queue,
                           const struct policy *policy, const struct policy_texts *texts,
                           const struct act *act, bool *ret_created) {
+    const struct queue_config config = {.policy = policy, .texts = texts};
+    return engine_queue_configure(e, now, queue, &config, act, ret_created);
+}
+
+enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue,
+                                const struct queue_config *config, const struct act *act,
+                                bool *ret_created) {
+    const struct policy *policy = config->policy;
+    const struct policy_texts *texts = config->texts;
+    assert(!config->protocols || config->protocols->n <= LIMIT_EXTRAS);
     struct queue *q = queue_by_name(&e->st, queue);
     enum err err = check_target(e, queue, texts);
     if (err != OK)
@@ -120,15 +146,19 @@ enum err engine_queue_put(struct engine *e, int64_t now, struct span queue,
         if (!log_has_room(e->log, LOG_USE_ACCEPT, LOG_STATE_ROOM))
             return ERR_DISK_FULL;
         struct record_queue r = new_queue(e, now, queue, policy, texts);
+        if (config->protocols)
+            r.extras = *config->protocols;
         return emit_audited(e, &r, now, AUDIT_QUEUE_CREATED, act, "");
     }
     if (!policy || (policy_equal(policy, &q->policy) && policy_texts_equal(texts, &q->texts)))
-        return OK;
+        return put_protocols(e, now, q, config, act);
     if (policy->order != q->policy.order && !order_may_change(q))
         return ERR_NOT_EMPTY;
     struct record_queue r = queue_image(q);
     r.policy = *policy;
     r.texts = *texts;
+    if (config->protocols)
+        r.extras = *config->protocols;
     if (policy->breaker.is_on && r.breaker_until > r.breaker_at + policy->breaker.open_ms)
         r.breaker_until = r.breaker_at + policy->breaker.open_ms;
     if (q->breaker != BREAKER_CLOSED && q->policy.breaker.is_on && !policy->breaker.is_on)
@@ -182,6 +212,7 @@ struct record_queue image_of_deleted(const struct queue *q, int64_t now) {
         return r;
     }
     r.deleted_at = now;
+    r.extras = (struct span){0};
     r.amqp = (struct record_queue_amqp){.settings = queue_settings_none(),
                                         .expired = r.amqp.expired,
                                         .max_length = r.amqp.max_length};
@@ -329,6 +360,8 @@ static struct queue_view brief_of(const struct queue *q) {
         .created_at = q->created_at,
         .deleted_at = q->deleted_at,
         .policy = &q->policy,
+        .effective = &q->effective,
+        .protocols = q->extras,
         .ready = q->ready,
         .bytes = q->bytes[STATE_PENDING] + q->bytes[STATE_PROCESSING] + q->bytes[STATE_PARKED] +
                  q->bytes[STATE_DEAD],

@@ -2,6 +2,7 @@
  * all verbs. */
 #pragma once
 
+#include "model/effective_policy.h"
 #include "model/message.h"
 #include "model/policy.h"
 #include "model/triage.h"
@@ -18,6 +19,17 @@ struct engine;
 enum err engine_queue_put(struct engine *e, int64_t now, struct span queue,
                           const struct policy *policy, const struct policy_texts *texts,
                           const struct act *act, bool *ret_created) MUST_CHECK;
+
+struct queue_config {
+    const struct policy *policy;
+    const struct policy_texts *texts;
+    const struct span *protocols; /* model/protocol_settings.h; NULL: unchanged */
+    bool is_always_audited;       /* the caller makes a further change that has no audit entry */
+};
+/* Like engine_queue_put, and stores the protocol settings in the same record. */
+enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue,
+                                const struct queue_config *config, const struct act *act,
+                                bool *ret_created) MUST_CHECK;
 
 /* While a queue is paused its claims get nothing; all else goes on. Pausing a paused queue gives it
  * the new actor and reason. Resuming also closes the circuit breaker. ERR_NO_QUEUE, ERR_DISK_FULL. */
@@ -66,6 +78,8 @@ struct queue_view {
     int64_t created_at;
     int64_t deleted_at; /* it only holds its dead letters; 0 = it is in use */
     const struct policy *policy;
+    const struct effective_policy *effective;
+    struct span protocols; /* model/protocol_settings.h */
     /* messages now, by state; STATE_SUCCEEDED: what retention still holds */
     uint64_t count[STATE_COUNT];
     uint64_t ready;         /* part of pending that can be claimed */

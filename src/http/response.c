@@ -64,6 +64,8 @@ static const char *phrase_of(unsigned status) {
         return "409 Conflict";
     case 411:
         return "411 Length Required";
+    case 412:
+        return "412 Precondition Failed";
     case 413:
         return "413 Content Too Large";
     case 414:

@@ -39,6 +39,30 @@ struct dead_topic {
     struct span key;      /* replaces the message's routing key */
 };
 
+enum policy_origin {
+    POLICY_FROM_DEFAULT,
+    POLICY_FROM_QUEUE,
+    POLICY_FROM_SQS,
+    POLICY_FROM_AMQP,
+    POLICY_FROM_PATTERN
+};
+
+enum compiled_setting {
+    COMPILED_TTL,
+    COMPILED_READY_MESSAGES,
+    COMPILED_READY_BYTES,
+    COMPILED_OVERFLOW,
+    COMPILED_RETURNS,
+    COMPILED_PRIORITY,
+    COMPILED_DEAD_TOPIC,
+    COMPILED_DEAD_KEY,
+    COMPILED_DEAD_WAIT,
+    COMPILED_DISCARDS,
+    COMPILED_IDLE_EXPIRY,
+    COMPILED_TRANSIENT,
+    COMPILED_COUNT
+};
+
 struct effective_policy {
     struct ready_limit ready;
     int64_t ttl_max_ms;     /* upper bound on the TTL of every message; -1 = none */
@@ -46,20 +70,24 @@ struct effective_policy {
     int64_t idle_expiry_ms; /* the queue is deleted when unused for this long; -1 = never */
     enum priority_levels priority_levels;
     uint8_t priority_max;
-    bool resets_moved_priority; /* under PRIORITY_AS_SENT, messages from other queues get 0 */
+    bool resets_moved_priority; /* see effective_priority */
     bool discards_evicted;      /* expired and dropped messages leave no dead letter */
     bool is_transient;          /* the queue is deleted when the server starts */
     struct dead_topic dead_topic;
+    /* Only for model/policy_report.h: */
+    uint8_t origins[COMPILED_COUNT]; /* enum policy_origin */
+    uint16_t implied;                /* a bit for each setting that follows from the queue's type */
+    struct span pattern;             /* the name of the matching pattern policy */
 };
 
 struct effective_policy effective_policy_default(void);
 
-/* The level at which a message is queued. `needs_levels`: the priority is only a hint, which a queue
- * without configured levels ignores. */
+/* The level at which a message is queued. `is_hint`: the priority comes from another queue, or from a
+ * protocol whose queues opt in to priorities. */
 static inline uint8_t effective_priority(const struct effective_policy *p, uint8_t priority,
-                                         bool needs_levels) {
+                                         bool is_hint) {
     if (p->priority_levels == PRIORITY_AS_SENT)
-        return needs_levels ? 0 : priority;
+        return is_hint && p->resets_moved_priority ? 0 : priority;
     if (p->priority_levels == PRIORITY_TWO_LEVELS)
         return priority >= PRIORITY_HIGH ? PRIORITY_HIGH : 0;
     return priority < p->priority_max ? priority : p->priority_max;

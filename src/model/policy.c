@@ -209,13 +209,31 @@ static uint32_t read_rate(const struct fields *f) {
 
 struct policy policy_from_json(const struct json *v, struct field_errors *errors,
                                struct buf *memory, struct policy_texts *ret_texts) {
-    static const char *const names[] = {
-        "max_retries",    "backoff",      "lease_seconds",  "delay_seconds",
-        "ttl_seconds",    "max_messages", "max_bytes",      "idempotency_window_seconds",
-        "redrive_limit",  "retention",    "max_processing", "max_rate",
-        "max_deliveries", "retry_budget", "overflow",       "order",
-        "fair",           "breaker",      "owner",          "rules",
-        "dead_target",    "allow_from",   "alerts",         NULL};
+    static const char *const names[] = {"max_retries",
+                                        "backoff",
+                                        "lease_seconds",
+                                        "delay_seconds",
+                                        "ttl_seconds",
+                                        "max_messages",
+                                        "max_bytes",
+                                        "idempotency_window_seconds",
+                                        "redrive_limit",
+                                        "retention",
+                                        "max_processing",
+                                        "max_rate",
+                                        "max_deliveries",
+                                        "retry_budget",
+                                        "overflow",
+                                        "order",
+                                        "fair",
+                                        "breaker",
+                                        "owner",
+                                        "rules",
+                                        "dead_target",
+                                        "allow_from",
+                                        "alerts",
+                                        "protocols",
+                                        NULL};
     struct policy p = policy_default();
     *ret_texts = (struct policy_texts){0};
     buf_clear(memory);

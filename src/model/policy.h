@@ -95,7 +95,7 @@ int64_t backoff_delay_ms(const struct backoff *b, unsigned n, uint64_t random);
 /* Reads the JSON object of docs/http-api.md; members not given keep their defaults. Problems are
  * added to `errors` (empty before); the result is only good when there are none. The texts' bytes
  * are in v or in `memory`, which is replaced and may hold POLICY_JSON_TEXTS * LIMIT_POLICY_TEXT
- * bytes at least. */
+ * bytes at least. The member `protocols` is left to model/protocol_settings.h. */
 struct policy policy_from_json(const struct json *v, struct field_errors *errors,
                                struct buf *memory, struct policy_texts *ret_texts);
 void policy_to_json(const struct policy *p, const struct policy_texts *t, struct json_writer *w);

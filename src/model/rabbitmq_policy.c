@@ -28,6 +28,55 @@ static enum ready_overflow overflow_of(const struct queue_settings *s, bool is_q
     return s->overflow == LENGTH_REJECT_PUBLISH ? READY_REJECT : READY_DROP_OLDEST;
 }
 
+static const char *const argument_names[COMPILED_COUNT] = {
+    [COMPILED_TTL] = "x-message-ttl",
+    [COMPILED_READY_MESSAGES] = "x-max-length",
+    [COMPILED_READY_BYTES] = "x-max-length-bytes",
+    [COMPILED_OVERFLOW] = "x-overflow",
+    [COMPILED_RETURNS] = "x-delivery-limit",
+    [COMPILED_PRIORITY] = "x-max-priority",
+    [COMPILED_DEAD_TOPIC] = "x-dead-letter-exchange",
+    [COMPILED_DEAD_KEY] = "x-dead-letter-routing-key",
+    [COMPILED_DEAD_WAIT] = "x-dead-letter-strategy",
+    [COMPILED_DISCARDS] = "queue.declare",
+    [COMPILED_IDLE_EXPIRY] = "x-expires",
+    [COMPILED_TRANSIENT] = "queue.declare",
+};
+
+const char *rabbitmq_argument_of(enum compiled_setting setting, const struct effective_policy *p) {
+    return p->implied & 1U << setting ? "x-queue-type" : argument_names[setting];
+}
+
+static uint8_t origin_of(int64_t merged, int64_t own, int64_t unset) {
+    return merged == unset ? POLICY_FROM_DEFAULT
+           : merged == own ? POLICY_FROM_AMQP
+                           : POLICY_FROM_PATTERN;
+}
+
+static void imply(struct effective_policy *p, enum compiled_setting setting) {
+    p->origins[setting] = POLICY_FROM_AMQP;
+    p->implied |= (uint16_t)(1U << setting);
+}
+
+static void note_origins(const struct queue_settings *merged, const struct queue_settings *own,
+                         const struct json *arguments, struct effective_policy *p) {
+    p->origins[COMPILED_TTL] = origin_of(merged->message_ttl_ms, own->message_ttl_ms, -1);
+    p->origins[COMPILED_READY_MESSAGES] = origin_of(merged->max_length, own->max_length, -1);
+    p->origins[COMPILED_READY_BYTES] =
+        origin_of(merged->max_length_bytes, own->max_length_bytes, -1);
+    p->origins[COMPILED_OVERFLOW] = origin_of(merged->overflow, own->overflow, -1);
+    p->origins[COMPILED_RETURNS] =
+        origin_of(merged->delivery_limit, own->delivery_limit, NO_LIMIT_GIVEN);
+    p->origins[COMPILED_PRIORITY] = origin_of(merged->max_priority, own->max_priority, -1);
+    p->origins[COMPILED_DEAD_TOPIC] = origin_of(merged->has_dlx, own->has_dlx, false);
+    p->origins[COMPILED_DEAD_KEY] = origin_of(merged->has_dlrk, own->has_dlrk, false);
+    p->origins[COMPILED_IDLE_EXPIRY] = origin_of(merged->expires_ms, own->expires_ms, -1);
+    p->origins[COMPILED_DEAD_WAIT] =
+        origin_of(p->dead_topic.waits_for_route, is_at_least_once(arguments, NULL), false);
+    p->origins[COMPILED_DISCARDS] = origin_of(p->discards_evicted, true, false);
+    p->origins[COMPILED_TRANSIENT] = origin_of(p->is_transient, true, false);
+}
+
 struct queue_settings rabbitmq_policy_compile(const struct rabbitmq_sources *from,
                                               struct effective_policy *p) {
     const struct queue_declare *d = from->declaration;
@@ -65,6 +114,36 @@ struct queue_settings rabbitmq_policy_compile(const struct rabbitmq_sources *fro
         .key = s.dlrk,
         .waits_for_route = is_at_least_once(arguments, from->definition),
     };
+    note_origins(&s, &own, arguments, p);
+    if (p->priority_levels == PRIORITY_TWO_LEVELS)
+        imply(p, COMPILED_PRIORITY);
+    if (is_quorum && own.delivery_limit == NO_LIMIT_GIVEN &&
+        (!from->pattern || from->pattern->delivery_limit == NO_LIMIT_GIVEN))
+        imply(p, COMPILED_RETURNS);
     json_free(arguments);
     return s;
+}
+
+bool rabbitmq_declaration_read(const struct json *protocols, struct field_errors *errors,
+                               struct buf *text, struct queue_declare *ret) {
+    static const char *const names[] = {"arguments", NULL};
+    const struct fields f = {
+        .object = json_get(protocols, "amqp"), .prefix = "protocols.amqp.", .errors = errors};
+    const struct json *arguments = json_get(f.object, "arguments");
+    if (f.object == NULL || json_is(f.object, JSON_NULL))
+        return false;
+    fields_known(&f, names);
+    *ret = (struct queue_declare){.durable = true};
+    struct settings_error error;
+    if (!json_is(arguments, JSON_OBJECT))
+        field_error_add(errors, f.prefix, "arguments", "wrong_type", "must be an object");
+    else if (!queue_settings_read(arguments, true, &ret->settings, &ret->type, &error))
+        field_error_add(errors, f.prefix, "arguments", "out_of_range", "%s", error.text);
+    else if (json_count(arguments) > 0)
+        json_dump(arguments, text);
+    ret->arguments = buf_span(text);
+    if (text->n + ret->settings.dlx.n + ret->settings.dlrk.n > LIMIT_ARGUMENTS)
+        field_error_add(errors, f.prefix, "arguments", "too_long",
+                        "must be at most %d bytes as JSON", LIMIT_ARGUMENTS);
+    return true;
 }

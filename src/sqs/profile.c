@@ -1,6 +1,6 @@
 #include "sqs/profile.h"
 
-#include "engine/extras.h"
+#include "base/json_merge.h"
 #include "sqs/fifo.h"
 #include "sqs/redrive.h"
 #include "sqs/settings.h"
@@ -9,9 +9,6 @@
 
 #define SECOND 1000
 #define KMS_REUSE_SECONDS 300
-
-/* What is kept with the queue: {"sqs": {"message_bytes_max": 1, "wait_seconds": 1, "never_hidden": true, "policy": "",
- * "tags": {}, "modified_at": 1}}, without what is by default. */
 
 /* -- reading ----------------------------------------------------------------------------------- */
 
@@ -42,7 +39,7 @@ static struct span stored_text(const struct json *stored, const char *name) {
 
 void profile_of(const struct call *c, struct profile *p) {
     const struct queue_view *q = &c->queue;
-    struct span extras = engine_extras(c->service->engine, c->queue_name);
+    struct span extras = q->protocols;
     profile_begin(p);
     p->policy = *q->policy;
     p->texts = *q->texts;
@@ -288,8 +285,9 @@ static void store_text(struct json_writer *w, const char *name, struct span text
 static void put_extras(const struct profile *p, struct buf *out) {
     struct json_writer w;
     json_writer_init(&w, out);
-    json_begin(&w, '{');
-    json_name(&w, "sqs");
+    buf_add_byte(out, '{');
+    json_add_members_except(p->extras, "sqs", out);
+    json_add_name(span_str("sqs"), out);
     json_begin(&w, '{');
     store_number(&w, "message_bytes_max", p->message_bytes_max, SQS_MESSAGE_MAX);
     store_number(&w, "wait_seconds", p->wait_s, 0);
@@ -322,7 +320,7 @@ static void put_extras(const struct profile *p, struct buf *out) {
         json_put_raw(&w, p->tags);
     }
     json_end(&w, '}');
-    json_end(&w, '}');
+    buf_add_byte(out, '}');
 }
 
 static bool update_backlog(struct call *c, struct span queue, const struct profile *p) {
@@ -339,13 +337,14 @@ bool profile_put(struct call *c, struct span queue, struct profile *p) {
     put_extras(p, &extras);
     struct engine *e = c->service->engine;
     const struct act act = call_act(c);
+    const struct span protocols = buf_span(&extras);
+    const struct queue_config config = {
+        .policy = &p->policy, .texts = &p->texts, .protocols = &protocols};
     bool is_created;
     bool is_good = extras.n <= LIMIT_EXTRAS ||
                    call_fail(c, FAULT_OVER_LIMIT, "The queue's tags and policy are too long.");
     is_good = is_good && update_backlog(c, queue, p) &&
-              call_check(c, engine_queue_put(e, c->now, queue, &p->policy, &p->texts, &act,
-                                             &is_created)) &&
-              call_check(c, engine_extras_put(e, queue, buf_span(&extras)));
+              call_check(c, engine_queue_configure(e, c->now, queue, &config, &act, &is_created));
     buf_release(&extras);
     return is_good;
 }

@@ -1,12 +1,9 @@
 /* A queue as SQS sees it. What Nixie has a setting for is in the queue's policy, so that every protocol goes by it;
- * the rest is kept with the queue for this front end alone (engine/extras.h). */
+ * the rest is kept with the queue for this front end alone (model/sqs_settings.h). */
 #pragma once
 
+#include "model/sqs_settings.h"
 #include "sqs/call.h"
-
-#define SQS_MESSAGE_MAX 1048576 /* default and most of MaximumMessageSize */
-#define SQS_MESSAGE_MAX_LEAST 1024
-#define SQS_POLICY_MAX 8192 /* bytes of Policy */
 
 struct profile {
     struct policy policy;

@@ -1,4 +1,3 @@
-#include "engine/extras.h"
 #include "engine/letters.h"
 #include "sqs/access.h"
 #include "sqs/fifo.h"
@@ -306,7 +305,6 @@ void delete_queue(struct call *c) {
     const struct act act = call_act(c);
     if (!purge(c, PURGE_EXPIRED))
         return;
-    (void)!engine_extras_put(c->service->engine, c->queue_name, span_of(NULL, 0));
     (void)call_check(c, engine_queue_vacate(c->service->engine, c->now, c->queue_name, &act));
 }
 

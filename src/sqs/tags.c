@@ -4,8 +4,6 @@
 
 #include <stdlib.h>
 
-enum { TAGS_MAX = 50, KEY_MAX = 128, VALUE_MAX = 256 };
-
 static bool is_named(const struct json *names, struct span key) {
     for (size_t i = 0; i < json_count(names); i++) {
         if (json_is(names, JSON_OBJECT) ? span_equal(json_name_at(names, i), key)
@@ -50,10 +48,10 @@ static bool check(struct call *c, const struct json *tags) {
     for (size_t i = 0; i < json_count(tags); i++) {
         struct span key = json_name_at(tags, i);
         const struct json *v = json_member_at(tags, i);
-        if (key.n == 0 || key.n > KEY_MAX)
+        if (key.n == 0 || key.n > SQS_TAG_KEY_MAX)
             return call_fail(c, FAULT_INVALID_PARAMETER,
                              "Tag keys must be between 1 and 128 characters in length.");
-        if (!json_is(v, JSON_STRING) || json_string(v).n > VALUE_MAX)
+        if (!json_is(v, JSON_STRING) || json_string(v).n > SQS_TAG_VALUE_MAX)
             return call_fail(c, FAULT_INVALID_PARAMETER,
                              "Tag values must be between 0 and 256 characters in length.");
     }
@@ -64,7 +62,7 @@ bool tags_add(struct call *c, struct profile *p, const struct json *tags) {
     if (tags == NULL)
         return true;
     return check(c, tags) &&
-           (change(p, tags, tags) <= TAGS_MAX ||
+           (change(p, tags, tags) <= SQS_TAGS_MAX ||
             call_fail(c, FAULT_INVALID_PARAMETER, "Too many tags added for queue %.*s.",
                       SPAN_ARGS(c->queue_name)));
 }

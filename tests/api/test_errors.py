@@ -35,7 +35,7 @@ def test_duplicate_members(queue):
 
 
 ROUTES = [("/", {"GET"}), ("/healthz", {"GET"}), ("/readyz", {"GET"}), ("/metrics", {"GET"}), ("/openapi.json", {"GET"}),
-          ("/queues", {"GET"}), ("/queues/Q", {"GET", "PUT", "DELETE"}), ("/queues/Q/messages", {"GET", "POST"}),
+          ("/queues", {"GET"}), ("/queues/Q", {"GET", "PUT", "PATCH", "DELETE"}), ("/queues/Q/messages", {"GET", "POST"}),
           ("/queues/Q/claim", {"POST"}), ("/queues/Q/settle", {"POST"}), ("/queues/Q/messages/1", {"GET", "DELETE"}),
           ("/queues/Q/messages/1/payload", {"GET"}), ("/queues/Q/messages/1/attempts", {"GET"})] + [
           (f"/queues/Q/messages/1/{verb}", {"POST"})

@@ -255,6 +255,17 @@ def provoke_letters(client, queue):
     yield from provoke_jobs(queue, one)
 
 
+def provoke_settings(client, queue):
+    one = requester(client, queue)
+    for _ in ("missing", "created"):
+        yield one("get", "/queues/{queue}/effective")
+        yield one("patch", "/queues/{queue}", {"protocols": {"sqs": {"receive_wait_seconds": 1}}})
+        queue.put()
+    yield one("patch", "/queues/{queue}", {"max_retries": 0})
+    for method in ("put", "patch"):
+        yield one(method, "/queues/{queue}", {}, headers={"If-Match": '"stale"'})
+
+
 def provoke_breaker(client, queue):
     one = requester(client, queue)
     queue.put(breaker={"min_outcomes": 1})
@@ -480,6 +491,7 @@ def test_every_status_it_names_really_happens(api, client, queue):
     letters = client.queue(queue.name + "-letters")
     for (method, template, status), reply in itertools.chain(provoke(client, queue), provoke_letters(client, letters), provoke_topology(client, queue),
                                                              provoke_backup(client, queue), provoke_tokens(client),
+                                                             provoke_settings(client, client.queue(queue.name + "-settings")),
                                                              provoke_scans(client, client.queue(queue.name + "-scans")),
                                                              provoke_breaker(client, client.queue(queue.name + "-breaker"))):
         happened.setdefault((method, plain(template)), set()).add(status)

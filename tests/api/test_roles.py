@@ -13,7 +13,7 @@ ROUTES = re.findall(r'\{METHOD_(\w+),\s+"([^"]+)",\s+handle_(\w+)', (ROOT / "src
 # Handlers by the access that they require. A new route fails until it is listed here.
 HANDLERS = {
     "public": "session_begin session_end healthz readyz",
-    "inspect": "queue queues classify openapi root",
+    "inspect": "queue queue_effective queues classify openapi root",
     "monitor": """groups group redrives redrive_read discards discards_read workers doctor stats events metrics
                   vhosts vhost policies policy cluster""",
     "read": "message any_message payload attempts list export parked dead scan audit",

@@ -164,7 +164,7 @@ def check_queue(q):
     """The form of a queue object, and the equation."""
     assert {"queue", "created_at", "policy", "counts", "dead_by_reason", "moved_letters", "groups", "oldest_death", "soonest_expiry",
             "expired_total", "deaths_total", "deaths_by_hour", "consumers", "breaker", "parked_keys", "alone_claims", "paused", "alerts_snoozed_until", "bytes",
-            "amqp", "conservation", "fence"} == set(q) - {"deleted_at", "no_worker_since", "keys_parked_by_hand"} | {"policy"}, q
+            "amqp", "conservation", "fence"} == set(q) - {"deleted_at", "no_worker_since", "keys_parked_by_hand", "etag", "protocols"} | {"policy"}, q
     check_amqp(q["amqp"])
     c, n = q["conservation"], q["counts"]
     assert set(n) == {"pending", "ready", "held", "processing", "parked", "dead", "succeeded", "discarded"}, q

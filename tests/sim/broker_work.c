@@ -66,7 +66,7 @@ static struct broker_message *put_published(struct broker_run *r, struct broker_
     x->tag = op->tag;
     x->bytes = op->bytes;
     x->headers = op->headers;
-    x->priority = broker_priority_in(r->b, q, op->priority);
+    x->priority = broker_priority_there(r->b, q, op->priority);
     x->envelope = (struct broker_envelope){.is_there = true,
                                            .exchange = op->name.text,
                                            .key_count = op->key_count,

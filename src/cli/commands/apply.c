@@ -9,17 +9,24 @@
 
 #include "base/mem.h"
 #include "model/alert.h"
+#include "model/exchange.h"
+#include "model/policy_extensions.h"
+#include "model/protocol_settings.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 enum stand { STAND_SAME, STAND_NEW, STAND_OTHER }; /* of a queue's policy on the server */
 
+enum { ETAG_MAX = 64 };
+
 struct apply {
     const struct cli *cli;
     struct remote *remote;
     struct policy_file file;
-    enum stand *stands; /* of each entry; STAND_SAME once it is applied */
+    enum stand *stands;      /* of each entry; STAND_SAME once it is applied */
+    char (*etags)[ETAG_MAX]; /* of each entry as it was shown; empty: none */
+    bool was_confirmed;      /* a person reviewed the differences */
     size_t created, changed;
     struct out out;
     const char *reason;
@@ -94,7 +101,7 @@ static bool compare_old_member(void *ctx, const char *name, const struct json *v
 static void compare(struct comparison *c) {
     (void)json_each(c->new, compare_member, c);
     /* At the top those would be members that this program does not know. */
-    if (c->outer != NULL && !c->is_new)
+    if (c->outer != NULL && !c->is_new && json_is(c->old, JSON_OBJECT))
         (void)json_each(c->old, compare_old_member, c);
 }
 
@@ -112,6 +119,51 @@ static bool compare_member(void *ctx, const char *name, const struct json *value
         put_difference(c, name);
     }
     return true;
+}
+
+/* Optional members are absent from a policy that does not set them. */
+static void compare_removed_extensions(struct comparison *c) {
+    const char *names[POLICY_EXTENSIONS_MAX + 1];
+    policy_extension_names(names);
+    for (const char **name = names; *name != NULL; name++) {
+        if (json_get(c->old, *name) != NULL && json_get(c->new, *name) == NULL)
+            put_difference(c, *name);
+    }
+}
+
+static bool is_declared_alike(const struct policy_entry *e, const struct json *amqp) {
+    struct buf arguments;
+    char name[64];
+    if (!json_is(json_get(amqp, "arguments"), JSON_OBJECT))
+        return false;
+    buf_init(&arguments, TEXT_BYTES_MAX);
+    json_dump(json_get(amqp, "arguments"), &arguments);
+    bool is_alike = !arguments_difference(buf_span(&arguments), buf_span(&e->amqp_arguments), name);
+    buf_release(&arguments);
+    return is_alike;
+}
+
+static void compare_protocols(struct comparison *policy, const struct policy_entry *e,
+                              const struct json *present) {
+    const struct json *amqp = json_get(e->protocols, "amqp");
+    if (!json_is(amqp, JSON_OBJECT) || is_declared_alike(e, json_get(present, "amqp")))
+        amqp = json_get(present, "amqp"); /* an existing declaration stays */
+    struct buf text;
+    buf_init(&text, TEXT_BYTES_MAX);
+    buf_add_str(&text, "{\"amqp\":");
+    dump_or_null(amqp, &text);
+    protocol_settings_export(buf_span(&e->stored_protocols), &text);
+    buf_add_byte(&text, '}');
+    struct json *wanted = json_parse(buf_span(&text), &(struct json_error){0});
+    struct comparison c = {.old = present,
+                           .new = wanted,
+                           .outer = "protocols",
+                           .is_new = policy->is_new,
+                           .w = policy->w};
+    compare(&c);
+    policy->differences += c.differences;
+    json_free(wanted);
+    buf_release(&text);
 }
 
 /* -- as shown -------------------------------------------------------------------------------- */
@@ -202,11 +254,14 @@ static enum stand show(struct apply *a, const struct policy_entry *e, const stru
     json_put_str(&w, present != NULL ? "change" : "create");
     json_name(&w, "members");
     json_begin(&w, '[');
-    struct comparison c = {.old = present != NULL ? present : fallback,
+    struct comparison c = {.old = present != NULL ? json_get(present, "policy") : fallback,
                            .new = wanted,
                            .is_new = present == NULL,
                            .w = &w};
     compare(&c);
+    compare_removed_extensions(&c);
+    if (e->protocols != NULL)
+        compare_protocols(&c, e, json_get(present, "protocols"));
     if (other_secrets && c.differences == 0)
         put_secret_difference(&c);
     json_end(&w, ']');
@@ -236,6 +291,15 @@ static void put(struct apply *a, struct remote *r, const struct policy_entry *e,
         remote_query(r, "dry_run", "true");
     json_writer_init(&w, &r->body);
     policy_to_json(&e->policy, &e->texts, &w);
+    if (e->protocols != NULL) {
+        r->body.n--; /* reopens the object */
+        buf_add_str(&r->body, ",\"protocols\":");
+        json_dump(e->protocols, &r->body);
+        buf_add_byte(&r->body, '}');
+    }
+    const char *etag = a->etags[e - a->file.entries];
+    if (a->was_confirmed && etag[0] != '\0')
+        remote_header(r, "If-Match: ", etag);
     remote_run(r, "PUT", 0);
 }
 
@@ -261,7 +325,10 @@ static int compare_all(struct apply *a) {
             return code;
         bool is_there = r->status != 404;
         bool other_secrets = is_there && has_secret(&e->texts) && would_change(a, e);
-        a->stands[i] = show(a, e, is_there ? json_get(r->reply, "policy") : NULL, other_secrets);
+        a->stands[i] = show(a, e, is_there ? r->reply : NULL, other_secrets);
+        struct span etag = reply_text(r->reply, "etag");
+        if (etag.n > 0)
+            snprintf(a->etags[i], ETAG_MAX, "\"%.*s\"", (int)etag.n, (const char *)etag.p);
         a->created += a->stands[i] == STAND_NEW;
         a->changed += a->stands[i] == STAND_OTHER;
     }
@@ -324,6 +391,7 @@ static int run(struct apply *a, bool is_sure, bool is_dry_run) {
              a->file.count - a->created - a->changed);
     if (a->created + a->changed == 0 || is_dry_run)
         return CLI_DONE;
+    a->was_confirmed = !is_sure;
     code = is_sure ? -1 : ask(a);
     return code < 0 ? put_all(a) : code;
 }
@@ -354,8 +422,10 @@ static int run_apply(struct cli *cli, char **args) {
     if (code >= 0)
         return code;
     a.stands = mem_alloc((a.file.count + 1) * sizeof *a.stands);
+    a.etags = mem_alloc((a.file.count + 1) * sizeof *a.etags);
     code = run(&a, is_sure, is_dry_run);
     free(a.stands);
+    free(a.etags);
     policy_file_release(&a.file);
     return code;
 }

@@ -12,6 +12,7 @@
 
 struct dump {
     uint64_t queues;
+    bool has_amqp;
 };
 
 static bool print(void *ctx, const struct json *queue) {
@@ -26,6 +27,12 @@ static bool print(void *ctx, const struct json *queue) {
     const struct json *policy = json_get(queue, "policy");
     if (json_is(policy, JSON_OBJECT))
         yaml_add_object(policy, 4, &text);
+    const struct json *protocols = json_get(queue, "protocols");
+    if (json_is(protocols, JSON_OBJECT)) {
+        buf_add_str(&text, "    protocols:\n");
+        yaml_add_object(protocols, 6, &text);
+    }
+    d->has_amqp |= json_is(json_get(queue, "amqp"), JSON_OBJECT);
     (void)fwrite(text.p, 1, text.n, stdout);
     buf_release(&text);
     return true;
@@ -36,6 +43,10 @@ static int dump_policies(struct remote *r, char **queues) {
     int code = queue_walk_named(r, queues, print, &d);
     if (code < 0 && d.queues == 0)
         (void)puts("queues: {}");
+    if (code < 0 && d.has_amqp)
+        cli_note(
+            r->cli,
+            "exchanges, bindings and pattern policies are not included: export them with nixie dump --rabbitmq");
     return code;
 }
 

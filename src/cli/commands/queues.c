@@ -8,6 +8,7 @@
 #include "cli/remote.h"
 #include "cli/shared/queue_state.h"
 #include "cli/shared/queue_walk.h"
+#include "cli/shared/settings_patch.h"
 #include "cli/text.h"
 
 #include <stdio.h>
@@ -68,8 +69,35 @@ static int get(struct remote *r, const char *queue) {
     return remote_call(r, "GET", queue);
 }
 
-static int put(struct remote *r, const char *queue, const char *file) {
+static void add_value(struct out *o, const struct json *setting) {
+    const struct json *value = json_get(setting, "value");
+    struct buf text;
+    buf_init(&text, TEXT_BYTES_MAX);
+    if (value != NULL)
+        json_dump(value, &text);
+    out_cell(o, buf_span(&text));
+    buf_release(&text);
+}
+
+static int show_effective(struct remote *r, const char *queue) {
+    static const struct column settings[] = {
+        {.title = "SETTING", .member = "name"},
+        {.title = "ORIGIN", .member = "origin"},
+        {.title = "SOURCE", .member = "source"},
+        {.title = "VALUE", .cell = add_value},
+    };
     remote_begin_queue(r, queue);
+    buf_add_str(&r->path, "/effective");
+    int code = remote_call(r, "GET", queue);
+    if (code >= 0)
+        return code;
+    struct out o;
+    out_begin(&o, r->cli, true, OUT_COLUMNS(settings));
+    out_items(&o, json_get(r->reply, "settings"));
+    return out_finish(&o, CLI_DONE);
+}
+
+static int put(struct remote *r, const char *queue, const char *file) {
     int code = input_read_text(r->cli, file, POLICY_BYTES_MAX, &r->body);
     if (code >= 0)
         return code;
@@ -123,15 +151,38 @@ static int delete (struct remote *r, const char *queue, bool is_discarding, bool
 
 static struct {
     const char *policy; /* a file */
-    bool is_deleting, is_discarding, is_sure;
+    struct option_list sets;
+    const char *etag, *reason;
+    bool is_effective, is_deleting, is_discarding, is_sure;
     int64_t fence;
 } given = {.fence = OPTION_NOT_GIVEN};
 
 static const struct option_spec options[] = {
+    {.name = "effective",
+     .flag = &given.is_effective,
+     .is_whole = true,
+     .help = "show the settings in effect, each with its origin"},
     {.name = "put",
      .value = "FILE",
      .text = &given.policy,
      .help = "create it, or change its policy to the JSON in FILE (-: standard input)"},
+    {.name = "set",
+     .value = "NAME=VALUE",
+     .list = &given.sets,
+     .is_whole = true,
+     .help = "change one setting and keep the others; null restores the default (repeatable)"},
+    {.name = "if-match",
+     .value = "ETAG",
+     .text = &given.etag,
+     .max = 64,
+     .is_whole = true,
+     .help = "with --set or --put: fail unless the queue's etag is still ETAG"},
+    {.name = "reason",
+     .value = "TEXT",
+     .text = &given.reason,
+     .max = LIMIT_AUDIT_REASON,
+     .is_whole = true,
+     .help = "with --set or --put: the reason, for the audit log"},
     {.name = "delete",
      .flag = &given.is_deleting,
      .help = "delete the queue; refused while it holds unfinished messages"},
@@ -148,24 +199,47 @@ static const struct option_spec options[] = {
     OPTION_END,
 };
 
+static int change(struct remote *r, const char *queue) {
+    remote_begin_queue(r, queue);
+    remote_query(r, "reason", given.reason);
+    if (given.etag != NULL)
+        remote_header(r, "If-Match: ", given.etag);
+    if (given.policy != NULL)
+        return put(r, queue, given.policy);
+    int code = settings_patch_build(r->cli, &given.sets, &r->body);
+    return code < 0 ? remote_call(r, "PATCH", queue) : code;
+}
+
 static int run_queues(struct cli *cli, char **args) {
     const char *queue = args[0];
-    if (queue == NULL && (given.policy != NULL || given.is_deleting || given.is_discarding))
+    bool is_changing = given.policy != NULL || given.sets.n > 0;
+    if (queue == NULL &&
+        (is_changing || given.is_effective || given.is_deleting || given.is_discarding))
         return cli_usage_error(cli, "which queue?");
     if ((given.is_discarding || given.fence != OPTION_NOT_GIVEN) && !given.is_deleting)
         return cli_usage_error(cli, "%s goes with --delete",
                                given.is_discarding ? "--discard" : "--fence");
     if (given.policy != NULL && given.is_deleting)
         return cli_usage_error(cli, "--put or --delete, not both");
+    if (given.sets.n > 0 && (given.policy != NULL || given.is_deleting))
+        return cli_usage_error(cli, "--set cannot be combined with --put or --delete");
+    if (given.is_effective && (is_changing || given.is_deleting))
+        return cli_usage_error(cli, "--effective cannot be combined with a change");
+    if ((given.etag != NULL || given.reason != NULL) && !is_changing)
+        return cli_usage_error(cli, "--if-match and --reason require --set or --put");
+    if (given.etag != NULL && (given.etag[0] == '\0' || strpbrk(given.etag, " \t\r\n") != NULL))
+        return cli_usage_error(cli, "--if-match: expected the etag that nixie queues QUEUE prints");
 
     struct remote *r = cli->remote;
     int code;
     if (queue == NULL)
         code = list(r);
+    else if (given.is_effective)
+        code = show_effective(r, queue);
     else if (given.is_deleting)
         code = delete (r, queue, given.is_discarding, given.is_sure, given.fence);
     else
-        code = given.policy != NULL ? put(r, queue, given.policy) : get(r, queue);
+        code = is_changing ? change(r, queue) : get(r, queue);
     if (code < 0)
         code = given.is_deleting ? CLI_DONE : out_only(cli, r->reply);
     return code;
@@ -174,10 +248,12 @@ static int run_queues(struct cli *cli, char **args) {
 const struct command queues_command = {
     .name = "queues",
     .summary = "List the queues, or show, configure or delete one",
-    .usage = "[QUEUE [--put FILE | --delete [--discard]]] [options]",
+    .usage =
+        "[QUEUE [--effective | --set NAME=VALUE | --put FILE | --delete [--discard]]] [options]",
     .examples =
         "  nixie queues\n"
         "  nixie queues emails\n"
+        "  nixie queues emails --set max_retries=5 --set backoff.cap_seconds=10m\n"
         "  echo '{\"max_retries\": 5, \"lease_seconds\": 60}' | nixie queues emails --put -\n"
         "  nixie queues old --delete --discard\n",
     .args_max = 1,

@@ -3,6 +3,8 @@
 #include "base/mem.h"
 #include "cli/input.h"
 #include "cli/text.h"
+#include "model/protocol_settings.h"
+#include "model/rabbitmq_policy.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -43,6 +45,8 @@ static bool read_queue(void *ctx, const char *name, const struct json *v) {
     struct policy_entry *e = &r->file->entries[r->file->count++];
     *e = (struct policy_entry){.queue = name, .given = json_is(v, JSON_NULL) ? NULL : v};
     buf_init(&e->memory, SIZE_MAX);
+    buf_init(&e->stored_protocols, SIZE_MAX);
+    buf_init(&e->amqp_arguments, SIZE_MAX);
     struct field_errors errors = {0};
     size_t node = yaml_member(&r->file->yaml, r->queues, span_str(name));
     check_name(r, r->file->yaml.nodes[node].line, name);
@@ -51,6 +55,10 @@ static bool read_queue(void *ctx, const char *name, const struct json *v) {
         return true;
     }
     e->policy = policy_from_json(e->given, &errors, &e->memory, &e->texts);
+    e->protocols = json_get(e->given, "protocols");
+    protocol_settings_import(e->protocols, span_of(NULL, 0), &e->stored_protocols, &errors);
+    (void)rabbitmq_declaration_read(e->protocols, &errors, &e->amqp_arguments,
+                                    &(struct queue_declare){0});
     for (unsigned i = 0; i < errors.count; i++)
         say(r, yaml_line(&r->file->yaml, node, errors.items[i].field), name, errors.items[i].field,
             errors.items[i].message);
@@ -105,8 +113,11 @@ int policy_file_read(const struct cli *cli, const char *path, struct policy_file
 }
 
 void policy_file_release(struct policy_file *f) {
-    for (size_t i = 0; i < f->count; i++)
+    for (size_t i = 0; i < f->count; i++) {
         buf_release(&f->entries[i].memory);
+        buf_release(&f->entries[i].stored_protocols);
+        buf_release(&f->entries[i].amqp_arguments);
+    }
     free(f->entries);
     yaml_release(&f->yaml);
     *f = (struct policy_file){0};

@@ -20,6 +20,8 @@ struct policy_entry {
     const struct json *given; /* as it stands in the file, NULL: nothing */
     struct policy policy;
     struct policy_texts texts;
+    const struct json *protocols; /* as given; NULL: the queue keeps its protocol settings */
+    struct buf stored_protocols, amqp_arguments;
     struct buf memory; /* of the texts */
 };
 

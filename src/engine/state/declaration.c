@@ -62,6 +62,7 @@ void queue_compile_policy(struct engine_state *st, struct queue *q, const struct
                                                  .definition =
                                                      pattern ? pattern->definition : NULL};
         a->pattern = pattern ? pattern->number : 0;
+        q->effective.pattern = pattern ? pattern->image.policy.name : (struct span){0};
         a->merged = rabbitmq_policy_compile(&sources, &q->effective);
     }
     if (q->effective.idle_expiry_ms != idle_expiry_ms)

@@ -1,0 +1,12 @@
+/* Combining JSON objects. Any thread. */
+#pragma once
+
+#include "base/json.h"
+
+/* Appends `target` with a JSON merge patch (RFC 7396) applied. `target` may be NULL. */
+void json_merge(const struct json *target, const struct json *patch, struct buf *out);
+
+/* Appends `"name":`, escaped, after a comma unless `out` ends with the object's opening brace. */
+void json_add_name(struct span name, struct buf *out);
+/* Appends the members of an object (may be NULL) to an open object, except the named one. */
+void json_add_members_except(const struct json *object, const char *name, struct buf *out);
