@@ -120,7 +120,7 @@ static bool look(struct alerts *a, struct watch *w, struct stopped_jobs *stopped
         if (err == OK)
             watch_told(w, i, &q, now);
         else
-            log_warn("an alert could not be told: %s", err_text(err)); /* the next look tries */
+            log_warn("cannot raise an alert: %s", err_text(err)); /* the next look tries */
     }
     return true;
 }

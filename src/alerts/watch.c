@@ -293,28 +293,30 @@ static void say(struct buf *out, const struct watch *w, const struct alert *a,
                    letters_in(q), age_s);
         break;
     case ALERT_RATE:
-        buf_printf(out, ": %" PRIu64 " deaths within a minute", deaths_a_minute(w, q, now));
+        buf_printf(out, ": %" PRIu64 " messages dead-lettered within a minute",
+                   deaths_a_minute(w, q, now));
         break;
     case ALERT_NEW_GROUP:
-        buf_printf(out, ": new causes of death: %zu", causes);
+        buf_printf(out, ": new failure causes: %zu", causes);
         break;
     case ALERT_REGRESSED_GROUP:
-        buf_printf(out, ": causes that were resolved and came back: %zu", causes);
+        buf_printf(out, ": resolved causes that recurred: %zu", causes);
         break;
     case ALERT_OLDEST_AGE:
         buf_printf(out,
-                   ": the oldest dead letter is dead for %" PRId64 " of the %" PRId64
-                   " seconds that it is kept",
+                   ": the oldest dead letter has used %" PRId64 " of its %" PRId64
+                   " seconds of retention",
                    (now - oldest_kept(q)) / 1000, keep_s);
         break;
     case ALERT_SOONEST_EXPIRY:
         buf_printf(out, ": retention discards a dead letter in %" PRId64 " seconds", left_s);
         break;
     case ALERT_BREAKER_OPENED:
-        buf_printf(out, ": the breaker opened; now it is %s", breaker_state_name(q->breaker));
+        buf_printf(out, ": the circuit breaker opened and is now %s",
+                   breaker_state_name(q->breaker));
         break;
     case ALERT_REDRIVE_STOPPED:
-        buf_printf(out, ": jobs over dead letters that stopped by themselves: %zu", causes);
+        buf_printf(out, ": dead-letter jobs that stopped automatically: %zu", causes);
         break;
     }
 }

@@ -34,7 +34,7 @@ static bool check_origin(const struct service *s, const struct request *r, struc
 void reply_invalid_token(struct reply *reply, bool is_named) {
     reply_problem(reply, 401, "unauthorized",
                   is_named ? "the token is unknown, has expired, or was revoked"
-                           : "the token is not this server's");
+                           : "the token is not valid for this server");
     reply->is_challenge = true;
 }
 

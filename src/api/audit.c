@@ -48,7 +48,7 @@ static int read_action(struct span value, struct field_errors *errors) {
     int action = audit_action_parse(value);
     if (action > 0)
         return action;
-    field_error_add(errors, "", "action", "out_of_range", "is no action of the audit");
+    field_error_add(errors, "", "action", "out_of_range", "is not an audit action");
     return 0;
 }
 
@@ -70,9 +70,9 @@ static struct audit_query read_query(struct call *c) {
         .action = read_action(values[6], errors),
     };
     if (q.before != 0 && !q.newest_first)
-        field_error_add(errors, "", "before", "not_allowed", "is for order=newest");
+        field_error_add(errors, "", "before", "not_allowed", "requires order=newest");
     if (values[0].p != NULL && q.newest_first)
-        field_error_add(errors, "", "after", "not_allowed", "is for order=oldest");
+        field_error_add(errors, "", "after", "not_allowed", "requires order=oldest");
     return q;
 }
 

@@ -147,7 +147,7 @@ void handle_backup_segment(struct call *c) {
                 : -ENOENT;
     if (e == -ENOENT) {
         reply_problem(&c->reply, 404, "no such segment",
-                      "the log has no segment of that number, or none any more");
+                      "the segment does not exist or was removed by compaction");
         return;
     }
     if (e < 0) {

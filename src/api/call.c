@@ -44,7 +44,7 @@ bool call_body(struct call *c, bool is_required, struct json **ret_json) {
     }
     if (c->reading != NULL && c->reading->is_too_much) {
         reply_problem(&c->reply, 413, "too large",
-                      "the body holds more JSON values than one for %d bytes",
+                      "the body has too many JSON values: the limit is one per %d bytes",
                       LIMIT_BODY_BYTES_A_VALUE);
         return false;
     }
@@ -137,7 +137,7 @@ bool call_body_is_good(struct call *c, enum body_verdict verdict) {
 static bool is_at_work(struct call *c, bool is_change) {
     unsigned others = c->api->http.inflight - (c->reading != NULL ? 1 : 0);
     if (c->service->draining && c->reading == NULL) { /* else it was whole before */
-        reply_problem(&c->reply, 503, "draining", "the server is draining: it shuts down");
+        reply_problem(&c->reply, 503, "draining", "the server is draining before shutdown");
         c->reply.closes = true;
     } else if (is_change && others >= c->service->limits.inflight_max) {
         reply_problem(&c->reply, 503, "overloaded", "too many requests are in flight");
@@ -158,7 +158,7 @@ static bool is_path_good(struct call *c) {
     if (percent_decode(path, false, &c->api->scratch))
         return true;
     reply_problem(&c->reply, 400, "malformed path",
-                  "an escape in the path is malformed, or stands for NUL");
+                  "an escape in the path is malformed or encodes NUL");
     return false;
 }
 
@@ -206,7 +206,8 @@ static const struct route *find_route(struct call *c) {
         return NULL;
     }
     if (m.route == NULL) {
-        reply_problem(&c->reply, 405, "method not allowed", "this path takes other methods");
+        reply_problem(&c->reply, 405, "method not allowed",
+                      "this path does not support the method");
         c->reply.allowed = m.allowed;
         return NULL;
     }

@@ -10,7 +10,7 @@
 static bool is_in_cluster(struct call *c) {
     if (c->service->cluster != NULL)
         return true;
-    reply_problem(&c->reply, 404, "no cluster", "this server belongs to no cluster");
+    reply_problem(&c->reply, 404, "no cluster", "this server is not part of a cluster");
     return false;
 }
 

@@ -124,14 +124,14 @@ static void refuse_parameter(struct import *im, const struct json *item) {
     static const struct {
         const char *component, *kind, *why;
     } known[] = {
-        {"operator_policy", "operator policy", "there are no operator policies"},
-        {"shovel", "shovel", "there are no shovels; nixie redrive moves dead letters"},
-        {"federation-upstream", "federation upstream", "there is no federation"},
-        {"federation-upstream-set", "federation upstream set", "there is no federation"},
-        {"vhost-limits", "limits", "there are no limits of connections or queues"},
+        {"operator_policy", "operator policy", "operator policies are not supported"},
+        {"shovel", "shovel", "shovels are not supported; nixie redrive moves dead letters"},
+        {"federation-upstream", "federation upstream", "federation is not supported"},
+        {"federation-upstream-set", "federation upstream set", "federation is not supported"},
+        {"vhost-limits", "limits", "connection and queue limits are not supported"},
     };
     struct span vhost = import_vhost_of(im, item), component = import_text(item, "component");
-    const char *kind = "parameter", *why = "it is not known here";
+    const char *kind = "parameter", *why = "it is not recognized";
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
         if (span_equal_str(component, known[i].component)) {
             kind = known[i].kind;
@@ -148,7 +148,7 @@ static void refuse_global_parameter(struct import *im, const struct json *item) 
         if (span_equal_str(name, names[i]))
             return;
     }
-    import_refuse(im, "global parameter", name, NULL, "it is not known here");
+    import_refuse(im, "global parameter", name, NULL, "it is not recognized");
 }
 
 /* -- all of it ------------------------------------------------------------------------------- */
@@ -219,7 +219,7 @@ static void tell_members(struct import *im, size_t section, const struct json *i
     if (name.n == 0)
         name = import_text(item, "destination");
     import_refuse(im, sections[section].kind, name, m.known == of_vhost ? NULL : &vhost,
-                  "not known here: %.*s", (int)m.unknown->n, (const char *)m.unknown->p);
+                  "not recognized: %.*s", (int)m.unknown->n, (const char *)m.unknown->p);
 }
 
 static bool is_section(const char *name) {
@@ -270,7 +270,7 @@ static bool check_member(void *ctx, const char *name, const struct json *value) 
         field_error_add(c->errors, "", name, "wrong_type", "must be an array");
     for (size_t k = 0; json_is(value, JSON_ARRAY) && k < json_count(value); k++) {
         if (!json_is(json_at(value, k), JSON_OBJECT))
-            field_error_add(c->errors, "", name, "wrong_type", "must hold objects");
+            field_error_add(c->errors, "", name, "wrong_type", "must contain objects");
     }
     return true;
 }
@@ -282,7 +282,7 @@ static void check(const struct json *definitions, struct field_errors *errors) {
     (void)json_each(definitions, check_member, &c);
     if (c.unknown != NULL && !c.is_any_known)
         field_error_add(errors, "", c.unknown, "unknown_field",
-                        "is no part of RabbitMQ's definitions");
+                        "is not part of RabbitMQ's definitions");
 }
 
 static bool tell_unknown(void *ctx, const char *name, const struct json *value) {
@@ -470,7 +470,7 @@ void handle_definitions_post(struct call *c) {
     struct json *json;
     if (c->api->import_count >= LIMIT_IMPORTS) {
         reply_problem(&c->reply, 503, "too many imports",
-                      "the server takes in as many definitions at once as it may");
+                      "the limit on concurrent imports is reached");
         c->reply.retry_after_s = 1;
         return;
     }

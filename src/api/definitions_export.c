@@ -391,8 +391,9 @@ static void on_written(struct loop_aside *a) {
     if (k != NULL) {
         struct reply r = {.status = 200, .content_type = "application/json", .body = &x->out};
         if (x->out.n > DEFINITIONS_BYTES_MAX || x->texts.n > DEFINITIONS_BYTES_MAX)
-            reply_problem(&r, 413, "too large",
-                          "all definitions are too much for one reply; ask for a vhost's");
+            reply_problem(
+                &r, 413, "too large",
+                "the definitions are too large for one response; export one vhost at a time");
         connection_set_later(k, NULL);
         call_answer(k, &r);
     }

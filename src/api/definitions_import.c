@@ -109,7 +109,7 @@ static void tell_vhost(struct import *im, struct span name, const struct json *i
     const struct json *metadata = json_get(item, "metadata");
     if (json_count(json_get(item, "limits")) > 0)
         import_refuse(im, "limits of vhost", name, NULL,
-                      "there are no limits of connections or queues");
+                      "connection and queue limits are not supported");
     if (span_equal_str(name, "/"))
         return; /* what each export says of it */
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
@@ -125,9 +125,10 @@ void import_vhost_as(struct import *im, struct span name, const struct json *ite
     uint8_t text[SCOPE_VHOST_BYTES];
     struct span vhost = scope_vhost_of(name, text);
     if (!scope_vhost_is_valid(vhost) || vhost.n > VHOST_NAME_MAX) {
-        import_refuse(im, "vhost", name, NULL,
-                      "a vhost's name has 1 to %d bytes, a slash behind the first counts for three",
-                      VHOST_NAME_MAX);
+        import_refuse(
+            im, "vhost", name, NULL,
+            "a vhost name must be 1 to %d bytes; a slash after the first character counts as 3",
+            VHOST_NAME_MAX);
         return;
     }
     const struct json *metadata = json_get(item, "metadata");
@@ -176,7 +177,8 @@ static void compare_exchange(struct import *im, const struct exchange_new *x,
     if (differs == NULL)
         im->exchanges.there++;
     else
-        import_refuse(im, "exchange", name, &vhost, "it is there with another %s", differs);
+        import_refuse(im, "exchange", name, &vhost, "it already exists with a different %s",
+                      differs);
 }
 
 void import_exchange(struct import *im, const struct json *item) {
@@ -233,12 +235,12 @@ static void tell_arguments(struct import *im, const struct json *arguments, stru
                         .name = name,
                         .vhost = vhost,
                         .is_told = queue_argument_is_idle,
-                        .why = "is kept, but changes nothing here"};
+                        .why = "is stored but has no effect"};
     if (!json_is(arguments, JSON_OBJECT))
         return; /* none, or PHP's empty list */
     (void)json_each(arguments, tell_member, &t);
     t.is_told = is_unknown_argument;
-    t.why = "is not known here, and changes nothing";
+    t.why = "is not recognized and has no effect";
     (void)json_each(arguments, tell_member, &t);
 }
 
@@ -272,7 +274,7 @@ static bool declare(struct import *im, const struct queue_declare *q, struct spa
     if (differs == NULL)
         im->queues.there++;
     else
-        import_refuse(im, "queue", name, &vhost, "it is there with another %s", differs);
+        import_refuse(im, "queue", name, &vhost, "it already exists with a different %s", differs);
     return differs == NULL;
 }
 
@@ -300,7 +302,7 @@ void import_queue(struct import *im, const struct json *item) {
     struct span name = q.name;
     if (name.n > 0 && is_reserved(name) && im->errors.count == 0) {
         import_refuse(im, "queue", name, &vhost,
-                      "the server named it: the client that had it does not come back to it");
+                      "it is a server-named queue, which its client will not reuse");
         return;
     }
     if (!is_good(im, "queue", name, vhost, &im->source))
@@ -430,7 +432,7 @@ void import_policy(struct import *im, const struct json *item) {
                         .name = p.name,
                         .vhost = vhost,
                         .is_told = is_unknown_key,
-                        .why = "means nothing here"};
+                        .why = "has no effect"};
     (void)json_each(json_get(item, whole_member(item, "definition")), tell_member,
                     &t); /* an object, not empty */
 }

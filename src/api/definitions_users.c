@@ -73,9 +73,9 @@ static void tell_permission(struct import *im, struct span user, struct span vho
         import_refuse(im, "permissions of user", user, &vhost, "%.*s", (int)option->n,
                       (const char *)option->p);
     else
-        import_refuse(im, "permissions of user", user, &vhost,
-                      "--amqp-permission cannot say it: a name or expression holds a space or a "
-                      "quote, or they are too long");
+        import_refuse(
+            im, "permissions of user", user, &vhost,
+            "--amqp-permission cannot express it: a name or expression contains a space or a quote, or they are too long");
 }
 
 void import_user(struct import *im, const struct json *item) {
@@ -89,7 +89,7 @@ void import_user(struct import *im, const struct json *item) {
                       : "there is no password in the file: nixie serve --amqp-user NAME:PASSWORD");
     if (json_count(json_get(item, "limits")) > 0)
         import_refuse(im, "limits of user", name, NULL,
-                      "there are no limits of connections or channels");
+                      "connection and channel limits are not supported");
     bool says_permissions = json_get(im->definitions, "permissions") != NULL;
     if (says_permissions && !names_have(&im->users, IS_NAMED, name))
         tell_permission(im, name, span_str("/"), NULL);
@@ -104,5 +104,5 @@ void import_permission(struct import *im, const struct json *item) {
 void import_topic_permission(struct import *im, const struct json *item) {
     struct span vhost = import_vhost_of(im, item);
     import_refuse(im, "topic permissions of user", import_text(item, "user"), &vhost,
-                  "there are no permissions on topics: to write to an exchange is all");
+                  "topic permissions are not supported: write access covers the whole exchange");
 }

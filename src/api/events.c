@@ -393,8 +393,8 @@ void handle_events(struct call *c) {
     if (!call_is_valid(c) || !call_require_if_named(c, ACTION_MONITOR, queue))
         return;
     if (e->reader_count >= LIMIT_EVENTS_READERS) {
-        reply_problem(&c->reply, 503, "too many readers", "%d read the events already",
-                      LIMIT_EVENTS_READERS);
+        reply_problem(&c->reply, 503, "too many readers",
+                      "the limit of %d event streams is reached", LIMIT_EVENTS_READERS);
         c->reply.retry_after_s = 5;
         return;
     }

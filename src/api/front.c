@@ -141,8 +141,7 @@ static bool check(void *settings, const struct common_settings *common, struct t
         return true;
     return trouble_say(
         trouble,
-        "--http %s is reachable from other machines: set --token or --token-file, or "
-        "say --insecure",
+        "--http %s is reachable from other machines: set --token or --token-file, or use --insecure",
         t->host);
 }
 

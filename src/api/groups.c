@@ -127,7 +127,8 @@ static struct group_change read_change(const struct json *v, struct field_errors
     change.has_note = read_text(&f, "note", LIMIT_NOTE, &change.note);
     *ret_reason = field_string(&f, "reason", LIMIT_AUDIT_REASON);
     if (!change.has_state && !change.has_owner && !change.has_note)
-        field_error_add(errors, "", "state", "required", "is required, or owner, or note");
+        field_error_add(errors, "", "state", "required",
+                        "is required unless owner or note is given");
     return change;
 }
 

@@ -41,10 +41,11 @@ void handle_healthz(struct call *c) {
 
 void handle_readyz(struct call *c) {
     if (c->service->draining)
-        reply_problem(&c->reply, 503, "not ready", "the server is draining: it shuts down");
+        reply_problem(&c->reply, 503, "not ready", "the server is draining before shutdown");
     else if (!barrier_may_answer(&c->service->barrier)) /* asked here, and not waited for */
-        reply_problem(&c->reply, 503, "not ready",
-                      "nothing is confirmed: the cluster has no quorum, or does not reach Kafka");
+        reply_problem(
+            &c->reply, 503, "not ready",
+            "writes are not being confirmed: the cluster has no quorum or cannot reach Kafka");
     else if (!service_has_room(c->service))
         reply_problem(&c->reply, 503, "not ready", "the disk is full");
     else

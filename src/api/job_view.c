@@ -98,28 +98,28 @@ static void put_warnings(const struct job_view *j, const char *some, struct json
                         (int)v->name.n, (const char *)v->name.p, some, v->count, n, p);
     }
     if (warnings->is_paused)
-        put_warning(w, "paused", "%.*s is paused: what is sent there waits until it is resumed", n,
-                    p);
+        put_warning(w, "paused", "%.*s is paused: messages will wait until it is resumed", n, p);
     if (warnings->has_no_worker)
-        put_warning(w, "no_worker",
-                    "no worker asked %.*s for work in the last %d seconds: what is sent there "
-                    "waits for one",
-                    n, p, LIMIT_WORKER_SEEN_MS / 1000);
+        put_warning(
+            w, "no_worker",
+            "no worker asked %.*s for work in the last %d seconds: messages will wait for one", n,
+            p, LIMIT_WORKER_SEEN_MS / 1000);
     if (warnings->full.n > 0)
-        put_warning(w, "no_room",
-                    "%.*s has no room for more of them: a tenth of what it may hold is for letters "
-                    "sent again; the next waits until some are done",
-                    (int)warnings->full.n, (const char *)warnings->full.p);
+        put_warning(
+            w, "no_room",
+            "%.*s has no room for more redriven messages, which may use 10%% of its capacity; "
+            "the job waits until some are processed",
+            (int)warnings->full.n, (const char *)warnings->full.p);
     uint64_t again = warnings->redriven_before, at_limit = warnings->at_limit;
     if (again > 0)
-        put_warning(w, "redriven_before", "%s%" PRIu64 " of these letters %s sent again before",
-                    some, again, was_or_were(again));
+        put_warning(w, "redriven_before", "%s%" PRIu64 " of these letters %s redriven before", some,
+                    again, was_or_were(again));
     if (at_limit > 0)
         put_warning(w, "at_limit",
-                    "%s%" PRIu64 " of these letters %s sent again as often as redrive_limit "
-                    "allows: %s",
+                    "%s%" PRIu64
+                    " of these letters %s redriven as often as redrive_limit allows: %s",
                     some, at_limit, was_or_were(at_limit),
-                    j->force ? "force sends them all the same" : "they are skipped, unless forced");
+                    j->force ? "force sends them anyway" : "they are skipped, unless forced");
     json_end(w, ']');
 }
 

@@ -243,7 +243,7 @@ static void change(struct call *c, const struct sought *s, const struct job_chan
         reply_job(c, s->number);
     else if (e == ERR_WRONG_STATE)
         reply_problem(&c->reply, problem_of(e).status, "job ended",
-                      "job %" PRIu32 " is %s: what has ended stays as it is; make another",
+                      "job %" PRIu32 " is %s: a finished job cannot be changed; create a new one",
                       s->number, job_state_name(s->state));
     else
         reply_error(&c->reply, e);

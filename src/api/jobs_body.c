@@ -89,8 +89,9 @@ static bool is_blank(struct span text) {
 static void check_filter(const struct fields *f, struct span text, enum filter_scope scope,
                          int64_t now) {
     if (is_blank(text)) {
-        field_error_add_at(f->errors, "filter", "bad_filter", 0, text.n,
-                           "is empty: to mean all letters, say all: true instead of a filter");
+        field_error_add_at(
+            f->errors, "filter", "bad_filter", 0, text.n,
+            "is empty: to select all dead letters, set all: true instead of a filter");
         return;
     }
     struct filter_error error;
@@ -106,8 +107,8 @@ static struct span read_filter(const struct fields *f, enum filter_scope scope, 
     if (json_get(f->object, "filter") == NULL) {
         if (!is_all)
             field_error_add(f->errors, f->prefix, "filter", "required",
-                            "is required; to mean all %s, say all: true",
-                            scope == FILTER_WAITING ? "messages that wait" : "letters");
+                            "is required; to select all %s, set all: true",
+                            scope == FILTER_WAITING ? "pending messages" : "letters");
         return span_of(NULL, 0);
     }
     if (is_all)
@@ -211,7 +212,7 @@ void redrive_body_read(struct job_body *b, const struct json *v, int64_t now,
     job->to = read_name(&f, "to", LIMIT_QUEUE_NAME);
     if (job->to.n > 0 && span_equal(job->to, job->queue))
         field_error_add(errors, "", "to", "conflict",
-                        "must be another queue; without it letters go back to their own");
+                        "must be a different queue; omit it to use the default destination");
     job->home = field_bool(&f, "home", false);
     if (job->home && json_get(v, "to") != NULL)
         field_error_add(errors, "", "home", "conflict", "must not be given together with to");
@@ -270,8 +271,9 @@ void purge_body_read(struct job_body *b, struct span queue, const struct json *v
         check_required(&f, "confirm");
     struct span confirm = field_string(&f, "confirm", SIZE_MAX);
     if (confirm.p != NULL && !span_equal(confirm, queue))
-        field_error_add(errors, "", "confirm", "conflict",
-                        "must be the name of the queue, whose dead letters will be gone for good");
+        field_error_add(
+            errors, "", "confirm", "conflict",
+            "must be the name of the queue, whose dead letters will be permanently deleted");
     fields_known(&f, names);
 }
 
@@ -300,7 +302,7 @@ void job_change_read(struct job_change *change, struct span *ret_reason, bool is
     fields_known(&f, names);
     if (errors->count == 0 && !change->has_state && !change->has_rate && !change->has_stop_if)
         field_error_add(errors, "", "state", "required",
-                        is_redrive ? "is required, or rate, or stop_if" : "is required");
+                        is_redrive ? "is required unless rate or stop_if is given" : "is required");
 }
 
 /* -- one letter ------------------------------------------------------------------------------ */
@@ -410,7 +412,7 @@ enum body_verdict edit_body_read(struct edit_body *b, const struct json *v,
         b->patch = read_patch(&f, &b->bytes);
     if (!has_patch && !b->edit.has_payload && !b->edit.has_headers)
         field_error_add(errors, "", "payload", "required",
-                        "is required, or payload_base64, or headers, or patch");
+                        "is required unless payload_base64, headers or patch is given");
     b->edit.force = field_bool(&f, "force", false);
     b->reason = read_reason(&f);
     fields_known(&f, names);
@@ -434,11 +436,11 @@ void patched_init(struct buf *headers, struct buf *payload, const struct message
 
 const char *patch_trouble(enum err e, struct span payload) {
     if (e == ERR_TOO_LARGE)
-        return "the letter is too large, or would be";
+        return "the original or the patched message is too large";
     struct json_error error;
     struct json *v = json_parse(payload, &error);
     json_free(v);
-    return v == NULL ? "the payload is no JSON"
+    return v == NULL ? "the payload is not JSON"
                      : "a path leads through a value that is neither object nor array, or past the "
                        "end of an array";
 }

@@ -176,7 +176,7 @@ void handle_payload(struct call *c) {
     }
     if (m.is_emptied) {
         reply_problem(&c->reply, 404, "payload gone",
-                      "the message succeeded, and its payload made way when room was short");
+                      "the message succeeded, and its payload was removed to free space");
         return;
     }
     c->reply.content_type = "application/octet-stream";

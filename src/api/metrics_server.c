@@ -15,11 +15,10 @@
 
 static void put_engine(struct buf *out, const struct engine_stats *stats) {
     put_one(out, "nixie_queues", "gauge", "Queues.", stats->queues);
-    put_one(out, "nixie_messages", "gauge", "Messages held, whatever their state.",
-            stats->messages);
-    put_one(out, "nixie_redrives_active", "gauge",
-            "Redrives, discards and purges that have not ended.", stats->jobs_active);
-    put_one(out, "nixie_audit_entries", "gauge", "Entries of the audit that are kept.",
+    put_one(out, "nixie_messages", "gauge", "Stored messages in any state.", stats->messages);
+    put_one(out, "nixie_redrives_active", "gauge", "Unfinished redrive, discard and purge jobs.",
+            stats->jobs_active);
+    put_one(out, "nixie_audit_entries", "gauge", "Retained audit log entries.",
             stats->audit_entries);
 }
 
@@ -44,7 +43,7 @@ static void put_deleted(struct buf *out, const struct ledger *deleted) {
 /* In seconds. */
 static void put_syncs(struct buf *out, const struct disk_view *disk) {
     const char *name = "nixie_log_sync_seconds";
-    put_head(out, name, "histogram", "How long a sync to disk took.");
+    put_head(out, name, "histogram", "Duration of disk syncs.");
     uint64_t sum = 0;
     for (unsigned i = 0; i < DISK_SYNC_BUCKETS; i++) {
         int64_t edge = disk_sync_edge_us(i);
@@ -86,23 +85,21 @@ static void put_backup(struct buf *out, const struct engine *engine, int64_t now
 
 static void put_log(struct buf *out, const struct service *s, const struct engine_stats *engine) {
     const struct disk_view disk = service_disk(s);
-    put_one(out, "nixie_log_bytes", "gauge", "What the log takes on disk.", disk.bytes);
+    put_one(out, "nixie_log_bytes", "gauge", "Disk space used by the log.", disk.bytes);
     put_one(out, "nixie_log_capacity_bytes", "gauge",
-            "What the log may take: it and what is free beside it, at most --data-max-bytes.",
-            disk.capacity_bytes);
-    put_one(out, "nixie_log_live_bytes", "gauge", "What of it is still needed.",
-            engine->live_bytes);
-    put_one(out, "nixie_log_cleaned_bytes_total", "counter", "Bytes carried forward by cleaning.",
+            "Log size plus free disk space, capped at --data-max-bytes.", disk.capacity_bytes);
+    put_one(out, "nixie_log_live_bytes", "gauge", "Live data in the log.", engine->live_bytes);
+    put_one(out, "nixie_log_cleaned_bytes_total", "counter", "Bytes rewritten by compaction.",
             engine->cleaned_bytes);
     put_one(out, "nixie_log_syncs_total", "counter", "Syncs to disk.", disk.syncs);
     put_syncs(out, &disk);
     put_one(out, "nixie_log_written_bytes_total", "counter", "Bytes written.", disk.written_bytes);
     put_one(out, "nixie_log_frames_total", "counter", "Transactions written.", disk.frames);
     put_one(out, "nixie_log_segments_made_total", "counter", "Segments begun.", disk.segments_made);
-    put_one(out, "nixie_log_segments_removed_total", "counter", "Segments cleaned and removed.",
+    put_one(out, "nixie_log_segments_removed_total", "counter", "Segments removed by compaction.",
             disk.segments_removed);
     put_space_losses(out, s);
-    put_one(out, "nixie_log_full", "gauge", "1 when there is no room for new messages.",
+    put_one(out, "nixie_log_full", "gauge", "1 if there is no disk space for new messages.",
             service_has_room(s) ? 0 : 1);
 }
 
@@ -111,7 +108,8 @@ static void put_memory(struct buf *out, const struct service *s) {
     put_one(out, "nixie_memory_used_bytes", "gauge", "Memory charged to messages and queues.",
             m.used_bytes);
     put_one(out, "nixie_memory_capacity_bytes", "gauge",
-            "Their share of --memory-max; 0 without a limit.", m.capacity_bytes);
+            "Share of --memory-max available to messages and queues; 0 without a limit.",
+            m.capacity_bytes);
     put_one(out, "nixie_memory_full", "gauge",
             "1 when new messages are refused for lack of memory.",
             engine_memory_is_full(s->engine) ? 1 : 0);
@@ -121,18 +119,18 @@ static void put_memory(struct buf *out, const struct service *s) {
             s->bodies.bytes);
     put_one(out, "nixie_body_budget_bytes", "gauge", "The budget for request bodies.",
             s->bodies.bytes_max);
-    put_one(out, "nixie_body_budget_waiting", "gauge", "Connections waiting for that budget.",
-            s->bodies.waiting);
+    put_one(out, "nixie_body_budget_waiting", "gauge",
+            "Connections waiting for request body memory.", s->bodies.waiting);
 }
 
 static void put_clock(struct buf *out, const struct service *s) {
     put_one(out, "nixie_clock_set_back_total", "counter",
-            "How often the system's clock was set back by a second or more.", s->clock.times_back);
+            "Backward steps of the system clock by a second or more.", s->clock.times_back);
     put_one(out, "nixie_clock_set_forward_total", "counter",
-            "How often it was set forward by a second or more, or the machine slept.",
+            "Forward steps of the system clock by a second or more, including suspends.",
             s->clock.times_forward);
     put_one(out, "nixie_clock_ahead_seconds", "gauge",
-            "How far the server's time is ahead of a clock that was set back.",
+            "Offset of server time from the system clock after a backward step.",
             (uint64_t)s->clock.ahead_ms / 1000);
 }
 
@@ -158,9 +156,9 @@ void metrics_put_descriptors(struct buf *out) {
         closedir(dir);
     struct rlimit limit = {0};
     (void)getrlimit(RLIMIT_NOFILE, &limit);
-    put_one(out, "nixie_open_fds", "gauge", "File descriptors in use: connections, and files.",
+    put_one(out, "nixie_open_fds", "gauge", "Open file descriptors.",
             n > 0 ? n - 1 : 0); /* but the one of this look */
-    put_one(out, "nixie_max_fds", "gauge", "File descriptors that there may be.", limit.rlim_cur);
+    put_one(out, "nixie_max_fds", "gauge", "File descriptor limit.", limit.rlim_cur);
 }
 
 static void put_fronts(struct buf *out, const struct service *s) {
@@ -172,7 +170,7 @@ static void put_fronts(struct buf *out, const struct service *s) {
 
 static void put_http(struct buf *out, const struct api *api) {
     const char *name = "nixie_http_requests_total";
-    put_head(out, name, "counter", "Requests answered, by class of status.");
+    put_head(out, name, "counter", "HTTP responses by status class.");
     for (unsigned i = 2; i <= 5; i++) {
         if (i != 3)
             buf_printf(out, "%s{code=\"%uxx\"} %llu\n", name, i,
@@ -180,8 +178,8 @@ static void put_http(struct buf *out, const struct api *api) {
     }
     put_one(out, "nixie_http_connections", "gauge", "Open connections.",
             api->http.connection_count);
-    put_one(out, "nixie_http_inflight", "gauge",
-            "Requests that wait for the disk or for a message.", api->http.inflight);
+    put_one(out, "nixie_http_inflight", "gauge", "Requests waiting for the disk or for a message.",
+            api->http.inflight);
 }
 
 /* -- the cluster ----------------------------------------------------------------------------- */
@@ -197,11 +195,11 @@ void metrics_put_cluster(struct buf *out, const struct service *s) {
 /* -- the whole server ------------------------------------------------------------------------ */
 
 void metrics_put_server(const struct call *c, const struct engine_stats *stats, struct buf *out) {
-    put_head(out, "nixie_build_info", "gauge", "The version that runs.");
+    put_head(out, "nixie_build_info", "gauge", "Server version.");
     buf_add_str(out, "nixie_build_info{version=\"" NIXIE_VERSION "\"} 1\n");
-    put_one(out, "nixie_start_time_seconds", "gauge", "When the server started, since the epoch.",
+    put_one(out, "nixie_start_time_seconds", "gauge", "Server start time as a Unix timestamp.",
             (uint64_t)(c->api->started_at / 1000));
-    put_one(out, "nixie_resident_memory_bytes", "gauge", "Memory of the process.",
+    put_one(out, "nixie_resident_memory_bytes", "gauge", "Memory used by the process.",
             resident_bytes());
     put_one(out, "nixie_tls_certificate_expiry_timestamp_seconds", "gauge",
             "When the TLS certificate expires, since the epoch; 0 without TLS.",

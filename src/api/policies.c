@@ -88,9 +88,8 @@ static bool check_setting(void *ctx, const char *name, const struct json *value)
     (void)value;
     if (!policy_key_is_known(name) && !is_of_rabbitmq(name))
         field_error_add(ctx, "definition.", name, "unknown_field", "%s",
-                        strncmp(name, "x-", 2) == 0
-                            ? "is no setting of a policy: they are written without x-"
-                            : "is no setting of a policy");
+                        strncmp(name, "x-", 2) == 0 ? "is not a policy setting: omit the x- prefix"
+                                                    : "is not a policy setting");
     return true;
 }
 

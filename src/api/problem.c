@@ -29,7 +29,7 @@ struct problem problem_of(enum err e) {
     case ERR_INVALID:
         return problem(400, "invalid request", "a value is out of range or of the wrong form");
     case ERR_TOO_LARGE:
-        return problem(413, "too large", "together this is too large for one transaction");
+        return problem(413, "too large", "the request is too large for one transaction");
     case ERR_NO_QUEUE:
         return problem(404, "no such queue", "there is no queue of that name");
     case ERR_NO_MESSAGE:
@@ -45,7 +45,7 @@ struct problem problem_of(enum err e) {
     case ERR_NO_POLICY:
         return problem(404, "no such policy", "there is no policy of that name");
     case ERR_WRONG_STATE:
-        return problem(409, "wrong state", "the message is not in the state this needs");
+        return problem(409, "wrong state", "the message's state does not allow this operation");
     case ERR_STALE_LEASE:
         return problem(409, "stale lease", "the lease token is not the message's current one");
     case ERR_NOT_EMPTY:
@@ -59,25 +59,26 @@ struct problem problem_of(enum err e) {
     case ERR_EDITED:
         return problem(409, "edited", "an edited copy was already sent; force sends it anyway");
     case ERR_NO_HOME:
-        return problem(409, "origin gone", "the queue that the letter came to first is gone");
+        return problem(409, "origin gone", "the dead letter's source queue was deleted");
     case ERR_IN_USE:
-        return problem(409, "exchange in use", "something is bound to the exchange");
+        return problem(409, "exchange in use", "the exchange has bindings");
     case ERR_REFUSED:
-        return problem(409, "exchange is internal", "the exchange takes nothing from publishers");
+        return problem(409, "exchange is internal",
+                       "an internal exchange does not accept publishes");
     case ERR_QUEUE_FULL:
         return problem_for(1, "queue full", "the queue is at its max_messages or max_bytes");
     case ERR_TOO_MANY_JOBS:
-        return problem_for(5, "too many jobs", "as many jobs as there may be have not ended");
+        return problem_for(5, "too many jobs", "the limit on active jobs is reached");
     case ERR_TOO_MANY_QUEUES:
-        return no_room("too many queues", "the server has as many queues as it can hold");
+        return no_room("too many queues", "the limit on queues is reached");
     case ERR_TOO_MANY_EXCHANGES:
-        return no_room("too many exchanges", "the server has as many exchanges as it can hold");
+        return no_room("too many exchanges", "the limit on exchanges is reached");
     case ERR_TOO_MANY_BINDINGS:
-        return no_room("too many bindings", "the server has as many bindings as it can hold");
+        return no_room("too many bindings", "the limit on bindings is reached");
     case ERR_TOO_MANY_KEYS:
         return problem(409, "too many parked keys", "unpark one, or pause the queue");
     case ERR_DISK_FULL:
-        return no_room("disk full", "there is no room on the disk for this; nothing has changed");
+        return no_room("disk full", "there is not enough disk space; nothing has changed");
     case ERR_MEMORY_FULL:
         return no_room("memory full", "memory-max is reached; retry when the backlog is smaller");
     case ERR_OLD_NODE:
@@ -86,7 +87,7 @@ struct problem problem_of(enum err e) {
     case ERR_CORRUPT:
     case ERR_LOCKED:
     case ERR_VERSION:
-        return problem(500, "internal error", "the server could not do this");
+        return problem(500, "internal error", "the server could not complete the request");
     }
     assert(false && "not an error of the engine");
     return problem(500, "internal error", "unknown");
@@ -147,8 +148,7 @@ void reply_fields(struct reply *r, const struct field_errors *errors) {
     assert(errors->count > 0);
     struct json_writer w;
     begin_problem(r, &w, 422, "invalid fields",
-                  errors->count == 1 ? "a field is not as it must be"
-                                     : "some fields are not as they must be");
+                  errors->count == 1 ? "a field is invalid" : "some fields are invalid");
     json_name(&w, "errors");
     json_begin(&w, '[');
     for (unsigned i = 0; i < errors->count; i++) {

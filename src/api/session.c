@@ -43,7 +43,7 @@ void handle_session_begin(struct call *c) {
     if (!call_is_valid(c))
         return;
     if (p.kind == PRINCIPAL_NONE) {
-        reply_problem(&c->reply, 401, "unauthorized", "the token is not this server's");
+        reply_problem(&c->reply, 401, "unauthorized", "the token is not valid for this server");
         return;
     }
     c->reply.status = 204;

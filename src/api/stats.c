@@ -69,9 +69,10 @@ static struct span_of_time read_span(const struct call *c, const struct span val
     if (t.to < t.from)
         field_error_add(errors, "", "from", "out_of_range", "must not be after `to`");
     else if ((t.to - t.from) / MINUTE_MS / t.step >= LIMIT_STATS_SPANS)
-        field_error_add(errors, "", "resolution", "out_of_range",
-                        "gives more than %d numbers a column: ask for a coarser one, or less time",
-                        LIMIT_STATS_SPANS);
+        field_error_add(
+            errors, "", "resolution", "out_of_range",
+            "yields more than %d data points: use a coarser resolution or a shorter range",
+            LIMIT_STATS_SPANS);
     else if (t.step < TIMELINE_JOINED && begin < fine && t.from < fine)
         t.step = TIMELINE_JOINED; /* there is nothing finer */
     return t;

@@ -13,7 +13,7 @@ static struct span required_string(const struct fields *f, const char *name, siz
         field_error_add(f->errors, f->prefix, name, "required", "is required");
     struct span s = field_string(f, name, most);
     if (s.n > 0 && memchr(s.p, '\0', s.n) != NULL)
-        field_error_add(f->errors, f->prefix, name, "bad_encoding", "must not hold a NUL");
+        field_error_add(f->errors, f->prefix, name, "bad_encoding", "must not contain a NUL");
     return s;
 }
 
@@ -68,7 +68,7 @@ static void read_definition(struct pattern_policy *p, const struct fields *f, st
     p->definition = object_text(f, member, texts);
     if (p->definition.n == 0 && f->errors->count == errors_before)
         field_error_add(f->errors, f->prefix, "definition", "required",
-                        "is required and holds at least one setting");
+                        "is required and must contain at least one setting");
     struct queue_settings settings;
     enum queue_type type;
     struct settings_error error;
@@ -164,7 +164,7 @@ void queue_read(struct queue_declare *q, const struct fields *f, struct buf *tex
     take_type(q, f, texts);
     if (q->type == QUEUE_QUORUM && (!q->durable || q->auto_delete))
         field_error_add(f->errors, f->prefix, q->durable ? "auto_delete" : "durable", "conflict",
-                        "a quorum queue is durable and not deleted by itself");
+                        "a quorum queue must be durable and cannot be auto-delete");
 }
 
 bool queue_argument_is_idle(const char *name) {

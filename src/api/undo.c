@@ -27,7 +27,7 @@ static bool go_on(struct work *w) {
     enum err e = engine_undo_discards(u->engine, w->now, &act, &u->undo);
     if (e == ERR_WRONG_STATE) {
         reply_problem(&w->reply, 409, "nothing to undo",
-                      "the job is no discard, or has not ended: cancel it first");
+                      "only a finished or cancelled discard job can be undone");
     } else if (e != OK) {
         reply_error(&w->reply, e);
     } else if (u->undo.is_done) {

@@ -27,7 +27,7 @@ static bool is_name_valid(struct call *c, struct span vhost) {
         field_error_add(errors, "", "name", "bad_encoding", "must be UTF-8");
     else if (vhost.n > VHOST_NAME_MAX)
         field_error_add(errors, "", "name", "too_long",
-                        "must be at most %d bytes; a slash behind the first character counts for 3",
+                        "must be at most %d bytes; a slash after the first character counts as 3",
                         VHOST_NAME_MAX);
     return call_is_valid(c);
 }
@@ -98,7 +98,7 @@ void handle_vhost_delete(struct call *c) {
     if (e == OK)
         c->reply.status = 204;
     else if (e == ERR_IN_USE)
-        reply_problem(&c->reply, 409, "not empty", "the vhost has queues: they go first");
+        reply_problem(&c->reply, 409, "not empty", "the vhost has queues: delete them first");
     else if (e == ERR_REFUSED)
         reply_problem(&c->reply, 409, "always there", "the vhost / cannot be deleted");
     else

@@ -73,10 +73,11 @@ static bool read_back(struct founding *f, uint64_t unread_most) {
         if (event == NODE_WON || event == NODE_CONFIRMED) {
             heard_ms = clock_awake_ms();
         } else if (event != NODE_NOTHING) {
-            (void)fail("the topic", news.why != NULL ? news.why : "another node writes into it");
+            (void)fail("the topic",
+                       news.why != NULL ? news.why : "another node is writing to the topic");
             return false;
         } else if (clock_awake_ms() - heard_ms > PATIENCE_MS) {
-            (void)fail("the topic", "what was written does not come back");
+            (void)fail("the topic", "the uploaded log cannot be read back");
             return false;
         } else {
             nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
@@ -239,13 +240,13 @@ static bool read_arguments(struct founding *f, int argc, char **argv) {
             ok =
                 value_number(argv[i + 1], true, LOG_SEGMENT_BYTES_MIN, 1 << 30, &segment_bytes, &t);
         else
-            ok = trouble_say(&t, "%s: what is that?", argv[i]);
+            ok = trouble_say(&t, "%s: invalid argument", argv[i]);
     }
     if (ok && segment_bytes % LOG_RECORD_ALIGN != 0)
         ok = trouble_say(&t, "--segment-bytes must be a multiple of %d", LOG_RECORD_ALIGN);
     if (!ok)
         fprintf(stderr, "nixie cluster init: %s (see nixie cluster init --help)\n",
-                argc > 1 ? t.text : "where is Kafka?");
+                argc > 1 ? t.text : "the Kafka URL is missing");
     f->segment_bytes = (uint64_t)segment_bytes;
     f->place =
         (struct kafka_place){.brokers = f->brokers, .topic = f->topic, .properties = f->properties};

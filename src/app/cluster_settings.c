@@ -114,7 +114,7 @@ bool cluster_set(struct cluster_settings *c, int id, const char *text, struct tr
 
 bool cluster_check(const struct cluster_settings *c, bool may_be_public, struct trouble *t) {
     if (!c->brokers != !c->node)
-        return trouble_say(t, "--cluster and --node go together");
+        return trouble_say(t, "--cluster and --node must be set together");
     const char *host = c->status_host;
     if (host != NULL && c->brokers == NULL)
         return trouble_say(t, "--status-http requires --cluster");

@@ -354,7 +354,7 @@ static void set_payload_limits(struct config *c) {
 static bool check_all(struct config *c, struct fronts *fronts, struct trouble *t) {
     set_payload_limits(c);
     if (!c->tls_cert != !c->tls_key)
-        return trouble_say(t, "--tls-cert and --tls-key go together");
+        return trouble_say(t, "--tls-cert and --tls-key must be set together");
     const struct common_settings common = {
         .has_tls = c->tls_cert != NULL,
         .is_insecure = c->insecure,

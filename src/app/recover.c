@@ -48,9 +48,8 @@ static bool misses_segment(const struct recovery *v, const struct log_findings *
     if (f->first_segment <= v->cleaned + 1)
         return false;
     snprintf(ret_trouble->text, sizeof ret_trouble->text,
-             "segment-%016" PRIu64
-             " is missing: it held what is nowhere else (copied while a server "
-             "was running?); restore the directory from a backup",
+             "segment-%016" PRIu64 " is missing: it contained live data (copied while a server was "
+             "running?); restore the directory from a backup",
              f->first_segment - 1);
     return true;
 }
@@ -67,9 +66,7 @@ enum err recover(struct engine *e, const struct log_config *config, struct log *
         return ERR_CORRUPT;
     if (engine_is_whole(e))
         return OK;
-    snprintf(
-        ret_trouble->text, sizeof ret_trouble->text,
-        "the log speaks of messages or queues that it does not hold; restore the directory from "
-        "a backup");
+    snprintf(ret_trouble->text, sizeof ret_trouble->text,
+             "the log refers to unknown messages or queues; restore the directory from a backup");
     return ERR_CORRUPT;
 }

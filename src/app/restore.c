@@ -24,7 +24,8 @@ static void print_snapshot_time(const struct backup *b) {
     time_format(b->at, at);
     buf_init(&local, 2 * TIME_TEXT_SIZE);
     when_add(span_str(at), &local);
-    printf("it holds all that was acknowledged until %.*s\n", (int)local.n, (const char *)local.p);
+    printf("the backup contains all writes acknowledged before %.*s\n", (int)local.n,
+           (const char *)local.p);
     buf_release(&local);
 }
 

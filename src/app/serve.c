@@ -120,7 +120,8 @@ static void begin_engine(struct serve *v, int64_t now) {
 static void look_for_absence(struct serve *v, int64_t now) {
     int64_t away_ms = now - v->turn_at;
     if (!v->service.test_clock && v->turn_at && away_ms > AWAY_MS) {
-        log_warn("%" PRId64 " s went by in which nobody was heard: they do not count for leases",
+        log_warn("the server was unavailable for %" PRId64
+                 " s: this time does not count against leases",
                  away_ms / 1000);
         engine_came_back(v->service.engine, now, away_ms);
     }
@@ -171,8 +172,7 @@ static void look_at_clock(struct serve *v) {
         return;
     v->times_back_said = c->times_back;
     log_warn("the clock was set back: the server's time is %" PRId64
-             " s ahead; it goes on, a tenth "
-             "slower, until the clock has caught up",
+             " s ahead and runs 10%% slower until the clock catches up",
              c->ahead_ms / 1000);
 }
 
@@ -208,10 +208,10 @@ static void on_housekeeping(struct loop_timer *t) {
     if (full != v->said_full) {
         v->said_full = full;
         if (full)
-            log_warn("the disk is full: no new messages are accepted until there is room; "
-                     "settling goes on from a reserve");
+            log_warn(
+                "the disk is full: new messages are refused; settlements continue using reserved space");
         else
-            log_info("there is room on the disk again");
+            log_info("disk space is available again");
     }
     if (full)
         log_look_for_room(v->service.log);
@@ -282,8 +282,9 @@ static void on_signal(void *ctx, int number) {
     if (v->service.draining && !v->is_handing_over)
         return;
     v->is_handing_over = false;
-    notify("STOPPING=1\nSTATUS=finishing what is in flight");
-    log_info("%s: finishing what is in flight", number == SIGINT ? "SIGINT" : "SIGTERM");
+    notify("STOPPING=1\n"
+           "STATUS=finishing in-flight requests");
+    log_info("%s: finishing in-flight requests", number == SIGINT ? "SIGINT" : "SIGTERM");
     if (!v->service.draining)
         drain(v, LIMIT_DRAIN_MS);
 }
@@ -317,7 +318,7 @@ static void tell_waiting(const struct settings *s) {
             buf_printf(&names, "%s%s", names.n > 0 ? ", " : "", s->rows[i].setting->name);
     }
     if (names.n > 0)
-        log_warn("changed, but only from the next start on: %.*s", (int)names.n,
+        log_warn("changed settings that require a restart: %.*s", (int)names.n,
                  (const char *)names.p);
     buf_release(&names);
 }
@@ -331,8 +332,9 @@ static void on_reloaded(struct reload *r) {
         return;
     }
     if (r->config == NULL) {
-        log_error("SIGHUP: the settings stay as they are: %s", r->trouble.text);
-        notify("READY=1\nSTATUS=serving, with the settings from before: the new ones are wrong");
+        log_error("SIGHUP: keeping the previous settings: %s", r->trouble.text);
+        notify("READY=1\n"
+               "STATUS=serving with the previous settings: the new ones are invalid");
         return;
     }
     struct config *before = v->config;
@@ -353,7 +355,7 @@ static void on_reloaded(struct reload *r) {
     fronts_free(&r->fronts);
     config_free(before);
     tls_context_free(tls_before);
-    log_info("SIGHUP: read the settings, tokens, users and certificates again");
+    log_info("SIGHUP: reloaded settings, tokens, users and certificates");
     tell_waiting(v->config->settings);
     notify("READY=1\nSTATUS=serving");
 }
@@ -418,7 +420,7 @@ static bool open_log(struct serve *v) {
     if (files_is_node(config.io, config.io_ctx)) {
         log_error(
             "data directory %s: it belongs to a node of a cluster: start it with --cluster and "
-            "--node (docs/cluster.md says how to go back to one machine)",
+            "--node (or convert it with `nixie cluster leave`)",
             v->config->data);
         return false;
     }
@@ -486,7 +488,7 @@ static void stop(struct serve *v, bool has_failed) {
 
 static void lead(struct serve *v) {
     if (!engine_is_whole(v->service.engine)) {
-        log_error("cluster: the log speaks of messages or queues that it does not hold");
+        log_error("cluster: the log refers to unknown messages or queues");
         stop(v, true);
     } else if (!begin_serving(v)) {
         stop(v, true);

@@ -352,7 +352,7 @@ static bool read_string(struct reader *r) {
         size_t run = json_plain_run(r->at, (size_t)(r->end - r->at));
         /* What ends a run is ASCII, so it cuts no character. */
         if (!span_is_utf8(span_of(r->at, run)))
-            return fail_at(r, r->at, "the string that goes on here is not UTF-8");
+            return fail_at(r, r->at, "the string is not UTF-8");
         memcpy(r->strings_end, r->at, run);
         r->strings_end += run;
         r->at += run;

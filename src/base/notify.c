@@ -20,7 +20,7 @@ void notify(const char *lines) {
     struct sockaddr_un to = {.sun_family = AF_UNIX};
     size_t n = strlen(path);
     if ((*path != '/' && *path != '@') || n >= sizeof to.sun_path) {
-        log_warn("NOTIFY_SOCKET is no path of a socket: %s", path);
+        log_warn("NOTIFY_SOCKET is not a socket path: %s", path);
         return;
     }
     memcpy(to.sun_path, path, n);
@@ -38,7 +38,9 @@ void notify(const char *lines) {
 void notify_reloading(void) {
     char lines[100];
     snprintf(lines, sizeof lines,
-             "RELOADING=1\nMONOTONIC_USEC=%" PRId64 "\nSTATUS=reading the settings again",
+             "RELOADING=1\n"
+             "MONOTONIC_USEC=%" PRId64 "\n"
+             "STATUS=reloading the settings",
              clock_monotonic_us());
     notify(lines);
 }

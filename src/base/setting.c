@@ -27,16 +27,16 @@ const char *setting_token(struct span text, struct span *ret_token) {
     if (text.n == 0)
         return "is empty";
     if (memchr(text.p, '\n', text.n) != NULL || memchr(text.p, '\r', text.n) != NULL)
-        return "holds more than one line";
+        return "contains more than one line";
     if (text.n > SETTING_TOKEN_BYTES)
         return "is too long";
     for (size_t i = 0; i < text.n; i++) {
         if (text.p[i] == ' ')
-            return "holds a space";
+            return "contains a space";
         if (text.p[i] < ' ' || text.p[i] == 0x7f)
-            return "holds a control character";
+            return "contains a control character";
         if (text.p[i] > 0x7f)
-            return "holds a character that is not ASCII";
+            return "contains a character that is not ASCII";
     }
     *ret_token = text;
     return NULL;

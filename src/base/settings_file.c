@@ -80,7 +80,7 @@ static bool take_name(struct settings_file *f, struct span name, struct settings
         if (c == ' ' || c == '\t')
             return fail(f, "must be: name = value");
         if (!(c >= 'a' && c <= 'z') && !(c >= '0' && c <= '9') && c != '-')
-            return fail(f, "has a name with other characters than letters, digits and -");
+            return fail(f, "has a name with characters other than letters, digits and -");
         ret->name[i] = c;
     }
     ret->name[name.n] = '\0';
@@ -95,7 +95,7 @@ static bool take_value(struct settings_file *f, struct span value, struct settin
         size_t n = (size_t)(end - value.p) - 1;
         struct span behind = span_of(end + 1, value.n - n - 2);
         if (without_comment(behind).n > 0)
-            return fail(f, "has something behind the closing quote");
+            return fail(f, "has text after the closing quote");
         value = span_of(value.p + 1, n);
     } else {
         value = without_comment(value);
@@ -110,7 +110,7 @@ bool settings_file_next(struct settings_file *f, struct settings_line *ret_line)
         if (line.n == 0 || is_comment(line))
             continue;
         if (has_control(line))
-            return fail(f, "holds a control character");
+            return fail(f, "contains a control character");
         if (line.p[0] == '[') {
             if (!take_section(f, line))
                 return false;

@@ -14,7 +14,7 @@ enum { ANSWER_BYTES_MAX = 1024 };
 static int ask(const struct cli *cli, const char *question, const char *hint,
                char ret[static ANSWER_BYTES_MAX + 1]) {
     if (!isatty(STDIN_FILENO))
-        return cli_usage_error(cli, "without a terminal to ask at, this needs --yes");
+        return cli_usage_error(cli, "cannot prompt without a terminal; this needs --yes");
     (void)fflush(stdout);
     (void)fprintf(stderr, "%s%s", question, hint);
 

@@ -50,7 +50,7 @@ int cli_main(int argc, char **argv) {
     /* For the width of characters, nothing else: numbers and messages stay as they are. */
     (void)setlocale(LC_CTYPE, "C.UTF-8");
     if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) {
-        cli_error(&cli, "libcurl does not start");
+        cli_error(&cli, "cannot initialize libcurl");
         return CLI_FAILED;
     }
     int code = run(&cli, argc, argv);

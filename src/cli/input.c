@@ -89,9 +89,9 @@ int input_read_payload(const struct cli *cli, const char *path, size_t bytes_max
     int code = input_read_file(cli, path, bytes_max, ret);
     const char *encoding = encoding_is_wide(buf_span(ret));
     if (code < 0 && encoding != NULL && ret->p[0] >= 0xfe) /* a mark: no guess */
-        cli_note(cli, "the payload is %s, as it was read", encoding);
+        cli_note(cli, "the payload is %s and is sent unchanged", encoding);
     else if (code < 0 && encoding_skip_mark(buf_span(ret)).n < ret->n)
-        cli_note(cli, "the payload begins with a byte order mark, as it was read");
+        cli_note(cli, "the payload begins with a byte order mark and is sent unchanged");
     return code;
 }
 

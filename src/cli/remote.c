@@ -417,13 +417,13 @@ static const char *advice(long status) {
     case 401:
         return "; give the token with --token-file, or in NIXIE_TOKEN";
     case 413:
-        return "; the server's --payload-max and --body-max, and the queue's limits, say how much fits";
+        return "; check the server's --payload-max and --body-max, and the queue's limits";
     case 429:
         return "; the queue's max_messages or max_bytes is reached";
     case 503:
         return "; try again in a moment";
     case 507:
-        return "; make room on the server's disk";
+        return "; free disk space on the server";
     default:
         return "";
     }
@@ -435,10 +435,10 @@ static const char *advice_unreached(const struct remote *r) {
     if (r->result == CURLE_PEER_FAILED_VERIFICATION)
         return " (--cacert or NIXIE_CACERT names certificates to trust)";
     if (r->result == CURLE_GOT_NOTHING && !is_https)
-        return " (a server with a certificate wants https://)";
+        return " (a server with a certificate requires https://)";
     if (r->result == CURLE_SSL_CONNECT_ERROR)
-        return " (a server without a certificate wants http://)";
-    return " (is it running? --server or NIXIE_SERVER says where)";
+        return " (a server without a certificate requires http://)";
+    return " (is it running? --server or NIXIE_SERVER sets the address)";
 }
 
 void remote_explain(const struct remote *r, struct buf *out) {
@@ -486,7 +486,7 @@ static void add_near_queue(const struct cli *cli, const char *queue, struct buf 
         text_escape(span_str(best), TEXT_ONE_LINE, out);
         buf_add_byte(out, '?');
     } else {
-        buf_add_str(out, "; nixie queues lists those there are");
+        buf_add_str(out, "; nixie queues lists the existing queues");
     }
     remote_release(&r);
 }

@@ -74,15 +74,14 @@ static int take_line(const struct cli *cli, const char *file, const struct setti
     while (i < VALUES && strcmp(rows[i].name, l->name) != 0)
         i++;
     if (i == VALUES)
-        return cli_usage_error(cli, "%s:%u: %s is no setting of the client", file, l->line,
-                               l->name);
+        return cli_usage_error(cli, "%s:%u: %s is not a client setting", file, l->line, l->name);
     if (l->value.n == 0)
         return cli_usage_error(cli, "%s:%u: %s has no value", file, l->line, l->name);
     if (rows[i].is_of_server && l->section.n == 0)
-        return cli_usage_error(cli, "%s:%u: %s belongs into the [section] of a server", file,
-                               l->line, l->name);
+        return cli_usage_error(cli, "%s:%u: %s belongs in the [section] of a server", file, l->line,
+                               l->name);
     if (is_wanted && v->items[i] != NULL)
-        return cli_usage_error(cli, "%s:%u: %s is there twice", file, l->line, l->name);
+        return cli_usage_error(cli, "%s:%u: %s is set twice", file, l->line, l->name);
     if (is_wanted)
         v->items[i] = rows[i].is_path ? path_of(l->value, file) : text_of(l->value);
     return -1;
@@ -216,7 +215,7 @@ static int settle_token(struct cli *cli, const struct sources *s) {
 static int check_actor(const struct cli *cli) {
     for (const char *p = cli->actor; *p != '\0'; p++) {
         if ((*p > 0 && *p < 0x20) || *p == 0x7f)
-            return cli_usage_error(cli, "the actor's name holds a control character");
+            return cli_usage_error(cli, "the actor's name contains a control character");
     }
     return input_check_text(cli, "the actor's name", cli->actor, LIMIT_ACTOR);
 }

@@ -36,7 +36,8 @@ static bool count_slot(const struct engine *e, struct recount *r, const struct s
                    ? complain(c, "message %llu is dead without a letter", (unsigned long long)s->id)
                    : true;
     if (slot_at(&e->st, l->slot) != s)
-        return complain(c, "the letter of message %llu is another's", (unsigned long long)s->id);
+        return complain(c, "the dead-letter record of message %llu belongs to another message",
+                        (unsigned long long)s->id);
     bool is_group_of_queue = !l->group || group_at(&e->st, l->group)->queue == s->queue;
     if (!is_group_of_queue)
         return complain(c, "message %llu is in a group of another queue",

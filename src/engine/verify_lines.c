@@ -36,13 +36,14 @@ static bool count_slot(const struct engine *e, struct recount *r, uint32_t i,
     const struct line_place *p = slot_line_place(&e->st, s);
     uint32_t line = p ? p->line : 0;
     if ((line != 0) != (p && stands(e, s)))
-        return complain(c, "message %llu should %sstand in line", (unsigned long long)s->id,
+        return complain(c, "message %llu should %sbe in a key queue", (unsigned long long)s->id,
                         line ? "not " : "");
     if (!line)
-        return !s->held || complain(c, "message %llu is held by nobody", (unsigned long long)s->id);
+        return !s->held ||
+               complain(c, "message %llu is held but has no key queue", (unsigned long long)s->id);
     const struct line *l = &e->st.lines[line];
     if (p->slot != i || l->key != p->key || l->queue != s->queue)
-        return complain(c, "message %llu stands in another's line", (unsigned long long)s->id);
+        return complain(c, "message %llu is in the wrong key queue", (unsigned long long)s->id);
     r->pending[line] += s->state == STATE_PENDING && !waits_in_batch(e, s);
     r->processing[line] += s->state == STATE_PROCESSING;
     if (s->by_hand ? !p->before : !r->head[line] || is_before(e, s, slot_at(&e->st, r->head[line])))
@@ -71,9 +72,10 @@ static bool check_slot(const struct engine *e, const struct recount *r, uint32_t
                                 : "not wait for");
     if (l->pending != r->pending[p->line] || l->processing != r->processing[p->line] ||
         l->is_parked != is_parked || l->has_dead_head != has_dead_head)
-        return complain(c, "the line of message %llu is counted wrong", (unsigned long long)s->id);
+        return complain(c, "the key queue of message %llu is counted wrong",
+                        (unsigned long long)s->id);
     if (is_head && l->has_turn != (slot_set(s) == SET_READY))
-        return complain(c, "the line of message %llu should %stake turns",
+        return complain(c, "the key queue of message %llu should %stake turns",
                         (unsigned long long)s->id, l->has_turn ? "not " : "");
     sums->held += s->held;
     sums->parked += is_parked && s->state == STATE_PENDING && !waits_in_batch(e, s);

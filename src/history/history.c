@@ -178,7 +178,7 @@ static void is_written(struct loop_aside *a) {
     timeline_release(&h->old);
     h->is_writing = false;
     if (h->error != 0 && h->error != h->error_said)
-        log_warn("the history of queues cannot be written, and will be gone after a restart: %s",
+        log_warn("cannot write the queue statistics history, so a restart will lose it: %s",
                  strerror(-h->error));
     h->error_said = h->error;
 }
@@ -264,7 +264,7 @@ struct history *history_new(struct service *s) {
     h->file.skips_sync = s->test_clock;
     if (e != 0)
         log_warn(
-            "the history of queues in %s cannot be opened: it begins anew, and is not kept: %s",
+            "cannot open the queue statistics history in %s; starting an empty one in memory: %s",
             s->data, strerror(-e));
     read_deaths(h);
     find_lost_deaths(h);

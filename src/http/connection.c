@@ -462,8 +462,7 @@ static void connection_run(struct connection *k) {
 
 static void refuse_over_limit(struct connection *k) {
     struct reply r;
-    begin_refusal(k, &r, 503, "too many connections",
-                  "the server has as many connections as it may");
+    begin_refusal(k, &r, 503, "too many connections", "the connection limit is reached");
     r.retry_after_s = 1;
     refuse(k, &r, CLOSE_LIMIT);
 }
@@ -547,7 +546,7 @@ static void on_expired(struct conn *c) {
                       "other requests are using all memory for request bodies");
         r.retry_after_s = 1;
     } else {
-        begin_refusal(k, &r, 408, "request timeout", "the request did not arrive whole in time");
+        begin_refusal(k, &r, 408, "request timeout", "the complete request did not arrive in time");
     }
     refuse(k, &r, CLOSE_TIMEOUT);
 }

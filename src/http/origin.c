@@ -131,7 +131,7 @@ bool origin_is_good(const struct origin_rules *rules, const struct request *r,
     struct span name = {0};
     *ret_failure = (struct request_failure){.status = 400};
     if (r->host.p == NULL && !r->is_http_1_0) {
-        ret_failure->detail = "HTTP/1.1 wants the header Host";
+        ret_failure->detail = "HTTP/1.1 requires the Host header";
         return false;
     }
     if (r->host.p != NULL && !split_host(r->host, &name)) {
@@ -141,13 +141,12 @@ bool origin_is_good(const struct origin_rules *rules, const struct request *r,
     ret_failure->status = 403;
     if (name.n > 0 && rules->names != NULL && !is_near(name) && !is_listed(name, rules->names)) {
         ret_failure->detail =
-            "the header Host names another server: this one is asked as localhost, 127.0.0.1 or "
-            "[::1], or by a name that --http-names gives it";
+            "the Host header is not allowed: use localhost, 127.0.0.1, [::1] or a name listed in --http-names";
         return false;
     }
     if (!rules->asks_for_token && is_foreign(rules, r)) {
-        ret_failure->detail = "a page of another origin asks, and this server has no token: "
-                              "--token-file gives it one";
+        ret_failure->detail =
+            "cross-origin requests are refused because the server has no token: set --token-file";
         return false;
     }
     return true;

@@ -96,7 +96,7 @@ static int on_url(llhttp_t *llhttp, const char *at, size_t n) {
 static int on_header_field(llhttp_t *llhttp, const char *at, size_t n) {
     struct request_parser *p = llhttp->data;
     if (!p->is_head_whole && !piece_extend(p, &p->name, at, n))
-        return fail(p, 400, "a header's name is broken");
+        return fail(p, 400, "a header name is invalid");
     return 0;
 }
 
@@ -128,18 +128,18 @@ static int on_header_field_complete(llhttp_t *llhttp) {
     struct span name = span_of(p->base + p->name.at, p->name.n);
     p->name = p->value = (struct piece){0};
     if (name.n == 0 || memchr(name.p, ' ', name.n) != NULL)
-        return fail(p, 400, "a header's name is broken");
+        return fail(p, 400, "a header name is invalid");
     p->current = wanted_find(p, name);
     if (p->current != WANTED_COUNT && p->current != WANTED_ACCEPT &&
         p->headers[p->current].is_given)
-        return fail(p, 400, "a header that may stand once is given twice");
+        return fail(p, 400, "a single-value header is given twice");
     return 0;
 }
 
 static int on_header_value(llhttp_t *llhttp, const char *at, size_t n) {
     struct request_parser *p = llhttp->data;
     if (!p->is_head_whole && !piece_extend(p, &p->value, at, n))
-        return fail(p, 400, "a header's value goes over several lines");
+        return fail(p, 400, "a header value spans several lines");
     return 0;
 }
 
@@ -239,15 +239,15 @@ static int on_headers_complete(llhttp_t *llhttp) {
     p->is_head_whole = true;
 
     if (llhttp->http_major != 1)
-        return fail(p, 400, "only HTTP/1.0 and HTTP/1.1 are spoken here");
+        return fail(p, 400, "only HTTP/1.0 and HTTP/1.1 are supported");
     if (llhttp->method == HTTP_CONNECT)
-        return fail(p, 400, "this is no proxy");
+        return fail(p, 400, "proxy requests are not supported");
     struct request target = {0};
     if (!split_url(span_of(p->base + p->url.at, p->url.n), &target))
         return fail(p, 400, "the request's target is not a path");
     struct span coding = header_value(p, WANTED_TRANSFER_ENCODING);
     if (coding.p != NULL && !is_word(coding, "chunked"))
-        return fail(p, 400, "the only transfer coding known here is chunked");
+        return fail(p, 400, "only the chunked transfer coding is supported");
     bool has_content_length = (llhttp->flags & F_CONTENT_LENGTH) != 0;
     if (has_content_length && llhttp->content_length > p->body_bytes_max)
         return fail(p, 413, "the body is over the limit");

@@ -323,8 +323,8 @@ static const struct segment *segment_find(const struct log *log, uint64_t number
 void log_damaged(const struct log *log, uint64_t position, const char *what) {
     char name[LOG_NAME_BYTES];
     log_segment_name(name, segment_of(log, position));
-    log_fatal("%s: file %s, offset %" PRIu64 ": stopped, so that nothing is built on it; "
-              "`nixie log check DIR` shows what is damaged",
+    log_fatal("%s: file %s, offset %" PRIu64
+              ": stopping to prevent further damage; `nixie log check DIR` shows what is damaged",
               what, name, offset_of(log, position));
 }
 

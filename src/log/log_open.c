@@ -284,8 +284,7 @@ static enum err read_segment(struct opening *o, size_t i, bool *ret_last) {
     log_segment_name(name, o->log->segments.items[i].number);
     if (stop == SCAN_READER)
         return trouble(o, s.error,
-                       "file %s, offset %" PRIu64
-                       ": a frame is whole but its records make no sense",
+                       "file %s, offset %" PRIu64 ": a frame is intact but its records are invalid",
                        name, s.offset);
     if (stop == SCAN_IO)
         return io_trouble(o, "read", name, o->window.error);
@@ -301,10 +300,9 @@ static enum err read_segment(struct opening *o, size_t i, bool *ret_last) {
     if (stop == SCAN_END) {
         if (o->knows_next && o->dropped.count == 0) {
             log_segment_name(name, o->log->segments.items[i].number + 1);
-            return trouble(o, ERR_CORRUPT,
-                           "%s is missing: the segment before it says that the log goes on there; "
-                           "restore it from a backup",
-                           name);
+            return trouble(
+                o, ERR_CORRUPT,
+                "%s is missing: the previous segment refers to it; restore it from a backup", name);
         }
         /* Nothing was written to the next segment yet. The end frame is written again, by the batch
          * that does. */
@@ -398,9 +396,9 @@ static enum err read_all(struct opening *o) {
     /* A new log has none but number 0 before its first segment (begin_new). */
     for (size_t i = 0; i < o->spares.count && log->segments.count == 0; i++)
         if (o->spares.items[i].number > 0)
-            return trouble(o, ERR_CORRUPT,
-                           "all segments are missing: there is only what was made ahead for more; "
-                           "restore them from a backup");
+            return trouble(
+                o, ERR_CORRUPT,
+                "all segments are missing: only preallocated files remain; restore them from a backup");
     if (o->end > 0 && log->segments.count == 0)
         return trouble(o, ERR_CORRUPT, "all segments are missing");
     enum err r = o->repair && log->segments.count == 0 ? remove_spares(o) : OK;

@@ -86,10 +86,10 @@ size_t log_part_left(const struct log_part *p) {
 }
 
 static _Noreturn void damaged(const struct log_part *p, const char *what) {
-    log_fatal(
-        "%s: file segment-%016" PRIu64 ", the record before offset %" PRIu64
-        ": stopped, so that nothing is built on it; `nixie log check DIR` shows what is damaged",
-        what, p->segment, p->offset);
+    log_fatal("%s: file segment-%016" PRIu64 ", the record before offset %" PRIu64
+              ": stopping to prevent "
+              "further damage; `nixie log check DIR` shows what is damaged",
+              what, p->segment, p->offset);
 }
 
 static void read_next(struct log_part *p, void *to, size_t n) {

@@ -119,7 +119,7 @@ void alerts_check(const struct json *alerts, struct field_errors *errors) {
         return;
     }
     if (json_count(alerts) > ALERTS_MAX) {
-        field_error_add(errors, "", "alerts", "out_of_range", "must hold at most %d alerts",
+        field_error_add(errors, "", "alerts", "out_of_range", "must contain at most %d alerts",
                         ALERTS_MAX);
         return;
     }
@@ -238,9 +238,9 @@ void alerts_unmask(struct span json, struct span present, struct buf *out,
             snprintf(prefix, sizeof prefix, "alerts[%zu].", i);
             secret = find_secret(known, alert);
             if (secret.n == 0)
-                field_error_add(errors, prefix, "secret", "required",
-                                "stands for the secret that the queue has for this URL, and it "
-                                "has none: give the secret itself");
+                field_error_add(
+                    errors, prefix, "secret", "required",
+                    "refers to the stored secret for this URL, but there is none: give the secret itself");
         }
         rewrite(alert, secret, &w);
     }

@@ -202,9 +202,9 @@ static void check_keeping(struct check *c) {
     buf_add_str(&c->fact, "dead letters are discarded after ");
     put_time(&c->fact, keep_ms);
     if (!is_kept) {
-        buf_add_str(&c->fact, ": that is no dead-lettering, what fails is lost");
+        buf_add_str(&c->fact, ": failed messages are effectively lost");
     } else if (keep_ms < KEEP_DEAD_LEAST_MS) {
-        buf_add_str(&c->fact, ": before anybody looks at them the next day");
+        buf_add_str(&c->fact, ": they can expire overnight, before they are reviewed");
     } else {
         buf_add_str(&c->fact, ", sooner than the ");
         put_span(&c->fact, horizon_ms);
@@ -220,12 +220,15 @@ static void check_retries(struct check *c) {
     if (retries > 1 && limit.count <= RETRIES_SENSIBLE)
         return;
     if (retries <= 1) {
-        buf_add_str(&c->fact, "max_retries is 1: the first failure is the last, whatever it was");
-        buf_add_str(&c->fix, "max_retries: 5, with a backoff; and rules for what no retry helps");
+        buf_add_str(&c->fact, "max_retries is 1: failed messages are never retried");
+        buf_add_str(&c->fix,
+                    "set max_retries: 5 with a backoff, and add rules for permanent errors");
     } else {
-        buf_printf(&c->fact, "%s is %u: a message that cannot succeed is worked on %u times",
+        buf_printf(&c->fact, "%s is %u: a message that cannot succeed is attempted %u times",
                    limit.name, limit.count, limit.count);
-        buf_add_str(&c->fix, "max_retries: 20 with a longer backoff; for outages a breaker");
+        buf_add_str(
+            &c->fix,
+            "set max_retries: 20 with a longer backoff, and use a circuit breaker for outages");
     }
     tell(c, "D03", SEVERITY_WARN);
 }
@@ -237,9 +240,11 @@ static void check_horizon(struct check *c) {
     const struct attempt_limit limit = attempt_limit_of(c->q->policy);
     buf_printf(&c->fact, "%s of %u spans ", limit.name, limit.count);
     put_span(&c->fact, horizon_ms);
-    buf_add_str(&c->fact, ", and there is no breaker: in a longer outage healthy messages die");
-    buf_add_str(&c->fix, "breaker: {}, or a backoff and max_retries that span at least 15m "
-                         "(nixie plan shows how long)");
+    buf_add_str(&c->fact,
+                ", and there is no circuit breaker: a longer outage dead-letters healthy messages");
+    buf_add_str(
+        &c->fix,
+        "set breaker: {}, or a backoff and max_retries that span at least 15m (nixie plan shows how long)");
     tell(c, "D04", SEVERITY_WARN);
 }
 
@@ -248,8 +253,8 @@ static const struct {
     const char *error_class, *error, *words;
 } endless_failures[] = {
     {"lease_expired", "the lease ran out before the message was settled",
-     "a message that kills its worker is handed out for ever"},
-    {"\001", "\001", "a failure that no other rule names is tried for ever"},
+     "a message that crashes its worker is redelivered forever"},
+    {"\001", "\001", "a failure that matches no other rule is retried forever"},
 };
 
 /* A rule by which failures cost nothing, where nothing else ends the message. */
@@ -264,11 +269,11 @@ static void check_endless(struct check *c) {
                         span_str(endless_failures[i].error), &rule) ||
             (rule.action != RULE_RELEASE && rule.action != RULE_PAUSE))
             continue;
-        buf_printf(&c->fact,
-                   "rules[%zu] (%s) lets every failure go without counting it, and there "
-                   "is no max_deliveries: %s",
-                   rule.number, rule_action_name(rule.action), endless_failures[i].words);
-        buf_add_str(&c->fix, "max_deliveries: 100, or a rule that names what it releases");
+        buf_printf(
+            &c->fact,
+            "rules[%zu] (%s) releases every failure without counting it, and there is no max_deliveries: %s",
+            rule.number, rule_action_name(rule.action), endless_failures[i].words);
+        buf_add_str(&c->fix, "set max_deliveries: 100, or restrict the rule to specific errors");
         tell(c, "D23", SEVERITY_WARN);
         break;
     }
@@ -282,24 +287,24 @@ static void check_target(struct check *c) {
         return;
     case TARGET_MISSING:
         put_text(&c->fact, "its dead_target ", target,
-                 " is not there: letters stay where they died");
+                 " does not exist: dead letters stay in this queue");
         buf_add_str(&c->fix, "echo '{}' | nixie queues ");
         put_argument(&c->fix, target);
         buf_add_str(&c->fix, " --put -");
         break;
     case TARGET_REFUSES:
         put_text(&c->fact, "its dead_target ", target,
-                 " does not name it in allow_from: letters stay where they died");
+                 " does not list it in allow_from: dead letters stay in this queue");
         put_text(&c->fix, "name ", c->q->name, " in allow_from of ");
         buf_add_span(&c->fix, target);
         break;
     case TARGET_MOVES_ON:
         put_text(&c->fact, "its dead_target ", target,
-                 " has a dead_target of its own: letters move on from there");
-        put_text(&c->fix, "dead_target: null in the policy of ", target, "");
+                 " has a dead_target of its own: dead letters can be forwarded again");
+        put_text(&c->fix, "set dead_target: null in the policy of ", target, "");
         break;
     case TARGET_PAUSED:
-        put_text(&c->fact, "its dead_target ", target, " is paused: letters pile up there");
+        put_text(&c->fact, "its dead_target ", target, " is paused: dead letters accumulate there");
         buf_add_str(&c->fix, "nixie resume ");
         put_argument(&c->fix, target);
         tell(c, "D15", SEVERITY_WARN);
@@ -313,12 +318,12 @@ static void check_care(struct check *c) {
     if (has_owner)
         return;
     if (!has_alert) {
-        buf_add_str(&c->fact, "nobody is told of dead letters, and nobody answers for them");
-        buf_add_str(&c->fix, "owner: NAME, and alerts: [{kind: dead_letter, url: ...}]");
+        buf_add_str(&c->fact, "the queue has no alert and no owner");
+        buf_add_str(&c->fix, "set owner: NAME and alerts: [{kind: dead_letter, url: ...}]");
         tell(c, "D11", SEVERITY_WARN);
     } else {
-        buf_add_str(&c->fact, "it has alerts, but no owner");
-        buf_add_str(&c->fix, "owner: NAME");
+        buf_add_str(&c->fact, "the queue has alerts but no owner");
+        buf_add_str(&c->fix, "set owner: NAME");
         tell(c, "D21", SEVERITY_INFO);
     }
 }
@@ -330,7 +335,7 @@ static void check_sharer(struct check *c) {
     buf_add_span(&c->fact, c->q->sharer_owner);
     put_text(&c->fact, ", all go to ", c->q->texts->target, "; it is owned by ");
     buf_add_span(&c->fact, c->q->texts->owner);
-    buf_add_str(&c->fix, "a dead_target for each owner");
+    buf_add_str(&c->fix, "use a separate dead_target for each owner");
     tell(c, "D22", SEVERITY_WARN);
 }
 
@@ -360,11 +365,10 @@ static void check_lease(struct check *c, const struct doctor_state *s) {
         return;
     buf_add_str(&c->fact, "the lease is ");
     put_time(&c->fact, lease_ms);
-    buf_printf(&c->fact, ", and the slowest hundredth of %" PRIu64 " attempts took more than ",
-               attempts);
+    buf_printf(&c->fact, ", and the slowest 1%% of %" PRIu64 " attempts took more than ", attempts);
     put_time(&c->fact, p99_ms / 2);
     int64_t fit_s = (2 * p99_ms + SECOND_MS - 1) / SECOND_MS;
-    buf_printf(&c->fix, "lease_seconds: %" PRId64 ", or workers that extend their leases",
+    buf_printf(&c->fix, "set lease_seconds: %" PRId64 ", or extend leases in the workers",
                fit_s < LIMIT_LEASE_SECONDS ? fit_s : LIMIT_LEASE_SECONDS);
     tell(c, "D05", SEVERITY_WARN);
 }
@@ -377,9 +381,10 @@ static void check_workers(struct check *c, const struct doctor_state *s) {
     put_count(&c->fact, s->ready, "message");
     if (s->use == USE_UNREAD) {
         buf_add_str(&c->fact,
-                    " ready that came from other queues, and nobody has ever worked here");
-        buf_add_str(&c->fix, "if it is a queue for work, start its workers; if it keeps what "
-                             "expired elsewhere, nothing");
+                    " ready that came from other queues, but the queue has never had a worker");
+        buf_add_str(
+            &c->fix,
+            "start its workers; no action is needed if the queue only stores expired messages");
         tell(c, "D24", SEVERITY_INFO);
         return;
     }
@@ -395,7 +400,7 @@ static void check_limit(struct check *c, const struct doctor_state *s) {
     unsigned limit = c->q->policy->redrive_limit;
     buf_add_str(&c->fact, s->at_limit_is_all ? "" : "at least ");
     put_count(&c->fact, s->at_limit, "letter");
-    buf_printf(&c->fact, " died again and reached the redrive_limit of %u", limit);
+    buf_printf(&c->fact, " failed again and reached the redrive_limit of %u", limit);
     fix_command(c, "dead", "");
     buf_printf(&c->fix, " 'redrives:>=%u'; then edit or discard them", limit);
     tell(c, "D08", SEVERITY_WARN);
@@ -439,16 +444,17 @@ static void check_groups(struct check *c, const struct doctor_state *s) {
     }
     if (l->fallible >= LETTERS_LEAST && l->unnamed > l->fallible / 2) {
         buf_printf(&c->fact,
-                   "%" PRIu64 " of %" PRIu64 " letters that workers failed have no error class",
+                   "%" PRIu64 " of %" PRIu64
+                   " dead letters reported by workers have no error class",
                    l->unnamed, l->fallible);
-        buf_add_str(&c->fix, "workers that give error_class with fail");
+        buf_add_str(&c->fix, "include error_class when workers report a failure");
         tell(c, "D16", SEVERITY_INFO);
     }
     if (l->letters >= LETTERS_LEAST_FOR_GROUPS && l->groups > l->letters / 3) {
         buf_printf(&c->fact,
-                   "%" PRIu64 " letters have %" PRIu64 " causes, more than one for three letters",
+                   "%" PRIu64 " dead letters have %" PRIu64 " causes, fewer than three per cause",
                    l->letters, l->groups);
-        buf_add_str(&c->fix, "workers that give a fingerprint with fail");
+        buf_add_str(&c->fix, "include a fingerprint when workers report a failure");
         tell(c, "D17", SEVERITY_INFO);
     }
 }
@@ -460,7 +466,7 @@ static void check_versions(struct check *c, const struct doctor_letters *l) {
         if (of * 10 <= l->letters * 9)
             continue;
         buf_printf(&c->fact,
-                   "%" PRIu64 " of %" PRIu64 " letters were failed by workers of version ", of,
+                   "%" PRIu64 " of %" PRIu64 " dead letters come from workers of version ", of,
                    l->letters);
         buf_add_span(&c->fact, name);
         put_text(&c->fix, "replace version ", name, ", then ");
@@ -474,11 +480,12 @@ static void check_keys(struct check *c, const struct doctor_keys *k) {
         struct span name = span_of(k->keys[i].name, k->keys[i].name_bytes);
         if (k->keys[i].letters * 2 <= k->looked_at)
             continue;
-        buf_printf(&c->fact, "%" PRIu64 " of the newest %zu letters have the key ",
+        buf_printf(&c->fact, "%" PRIu64 " of the newest %zu dead letters have the key ",
                    k->keys[i].letters, k->looked_at);
         buf_add_span(&c->fact, name);
-        buf_add_str(&c->fix, "look at what this key sends; where its order matters, order: park "
-                             "holds it and lets others flow");
+        buf_add_str(
+            &c->fix,
+            "inspect the messages with this key; if their order matters, set order: park to block only this key");
         tell(c, "D13", SEVERITY_INFO);
     }
 }
@@ -486,8 +493,8 @@ static void check_keys(struct check *c, const struct doctor_keys *k) {
 static void check_redrive(struct check *c, const struct doctor_redrive *r) {
     if (r->number == 0)
         return;
-    buf_printf(&c->fact, "redrive %" PRIu32 " sends its letters to ", r->number);
-    put_text(&c->fact, "", r->to, r->is_missing ? ", which is not there" : ", which is paused");
+    buf_printf(&c->fact, "redrive %" PRIu32 " sends messages to ", r->number);
+    put_text(&c->fact, "", r->to, r->is_missing ? ", which does not exist" : ", which is paused");
     if (r->is_missing) {
         buf_printf(&c->fix, "nixie jobs %" PRIu32 " --cancel", r->number);
     } else {
@@ -502,11 +509,12 @@ static void check_clock(struct check *c, const struct doctor_state *s) {
     int64_t ahead_ms = s->newest_at - s->now;
     if (ahead_ms <= CLOCK_BEHIND_MOST_MS)
         return;
-    buf_add_str(&c->fact, "what happened last in it lies ");
+    buf_add_str(&c->fact, "the queue's latest event is ");
     put_span(&c->fact, ahead_ms);
-    buf_add_str(&c->fact,
-                " ahead of the server's clock: retries, leases and retention wait as long");
-    buf_add_str(&c->fix, "set the clock of the server's machine (NTP), and restart the server");
+    buf_add_str(
+        &c->fact,
+        " ahead of the server's clock: retries, leases and retention are delayed by that amount");
+    buf_add_str(&c->fix, "synchronize the system clock (NTP) and restart the server");
     tell(c, "D18", SEVERITY_WARN);
 }
 
@@ -612,30 +620,29 @@ void doctor_check_server(const struct doctor_server *s, doctor_found *found, voi
     struct check c;
     check_init(&c, NULL, found, ctx);
     if (s->is_disk_full) {
-        buf_add_str(&c.fact, "the disk is full: no message is accepted");
-        buf_add_str(&c.fix, "make room on the server's disk");
+        buf_add_str(&c.fact, "the disk is full: new messages are refused");
+        buf_add_str(&c.fix, "free disk space on the server");
         tell(&c, "D12", SEVERITY_CRITICAL);
     }
     if (s->clock_behind_ms > CLOCK_BEHIND_MOST_MS) {
         buf_add_str(&c.fact, "the system's clock went back by ");
         put_span(&c.fact, s->clock_behind_ms);
-        buf_add_str(&c.fact,
-                    ": the server's time goes on from where it was, a tenth slower, until the "
-                    "clock has caught up");
+        buf_add_str(&c.fact, ": server time runs 10% slower until the clock catches up");
         buf_add_str(&c.fix,
-                    "nothing waits for it; keep the clock of the server's machine right (NTP)");
+                    "keep the system clock synchronized (NTP); message processing continues");
         tell(&c, "D18", SEVERITY_WARN);
     }
     if (s->is_open_to_all) {
-        buf_add_str(&c.fact,
-                    "no token is asked for, and other machines can reach it: anybody there "
-                    "may read payloads, redrive and discard");
+        buf_add_str(
+            &c.fact,
+            "the server is reachable from other machines without a token: any client can read payloads, redrive and discard");
         buf_add_str(&c.fix, "nixie serve --token-file FILE, or --http 127.0.0.1:8072");
         tell(&c, "D19", SEVERITY_WARN);
     }
     if (s->audit_entries >= LIMIT_AUDIT / 10 * 9) {
         buf_printf(&c.fact,
-                   "the audit holds %" PRIu64 " of %d entries; then the oldest are forgotten",
+                   "the audit log has %" PRIu64
+                   " of %d entries; at the limit, the oldest are deleted",
                    s->audit_entries, LIMIT_AUDIT);
         buf_add_str(&c.fix, "nixie audit --all -o ndjson > audit.ndjson");
         tell(&c, "D20", SEVERITY_INFO);
@@ -647,22 +654,22 @@ void doctor_check_server(const struct doctor_server *s, doctor_found *found, voi
 
 static void check_node(struct check *c, const struct doctor_node *n, const char *leader_version) {
     if (n->is_away) {
-        buf_printf(&c->fact, "node %s is away: nothing was heard of it for ", n->name);
+        buf_printf(&c->fact, "node %s is unreachable: not seen for ", n->name);
         put_span(&c->fact, n->heard_ms_ago);
-        buf_printf(&c->fix, "start node %s again; its log says why it ended", n->name);
+        buf_printf(&c->fix, "check the log of node %s and restart it", n->name);
         tell(c, "D25", SEVERITY_WARN);
         return;
     }
     if (n->is_full && !n->leads) { /* else D12 says it */
         buf_printf(&c->fact, "the disk of node %s is full: it cannot take over", n->name);
-        buf_printf(&c->fix, "make room on the disk of node %s", n->name);
+        buf_printf(&c->fix, "free disk space on node %s", n->name);
         tell(c, "D26", SEVERITY_WARN);
     }
     if (leader_version != NULL && strverscmp(n->version, leader_version) < 0) {
-        buf_printf(&c->fact,
-                   "node %s stands by with version %s, and the leader has %s: it may not know all "
-                   "that the leader writes",
-                   n->name, n->version, leader_version);
+        buf_printf(
+            &c->fact,
+            "standby %s runs version %s and the leader runs %s: the standby may not support all of the leader's records",
+            n->name, n->version, leader_version);
         buf_printf(&c->fix, "upgrade node %s", n->name);
         tell(c, "D27", SEVERITY_WARN);
     }
@@ -680,7 +687,7 @@ void doctor_check_cluster(const struct doctor_node *nodes, size_t count, doctor_
     if (count < CLUSTER_NODES_LEAST) {
         buf_printf(&c.fact, "the cluster has %zu of %d nodes: while one is upgraded, %s", count,
                    CLUSTER_NODES_LEAST,
-                   count < 2 ? "nobody serves" : "nobody can take over from the other");
+                   count < 2 ? "the service is unavailable" : "failover is not possible");
         buf_add_str(&c.fix, "nixie serve --cluster URL --node NAME on another machine");
         tell(&c, "D28", SEVERITY_WARN);
     }

@@ -55,7 +55,7 @@ static bool check_bytes(struct filter_reader *r) {
     for (const uint8_t *p = text.p; p < r->end; p++) {
         if (*p < 0x20 || *p == 0x7f)
             return filter_fail(r, span_of(p, 1),
-                               "a filter holds no control characters: byte 0x%02x", *p);
+                               "a filter must not contain control characters: byte 0x%02x", *p);
     }
     return true;
 }
@@ -93,10 +93,11 @@ static bool check_lookalikes(struct filter_reader *r) {
     for (const uint8_t *p = r->text.p; p < r->end; p++) {
         const struct lookalike *l = is_quoted ? NULL : lookalike_at(r, p);
         if (l != NULL)
-            return filter_fail(r, span_of(p, strlen(l->bytes)),
-                               l->is_space ? "this is another character than a plain space"
-                                           : "only \"...\" quotes a text; within it, any other "
-                                             "quote is a letter");
+            return filter_fail(
+                r, span_of(p, strlen(l->bytes)),
+                l->is_space
+                    ? "this whitespace character is not a plain space"
+                    : "only \"...\" quotes a string; other quotation marks are allowed inside it");
         if (*p == '"')
             is_quoted = !is_quoted;
         else if (*p == '\\' && is_quoted && p + 1 < r->end)
@@ -167,7 +168,7 @@ bool filter_decode(struct filter_reader *r, struct span raw, struct span *ret_te
         if (raw.p[i] == '\\' && is_quoted) {
             if (raw.p[i + 1] != '"' && raw.p[i + 1] != '\\')
                 return filter_fail(r, span_of(raw.p + i, 1),
-                                   "in quotes, \\ stands only before \" and \\: write \\\\");
+                                   "in quotes, \\ can only escape \" and \\: write \\\\");
             i++;
         }
         r->bytes[r->bytes_n] = raw.p[i];
@@ -299,14 +300,14 @@ static bool is_any_case(struct span s, const char *word) {
 /* A term without a colon. */
 static bool fail_bare(struct filter_reader *r, struct span head) {
     if (is_any_case(head, "and"))
-        return filter_fail(r, head, "items side by side mean AND already: leave it out");
+        return filter_fail(r, head, "AND is implied between terms: leave it out");
     if (is_any_case(head, "or"))
-        return filter_fail(r, head, "OR stands in capitals between two items");
+        return filter_fail(r, head, "OR must be in capitals, between two terms");
     if (is_any_case(head, "not"))
-        return filter_fail(r, head, "write '-' directly before what is negated: -word:value");
+        return filter_fail(r, head, "write '-' directly before the term to negate: -field:value");
     if (word_parse(word_of(head)) >= 0)
-        return filter_fail(r, head, "':' and a value are missing behind this");
-    return filter_fail(r, head, "a term is word:value; to look for a text: message:*text*");
+        return filter_fail(r, head, "expected ':' and a value after this");
+    return filter_fail(r, head, "a term is field:value; to search for text, use message:*text*");
 }
 
 /* -- terms ----------------------------------------------------------------------------------- */
@@ -317,15 +318,15 @@ static bool read_header_name(struct filter_reader *r, struct span raw, struct fi
     const uint8_t *marks;
     if (!filter_decode(r, raw, &t->name, &marks))
         return false;
-    return t->name.n > 0 || filter_fail(r, raw, "the name of a header is not empty");
+    return t->name.n > 0 || filter_fail(r, raw, "the header name must not be empty");
 }
 
 static bool read_payload_path(struct filter_reader *r, struct span raw, struct filter_term *t) {
     if (!json_path_is_valid(raw))
-        return filter_fail(r, raw,
-                           "not a path: names between dots, \"quoted\" where they hold a dot or a "
-                           "quote, at most %d",
-                           JSON_PATH_NAMES_MAX);
+        return filter_fail(
+            r, raw,
+            "not a path: expected names separated by dots, \"quoted\" if they contain a dot or a quote, at most %d",
+            JSON_PATH_NAMES_MAX);
     memcpy(r->bytes + r->bytes_n, raw.p, raw.n);
     t->name = span_of(r->bytes + r->bytes_n, raw.n);
     r->bytes_n += raw.n;
@@ -341,19 +342,19 @@ static bool read_head(struct filter_reader *r, struct span head, struct filter_t
         return fail_unknown(r, word);
     t->word = (enum filter_word)w;
     if (!filter_word_allowed(t->word, r->scope))
-        return filter_fail(r, word,
-                           r->scope == FILTER_LETTERS
-                               ? "'%s' is a word for cause groups, not for dead letters"
-                           : r->scope == FILTER_GROUPS
-                               ? "'%s' is a word for dead letters, not for cause groups"
-                               : "'%s' is a word for what has died, not for messages that wait",
-                           filter_word_name(t->word));
+        return filter_fail(
+            r, word,
+            r->scope == FILTER_LETTERS  ? "'%s' is a field for cause groups, not for dead letters"
+            : r->scope == FILTER_GROUPS ? "'%s' is a field for dead letters, not for cause groups"
+                                        : "'%s' is a field for dead letters, not for live messages",
+            filter_word_name(t->word));
 
     if (filter_word_kind(t->word) != KIND_JSON)
-        return name.n == 0 || filter_fail(r, name, "only header and payload go on with a '.'");
+        return name.n == 0 ||
+               filter_fail(r, name, "only header and payload can be followed by '.'");
     bool is_header = t->word == WORD_HEADER;
     if (name.n < 2)
-        return filter_fail(r, span_of(head.p + head.n, 0), "here belongs %s",
+        return filter_fail(r, span_of(head.p + head.n, 0), "expected %s",
                            is_header ? "the name of a header: header.NAME:value"
                                      : "the path of a value: payload.PATH:value");
     name = span_of(name.p + 1, name.n - 1);
@@ -368,7 +369,7 @@ static bool read_term(struct filter_reader *r, struct filter_term *t) {
     if (is_at_end_or(r, 0, " ()"))
         return fail_bare(r, head);
     if (word_of(head).n == 0)
-        return filter_fail(r, span_of(start, 1), "a word is missing before this");
+        return filter_fail(r, span_of(start, 1), "a field name is missing before this");
     if (!read_head(r, head, t))
         return false;
     r->at++;
@@ -407,7 +408,8 @@ static bool fail_unclosed(struct filter_reader *r, const uint8_t *open) {
 static struct filter_node *read_parentheses(struct filter_reader *r) {
     const uint8_t *open = r->at;
     if (r->depth == FILTER_DEPTH_MAX) {
-        filter_fail(r, span_of(open, 1), "parentheses go at most %d deep", FILTER_DEPTH_MAX);
+        filter_fail(r, span_of(open, 1), "parentheses can be nested at most %d deep",
+                    FILTER_DEPTH_MAX);
         return NULL;
     }
     r->depth++;
@@ -429,7 +431,7 @@ static struct filter_node *read_item(struct filter_reader *r) {
     if (is_negated) {
         if (is_at_end_or(r, 1, " )-")) {
             filter_fail(r, span_of(r->at, 1),
-                        "'-' stands directly before the term or '(' that it negates");
+                        "'-' must come directly before the term or '(' that it negates");
             return NULL;
         }
         r->at++;
@@ -445,16 +447,15 @@ static bool is_at_or(const struct filter_reader *r) {
 }
 
 static bool fail_stray(struct filter_reader *r) {
-    return filter_fail(r, span_of(r->at, 1),
-                       "no '(' stands before this ')'; quote a value that holds one");
+    return filter_fail(r, span_of(r->at, 1), "unmatched ')'; quote a value that contains one");
 }
 
 /* An item is expected, and there is none. */
 static bool fail_no_item(struct filter_reader *r, const uint8_t *open, const uint8_t *or_before) {
     if (or_before != NULL)
-        return filter_fail(r, span_of(or_before, 2), "nothing stands to the right of this OR");
+        return filter_fail(r, span_of(or_before, 2), "expected a term to the right of this OR");
     if (is_at_or(r))
-        return filter_fail(r, span_of(r->at, 2), "nothing stands to the left of this OR");
+        return filter_fail(r, span_of(r->at, 2), "expected a term to the left of this OR");
     bool is_at_end = r->at == r->end;
     if (open == NULL)
         return is_at_end ? filter_fail(r, span_of(r->at, 0), "the filter is empty") : fail_stray(r);

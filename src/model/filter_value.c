@@ -157,7 +157,8 @@ static bool read_duration(struct filter_reader *r, struct span raw, struct point
         if (at == start || name == NULL)
             return filter_fail(r, raw, "a duration is expected, in w, d, h, m and s: 30m, 1h30m");
         if ((size_t)(name - names) < unit)
-            return filter_fail(r, raw, "the units of a duration fall, each once: 1d12h, 1h30m");
+            return filter_fail(
+                r, raw, "duration units must be in descending order, each used once: 1d12h, 1h30m");
         unit = (size_t)(name - names);
         if (__builtin_mul_overflow(number, units[unit], &number) ||
             __builtin_add_overflow(duration, number, &duration))
@@ -280,8 +281,8 @@ static bool read_range(struct filter_reader *r, struct span raw, struct filter_t
         return false;
     bool is_duration = filter_word_kind(t->word) == KIND_DURATION;
     if (is_duration && !s.is_comparison && !s.is_range)
-        return filter_fail(r, raw,
-                           "a duration is never met exactly: write >2h, <2h or a range 1h..2h");
+        return filter_fail(
+            r, raw, "a duration cannot be matched exactly: write >2h, <2h or a range 1h..2h");
 
     t->is_numeric = true;
     t->low = INT64_MIN;
@@ -369,7 +370,9 @@ static bool read_numbers(struct filter_reader *r, struct span raw, struct filter
     if ((low == NULL && high == NULL) || (low == NULL && s.low.n > 0) ||
         (high == NULL && s.high.n > 0)) {
         if (s.is_comparison)
-            is_good = filter_fail(r, raw, "only numbers are compared; quote a text that begins so");
+            is_good = filter_fail(
+                r, raw,
+                "only numbers can be compared; quote a string that starts with an operator");
     } else if (low != NULL && high != NULL && is_inverted(low, high)) {
         is_good = fail_inverted(r, raw);
     } else {

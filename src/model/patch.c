@@ -42,7 +42,7 @@ static void check_path(const struct fields *f) {
         is_good = cut_start(&path, "payload.") && json_path_is_valid(path);
     if (!is_good)
         field_error_add(f->errors, f->prefix, "path", "out_of_range",
-                        "must be header.NAME, or payload. and names between dots");
+                        "must be header.NAME or payload.PATH");
 }
 
 static void check_change(const struct json *v, const char *prefix, struct field_errors *errors) {
@@ -55,9 +55,9 @@ static void check_change(const struct json *v, const char *prefix, struct field_
     check_path(&f);
     bool has_value = json_get(v, "value") != NULL;
     if (op == 0 && !has_value)
-        field_error_add(errors, prefix, "value", "required", "is required to set");
+        field_error_add(errors, prefix, "value", "required", "is required for set");
     if (op == 1 && has_value)
-        field_error_add(errors, prefix, "value", "not_allowed", "is not for remove");
+        field_error_add(errors, prefix, "value", "not_allowed", "is not allowed for remove");
     fields_known(&f, names);
 }
 
@@ -68,7 +68,7 @@ void patch_check(const struct json *patch, const char *field, struct field_error
     }
     size_t count = json_count(patch);
     if (count < 1 || count > CHANGES_MAX) {
-        field_error_add(errors, "", field, "out_of_range", "must hold 1 to %d changes",
+        field_error_add(errors, "", field, "out_of_range", "must contain 1 to %d changes",
                         CHANGES_MAX);
         return;
     }

@@ -166,7 +166,7 @@ static const struct json *read_allowed(const struct fields *f) {
     const struct json *list = member(f, "allow_from", JSON_ARRAY, "an array of names of queues");
     if (json_count(list) > ALLOWED_MOST) {
         field_error_add(f->errors, f->prefix, "allow_from", "out_of_range",
-                        "must hold at most %d names", ALLOWED_MOST);
+                        "must contain at most %d names", ALLOWED_MOST);
         return list;
     }
     for (size_t i = 0; i < json_count(list); i++) {

@@ -48,7 +48,7 @@ static void read_test(const struct fields *f, const char *pattern, const char *e
     bool has_expression = json_get(f->object, expression) != NULL;
     if (has_pattern && has_expression)
         field_error_add(f->errors, f->prefix, expression, "conflict",
-                        "says it once more: give either %s or %s", pattern, expression);
+                        "is redundant: give either %s or %s", pattern, expression);
     ret->kind = has_expression ? TEST_EXPRESSION : has_pattern ? TEST_PATTERN : TEST_NONE;
     ret->text = field_string(f, has_expression ? expression : pattern, RULE_PATTERN_MAX);
 }
@@ -126,7 +126,7 @@ void rules_check(const struct json *rules, struct field_errors *errors) {
         return;
     }
     if (json_count(rules) > RULES_MAX) {
-        field_error_add(errors, "", "rules", "out_of_range", "must hold at most %d rules",
+        field_error_add(errors, "", "rules", "out_of_range", "must contain at most %d rules",
                         RULES_MAX);
         return;
     }

@@ -314,7 +314,7 @@ static void start(struct passage *p) {
         return;
     if (is_loopback(to) && !address_is_loopback(conn_peer(p->client))) {
         /* There it would be taken for a client on this machine, who may do more. */
-        destination_warn(&r->leader, "it listens for its own machine only");
+        destination_warn(&r->leader, "it listens on loopback only");
         end(p, CLOSE_LIMIT);
         return;
     }

@@ -172,6 +172,6 @@ enum kafka_error_kind kafka_describe_error(rd_kafka_t *client, rd_kafka_event_t 
                  "librdkafka 2.6.1 or newer (Debian 13, not Debian 12), or PLAIN over TLS: %s",
                  rd_kafka_version_str(), reason);
     else
-        snprintf(ret_text, KAFKA_TROUBLE, "Kafka does not let this client in: %s", reason);
+        snprintf(ret_text, KAFKA_TROUBLE, "Kafka denied access: %s", reason);
     return KAFKA_ERROR_AUTHENTICATION;
 }

@@ -449,8 +449,9 @@ static enum node_event on_end(struct node *n, struct node_news *ret) {
     if (n->awaits_anchor)
         return resync(n);
     if (!n->judge.is_begun && (n->knows_log_id || n->has_orphans))
-        return fail(ret, "the topic does not hold the log: it was made anew, or Kafka deleted its "
-                         "records. Local data is unchanged (see docs/cluster-recovery.md)");
+        return fail(
+            ret, "the topic does not hold the log: it was recreated, or Kafka deleted its records. "
+                 "Local data is unchanged (see docs/cluster-recovery.md)");
     n->is_at_end = n->has_read = true;
     n->is_scanning = false;
     return NODE_NOTHING;

@@ -110,7 +110,7 @@ static void tell_sum(struct kind *k, int64_t now) {
 }
 
 static void tell_others(struct failures *f, int64_t now) {
-    log_info("%llu more requests failed in %lld s, in too many ways to tell them apart",
+    log_info("%llu more requests failed in %lld s, with too many distinct errors to list",
              (unsigned long long)f->others, (long long)(now - f->others_at + 999) / 1000);
     f->others = 0;
 }

@@ -126,7 +126,7 @@ void settings_tell_unknown(const struct settings *s) {
             is_known = strlen(name) == n && memcmp(name, *at, n) == 0;
         }
         if (!is_known)
-            fprintf(stderr, "nixie serve: %.*s in the environment is no setting; see --help\n",
+            fprintf(stderr, "nixie serve: %.*s in the environment is not a setting; see --help\n",
                     (int)n, *at);
     }
 }
@@ -226,16 +226,16 @@ static bool take_line(struct settings *s, const struct settings_line *l, struct 
                            (int)(l->section.n < 64 ? l->section.n : 64),
                            (const char *)l->section.p);
     if (row == NULL)
-        return trouble_say(t, "%s:%u: %s is no setting; see nixie serve --help", s->file, l->line,
-                           l->name);
+        return trouble_say(t, "%s:%u: %s is not a setting; see nixie serve --help", s->file,
+                           l->line, l->name);
     if (row->setting->traits & (SETTING_OPTION_ONLY | SETTING_NOT_IN_FILE))
-        return trouble_say(t, "%s:%u: %s cannot stand in a file", s->file, l->line, l->name);
+        return trouble_say(t, "%s:%u: %s cannot be set in a file", s->file, l->line, l->name);
     if (!l->has_value && row->setting->value != NULL)
         return trouble_say(t, "%s:%u: %s has no value: write %s = %s", s->file, l->line, l->name,
                            l->name, row->setting->value);
     unsigned before = line_before(s, row);
     if (before > 0)
-        return trouble_say(t, "%s:%u: %s stands in line %u, too", s->file, l->line, l->name,
+        return trouble_say(t, "%s:%u: %s is already set on line %u", s->file, l->line, l->name,
                            before);
     struct given g = {.row = row, .source = SOURCE_FILE, .line = l->line};
     if (l->has_value) {

@@ -272,7 +272,7 @@ def test_reading_the_settings_again_ends_nobody_who_may_stay(start):
         "127.0.0.1", server.amqp_port, virtual_host="shop/prod", credentials=pika.PlainCredentials("ann", "x"), heartbeat=0))
     before = len(server.stderr())
     server.process.send_signal(signal.SIGHUP)
-    while "read the settings" not in server.stderr()[before:]:
+    while "reloaded settings" not in server.stderr()[before:]:
         assert server.is_running()
         time.sleep(0.01)
     connection.channel().queue_declare("orders")

@@ -170,7 +170,7 @@ def test_rate(client, receiver):
         client.get("/queues", now=at(i))
         kill(q, at(i))
     body = told(receiver, 1)
-    assert body["deaths_a_minute"] == 3 and body["summary"] == "orders: 3 deaths within a minute"
+    assert body["deaths_a_minute"] == 3 and body["summary"] == "orders: 3 messages dead-lettered within a minute"
     settled(client)
     repeats(client, receiver, 1, 2, holds=False)
 

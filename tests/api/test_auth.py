@@ -41,7 +41,7 @@ def test_a_wrong_one(guarded, value):
     assert reply.status == 401, reply
     assert PLAIN not in reply.body.decode()
     has_one = value.startswith("Bearer ") and value != "Bearer "
-    assert reply.json["detail"] == ("the token is not this server's" if has_one else "this needs the header Authorization: Bearer TOKEN")
+    assert reply.json["detail"] == ("the token is not valid for this server" if has_one else "this needs the header Authorization: Bearer TOKEN")
 
 
 def test_the_right_one(guarded):

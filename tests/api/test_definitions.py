@@ -78,15 +78,15 @@ REAL_NOT = {
     "binding of queue 'log' in vhost '/'": "there is no such queue",
     "binding of exchange 'inner' in vhost '/'": "there is no such exchange",
     "binding of queue 'transient' in vhost '/'": "there is no exchange 'inner'",
-    "policy 'ha' in vhost '/'": "ha-mode means nothing here",
+    "policy 'ha' in vhost '/'": "ha-mode has no effect",
     "user 'worker'": "nixie serve --amqp-users FILE takes this file's users, passwords and permissions",
-    "limits of user 'worker'": "there are no limits of connections or channels",
+    "limits of user 'worker'": "connection and channel limits are not supported",
     "user 'guest'": "nixie serve --amqp-users FILE takes this file's users, passwords and permissions",
     "permissions of user 'worker' in vhost 'shop'": "nixie serve --amqp-permission 'worker shop ^$ ^orders .*'",
-    "topic permissions of user 'worker' in vhost 'shop'": "there are no permissions on topics: to write to an exchange is all",
-    "operator policy 'limits' in vhost '/'": "there are no operator policies",
-    "limits 'limits' in vhost 'shop'": "there are no limits of connections or queues",
-    "limits of vhost 'shop'": "there are no limits of connections or queues",
+    "topic permissions of user 'worker' in vhost 'shop'": "topic permissions are not supported: write access covers the whole exchange",
+    "operator policy 'limits' in vhost '/'": "operator policies are not supported",
+    "limits 'limits' in vhost 'shop'": "connection and queue limits are not supported",
+    "limits of vhost 'shop'": "connection and queue limits are not supported",
 }
 
 
@@ -115,7 +115,7 @@ def test_what_is_given_out_can_be_taken_in(rabbit, start):
     out = given_out(rabbit)
     other = Client(start())
     report = take_in(other, out)
-    assert counts(report) == REAL_MADE and why(report) == {"policy 'ha' in vhost '/'": "ha-mode means nothing here"}
+    assert counts(report) == REAL_MADE and why(report) == {"policy 'ha' in vhost '/'": "ha-mode has no effect"}
     assert given_out(other) == out
     other.close()
     assert [x for x in out["exchanges"] if x["name"].startswith("amq.") or not x["name"]] == []
@@ -159,15 +159,15 @@ def test_what_is_there_with_other_arguments_stays(client, vhost):
     for change, said in (({"type": "direct"}, "type"), ({"durable": False}, "durable"), ({"auto_delete": True}, "auto_delete"),
                          ({"internal": True}, "internal"), ({"arguments": {}}, "alternate-exchange")):
         report = take_in(client, {"exchanges": [{**all_of["exchanges"][0], **change}]})
-        assert why(report) == {f"exchange {where}": f"it is there with another {said}"} and counts(report, "there") == {}
+        assert why(report) == {f"exchange {where}": f"it already exists with a different {said}"} and counts(report, "there") == {}
     where = f"'q' in vhost '{vhost}'"
     for change, said in (({"durable": False}, "durable"), ({"auto_delete": True}, "auto_delete"),
                          ({"arguments": {"x-max-length": 6}}, "x-max-length"), ({"arguments": {}}, "x-max-length"),
                          ({"arguments": {"x-max-length": 5, "x-queue-type": "quorum"}}, "x-queue-type")):
         report = take_in(client, {"queues": [{**all_of["queues"][0], **change}]})
-        assert why(report) == {f"queue {where}": f"it is there with another {said}"} and counts(report, "there") == {}
+        assert why(report) == {f"queue {where}": f"it already exists with a different {said}"} and counts(report, "there") == {}
     same = take_in(client, {"queues": [queue(vhost, arguments={"x-queue-type": "classic", "x-max-length": 5, "x-unheard": 1})]})
-    assert why(same) == {f"queue {where}": "x-unheard is not known here, and changes nothing"}
+    assert why(same) == {f"queue {where}": "x-unheard is not recognized and has no effect"}
     assert counts(same, "there") == {"queues": 1}
     assert given_out(client, f"?vhost={vhost}")["queues"] == [queue(vhost, arguments={"x-max-length": 5})]
 
@@ -230,7 +230,7 @@ def test_a_dry_run_knows_what_it_would_have_made(client):
 @pytest.mark.parametrize("entry, said", [
     ({"arguments": {"x-message-ttl": -1}}, "invalid arg 'x-message-ttl': {value_negative,-1}"),
     ({"arguments": {"x-dead-letter-routing-key": "k"}}, "invalid arg 'x-dead-letter-routing-key': routing_key_but_no_dlx_defined"),
-    ({"arguments": {"x-queue-type": "quorum"}, "durable": False}, "durable a quorum queue is durable and not deleted by itself"),
+    ({"arguments": {"x-queue-type": "quorum"}, "durable": False}, "durable a quorum queue must be durable and cannot be auto-delete"),
     ({"arguments": 7}, "arguments must be an object"),
     ({"arguments": {"x": "y" * 9000}}, "arguments must be at most 8192 bytes of JSON"),
     ({"type": "stream"}, "type stream: streams are not supported"),
@@ -238,7 +238,7 @@ def test_a_dry_run_knows_what_it_would_have_made(client):
     ({"name": "x" * 250}, "with its vhost the name is too long, or begins with two slashes"),
     ({"name": "x" * 256}, "name must be at most 255 bytes"),
     ({"name": ""}, "name must not be empty"),
-    ({"name": "a\0b"}, "name must not hold a NUL"),
+    ({"name": "a\0b"}, "name must not contain a NUL"),
     ({"name": None}, "name must be a string"),
 ])
 def test_a_queue_that_cannot_be_made_is_told(client, vhost, entry, said):
@@ -260,7 +260,7 @@ def test_an_exchange_that_cannot_be_made_is_told(client, vhost, entry, said):
 
 def test_what_is_kept_but_changes_nothing_is_told(client, vhost):
     report = take_in(client, {"queues": [queue(vhost, arguments={"x-delayed-retry-min": 5, "x-queue-mode": "lazy"})], "bindings": None})
-    assert why(report) == {f"queue 'q' in vhost '{vhost}'": "x-delayed-retry-min is kept, but changes nothing here"}
+    assert why(report) == {f"queue 'q' in vhost '{vhost}'": "x-delayed-retry-min is stored but has no effect"}
     assert counts(report) == {"queues": 1}
 
 
@@ -304,7 +304,7 @@ def test_permissions_are_told_as_options(client):
         entry("admin", "/", ".*", ".*", ".*"), entry("shop", "/", ".*", ".*", ".*"), entry("admin", "/2", ".*", ".*", ".*"),
         entry("both", "/", ".*", "", "^a$"), entry("both", "/2", ".*", ".*", ".*"),
         entry("odd", "/", "a b", ".*", ".*"), entry("odd", "/2", ".*", "x" * 1000, ".*")]}, "?dry_run=yes")
-    odd = "--amqp-permission cannot say it: a name or expression holds a space or a quote, or they are too long"
+    odd = "--amqp-permission cannot express it: a name or expression contains a space or a quote, or they are too long"
     assert [(e["what"], e["why"]) for e in report["not_carried"]] == [
         ("permissions of user 'shop' in vhost '/'", "nixie serve --amqp-permission 'shop / .* .* .*'"),
         ("permissions of user 'both' in vhost '/'", "nixie serve --amqp-permission 'both / .* ^$ ^a$'"),
@@ -405,13 +405,13 @@ def test_what_rabbitmq_refuses_to_bind_stands_beside(start):
 def test_misspelt_members_are_told(client, vhost):
     report = take_in(client, {"queues": [{**queue(vhost), "argumnets": {"x-max-length": 1}, "durabel": True}],
                               "exchanges": [{**exchange(vhost), "typ": 1}]})
-    assert why(report) == {f"exchange 'x' in vhost '{vhost}'": "not known here: typ",
-                           f"queue 'q' in vhost '{vhost}'": "not known here: argumnets, durabel"}
+    assert why(report) == {f"exchange 'x' in vhost '{vhost}'": "not recognized: typ",
+                           f"queue 'q' in vhost '{vhost}'": "not recognized: argumnets, durabel"}
 
 
 def test_queues_that_the_server_named_are_left_out(client, vhost):
     report = take_in(client, {"queues": [queue(vhost, "amq.gen-1")], "bindings": [binding(vhost, "amq.fanout", "amq.gen-1")]})
-    assert why(report) == {f"queue 'amq.gen-1' in vhost '{vhost}'": "the server named it: the client that had it does not come back to it"}
+    assert why(report) == {f"queue 'amq.gen-1' in vhost '{vhost}'": "it is a server-named queue, which its client will not reuse"}
     assert counts(report) == {}
 
 

@@ -115,12 +115,12 @@ def test_leases(world):
     taken = world.done("POST", "/queues/a/claim", {"count": 100, "lease_seconds": 600})["messages"]
     items = [{"id": m["id"], "lease": m["lease"], "action": "succeed"} for m in taken]
     world.done("POST", "/queues/a/settle", {"items": items}, now=at(20))
-    assert world.fact("D05", now=at(20)).startswith("the lease is 10s, and the slowest hundredth of 200 attempts took more than 16.4s")
+    assert world.fact("D05", now=at(20)).startswith("the lease is 10s, and the slowest 1% of 200 attempts took more than 16.4s")
 
 
 def test_targets(world):
     world.put("a", dead_target={"queue": "t"})
-    assert "is not there" in world.fact("D07")
+    assert "does not exist" in world.fact("D07")
     world.put("t")
     assert world.codes() == set()
     world.put("t", dead_target={"queue": "u"})
@@ -139,7 +139,7 @@ def test_a_target_that_is_paused(world):
     world.put("t")
     world.put("a", dead_target={"queue": "t"})
     world.done("POST", "/queues/t/pause")
-    assert world.fact("D15") == "its dead_target t is paused: letters pile up there"
+    assert world.fact("D15") == "its dead_target t is paused: dead letters accumulate there"
     assert world.codes() == {("D15", "a")}
     world.done("POST", "/queues/t/resume")
     assert world.codes() == set()
@@ -153,17 +153,17 @@ def test_a_redrive_to_nobody(world):
     job = world.done("POST", "/redrives", {"queue": "a", "all": True, "to": "c", "rate": 1})
     assert world.codes() == set()
     world.done("POST", "/queues/c/pause")
-    assert world.fact("D15") == f"redrive {job['id']} sends its letters to c, which is paused"
+    assert world.fact("D15") == f"redrive {job['id']} sends messages to c, which is paused"
     assert world.codes(queue="a") == {("D15", "a")} and world.codes(queue="c") == set()
     assert world.call("DELETE", "/queues/c?discard=true").status == 204
-    assert world.fact("D15") == f"redrive {job['id']} sends its letters to c, which is not there"
+    assert world.fact("D15") == f"redrive {job['id']} sends messages to c, which does not exist"
     world.done("PATCH", f"/redrives/{job['id']}", {"state": "cancelled"})
     assert world.codes() == set()
 
 
 def test_rules_that_never_end_a_message(world):
     world.put("a", rules=[{"error": "Http429", "action": "dead"}, {"action": "release", "delay_seconds": 1}])
-    assert world.fact("D23").startswith("rules[1] (release) lets every failure go")
+    assert world.fact("D23").startswith("rules[1] (release) releases every failure")
     world.put("a", rules=[{"action": "release"}], max_deliveries=50)
     assert world.codes() == set()
     world.put("a", retention={"dead_seconds": 59})
@@ -180,7 +180,7 @@ def test_one_key(world):
     taken = world.done("POST", "/queues/a/claim", {"count": 32})["messages"]
     for m in taken:
         world.done("POST", f"/queues/a/messages/{m['id']}/fail", {"permanent": True, "error": "no", "error_class": "Timeout"})
-    assert world.fact("D13") == "23 of the newest 32 letters have the key account 7"
+    assert world.fact("D13") == "23 of the newest 32 dead letters have the key account 7"
     assert world.codes() == {("D13", "a")}
     big = "x" * 400_000
     for i in range(32):
@@ -217,8 +217,8 @@ def test_letters(world):
     world.bury("other", 30, error_class="Elsewhere", version="9")
     world.bury(name, 10)
     assert world.codes(queue=name) == {("D14", name), ("D16", name)}
-    assert world.fact("D14", queue=name) == "10 of 10 letters were failed by workers of version 1.4.2"
-    assert world.fact("D16", queue=name) == "10 of 10 letters that workers failed have no error class"
+    assert world.fact("D14", queue=name) == "10 of 10 dead letters come from workers of version 1.4.2"
+    assert world.fact("D16", queue=name) == "10 of 10 dead letters reported by workers have no error class"
     assert ("D10", name) in world.codes(now=at(4 * 3600 + 1))
     later = at(29 * 86400 + 1)
     assert world.fact("D09", queue=name, now=later) == "retention discards the next dead letter in 23h59m"
@@ -232,7 +232,7 @@ def test_letters_at_their_limit(world):
     world.done("POST", f"/queues/a/messages/{letter['id']}/replay")
     world.done("POST", "/queues/a/claim")
     world.done("POST", f"/queues/a/messages/{letter['id']}/fail", {"permanent": True, "error_class": "Timeout"})
-    assert world.fact("D08") == "1 letter died again and reached the redrive_limit of 1"
+    assert world.fact("D08") == "1 letter failed again and reached the redrive_limit of 1"
 
 
 @pytest.mark.parametrize("name", ["two\nlines", "a\"b\\c", "*", "\u201cq\u201d", "x" * 255], ids=["newline", "quote", "star", "curly", "long"])

@@ -68,7 +68,7 @@ def test_a_patch_that_cannot_be_applied(queue):
     patch = [{"op": "set", "path": "payload.a", "value": 1}]
     reply = queue.client.post(f"{queue.path}/messages/{d['id']}/edit", {"patch": patch})
     assert reply.status == 422 and reply.error() == ("patch", "not_allowed")
-    assert "no JSON" in reply.json["errors"][0]["message"]
+    assert "not JSON" in reply.json["errors"][0]["message"]
     e = letter(queue, payload='{"a": 7}')
     patch[0]["path"] = "payload.a.b"
     reply = queue.client.post(f"{queue.path}/messages/{e['id']}/edit", {"patch": patch})

@@ -43,7 +43,7 @@ def test_a_failed_request_is_a_line(serve):
     form = rf"\d{{4}}-\d\d-\d\d \d\d:\d\d:\d\d INFO request failed protocol=http peer=127\.0\.0\.1:\d+ "
     assert len(lines) == 2
     assert re.fullmatch(form + r'user=anonymous request="GET /queues/none" status=404 why="there is no queue of that name"', lines[0])
-    assert re.match(form + r'user="Ann \\"A\\"" request="PUT /queues/q" status=422 why="some fields are not as they must be: max_retries: must be ',
+    assert re.match(form + r'user="Ann \\"A\\"" request="PUT /queues/q" status=422 why="some fields are invalid: max_retries: must be ',
                     lines[1]), lines[1]
     assert "lease_seconds" in lines[1]
 

@@ -9,7 +9,7 @@ def told(**env):
 
 
 def test_what_nobody_reads_is_told():
-    assert told(NIXIE_TOKENFILE="/run/token") == ["nixie serve: NIXIE_TOKENFILE in the environment is no setting; see --help"]
+    assert told(NIXIE_TOKENFILE="/run/token") == ["nixie serve: NIXIE_TOKENFILE in the environment is not a setting; see --help"]
 
 
 def test_what_others_read_is_not():

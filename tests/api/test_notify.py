@@ -41,7 +41,7 @@ def test_reloading(start, manager, tmp_path):
     server = start("--config", conf, env={"NOTIFY_SOCKET": manager.address})
     while "READY" not in manager():
         continue
-    for level, status in [("debug", "serving"), ("loud", "settings from before"), ("info", "serving")]:
+    for level, status in [("debug", "serving"), ("loud", "previous settings"), ("info", "serving")]:
         conf.write_text(f"log-level = {level}\n")
         before = time.clock_gettime_ns(time.CLOCK_MONOTONIC) // 1000
         server.process.send_signal(signal.SIGHUP)

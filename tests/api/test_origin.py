@@ -30,7 +30,7 @@ def test_pages_of_others_are_refused(server):
                     [f"Origin: http://127.0.0.1:{server.port + 1}", "Sec-Fetch-Site: same-site"]):
         for method, path in (("POST", "/queues/origin/messages"), ("GET", "/queues"), ("GET", "/healthz")):
             reply = ask(server, here, *headers, method=method, path=path)
-            assert (reply.status, reply.json["title"]) == (403, "forbidden") and "another origin" in reply.json["detail"]
+            assert (reply.status, reply.json["title"]) == (403, "forbidden") and "cross-origin" in reply.json["detail"]
     assert ask(server, here, f"Origin: http://127.0.0.1:{server.port}", "Sec-Fetch-Site: same-origin").status == 201
     assert ask(server, here, "Sec-Fetch-Site: cross-site", "Sec-Fetch-Mode: navigate", method="GET", path="/queues").status == 200
 

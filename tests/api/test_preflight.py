@@ -131,7 +131,7 @@ def test_expiry_is_reported(start, conf, tmp_path):
     client = Client(server, token="t", tls=ssl._create_unverified_context())
     assert "expired at" in server.stderr() and findings(client)["D42"] == "critical" and metric(client, EXPIRY) == 1609459200
     conf.write_text(expired + "token = t\n")
-    assert "stay as they are" not in reload(server)
+    assert "keeping the previous settings" not in reload(server)
 
     conf.write_text(issue(tmp_path, "soon", days=3))
     done = run("serve", "--check", "--config", conf)

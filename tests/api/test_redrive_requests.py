@@ -87,7 +87,7 @@ def test_letters_that_were_sent_again_before(queue, jobs):
     ids = bury(queue, 3)
     queue.replay(ids[0])
     finish(queue, "fail")
-    assert warnings(jobs.plan(queue=queue.name))["redriven_before"] == "1 of these letters was sent again before"
+    assert warnings(jobs.plan(queue=queue.name))["redriven_before"] == "1 of these letters was redriven before"
     j = jobs.redrive(queue=queue.name)
     assert "redriven_before" in warnings(j)
 

@@ -61,7 +61,7 @@ def test_a_switch_that_is_neither_on_nor_off(name):
 def test_insecure_false_opens_nothing(tmp_path):
     """An address that others reach needs a token, or an insecure that is meant."""
     code, _, err = refused(tmp_path / "data", http="0.0.0.0:0", env={"NIXIE_INSECURE": "false"})
-    assert code == 2 and "say --insecure" in err
+    assert code == 2 and "use --insecure" in err
 
 
 def test_ipv6_loopback(start):

@@ -66,16 +66,16 @@ def test_files_as_people_save_them(conf, text):
 
 
 @pytest.mark.parametrize("text, said", [
-    ("\nhtpp = 127.0.0.1:1", ":2: htpp is no setting; see nixie serve --help"),
+    ("\nhtpp = 127.0.0.1:1", ":2: htpp is not a setting; see nixie serve --help"),
     ("http = nonsense", ":1: http nonsense: must be ADDR:PORT"),
     ("http", ":1: http has no value: write http = ADDR:PORT"),
     ("http 127.0.0.1:1", ":1: the line must be: name = value"),
     ("data =", ":1: data '': must be a directory"),
-    ("log-level = info\n\nlog-level = debug", ":3: log-level stands in line 1, too"),
+    ("log-level = info\n\nlog-level = debug", ":3: log-level is already set on line 1"),
     ("[server]\nhttp = 127.0.0.1:1", ":2: [server]: a server's file has no sections"),
-    ("help", ":1: help cannot stand in a file"),
-    ("config = other", ":1: config cannot stand in a file"),
-    ("token = two words", ":1: token: the token holds a space"),
+    ("help", ":1: help cannot be set in a file"),
+    ("config = other", ":1: config cannot be set in a file"),
+    ("token = two words", ":1: token: the token contains a space"),
     ("idle-timeout = 30 minutes", ":1: idle-timeout 30 minutes: must be from 1 to 86400 seconds, as 30 or 1m30s"),
 ])
 def test_what_is_wrong_is_told_with_its_place(conf, text, said):
@@ -141,7 +141,7 @@ def test_what_a_server_runs_with(serve, conf):
     conf("token = t\nidle-timeout = 30\ndurability = none\n")
     assert f"{conf.path} was changed after the server read it" in told()[1]
     server.process.send_signal(signal.SIGHUP)
-    wait_until(lambda: "next start" in server.stderr())
+    wait_until(lambda: "require a restart" in server.stderr())
     settings, notes = told()
     assert settings["idle-timeout"]["value"] == "30"
     assert settings["durability"]["value"] == "sync" and settings["durability"]["awaits_restart"]
@@ -166,7 +166,7 @@ def serve(conf, tmp_path):
         s.stop()
 
 
-def reload(server, words="read the settings, tokens, users and certificates again"):
+def reload(server, words="reloaded settings, tokens, users and certificates"):
     """SIGHUP; returns what the log says since."""
     before = len(server.stderr())
     server.process.send_signal(signal.SIGHUP)
@@ -191,11 +191,11 @@ def test_a_broken_file_changes_nothing(serve, conf):
     server = serve("token = old\nlog-level = info\n")
     client = Client(server, token="old")
     conf("token = new\nlog-level = loud\n")
-    said = reload(server, "the settings stay as they are")
+    said = reload(server, "keeping the previous settings")
     assert f"{conf.path}:2: log-level loud: must be error, warn, info or debug" in said
     assert client.get("/queues").status == 200
     conf.path.unlink()
-    assert "No such file" in reload(server, "the settings stay as they are")
+    assert "No such file" in reload(server, "keeping the previous settings")
     assert client.get("/queues").status == 200
     client.close()
 
@@ -203,8 +203,8 @@ def test_a_broken_file_changes_nothing(serve, conf):
 def test_what_cannot_change_is_named_once(serve, conf):
     server = serve("durability = sync\n")
     conf("durability = none\nsegment-bytes = 64M\npayload-max = 2M\nidle-timeout = 3\n")
-    said = reload(server, "from the next start on")
-    assert said.count("WARN") == 1 and "changed, but only from the next start on: durability, payload-max\n" in said
+    said = reload(server, "require a restart")
+    assert said.count("WARN") == 1 and "changed settings that require a restart: durability, payload-max\n" in said
     conf("durability = sync\n")
     assert "WARN" not in reload(server)
 
@@ -217,7 +217,7 @@ def test_a_full_log_gets_more_room(serve, conf):
     assert client.post(path, letter).status == 201
     wait_until(lambda: client.post(path, letter).status == 507)
     conf(small + "40M\n")
-    assert "from the next start on" not in reload(server)
+    assert "require a restart" not in reload(server)
     wait_until(lambda: client.post(path, letter).status == 201)
     conf(small + "12M\n")
     reload(server)
@@ -240,7 +240,7 @@ def test_what_would_not_start_is_refused(serve, conf):
     """The new address is good for the next start only with a token; a server that cannot start again would be found at night."""
     server = serve("token = t\n", http="127.0.0.1:0")
     conf("token = t\ndata = ''\n")
-    assert "must be a directory" in reload(server, "the settings stay as they are")
+    assert "must be a directory" in reload(server, "keeping the previous settings")
 
 
 @pytest.mark.skipif(not has_amqp(), reason="the program was built without AMQP")
@@ -280,6 +280,6 @@ def test_a_renewed_certificate(serve, conf, tmp_path):
     assert ssl.get_server_certificate(("127.0.0.1", server.port)) == (tmp_path / "cert.pem").read_text() != first
     assert client.get("/healthz").status == 200 and client.connection.sock.getsockname()[1] == port
     (tmp_path / "key.pem").write_text("rubbish")
-    assert "cannot use key" in reload(server, "the settings stay as they are")
+    assert "cannot use key" in reload(server, "keeping the previous settings")
     assert ssl.get_server_certificate(("127.0.0.1", server.port)) == (tmp_path / "cert.pem").read_text()
     client.close()

@@ -50,7 +50,7 @@ def test_machine_output_is_all_of_it(cli, story):
 def test_a_claim_without_outcome_is_shown(cli):
     [id] = cli.put("a")
     done = cli.run("attempts", id)
-    assert (done.returncode, done.stdout) == (0, "") and "nothing happened to it yet" in done.stderr
+    assert (done.returncode, done.stdout) == (0, "") and "the message has no history yet" in done.stderr
     cli.ok("claim", cli.queue, "--worker", "w1")
     rows = cli.table("attempts", id)
     assert rows[1].split()[:2] == ["1", "claimed"]
@@ -65,7 +65,7 @@ def test_attempts_without_a_line(cli, dead):
     assert done.returncode == 0
     omitted = cli.api("GET", f"/messages/{id}/attempts").json()["attempts_omitted"]
     shown = [int(row.split()[0]) for row in done.stdout.splitlines()[1:]]
-    assert omitted == 0 or f"{omitted} of its 40 attempts have no line" in done.stderr
+    assert omitted == 0 or f"{omitted} of its 40 attempts are not stored" in done.stderr
     assert len(shown) == 40 - omitted and shown[:3] == [1, 2, 3] and shown[-20:] == list(range(21, 41))
 
 
@@ -73,7 +73,7 @@ def test_omitted_attempts_are_told(fake):
     lines = [{"attempt": i, "event": "failed"} for i in (1, 2, 3, *range(21, 41))]
     f = fake(lambda m, path, b: (200, {"attempts": lines, "attempts_total": 40, "attempts_omitted": 17}))
     done = f.cli.run("attempts", "q", "7")
-    assert "17 of its 40 attempts have no line: the first 3 and the last 20 are kept" in done.stderr
+    assert "17 of its 40 attempts are not stored: the first 3 and the last 20 are kept" in done.stderr
 
 
 def test_unknown(cli, story):
@@ -133,7 +133,7 @@ def test_diff_of_attempts(cli, story):
     assert fields(cli.ok("diff", f"{story}@1", f"{story}@2")) == differences
     assert fields(cli.ok("diff", f"{story}@2", f"{story}@3"))["detail"] == ("at connect\nat retry\nat send", None)
     done = cli.run("diff", story, 1, 1)
-    assert (done.returncode, done.stdout) == (0, "") and f"{story}@1 and {story}@1 are the same" in done.stderr
+    assert (done.returncode, done.stdout) == (0, "") and f"{story}@1 and {story}@1 are identical" in done.stderr
 
 
 def test_diff_as_a_table(cli, story):
@@ -179,7 +179,7 @@ def test_diff_of_an_attempt_without_a_line(fake):
         if path.endswith("/attempts"):
             return 200, {"attempts": [{"attempt": 1, "event": "failed"}], "attempts_total": 40, "attempts_omitted": 17}
         return 200, {"id": 7, "queue": "q"}
-    assert "attempt 9 of 7 has no line: the first 3 and the last 20 are kept" in fake(reply).cli.fails(4, "diff", 7, 1, 9)
+    assert "attempt 9 of 7 is not stored: the first 3 and the last 20 are kept" in fake(reply).cli.fails(4, "diff", 7, 1, 9)
 
 
 def common(a, b):

@@ -140,10 +140,10 @@ def test_follow_ends_with_the_server(fake, tmp_path):
 
 @pytest.mark.parametrize("args, said", [
     (["--action", "sneeze"], "--action sneeze: no such action"),
-    (["-f", "--newest"], "--follow goes on to what is newer"),
+    (["-f", "--newest"], "--follow cannot be combined with --newest"),
     (["-f", "-o", "json"], "-o ndjson"),
-    (["--newest", "--after", "1"], "--newest goes with --before"),
-    (["--before", "1"], "--before goes with --newest"),
+    (["--newest", "--after", "1"], "--newest uses --before instead of --after"),
+    (["--before", "1"], "--before requires --newest"),
     (["extra"], "extra: one argument too many"),
     (["--actor", "x" * 129], "--actor: longer than 128 bytes"),
 ])
@@ -154,11 +154,11 @@ def test_wrong_usage(args, said):
 
 def test_an_audit_that_does_not_go_on(fake):
     f = fake(lambda *_: (200, {"entries": [{"number": 1}], "next": 1}))
-    assert "does not go on" in f.cli.fails(3, "audit", "--all")
+    assert "does not advance" in f.cli.fails(3, "audit", "--all")
     f = fake(lambda *_: (200, {"entries": 1}))
-    assert "does not go on" in f.cli.fails(1, "audit")
+    assert "does not advance" in f.cli.fails(1, "audit")
     f = fake(lambda *_: (200, {"entries": [{"number": 1}], "next": 5}))
-    assert "does not go on" in f.cli.fails(3, "audit", "--all", "--newest")
+    assert "does not advance" in f.cli.fails(3, "audit", "--all", "--newest")
 
 
 def test_no_control_character_reaches_a_terminal(fake):

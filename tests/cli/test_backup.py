@@ -171,7 +171,7 @@ def test_a_full_target(small, small_disk, tmp_path):
     before = backup(server, folder)
     fill(server, 200)
     said = server.cli.fails(1, "backup", folder)
-    assert "No space left" in said and "goes on from here" in said
+    assert "No space left" in said and "again to resume" in said
     assert json.loads((folder / "backup.json").read_text()) == before
     assert run("restore", folder).returncode == 0, "what was finished can be restored"
     subprocess.run(["mount", "-o", "remount,size=40m", str(small_disk)], check=True)

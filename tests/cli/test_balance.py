@@ -62,4 +62,4 @@ def test_many_pages(own_server):
 
 def test_a_list_that_goes_round(fake):
     f = fake(lambda *_: (200, {"queues": [queue()] * 1000, "count": 1000}))
-    assert "does not go on" in f.cli.fails(1, "balance", "-q")
+    assert "does not advance" in f.cli.fails(1, "balance", "-q")

@@ -20,7 +20,7 @@ def test_by_a_filter(cli):
     assert (plan["kind"], plan["selected"]) == ("cancel", 2)
     terminal = Terminal(cli, "cancel", cli.queue, "payload.order:1", "--why", "duplicate")
     terminal.until(r"2 messages of \S+ match\n")
-    terminal.until(r"what comes from now on is not among them\n")
+    terminal.until(r"any message that arrives later is excluded\n")
     terminal.until(r"Cancel 2 messages of \S+\? \[y/N\] ")
     cli.put('{"order": 1}')
     terminal.type("y\n")
@@ -28,7 +28,7 @@ def test_by_a_filter(cli):
     assert code == 0 and "2 discarded" in text and counts(cli)["pending"] == 2
     [job] = jobs(cli, "discards")
     assert (job["kind"], job["why"]) == ("cancel", "duplicate")
-    assert "no message that waits matches" in cli.fails(4, "cancel", cli.queue, "payload.order:9", "--yes")
+    assert "no pending message matches" in cli.fails(4, "cancel", cli.queue, "payload.order:9", "--yes")
 
 
 def test_what_is_not_said(cli):

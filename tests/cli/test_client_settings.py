@@ -67,10 +67,10 @@ def test_a_token_goes_to_its_server_only(person):
 
 
 @pytest.mark.parametrize("text, said", [
-    ("output = table\nsevrer = x\n", ":2: sevrer is no setting of the client"),
-    ("token = x\n", ":1: token belongs into the [section] of a server"),
+    ("output = table\nsevrer = x\n", ":2: sevrer is not a client setting"),
+    ("token = x\n", ":1: token belongs in the [section] of a server"),
     ("[a]\nserver =\n", ":2: server has no value"),
-    ("server = a\nserver = b\n", ":2: server is there twice"),
+    ("server = a\nserver = b\n", ":2: server is set twice"),
     ("[a\n", ":1: the line is a section without a ] at its end"),
 ])
 def test_what_is_wrong_is_told_with_its_place(person, text, said):

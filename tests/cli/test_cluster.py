@@ -32,7 +32,7 @@ def changing(*replies):
     (["follow"], "follow: must be lead or init"),
     (["lead"], "needs the name of a node"),
     (["lead", "b", "c"], "one argument too many"),
-    (["--reason", "x"], "go with lead"),
+    (["--reason", "x"], "require lead"),
     (["-q", "init", "kafka://x/y"], "init comes first"),
 ])
 def test_wrong_usage(args, said):
@@ -41,8 +41,8 @@ def test_wrong_usage(args, said):
 
 
 def test_a_server_without_a_cluster(cli):
-    assert "no cluster (404): this server belongs to no cluster" in cli.fails(4, "cluster")
-    assert "belongs to no cluster" in cli.fails(4, "cluster", "lead", "b")
+    assert "no cluster (404): this server is not part of a cluster" in cli.fails(4, "cluster")
+    assert "is not part of a cluster" in cli.fails(4, "cluster", "lead", "b")
 
 
 def test_the_table(fake):
@@ -56,7 +56,7 @@ def test_the_table(fake):
 
 def test_nothing_is_confirmed(fake):
     done = fake(lambda *_: (200, cluster("a", 1, confirmed=61000))).cli.run("cluster")
-    assert done.returncode == 0 and "nothing was confirmed for 61 s" in done.stderr
+    assert done.returncode == 0 and "Kafka has confirmed no writes for 61 s" in done.stderr
 
 
 def test_another_leads(fake):
@@ -78,7 +78,7 @@ def test_without_waiting(fake):
 
 def test_nobody_takes_over(fake):
     f = fake(changing((200, cluster("a", 4))))
-    assert "b does not lead after 30 s" in f.cli.fails(1, "cluster", "lead", "b", timeout=60)
+    assert "b is not the leader after 30 s" in f.cli.fails(1, "cluster", "lead", "b", timeout=60)
 
 
 def test_completion(fake):

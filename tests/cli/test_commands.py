@@ -402,10 +402,10 @@ def test_tls(start, tmp_path):
     done = run("ls", "q", env=env)
     assert done.returncode == 7 and "--cacert" in done.stderr
     done = run("ls", "q", "--server", f"http://127.0.0.1:{server.port}")
-    assert done.returncode == 7 and "wants https://" in done.stderr
+    assert done.returncode == 7 and "requires https://" in done.stderr
     plain = start(test_clock=False)
     done = run("ls", "q", "--server", f"https://127.0.0.1:{plain.port}")
-    assert done.returncode == 7 and "wants http://" in done.stderr
+    assert done.returncode == 7 and "requires http://" in done.stderr
 
 
 def test_a_proxy_is_not_asked_for_this_machine(cli):

@@ -166,11 +166,11 @@ def test_marks_that_make_no_sense(fake, position, length):
 
 def test_a_list_that_does_not_go_on(fake):
     f = fake(lambda *_: (200, {"letters": [{"id": 1}], "count": 1, "next": "same", "complete": True, "looked_at": 1}))
-    assert "does not go on" in f.cli.fails(3, "dead", "--all")
+    assert "does not advance" in f.cli.fails(3, "dead", "--all")
     for reply in ({}, {"letters": 1}, {"letters": [], "next": 7}, {"letters": [], "next": ""}, {"letters": [], "next": "x" * 2000},
                   {"letters": [], "next": "a\0b"}, []):
         f = fake(lambda *_, reply=reply: (200, reply))
-        assert "does not go on" in f.cli.fails(1, "dead")
+        assert "does not advance" in f.cli.fails(1, "dead")
 
 
 @pytest.mark.parametrize("args, said", [

@@ -18,7 +18,7 @@ from lib.server import run
     (["discard", "q", "--filter", "id:1", "--all", "--why", "test"], "a filter or --all, not both"),
     (["discard", "q", "--filter", " ", "--why", "test"], "which letters?"),
     (["discard", "q", "x", "--why", "test"], "x: not an id"),
-    (["discard", "q", "1", "--dry-run", "--why", "test"], "go with --filter or --all"),
+    (["discard", "q", "1", "--dry-run", "--why", "test"], "require --filter or --all"),
     (["discard", "q", "1", "--why", "test", "--reason", "x" * 1025], "longer than 1024 bytes"),
     (["undiscard", "q"], "which letters? Give ids, or --job"),
     (["undiscard", "q", "1", "--job", "2"], "ids or --job, not both"),
@@ -26,7 +26,7 @@ from lib.server import run
     (["purge", "q", "--confirm", "q"], "--reason is missing"),
     (["purge", "q", "--reason", "", "--confirm", "q"], "--reason is missing"),
     (["purge", "q", "--reason", "x", "--confirm", "p"], "--confirm p: is not the queue's name"),
-    (["purge", "q", "--reason", "x"], "it needs --confirm"),
+    (["purge", "q", "--reason", "x"], "this needs --confirm"),
     (["purge", "q", "--reason", "x", "--confirm", "q", "--progress", "x"], "must be json"),
 ])
 def test_wrong_usage(args, said):
@@ -130,7 +130,7 @@ def test_undiscard_all_of_a_job(cli):
     assert [m["id"] for m in back] == ids[:5] + ids[6:] and {m["status"] for m in back} == {"dead"}
     assert counts(cli)["dead"] == 1200 and counts(cli)["discarded"] == 2
     assert cli.status(second) == cli.status(other[0]) == "discarded"
-    assert "no letter that job" in cli.fails(4, "undiscard", cli.queue, "--job", job["id"])
+    assert "no dead letter discarded by job" in cli.fails(4, "undiscard", cli.queue, "--job", job["id"])
 
 
 # -- purge ---------------------------------------------------------------------------------------------------------------
@@ -145,7 +145,7 @@ def test_purge(cli):
     assert "3 dead letters of" in done.stderr and "there is no undo" in done.stderr
     assert counts(cli)["dead"] == 0 and counts(cli)["pending"] == 1
     assert "(404)" in cli.fails(4, "undiscard", cli.queue, ids[0])
-    assert "no dead letter is there" in cli.fails(4, "purge", cli.queue, "--reason", "x", "--confirm", cli.queue)
+    assert "no dead letter found" in cli.fails(4, "purge", cli.queue, "--reason", "x", "--confirm", cli.queue)
     assert "(404)" in cli.fails(4, "purge", "no/such/queue", "--reason", "x", "--confirm", "no/such/queue")
 
 
@@ -153,7 +153,7 @@ def test_purge_asks_for_the_name(cli):
     bury(cli, 1)
     for answer in ("\n", "y\n", "yes\n", cli.queue.upper() + "\n"):
         terminal = Terminal(cli, "purge", cli.queue, "--reason", "test")
-        terminal.until(r"1 dead letter of \S+ will be gone for good: there is no undo.\nType the queue's name to go on: ")
+        terminal.until(r"1 dead letter of \S+ will be permanently deleted: there is no undo.\nType the queue's name to go on: ")
         terminal.type(answer)
         code, text = terminal.end()
         assert code == 1 and "not confirmed" in text and counts(cli)["dead"] == 1
@@ -177,7 +177,7 @@ def test_interrupting_a_discard(fake):
     command.until(r"job 7: running \| 2 selected \| 0 discarded")
     command.interrupt()
     code, out, err = command.end(5)
-    assert (code, out) == (-signal.SIGINT, "") and "job 7 goes on at the server" in err
+    assert (code, out) == (-signal.SIGINT, "") and "job 7 continues on the server" in err
     assert wait_until(lambda: f.requests[-1][1] in ("/discards/7", "/discards"))
 
 

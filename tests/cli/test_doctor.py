@@ -54,8 +54,8 @@ def test_forms(cli):
     cli.policy(breaker={})
     done = cli.run("doctor", cli.queue, "-o", "table")
     fact, fix = done.stdout.splitlines()
-    assert fact == f"warn      D11  {cli.queue}: nobody is told of dead letters, and nobody answers for them"
-    assert fix == "               fix: owner: NAME, and alerts: [{kind: dead_letter, url: ...}]"
+    assert fact == f"warn      D11  {cli.queue}: the queue has no alert and no owner"
+    assert fix == "               fix: set owner: NAME and alerts: [{kind: dead_letter, url: ...}]"
     [finding] = json.loads(cli.run("doctor", cli.queue, "-o", "json").stdout)
     assert set(finding) == {"code", "severity", "queue", "fact", "fix"}
     assert json.loads(cli.run("doctor", cli.queue, "-o", "ndjson").stdout) == finding
@@ -86,7 +86,7 @@ def test_no_server(tmp_path):
 ])
 def test_a_server_that_goes_round(fake, reply):
     f = fake(lambda *_: (200, reply))
-    assert "do not go on" in f.cli.fails(1, "doctor")
+    assert "does not advance" in f.cli.fails(1, "doctor")
 
 
 def test_a_server_that_talks_to_the_terminal(fake):

@@ -31,8 +31,8 @@ def editor(script, tmp_path):
 @pytest.mark.parametrize("args, said", [
     (["q"], "too few arguments"),
     (["q", "x"], "x: not an id"),
-    (["q", "1"], "without a terminal for an editor, say what is to change"),
-    (["q", "1", "--headers", "--yes"], "without a terminal for an editor"),
+    (["q", "1"], "cannot open an editor without a terminal; use --payload"),
+    (["q", "1", "--headers", "--yes"], "cannot open an editor without a terminal"),
     (["q", "1", "--set", "payload.a=1"], "needs --yes"),
     (["q", "1", "--payload", "-"], "needs --yes"),
     (["q", "1", "--payload", "-", "--headers", "--yes"], "only one of them"),
@@ -138,7 +138,7 @@ def test_headers_that_are_none(cli, editor):
     for bad, said in (("[1]", "must be a JSON object"), ('{"a": 1,}', "line 1, column")):
         code, text = Terminal(cli, "edit", cli.queue, id, "--headers", "--yes", env=editor(f"echo '{bad}' > \"$1\"")).end()
         assert code == 1 and said in text
-        kept = pathlib.Path(re.search(r"what you wrote is kept in (\S+)", text)[1])
+        kept = pathlib.Path(re.search(r"your edits are saved in (\S+)", text)[1])
         assert kept.read_text() == bad + "\n"
         kept.unlink()
     [with_headers] = bury(cli, 1, headers={"a": 1})
@@ -152,7 +152,7 @@ def test_what_was_written_is_not_lost(fake, editor):
     code, text = Terminal(f.cli, "edit", "q", "7", "--yes", env=editor('echo hours of work > "$1"')).end()
     assert code == 7
     [kept] = editor.files()
-    assert f"what you wrote is kept in {kept}" in text and kept.read_text() == "hours of work"
+    assert f"your edits are saved in {kept}" in text and kept.read_text() == "hours of work"
     assert kept.stat().st_mode & 0o777 == 0o600
 
 
@@ -201,7 +201,7 @@ def test_a_header_of_a_binary_payload(cli, tmp_path):
     cli.ok("fail", cli.queue, m["id"], "--permanent")
     [copy] = cli.ok("edit", cli.queue, m["id"], "--header", "tenant=acme", "--yes")
     assert copy["headers"] == {"tenant": "acme"} and payload(cli, copy["id"]) == data
-    assert "its payload is no JSON" in cli.fails(1, "edit", cli.queue, m["id"], "--set", "payload.a=1", "--yes", "--force")
+    assert "the payload is not JSON" in cli.fails(1, "edit", cli.queue, m["id"], "--set", "payload.a=1", "--yes", "--force")
 
 
 @pytest.mark.parametrize("data", [b"", b"\x00\xff\x1b" * 300, "ä\n".encode(), b"x" * 1048576], ids=["empty", "binary", "text", "big"])

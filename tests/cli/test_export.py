@@ -157,7 +157,7 @@ def test_an_export_that_fails_leaves_the_file_as_it_was(fake, tmp_path):
 def test_files_that_cannot_be_written(cli, dead, tmp_path):
     dead.die()
     assert "No such file or directory" in cli.fails(1, "export", cli.queue, "--to", tmp_path / "none" / "f")
-    assert "is there and no file" in cli.fails(2, "export", cli.queue, "--to", "/dev/null")
+    assert "not a regular file" in cli.fails(2, "export", cli.queue, "--to", "/dev/null")
     assert "a temporary file in" in cli.fails(1, "export", cli.queue, env={"TMPDIR": str(tmp_path / "none")})
     with open("/dev/full", "wb") as full:
         done = subprocess.run([NIXIE, "export", cli.queue], env=environment(cli.env), stdout=full, stderr=subprocess.PIPE)
@@ -265,7 +265,7 @@ def test_asking(cli, dead, fresh, tmp_path):
     cli.run("export", cli.queue, "--to", file)
     assert "needs --yes" in fresh.fails(2, "import", file)
     code, text = on_terminal(fresh, "import", file, stdin=True, keys=b"n\n")
-    assert code == 1 and f"1 letter becomes a dead letter of {cli.queue}. Import? [y/N]" in text and "not confirmed" in text
+    assert code == 1 and f"1 message becomes a dead letter of {cli.queue}. Import? [y/N]" in text and "not confirmed" in text
     fresh.queue = cli.queue
     assert fresh.api("GET").status_code == 404
     code, text = on_terminal(fresh, "import", file, stdin=True, keys=b"y\n")
@@ -321,7 +321,7 @@ def test_any_cut_is_found(file, nowhere, tmp_path):
         stderr = refused(nowhere, tmp_path / "bad", good[:n])
         line = good[:n].count(b"\n") + (not good[:n].endswith(b"\n"))
         assert n == 0 or f"bad, line {line}: " in stderr, stderr
-    assert "bad, line 3: cut off after it: 2 of 5 letters" in refused(nowhere, tmp_path / "bad", b"".join(lines[:3]))
+    assert "bad, line 3: the file is truncated after 2 of 5 dead letters" in refused(nowhere, tmp_path / "bad", b"".join(lines[:3]))
 
 
 def test_lines_in_the_wrong_place(file, nowhere, tmp_path):
@@ -329,12 +329,12 @@ def test_lines_in_the_wrong_place(file, nowhere, tmp_path):
     bad = tmp_path / "bad"
     assert "bad, line 4: out of order" in refused(nowhere, bad, b"".join([*lines[:2], lines[3], lines[2], *lines[4:]]))
     assert "bad, line 3: out of order" in refused(nowhere, bad, b"".join([*lines[:2], lines[1], *lines[2:]]))
-    assert "cut off" in refused(nowhere, bad, b"".join([*lines[:2], *lines[3:]]))
-    assert "bad, line 7: more letters than the 5" in refused(nowhere, bad, b"".join([*lines, lines[5]]))
+    assert "truncated" in refused(nowhere, bad, b"".join([*lines[:2], *lines[3:]]))
+    assert "bad, line 7: more dead letters than the 5" in refused(nowhere, bad, b"".join([*lines, lines[5]]))
     assert "bad, line 3: " in refused(nowhere, bad, b"".join([*lines[:2], b"\n", *lines[2:]]))
-    assert "bad, line 3: not a letter" in refused(nowhere, bad, b"".join([*lines[:2], b"{}\n", *lines[2:]]))
+    assert "bad, line 3: not a dead letter" in refused(nowhere, bad, b"".join([*lines[:2], b"{}\n", *lines[2:]]))
     assert "bad, line 1: not the manifest" in refused(nowhere, bad, b"".join(lines[1:]))
-    assert "bad, line 2: not a letter" in refused(nowhere, bad, b"".join([lines[0], *lines]))
+    assert "bad, line 2: not a dead letter" in refused(nowhere, bad, b"".join([lines[0], *lines]))
     assert "the checksum in line 1 does not match" in refused(nowhere, bad, b"".join([*lines[:5], lines[5].replace(BINARY.encode(), b"AAAA")]))
 
 
@@ -345,11 +345,11 @@ def test_lines_in_the_wrong_place(file, nowhere, tmp_path):
     ({"queue": ""}, "line 1: the manifest is damaged"),
     ({"queue": "a\0b"}, "line 1: the manifest is damaged"),
     ({"queue": "q" * 256}, "line 1: the manifest is damaged"),
-    ({"count": 4}, "line 6: more letters than the 4"),
-    ({"count": 6}, "cut off after it: 5 of 6 letters"),
+    ({"count": 4}, "line 6: more dead letters than the 4"),
+    ({"count": 6}, "the file is truncated after 5 of 6 dead letters"),
     ({"count": -1}, "line 1: the manifest is damaged"),
-    ({"fence": 1}, "it died after the fence"),
-    ({"fence": 1 << 52}, "none is the fence"),
+    ({"fence": 1}, "newer than the fence"),
+    ({"fence": 1 << 52}, "no dead letter matches the fence"),
     ({"exported_at": "yesterday"}, "line 1: the manifest is damaged"),
     ({"filter": "error:x"}, "the checksum in line 1 does not match"),
     ({"checksum": "xxh3:" + "0" * 32}, "the checksum in line 1 does not match"),
@@ -451,7 +451,7 @@ def test_a_batch_that_fails(fake, tmp_path):
     file = tmp_path / "f"
     file.write_text(exported_by(fake, [a_letter(i) for i in range(1, 1501)]))
     stderr = f.cli.fails(3, "import", file, "--yes")
-    assert "f, lines 1002 to 1501: disk full (507)" in stderr and "1000 of 1500 letters are imported" in stderr
+    assert "f, lines 1002 to 1501: disk full (507)" in stderr and "1000 of 1500 dead letters were imported" in stderr
 
 
 @pytest.mark.parametrize("args, said", [

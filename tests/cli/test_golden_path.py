@@ -259,7 +259,7 @@ def it_stops(path, scene, redrive):
     assert (code, job["state"], job["selected"], job["sent"]) == (3, "stopped", HIT, 10), said
     # The last of the sample may still be at work.
     assert (job["succeeded"] + job["open"], job["died_again"], job["remaining"]) == (9, 1, HIT - 10)
-    assert "stopped by itself" in said and f"nixie jobs {job['id']} --resume" in said
+    assert "stopped automatically" in said and f"nixie jobs {job['id']} --resume" in said
     [group], _ = path.do("groups", "orders", "--limit", "1")
     assert (group["title"], group["count"], group["newest_id"]) == ("BadOrder: order <n> has no currency", 1, scene.hit[BAD])
     story, _ = path.do("attempts", scene.hit[BAD])

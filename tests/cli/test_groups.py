@@ -91,7 +91,7 @@ def test_page(cli, causes):
     timeout, rare = causes
     page = "\n".join(cli.table("group", rare))
     assert page.splitlines()[0].startswith("cause") and "BadData" in page
-    assert "1 dead, 0 sent again and open" in page and "1 in the last hour, 1 in the last day, 1 in total" in page
+    assert "1 dead, 0 redriven and unfinished" in page and "1 in the last hour, 1 in the last day, 1 in total" in page
     assert "  no such customer\n  Traceback\n    at checkout.py\n    at line" in page
     assert "worker w1 (1.4)" in page
     page = "\n".join(cli.table("group", timeout))
@@ -102,9 +102,9 @@ def test_beginning_of_a_key(cli, causes):
     for n in range(len("v1:") + 8, len(causes[0])):
         [group] = cli.ok("group", causes[0][:n])
         assert group["key"] == causes[0]
-    assert "several begin with it: v1:" in cli.fails(2, "group", "v1:")
-    assert "no cause has a key that begins so" in cli.fails(4, "group", "v1:ffffffffffffffff")
-    assert "no cause has a key that begins so" in cli.fails(4, "group", "v9:")
+    assert "ambiguous key prefix: v1:" in cli.fails(2, "group", "v1:")
+    assert "no cause has a key with this prefix" in cli.fails(4, "group", "v1:ffffffffffffffff")
+    assert "no cause has a key with this prefix" in cli.fails(4, "group", "v9:")
 
 
 def test_change(cli, causes):
@@ -138,7 +138,7 @@ def test_regressed(cli, dead, causes):
 @pytest.mark.parametrize("args, said", [
     ([], "too few arguments"),
     (["v1:0", "--ack", "--resolve"], "--ack, --resolve or --open: only one of them"),
-    (["v1:0", "--reason", "x"], "--reason says why something is changed; nothing is"),
+    (["v1:0", "--reason", "x"], "--reason requires an option that changes the group"),
     (["v1:0*"], "not the key of a cause"),
     ([""], "not the key of a cause"),
     (["x" * 65], "not the key of a cause"),
@@ -183,7 +183,7 @@ def test_a_letter_that_is_gone_meanwhile(fake):
     f = fake(reply)
     [group] = f.cli.ok("group", "v1:1")
     assert group["newest_letter"] is None and group["letters"] == [5]
-    assert "Newest letter" not in "\n".join(f.cli.table("group", "v1:1"))
+    assert "Newest dead letter" not in "\n".join(f.cli.table("group", "v1:1"))
 
 
 def test_no_control_character_reaches_a_terminal(fake):

@@ -32,8 +32,8 @@ def state(cli, id):
     (["1", "--pause", "--resume"], "only one of them"),
     (["1", "--rate", "fast"], "--rate fast: must be"),
     (["1", "--stop-if", "5"], "--stop-if 5: must be"),
-    (["1", "--reason", "because"], "--reason says why a job is changed"),
-    (["1", "--progress", "json"], "--progress goes with --watch"),
+    (["1", "--reason", "because"], "--reason requires an option that changes the job"),
+    (["1", "--progress", "json"], "--progress requires --watch"),
     (["1", "--watch", "--progress", "x"], "must be json"),
     (["--limit", "0"], "--limit 0: must be"),
 ])
@@ -91,7 +91,7 @@ def test_pages(fake, redrives, discards):
 
 def test_a_list_that_does_not_go_on(fake):
     f = fake(lambda *_: (200, {"redrives": [{"id": 7}] * 100, "discards": []}))
-    assert "does not go on" in f.cli.fails(3, "jobs", "-n", "1000")
+    assert "does not advance" in f.cli.fails(3, "jobs", "-n", "1000")
 
 
 # -- one -----------------------------------------------------------------------------------------------------------------
@@ -102,7 +102,7 @@ def test_one(cli):
     [job] = cli.ok("jobs", id)
     assert (job["id"], job["reason"], job["rate"], job["selected"]) == (id, "fixed", 5, 2)
     page = "\n".join(cli.table("jobs", id))
-    assert f"redrive {id} of {cli.queue}: " in page and "5 a second" in page and "fixed" in page and "2 selected" in page
+    assert f"redrive {id} of {cli.queue}: " in page and "5 per second" in page and "fixed" in page and "2 selected" in page
     assert "(404)" in cli.fails(4, "jobs", 4294967295)
 
 
@@ -182,7 +182,7 @@ def test_interrupt_of_a_watch(cli):
     command.until(r"job \d+: ")
     command.interrupt()
     code, out, err = command.end(5)
-    assert code == -signal.SIGINT and f"job {id} goes on at the server" in err
+    assert code == -signal.SIGINT and f"job {id} continues on the server" in err
     assert state(cli, id) in ("running", "sampling")
 
 

@@ -204,7 +204,7 @@ def test_a_list_that_does_not_go_on(fake):
     f = fake(lambda *_: (200, {"messages": [{"id": 1}], "count": 1}))
     assert "out of order" in f.cli.fails(3, "ls", "q", "--all")
     f = fake(lambda *_: (200, {"queues": [{"queue": "q"}] * 1000, "count": 1000}))
-    assert "does not go on" in f.cli.fails(1, "queues")
+    assert "does not advance" in f.cli.fails(1, "queues")
 
 
 def test_a_reply_without_end(fake):

@@ -94,15 +94,15 @@ def test_guards_in_the_policy_do_not_confuse_it(cli):
 def test_no_such_queue(cli, fake):
     assert "no such queue" in cli.fails(4, "plan", "--queue", "cli/never used")
     f = fake(lambda *_: (200, {"queue": "q", "policy": {"max_retries": "many"}}))
-    assert "its policy is not one that this program knows" in f.cli.fails(1, "plan", "--queue", "q")
+    assert "this client cannot parse the queue's policy" in f.cli.fails(1, "plan", "--queue", "q")
     f = fake(lambda *_: (200, {"queue": "q"}))
     f.cli.fails(1, "plan", "--queue", "q")
 
 
 @pytest.mark.parametrize("args, said", [
-    ([], "nothing follows from that"),
-    (["--rate", "2000"], "nothing follows from that"),
-    (["--rate", "-1"], "--rate -1: must be messages a second"),
+    ([], "nothing to estimate"),
+    (["--rate", "2000"], "nothing to estimate"),
+    (["--rate", "-1"], "--rate -1: must be messages per second"),
     (["--rate", "2000/m"], "--rate 2000/m: must be"),
     (["--rate", "1e3"], "--rate 1e3: must be"),
     (["--rate", "inf"], "--rate inf: must be"),

@@ -25,10 +25,10 @@ def check(job):
     (["q", " ", "\t"], "which letters?"),
     (["q", "error:x", "--all"], "a filter or --all, not both"),
     (["", "--all"], "the queue's name is empty"),
-    (["q", "--all", "--rate", "0"], "--rate 0: must be letters a second"),
+    (["q", "--all", "--rate", "0"], "--rate 0: must be messages per second"),
     (["q", "--all", "--rate", "1e3"], "--rate 1e3: must be"),
-    (["q", "--all", "--rate", "1000001"], "must be letters a second, from 0.001 to 1000000"),
-    (["q", "--all", "--rate", ".5"], "must be letters a second"),
+    (["q", "--all", "--rate", "1000001"], "must be messages per second, from 0.001 to 1000000"),
+    (["q", "--all", "--rate", ".5"], "must be messages per second"),
     (["q", "--all", "--stop-if", "5"], "--stop-if 5: must be a share such as 5% or 0.05"),
     (["q", "--all", "--stop-if", "101%"], "must be a share"),
     (["q", "--all", "--stop-if", "-1"], "must be a share"),
@@ -64,7 +64,7 @@ def test_a_filter_that_is_wrong(cli):
 def test_nothing_to_do(cli):
     assert "(404)" in cli.fails(4, "redrive", cli.queue, "--all", "--yes")
     cli.policy()
-    assert "no dead letter is there" in cli.fails(4, "redrive", cli.queue, "--all", "--yes")
+    assert "no dead letter found" in cli.fails(4, "redrive", cli.queue, "--all", "--yes")
     bury(cli, 1)
     assert "no dead letter matches" in cli.fails(4, "redrive", cli.queue, "error:Nothing", "--yes")
     done = cli.run("redrive", cli.queue, "error:Nothing", "--dry-run")
@@ -98,7 +98,7 @@ def test_the_plan_and_the_question(cli):
     bury(cli, 3)
     terminal = Terminal(cli, "redrive", cli.queue, "error:Timeout", "--rate", "50", "--reason", "fixed")
     terminal.until(r"Redrive 3 letters of \S+\? \[y/N\] ")
-    assert "3 letters of" in terminal.text and "fence" in terminal.text and "50 a second" in terminal.text
+    assert "3 letters of" in terminal.text and "fence" in terminal.text and "50 per second" in terminal.text
     terminal.type("\n")
     code, text = terminal.end()
     assert code == 1 and "not confirmed; nothing was changed" in text
@@ -167,7 +167,7 @@ def test_on_a_terminal(cli):
         terminal.type("y\n")
         code, text = terminal.end()
     assert code == 0
-    assert "Ctrl-C ends watching it, not the job" in text
+    assert "Ctrl-C stops watching; the job continues" in text
     drawn = [line for line in terminal.lines() if " selected | " in line]
     assert drawn[-1] == "done | 4 selected | 4 sent | 4 ok | 0 died"
     assert re.search(r"redrive \d+ of \S+: done\n +4 selected\n +4 succeeded\n", text)
@@ -285,7 +285,7 @@ def test_redrive_limit(cli):
     with Worker(cli, fails=lambda m: True):
         assert cli.run("redrive", cli.queue, "--all", "--stop-if", "never", "--yes").returncode == 3
     said = cli.fails(5, "redrive", cli.queue, "--all", "--yes")
-    assert "none of them would go: 3 at their redrive limit" in said
+    assert "all matches would be skipped: 3 at their redrive limit" in said
     assert len(jobs(cli)) == 1
     [fresh] = bury(cli, 1)
     with Worker(cli):
@@ -293,7 +293,7 @@ def test_redrive_limit(cli):
         assert done.returncode == 3 and "skipped  3 at their redrive limit" in done.stderr
         assert cli.status(fresh) == "succeeded"
         done = cli.run("redrive", cli.queue, "--all", "--force", "--yes")
-        assert done.returncode == 0 and "warning: 3 of these letters were sent again before" in done.stderr
+        assert done.returncode == 0 and "warning: 3 of these letters were redriven before" in done.stderr
     assert counts(cli)["dead"] == 0
 
 
@@ -305,7 +305,7 @@ def test_it_stops_by_itself_and_is_resumed(cli):
         assert done.returncode == 3
         job = check(json.loads(done.stdout))
         assert (job["state"], job["sent"], job["died_again"], job["remaining"]) == ("stopped", 10, 10, 110)
-        assert "stopped by itself" in done.stderr and f"nixie jobs {job['id']} --resume" in done.stderr
+        assert "stopped automatically" in done.stderr and f"nixie jobs {job['id']} --resume" in done.stderr
         assert "sampling | 120 selected" in done.stderr
         done = cli.run("jobs", job["id"], "--resume", "--watch")
     assert done.returncode == 3
@@ -387,7 +387,7 @@ def test_the_line_and_the_summary(fake):
          20 died again
           5 discarded
          13 skipped: 10 at their redrive limit, 3 replaced by an edited copy
-         37 died since then and match: not among them
+         37 newer matches, not included
 """)
 
 
@@ -401,7 +401,7 @@ def test_an_interrupt_ends_the_watching_only(cli):
     code, out, err = command.end(5)
     assert (code, out) == (-signal.SIGINT, "")
     [job] = jobs(cli)
-    assert f"job {job['id']} goes on at the server" in err
+    assert f"job {job['id']} continues on the server" in err
     for option in ("--watch", "--pause", "--cancel"):
         assert f"nixie jobs {job['id']} {option}" in err
     with Worker(cli):
@@ -415,7 +415,7 @@ def test_ctrl_c_on_a_terminal(cli):
     terminal.until(r" \| 2 selected")
     terminal.type("\x03")
     code, text = terminal.end()
-    assert code == -signal.SIGINT and "goes on at the server" in text
+    assert code == -signal.SIGINT and "continues on the server" in text
     assert jobs(cli)[0]["state"] in ("running", "sampling")
 
 
@@ -436,7 +436,7 @@ def test_an_interrupt_before_the_answer(fake):
     wait_until(lambda: len(f.requests) == 2)
     command.interrupt()
     code, out, err = command.end(5)
-    assert (code, out) == (-signal.SIGINT, "") and "nixie jobs tells whether it made the job" in err
+    assert (code, out) == (-signal.SIGINT, "") and "run nixie jobs to see whether the job was created" in err
 
 
 def test_an_interrupt_while_the_server_is_silent(fake):
@@ -446,7 +446,7 @@ def test_an_interrupt_while_the_server_is_silent(fake):
     wait_until(lambda: len(f.requests) == 3)
     command.interrupt()
     code, out, err = command.end(5)
-    assert (code, out) == (-signal.SIGINT, "") and "job 7 goes on at the server" in err
+    assert (code, out) == (-signal.SIGINT, "") and "job 7 continues on the server" in err
 
 
 @pytest.mark.parametrize("kill", [False, True], ids=["stopped", "killed"])
@@ -476,4 +476,4 @@ def test_the_server_is_gone(own_server):
 
 def test_what_is_no_job(fake):
     f = fake(lambda m, p, body: (200, {"complete": True, "selected": 1, "remaining": 1}))
-    assert "is no job" in f.cli.fails(1, "redrive", "q", "--all", "--yes", "-q")
+    assert "is not a job" in f.cli.fails(1, "redrive", "q", "--all", "--yes", "-q")

@@ -77,7 +77,7 @@ def test_the_queue_that_was_meant(cli):
                  ["discard", wrong, "--all", "--why", "test", "--yes"], ["redrive", cli.queue, "--all", "--yes", "--to", wrong]):
         said = cli.fails(4, *args)
         assert said.endswith(f"{wrong}: no such queue (404); did you mean {cli.queue}?\n"), said
-    assert "nixie queues lists those there are" in cli.fails(4, "ls", "something else")
+    assert "nixie queues lists the existing queues" in cli.fails(4, "ls", "something else")
 
 
 def test_a_server_without_its_scheme(live):
@@ -101,7 +101,7 @@ def test_a_server_that_is_away_is_told_once():
         done = run("queues", "--server", server)
     assert done.returncode == 7
     assert done.stderr == (f"nixie: queues: cannot reach http://{server}: connection refused "
-                           "(is it running? --server or NIXIE_SERVER says where)\n")
+                           "(is it running? --server or NIXIE_SERVER sets the address)\n")
 
 
 def test_json(cli):
@@ -149,14 +149,14 @@ def test_half_json_is_no_text(cli, value, said):
 def test_words_of_other_languages_are_told(cli):
     [id] = bury(cli, 1, payload=PAYLOAD)
     done = cli.run("edit", cli.queue, id, "--set", "payload.image=None", "--yes")
-    assert done.returncode == 0 and 'payload.image becomes the text "None"; JSON\'s word is null' in done.stderr
+    assert done.returncode == 0 and 'payload.image is set to the string "None"; the JSON literal is null' in done.stderr
 
 
 def test_what_a_file_says_twice_is_not_called_malformed(cli):
     said = cli.fails(1, "queues", cli.queue, "--put", "-", stdin=b'{"max_retries": 1, "max_retries": 2}')
     assert "unsupported JSON (400): line 1, column 37: two members named 'max_retries'" in said
     said = cli.fails(2, "policy", "put", "x", "^q", '{"expires": 1, "expires": 2}')
-    assert "no JSON" not in said and "two members named 'expires'" in said
+    assert "not valid JSON" not in said and "two members named 'expires'" in said
 
 
 def test_what_to_do_is_told_in_options(cli):

@@ -18,7 +18,7 @@ def test_who_works(cli):
 
 def test_nobody(cli):
     done = cli.run("workers", "no/such/queue")
-    assert done.returncode == 0 and "nobody has asked for work" in done.stderr
+    assert done.returncode == 0 and "no worker has asked for work" in done.stderr
 
 
 def test_who_has_a_message(cli):

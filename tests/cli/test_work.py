@@ -131,7 +131,7 @@ def test_what_a_rule_releases_is_not_called_failed(cli):
     cli.policy(max_retries=1, rules=[{"error": "exit 75", "action": "release", "delay_seconds": 30}])
     [id] = cli.put("x")
     worker = cli.work_all("--", "sh", "-c", "exit 75")
-    assert f"{id}: given back, not counted (exit 75" in worker.stderr()
+    assert f"{id}: released, not counted (exit 75" in worker.stderr()
     assert "0 succeeded, 0 failed, 0 dead, 1 released" in worker.stderr()
 
 

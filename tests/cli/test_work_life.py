@@ -124,7 +124,7 @@ def test_first_stop_lets_children_finish(cli, tmp_path):
     worker = cli.work("-j", "2", "--", *waits_for(go))
     wait_until(lambda: len(worker.stdout().split()) == 2)
     worker.process.send_signal(signal.SIGTERM)
-    wait_until(lambda: "stopping when what runs is done" in worker.stderr())
+    wait_until(lambda: "stopping after running commands finish" in worker.stderr())
     assert worker.process.poll() is None
     go.touch()
     assert worker.process.wait(20) == 0
@@ -202,7 +202,7 @@ def test_a_signal_to_the_whole_service_is_no_failure(cli, command, worker_first)
     m = cli.message(id)
     assert (m["status"], m["retry_count"], m["last_error"]) == ("pending", 0, None)
     assert cli.events(id) == ["claimed", "released"]
-    assert "given back, not counted" in worker.stderr() and "0 failed, 0 dead, 1 released" in worker.stderr()
+    assert "released, not counted" in worker.stderr() and "0 failed, 0 dead, 1 released" in worker.stderr()
 
 
 def test_what_a_stopping_worker_knows_for_sure_counts(cli, tmp_path):
@@ -274,7 +274,7 @@ def test_a_hangup_beside_the_first_signal_ends_nothing(cli, tmp_path):
     worker.process.send_signal(signal.SIGHUP)
     go.touch()
     assert worker.process.wait(20) == 0
-    assert cli.status(id) == "succeeded" and "ending what runs" not in worker.stderr()
+    assert cli.status(id) == "succeeded" and "terminating running commands" not in worker.stderr()
 
 
 def test_a_parent_that_ignores_its_children(cli):
@@ -332,7 +332,7 @@ def test_it_waits_for_a_server(own_server):
     own_server.restart(kill=True)
     c.put("two")
     wait_until(lambda: worker.stdout() == "onetwo")
-    assert "the server answers again" in worker.stderr()
+    assert "the server is reachable again" in worker.stderr()
     assert worker.stop() == 0
     assert c.api("GET").json()["counts"]["succeeded"] == 2
 

@@ -20,7 +20,7 @@ def test_more_messages_than_were_asked_for(fake):
     worker = fake(reply).cli.work_all("-j", "2", "--", "sh", "-c", "echo $NIXIE_ID")
     assert worker.code == 0
     assert sorted(worker.stdout().split()) == ["1", "2"]
-    assert "the server sent 7 messages, 2 were asked for" in worker.stderr()
+    assert "the server sent 7 messages but 2 were requested" in worker.stderr()
 
 
 def test_messages_nobody_asked_for(fake):
@@ -84,7 +84,7 @@ def test_settled_in_spite_of_the_lost_reply(fake):
                     (200, {"results": [{"id": 1, "error": {"status": 409, "title": "not in processing"}}], "messages": []})])
     worker = fake(lambda *_: next(answers)).cli.work_all("--", "true")
     assert worker.code == 0
-    assert "1: settled before, or its lease ran out (the server was away): not in processing (409)" in worker.stderr()
+    assert "1: already settled, or its lease expired while the server was unreachable: not in processing (409)" in worker.stderr()
 
 
 def test_a_refused_result_stops_the_worker(fake):

@@ -71,7 +71,7 @@ def test_a_password_lets_in(guarded, mechanism, tmp_path, monkeypatch):
 
     say("wrong")
     done = run("cluster", "init", url, "--kafka-properties", properties, timeout=60)
-    assert done.returncode == 1 and "Kafka does not let this client in" in done.stderr, done
+    assert done.returncode == 1 and "Kafka denied access" in done.stderr, done
     say("secret")
     done = run("cluster", "init", url, "--kafka-properties", properties, timeout=60)
     assert done.returncode == 0, done

@@ -110,7 +110,7 @@ def test_a_node_that_is_away(cluster):
     node.kill()
     try:
         wait_until(lambda: "D25" in findings(cluster))
-        assert f"node {node.name} is away" in findings(cluster)["D25"]
+        assert f"node {node.name} is unreachable" in findings(cluster)["D25"]
         reply = lead(cluster, node.name)
         assert (reply.status_code, reply.json()["title"]) == (409, "node is unfit")
         assert f'nixie_cluster_node_up{{node="{node.name}"}} 0' in get(cluster.leader(), "/metrics").text
@@ -129,12 +129,12 @@ def test_nothing_is_confirmed(cluster, kafka):
     try:
         wait_until(lambda: get(leader, "/readyz").status_code == 503)
         reply = get(leader, "/readyz")
-        assert "nothing is confirmed" in reply.json()["detail"] and reply.elapsed.total_seconds() < 1
+        assert "writes are not being confirmed" in reply.json()["detail"] and reply.elapsed.total_seconds() < 1
         assert get(leader, "/healthz").status_code == 200
         assert get(leader, "/cluster").json()["confirmed_ms_ago"] > 1500
         series = [line for line in get(leader, "/metrics").text.splitlines() if not line.startswith("#")]
         assert series and all(line.startswith("nixie_cluster_") for line in series)
-        assert "nothing was confirmed" in cli(leader, "cluster").stderr
+        assert "Kafka has confirmed no writes" in cli(leader, "cluster").stderr
         with pytest.raises(requests.Timeout):
             requests.get(f"{leader.url}/queues", timeout=1)
     finally:

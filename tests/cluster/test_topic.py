@@ -42,4 +42,4 @@ def test_a_topic_made_anew(cluster, kafka, are_running):
         if not are_running:
             node.spawn()
         assert node.wait(60) == 1
-        assert "made anew" in node.stderr()
+        assert "recreated" in node.stderr()

@@ -72,7 +72,7 @@ def test_the_manual_is_true(package, older, booted):
     assert ann.run("echo $(curl --silent --output /dev/null --write-out '%{http_code}' https://nixie.example.com:8072/queues)") == "401\n"
     assert '"actor":"ann"' in ann.follow("Users")
 
-    assert "all that was acknowledged until" in ann.follow("Backup")
+    assert "all writes acknowledged before" in ann.follow("Backup")
     ann.run("nixie enqueue later hello", "ann")
     assert "queue welcome: 1 accepted" in ann.follow("Restore")
     assert ann.counts() == {"welcome": "1"}

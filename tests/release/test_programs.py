@@ -2,7 +2,7 @@
 
 What the project's tests asked of the release is still asked: each test that reads otherwise today is run as it was, with today's
 helpers around it (a new member in a reply is no break). Tests that did not change run anyway, in their own folder. CORRECTED names those whose
-expectation was a wrong result, each with the right one.
+expectation was a wrong result, each with the right one. Messages that were only reworded are updated in the old source from REWORDED.
 
 And the released client works with today's server."""
 import os
@@ -20,6 +20,7 @@ from .conftest import RELEASES
 
 SUITES = ["tests/api", "tests/cli", "tests/amqp", "tests/sqs", "tests/crash"]
 CORRECTED = ROOT / "tests/release/corrected.txt"
+REWORDED = ROOT / "tests/release/reworded.tsv"
 CLIENT = ["test_golden_path.py", "test_redrive.py", "test_work.py"]  # what a person does at night, and what runs all day
 
 
@@ -28,6 +29,16 @@ def corrected(commit):
     section = CORRECTED.read_text().split(f"\n[{commit}]\n")[1].split("\n[")[0]
     lines = [line for line in section.splitlines() if line and not line.startswith("#")]
     return dict(re.fullmatch(r"(\S+)\s+(\S.*)", line).groups() for line in lines)
+
+
+def reworded(path, programs):
+    """Returns the source of a released test file, quoting the current messages of the given programs."""
+    source = path.read_text()
+    rows = [line.split("\t") for line in REWORDED.read_text().splitlines() if not line.startswith("#")]
+    for program, old, new in sorted(rows, key=lambda row: -len(row[1])):
+        if program in programs:
+            source = source.replace(old, new)
+    return source
 
 
 @pytest.fixture(scope="module")
@@ -72,9 +83,10 @@ def test_what_was_asked_of_a_release_holds(release, changed, tree):
     nodes = []
     for name in changed:
         today = tree / name
-        tests = changed_tests((release / name).read_text(), today.read_text() if today.exists() else "")
+        source = reworded(release / name, {"client", "server"})
+        tests = changed_tests(source, today.read_text() if today.exists() else "")
         nodes += [f"{name}::{test}" for test in tests if f"{name}::{test}" not in reasons]
-        shutil.copy(release / name, today)
+        today.write_text(source)
     if not nodes:
         pytest.skip("no test has changed since")
     failed, output = run(tree, nodes, NIXIE)
@@ -87,6 +99,6 @@ def test_the_released_client_works_with_this_server(release, tree):
     program.chmod(0o755)
     files = [f"tests/cli/{name}" for name in CLIENT]
     for name in files:
-        shutil.copy(release / name, tree / name)
+        (tree / name).write_text(reworded(release / name, {"server"}))
     failed, output = run(tree, files, program)
     assert failed == [], output[-20000:]

@@ -236,7 +236,7 @@ def test_a_long_poll_follows_a_reload(start, tmp_path, after, error):
         wait_for(lambda: client.get("/workers").json["workers"])
         config.write_text(f"{common}{after}\n")
         server.process.send_signal(signal.SIGHUP)
-        wait_for(lambda: "read the settings" in server.stderr())
+        wait_for(lambda: "reloaded settings" in server.stderr())
         admin("SendMessage", QueueUrl="q", MessageBody="a")
         assert (poll.exception() and poll.exception().code) == error
     assert state(admin, "q")["ApproximateNumberOfMessages"] == ("1" if error else "0")

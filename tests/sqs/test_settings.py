@@ -45,7 +45,7 @@ def test_they_change_while_it_runs(start, tmp_path):
     raw("CreateQueue", QueueName="orders")
     conf.write_text("sqs-url = http://a.example\nsqs-account = 111111111111\n")
     server.process.send_signal(signal.SIGHUP)
-    while "read the settings" not in server.stderr():
+    while "reloaded settings" not in server.stderr():
         assert server.is_running()
         time.sleep(0.01)
     assert raw("GetQueueUrl", QueueName="orders")["QueueUrl"] == "http://a.example/111111111111/orders"

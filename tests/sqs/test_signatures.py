@@ -276,7 +276,7 @@ def test_keys_change_while_it_runs(start, tmp_path):
         conf.write_text(text)
         before = len(server.stderr())
         server.process.send_signal(signal.SIGHUP)
-        while "read the settings" not in server.stderr()[before:]:
+        while "reloaded settings" not in server.stderr()[before:]:
             assert server.is_running()
             time.sleep(0.01)
     reload("sqs-key = KEY-1:one\nsqs-key = KEY-2:two\n")

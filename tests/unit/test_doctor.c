@@ -94,10 +94,10 @@ static void retention_of_the_dead(void) {
     FOUND("D02", SEVERITY_WARN, "discarded after 86399s");
     policy.keep_dead_ms = MINUTE;
     look();
-    FOUND("D02", SEVERITY_WARN, "discarded after 1m: before anybody");
+    FOUND("D02", SEVERITY_WARN, "discarded after 1m: they can expire overnight");
     policy.keep_dead_ms = MINUTE - 1000;
     look();
-    FOUND("D01", SEVERITY_CRITICAL, "discarded after 59s: that is no dead-lettering");
+    FOUND("D01", SEVERITY_CRITICAL, "discarded after 59s: failed messages are effectively lost");
     CHECK(place("D02") < 0);
     policy.keep_dead_ms = 0;
     look();
@@ -119,7 +119,7 @@ static void number_of_retries(void) {
     FOUND("D03", SEVERITY_WARN, "101 times");
     policy.max_retries = 1;
     look();
-    FOUND("D03", SEVERITY_WARN, "the first failure is the last");
+    FOUND("D03", SEVERITY_WARN, "failed messages are never retried");
 }
 
 /* What a rule for every failure does where nothing else ends a message. */
@@ -130,17 +130,18 @@ static void rules_that_never_end_a_message(void) {
         {"[]", NULL},
         {"[{\"error\": \"Http429\", \"action\": \"release\"}]", NULL},
         {"[{\"action\": \"retry\"}]", NULL},
-        {"[{\"action\": \"release\"}]", "rules[0] (release) lets every failure go without counting "
-                                        "it, and there is no max_deliveries: a message that kills"},
+        {"[{\"action\": \"release\"}]",
+         "rules[0] (release) releases every failure without counting "
+         "it, and there is no max_deliveries: a message that crashes"},
         {"[{\"action\": \"pause\"}]", "rules[0] (pause)"},
         {"[{\"error\": \"*\", \"message\": \"*\", \"action\": \"release\"}]", "rules[0]"},
         {"[{\"error_regex\": \".\", \"action\": \"release\"}]", "rules[0]"},
-        {"[{\"error\": \"lease_*\", \"action\": \"release\"}]", "that kills its worker"},
+        {"[{\"error\": \"lease_*\", \"action\": \"release\"}]", "that crashes its worker"},
         /* The catch-all comes too late, or only for what is no expired lease. */
         {"[{\"action\": \"dead\"}, {\"action\": \"release\"}]", NULL},
         {"[{\"error\": \"lease_expired\", \"action\": \"retry\"}, {\"action\": \"release\"}]",
-         "rules[1] (release) lets every failure go without counting it, and there is no "
-         "max_deliveries: a failure that no other rule names"},
+         "rules[1] (release) releases every failure without counting it, and there is no "
+         "max_deliveries: a failure that matches no other rule"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         begin();
@@ -203,7 +204,7 @@ static void leases(void) {
     durations[16] = 2;
     look();
     FOUND("D05", SEVERITY_WARN,
-          "the lease is 30s, and the slowest hundredth of 100 attempts took more than 32.8s");
+          "the lease is 30s, and the slowest 1% of 100 attempts took more than 32.8s");
     CHECK(strstr(found[place("D05")].fix, "lease_seconds: 132") != NULL);
     policy.lease_ms = 66000;
     look();
@@ -292,7 +293,7 @@ static void letters_at_their_limit(void) {
     state.at_limit = 7;
     state.at_limit_is_all = true;
     look();
-    FOUND("D08", SEVERITY_WARN, "7 letters died again and reached the redrive_limit of 3");
+    FOUND("D08", SEVERITY_WARN, "7 letters failed again and reached the redrive_limit of 3");
     CHECK(strncmp(found[place("D08")].fact, "7", 1) == 0);
     state.at_limit_is_all = false;
     look();
@@ -392,7 +393,7 @@ static void one_version(void) {
     add(group(1, NOW));
     doctor_add_version(&state.letters, span_str("1.4.2"), 1);
     look();
-    FOUND("D14", SEVERITY_INFO, "91 of 101 letters were failed by workers of version 1.4.2");
+    FOUND("D14", SEVERITY_INFO, "91 of 101 dead letters come from workers of version 1.4.2");
     CHECK_EQ(found_count, 1);
     /* Versions beyond the table are left out, and names that are none. */
     for (char name = 'a'; name <= 'z'; name++)
@@ -413,7 +414,7 @@ static void one_key(void) {
     CHECK(place("D13") < 0); /* half of them */
     doctor_add_key(&keys, span_str("account 7"));
     look();
-    FOUND("D13", SEVERITY_INFO, "6 of the newest 11 letters have the key account 7");
+    FOUND("D13", SEVERITY_INFO, "6 of the newest 11 dead letters have the key account 7");
     keys = (struct doctor_keys){0};
     for (int i = 0; i < 9; i++)
         doctor_add_key(&keys, span_str("account 7"));
@@ -430,11 +431,11 @@ static void redrives(void) {
     begin();
     state.redrive = (struct doctor_redrive){.number = 7, .to = span_str("bills")};
     look();
-    FOUND("D15", SEVERITY_WARN, "redrive 7 sends its letters to bills, which is paused");
+    FOUND("D15", SEVERITY_WARN, "redrive 7 sends messages to bills, which is paused");
     CHECK(strcmp(found[place("D15")].fix, "nixie resume bills") == 0);
     state.redrive.is_missing = true;
     look();
-    FOUND("D15", SEVERITY_WARN, "redrive 7 sends its letters to bills, which is not there");
+    FOUND("D15", SEVERITY_WARN, "redrive 7 sends messages to bills, which does not exist");
     CHECK(strcmp(found[place("D15")].fix, "nixie jobs 7 --cancel") == 0);
 }
 
@@ -454,7 +455,7 @@ static void owner_and_alerts(void) {
     begin();
     texts.owner = span_str("");
     look();
-    FOUND("D11", SEVERITY_WARN, "nobody");
+    FOUND("D11", SEVERITY_WARN, "no alert and no owner");
     texts.alerts = span_str("[{}]");
     look();
     CHECK(place("D11") < 0);
@@ -499,7 +500,7 @@ static void the_server(void) {
     s = (struct doctor_server){.clock_behind_ms = 2 * HOUR, .is_open_to_all = true};
     doctor_check_server(&s, note, NULL);
     FOUND("D18", SEVERITY_WARN, "went back by 2h00m");
-    FOUND("D19", SEVERITY_WARN, "no token is asked for");
+    FOUND("D19", SEVERITY_WARN, "without a token");
 }
 
 static void a_healthy_cluster(void) {
@@ -519,7 +520,7 @@ static void a_cluster_in_need(void) {
     doctor_check_cluster(nodes, 2, note, NULL);
     CHECK_EQ(found_count, 3);
     FOUND("D26", SEVERITY_WARN, "the disk of node b is full");
-    FOUND("D27", SEVERITY_WARN, "node b stands by with version 1.9.2, and the leader has 1.10.0");
+    FOUND("D27", SEVERITY_WARN, "standby b runs version 1.9.2 and the leader runs 1.10.0");
     FOUND("D28", SEVERITY_WARN, "the cluster has 2 of 3 nodes");
 }
 
@@ -531,7 +532,7 @@ static void a_node_that_is_away(void) {
     found_count = 0;
     doctor_check_cluster(nodes, 3, note, NULL);
     CHECK_EQ(found_count, 1);
-    FOUND("D25", SEVERITY_WARN, "node b is away: nothing was heard of it for 2h");
+    FOUND("D25", SEVERITY_WARN, "node b is unreachable: not seen for 2h");
 }
 
 static void severities(void) {

@@ -55,41 +55,40 @@ static void wrong_words(void) {
          "there is no word 'a-word-much-longer-than-any-that-there-a'"},
         {"ORDER:x", "~~~~~", "there is no word 'ORDER'; did you mean worker?"},
         {"OR:x", "~~", "there is no word 'OR'"},
-        {":x", "~", "a word is missing before this"},
-        {".a:x", "~", "a word is missing before this"},
-        {"-:x", " ~", "a word is missing before this"},
-        {"owner:me", "~~~~~", "'owner' is a word for cause groups, not for dead letters"},
-        {"queue.x:y", "     ~~", "only header and payload go on with a '.'"},
-        {"header:x", "      ^", "here belongs the name of a header: header.NAME:value"},
-        {"header.:x", "       ^", "here belongs the name of a header: header.NAME:value"},
-        {"payload:x", "       ^", "here belongs the path of a value: payload.PATH:value"},
-        {"payload.:x", "        ^", "here belongs the path of a value: payload.PATH:value"},
-        {"header.\"\":x", "       ~~", "the name of a header is not empty"},
+        {":x", "~", "a field name is missing before this"},
+        {".a:x", "~", "a field name is missing before this"},
+        {"-:x", " ~", "a field name is missing before this"},
+        {"owner:me", "~~~~~", "'owner' is a field for cause groups, not for dead letters"},
+        {"queue.x:y", "     ~~", "only header and payload can be followed by '.'"},
+        {"header:x", "      ^", "expected the name of a header: header.NAME:value"},
+        {"header.:x", "       ^", "expected the name of a header: header.NAME:value"},
+        {"payload:x", "       ^", "expected the path of a value: payload.PATH:value"},
+        {"payload.:x", "        ^", "expected the path of a value: payload.PATH:value"},
+        {"header.\"\":x", "       ~~", "the header name must not be empty"},
         {"header.\"a\"b:x", "       ~~~~",
          "quote the whole name of the header: header.\"a name\":value"},
         {"header.a\"b\":x", "       ~~~~",
          "quote the whole name of the header: header.\"a name\":value"},
-        {"header.\"a\\n\":x", "         ~",
-         "in quotes, \\ stands only before \" and \\: write \\\\"},
+        {"header.\"a\\n\":x", "         ~", "in quotes, \\ can only escape \" and \\: write \\\\"},
         {"payload.a..b:x", "        ~~~~",
-         "not a path: names between dots, \"quoted\" where they hold a dot or a quote, at most 64"},
+         "not a path: expected names separated by dots, \"quoted\" if they contain a dot or a quote, at most 64"},
         {"payload.a.:x", "        ~~",
-         "not a path: names between dots, \"quoted\" where they hold a dot or a quote, at most 64"},
-        {"refused", "~~~~~~~", "a term is word:value; to look for a text: message:*text*"},
+         "not a path: expected names separated by dots, \"quoted\" if they contain a dot or a quote, at most 64"},
+        {"refused", "~~~~~~~", "a term is field:value; to search for text, use message:*text*"},
         {"queue:q  \"a: b\"", "         ~~~~~~",
-         "a term is word:value; to look for a text: message:*text*"},
-        {"queue", "~~~~~", "':' and a value are missing behind this"},
-        {"(queue)", " ~~~~~", "':' and a value are missing behind this"},
-        {"header.\"a b\" id:1", "~~~~~~~~~~~~", "':' and a value are missing behind this"},
-        {"queue:a AND id:1", "        ~~~", "items side by side mean AND already: leave it out"},
-        {"queue:a or id:1", "        ~~", "OR stands in capitals between two items"},
-        {"-OR id:1", " ~~", "OR stands in capitals between two items"},
-        {"NOT id:1", "~~~", "write '-' directly before what is negated: -word:value"},
+         "a term is field:value; to search for text, use message:*text*"},
+        {"queue", "~~~~~", "expected ':' and a value after this"},
+        {"(queue)", " ~~~~~", "expected ':' and a value after this"},
+        {"header.\"a b\" id:1", "~~~~~~~~~~~~", "expected ':' and a value after this"},
+        {"queue:a AND id:1", "        ~~~", "AND is implied between terms: leave it out"},
+        {"queue:a or id:1", "        ~~", "OR must be in capitals, between two terms"},
+        {"-OR id:1", " ~~", "OR must be in capitals, between two terms"},
+        {"NOT id:1", "~~~", "write '-' directly before the term to negate: -field:value"},
     };
     check_wrong(all, COUNT(all), FILTER_LETTERS);
     static const struct wrong of_groups[] = {
         {"state:open age:>2h", "           ~~~",
-         "'age' is a word for dead letters, not for cause groups"},
+         "'age' is a field for dead letters, not for cause groups"},
         {"stat:open", "~~~~", "there is no word 'stat'; did you mean state?"},
         {"state:closed", "      ~~~~~~", "a state is open, acknowledged or resolved"},
         {"state:*", "      ~", "a state is open, acknowledged or resolved"},
@@ -104,28 +103,27 @@ static void wrong_structure(void) {
         {"(id:1", "~", "this parenthesis is never closed"},
         {"id:1 (id:2 (id:3)", "     ~", "this parenthesis is never closed"},
         {"(", "~", "this parenthesis is never closed"},
-        {"id:1)", "    ~", "no '(' stands before this ')'; quote a value that holds one"},
-        {") id:1", "~", "no '(' stands before this ')'; quote a value that holds one"},
-        {"error:f(x) id:1", "         ~",
-         "no '(' stands before this ')'; quote a value that holds one"},
+        {"id:1)", "    ~", "unmatched ')'; quote a value that contains one"},
+        {") id:1", "~", "unmatched ')'; quote a value that contains one"},
+        {"error:f(x) id:1", "         ~", "unmatched ')'; quote a value that contains one"},
         {"id:1 ()", "     ~~", "these parentheses are empty"},
         {"-(  ) id:1", " ~~~~", "these parentheses are empty"},
-        {"OR id:1", "~~", "nothing stands to the left of this OR"},
-        {"(OR id:1)", " ~~", "nothing stands to the left of this OR"},
-        {"OR", "~~", "nothing stands to the left of this OR"},
-        {"id:1 OR", "     ~~", "nothing stands to the right of this OR"},
-        {"(id:1 OR ) id:2", "      ~~", "nothing stands to the right of this OR"},
-        {"id:1 OR OR id:2", "     ~~", "nothing stands to the right of this OR"},
-        {"id:1 - id:2", "     ~", "'-' stands directly before the term or '(' that it negates"},
-        {"id:1 -", "     ~", "'-' stands directly before the term or '(' that it negates"},
-        {"(-)", " ~", "'-' stands directly before the term or '(' that it negates"},
-        {"--id:1", "~", "'-' stands directly before the term or '(' that it negates"},
+        {"OR id:1", "~~", "expected a term to the left of this OR"},
+        {"(OR id:1)", " ~~", "expected a term to the left of this OR"},
+        {"OR", "~~", "expected a term to the left of this OR"},
+        {"id:1 OR", "     ~~", "expected a term to the right of this OR"},
+        {"(id:1 OR ) id:2", "      ~~", "expected a term to the right of this OR"},
+        {"id:1 OR OR id:2", "     ~~", "expected a term to the right of this OR"},
+        {"id:1 - id:2", "     ~", "'-' must come directly before the term or '(' that it negates"},
+        {"id:1 -", "     ~", "'-' must come directly before the term or '(' that it negates"},
+        {"(-)", " ~", "'-' must come directly before the term or '(' that it negates"},
+        {"--id:1", "~", "'-' must come directly before the term or '(' that it negates"},
         {"queue:\"my queue", "      ~", "this quote is never closed"},
         {"queue:a\"b\\\"", "       ~", "this quote is never closed"},
         {"queue:\"\\", "      ~", "this quote is never closed"},
         {"header.\"a:b", "       ~", "this quote is never closed"},
-        {"queue:a\tid:1", "       ~", "a filter holds no control characters: byte 0x09"},
-        {"queue:\"a\x7f\"", "        ~", "a filter holds no control characters: byte 0x7f"},
+        {"queue:a\tid:1", "       ~", "a filter must not contain control characters: byte 0x09"},
+        {"queue:\"a\x7f\"", "        ~", "a filter must not contain control characters: byte 0x7f"},
         {"a\xff", " ~", "this byte is not UTF-8"},
         {"\xf0\x9f\x98\x80\x80", "    ~", "this byte is not UTF-8"},
         {"queue:a\xff", "       ~", "this byte is not UTF-8"},
@@ -137,7 +135,7 @@ static void wrong_structure(void) {
     CHECK(filter_parse(nul, FILTER_LETTERS, NOW, &error) == NULL);
     CHECK_EQ(error.at, 4);
     CHECK_EQ(error.bytes, 1);
-    CHECK(strcmp(error.text, "a filter holds no control characters: byte 0x00") == 0);
+    CHECK(strcmp(error.text, "a filter must not contain control characters: byte 0x00") == 0);
     CHECK(filter_parse(span_of(NULL, 0), FILTER_LETTERS, NOW, &error) == NULL);
     CHECK_EQ(error.at, 0);
 }
@@ -154,9 +152,9 @@ static void wrong_texts_and_numbers(void) {
         {"key:", "    ^", "a value is missing; the empty text is \"\""},
         {"(key: id:1)", "     ^", "a value is missing; the empty text is \"\""},
         {"(died:)", "      ^", "a value is missing; the empty text is \"\""},
-        {"key:\"a\\x41\"", "      ~", "in quotes, \\ stands only before \" and \\: write \\\\"},
-        {"key:\"a\\x0\"", "      ~", "in quotes, \\ stands only before \" and \\: write \\\\"},
-        {"key:\"a\\x\"", "      ~", "in quotes, \\ stands only before \" and \\: write \\\\"},
+        {"key:\"a\\x41\"", "      ~", "in quotes, \\ can only escape \" and \\: write \\\\"},
+        {"key:\"a\\x0\"", "      ~", "in quotes, \\ can only escape \" and \\: write \\\\"},
+        {"key:\"a\\x\"", "      ~", "in quotes, \\ can only escape \" and \\: write \\\\"},
         {"reason:max_retires id:1", "       ~~~~~~~~~~~", IS_NO_REASON},
         {"reason:none", "       ~~~~", IS_NO_REASON},
         {"reason:\"max*\"", "       ~~~~~~", IS_NO_REASON},
@@ -187,15 +185,18 @@ static void wrong_texts_and_numbers(void) {
 
 static void wrong_durations_and_times(void) {
     static const struct wrong all[] = {
-        {"age:2h", "    ~~", "a duration is never met exactly: write >2h, <2h or a range 1h..2h"},
+        {"age:2h", "    ~~",
+         "a duration cannot be matched exactly: write >2h, <2h or a range 1h..2h"},
         {"age:>2", "     ~", IS_NO_DURATION},
         {"age:>h", "     ~", IS_NO_DURATION},
         {"age:>2y", "     ~~", IS_NO_DURATION},
         {"age:>1.5h", "     ~~~~", IS_NO_DURATION},
         {"age:1h..soon", "        ~~~~", IS_NO_DURATION},
         {"age:>\"\"", "     ~~", IS_NO_DURATION},
-        {"age:>30m1h", "     ~~~~~", "the units of a duration fall, each once: 1d12h, 1h30m"},
-        {"age:>1h1h", "     ~~~~", "the units of a duration fall, each once: 1d12h, 1h30m"},
+        {"age:>30m1h", "     ~~~~~",
+         "duration units must be in descending order, each used once: 1d12h, 1h30m"},
+        {"age:>1h1h", "     ~~~~",
+         "duration units must be in descending order, each used once: 1d12h, 1h30m"},
         {"age:>9223372036854775808s", "     ~~~~~~~~~~~~~~~~~~~~", "this number is too large"},
         {"age:>9223372036854776s", "     ~~~~~~~~~~~~~~~~~", "this duration is too long"},
         {"age:2h..1h", "    ~~~~~~", "the range ends before it begins"},
@@ -224,14 +225,16 @@ static void wrong_durations_and_times(void) {
 
 static void wrong_values_of_json(void) {
     static const struct wrong all[] = {
-        {"payload.a:>x", "          ~~", "only numbers are compared; quote a text that begins so"},
-        {"payload.a:<", "          ~", "only numbers are compared; quote a text that begins so"},
+        {"payload.a:>x", "          ~~",
+         "only numbers can be compared; quote a string that starts with an operator"},
+        {"payload.a:<", "          ~",
+         "only numbers can be compared; quote a string that starts with an operator"},
         {"header.a:>=\"5\"", "         ~~~~~",
-         "only numbers are compared; quote a text that begins so"},
+         "only numbers can be compared; quote a string that starts with an operator"},
         {"payload.a:>1..2", "          ~~~~~",
-         "only numbers are compared; quote a text that begins so"},
+         "only numbers can be compared; quote a string that starts with an operator"},
         {"payload.a:>1e999", "          ~~~~~~",
-         "only numbers are compared; quote a text that begins so"},
+         "only numbers can be compared; quote a string that starts with an operator"},
         {"payload.a:2.5..-1", "          ~~~~~~~", "the range ends before it begins"},
         {"payload.a:9007199254740993..9007199254740992",
          "          ~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~", "the range ends before it begins"},
@@ -285,7 +288,7 @@ static void limits_are_where_they_are_said_to_be(void) {
     CHECK(!is_good(&text));
     CHECK_EQ(error.at, at);
     CHECK_EQ(error.bytes, 1);
-    CHECK(strcmp(error.text, "parentheses go at most 16 deep") == 0);
+    CHECK(strcmp(error.text, "parentheses can be nested at most 16 deep") == 0);
 
     /* as many nodes as there can be */
     buf_clear(&text);
@@ -308,8 +311,8 @@ static void limits_are_where_they_are_said_to_be(void) {
 
 static void quotes_and_spaces_of_others(void) {
     static const char quotes[] =
-        "only \"...\" quotes a text; within it, any other quote is a letter";
-    static const char space[] = "this is another character than a plain space";
+        "only \"...\" quotes a string; other quotation marks are allowed inside it";
+    static const char space[] = "this whitespace character is not a plain space";
     static const struct wrong all[] = {
         {"error:\u201cBad Data\u201d", "      ~~~", quotes},
         {"-error:\u201eBad\u201c", "       ~~~", quotes},

@@ -22,7 +22,7 @@ static void problems(void) {
     CHECK(reply.status == 422);
     CHECK(span_equal_str(buf_span(&body),
                          "{\"type\":\"about:blank\",\"title\":\"invalid fields\",\"status\":422,"
-                         "\"detail\":\"a field is not as it must be\","
+                         "\"detail\":\"a field is invalid\","
                          "\"errors\":[{\"field\":\"[1].payload\",\"code\":\"required\",\"message\":"
                          "\"is required\"}]}"));
 
@@ -31,7 +31,7 @@ static void problems(void) {
     reply_fields(&reply, &errors);
     CHECK(span_equal_str(buf_span(&body),
                          "{\"type\":\"about:blank\",\"title\":\"invalid fields\",\"status\":422,"
-                         "\"detail\":\"a field is not as it must be\","
+                         "\"detail\":\"a field is invalid\","
                          "\"errors\":[{\"field\":\"q\",\"code\":\"bad_filter\",\"message\":"
                          "\"a value is missing\",\"position\":12,\"length\":0}]}"));
 }

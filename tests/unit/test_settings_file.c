@@ -43,7 +43,7 @@ static void editors(void) {
     IS("\xef\xbb\xbfhttp = :1\r\n\r\ndata = /d\r\n", clean);
     IS("  http\t=\t:1  \t\n \ndata = /d \r", clean);
     CHECK(strcmp(read_bytes("h\0t\0=\0", 6), "!is UTF-16: save it as UTF-8@1") == 0);
-    CHECK(strcmp(read_bytes("a = b\0c\n", 8), "!holds a control character@1") == 0);
+    CHECK(strcmp(read_bytes("a = b\0c\n", 8), "!contains a control character@1") == 0);
 }
 
 static void names(void) {
@@ -51,7 +51,7 @@ static void names(void) {
        "|http-names=x@1 |http-names=x@2 |http-names=x@3 ");
     IS("http 127.0.0.1:1\n", "!must be: name = value@1");
     IS("ok = 1\n= x\n", "|ok=1@1 !has no name before the =@2");
-    IS("h.t = x\n", "!has a name with other characters than letters, digits and -@1");
+    IS("h.t = x\n", "!has a name with characters other than letters, digits and -@1");
     IS("aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa = x",
        "!has a name that is too long@1");
 }
@@ -61,7 +61,7 @@ static void comments_and_quotes(void) {
     IS("a = # none\n", "|a=@1 ");
     IS("a = \" b # c \" # d\ne = 'f\"g'\nh = i\"j\"\n", "|a= b # c @1 |e=f\"g@2 |h=i\"j\"@3 ");
     IS("a = \"b\n", "!has a quote that is not closed@1");
-    IS("a = \"b\" c\n", "!has something behind the closing quote@1");
+    IS("a = \"b\" c\n", "!has text after the closing quote@1");
 }
 
 static void sections(void) {

@@ -24,7 +24,7 @@ static void print_summary(const struct source *s, const char *target) {
     add_megabytes(s->received, &text);
     buf_add_str(&text, " copied, ");
     add_megabytes(backup_bytes(&s->log), &text);
-    cli_note(s->cli, "%s: all that was acknowledged until %.*s in all)", target, (int)text.n,
+    cli_note(s->cli, "%s: all writes acknowledged before %.*s in all)", target, (int)text.n,
              (const char *)text.p);
     buf_release(&text);
 }

@@ -37,7 +37,7 @@ struct folder {
 static int fail(const struct folder *f, const char *name, int error) {
     cli_error(f->source->cli, "%s/%s: %s%s", f->path, name, strerror(error),
               error == ENOSPC || error == EDQUOT
-                  ? "; make room and run it again: it goes on from here"
+                  ? "; free disk space and run the backup again to resume"
                   : "");
     return CLI_FAILED;
 }

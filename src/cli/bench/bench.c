@@ -42,7 +42,7 @@ static int parse_server(const struct cli *cli, const char *url, struct load_addr
     static const char scheme[] = "http://";
     const char *host = url + sizeof scheme - 1;
     if (strncmp(url, scheme, sizeof scheme - 1) != 0)
-        return cli_usage_error(cli, "server %s: it must be plain http://HOST:PORT here", url);
+        return cli_usage_error(cli, "server %s: this command requires plain http://HOST:PORT", url);
 
     const char *end = host + strcspn(host, "/?#");
     const char *bracket = host[0] == '[' ? strchr(host, ']') : NULL;
@@ -56,7 +56,7 @@ static int parse_server(const struct cli *cli, const char *url, struct load_addr
         host_end = bracket;
     }
     if (*end != '\0' || host_end == host || (colon != NULL && colon + 1 == end))
-        return cli_usage_error(cli, "server %s: it must be plain http://HOST:PORT here", url);
+        return cli_usage_error(cli, "server %s: this command requires plain http://HOST:PORT", url);
     ret->host = strndup(host, (size_t)(host_end - host));
     ret->port = strdup(colon != NULL ? colon + 1 : "80");
     return -1;

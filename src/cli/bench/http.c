@@ -191,7 +191,7 @@ static enum load_verdict http_settled(struct bench_http *http, struct http_conn 
         return http_failed(http, "settle", reply, ret);
     ret->units = c->held;
     if (http->is_combined && !take_claimed(http, c, reply->body))
-        return http_failed(http, "claim brought too little", reply, ret);
+        return http_failed(http, "claim returned too few messages", reply, ret);
     return LOAD_TURN;
 }
 
@@ -214,7 +214,7 @@ static enum load_verdict http_reply(void *ctx, unsigned connection, unsigned ste
         return LOAD_TURN;
     case STEP_CLAIM:
         if (!take_claimed(http, c, reply.body))
-            return http_failed(http, "claim brought too little", &reply, ret);
+            return http_failed(http, "claim returned too few messages", &reply, ret);
         return LOAD_STEP;
     case STEP_SETTLE:
         return http_settled(http, c, &reply, ret);

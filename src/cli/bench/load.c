@@ -258,7 +258,7 @@ static bool conn_take_reply(struct run *r, struct conn *c) {
     if (verdict == LOAD_MORE)
         return false;
     if (verdict == LOAD_BROKEN || c->unsent.n > 0) {
-        run_break(r, "the server's reply is not what the protocol allows", 0);
+        run_break(r, "the server's reply violates the protocol", 0);
         return false;
     }
 
@@ -296,7 +296,7 @@ static void conn_read(struct run *r, struct conn *c, bool is_closed) {
             return;
         }
         if (!c->is_waiting) {
-            run_break(r, "the server sent something nobody asked for", 0);
+            run_break(r, "the server sent unexpected data", 0);
             return;
         }
         c->in_bytes += (size_t)n;

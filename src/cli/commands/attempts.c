@@ -54,10 +54,10 @@ static int print(const struct cli *cli, const struct json *story, bool with_deta
     int code = out_finish(&o, CLI_DONE);
     int64_t omitted = reply_number(story, "attempts_omitted", 0);
     if (json_count(lines) == 0)
-        cli_note(cli, "nothing happened to it yet");
+        cli_note(cli, "the message has no history yet");
     if (omitted > 0)
         cli_note(cli,
-                 "%lld of its %lld attempts have no line: the first %d and the last %d are kept",
+                 "%lld of its %lld attempts are not stored: the first %d and the last %d are kept",
                  (long long)omitted, (long long)reply_number(story, "attempts_total", 0),
                  LIMIT_ATTEMPTS_FIRST, LIMIT_ATTEMPTS_LAST);
     return code;

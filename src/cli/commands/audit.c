@@ -55,7 +55,7 @@ static int get_page(struct remote *r, struct listing *l, int64_t limit,
     *ret_entries = json_get(r->reply, "entries");
     l->is_last = next <= 0;
     if (!json_is(*ret_entries, JSON_ARRAY) || (!l->is_last && !moves)) {
-        cli_error(r->cli, "the server's audit does not go on");
+        cli_error(r->cli, "the server's list of audit entries does not advance");
         return CLI_FAILED;
     }
     if (!l->is_last)
@@ -156,13 +156,14 @@ static int check(const struct cli *cli, const struct listing *l) {
     if (l->action != NULL && audit_action_parse(span_str(l->action)) < 0)
         return cli_usage_error(cli, "--action %s: no such action", l->action);
     if (l->is_following && l->is_newest_first)
-        return cli_usage_error(cli, "--follow goes on to what is newer; --newest goes back");
+        return cli_usage_error(cli, "--follow cannot be combined with --newest");
     if (l->is_following && cli->format == FORMAT_JSON)
-        return cli_usage_error(cli, "--follow never ends a JSON document: -o ndjson");
+        return cli_usage_error(cli,
+                               "--follow cannot produce a single JSON document; use -o ndjson");
     if (l->after != OPTION_NOT_GIVEN && l->is_newest_first)
-        return cli_usage_error(cli, "--newest goes with --before");
+        return cli_usage_error(cli, "--newest uses --before instead of --after");
     if (l->before != OPTION_NOT_GIVEN && !l->is_newest_first)
-        return cli_usage_error(cli, "--before goes with --newest");
+        return cli_usage_error(cli, "--before requires --newest");
     return -1;
 }
 

@@ -74,10 +74,11 @@ static int print(const struct cli *cli, const struct json *cluster) {
     int64_t ms = reply_number(cluster, "confirmed_ms_ago", 0);
     int code = out_finish(&o, CLI_DONE);
     if (ms > CONFIRMED_MOST_MS)
-        cli_note(cli,
-                 "nothing was confirmed for %lld s: requests wait. Does the leader reach Kafka, "
-                 "and has the topic enough replicas in sync?",
-                 (long long)(ms / 1000));
+        cli_note(
+            cli,
+            "Kafka has confirmed no writes for %lld s, so requests are blocked. Check that the "
+            "leader can reach Kafka and that the topic has enough in-sync replicas",
+            (long long)(ms / 1000));
     return code;
 }
 
@@ -108,12 +109,12 @@ static int wait_for(struct remote *r, const char *node, int64_t epoch) {
             continue;
         if (span_equal_str(leader, node))
             return print(r->cli, r->reply);
-        cli_error(r->cli, "%s did not take over: %.*s leads", node, (int)leader.n,
+        cli_error(r->cli, "%s did not take over: %.*s is the leader", node, (int)leader.n,
                   (const char *)leader.p);
         return CLI_FAILED;
     }
-    cli_error(r->cli, "%s does not lead after %d s; nixie cluster shows how it is", node,
-              LEAD_MS / 1000);
+    cli_error(r->cli, "%s is not the leader after %d s; run nixie cluster for the current state",
+              node, LEAD_MS / 1000);
     return CLI_FAILED;
 }
 
@@ -146,7 +147,7 @@ static const struct option_spec options[] = {
 static int run_cluster(struct cli *cli, char **args) {
     if (args[0] == NULL)
         return reason != NULL || is_not_waiting
-                   ? cli_usage_error(cli, "--reason and --no-wait go with lead")
+                   ? cli_usage_error(cli, "--reason and --no-wait require lead")
                    : show(cli->remote);
     if (strcmp(args[0], "init") == 0)
         return cli_usage_error(cli, "init comes first: nixie cluster init URL");

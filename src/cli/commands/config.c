@@ -34,7 +34,7 @@ static void tell_changes(const struct cli *cli, const struct json *reply) {
         const struct json *s = json_at(settings, i);
         struct span name = reply_text(s, "name");
         if (is_true(s, "awaits_restart"))
-            cli_note(cli, "%.*s was changed since: it holds from the next start on", (int)name.n,
+            cli_note(cli, "%.*s was changed and takes effect after a restart", (int)name.n,
                      (const char *)name.p);
     }
     struct span file = reply_text(reply, "file");

@@ -92,9 +92,9 @@ static int get_attempt(struct remote *r, const char *queue, struct side *s) {
         return -1;
     int64_t total = reply_number(s->story, "attempts_total", 0);
     if (s->attempt >= 1 && s->attempt <= total)
-        cli_error(r->cli, "attempt %lld of %lld has no line: the first %d and the last %d are kept",
-                  (long long)s->attempt, (long long)s->id, LIMIT_ATTEMPTS_FIRST,
-                  LIMIT_ATTEMPTS_LAST);
+        cli_error(
+            r->cli, "attempt %lld of %lld is not stored: the first %d and the last %d are kept",
+            (long long)s->attempt, (long long)s->id, LIMIT_ATTEMPTS_FIRST, LIMIT_ATTEMPTS_LAST);
     else
         cli_error(r->cli, "%lld has no attempt %lld: there were %lld", (long long)s->id,
                   (long long)s->attempt, (long long)total);
@@ -347,7 +347,7 @@ static int print(const struct cli *cli, const struct facts *facts,
             print_text(f);
     }
     if (differences == 0)
-        cli_note(cli, "%s and %s are the same in all that is compared", sides[0].title,
+        cli_note(cli, "%s and %s are identical in all compared fields", sides[0].title,
                  sides[1].title);
     return out_finish(&o, CLI_DONE);
 }

@@ -98,7 +98,7 @@ static int undiscard_job(const struct cli *cli, const char *queue) {
         found += page.n;
     }
     if (found == 0 && verb.failure < 0) {
-        cli_error(cli, "%s: no letter that job %lld discarded is still there", queue,
+        cli_error(cli, "%s: no dead letter discarded by job %lld can still be restored", queue,
                   (long long)job);
         verb.failure = CLI_NOT_FOUND;
     }
@@ -140,7 +140,7 @@ static int end_some(struct cli *cli, char **args) {
         return end_many(cli, args);
     if (bulk.is_dry_run || bulk.is_not_waiting || bulk.progress != NULL || bulk.name != NULL)
         return cli_usage_error(
-            cli, "--dry-run, --no-wait, --progress and --name go with --filter or --all");
+            cli, "--dry-run, --no-wait, --progress and --name require --filter or --all");
     return verb_run(&verb, cli, args);
 }
 

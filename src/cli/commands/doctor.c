@@ -90,7 +90,7 @@ static int ask_page(struct remote *r, const char *queue, char after[static LIMIT
         report_add(p, json_at(findings, i));
     struct span next = reply_text(r->reply, "next");
     if (next.n > LIMIT_QUEUE_NAME || (next.n > 0 && span_equal_str(next, after))) {
-        cli_error(r->cli, "the server's findings do not go on");
+        cli_error(r->cli, "the server's list of findings does not advance");
         return CLI_FAILED;
     }
     if (next.n > 0)

@@ -86,7 +86,7 @@ static int read_letter(struct edit *e, struct remote *r) {
     if (base64.n == 0)
         buf_add_span(&e->payload, reply_text(r->reply, "payload"));
     else if (base64_decode(base64, &e->payload) != OK) {
-        cli_error(r->cli, "%s: what the server sent is no base64", e->what);
+        cli_error(r->cli, "%s: the server sent invalid base64", e->what);
         return CLI_FAILED;
     }
     return -1;
@@ -145,7 +145,7 @@ static int apply_patch(struct edit *e, const struct cli *cli) {
     cli_error(cli, "%s: %s", e->what,
               err == ERR_TOO_LARGE
                   ? "the copy would be too large"
-                  : "its payload is no JSON, or what is to be set leads through a value there");
+                  : "the payload is not JSON, or the path to set passes through a scalar value");
     return CLI_FAILED;
 }
 
@@ -218,7 +218,7 @@ static int send_copy(const struct edit *e, struct remote *r) {
     int code = remote_call(r, "POST", e->what);
     if (code >= 0)
         return code;
-    cli_note(r->cli, "%s: sent as %lld; the letter itself stays dead", e->what,
+    cli_note(r->cli, "%s: sent as %lld; the original remains a dead letter", e->what,
              (long long)reply_number(r->reply, "id", 0));
     return out_one(r->cli, OUT_COLUMNS(columns), r->reply);
 }
@@ -251,10 +251,11 @@ static int check(const struct cli *cli, struct edit *e) {
         return cli_usage_error(
             cli, "--payload, --headers, or --set, --remove and --header: only one of them");
     if (!is_patch && e->file == NULL && !isatty(STDIN_FILENO))
-        return cli_usage_error(cli, "without a terminal for an editor, say what is to change: "
-                                    "--payload, --set, --remove, --header");
+        return cli_usage_error(
+            cli,
+            "cannot open an editor without a terminal; use --payload, --set, --remove or --header");
     if (!e->is_sure && !isatty(STDIN_FILENO))
-        return cli_usage_error(cli, "without a terminal to ask at, this needs --yes");
+        return cli_usage_error(cli, "cannot prompt without a terminal; this needs --yes");
     return is_patch ? patch_args_build(&e->patch_args, cli, &e->patch) : -1;
 }
 

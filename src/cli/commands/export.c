@@ -67,8 +67,7 @@ static int open_file(const struct cli *cli, struct export *e) {
         if (n >= (int)sizeof e->part)
             return cli_usage_error(cli, "--to: the name is too long");
         if (stat(e->to, &there) == 0 && !S_ISREG(there.st_mode))
-            return cli_usage_error(cli, "--to %s: is there and no file; use standard output",
-                                   e->to);
+            return cli_usage_error(cli, "--to %s: not a regular file; use standard output", e->to);
         fd = open(e->part, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
         if (fd < 0)
             return fail_file(cli, e);
@@ -131,7 +130,7 @@ static int write_page(const struct cli *cli, struct export *e, const struct json
         const struct json *letter = json_at(letters, i), *seq = letter_death(letter, "dead_seq");
         int64_t died_at_ms = reply_number(letter, "died_at_ms", -1);
         if (died_at_ms < 0 || !json_is(seq, JSON_INTEGER) || json_integer(seq) < 1) {
-            cli_error(cli, "what the server sent is no dead letter");
+            cli_error(cli, "the server sent an invalid dead letter");
             return CLI_FAILED;
         }
         if (died_at_ms > e->until_ms) {

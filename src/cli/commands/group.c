@@ -34,7 +34,7 @@ static int say_ambiguous(const struct cli *cli, const char *key, const struct js
         buf_add_str(&text, i > 0 ? ", " : "");
         text_escape(reply_text(json_at(groups, i), "key"), TEXT_ONE_LINE, &text);
     }
-    cli_error(cli, "%s: several begin with it: %.*s%s", key, (int)text.n, (const char *)text.p,
+    cli_error(cli, "%s: ambiguous key prefix: %.*s%s", key, (int)text.n, (const char *)text.p,
               n > KEYS_SHOWN ? ", ..." : "");
     buf_release(&text);
     return CLI_USAGE;
@@ -59,7 +59,7 @@ static int find_by_prefix(struct remote *r, const char *key) {
         return say_ambiguous(r->cli, key, groups);
     if (n == 1)
         return -1;
-    cli_error(r->cli, "%s: no cause has a key that begins so", key);
+    cli_error(r->cli, "%s: no cause has a key with this prefix", key);
     return CLI_NOT_FOUND;
 }
 
@@ -115,7 +115,7 @@ static void print_counts(const struct json *group) {
     text_add_grouped(count_of(group, "count"), &text);
     buf_add_str(&text, " dead, ");
     text_add_grouped(count_of(group, "open"), &text);
-    buf_add_str(&text, " sent again and open");
+    buf_add_str(&text, " redriven and unfinished");
     out_fact("letters", buf_span(&text));
     buf_clear(&text);
     text_add_grouped(count_of(group, "last_hour"), &text);
@@ -137,7 +137,7 @@ static void print_state(const struct json *group) {
     buf_init(&text, TEXT_BYTES_MAX);
     buf_add_span(&text, reply_text(group, "state"));
     if (is_empty)
-        buf_add_str(&text, ": no letter is left");
+        buf_add_str(&text, ": no dead letters left");
     else if (since.n > 0) {
         buf_add_str(&text, ", since ");
         when_add(since, &text);
@@ -183,7 +183,7 @@ static void print_newest(const struct json *letter) {
                 version = reply_text(json_get(letter, "death"), "worker_version"),
                 error = reply_text(letter, "last_error"), detail = reply_text(letter, "detail");
     buf_init(&text, TEXT_BYTES_MAX);
-    buf_printf(&text, "Newest letter %lld, died ", (long long)reply_number(letter, "id", 0));
+    buf_printf(&text, "Newest dead letter %lld, from ", (long long)reply_number(letter, "id", 0));
     when_add(reply_text(letter, "died_at"), &text);
     buf_add_str(&text, " after ");
     text_add_counted(count_of(letter, "deliveries"), "attempt", "attempts", &text);
@@ -207,7 +207,7 @@ static void print_ids(const struct page *p) {
         return;
     struct buf text;
     buf_init(&text, TEXT_BYTES_MAX);
-    buf_add_str(&text, "Letters, the newest first:");
+    buf_add_str(&text, "Dead letters, newest first:");
     for (size_t i = 0; i < n; i++)
         buf_printf(&text, " %lld", (long long)reply_number(json_at(letters, i), "id", 0));
     if (count > n) {
@@ -378,7 +378,7 @@ static int check(const struct cli *cli, const char *key, const struct change *c)
     if (code < 0 && c->acks + c->resolves + c->opens > 1)
         code = cli_usage_error(cli, "--ack, --resolve or --open: only one of them");
     if (code < 0 && c->reason != NULL && !changes_anything(c))
-        code = cli_usage_error(cli, "--reason says why something is changed; nothing is");
+        code = cli_usage_error(cli, "--reason requires an option that changes the group");
     return code;
 }
 

@@ -126,7 +126,7 @@ static int list(struct remote *r, struct listing *l) {
     bool has_more = code < 0 && l->offset < l->total && r->cli->format == FORMAT_TABLE;
     code = out_finish_list(&o, code);
     if (has_more)
-        cli_note(r->cli, "%lld of %lld causes; --limit says how many", (long long)l->offset,
+        cli_note(r->cli, "%lld of %lld causes; raise --limit for more", (long long)l->offset,
                  (long long)l->total);
     return code;
 }

@@ -198,13 +198,13 @@ static int print_result(const struct cli *cli, const struct import *im) {
 static int confirm(const struct cli *cli, const struct import *im) {
     struct buf text;
     buf_init(&text, TEXT_BYTES_MAX);
-    text_add_counted(im->imported, "letter becomes a dead letter of ",
-                     "letters become dead letters of ", &text);
+    text_add_counted(im->imported, "message becomes a dead letter of ",
+                     "messages become dead letters of ", &text);
     text_escape(span_str(im->queue), TEXT_ONE_LINE, &text);
     if (im->known > 0) {
         buf_add_str(&text, "; ");
-        text_add_counted(im->known, "is there already and stays as it is",
-                         "are there already and stay as they are", &text);
+        text_add_counted(im->known, "already exists and is skipped",
+                         "already exist and are skipped", &text);
     }
     if (im->renumbered > 0) {
         buf_add_str(&text, "; ");
@@ -222,7 +222,7 @@ static int import_all(struct remote *r, struct import *im) {
     int code = run_pass(r, im, false);
     if (code < 0 || im->imported == 0)
         return code;
-    cli_error(r->cli, "%llu of %llu letters are imported; the same command goes on",
+    cli_error(r->cli, "%llu of %llu dead letters were imported; repeat the command to resume",
               (unsigned long long)im->imported, (unsigned long long)im->manifest.count);
     return CLI_PARTLY;
 }
@@ -263,7 +263,7 @@ static const struct option_spec options[] = {
 static int run_import(struct cli *cli, char **args) {
     int code = given.queue != NULL ? input_check_queue(cli, given.queue) : -1;
     if (code < 0 && !given.is_dry && !given.is_sure && !isatty(STDIN_FILENO))
-        code = cli_usage_error(cli, "without a terminal to ask at, this needs --yes");
+        code = cli_usage_error(cli, "cannot prompt without a terminal; this needs --yes");
     if (code >= 0)
         return code;
     given.file = args[0];

@@ -81,7 +81,7 @@ static int source_fill(struct remote *r, struct source *s) {
     size_t n = json_count(jobs_of(s));
     uint64_t last = n > 0 ? job_number(json_at(jobs_of(s), n - 1), "id") : 0;
     if (n > 0 && (last == 0 || (s->before > 0 && last >= s->before))) {
-        cli_error(r->cli, "the server's list of jobs does not go on");
+        cli_error(r->cli, "the server's list of jobs does not advance");
         return CLI_FAILED;
     }
     s->before = last;
@@ -140,9 +140,9 @@ static void print_fact(const struct json *job, const char *name) {
 
 static void print_pace(const struct json *job) {
     const struct json *rate = json_get(job, "rate"), *stop_if = json_get(job, "stop_if");
-    char text[64] = "as fast as the server can";
+    char text[64] = "unlimited";
     if (json_is(rate, JSON_INTEGER) || json_is(rate, JSON_REAL))
-        (void)snprintf(text, sizeof text, "%g a second", json_number(rate));
+        (void)snprintf(text, sizeof text, "%g per second", json_number(rate));
     out_fact("rate", span_str(text));
     (void)snprintf(text, sizeof text, "%llu", (unsigned long long)job_number(job, "sample"));
     out_fact("sample", span_str(text));
@@ -272,11 +272,11 @@ static int check(const struct cli *cli, const struct jobs *j, bool has_id) {
     if (c->pauses + c->resumes + c->cancels > 1)
         return cli_usage_error(cli, "--pause, --resume or --cancel: only one of them");
     if (j->undoes && (changes_anything(c) || j->watches))
-        return cli_usage_error(cli, "--undo goes with --reason alone");
+        return cli_usage_error(cli, "--undo can only be combined with --reason");
     if (c->reason != NULL && !changes_anything(c) && !j->undoes)
-        return cli_usage_error(cli, "--reason says why a job is changed; it is not");
+        return cli_usage_error(cli, "--reason requires an option that changes the job");
     if (j->progress != NULL && !j->watches)
-        return cli_usage_error(cli, "--progress goes with --watch");
+        return cli_usage_error(cli, "--progress requires --watch");
     int code = job_check_rate(cli, c->rate);
     return code < 0 ? job_check_stop_if(cli, c->stop_if) : code;
 }

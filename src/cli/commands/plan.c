@@ -146,7 +146,7 @@ static int read_time(const struct cli *cli, const char *option, const char *valu
 /* -1, or CLI_USAGE and said. */
 static int read_given(const struct cli *cli, const struct given *g, struct plan_inputs *in) {
     if (g->rate != NULL && !parse_rate(g->rate, &in->rate))
-        return wrong(cli, "rate", g->rate, "messages a second, such as 2000/s or 0.5");
+        return wrong(cli, "rate", g->rate, "messages per second, such as 2000/s or 0.5");
     int code = read_time(cli, "outage", g->outage, &in->outage_s);
     if (code < 0)
         code = read_time(cli, "handler", g->handler, &in->handler_s);
@@ -194,7 +194,7 @@ static int read_policy(struct remote *r, const char *queue, struct plan_inputs *
     struct policy p = policy_from_json(policy, &errors, &memory, &texts);
     buf_release(&memory);
     if (policy == NULL || errors.count > 0) {
-        cli_error(r->cli, "%s: its policy is not one that this program knows", queue);
+        cli_error(r->cli, "%s: this client cannot parse the queue's policy", queue);
         return CLI_FAILED;
     }
     note_policy(r->cli, queue, &p);
@@ -230,14 +230,14 @@ static void list_figures(const struct plan_results *r, struct figure ret[static 
         {"retry_horizon_seconds", "from a message's first attempt to its last", r->horizon_s, true},
         {"outage_dead_letters", "healthy messages dead-lettered in the outage", r->outage_dead,
          false},
-        {"outage_extra_claims_per_second", "retries a second at the end of the outage",
+        {"outage_extra_claims_per_second", "retries per second at the end of the outage",
          r->outage_claims_per_s, false},
-        {"poison_per_day", "messages a day that kill their worker", r->poison_per_day, false},
-        {"poison_workers_after_a_day", "workers they take after a day without a limit",
+        {"poison_per_day", "poison messages per day", r->poison_per_day, false},
+        {"poison_workers_after_a_day", "workers they occupy after a day without a limit",
          r->poison_workers, false},
-        {"poison_workers_limited", "workers they take with these attempts",
+        {"poison_workers_limited", "workers they occupy with this attempt limit",
          r->poison_workers_limited, false},
-        {"false_dead_letters_per_day", "healthy messages dead-lettered by chance a day",
+        {"false_dead_letters_per_day", "healthy messages dead-lettered by chance per day",
          r->false_dead_per_day, false},
     };
     memcpy(ret, all, sizeof all);
@@ -295,8 +295,9 @@ static int print(const struct cli *cli, const struct plan_inputs *in) {
     for (size_t i = 0; i < FIGURES; i++)
         has_any = has_any || figures[i].value >= 0;
     if (!has_any)
-        return cli_usage_error(cli, "nothing follows from that: --backoff goes with --attempts, "
-                                    "all else with --rate");
+        return cli_usage_error(
+            cli,
+            "nothing to estimate: --backoff requires --attempts, and the other options require --rate");
     if (cli->format == FORMAT_TABLE)
         print_table(cli, figures);
     else

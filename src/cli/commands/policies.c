@@ -115,7 +115,7 @@ static int check_definition(const struct cli *cli, const char *text) {
     json_free(v);
     if (v == NULL)
         return cli_usage_error(cli, "the definition%s: column %d: %s",
-                               error.is_json ? "" : " is no JSON", error.column, error.text);
+                               error.is_json ? "" : " is not valid JSON", error.column, error.text);
     if (!is_object)
         return cli_usage_error(cli, "the definition must be an object, such as "
                                     "'{\"dead-letter-exchange\": \"dead\"}'");
@@ -170,7 +170,7 @@ static int run_policy(struct cli *cli, char **args) {
     int code = read_arguments(cli, &given, args);
     if (code < 0 && given.pattern == NULL &&
         (given.applies != NULL || given.priority != OPTION_NOT_GIVEN))
-        code = cli_usage_error(cli, "--apply-to and --priority go with put");
+        code = cli_usage_error(cli, "--apply-to and --priority require put");
     if (code >= 0)
         return code;
     return given.pattern != NULL ? put(cli->remote, &given) : delete (cli->remote, &given);

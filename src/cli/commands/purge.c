@@ -45,7 +45,7 @@ static int count(struct remote *r, struct purge *p, uint64_t *ret) {
     p->fence = reply_number(r->reply, "fence", OPTION_NOT_GIVEN);
     if (selected > 0)
         return -1;
-    cli_error(r->cli, "%s: no dead letter is there", p->queue);
+    cli_error(r->cli, "%s: no dead letter found", p->queue);
     return CLI_NOT_FOUND;
 }
 
@@ -55,7 +55,7 @@ static int ask(const struct cli *cli, const struct purge *p, uint64_t n) {
     text_add_grouped(n, &text);
     buf_add_str(&text, n == 1 ? " dead letter of " : " dead letters of ");
     text_escape(span_str(p->queue), TEXT_ONE_LINE, &text);
-    buf_add_str(&text, " will be gone for good: there is no undo.\n");
+    buf_add_str(&text, " will be permanently deleted: there is no undo.\n");
     if (p->confirmed != NULL) {
         if (!cli->quiet)
             (void)fwrite(text.p, 1, text.n, stderr);
@@ -88,11 +88,12 @@ static int make(struct remote *r, const struct purge *p) {
 
 static int check(const struct cli *cli, const struct purge *p) {
     if (p->reason == NULL || p->reason[0] == '\0')
-        return cli_usage_error(cli, "--reason is missing: why are they to be gone for good?");
+        return cli_usage_error(cli,
+                               "--reason is missing: a purge must be explained in the audit log");
     if (p->confirmed != NULL && strcmp(p->confirmed, p->queue) != 0)
         return cli_usage_error(cli, "--confirm %s: is not the queue's name", p->confirmed);
     if (p->confirmed == NULL && !isatty(STDIN_FILENO))
-        return cli_usage_error(cli, "without a terminal to ask at, it needs --confirm");
+        return cli_usage_error(cli, "cannot prompt without a terminal; this needs --confirm");
     return -1;
 }
 

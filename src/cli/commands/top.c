@@ -348,7 +348,7 @@ static void draw(struct top *t) {
         if (n == 0)
             draw_text(
                 t, 3, 0, 64,
-                span_str(t->tab == TAB_QUEUES ? "there are no queues yet" : "nothing is dead"));
+                span_str(t->tab == TAB_QUEUES ? "there are no queues yet" : "no dead letters"));
     }
     refresh();
 }

@@ -44,7 +44,7 @@ static int list_page(struct remote *r, const char *queue, struct out *o, int64_t
     out_flush_many(o);
     int64_t next = reply_number(r->reply, "next", 0);
     if (next != 0 && next <= *after) {
-        cli_error(r->cli, "the server's list of workers does not go on");
+        cli_error(r->cli, "the server's list of workers does not advance");
         return CLI_FAILED;
     }
     *after = next;
@@ -59,7 +59,7 @@ static int run_workers(struct cli *cli, char **args) {
     while (code < 0 && after > 0)
         code = list_page(cli->remote, args[0], &o, &after);
     if (code < 0 && o.items == 0)
-        cli_note(cli, "%s%snobody has asked for work in the last %s",
+        cli_note(cli, "%s%sno worker has asked for work in the last %s",
                  args[0] != NULL ? args[0] : "", args[0] != NULL ? ": " : "",
                  is_without_silent ? "minute" : "hour");
     return out_finish(&o, code < 0 ? CLI_DONE : code);

@@ -17,7 +17,8 @@ int bulk_check(const struct bulk *b, const struct cli *cli) {
     if (is_empty && !b->is_all)
         return cli_usage_error(cli, "which %s? Give a filter, or --all for all %s of %s",
                                b->is_waiting ? "messages" : "letters",
-                               b->is_waiting ? "that wait" : "dead letters", b->subject.queue);
+                               b->is_waiting ? "pending messages" : "dead letters",
+                               b->subject.queue);
     if (!is_empty && b->is_all)
         return cli_usage_error(cli, "a filter or --all, not both");
     return -1;
@@ -60,11 +61,11 @@ static void add_rate_row(const struct json *plan, struct buf *out) {
     const struct json *rate = json_get(plan, "rate");
     begin_row("rate", out);
     if (!is_number(rate) || json_number(rate) <= 0) {
-        buf_add_str(out, "as fast as the server can\n");
+        buf_add_str(out, "unlimited\n");
         return;
     }
     double seconds = (double)job_number(plan, "remaining") / json_number(rate);
-    buf_printf(out, "%g a second", json_number(rate));
+    buf_printf(out, "%g per second", json_number(rate));
     if (seconds < 1e9 && !is_incomplete(plan)) {
         buf_add_str(out, ", in about ");
         text_add_duration(1000 * (int64_t)(seconds + 0.5), out);
@@ -78,14 +79,15 @@ static void add_sample_row(const struct json *plan, struct buf *out) {
     begin_row("sample", out);
     if (sample > 0) {
         text_add_grouped(sample, out);
-        buf_add_str(out, sample == 1 ? " letter goes first" : " letters go first");
+        buf_add_str(out, sample == 1 ? " message is sent first" : " messages are sent first");
     } else {
         buf_add_str(out, "none");
     }
     if (is_number(stop_if))
-        buf_printf(out, "; it stops when more than %g%% died again\n", json_number(stop_if) * 100);
+        buf_printf(out, "; the job stops if more than %g%% are dead-lettered again\n",
+                   json_number(stop_if) * 100);
     else
-        buf_add_str(out, "; it never stops by itself\n");
+        buf_add_str(out, "; the job never stops automatically\n");
 }
 
 static void add_skip_row(const struct json *plan, struct buf *out) {
@@ -104,7 +106,7 @@ static void add_unjudged_row(const struct json *plan, struct buf *out) {
     begin_row("left", out);
     buf_add_str(out, is_incomplete(plan) ? "at least " : "");
     text_add_grouped(n, out);
-    buf_add_str(out, " that the filter cannot judge, such as a payload that is no JSON\n");
+    buf_add_str(out, " that the filter cannot evaluate, such as a payload that is not JSON\n");
 }
 
 /* -- what a patch does ----------------------------------------------------------------------- */
@@ -138,7 +140,7 @@ static void add_examples(const struct json *plan, struct buf *out) {
             continue;
         buf_printf(out, "letter %llu", (unsigned long long)job_number(example, "id"));
         if (is_patched) {
-            buf_add_str(out, " would go so:\n");
+            buf_add_str(out, " would change as follows:\n");
             add_change(example, "headers", out);
             add_change(example, "payload", out);
         } else {
@@ -155,12 +157,13 @@ static void show(const struct bulk *b, const struct cli *cli, const struct json 
     buf_init(&text, TEXT_BYTES_MAX);
     add_letters(b, plan, job_number(plan, "selected"), &text);
     buf_add_str(&text, !b->is_all      ? " match\n"
-                       : b->is_waiting ? ", all that wait now\n"
-                                       : ", all that are dead now\n");
+                       : b->is_waiting ? ", all currently pending\n"
+                                       : ", all current dead letters\n");
     add_text_row(plan, "filter", &text);
     begin_row("fence", &text);
-    buf_printf(&text, "%llu: what %s from now on is not among them\n",
-               (unsigned long long)job_number(plan, "fence"), b->is_waiting ? "comes" : "dies");
+    buf_printf(&text, "%llu: any message that %s later is excluded\n",
+               (unsigned long long)job_number(plan, "fence"),
+               b->is_waiting ? "arrives" : "is dead-lettered");
     add_text_row(plan, "to", &text);
     add_text_row(plan, "why", &text);
     if (job_is_redrive(plan)) {
@@ -232,14 +235,14 @@ static int check_count(const struct bulk *b, const struct cli *cli, const struct
         return -1;
     if (job_number(plan, "selected") == 0) {
         cli_error(cli, "%s: no %s %s", b->subject.queue,
-                  b->is_waiting ? "message that waits" : "dead letter",
-                  b->is_all ? "is there" : "matches");
+                  b->is_waiting ? "pending message" : "dead letter",
+                  b->is_all ? "found" : "matches");
         return CLI_NOT_FOUND;
     }
     struct buf skips;
     buf_init(&skips, TEXT_BYTES_MAX);
     job_add_skips(plan, &skips);
-    cli_error(cli, "%s: none of them would go: %.*s", b->subject.queue, (int)skips.n,
+    cli_error(cli, "%s: all matches would be skipped: %.*s", b->subject.queue, (int)skips.n,
               (const char *)skips.p);
     buf_release(&skips);
     return CLI_CONFLICT;

@@ -90,5 +90,5 @@ int editor_run(const struct cli *cli, struct span text, size_t bytes_max, struct
 void editor_keep(const struct cli *cli, struct span text) {
     char path[PATH_BYTES_MAX];
     if (write_file(cli, text, path) < 0)
-        cli_error(cli, "what you wrote is kept in %s", path);
+        cli_error(cli, "your edits are saved in %s", path);
 }

@@ -70,12 +70,12 @@ static const char *skip_words(const char *name) {
         [SKIP_OTHER_JOB] = "taken by another job",
         [SKIP_REDRIVE_LIMIT] = "at their redrive limit",
         [SKIP_EDITED] = "replaced by an edited copy",
-        [SKIP_REPLAYED] = "replayed by somebody",
-        [SKIP_UNPATCHABLE] = "that the patch does not fit",
-        [SKIP_HOMELESS] = "whose first queue is gone",
+        [SKIP_REPLAYED] = "already replayed",
+        [SKIP_UNPATCHABLE] = "that cannot be patched",
+        [SKIP_HOMELESS] = "whose source queue was deleted",
         [SKIP_TOO_LARGE] = "too large for their queue",
-        [SKIP_TAKEN] = "that a worker took first",
-        [SKIP_NO_ORIGIN] = "that came from no other queue",
+        [SKIP_TAKEN] = "already claimed by a worker",
+        [SKIP_NO_ORIGIN] = "without a source queue",
     };
     for (int i = 0; i < SKIP_COUNT; i++) {
         if (span_equal_str(span_str(name), job_skip_name((enum job_skip)i)))
@@ -153,7 +153,7 @@ static void add_rows(const struct json *job, struct buf *out) {
     }
     if (job_number(job, "remaining") > 0)
         add_row(job_number(job, "remaining"),
-                job_is_over(job) ? "not reached: still dead letters" : "to come", out);
+                job_is_over(job) ? "not reached: still dead letters" : "remaining", out);
     struct buf skips;
     buf_init(&skips, TEXT_BYTES_MAX);
     buf_add_str(&skips, "skipped: ");
@@ -163,7 +163,7 @@ static void add_rows(const struct json *job, struct buf *out) {
         add_row(job_number(job, "skipped"), (const char *)skips.p, out);
     buf_release(&skips);
     if (job_number(job, "new_since") > 0)
-        add_row(job_number(job, "new_since"), "died since then and match: not among them", out);
+        add_row(job_number(job, "new_since"), "newer matches, not included", out);
 }
 
 void job_print_counts(const struct json *job) {
@@ -228,7 +228,7 @@ int job_check_rate(const struct cli *cli, const char *rate) {
     if (rate == NULL || strcmp(rate, "none") == 0 || parse_rate(rate, &v))
         return -1;
     return cli_usage_error(
-        cli, "--rate %s: must be letters a second, from 0.001 to 1000000, or none", rate);
+        cli, "--rate %s: must be messages per second, from 0.001 to 1000000, or none", rate);
 }
 
 int job_check_stop_if(const struct cli *cli, const char *stop_if) {

@@ -49,7 +49,7 @@ int letters_next(struct letters *l, struct remote *r, int64_t limit,
         return code;
     const struct json *letters = json_get(r->reply, "letters");
     if (!json_is(letters, JSON_ARRAY) || !move_on(l, r->reply)) {
-        cli_error(r->cli, "the server's list of dead letters does not go on");
+        cli_error(r->cli, "the server's list of dead letters does not advance");
         return CLI_FAILED;
     }
     *ret_letters = letters;

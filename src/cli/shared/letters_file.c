@@ -123,11 +123,11 @@ static int check_letter(struct verification *v, const struct json *letter) {
             dead_seq = reply_number(json_get(letter, "death"), "dead_seq", -1);
     if (id < 1 || died_at_ms < 0 || dead_seq < 1 ||
         (json_get(letter, "payload") == NULL && json_get(letter, "payload_base64") == NULL))
-        return refuse(r, "not a letter");
+        return refuse(r, "not a dead letter");
     if (died_at_ms < v->died_at_ms || (died_at_ms == v->died_at_ms && dead_seq <= v->dead_seq))
-        return refuse(r, "out of order: it died before the letter of the line above");
+        return refuse(r, "out of order: older than the dead letter on the previous line");
     if ((uint64_t)dead_seq > r->manifest.fence)
-        return refuse(r, "it died after the fence that the manifest tells");
+        return refuse(r, "the dead letter is newer than the fence in the manifest");
     v->died_at_ms = died_at_ms;
     v->dead_seq = dead_seq;
     v->dead_seq_max = dead_seq > v->dead_seq_max ? dead_seq : v->dead_seq_max;
@@ -137,7 +137,7 @@ static int check_letter(struct verification *v, const struct json *letter) {
 static int check_line(struct verification *v, struct span line) {
     struct json_error e;
     if (++v->letters > v->reader.manifest.count)
-        return refuse(&v->reader, "more letters than the %llu that the manifest tells",
+        return refuse(&v->reader, "more dead letters than the %llu declared in the manifest",
                       (unsigned long long)v->reader.manifest.count);
     struct json *letter = json_parse(line, &e);
     int code = letter == NULL ? refuse_json(&v->reader, &e) : check_letter(v, letter);
@@ -152,10 +152,10 @@ static int check_letters(struct verification *v) {
     while (code < 0 && (got = letters_reader_next(&v->reader, &line)) != 0)
         code = got < 0 ? CLI_FAILED : check_line(v, line);
     if (code < 0 && v->letters < v->reader.manifest.count)
-        code = refuse(&v->reader, "cut off after it: %llu of %llu letters",
+        code = refuse(&v->reader, "the file is truncated after %llu of %llu dead letters",
                       (unsigned long long)v->letters, (unsigned long long)v->reader.manifest.count);
     if (code < 0 && (uint64_t)v->dead_seq_max != v->reader.manifest.fence)
-        code = refuse(&v->reader, "the last letter, but none is the fence that the manifest tells");
+        code = refuse(&v->reader, "no dead letter matches the fence in the manifest");
     return code;
 }
 

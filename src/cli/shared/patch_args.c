@@ -44,7 +44,7 @@ static void note_word(const struct cli *cli, struct span path, struct span value
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
         if (value.n == strlen(words[i].typed) &&
             strncasecmp((const char *)value.p, words[i].typed, value.n) == 0)
-            cli_note(cli, "%.*s becomes the text \"%.*s\"; JSON's word is %s", (int)path.n,
+            cli_note(cli, "%.*s is set to the string \"%.*s\"; the JSON literal is %s", (int)path.n,
                      (const char *)path.p, (int)value.n, (const char *)value.p, words[i].json);
     }
 }
@@ -59,7 +59,7 @@ static int add_set(const struct cli *cli, const char *item, struct json_writer *
     if (v == NULL && error.is_json)
         return cli_usage_error(cli, "--set %s: %s", item, error.text);
     if (v == NULL && was_meant_as_json(value))
-        return cli_usage_error(cli, "--set %s: %.*s is not JSON: %s (a text is written '\"so\"')",
+        return cli_usage_error(cli, "--set %s: %.*s is not JSON: %s (write a string as '\"text\"')",
                                item, (int)value.n, (const char *)value.p, error.text);
     if (v == NULL)
         note_word(cli, path, value);

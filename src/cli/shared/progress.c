@@ -310,8 +310,9 @@ static bool run(struct progress *p, const char *method) {
 int progress_run(struct progress *p, const char *method) {
     if (run(p, method))
         return -1;
-    cli_error(p->r->cli, "interrupted before the server answered: nixie jobs tells whether it made "
-                         "the job");
+    cli_error(
+        p->r->cli,
+        "interrupted before the server answered: run nixie jobs to see whether the job was created");
     return CLI_FAILED;
 }
 
@@ -321,16 +322,17 @@ static void say_how_to_go_on(const struct progress *p, const char *what) {
     unsigned long long id = p->id;
     cli_note(p->r->cli, "%s", what);
     if (!p->r->cli->quiet)
-        (void)fprintf(
-            stderr,
-            "  nixie jobs %llu --watch    watch it\n  nixie jobs %llu --pause    hold it\n"
-            "  nixie jobs %llu --cancel   end it\n",
-            id, id, id);
+        (void)fprintf(stderr,
+                      "  nixie jobs %llu --watch    watch it\n"
+                      "  nixie jobs %llu --pause    pause it\n"
+                      "  nixie jobs %llu --cancel   cancel it\n",
+                      id, id, id);
 }
 
 static int detach(struct progress *p) {
     char what[80];
-    (void)snprintf(what, sizeof what, "job %llu goes on at the server", (unsigned long long)p->id);
+    (void)snprintf(what, sizeof what, "job %llu continues on the server",
+                   (unsigned long long)p->id);
     keep_line(p);
     say_how_to_go_on(p, what);
     return CLI_FAILED;
@@ -375,21 +377,22 @@ static int check_job(struct progress *p) {
     p->is_redrive = job_is_redrive(p->r->reply);
     if (p->id > 0 && reply_text(p->r->reply, "state").n > 0)
         return -1;
-    cli_error(p->r->cli, "what the server sent is no job: is that a Nixie server?");
+    cli_error(p->r->cli, "the response is not a job: is that a Nixie server?");
     return CLI_FAILED;
 }
 
 static void say_begun(const struct progress *p) {
     if (p->is_terminal && !p->is_json && !job_is_over(p->r->reply))
-        cli_note(p->r->cli, "job %llu (Ctrl-C ends watching it, not the job)",
+        cli_note(p->r->cli, "job %llu (Ctrl-C stops watching; the job continues)",
                  (unsigned long long)p->id);
 }
 
 static void say_stopped(const struct progress *p) {
     if (job_state(p->r->reply) == JOB_STOPPED && !p->is_json)
-        cli_note(p->r->cli,
-                 "it stopped by itself; nixie jobs %llu --resume goes on, --cancel ends it",
-                 (unsigned long long)p->id);
+        cli_note(
+            p->r->cli,
+            "the job stopped automatically; use nixie jobs %llu --resume to continue, or --cancel",
+            (unsigned long long)p->id);
 }
 
 int progress_follow(struct progress *p) {

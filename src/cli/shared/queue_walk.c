@@ -28,7 +28,7 @@ static int walk_page(struct remote *r, bool is_brief, char after[static LIMIT_QU
         return -1;
     struct span last = reply_text(json_at(queues, n - 1), "queue");
     if (last.n == 0 || last.n > LIMIT_QUEUE_NAME || span_equal_str(last, after)) {
-        cli_error(r->cli, "the server's list of queues does not go on");
+        cli_error(r->cli, "the server's list of queues does not advance");
         return CLI_FAILED;
     }
     memcpy(after, last.p, last.n);

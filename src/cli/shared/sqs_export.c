@@ -10,7 +10,7 @@
 #include <string.h>
 
 #define HOW                                                                                        \
-    "; 'aws sqs get-queue-attributes --attribute-names All --output json' prints what is read"
+    "; 'aws sqs get-queue-attributes --attribute-names All --output json' prints the expected format"
 
 struct reader {
     struct sqs_export *e;

@@ -60,7 +60,7 @@ int story_queue_of(const struct cli *cli, const struct json *message,
                    char ret_queue[static LIMIT_QUEUE_NAME + 1]) {
     struct span name = reply_text(message, "queue");
     if (name.n == 0 || name.n > LIMIT_QUEUE_NAME || memchr(name.p, '\0', name.n) != NULL) {
-        cli_error(cli, "%lld: the server does not say in which queue it is",
+        cli_error(cli, "%lld: the server's response does not name the queue",
                   (long long)reply_number(message, "id", 0));
         return CLI_FAILED;
     }

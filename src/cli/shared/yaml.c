@@ -55,11 +55,12 @@ static bool has_no_break_space(struct span line) {
  * in the line after it. */
 static bool fail_to_parse(struct reader *r, size_t line, const char *problem) {
     if (is_indented_by_tab(line_at(r->text, line)))
-        return fail_at(r, line, "indented by a tab: YAML takes only spaces there");
+        return fail_at(r, line, "indented by a tab: YAML requires spaces");
     for (size_t before = 0; before <= 1 && before <= line; before++) {
         if (has_no_break_space(line_at(r->text, line - before)))
-            return fail_at(r, line - before,
-                           "holds a no-break space (U+00A0), which is no space for YAML");
+            return fail_at(
+                r, line - before,
+                "contains a no-break space (U+00A0), which YAML does not treat as whitespace");
     }
     return fail_at(r, line, problem != NULL ? problem : "no YAML");
 }
@@ -170,10 +171,9 @@ static bool check_event(struct reader *r, const yaml_event_t *e, unsigned depth)
         tag = e->data.mapping_start.tag;
     }
     if (e->type == YAML_ALIAS_EVENT || anchor != NULL)
-        return fail_at(r, e->start_mark.line,
-                       "anchors (&) and aliases (*) are not taken: write it out");
+        return fail_at(r, e->start_mark.line, "anchors (&) and aliases (*) are not supported");
     if (tag != NULL)
-        return fail_at(r, e->start_mark.line, "tags (!) are not taken");
+        return fail_at(r, e->start_mark.line, "tags (!) are not supported");
     if (depth > YAML_DEPTH_MAX)
         return fail_at(r, e->start_mark.line, "nested too deeply");
     return true;
@@ -207,7 +207,7 @@ static bool read_name(struct reader *r, const yaml_event_t *e, size_t node, size
         return fail_at(r, e->start_mark.line, "a name must be text");
     struct span name = scalar_text(e);
     if (name.n == 0 || memchr(name.p, '\0', name.n) != NULL)
-        return fail_at(r, e->start_mark.line, "a name is empty, or holds a NUL");
+        return fail_at(r, e->start_mark.line, "a name is empty or contains a NUL");
     struct yaml_node member = {.parent = node, .name_at = r->y->names.n, .name_bytes = name.n};
     buf_add_span(&r->y->names, name);
     *ret_node = add_node(r, member, e->start_mark.line);
@@ -272,13 +272,13 @@ static bool skip(struct reader *r, yaml_event_type_t type, const char *otherwise
 static bool read_document(struct reader *r) {
     yaml_event_t e;
     if (!skip(r, YAML_STREAM_START_EVENT, "no YAML") ||
-        !skip(r, YAML_DOCUMENT_START_EVENT, "there is nothing in it") || !next(r, &e))
+        !skip(r, YAML_DOCUMENT_START_EVENT, "the document is empty") || !next(r, &e))
         return false;
     size_t root = add_node(r, (struct yaml_node){0}, e.start_mark.line);
     bool is_good = read_value(r, &e, root, 0);
     yaml_event_delete(&e);
     if (!is_good || !skip(r, YAML_DOCUMENT_END_EVENT, "no YAML") ||
-        !skip(r, YAML_STREAM_END_EVENT, "a second document: one is all it may hold"))
+        !skip(r, YAML_STREAM_END_EVENT, "a second document is not allowed"))
         return false;
     struct json_error error;
     r->y->root = json_parse(buf_span(&r->json), &error);

@@ -207,14 +207,15 @@ static void note_failure(const struct work *w, const struct task *task, const ch
 
 static void lose(struct work *w, struct task *task, const struct json *problem, int64_t now_ms) {
     if (task->state == TASK_RUNNING) {
-        say_problem(w, task, "no longer ours, its command is ended", problem);
+        say_problem(w, task, "no longer ours, terminating its command", problem);
         task->is_lost = true;
         task_terminate(task, now_ms);
         return;
     }
     say_problem(w, task,
-                task->was_sent ? "settled before, or its lease ran out (the server was away)"
-                               : "no longer ours, its result does not count",
+                task->was_sent
+                    ? "already settled, or its lease expired while the server was unreachable"
+                    : "no longer ours, its result does not count",
                 problem);
     w->lost++;
     task_free(task);
@@ -256,7 +257,7 @@ static void take_result(struct work *w, struct task *task, const struct json *re
     } else if (task->outcome == OUTCOME_RELEASE) {
         w->released++;
     } else if (json_get(result, "counted") != NULL) {
-        note_failure(w, task, "given back, not counted");
+        note_failure(w, task, "released, not counted");
         w->released++;
     } else {
         note_failure(w, task, is_dead ? "dead" : "failed, will be retried");
@@ -297,7 +298,7 @@ static void trouble(struct work *w, struct talk *x, int64_t now_ms) {
 
 static void is_back(struct work *w) {
     if (w->is_unreachable)
-        work_note(w, "the server answers again");
+        work_note(w, "the server is reachable again");
     w->is_unreachable = false;
     w->backoff_ms = 0;
 }
@@ -348,14 +349,14 @@ static void take_messages(struct work *w, const struct talk *x, int64_t now_ms) 
         w->is_waiting = false;
     if (n > x->claim_count) {
         work_say(w,
-                 "the server sent %zu messages, %u were asked for: the rest is left to its lease",
+                 "the server sent %zu messages but %u were requested: the extra leases will expire",
                  n, x->claim_count);
         n = x->claim_count;
     }
     for (size_t i = 0; i < n; i++) {
         struct task *task = free_task(w);
         if (task == NULL) {
-            work_say(w, "a claimed message has no free task: it is left to its lease");
+            work_say(w, "no free slot for a claimed message: its lease will expire");
             return;
         }
         w->taken++;

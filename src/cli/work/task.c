@@ -412,7 +412,7 @@ static void decide(const struct work *w, struct task *task, const siginfo_t *inf
     }
     if (w->stops > 0 && task->outcome == OUTCOME_FAIL && !task->is_timed_out) {
         task->outcome = OUTCOME_RELEASE;
-        work_note(w, "%llu: %s while we stop: given back, not counted",
+        work_note(w, "%llu: %s during shutdown: released, not counted",
                   (unsigned long long)task->id, how);
     }
     if (task->error_class[0] != '\0' && task->error.n == 0) {

@@ -75,8 +75,9 @@ static void stop(struct work *w, int64_t now_ms) {
     work_talk_turn(w); /* a message that is here already is given back, not left to its lease */
     work_talk_cancel_poll(w);
     if (w->stops < 3 && !all_are(w, TASK_FREE))
-        work_note(w, w->stops == 1 ? "stopping when what runs is done; once more to end it now"
-                                   : "ending what runs, and giving its messages back");
+        work_note(w, w->stops == 1
+                         ? "stopping after running commands finish; signal again to terminate them"
+                         : "terminating running commands and releasing their messages");
     for (int64_t i = 0; w->stops == 1 && i < w->task_count; i++) {
         if (w->tasks[i].state == TASK_RUNNING)
             w->tasks[i].renew_at_ms = now_ms; /* W6 */
