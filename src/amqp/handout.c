@@ -3,6 +3,7 @@
 #include "amqp/front.h"
 #include "base/be.h"
 
+#include "model/properties.h"
 #include "model/scope.h"
 
 #include <assert.h>
@@ -75,7 +76,7 @@ void handout_write(struct buf *out, const struct handout *h) {
         .envelope = v,
         .headers = m->headers,
         /* Of one that came by HTTP and died its way through an exchange, for instance. */
-        .replaces_headers = v != NULL && v->properties.n == 0,
+        .replaces_headers = v != NULL && !properties_have_headers(v->properties),
         .priority = m->priority,
         .has_id = h->with_ids,
         .id = m->id,

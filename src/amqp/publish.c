@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "model/scope.h"
+#include "model/value.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -232,11 +233,8 @@ static struct span read_headers(struct amqp *a, const struct content_head *conte
     struct span wire = content_headers(content);
     if (wire.n <= 4)
         return (struct span){0};
-    amqp_table_t table;
     buf_clear(&a->json);
-    enum err e = table_read(a->pool, wire, &table);
-    assert(e == OK); /* content_head_read has looked */
-    table_to_json(&table, "BCC", &a->json);
+    headers_to_json(span_of(wire.p + 4, wire.n - 4), "BCC", &a->json);
     return buf_span(&a->json);
 }
 
@@ -312,6 +310,7 @@ static bool read_message(struct channel *c, const struct publication *p, struct 
     struct envelope *v = a->envelope;
     struct content_head without;
     const struct content_head *content = read_deaths(c, p, v, &without);
+    v->flags = 0;
     v->exchange = p->exchange;
     v->expiration = content_text(p->content, PLACE_EXPIRATION);
     if (!read_keys(c, p, v) || !read_list(c, content, &v->properties) ||

@@ -6,7 +6,7 @@ static bool read_string(const struct table_item *item, size_t max, struct span *
     if (item->letter != 'S' && item->letter != 'x')
         return false;
     struct span text = span_of(item->value.p + 4, item->value.n - 4);
-    if (text.n > max || !span_is_utf8(text))
+    if (text.n > max)
         return false;
     *ret = text;
     return true;
@@ -35,7 +35,7 @@ const char *publish_options_read(const struct content_head *content, struct mess
         if (item.letter == 'V')
             continue;
         if (span_equal_str(item.key, "x-nixie-key") && !read_string(&item, LIMIT_KEY, &m->key))
-            return "x-nixie-key must be a UTF-8 string of at most 255 bytes";
+            return "x-nixie-key must be a string of at most 255 bytes";
         if (span_equal_str(item.key, "x-nixie-idempotency-key") &&
             !read_string(&item, LIMIT_IDEMPOTENCY_KEY, &m->idempotency_key))
             return "x-nixie-idempotency-key must be a string of at most 255 bytes";

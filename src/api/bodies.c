@@ -1,5 +1,6 @@
 #include "api/bodies.h"
 
+#include "api/metadata_json.h"
 #include "api/parameters.h"
 #include "service/receipt.h"
 
@@ -30,6 +31,9 @@ size_t content_bytes_max(size_t body_bytes_max) {
 static void read_payload(struct content *c, const struct fields *f, struct buf *bytes) {
     const struct json *text = json_get(f->object, "payload");
     const struct json *base64 = field_get(f, "payload_base64");
+    c->is_payload_null = field_bool(f, "payload_null", false);
+    if (c->is_payload_null && base64 == NULL && (text == NULL || json_is(text, JSON_NULL)))
+        return;
     if (base64 != NULL && json_is(text, JSON_NULL))
         text = NULL; /* as a message object has it */
     if (text == NULL && base64 == NULL) {
@@ -91,6 +95,9 @@ void content_read(struct content *c, const struct fields *f, size_t headers_byte
     *c = (struct content){0};
     buf_reserve(bytes, 1); /* places count from memory that is there, also when nothing is in it */
     read_payload(c, f, bytes);
+    if (c->is_payload_null && c->payload.n > 0)
+        field_error_add(f->errors, f->prefix, "payload_null", "conflict",
+                        "requires an empty payload");
     read_headers(c, f, headers_bytes_max, bytes);
 }
 
@@ -99,6 +106,10 @@ void content_place(struct content *c, const struct buf *bytes) {
         c->payload.p = bytes->p + c->payload_at - 1;
     if (c->headers_at != 0)
         c->headers.p = bytes->p + c->headers_at - 1;
+    if (c->key_at != 0)
+        c->key.p = bytes->p + c->key_at - 1;
+    if (c->envelope_at != 0)
+        c->envelope.p = bytes->p + c->envelope_at - 1;
 }
 
 bool content_is_too_large(const struct content *c, const char *prefix, size_t payload_bytes_max,
@@ -145,8 +156,9 @@ static int64_t read_seconds(const struct fields *f, const char *name, int64_t lo
 static void read_item(struct enqueue_body *b, size_t i, const struct fields *f,
                       struct span header_key) {
     static const char *const names[] = {
-        "payload", "payload_base64", "max_retries",     "priority", "delay_seconds", "ttl_seconds",
-        "key",     "headers",        "idempotency_key", NULL};
+        "payload",     "payload_base64", "max_retries",     "priority",   "delay_seconds",
+        "ttl_seconds", "key_base64",     "header_list",     "properties", "payload_null",
+        "key",         "headers",        "idempotency_key", NULL};
     struct message_new *m = &b->items[i];
     *m = (struct message_new){0};
 
@@ -155,7 +167,7 @@ static void read_item(struct enqueue_body *b, size_t i, const struct fields *f,
     m->priority = (uint8_t)field_int(f, "priority", 0, PRIORITY_MAX, 0);
     m->delay_ms = read_seconds(f, "delay_seconds", 0, LIMIT_DELAY_SECONDS);
     m->ttl_ms = read_seconds(f, "ttl_seconds", 1, LIMIT_DELAY_SECONDS);
-    m->key = field_string(f, "key", LIMIT_KEY);
+    metadata_read(&b->contents[i], f, m->priority, &b->bytes);
     m->idempotency_key = read_idempotency_key(f, header_key);
     fields_known(f, names);
 }
@@ -166,6 +178,8 @@ static void set_places(struct enqueue_body *b) {
         content_place(&b->contents[i], &b->bytes);
         b->items[i].payload = b->contents[i].payload;
         b->items[i].headers = b->contents[i].headers;
+        b->items[i].key = b->contents[i].key;
+        b->items[i].envelope = b->contents[i].envelope;
     }
 }
 

@@ -23,8 +23,9 @@ enum body_verdict {
 /* What a message carries. The spans borrow from the JSON tree, and from a buffer that may move while
  * more is read into it: of those there are places first. */
 struct content {
-    struct span payload, headers;
-    size_t payload_at, headers_at; /* in the buffer, +1; 0: not there */
+    struct span payload, headers, key, envelope;
+    bool is_payload_null;
+    size_t payload_at, headers_at, key_at, envelope_at; /* in the buffer, +1; 0: not there */
 };
 
 /* How large that buffer may be for a body of so many bytes. */

@@ -210,7 +210,7 @@ static bool look_at_keys(struct round *d, struct span name) {
         struct message_view m;
         if (engine_message_in_parts(d->engine, name, ids[i], &m, NULL) != OK)
             continue;
-        doctor_add_key(&d->keys, m.key);
+        doctor_add_key(&d->keys, span_is_utf8(m.key) ? m.key : (struct span){0});
         d->key_bytes += m.payload.n + m.headers.n;
     }
     return d->key_bytes < KEYS_READ_MAX;

@@ -183,7 +183,8 @@ static void edit_patched(struct call *c, struct edit_body *b) {
     patched_init(&headers, &payload, &m, c->service->limits.payload_bytes_most);
     e = patch_apply(b->patch, m.headers, m.payload, &headers, &payload);
     if (e == OK) {
-        b->edit.has_headers = b->edit.has_payload = true;
+        b->edit.has_headers = true;
+        b->edit.has_payload = payload.n > 0; /* a null payload stays null */
         b->edit.headers = buf_span(&headers);
         b->edit.payload = buf_span(&payload);
         edit(c, b);

@@ -1,4 +1,5 @@
 #include "api/letters_body.h"
+#include "api/metadata_json.h"
 
 #include "base/clock.h"
 #include "base/mem.h"
@@ -205,7 +206,10 @@ static void check_names(const struct fields *f, const struct fields *death) {
                                         "created_at_ms",
                                         "updated_at_ms",
                                         "headers",
+                                        "header_list",
+                                        "payload_null",
                                         "key",
+                                        "key_base64",
                                         "priority",
                                         "ttl_ms",
                                         "deliveries",
@@ -287,7 +291,6 @@ static void read_letter(struct letters_body *b, size_t i, const struct fields *f
     struct letter_new *m = &b->items[i];
     *m = (struct letter_new){
         .id = (uint64_t)field_int(f, "id", 1, (int64_t)LIMIT_IMPORT_ID, 1),
-        .key = field_string(f, "key", LIMIT_KEY),
         .max_retries = (uint8_t)field_int(f, "max_retries", 1, LIMIT_POLICY_RETRIES, 1),
         .retry_count = (uint8_t)field_int(f, "retry_count", 0, LIMIT_POLICY_RETRIES, 0),
         .priority = (uint8_t)field_int(f, "priority", 0, PRIORITY_MOST, 0),
@@ -304,6 +307,7 @@ static void read_letter(struct letters_body *b, size_t i, const struct fields *f
         .may_be_renumbered = b->new_ids,
         .origin = read_origin(b, f),
     };
+    metadata_read_key(&b->contents[i], f, &b->bytes);
     read_envelope(b, i, f);
     b->attempts_at[i] = b->attempt_count;
     read_story(b, m, f, &death);
@@ -342,6 +346,7 @@ static void place(struct letters_body *b) {
         content_place(&b->contents[i], &b->bytes);
         b->items[i].payload = b->contents[i].payload;
         b->items[i].headers = b->contents[i].headers;
+        b->items[i].key = b->contents[i].key;
         if (b->items[i].envelope.n > 0)
             b->items[i].envelope.p = b->bytes.p + b->envelopes_at[i];
         if (b->items[i].attempt_count > 0)

@@ -32,6 +32,7 @@ core_sources += files(
   'letters_body.c',
   'list.c',
   'messages.c',
+  'metadata_json.c',
   'metrics.c',
   'metrics_server.c',
   'openapi.c',

@@ -3,6 +3,7 @@
 #include "api/bodies.h"
 #include "service/receipt.h"
 
+#include "api/metadata_json.h"
 #include "api/queue_document.h"
 #include "base/clock.h"
 #include "model/fingerprint.h"
@@ -226,7 +227,7 @@ static void put_rare(struct json_writer *w, const struct message_view *m, unsign
         json_name(w, "headers");
         json_put_raw(w, m->headers);
     }
-    view_text_if_any(w, "key", m->key);
+    metadata_view(m, w);
     if (m->priority != 0)
         view_number(w, "priority", m->priority);
     if (m->state == STATE_PENDING && m->available_at > now)
@@ -237,7 +238,8 @@ static void put_rare(struct json_writer *w, const struct message_view *m, unsign
         view_time_as(w, "expires_at", m->expires_at, flags);
     if ((flags & VIEW_EXACT) != 0 && m->ttl_ms != 0)
         put_exact(w, "ttl", m->ttl_ms);
-    if ((flags & VIEW_EXACT) != 0 && m->envelope.n > 0) {
+    /* Even if empty, this member lets an import accept the larger headers of other protocols. */
+    if ((flags & VIEW_EXACT) != 0 && (m->envelope.n > 0 || m->headers.n > LIMIT_HEADERS)) {
         json_name(w, "envelope_base64");
         json_put_base64(w, m->envelope);
     }

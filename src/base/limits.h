@@ -8,6 +8,8 @@
 #define LIMIT_HEADERS (64 * 1024) /* as JSON; over it 422 */
 /* The same of what came over AMQP: as much as the largest frame holds, each byte written as six */
 #define LIMIT_HEADERS_OF_AMQP (1024 * 1024)
+/* In a header_list, where a one-byte value takes 30 bytes of JSON. Over it: 422, or not shown. */
+#define LIMIT_HEADER_VALUES 1024
 #define LIMIT_PROPERTIES (128 * 1024) /* of AMQP, as on the wire: the largest frame */
 #define LIMIT_WORKER 128
 #define LIMIT_BATCH 1000 /* messages in one enqueue, claim or settle */

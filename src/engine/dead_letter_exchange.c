@@ -31,7 +31,7 @@ static enum reason reason_of(enum reason reason) {
 static void unpack(struct span packed, struct span name, struct envelope *v) {
     enum err err = envelope_unpack(packed, v);
     assert(err == OK); /* its record's checksum held */
-    if (packed.n > 0)
+    if (v->key_count > 0)
         return;
     v->keys[0] = name;
     v->key_count = 1;

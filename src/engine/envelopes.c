@@ -31,6 +31,17 @@ void change_headers(struct engine *e, struct record_message *m, struct span head
     m->headers = headers;
 }
 
+void change_payload(struct engine *e, struct record_message *m, struct span payload) {
+    struct envelope v;
+    enum err err = envelope_unpack(m->envelope, &v);
+    assert(err == OK);
+    if (v.flags & ENVELOPE_NULL_PAYLOAD) {
+        v.flags ^= ENVELOPE_NULL_PAYLOAD;
+        pack_anew(e, &v, m);
+    }
+    m->payload = payload;
+}
+
 bool forget_deaths(struct engine *e, struct record_message *m) {
     struct envelope v;
     enum err err = envelope_unpack(m->envelope, &v);
@@ -55,6 +66,7 @@ void restore_publishing(struct engine *e, struct record_message *m) {
     v.exchange = first->exchange;
     v.key_count = first->key_count;
     v.bcc_count = 0;
+    v.expiration = first->expiration;
     memcpy(v.keys, first->keys, sizeof v.keys);
     pack_anew(e, &v, m);
 }

@@ -6,6 +6,8 @@
 /* A copy gets other headers (a JSON object as text, or empty): in its properties, too, where all else
  * stays as the client wrote it. */
 void change_headers(struct engine *e, struct record_message *m, struct span headers);
+/* Replaces the payload of a copy, which is then no longer null. */
+void change_payload(struct engine *e, struct record_message *m, struct span payload);
 /* What is sent again to a queue has the exchange and keys of its own publishing, not those that it was
  * dead-lettered with: its consumer knows it by them. */
 void restore_publishing(struct engine *e, struct record_message *m);

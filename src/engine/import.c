@@ -3,6 +3,7 @@
 #include "engine/memory.h"
 
 #include "model/fingerprint.h"
+#include "model/metadata.h"
 
 #include <assert.h>
 
@@ -215,6 +216,9 @@ enum err engine_import(struct engine *e, int64_t now, struct span queue,
     for (size_t i = 0; i < n; i++) {
         assert(items[i].id > 0 && items[i].id <= LIMIT_IMPORT_ID);
         assert(items[i].attempt_count <= LIMIT_IMPORT_ATTEMPTS);
+        if (!log_allows_format(e->log, 3) &&
+            metadata_needs_format_3(items[i].envelope, items[i].key))
+            return ERR_OLD_NODE;
         ret_results[i] =
             items[i].may_be_renumbered ? look_everywhere(e, items, i) : look(e, q, items, i);
         count += lands(ret_results[i]);

@@ -212,7 +212,7 @@ enum err engine_edit(struct engine *e, int64_t now, struct span queue, uint64_t 
     read_message(e, s, &e->message, &copy);
     copy_of(e, s, now, &copy);
     if (edit->has_payload)
-        copy.payload = edit->payload;
+        change_payload(e, &copy, edit->payload);
     if (edit->has_headers)
         change_headers(e, &copy, edit->headers);
     if (to)

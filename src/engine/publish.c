@@ -5,6 +5,7 @@
 #include "engine/topic_keys.h"
 
 #include "base/mem.h"
+#include "model/metadata.h"
 #include "model/scope.h"
 #include "model/topic.h"
 
@@ -111,6 +112,9 @@ static struct copy address(const struct batch *b, uint32_t message, struct envel
     struct buf *packed = &b->engine->envelope;
     struct copy c = {.message = message, .envelope_at = packed->n};
     envelope_pack(packed, ret);
+    /* An older node would take a property list without headers for a message without headers. */
+    if (m->envelope.n == 0 && log_allows_format(b->engine->log, 3))
+        metadata_add_property_list(&(struct metadata){0}, m->priority, packed);
     c.envelope_bytes = packed->n - c.envelope_at;
     c.bytes = copy_bytes(m, c.envelope_bytes);
     return c;
@@ -411,6 +415,13 @@ static enum err resume(struct batch *b, struct publish_rest *rest) {
     return OK;
 }
 
+static bool needs_format_3(const struct publish *p) {
+    for (size_t i = 0; i < p->count; i++)
+        if (metadata_needs_format_3(p->messages[i].envelope, p->messages[i].key))
+            return true;
+    return false;
+}
+
 enum err engine_publish(struct engine *e, int64_t now, const struct publish *p,
                         struct enqueued *ret) {
     assert(p->count > 0 && p->count <= LIMIT_BATCH);
@@ -419,6 +430,8 @@ enum err engine_publish(struct engine *e, int64_t now, const struct publish *p,
     buf_clear(&e->envelope);
     if (p->rest && p->rest->queues)
         return resume(&b, p->rest);
+    if (!log_allows_format(e->log, 3) && needs_format_3(p))
+        return ERR_OLD_NODE;
     memset(ret, 0, p->count * sizeof *ret);
     enum err err = p->queue.n > 0 ? plan_queue(&b) : plan_topic(&b);
     if (err != OK)

@@ -30,7 +30,7 @@ static unsigned add_text(enum property which, struct span text, struct buf *out)
     return which;
 }
 
-static void add_property_list(const struct metadata *m, uint8_t priority, struct buf *out) {
+void metadata_add_property_list(const struct metadata *m, uint8_t priority, struct buf *out) {
     size_t start = out->n;
     unsigned has = PROPERTY_DELIVERY_MODE;
     be_add16(out, 0);
@@ -63,7 +63,7 @@ void metadata_pack(const struct metadata *m, uint8_t priority, struct buf *out) 
         return;
     struct buf list;
     buf_init(&list, SIZE_MAX);
-    add_property_list(m, priority, &list);
+    metadata_add_property_list(m, priority, &list);
     envelope_pack(out, &(struct envelope){.properties = buf_span(&list), .flags = m->flags});
     buf_release(&list);
 }

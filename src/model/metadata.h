@@ -20,6 +20,8 @@ struct metadata {
 struct metadata metadata_unpack(struct span envelope);
 /* Appends an envelope without routing keys, or nothing if the metadata is empty. */
 void metadata_pack(const struct metadata *m, uint8_t priority, struct buf *out);
+/* Appends only the property list, which is the last part of a packed envelope. */
+void metadata_add_property_list(const struct metadata *m, uint8_t priority, struct buf *out);
 
 /* The id under which the message was accepted: an import may have renumbered it. */
 static inline uint64_t message_first_id(const struct message_view *m) {

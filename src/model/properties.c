@@ -70,6 +70,10 @@ bool properties_read(struct span wire, struct properties *ret) {
     return !r.is_bad && r.rest.n == 0;
 }
 
+bool properties_have_headers(struct span wire) {
+    return wire.n >= 2 && (be_get16(wire.p) & PROPERTY_HEADERS) != 0;
+}
+
 static struct json *headers_parse(struct span text) {
     struct json_error error;
     struct json *v = json_parse(text.n > 0 ? text : span_str("{}"), &error);
@@ -83,8 +87,10 @@ void properties_change_headers(struct span list, struct span shown, struct span 
     struct properties p;
     bool is_good = properties_read(list, &p);
     assert(is_good);
-    if (list.n == 0)
+    if (list.n == 0 || (!(p.has & PROPERTY_HEADERS) && shown.n > 0)) {
+        buf_add_span(out, list); /* the JSON headers are the only copy */
         return;
+    }
     struct json *old = headers_parse(shown), *new = headers_parse(wanted);
     struct reader r = {.rest = span_of(list.p + 2, list.n - 2), .flags = p.has};
     (void)text(&r, PROPERTY_CONTENT_TYPE, 1);

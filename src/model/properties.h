@@ -37,6 +37,7 @@ struct properties {
 /* Reads a whole list; an empty one is a list of none. False when it makes no sense: it ends early or
  * late, or has flags that basic has not. */
 bool properties_read(struct span wire, struct properties *ret);
+bool properties_have_headers(struct span wire);
 
 /* Appends the list as it is when its headers, shown as the JSON text `shown`, are changed to `wanted`
  * (objects, or empty: none; model/header_table.h). An empty list stays one. */

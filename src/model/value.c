@@ -120,7 +120,11 @@ void typed_header_encode(const struct typed_header *h, struct buf *out) {
 /* -- decimals -------------------------------------------------------------------------------- */
 
 void decimal_format(const struct value *v, struct buf *out) {
-    char digits[UINT8_MAX + 2];
+    if (v->scale > DECIMAL_SCALE_MAX) {
+        value_to_json(v, out);
+        return;
+    }
+    char digits[DECIMAL_SCALE_MAX + 2];
     int n =
         snprintf(digits, sizeof digits, "%0*" PRIu32, v->scale + 1, (uint32_t)llabs(v->integer));
     buf_printf(out, "%s%.*s", v->integer < 0 ? "-" : "", n - v->scale, digits);
@@ -139,7 +143,7 @@ bool decimal_parse(struct span text, struct value *ret) {
             scale = text.n - i - 1;
         else
             return false;
-        if (n > (int64_t)INT32_MAX + is_negative || scale > UINT8_MAX)
+        if (n > (int64_t)INT32_MAX + is_negative || scale > DECIMAL_SCALE_MAX)
             return false;
     }
     if (text.n == first)

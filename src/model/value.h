@@ -44,8 +44,9 @@ size_t headers_count(struct span list);
 void typed_header_encode(const struct typed_header *h, struct buf *out);
 void value_encode(const struct value *v, struct buf *out);
 
-/* Decimals in plain notation, with trailing zeros: "1.50". Parsing fails unless the digits fit a
- * signed 32-bit integer and the scale fits a byte. */
+/* Decimals in plain notation, with trailing zeros: "1.50". The digits must fit a signed 32-bit integer.
+ * A scale above the maximum is formatted with an exponent, and is not parsed. */
+#define DECIMAL_SCALE_MAX 37
 void decimal_format(const struct value *v, struct buf *out);
 bool decimal_parse(struct span text, struct value *ret);
 

@@ -232,14 +232,38 @@ static void put_value(struct json_writer *w, const struct attribute *a) {
     }
 }
 
+/* The standard property that an attribute sets, or -1. */
+static int property_of(const struct attribute *a) {
+    for (int i = 0; i < STANDARD_PROPERTY_COUNT; i++)
+        if (span_equal_str(a->name, property_names[i]) && span_equal_str(a->type, "String") &&
+            a->value.n <= STANDARD_PROPERTY_BYTES_MAX)
+            return i;
+    return -1;
+}
+
+void attributes_put_envelope(const struct attributes *a, struct buf *out) {
+    struct metadata m = {0};
+    for (size_t i = 0; i < a->n; i++) {
+        int which = property_of(&a->items[i]);
+        if (which >= 0)
+            m.properties[which] = a->items[i].value;
+    }
+    metadata_pack(&m, 0, out);
+}
+
 void attributes_put_headers(const struct attributes *a, struct buf *out) {
-    if (a->n == 0 && a->trace.n == 0 && a->deduplication.n == 0)
+    bool has_headers = a->trace.n > 0 || a->deduplication.n > 0;
+    for (size_t i = 0; i < a->n && !has_headers; i++)
+        has_headers = property_of(&a->items[i]) < 0;
+    if (!has_headers)
         return;
     struct json_writer w;
     json_writer_init(&w, out);
     json_begin(&w, '{');
     bool is_all_told = true;
     for (size_t i = 0; i < a->n; i++) {
+        if (property_of(&a->items[i]) >= 0)
+            continue;
         put_name(&w, a->items[i].name);
         put_value(&w, &a->items[i]);
         is_all_told &= is_told(&a->items[i]);
@@ -329,7 +353,7 @@ static void add_typed_header(struct attributes *a, const struct typed_header *h,
         return;
     }
     size_t at = a->bytes.n;
-    if (v->type == VALUE_DECIMAL && v->scale < DIGITS_MAX)
+    if (v->type == VALUE_DECIMAL)
         decimal_format(v, &a->bytes);
     else
         value_to_json(v, &a->bytes);

@@ -25,8 +25,10 @@ void attributes_release(struct attributes *a);
 
 /* Those that an entry of the request sends. False: the call failed. In any case attributes_release. */
 bool attributes_read(struct call *c, const struct json *entry, struct attributes *a);
-/* Appends them as headers; nothing when there are none. */
+/* Appends them as JSON headers, except the standard properties; nothing when there are none. */
 void attributes_put_headers(const struct attributes *a, struct buf *out);
+/* Appends an envelope with the standard properties; nothing when there are none. */
+void attributes_put_envelope(const struct attributes *a, struct buf *out);
 
 /* The headers and standard properties of a message that `names` ask for: "All", "*", ".*", a name, or a prefix
  * "foo.*". Spans may point into the message. */

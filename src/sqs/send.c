@@ -16,7 +16,7 @@ struct outgoing {
     struct span body, group;
     int64_t delay_s; /* -1: the queue's */
     struct attributes attributes;
-    struct buf headers;
+    struct buf headers, envelope;
     struct buf key; /* to a FIFO queue: by which duplicates are known */
     uint64_t id;
     int64_t sent_at; /* when that was: a duplicate has the first one's */
@@ -25,6 +25,7 @@ struct outgoing {
 static void release(struct outgoing *m) {
     attributes_release(&m->attributes);
     buf_release(&m->headers);
+    buf_release(&m->envelope);
     buf_release(&m->key);
 }
 
@@ -87,6 +88,7 @@ static bool read(struct call *c, const struct profile *p, const struct json *in,
                  struct outgoing *m) {
     *m = (struct outgoing){.sent_at = c->now};
     buf_init(&m->headers, SIZE_MAX);
+    buf_init(&m->envelope, SIZE_MAX);
     buf_init(&m->key, SIZE_MAX);
     if (!attributes_read(c, in, &m->attributes) || !member_needed(c, in, "MessageBody", &m->body) ||
         !member_number(c, in, "DelaySeconds", 0, DELAY_MOST, -1,
@@ -100,12 +102,14 @@ static bool read(struct call *c, const struct profile *p, const struct json *in,
     if (!text_is_plain(m->attributes.trace))
         m->attributes.trace = span_of(NULL, 0);
     attributes_put_headers(&m->attributes, &m->headers);
+    attributes_put_envelope(&m->attributes, &m->envelope);
     return check_size(c, m);
 }
 
 static struct message_new message_of(const struct outgoing *m) {
     return (struct message_new){.payload = m->body,
                                 .headers = buf_span(&m->headers),
+                                .envelope = buf_span(&m->envelope),
                                 .key = m->group,
                                 .idempotency_key = buf_span(&m->key),
                                 .delay_ms = m->delay_s < 0 ? -1 : m->delay_s * 1000,

@@ -3,6 +3,8 @@
 
 #include "api/bodies.h"
 #include "api/parameters.h"
+#include "model/metadata.h"
+#include "model/properties.h"
 
 #include <assert.h>
 
@@ -30,6 +32,7 @@ static void try_enqueue(const struct json *v, bool with_key, struct field_errors
             touch(m->payload);
             touch(m->headers);
             touch(m->key);
+            assert(properties_headers_check(metadata_unpack(m->envelope).headers));
             touch(m->idempotency_key);
         }
     }

@@ -8,6 +8,7 @@
 #include "cli/shared/assignment.h"
 #include "cli/text.h"
 #include "model/message.h"
+#include "model/metadata.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -23,6 +24,7 @@ enum {
 /* What the options say of every message. */
 struct enqueue {
     const char *queue, *payload, *file, *key, *idempotency_key;
+    const char *message_id, *correlation_id, *content_type;
     bool by_lines;
     int64_t priority, delay_s, ttl_s, retries_max;
     struct option_list headers;
@@ -75,6 +77,14 @@ static void write_message(struct json_writer *w, const struct enqueue *e, struct
     body_put_number(w, "ttl_seconds", e->ttl_s);
     body_put_text(w, "key", e->key);
     body_put_text(w, "idempotency_key", e->idempotency_key);
+    if (e->message_id != NULL || e->correlation_id != NULL || e->content_type != NULL) {
+        json_name(w, "properties");
+        json_begin(w, '{');
+        body_put_text(w, "message_id", e->message_id);
+        body_put_text(w, "correlation_id", e->correlation_id);
+        body_put_text(w, "content_type", e->content_type);
+        json_end(w, '}');
+    }
     if (e->headers_json.n > 0) {
         json_name(w, "headers");
         json_put_raw(w, buf_span(&e->headers_json));
@@ -324,6 +334,21 @@ static const struct option_spec options[] = {
      .value = "K=V",
      .list = &given.headers,
      .help = "a header; may be repeated"},
+    {.name = "message-id",
+     .value = "ID",
+     .text = &given.message_id,
+     .max = STANDARD_PROPERTY_BYTES_MAX,
+     .help = "your id for the message, for nixie show and filters"},
+    {.name = "correlation-id",
+     .value = "ID",
+     .text = &given.correlation_id,
+     .max = STANDARD_PROPERTY_BYTES_MAX,
+     .help = "id of a related request or message"},
+    {.name = "content-type",
+     .value = "TYPE",
+     .text = &given.content_type,
+     .max = STANDARD_PROPERTY_BYTES_MAX,
+     .help = "media type of the payload"},
     {.name = "max-retries",
      .value = "N",
      .number = &given.retries_max,

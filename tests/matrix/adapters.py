@@ -1,0 +1,212 @@
+"""One adapter per protocol. To add a protocol to the matrix and the manual, add a class to ADAPTERS.
+
+`produces` and `consumes` say how the protocol expresses each capability that a feature may need (features.py). An Unsupported entry excludes
+the cells that need it, and is allowed only if the protocol has no way to express the capability.
+"""
+import base64
+import dataclasses
+import decimal
+import json
+
+import pika
+
+from lib.sqs import Raw
+
+
+class Unsupported(str):
+    """The reason why a protocol cannot express a capability."""
+
+
+@dataclasses.dataclass
+class Delivery:
+    body: str
+    headers: dict
+    properties: dict
+    native: object  # the message as the protocol presents it, without delivery state
+    receipt: object
+
+
+PROPERTIES = ("message_id", "correlation_id", "content_type")
+
+
+def given(**fields):
+    return {name: value for name, value in fields.items() if value is not None}
+
+
+def b64(data):
+    return base64.b64encode(data).decode()
+
+
+class Adapter:
+    def __init__(self, node):
+        self.node = node
+
+    def report_error(self, queue, delivery):
+        """Fails an attempt in a way that the circuit breaker counts."""
+        self.fail(queue, delivery)
+
+    def close(self):
+        pass
+
+
+class Http(Adapter):
+    name = "HTTP"
+    produces = {"priority": "`priority`", "key": "`key`", "delay": "`delay_seconds`", "ttl": "`ttl_seconds`",
+                "headers": "`headers` or `header_list`", "nested": "`headers` or `header_list`", "properties": "`properties`"}
+    consumes = {"headers": "`headers` or `header_list`", "nested": "`headers` or `header_list`", "properties": "`properties`",
+                "failure": "`fail`", "error": "`fail`"}
+
+    @classmethod
+    def encode(cls, value):
+        match value:
+            case dict():
+                return {"type": "table", "value": [{"name": k, **cls.encode(v)} for k, v in value.items()]}
+            case list():
+                return {"type": "array", "value": [cls.encode(v) for v in value]}
+            case bytes():
+                return {"type": "binary", "value": {"base64": b64(value)}}
+            case decimal.Decimal():
+                return {"type": "decimal", "value": str(value)}
+        return {"type": {str: "string", int: "int64", bool: "boolean", type(None): "null"}[type(value)], "value": value}
+
+    @classmethod
+    def decode(cls, item):
+        match item["type"], item["value"]:
+            case "table", entries:
+                return {str(e["name"]): cls.decode(e) for e in entries}
+            case "array", entries:
+                return [cls.decode(e) for e in entries]
+            case "binary", value:
+                return base64.b64decode(value["base64"])
+            case "decimal", value:
+                return decimal.Decimal(value)
+        return item["value"]
+
+    def send(self, queue, body, key=None, priority=None, delay=None, ttl=None, headers=None, properties=None):
+        self.node.call("POST", f"/queues/{queue}/messages", given(
+            payload=body, key=key, priority=priority, delay_seconds=delay, ttl_seconds=ttl, properties=properties,
+            header_list=headers and self.encode(headers)["value"]))
+
+    def receive(self, queue):
+        m = self.node.call("POST", f"/queues/{queue}/claim")["message"]
+        if m is None:
+            return None
+        if "header_list" in m:
+            headers = self.decode({"type": "table", "value": m["header_list"]})
+        else:
+            headers = {k: base64.b64decode(v["base64"]) if isinstance(v, dict) and set(v) == {"base64"} else v
+                       for k, v in m.get("headers", {}).items()}
+        properties = {k: v for k, v in (m["properties"] or {}).items() if k in PROPERTIES}
+        native = json.dumps([properties, *map(m.get, ("payload", "key", "priority", "headers", "header_list"))])
+        return Delivery(m["payload"], headers, properties, native, m)
+
+    def settle(self, queue, delivery, action):
+        self.node.call("POST", f"/queues/{queue}/messages/{delivery.receipt['id']}/{action}", {"lease": delivery.receipt["lease"]})
+
+    def ack(self, queue, delivery):
+        self.settle(queue, delivery, "succeed")
+
+    def fail(self, queue, delivery):
+        self.settle(queue, delivery, "fail")
+
+
+class Amqp(Adapter):
+    name = "AMQP 0-9-1"
+    produces = {"priority": "`priority`", "key": "Header `x-nixie-key`", "delay": "Header `x-nixie-delay`", "ttl": "`expiration`",
+                "headers": "`headers`", "nested": "`headers`", "properties": "Basic properties"}
+    consumes = {"headers": "`headers`", "nested": "`headers`", "properties": "Basic properties", "failure": "`basic.nack` with requeue",
+                "error": "[`fail` over HTTP](amqp.md#settling-over-http), because a nack carries no error"}
+    ADDED_BY_SERVER = ("x-death", "x-first-death-", "x-last-death-", "x-delivery-count", "x-acquired-count")
+
+    def __init__(self, node):
+        super().__init__(node)
+        self.connection = pika.BlockingConnection(pika.ConnectionParameters(node.server.host, node.server.amqp_port, heartbeat=0))
+        self.channel = self.connection.channel()
+        self.channel.confirm_delivery()
+
+    def close(self):
+        self.connection.close()
+
+    def send(self, queue, body, key=None, priority=None, delay=None, ttl=None, headers=None, properties=None):
+        headers = (headers or {}) | given(**{"x-nixie-key": key, "x-nixie-delay": delay and delay * 1000})
+        self.channel.basic_publish("", queue, body, pika.BasicProperties(
+            delivery_mode=2, priority=priority, expiration=ttl and str(ttl * 1000), headers=headers or None, **(properties or {})))
+
+    def receive(self, queue):
+        method, p, body = self.channel.basic_get(queue)
+        if method is None:
+            return None
+        p.headers = {k: v for k, v in (p.headers or {}).items() if not k.startswith(self.ADDED_BY_SERVER)}
+        properties = given(**{name: getattr(p, name) for name in PROPERTIES})
+        return Delivery(body.decode(), p.headers, properties, repr([method.exchange, method.routing_key, vars(p), body]), method.delivery_tag)
+
+    def wait_until_processed(self):
+        self.channel.basic_qos()
+
+    def ack(self, queue, delivery):
+        self.channel.basic_ack(delivery.receipt)
+        self.wait_until_processed()
+
+    def fail(self, queue, delivery):
+        self.channel.basic_nack(delivery.receipt, requeue=True)
+        self.wait_until_processed()
+
+    def report_error(self, queue, delivery):
+        [m] = self.node.call("GET", f"/queues/{queue}/messages?status=processing")["messages"]
+        self.node.call("POST", f"/queues/{queue}/messages/{m['id']}/fail")
+        self.ack(queue, delivery)
+
+
+class Sqs(Adapter):
+    name = "SQS"
+    produces = {"priority": Unsupported("SQS has no priorities"), "key": "`MessageGroupId`", "delay": "`DelaySeconds`",
+                "ttl": Unsupported("SQS sets retention per queue"), "headers": "Message attributes",
+                "nested": Unsupported("attributes are non-empty strings, numbers or bytes"), "properties": "`Nixie.*` attributes"}
+    consumes = {"headers": "Message attributes", "properties": "`Nixie.*` attributes",
+                "nested": Unsupported("attributes have no such types, so values arrive as JSON text, and null and empty ones are omitted"),
+                "failure": "Visibility timeout of 0", "error": "Visibility timeout of 0"}
+    ATTRIBUTES = dict(zip(PROPERTIES, ("Nixie.MessageId", "Nixie.CorrelationId", "Nixie.ContentType"), strict=True))
+
+    def __init__(self, node):
+        super().__init__(node)
+        self.call = Raw(node.server, "json")
+
+    def close(self):
+        self.call.close()
+
+    @staticmethod
+    def encode(value):
+        if isinstance(value, bytes):
+            return {"DataType": "Binary", "BinaryValue": b64(value)}
+        return {"DataType": "String" if isinstance(value, str) else "Number", "StringValue": str(value)}
+
+    @staticmethod
+    def decode(attribute):
+        if attribute["DataType"] == "Binary":
+            return base64.b64decode(attribute["BinaryValue"])
+        text = attribute["StringValue"]
+        return json.loads(text, parse_float=decimal.Decimal) if attribute["DataType"] == "Number" else text
+
+    def send(self, queue, body, key=None, delay=None, headers=None, properties=None):
+        values = (headers or {}) | {self.ATTRIBUTES[k]: v for k, v in (properties or {}).items()}
+        self.call("SendMessage", QueueUrl=queue, MessageBody=body, MessageAttributes={k: self.encode(v) for k, v in values.items()},
+                  **given(MessageGroupId=key, DelaySeconds=delay))
+
+    def receive(self, queue):
+        reply = self.call("ReceiveMessage", QueueUrl=queue, MessageAttributeNames=["All"], AttributeNames=["MessageGroupId", "SentTimestamp"])
+        if not reply.get("Messages"):
+            return None
+        [m] = reply["Messages"]
+        receipt = m.pop("ReceiptHandle")
+        headers = {k: self.decode(v) for k, v in m.get("MessageAttributes", {}).items()}
+        properties = {name: headers.pop(attribute) for name, attribute in self.ATTRIBUTES.items() if attribute in headers}
+        return Delivery(m["Body"], headers, properties, m, receipt)
+
+    def ack(self, queue, delivery):
+        self.call("DeleteMessage", QueueUrl=queue, ReceiptHandle=delivery.receipt)
+
+    def fail(self, queue, delivery):
+        self.call("ChangeMessageVisibility", QueueUrl=queue, ReceiptHandle=delivery.receipt, VisibilityTimeout=0)
+
+
+ADAPTERS = [Http, Amqp, Sqs]
