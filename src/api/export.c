@@ -6,23 +6,17 @@
 #include "api/view.h"
 #include "api/work.h"
 
-#include "base/le.h"
 #include "base/mem.h"
-#include "model/export_manifest.h"
+#include "model/export_cursor.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 enum { STEP_BYTES = 256 * 1024, PAGE_BYTES = 4 * 1024 * 1024 };
 
-/* A cursor is these 64-bit words and the checksum, in base64. */
-enum { STARTED_AT, FENCE, AFTER_DIED_AT, AFTER_SEQ, COUNT, SEQ_MAX, CURSOR_WORDS };
-enum { SUM_OFFSET = 8 * CURSOR_WORDS, CURSOR_BYTES = SUM_OFFSET + sizeof(struct letters_sum) };
-
 /* The input for a page's last line. Holds no pointers, so a copy can go to another thread. */
 struct trailer {
-    uint64_t cursor[CURSOR_WORDS];
-    struct letters_sum sum;
+    struct export_cursor cursor;
     bool is_last;
     char queue[LIMIT_QUEUE_NAME + 1], filter[FILTER_BYTES_MAX + 1];
 };
@@ -37,28 +31,13 @@ struct export_page {
     uint64_t ids[LIMIT_BATCH];
 };
 
-static bool cursor_decode(struct span text, struct trailer *t) {
-    struct buf bytes;
-    buf_init(&bytes, SIZE_MAX);
-    bool is_valid = base64_decode(text, &bytes) == OK && bytes.n == CURSOR_BYTES;
-    if (is_valid) {
-        for (size_t i = 0; i < CURSOR_WORDS; i++)
-            t->cursor[i] = le_get64(bytes.p + 8 * i);
-        memcpy(&t->sum, bytes.p + SUM_OFFSET, sizeof t->sum);
-    }
-    buf_release(&bytes);
-    return is_valid && t->cursor[STARTED_AT] <= (uint64_t)LIMIT_TIME_MS;
-}
-
 static void write_cursor(const struct trailer *t, struct buf *out) {
-    uint8_t bytes[CURSOR_BYTES];
-    for (size_t i = 0; i < CURSOR_WORDS; i++)
-        le_put64(bytes + 8 * i, t->cursor[i]);
-    memcpy(bytes + SUM_OFFSET, &t->sum, sizeof t->sum);
+    uint8_t bytes[EXPORT_CURSOR_BYTES];
+    export_cursor_put(bytes, &t->cursor);
     struct json_writer w;
     json_writer_init(&w, out);
     json_begin(&w, '{');
-    view_number(&w, "count", t->cursor[COUNT]);
+    view_number(&w, "count", t->cursor.count);
     json_name(&w, "next");
     json_put_base64(&w, span_of(bytes, sizeof bytes));
     json_end(&w, '}');
@@ -69,16 +48,16 @@ static void write_trailer(void *context, struct buf *body) {
     struct trailer *t = context;
     for (size_t at = 0; at < body->n;) {
         const uint8_t *line = body->p + at, *end = memchr(line, '\n', body->n - at);
-        letters_sum_add(&t->sum, span_of(line, (size_t)(end - line)));
+        letters_sum_add(&t->cursor.sum, span_of(line, (size_t)(end - line)));
         at += (size_t)(end - line) + 1;
     }
     if (t->is_last) {
         struct manifest m = {.filter = t->filter[0] ? t->filter : NULL,
-                             .count = t->cursor[COUNT],
-                             .fence = t->cursor[SEQ_MAX],
-                             .exported_at = (int64_t)t->cursor[STARTED_AT]};
+                             .count = t->cursor.count,
+                             .fence = t->cursor.seq_max,
+                             .exported_at = t->cursor.started_at};
         memcpy(m.queue, t->queue, sizeof m.queue);
-        manifest_write(&m, &t->sum, body);
+        manifest_write(&m, &t->cursor.sum, body);
     } else {
         write_cursor(t, body);
     }
@@ -88,18 +67,18 @@ static void write_trailer(void *context, struct buf *body) {
 /* Skips a letter that was removed, or that died again, after the search found it. */
 static void write_letter(struct export_page *p, uint64_t id) {
     struct api *api = p->work.api;
-    uint64_t *cursor = p->trailer.cursor;
+    struct export_cursor *cursor = &p->trailer.cursor;
     struct message_view m;
     if (parts_message(api, p->search.query.queue, id, 0, &m) != OK || !m.is_letter ||
-        m.dead_seq > cursor[FENCE])
+        m.dead_seq > cursor->fence)
         return;
     struct json_writer w;
     json_writer_init(&w, p->work.reply.body);
     story_write_message(api->service->engine, &m, VIEW_EXACT, p->work.now, &w);
     buf_add_byte(w.out, '\n');
-    cursor[COUNT]++;
-    if (m.dead_seq > cursor[SEQ_MAX])
-        cursor[SEQ_MAX] = m.dead_seq;
+    cursor->count++;
+    if (m.dead_seq > cursor->seq_max)
+        cursor->seq_max = m.dead_seq;
     if (p->next < p->search.page.n && w.out->n + parts_bytes(api) >= PAGE_BYTES)
         p->search.page = (struct letter_page){.n = p->next, .next = {m.died_at, m.dead_seq}};
 }
@@ -118,8 +97,8 @@ static bool step(struct work *work) {
     }
     work->reply.content_type = "application/x-ndjson";
     p->trailer.is_last = page->is_last;
-    p->trailer.cursor[AFTER_DIED_AT] = (uint64_t)page->next.died_at;
-    p->trailer.cursor[AFTER_SEQ] = page->next.dead_seq;
+    p->trailer.cursor.after_died_at = page->next.died_at;
+    p->trailer.cursor.after_seq = page->next.dead_seq;
     parts_finish(work->api, body, write_trailer, &p->trailer, sizeof p->trailer);
     return true;
 }
@@ -136,13 +115,13 @@ static bool read_query(struct call *c, struct export_page *p) {
     struct trailer *t = &p->trailer;
     query_read(c->request->query, names, values, &c->api->scratch, &c->api->errors);
     struct span filter = parameter_text(values[0], "q", FILTER_BYTES_MAX, &c->api->errors);
-    t->cursor[STARTED_AT] = (uint64_t)c->now;
-    t->cursor[FENCE] = engine_fence(call_engine(c));
-    if (values[1].n > 0 && !cursor_decode(values[1], t)) {
+    t->cursor.started_at = c->now;
+    t->cursor.fence = engine_fence(call_engine(c));
+    if (values[1].n > 0 && !export_cursor_parse(values[1], &t->cursor)) {
         field_error_add(&c->api->errors, "", "cursor", "out_of_range",
                         "must be the `next` of a page");
     } else if (filter.n > 0) {
-        c->now = (int64_t)t->cursor[STARTED_AT]; /* ages mean the same on every page */
+        c->now = t->cursor.started_at; /* ages mean the same on every page */
         p->filter = call_filter(c, filter, "q", FILTER_LETTERS);
         memcpy(t->filter, filter.p, filter.n);
     }
@@ -153,8 +132,8 @@ static bool read_query(struct call *c, struct export_page *p) {
         .queue = span_of(t->queue, c->queue.n),
         .oldest_first = true,
         .has_after = values[1].n > 0,
-        .after = {(int64_t)t->cursor[AFTER_DIED_AT], t->cursor[AFTER_SEQ]},
-        .fence = t->cursor[FENCE],
+        .after = {t->cursor.after_died_at, t->cursor.after_seq},
+        .fence = t->cursor.fence,
         .limit = LIMIT_BATCH,
     };
     return call_is_valid(c);

@@ -9,6 +9,7 @@ core_sources += files(
   'effective_policy.c',
   'envelope.c',
   'exchange.c',
+  'export_cursor.c',
   'export_manifest.c',
   'expression.c',
   'fields.c',

@@ -7,6 +7,7 @@ fuzz_targets = [
   'body',
   'damaged_log',
   'envelope',
+  'export_cursor',
   'filter',
   'fingerprint',
   'follow',
