@@ -2,6 +2,8 @@
 
 #include "engine/engine_int.h"
 
+#define RESUME_DELAY_MS 1000 /* after the last step of a request, or a refused write */
+
 /* When a message expires under a queue's time to live; 0 = never. As in message_for, a delay that outlasts the time to
  * live postpones it. */
 static int64_t expiry_under(const struct queue *q, const struct message_image *m, int64_t since,
@@ -46,28 +48,87 @@ static enum err update_message(struct engine *e, const struct slot *s,
     return OK;
 }
 
-enum err engine_backlog_update(struct engine *e, struct span queue, const struct policy *policy,
-                               struct backlog_update *u) {
-    const struct queue *q = queue_in_use(&e->st, queue);
-    u->is_done =
-        !q || (policy->ttl_ms == q->policy.ttl_ms && policy->max_retries == q->policy.max_retries);
-    if (u->is_done)
-        return OK;
+static enum err update_some(struct engine *e, const struct queue *q, const struct policy *policy,
+                            struct backlog_update *u) {
     /* Start over if another update finished meanwhile, or the queue was replaced. */
-    if (u->cursor.passed == 0 || u->ttl_ms != q->policy.ttl_ms || u->accepted > q->ledger.accepted)
-        *u = (struct backlog_update){
-            .cursor.state = -1, .ttl_ms = q->policy.ttl_ms, .accepted = q->ledger.accepted};
+    if (u->passed == 0 || u->ttl_ms != q->policy.ttl_ms || u->accepted > q->ledger.accepted)
+        *u = (struct backlog_update){.ttl_ms = q->policy.ttl_ms, .accepted = q->ledger.accepted};
     /* Outpace the producers, or the update would never reach the end of the queue. */
     uint64_t budget = LIMIT_JOB_READS + q->ledger.accepted - u->accepted;
     u->accepted = q->ledger.accepted;
-    enum err err = OK;
-    for (; budget > 0 && err == OK && !u->is_done; budget--) {
+    for (u->is_done = false; budget > 0 && !u->is_done; budget--) {
         uint64_t id;
         size_t n = 0;
-        u->cursor.limit = 1;
-        u->is_done = engine_list_some(e, queue, &u->cursor, &id, &n) && n == 0;
-        if (n > 0)
-            err = update_message(e, slot_at(&e->st, slot_find(&e->st, id)), policy);
+        struct list list = {.state = -1, .limit = 1, .passed = u->passed};
+        u->is_done = engine_list_some(e, span_of(q->name, q->name_bytes), &list, &id, &n) && n == 0;
+        enum err err =
+            n > 0 ? update_message(e, slot_at(&e->st, slot_find(&e->st, id)), policy) : OK;
+        if (err != OK)
+            return err;
+        u->passed = list.passed;
     }
+    return OK;
+}
+
+/* Unlike engine_queue_put, this cannot be refused because of the policy's other members. */
+static enum err store_policy(struct engine *e, const struct queue *q, int64_t now,
+                             const struct policy *policy) {
+    struct record_queue r = queue_image(q);
+    r.policy = *policy;
+    r.backlog_change.is_pending = false;
+    const struct audit_entry entry = {.at = now,
+                                      .action = AUDIT_QUEUE_CHANGED,
+                                      .queue = r.name,
+                                      .actor = span_str("system"),
+                                      .result =
+                                          span_str("policy, completing an interrupted change")};
+    size_t bytes = queue_bytes(&r) + audit_bytes(&entry);
+    if (!log_has_room(e->log, LOG_USE_OPTIONAL, bytes))
+        return ERR_DISK_FULL;
+    log_frame_begin(e->log, bytes);
+    append_audit(e, &entry);
+    append_queue(e, &r);
+    log_frame_end(e->log);
+    return OK;
+}
+
+static void schedule_resume(struct engine *e, struct queue *q, int64_t at) {
+    q->backlog_resume_at = at;
+    queue_plan_upkeep(&e->st, q);
+}
+
+enum err backlog_resume(struct engine *e, struct queue *q, int64_t now) {
+    struct policy policy = q->policy;
+    policy.ttl_ms = q->backlog_change.ttl_ms;
+    policy.max_retries = q->backlog_change.max_retries;
+    enum err err = update_some(e, q, &policy, &q->backlog_update);
+    if (err == OK && q->backlog_update.is_done)
+        err = store_policy(e, q, now, &policy);
+    schedule_resume(e, q, err == OK ? now : now + RESUME_DELAY_MS);
     return err;
+}
+
+enum err engine_backlog_update(struct engine *e, int64_t now, struct span queue,
+                               const struct policy *policy, struct backlog_update *u) {
+    struct queue *q = queue_in_use(&e->st, queue);
+    u->is_done = !q;
+    if (!q)
+        return OK;
+    const struct backlog_change *c = &q->backlog_change;
+    if (c->is_pending && (c->ttl_ms != policy->ttl_ms || c->max_retries != policy->max_retries))
+        return backlog_resume(e, q, now); /* the earlier change finishes first */
+    u->is_done = policy->ttl_ms == q->policy.ttl_ms && policy->max_retries == q->policy.max_retries;
+    if (u->is_done)
+        return OK;
+    if (!c->is_pending && queue_undead(q) > 0 && log_allows_format(e->log, 3)) {
+        struct record_queue r = queue_image(q);
+        r.backlog_change = (struct backlog_change){
+            .is_pending = true, .max_retries = policy->max_retries, .ttl_ms = policy->ttl_ms};
+        if (!log_has_room(e->log, LOG_USE_OPTIONAL, queue_bytes(&r)))
+            return ERR_DISK_FULL;
+        emit_queue(e, &r);
+        q->backlog_update = (struct backlog_update){0};
+    }
+    schedule_resume(e, q, now + RESUME_DELAY_MS);
+    return update_some(e, q, policy, u);
 }

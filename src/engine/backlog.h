@@ -3,19 +3,18 @@
 #pragma once
 
 #include "engine/messages.h"
+#include "model/backlog_change.h"
 #include "model/policy.h"
-
-/* Zeroed before the first step. */
-struct backlog_update {
-    bool is_done;
-    struct list cursor;
-    /* The queue at the previous step: */
-    int64_t ttl_ms;
-    uint64_t accepted;
-};
 
 /* One bounded step of giving the values of `policy` to the unfinished messages that have those of the queue's current
  * policy. Messages with values of their own keep them. Once it is done, call engine_queue_put before any other
- * operation. Because the policy changes last, repeating an interrupted update completes it. ERR_DISK_FULL. */
-enum err engine_backlog_update(struct engine *e, struct span queue, const struct policy *policy,
-                               struct backlog_update *u) MUST_CHECK;
+ * operation. ERR_DISK_FULL.
+ *
+ * If the caller stops early, engine_tick completes the update and stores the two values in the policy, also after a
+ * restart. That needs record format 3; without it, repeating the update completes it. */
+enum err engine_backlog_update(struct engine *e, int64_t now, struct span queue,
+                               const struct policy *policy, struct backlog_update *u) MUST_CHECK;
+
+/* Internal to src/engine/: one step of the queue's pending change. After an error, its timer retries. */
+struct queue;
+enum err backlog_resume(struct engine *e, struct queue *q, int64_t now);

@@ -1,5 +1,6 @@
 /* What time does: leases and times to live that run out, retries that become due, retention, queues
  * on their way out, jobs. */
+#include "engine/backlog.h"
 #include "engine/guard.h"
 #include "engine/park.h"
 #include "engine/space.h"
@@ -273,6 +274,11 @@ static bool queue_due(struct engine *e, struct queue *q, int64_t now, uint32_t b
         return false;
     if (queue_is_emptying(q)) {
         *ret_done = queue_empty_some(e, q, budget);
+        return true;
+    }
+    if (q->backlog_change.is_pending && q->backlog_resume_at <= now) {
+        (void)backlog_resume(e, q, now);
+        *ret_done = budget;
         return true;
     }
     struct park_work work = {.moves = budget, .reads = LIMIT_JOB_READS};

@@ -155,6 +155,8 @@ enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue
     if (policy->order != q->policy.order && !order_may_change(q))
         return ERR_NOT_EMPTY;
     struct record_queue r = queue_image(q);
+    if (policy->ttl_ms != q->policy.ttl_ms || policy->max_retries != q->policy.max_retries)
+        r.backlog_change.is_pending = false; /* completed or superseded */
     r.policy = *policy;
     r.texts = *texts;
     if (config->protocols)

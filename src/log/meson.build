@@ -20,6 +20,7 @@ core_sources += files(
   'record_run.c',
   'record_token.c',
   'record_topology.c',
+  'record_trail.c',
   'record_triage.c',
   'scan.c',
   'window.c',

@@ -375,15 +375,20 @@ size_t record_queue_put(uint8_t meta[static RECORD_META_MAX], const struct recor
     if (r->has_amqp)
         amqp_put(&o, &r->amqp);
     put_time(&o, r->deleted_at);
-    bool has_optional = r->extras.n > 0 || r->texts.extensions.n > 0;
+    bool is_format_3 = r->texts.extensions.n > 0 || r->backlog_change.is_pending;
+    bool has_optional = r->extras.n > 0 || is_format_3;
     if (r->policy.processing_max || r->policy.rate_milli || has_optional) { /* few have any */
         put64(&o, r->policy.processing_max);
         put32(&o, r->policy.rate_milli);
     }
     if (has_optional)
         put32(&o, r->extras.n);
-    if (r->texts.extensions.n > 0)
+    if (is_format_3)
         put32(&o, r->texts.extensions.n);
+    if (r->backlog_change.is_pending) {
+        put8(&o, r->backlog_change.max_retries);
+        put_time(&o, r->backlog_change.ttl_ms);
+    }
     assert(o.n <= RECORD_META_MAX);
     return o.n;
 }
@@ -444,6 +449,11 @@ enum err record_queue_get(struct span meta, struct span data, struct record_queu
         r.extras = get_data(&in, &data, get32(&in));
     if (in.left.n > 0)
         r.texts.extensions = get_data(&in, &data, get32(&in));
+    if (in.left.n > 0) {
+        r.backlog_change.is_pending = true;
+        r.backlog_change.max_retries = (uint8_t)get_up_to(&in, LIMIT_POLICY_RETRIES);
+        r.backlog_change.ttl_ms = get_time(&in);
+    }
     r.amqp.arguments = texts[POLICY_TEXTS + 1];
     r.amqp.settings.dlx = texts[POLICY_TEXTS + 2];
     r.amqp.settings.dlrk = texts[POLICY_TEXTS + 3];
@@ -652,46 +662,4 @@ enum err record_cleaned_get(struct span meta, uint64_t *ret_segment) {
     struct in in = {.left = meta};
     *ret_segment = get64(&in);
     return done(&in, no_data);
-}
-
-/* -- trails ---------------------------------------------------------------------------------- */
-
-bool trail_add(struct span trail, uint64_t queue, enum reason reason,
-               uint8_t ret[static TRAIL_MAX * TRAIL_ENTRY_BYTES], size_t *ret_bytes) {
-    if (trail.n >= TRAIL_MAX * TRAIL_ENTRY_BYTES)
-        return false;
-    if (trail.n)
-        memcpy(ret, trail.p, trail.n);
-    le_put64(ret + trail.n, queue);
-    ret[trail.n + 8] = (uint8_t)reason;
-    *ret_bytes = trail.n + TRAIL_ENTRY_BYTES;
-    return true;
-}
-
-bool trail_has(struct span trail, uint64_t queue, enum reason reason) {
-    for (size_t at = trail.n; at >= TRAIL_ENTRY_BYTES; at -= TRAIL_ENTRY_BYTES) {
-        const uint8_t *p = trail.p + at - TRAIL_ENTRY_BYTES;
-        if (p[8] == REASON_PERMANENT || p[8] == REASON_REJECTED)
-            return false;
-        if (le_get64(p) == queue && p[8] == (uint8_t)reason)
-            return true;
-    }
-    return false;
-}
-
-bool trail_includes(struct span trail, uint64_t queue) {
-    for (size_t at = 0; at < trail.n; at += TRAIL_ENTRY_BYTES) {
-        if (le_get64(trail.p + at) == queue)
-            return true;
-    }
-    return false;
-}
-
-bool trail_leads_back(struct span trail, uint64_t from, uint64_t to) {
-    for (size_t at = 0; at < trail.n; at += TRAIL_ENTRY_BYTES) {
-        uint64_t queue = le_get64(trail.p + at);
-        if (queue == from || queue == to)
-            return queue == to;
-    }
-    return false;
 }

@@ -9,6 +9,7 @@
 
 #include "base/hash.h"
 #include "model/access.h"
+#include "model/backlog_change.h"
 #include "model/exchange.h"
 #include "model/policy.h"
 #include "model/triage.h"
@@ -84,6 +85,7 @@ struct record_queue {
     int64_t created_at;
     struct span name;
     struct policy policy;
+    struct backlog_change backlog_change; /* format 3 */
     struct ledger ledger;
     uint64_t deliveries, failures;
     uint64_t deaths_by[REASON_COUNT];

@@ -325,7 +325,7 @@ static void put_extras(const struct profile *p, struct buf *out) {
 
 static bool update_backlog(struct call *c, struct span queue, const struct profile *p) {
     struct backlog_update *u = &c->progress->backlog;
-    if (!call_check(c, engine_backlog_update(c->service->engine, queue, &p->policy, u)))
+    if (!call_check(c, engine_backlog_update(c->service->engine, c->now, queue, &p->policy, u)))
         return false;
     c->comes_again = !u->is_done;
     return u->is_done;

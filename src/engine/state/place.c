@@ -263,6 +263,8 @@ void queue_plan_upkeep(struct engine_state *st, struct queue *q) {
         at = q->guard->token_due;
     if (q->keys_oldest && st->keys[q->keys_oldest].until < at)
         at = st->keys[q->keys_oldest].until;
+    if (q->backlog_change.is_pending && q->backlog_resume_at < at)
+        at = q->backlog_resume_at;
     if (queue_has_keys_to_follow(q))
         at = INT64_MIN;
     if (at != TIME_NEVER)

@@ -242,6 +242,7 @@ struct record_queue queue_image(const struct queue *q) {
         .deleted_at = q->deleted_at,
         .name = span_of(q->name, q->name_bytes),
         .policy = q->policy,
+        .backlog_change = q->backlog_change,
         .ledger = q->ledger,
         .deliveries = q->deliveries,
         .failures = q->failures,

@@ -245,6 +245,7 @@ void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t
     st->topology.has_new_routes |= may_open_routes(q, r);
     bool orders_anew = q->policy.order != r->policy.order;
     q->policy = r->policy;
+    q->backlog_change = r->deleted_at ? (struct backlog_change){0} : r->backlog_change;
     q->ledger = r->ledger;
     q->deliveries = r->deliveries;
     q->failures = r->failures;

@@ -259,6 +259,9 @@ struct queue {
     int64_t created_at;
     int64_t deleted_at; /* it only holds its dead letters (vacate.h); 0 = it is in use */
     struct policy policy;
+    struct backlog_change backlog_change;
+    struct backlog_update backlog_update; /* of backlog_resume; not durable */
+    int64_t backlog_resume_at;
     struct effective_policy effective;
     struct ledger ledger;
     uint64_t deliveries, failures;

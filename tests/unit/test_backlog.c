@@ -1,0 +1,118 @@
+/* A change of the time to live that is interrupted partway through the backlog (engine/backlog.h). */
+#include "engine/backlog.h"
+#include "engine/engine_int.h"
+#include "engine_rig.h"
+
+enum { MESSAGES = 3 * LIMIT_JOB_READS, TTL_MS = 3600 * 1000 };
+
+static struct rig rig;
+static int64_t sent_at;
+
+static const struct queue *queue(void) {
+    return queue_by_name(&rig.engine->st, span_str("q"));
+}
+
+static enum err step(int64_t ttl_ms, struct backlog_update *u) {
+    struct policy policy = queue()->policy;
+    policy.ttl_ms = ttl_ms;
+    return engine_backlog_update(rig.engine, rig.now, span_str("q"), &policy, u);
+}
+
+static void put(int64_t ttl_ms) {
+    struct policy policy = queue()->policy;
+    policy.ttl_ms = ttl_ms;
+    bool is_created;
+    CHECK(engine_queue_put(rig.engine, rig.now, span_str("q"), &policy, &queue()->texts,
+                           &(struct act){0}, &is_created) == OK);
+}
+
+static void begin_change(unsigned format) {
+    rig_begin(&rig);
+    log_limit_format(rig.log, format);
+    sent_at = rig.now;
+    rig_enqueue(&rig, &(struct rig_death){.queue = "q"}, MESSAGES);
+    struct backlog_update u = {0};
+    CHECK(step(TTL_MS, &u) == OK && !u.is_done);
+    rig_commit(&rig);
+}
+
+static void change(int64_t ttl_ms) {
+    for (struct backlog_update u = {0}; !u.is_done;)
+        CHECK(step(ttl_ms, &u) == OK);
+    put(ttl_ms);
+}
+
+static void run(void) {
+    for (int i = 0; i < 100; i++) {
+        rig.now += 100;
+        (void)engine_tick(rig.engine, rig.now);
+        (void)engine_clean(rig.engine);
+        rig_commit(&rig);
+        while (log_between_batches(rig.log))
+            ;
+    }
+}
+
+static void end_with_ttl(int64_t ttl_ms) {
+    run();
+    rig_restart(&rig);
+    const struct engine_state *st = &rig.engine->st;
+    CHECK(queue()->policy.ttl_ms == ttl_ms && !queue()->backlog_change.is_pending);
+    for (uint64_t id = 1; id <= MESSAGES; id++)
+        CHECK(slot_extra(st, slot_at(st, slot_find(st, id)))->expires_at ==
+              (ttl_ms ? sent_at + ttl_ms : 0));
+    rig_end(&rig);
+}
+
+static void resumes_after_a_restart(void) {
+    begin_change(3);
+    rig_restart(&rig);
+    end_with_ttl(TTL_MS);
+}
+
+static void resumes_after_a_full_disk(void) {
+    begin_change(3);
+    log_limit(rig.log, 8 * RIG_SEGMENT_BYTES);
+    rig_commit(&rig);
+    while (log_room(rig.log) > RIG_SEGMENT_BYTES &&
+           log_has_room(rig.log, LOG_USE_CLAIM, STATE_RECORD_BYTES))
+        emit_engine(rig.engine);
+    struct backlog_update u = {0};
+    enum err err = OK;
+    while (err == OK && !u.is_done)
+        err = step(TTL_MS, &u);
+    CHECK(err == ERR_DISK_FULL);
+    end_with_ttl(TTL_MS);
+}
+
+static void a_second_change_reaches_every_message(void) {
+    for (int64_t ttl_ms = 0; ttl_ms <= 2 * TTL_MS; ttl_ms += TTL_MS) {
+        begin_change(3);
+        change(ttl_ms);
+        end_with_ttl(ttl_ms);
+    }
+}
+
+static void a_new_policy_supersedes_it(void) {
+    begin_change(3);
+    put(2 * TTL_MS);
+    run();
+    CHECK(queue()->policy.ttl_ms == 2 * TTL_MS);
+    rig_end(&rig);
+}
+
+static void with_older_nodes_it_must_be_repeated(void) {
+    begin_change(2);
+    CHECK(!queue()->backlog_change.is_pending);
+    change(TTL_MS);
+    end_with_ttl(TTL_MS);
+}
+
+int main(void) {
+    RUN(resumes_after_a_restart);
+    RUN(resumes_after_a_full_disk);
+    RUN(a_second_change_reaches_every_message);
+    RUN(a_new_policy_supersedes_it);
+    RUN(with_older_nodes_it_must_be_repeated);
+    return check_done();
+}
