@@ -216,6 +216,14 @@ groups:
         annotations:
           summary: 'node {{ $labels.node }} has an unresolved Kafka error'
           runbook_url: 'docs/runbook.md#nixiekafkaerrors'
+      - alert: NixieLogMovedAside
+        expr: 'max by (job, node) (nixie_cluster_log_moved_aside) == 1'
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'node {{ $labels.node }} may hold acknowledged messages that the cluster lacks'
+          runbook_url: 'docs/runbook.md#nixielogmovedaside'
       - alert: NixieSettingsDiffer
         expr: 'max by (job, node) (nixie_cluster_settings_differ) == 1'
         for: 10m

@@ -114,6 +114,11 @@ void cluster_findings(const struct cluster_view *v, doctor_found *found, void *c
     }
     doctor_check_cluster(nodes, v->count, found, ctx);
     for (const struct cluster_node *n = v->nodes; self != NULL && n < v->nodes + v->count; n++) {
+        if (n->has_aside_log)
+            add(&s, "D56", SEVERITY_CRITICAL,
+                "recover them as described in docs/cluster-recovery.md, then remove the directory aside-ID",
+                "node %s moved its log aside; it may hold acknowledged messages that the cluster lacks",
+                n->name);
         if (n != self && !n->is_away)
             check_peer(&s, self, n);
     }

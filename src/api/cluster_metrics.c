@@ -34,6 +34,10 @@ static uint64_t node_has_error(const struct cluster_node *n) {
     return !n->is_away && n->error[0] != '\0';
 }
 
+static uint64_t node_has_aside_log(const struct cluster_node *n) {
+    return n->has_aside_log;
+}
+
 static void put_confirmed_age(struct buf *out, const struct cluster_view *v, const char *name) {
     put_head(out, name, "gauge",
              "Age of the newest confirmation by Kafka; above 1.5 on the leader, requests wait.");
@@ -63,6 +67,8 @@ void cluster_metrics_put(const struct cluster_view *v, struct buf *out) {
               "1 if shared settings of the node differ from the leader's.", node_settings_differ);
     put_nodes(out, v, "nixie_cluster_node_kafka_failing",
               "1 if the node reports an unresolved Kafka error.", node_has_error);
+    put_nodes(out, v, "nixie_cluster_log_moved_aside",
+              "1 if the node holds a log that it moved aside.", node_has_aside_log);
     put_confirmed_age(out, v, "nixie_cluster_confirmed_age_seconds");
     put_errors(out, v, "nixie_cluster_kafka_errors_total", "nixie_cluster_kafka_failing");
     put_one(out, "nixie_cluster_foreign_records_total", "counter",

@@ -16,6 +16,7 @@ enum { CONNECTIONS_MAX = 256, TIMEOUT_MS = 10000 };
 struct status {
     struct service *service;
     const char *names;
+    status_unavailable *reply_unavailable;
     struct http_server endpoints, without_leader;
 };
 
@@ -107,9 +108,10 @@ static enum outcome handle(void *user, const struct request *r, struct reply *re
 
 static enum outcome handle_without_leader(void *user, const struct request *r,
                                           struct reply *reply) {
+    const struct status *s = user;
     if (span_equal_str(r->path, "/doctor")) {
         handle(user, r, reply);
-    } else {
+    } else if (!s->reply_unavailable(r, reply)) {
         reply_problem(reply, 503, "no leader",
                       "this node cannot reach a leader; nixie doctor shows the reason");
         reply->retry_after_s = 1;
@@ -177,7 +179,7 @@ static const struct http_handler without_leader_handler = {
 
 /* -- setup ----------------------------------------------------------------------------------- */
 
-struct status *status_new(struct service *service) {
+struct status *status_new(struct service *service, status_unavailable *reply_unavailable) {
     struct status *s = mem_alloc(sizeof *s);
     /* Bodies are never read. The API's limit applies so that a valid request gets 503 rather than 413. */
     const struct http_limits limits = {.body_bytes_max = service->limits.body_bytes_max,
@@ -185,6 +187,7 @@ struct status *status_new(struct service *service) {
                                        .request_timeout_ms = TIMEOUT_MS,
                                        .idle_timeout_ms = TIMEOUT_MS};
     s->service = service;
+    s->reply_unavailable = reply_unavailable;
     http_server_init(&s->endpoints, &endpoints_handler, s, &limits);
     http_server_init(&s->without_leader, &without_leader_handler, s, &limits);
     return s;

@@ -4,10 +4,15 @@
 
 #include "net/conn.h"
 
+struct reply;
+struct request;
 struct service;
 struct status;
 
-struct status *status_new(struct service *service);
+/* Answers 503 in the format of another protocol on the API port. Returns false if the request is not of that protocol. */
+typedef bool status_unavailable(const struct request *request, struct reply *reply);
+
+struct status *status_new(struct service *service, status_unavailable *reply_unavailable);
 void status_free(struct status *s); /* after the listeners that use it; accepts NULL */
 
 /* The host names that requests may use (http/origin.h). Borrowed. */

@@ -12,8 +12,11 @@
 #include "replica/replica.h"
 #include "service/barrier.h"
 #include "service/cluster.h"
+#include "sqs/sqs.h"
 
 #include <assert.h>
+#include <dirent.h>
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,6 +38,8 @@ struct cluster {
     struct shared_settings shared;
     char different_settings[NODES_MAX][SETTING_NAMES_BYTES]; /* indexed like the node's peers */
     int64_t started_ms;
+    int64_t read_ms; /* when a record was last read while catching up */
+    char *directory;
     bool has_read_all; /* once, since the start */
     struct replica replica;
     struct loop_timer due;
@@ -103,6 +108,18 @@ static void advertise(struct cluster *c, const char *host) {
     snprintf(report->public_key, sizeof report->public_key, "%s", c->shared.keys.public_key);
 }
 
+/* Tails are not counted: an ordinary failover leaves one. */
+static bool has_aside_log(const char *directory) {
+    DIR *dir = opendir(directory);
+    if (dir == NULL)
+        return false;
+    bool is_found = false;
+    for (const struct dirent *entry; !is_found && (entry = readdir(dir)) != NULL;)
+        is_found = fnmatch("aside-????????", entry->d_name, 0) == 0;
+    closedir(dir);
+    return is_found;
+}
+
 struct cluster *cluster_new(const struct config *config, struct tls_context *tls,
                             struct service *service, struct fronts *fronts,
                             const struct log_config *log_config, uint64_t seed) {
@@ -124,7 +141,7 @@ struct cluster *cluster_new(const struct config *config, struct tls_context *tls
     }
     node_introduce(n, settings->node, seed);
     advertise(c, settings->host);
-    c->status = status_new(service);
+    c->status = status_new(service, sqs_reply_unavailable);
     if (!open_status_port(c, settings)) {
         cluster_free(c);
         return NULL;
@@ -135,9 +152,11 @@ struct cluster *cluster_new(const struct config *config, struct tls_context *tls
         cluster_free(c);
         return NULL;
     }
+    c->directory = strdup(config->data);
+    n->report.has_aside_log = has_aside_log(config->data);
     cluster_configure(c, config, tls);
     fronts_trust_relays(fronts, n->report.relay_key);
-    c->started_ms = clock_awake_ms();
+    c->started_ms = c->read_ms = clock_awake_ms();
     return c;
 }
 
@@ -150,6 +169,7 @@ void cluster_free(struct cluster *c) {
     loop_timer_close(&c->due);
     carrier.calls->free(carrier.self);
     replica_release(&c->replica);
+    free(c->directory);
     free(c);
 }
 
@@ -176,7 +196,6 @@ static const struct node_peer *present_leader(const struct cluster *c) {
 }
 
 static void relay_to_leader(struct cluster *c) {
-    c->has_read_all |= c->replica.node.is_at_end;
     const struct node_peer *p = present_leader(c);
     uint64_t sender = p != NULL ? p->sender : 0;
     if (sender == c->leader_told)
@@ -201,7 +220,11 @@ enum cluster_role cluster_turn(struct cluster *c) {
     struct replica *r = &c->replica;
     struct replica_next next;
     bool has_led = r->node.role == NODE_LEADS;
+    int64_t offset = r->node.judge.next;
     enum node_event event = replica_turn(r, &next);
+    c->has_read_all |= r->node.is_at_end;
+    if (!c->has_read_all && r->node.judge.next != offset)
+        c->read_ms = clock_awake_ms();
     if (next.is_busy)
         loop_again(c->service->loop);
     loop_timer_start(&c->due, next.due_ms - clock_awake_ms());
@@ -236,6 +259,8 @@ static int64_t unconfirmed_ms(const struct cluster *c) {
 }
 
 static bool is_disconnected(const struct cluster *c) {
+    if (!c->has_read_all) /* its own records come after those that it is still reading */
+        return clock_awake_ms() - c->read_ms >= NODE_AWAY_MS;
     return unconfirmed_ms(c) >= (c->replica.node.role == NODE_LEADS ? NODE_LEASE_MS : NODE_AWAY_MS);
 }
 
@@ -295,6 +320,10 @@ static void compare_settings(struct cluster *c) {
 void cluster_housekeeping(struct cluster *c) {
     struct node *n = &c->replica.node;
     const struct node_peer *leader = present_leader(c);
+    if (node_may_answer(n))
+        kafka_check_retention(n->carrier, replica_first_needed_offset(&c->replica));
+    if (n->report.has_aside_log)
+        n->report.has_aside_log = has_aside_log(c->directory);
     report_worst_error(n);
     shared_settings_tags(&c->shared, leader != NULL ? leader->report.public_key : "",
                          n->report.tags);
@@ -352,6 +381,7 @@ void cluster_look(const struct cluster *c, struct cluster_view *ret) {
             .behind_bytes = leads || p->report.position > end ? 0 : end - p->report.position,
             .heard_ms_ago = now - p->heard_ms,
             .is_incomplete = p->report.is_incomplete,
+            .has_aside_log = p->report.has_aside_log,
             .error = p->report.error,
             .different_settings = c->different_settings[p - n->peers],
         };
@@ -360,9 +390,11 @@ void cluster_look(const struct cluster *c, struct cluster_view *ret) {
 
 /* -- handing over ---------------------------------------------------------------------------- */
 
+/* When all disks are full, the largest one must lead: the others may have no reserve left for consumers. */
 static bool can_take_over(const struct node *n, const struct node_peer *p) {
-    return p->sender != n->me && !node_is_away(n, p) && !p->report.is_full &&
-           !p->report.is_incomplete;
+    bool has_more_room =
+        !p->report.is_full || (n->report.is_full && p->report.capacity > n->report.capacity);
+    return p->sender != n->me && !node_is_away(n, p) && has_more_room && !p->report.is_incomplete;
 }
 
 /* Between equal logs the later report decides: the other node may just have stopped. */

@@ -41,8 +41,13 @@ static const char *find_end(struct log_config *config, struct node *saved) {
     struct log_tail tail;
     config->segment_bytes = (int64_t)saved->judge.segment_bytes;
     e = log_tail_find(config, saved->judge.end, &tail);
+    uint64_t damage_end = 0;
+    if (e == 0)
+        e = log_tail_find_damage(config, tail.end, &damage_end);
     if (e < 0)
         return strerror(-e);
+    if (damage_end > 0)
+        return "the end of the log is damaged: use another node, or `nixie log salvage`";
     config->end = tail.end;
     return NULL;
 }

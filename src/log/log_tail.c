@@ -4,6 +4,9 @@
 #include "log/scan.h"
 
 #include <errno.h>
+#include <stdio.h>
+
+#define COPY_NAME "tail-copy"
 
 static uint64_t offset_of(const struct log_config *c, uint64_t position) {
     return position % (uint64_t)c->segment_bytes;
@@ -63,6 +66,36 @@ int log_tail_find(const struct log_config *c, uint64_t position, struct log_tail
     return e;
 }
 
+int log_tail_find_damage(const struct log_config *c, uint64_t position, uint64_t *ret_end) {
+    struct window w;
+    window_init(&w, c->io, c->io_ctx);
+    struct scan s = {.window = &w,
+                     .segment_begin = position - offset_of(c, position),
+                     .offset = offset_of(c, position)};
+    int e = 0;
+    *ret_end = 0;
+    while (e == 0) {
+        int handle = open_segment(c, s.segment_begin);
+        if (handle < 0) {
+            e = handle;
+            break;
+        }
+        window_file(&w, handle, (uint64_t)c->segment_bytes);
+        while (w.error == 0 &&
+               scan_finds_later(&w, s.segment_begin, s.offset, position, &s.offset)) {
+            if (scan_frames(&s) == SCAN_END)
+                s.offset += FRAME_HEADER_BYTES;
+            *ret_end = s.segment_begin + s.offset;
+        }
+        e = w.error;
+        c->io->close(c->io_ctx, handle);
+        s.segment_begin += (uint64_t)c->segment_bytes;
+        s.offset = 0;
+    }
+    window_release(&w);
+    return e == -ENOENT ? 0 : e;
+}
+
 int log_tail_read(const struct log_config *c, uint64_t position, uint64_t end, struct buf *out) {
     uint64_t offset = offset_of(c, position), rest = (uint64_t)c->segment_bytes - offset;
     size_t n = (size_t)(end - position < rest ? end - position : rest);
@@ -95,6 +128,44 @@ int log_tail_sync(const struct log_config *c, uint64_t position, uint64_t end) {
         e = log_tail_read(c, position, end, &bytes);
         if (e == 0)
             e = write_synced(c, position, buf_span(&bytes));
+    }
+    buf_release(&bytes);
+    return e;
+}
+
+static int save_segment(const struct log_config *c, uint64_t position, struct span bytes,
+                        const char *directory) {
+    uint64_t number = position / (uint64_t)c->segment_bytes;
+    uint8_t header[SEGMENT_HEADER_BYTES];
+    segment_header_put(header, number, (uint64_t)c->segment_bytes);
+    char name[LOG_NAME_BYTES], path[2 * LOG_NAME_BYTES];
+    log_segment_name(name, number);
+    snprintf(path, sizeof path, "%s/%s", directory, name);
+
+    (void)c->io->remove(c->io_ctx, COPY_NAME);
+    int handle = c->io->open(c->io_ctx, COPY_NAME, true, c->segment_bytes);
+    if (handle < 0)
+        return handle;
+    int e = c->io->write(c->io_ctx, handle, 0, header, sizeof header);
+    if (e == 0)
+        e = c->io->write(c->io_ctx, handle, (int64_t)offset_of(c, position), bytes.p, bytes.n);
+    if (e == 0)
+        e = c->io->sync(c->io_ctx, handle);
+    c->io->close(c->io_ctx, handle);
+    if (e == 0)
+        e = c->io->rename(c->io_ctx, COPY_NAME, path);
+    return e < 0 ? e : c->io->sync_dir(c->io_ctx);
+}
+
+int log_tail_save(const struct log_config *c, uint64_t position, uint64_t end,
+                  const char *directory) {
+    struct buf bytes;
+    buf_init(&bytes, SIZE_MAX);
+    int e = 0;
+    for (; e == 0 && position < end; position += bytes.n) {
+        e = log_tail_read(c, position, end, &bytes);
+        if (e == 0)
+            e = save_segment(c, position, buf_span(&bytes), directory);
     }
     buf_release(&bytes);
     return e;

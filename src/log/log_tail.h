@@ -12,6 +12,12 @@ struct log_tail {
 
 /* Verifies the frames from `position` on, up to the first invalid one. Changes nothing. */
 int log_tail_find(const struct log_config *config, uint64_t position, struct log_tail *ret);
+/* Looks past the end that log_tail_find returned. If later frames show that the invalid frame there was once durable,
+ * `ret_end` is where they end. Otherwise it is 0. */
+int log_tail_find_damage(const struct log_config *config, uint64_t position, uint64_t *ret_end);
+/* Copies a range into sparse segments in a subdirectory, from which `nixie log salvage` can read it. */
+int log_tail_save(const struct log_config *config, uint64_t position, uint64_t end,
+                  const char *directory);
 /* Makes a range durable. It is written again, because a failed sync can leave its pages marked clean. */
 int log_tail_sync(const struct log_config *config, uint64_t position, uint64_t end);
 /* Replaces the content of `out` with the bytes up to `end`, or up to the end of the segment if that comes first. */

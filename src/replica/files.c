@@ -2,7 +2,6 @@
 #include "replica/files.h"
 
 #include "base/mem.h"
-#include "log/log_tail.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -192,26 +191,4 @@ int files_move_aside(const struct log_config *c, const char *directory) {
     snprintf(intent, sizeof intent, INTENT "%s", directory);
     int e = c->io->rename(c->io_ctx, CHECKPOINT, intent);
     return e < 0 ? e : files_resume(c);
-}
-
-int files_copy_range(const struct log_config *c, const char *name, uint64_t position,
-                     uint64_t end) {
-    int handle = c->io->open(c->io_ctx, name, true, (int64_t)(end - position));
-    if (handle < 0)
-        return handle;
-    struct buf bytes;
-    buf_init(&bytes, SIZE_MAX);
-    int e = 0;
-    for (uint64_t at = position; e == 0 && at < end; at += bytes.n) {
-        e = log_tail_read(c, at, end, &bytes);
-        if (e == 0)
-            e = c->io->write(c->io_ctx, handle, (int64_t)(at - position), bytes.p, bytes.n);
-    }
-    buf_release(&bytes);
-    if (e == 0)
-        e = c->io->sync(c->io_ctx, handle);
-    c->io->close(c->io_ctx, handle);
-    if (e < 0)
-        (void)c->io->remove(c->io_ctx, name);
-    return e < 0 ? e : c->io->sync_dir(c->io_ctx);
 }

@@ -28,7 +28,5 @@ int files_move_aside(const struct log_config *c, const char *directory);
 /* Completes a files_discard or files_move_aside that a crash interrupted. */
 int files_resume(const struct log_config *c);
 
-/* Copies a range of the log into a new file. */
-int files_copy_range(const struct log_config *c, const char *name, uint64_t position, uint64_t end);
 /* Removes the files that mark the directory as a node's. The log stays. */
 int files_leave(const struct log_config *c);

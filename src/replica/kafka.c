@@ -137,6 +137,20 @@ void kafka_errors(struct carrier transport, struct kafka_error ret[static KAFKA_
     kafka_health_get(&((struct kafka *)transport.self)->health, ret);
 }
 
+void kafka_check_retention(struct carrier transport, int64_t needed_offset) {
+    struct kafka *k = transport.self;
+    int64_t first, end;
+    if (rd_kafka_get_watermark_offsets(k->consumer, k->topic, 0, &first, &end) !=
+        RD_KAFKA_RESP_ERR_NO_ERROR)
+        return;
+    if (first > needed_offset)
+        kafka_health_report(&k->health, KAFKA_ERROR_RETENTION,
+                            "Kafka deleted live records of the topic %s: a new node cannot join",
+                            k->topic);
+    else
+        kafka_health_resolve(&k->health, KAFKA_ERROR_RETENTION);
+}
+
 /* -- reading --------------------------------------------------------------------------------- */
 
 /* The last record is read again: if Kafka has lost it and reused its offset, its key differs. */

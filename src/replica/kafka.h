@@ -21,5 +21,8 @@ struct carrier kafka_new(const struct kafka_place *place, void (*wake)(void *ctx
 /* The errors of a transport that kafka_new() returned. */
 void kafka_errors(struct carrier transport, struct kafka_error ret[static KAFKA_ERROR_KINDS]);
 
+/* Reports an error while the topic begins after `needed_offset`. Sends no request. */
+void kafka_check_retention(struct carrier transport, int64_t needed_offset);
+
 /* Validates client properties and the files that they name, without connecting to a broker. */
 bool kafka_properties_check(char *properties, char error[static KAFKA_TROUBLE]);

@@ -36,6 +36,9 @@ static const struct kafka_error kinds[KAFKA_ERROR_KINDS] = {
     [KAFKA_ERROR_REPLICATION] = {.kind = "replication",
                                  .advice =
                                      "keep three replicas in sync, with min.insync.replicas=2"},
+    [KAFKA_ERROR_RETENTION] = {.kind = "retention",
+                               .advice = "see Incomplete topic in docs/cluster-recovery.md",
+                               .is_critical = true},
 };
 
 void kafka_health_init(struct kafka_health *h) {

@@ -7,17 +7,33 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#define TAIL_NAME "aside-%08" PRIx32 ".tail"
+
+int repair_save_damaged(const struct log_config *c, uint64_t position, uint32_t id) {
+    uint64_t end;
+    int e = log_tail_find_damage(c, position, &end);
+    if (e < 0 || end == 0)
+        return e;
+    char name[FILES_NAME_BYTES];
+    snprintf(name, sizeof name, TAIL_NAME, id);
+    log_warn("cluster: the end of the local log is damaged (%" PRIu64 " bytes at position %" PRIu64
+             "); moving it aside to %s in the data directory, and reading it from the topic again",
+             end - position, position, name);
+    e = files_remove_segments(c, 0); /* the spares make room for the copy */
+    return e < 0 ? e : log_tail_save(c, position, end, name);
+}
+
 static int cut_tail(const struct log_config *c, uint64_t position, uint32_t id) {
     struct log_tail tail;
     int e = log_tail_find(c, position, &tail);
     if (e == 0 && tail.last_record > 0) {
         char name[FILES_NAME_BYTES];
-        snprintf(name, sizeof name, "aside-%08" PRIx32 ".tail", id);
+        snprintf(name, sizeof name, TAIL_NAME, id);
         log_warn("cluster: the cluster continues without this node's last write (%" PRIu64
                  " bytes at position %" PRIu64 "); moving it aside to %s in the data directory. It "
                  "was not acknowledged unless Kafka lost data",
                  tail.end - position, position, name);
-        e = files_copy_range(c, name, position, tail.end);
+        e = log_tail_save(c, position, tail.end, name);
     }
     return e < 0 ? e : log_tail_cut(c, position);
 }

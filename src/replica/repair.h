@@ -19,3 +19,6 @@ struct repair {
 
 /* Logs its action. `id` makes the names of new files unique. Returns 0 or -errno. */
 int repair_apply(const struct repair *repair, const struct log_config *config, uint32_t id);
+/* Opening a log cuts it at the first invalid frame after the checkpoint. If that frame, at `position`, is damaged
+ * rather than torn, this saves it and the later frames. Returns 0 or -errno. */
+int repair_save_damaged(const struct log_config *config, uint64_t position, uint32_t id);

@@ -41,6 +41,10 @@ static enum node_event restart_with(struct replica *r, enum repair_kind kind, ui
     return NODE_RESYNC;
 }
 
+static uint32_t aside_id(const struct replica *r) {
+    return (uint32_t)(r->node.me >> 32);
+}
+
 /* -- the log's thread ------------------------------------------------------------------------ */
 
 static void on_piece(void *ctx, uint64_t position, struct span bytes, unsigned flags) {
@@ -116,6 +120,8 @@ static enum node_event open_with_tail(struct replica *r) {
     r->config.segment_bytes = (int64_t)j->segment_bytes;
     int e = log_tail_find(&r->config, j->end, &tail);
     if (e == 0)
+        e = repair_save_damaged(&r->config, tail.end, ~aside_id(r)); /* a repair may follow */
+    if (e == 0)
         e = log_tail_sync(&r->config, j->end, tail.end);
     if (e < 0)
         return fail_io(r, "recover the end of the log", e);
@@ -175,7 +181,7 @@ void replica_release(struct replica *r) {
 }
 
 bool replica_repair(struct replica *r, struct log_trouble *error) {
-    int e = repair_apply(&r->repair, &r->config, (uint32_t)(r->node.me >> 32));
+    int e = repair_apply(&r->repair, &r->config, aside_id(r));
     if (e < 0)
         snprintf(error->text, sizeof error->text, "cannot repair the log: %s", strerror(-e));
     return e == 0;
@@ -354,7 +360,8 @@ static enum node_event maintain_standby(struct replica *r) {
     struct node *n = &r->node;
     bool is_outdated = r->mode == REPLICA_OUTDATED, is_compared = n->judge.whole >= n->local_end;
     bool lacks_start = (is_outdated ? r->first_position : local_begin(r)) > live_begin(r);
-    n->is_incomplete = lacks_start || r->mode != REPLICA_STORES;
+    /* Without room, the end of the log is only in memory: as a leader, this node could commit nothing. */
+    n->is_incomplete = lacks_start || r->mode != REPLICA_STORES || log_room(r->log) == 0;
     if (n->is_at_end && n->judge.is_begun && n->judge.whole >= n->init_end) {
         if (lacks_start)
             return fail(
@@ -391,11 +398,17 @@ static unsigned common_format(const struct replica *r) {
     return common;
 }
 
+static uint64_t capacity_of(const struct log *log) {
+    struct log_space space = log_space(log);
+    return (uint64_t)(space.used + space.free - space.over_limit);
+}
+
 static enum node_event maintain(struct replica *r) {
     struct node *n = &r->node;
     n->report.position = r->mode == REPLICA_OUTDATED ? r->saved_position : log_durable(r->log);
     engine_report_demand(r->engine, r->log);
     n->report.is_full = log_stats(r->log).full;
+    n->report.capacity = n->report.is_full ? capacity_of(r->log) : 0;
     if (n->role != NODE_LEADS)
         return n->role == NODE_REPUBLISHES ? republish(r) : maintain_standby(r);
     /* The topic is trimmed by whole segments. Without this, the heartbeats of an idle cluster would never go. */
@@ -443,8 +456,10 @@ enum node_event replica_turn(struct replica *r, struct replica_next *ret) {
 }
 
 int64_t replica_first_needed_offset(const struct replica *r) {
-    for (size_t i = 0; r->log != NULL && i < r->node.mark_count; i++)
-        if (r->node.marks[i].segment == log_oldest(r->log))
+    for (size_t i = 0; i < r->node.mark_count; i++) {
+        uint64_t segment = r->node.marks[i].segment;
+        if (segment >= log_oldest(r->log) && segment > r->cleaned)
             return r->node.marks[i].offset;
-    return -1;
+    }
+    return INT64_MAX;
 }

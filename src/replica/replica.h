@@ -69,5 +69,5 @@ enum node_event replica_turn(struct replica *r, struct replica_next *ret);
 /* Prepares the directory for a restart, as NODE_RESYNC requires; otherwise does nothing. The log thread has ended. */
 bool replica_repair(struct replica *r, struct log_trouble *error);
 
-/* The first offset of the topic that a new node needs, or -1 if unknown. */
+/* The first offset of the topic that a new node needs, or INT64_MAX if unknown. For a leader. */
 int64_t replica_first_needed_offset(const struct replica *r);

@@ -16,6 +16,14 @@ static void put_optional(struct json_writer *w, const struct report *r) {
         json_name(w, "incomplete");
         json_put_bool(w, true);
     }
+    if (r->capacity > 0) {
+        json_name(w, "capacity");
+        json_put_u64(w, r->capacity);
+    }
+    if (r->has_aside_log) {
+        json_name(w, "aside");
+        json_put_bool(w, true);
+    }
     if (r->error[0] != '\0')
         put_text(w, "error", r->error);
     if (r->relay_key[0] != '\0')
@@ -67,6 +75,10 @@ static void take_optional(const struct json *v, struct report *r) {
     if (json_is(format, JSON_INTEGER) && json_integer(format) > 0 &&
         json_integer(format) <= UINT8_MAX)
         r->format = (uint8_t)json_integer(format);
+    const struct json *capacity = json_get(v, "capacity"), *aside = json_get(v, "aside");
+    if (json_is(capacity, JSON_INTEGER) && json_integer(capacity) > 0)
+        r->capacity = (uint64_t)json_integer(capacity);
+    r->has_aside_log = json_is(aside, JSON_BOOL) && json_bool(aside);
     (void)take_text(v, "error", r->error, sizeof r->error);
     (void)take_text(v, "relay_key", r->relay_key, sizeof r->relay_key);
     (void)take_text(v, "public_key", r->public_key, sizeof r->public_key);

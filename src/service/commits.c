@@ -88,6 +88,7 @@ static void answer(struct commits *c, int64_t company_us) {
 }
 
 static void on_batch(struct commits *c) {
+    c->is_full = false;
     c->is_out = false;
     answer(c, COMPANY_US);
 }
@@ -108,7 +109,9 @@ static void on_wake(void *ctx) {
         on_batch(c);
         break;
     case COLLECTED_FULL:
-        log_warn("the disk is full: what waits for it is tried again until there is room");
+        if (!c->is_full)
+            log_warn("the disk is full: pending writes are retried until there is room");
+        c->is_full = true;
         break;
     case COLLECTED_FAILED:
         log_fatal("the disk failed: %s: stopped at once; nothing that was not on disk was "

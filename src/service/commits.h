@@ -27,6 +27,7 @@ struct commits {
     struct loop_timer lazy;
     struct loop_timer look; /* for room on the disk: others fill it, and make some */
     bool is_lazy;           /* the timer runs */
+    bool is_full;           /* the current batch found no room, which was logged */
     bool is_out;            /* a batch is at the disk, since: */
     int64_t out_us;         /* as all times here on the clock of clock_monotonic_us */
     unsigned expected;      /* to wait for the next batch; 0 = nobody is waited for */

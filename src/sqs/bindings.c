@@ -1,9 +1,11 @@
 #include "sqs/bindings.h"
 
+#include "base/clock.h"
 #include "base/hash.h"
 #include "sqs/form.h"
 #include "sqs/handle.h"
 #include "sqs/operations.h"
+#include "sqs/sqs.h"
 
 #include <strings.h>
 
@@ -178,4 +180,14 @@ void wire_end(struct call *c, struct reply *r) {
         end_result(c, r, id);
     else
         tell_fault(c, r, id);
+}
+
+bool sqs_reply_unavailable(const struct request *request, struct reply *reply) {
+    if (!wire_is_its(request))
+        return false;
+    struct sqs sqs = {.started_at = clock_monotonic_us()}; /* seeds the request id */
+    struct call c = {.sqs = &sqs, .request = request, .fault = FAULT_UNAVAILABLE};
+    wire_choose(&c);
+    wire_end(&c, reply);
+    return true;
 }

@@ -8,3 +8,9 @@
 #include "service/front.h"
 
 extern const struct front sqs_front;
+
+struct reply;
+struct request;
+
+/* For a standby without a leader: answers ServiceUnavailable. Returns false if the request is not for SQS. */
+bool sqs_reply_unavailable(const struct request *request, struct reply *reply);

@@ -234,6 +234,8 @@ VALUES = {
                         {**UP, 'nixie_cluster_behind_bytes{job="j",node="b"}': "0+0x9 300000000+0x50"}, 20),
     "NixieKafkaErrors": ({'nixie_cluster_node_kafka_failing{job="j",node="b"}': "0+0x17 1+0x3"}, 20,
                          {'nixie_cluster_node_kafka_failing{job="j",node="b"}': "0+0x4 1+0x30"}, 20),
+    "NixieLogMovedAside": ({'nixie_cluster_log_moved_aside{job="j",node="b"}': "0+0x30"}, 20,
+                           {'nixie_cluster_log_moved_aside{job="j",node="b"}': "0+0x4 1+0x30"}, 20),
     "NixieSettingsDiffer": ({'nixie_cluster_settings_differ{job="j",node="b"}': "0+0x17 1+0x3"}, 20,
                             {'nixie_cluster_settings_differ{job="j",node="b"}': "0+0x4 1+0x30"}, 20),
     "NixieNothingConfirmed": ({'nixie_cluster_confirmed_age_seconds{job="j"}': "0.4+0x20"}, 15,

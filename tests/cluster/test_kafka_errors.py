@@ -115,6 +115,20 @@ def test_deleted_topic_stops_the_node_and_keeps_its_log(single):
     assert any(b"are you there?" in segment.read_bytes() for segment in node.data.glob("segment-*"))
 
 
+def test_deleted_live_records_are_reported_until_compaction_replaces_them(single):
+    node, topic = single.nodes[0], Topic(single.kafka, single.topic)
+    offset = topic.produce(b"marker")
+    single.wait_for_answer()
+    assert is_failing(node, "retention", 0)
+    topic.delete_records(before=offset)
+    assert_reported(node, "retention", "Kafka deleted live records")
+    client = Client(node)
+    for _ in range(40):
+        client.queue("large").enqueue("x" * 900_000)
+    assert client.raw("DELETE", "/queues/large?discard=true", b"", {}).status < 300
+    wait_until(lambda: topic.first_offset() > offset and is_failing(node, "retention", 0), "the topic is complete again")
+
+
 def test_damaged_record(single):
     Client(single.nodes[0]).queue("work").enqueue("NEEDLE")
     with next((single.kafka.brokers[1].data / f"{single.topic}-0").glob("*.log")).open("r+b") as log:

@@ -51,8 +51,8 @@ def commands(heading, block, replacements):
     return [shlex.split(line) for line in text.splitlines()]
 
 
-def execute(words):
-    done = subprocess.run([NIXIE if words[0] == "nixie" else words[0], *words[1:]], env=environment(), text=True,
+def execute(words, env=None):
+    done = subprocess.run([NIXIE if word == "nixie" else word for word in words], env=environment(env), text=True,
                           capture_output=True, timeout=120, check=False)
     assert done.returncode == 0, done
     return done.stdout
@@ -152,30 +152,74 @@ def test_lost_tail_is_republished(pair, nodes):
     assert_topic_holds(pair, sent)
 
 
-def test_overwritten_tail_is_moved_aside(pair):
-    leader, standby = roles(pair)
-    standby.stop()
-    size = topic_file(pair).stat().st_size
-    lost = enqueue(leader, "lost")
-    leader.kill()
-    truncate_topic(pair, size)
-    pair.wait_for_answer(through=standby.start())
-    kept = enqueue(standby, "kept", 5)
-    leader.start()
-    wait_until(lambda: list(leader.data.glob("aside-*/replica")), "the log is moved aside")
-    aside, = leader.data.glob("aside-*/")
-    assert f"moving it aside to {aside.name}" in leader.stderr()
-
-    leave, serve = commands("Data moved aside", 0, {"/var/lib/nixie/aside-ID": aside, ":8073": ":0"})
-    execute(leave)
-    server = Server(aside)
+def recover_messages(aside, queue, target):
+    names = {"/var/lib/nixie/aside-ID": aside, "/var/lib/nixie": aside.parent, ":8074": ":0"}
+    salvage, serve = commands("Data moved aside", 0, names)
+    execute(salvage)
+    server = Server(aside.parent / "recovered")
     server.command = lambda: [NIXIE, *serve[1:], *SMALL]
     with server:
-        listing = execute(*commands("Data moved aside", 1, {"8073": server.port}))
-    assert all(payload in listing for payload in lost)
+        for words in commands("Data moved aside", 1, {"8074": server.port, "SOURCE": queue}):
+            execute(words, {"NIXIE_SERVER": target.url})
+
+
+def overwrite_tail(pair, count):
+    """Kafka loses `count` acknowledged messages, and the cluster continues without the only node that has them."""
+    leader, standby = roles(pair)
+    kept = enqueue(leader, "before", 1)
     standby.stop()
-    pair.wait_for_answer(through=leader)
-    assert payloads(leader) == kept
+    wait_for_checkpoints(leader, 2)
+    checkpoint = (leader.data / "replica").read_bytes()
+    size = topic_file(pair).stat().st_size
+    lost = enqueue(leader, "lost", count)
+    leader.kill()
+    (leader.data / "replica").write_bytes(checkpoint)  # the node was killed before its next checkpoint
+    truncate_topic(pair, size)
+    pair.wait_for_answer(through=standby.start())
+    return leader, standby, lost, kept + enqueue(standby, "kept", 5)
+
+
+def wait_for_aside(pair, node):
+    node.start()
+    wait_until(lambda: "moving it aside" in node.stderr(), "the data is moved aside")
+    pair.wait_for_answer(through=node)
+    return node.data / re.search(r"moving it aside to (\S+)", node.stderr())[1]
+
+
+def get(node, path):
+    return Client(node).raw("GET", path, b"", {}).body.decode()
+
+
+def test_overwritten_tail_is_moved_aside(pair):
+    old, new, lost, kept = overwrite_tail(pair, 40)
+    aside = wait_for_aside(pair, old)
+    wait_until(lambda: "D56" in get(new, "/doctor"), "the doctor reports the directory")
+    assert f'nixie_cluster_log_moved_aside{{node="{old.name}"}} 1' in get(new, "/metrics")
+    recover_messages(aside, "orders", new)
+    shutil.rmtree(aside)
+    wait_until(lambda: "D56" not in get(new, "/doctor"), "the finding ends")
+    new.stop()
+    pair.wait_for_answer(through=old)
+    assert payloads(old) == kept + kept[:1] + lost
+
+
+def test_overwritten_last_write_is_recovered(pair):
+    old, new, lost, kept = overwrite_tail(pair, 1)
+    aside = wait_for_aside(pair, old)
+    # If the node wrote a mark before it was killed, it knows that the write was acknowledged and keeps the whole log.
+    recover_messages(aside, "salvaged-2" if aside.suffix == ".tail" else "orders", new)
+    assert set(payloads(new)) == {*kept, *lost}
+
+
+def test_frames_after_a_damaged_one_are_saved(pair):
+    old, new, lost, kept = overwrite_tail(pair, 40)
+    with min(old.data.glob("segment-*")).open("r+b") as segment:
+        segment.seek(segment.read().index(b"lost0."))
+        segment.write(b"damage")
+    refused = run("cluster", "leave", old.data)
+    assert refused.returncode == 1 and "log salvage" in refused.stderr
+    recover_messages(wait_for_aside(pair, old), "salvaged-2", new)
+    assert payloads(new) == kept + lost[1:]
 
 
 def test_restore_from_a_backup(pair):
@@ -192,6 +236,8 @@ def test_restore_from_a_backup(pair):
 
 def test_interrupted_init(new_cluster):
     cluster = new_cluster(*SMALL, nodes=2)
+    status = cluster.new_node("status")  # never started: only its address is used
+    cluster.nodes[1] = cluster.new_node("b", "--status-http", status.http)
     source, other = cluster.nodes
     with Server(source.data, *SMALL, "--segment-bytes", "256K", test_clock=False) as alone:
         sent = enqueue(alone, "m", 300)
@@ -201,6 +247,9 @@ def test_interrupted_init(new_cluster):
     truncate_topic(cluster, 2_000_000)
     other.start()
     wait_until(lambda: "was interrupted" in other.stderr(), "the node reports the incomplete log")
+    with cluster.new_node("c"):
+        expected = ['"node b has an incomplete log"', "node c has an incomplete log and cannot take over", "D51"]
+        wait_until(lambda: all(text in get(status, "/doctor") for text in expected), "the doctor reports both nodes")
     other.stop()
     assert not other.epochs()
     assert "incomplete" in run("cluster", "leave", other.data).stderr

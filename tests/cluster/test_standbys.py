@@ -8,13 +8,16 @@ import signal
 import socket
 import ssl
 import subprocess
+import time
 
 import pika
 import pytest
 
 from lib.cluster import LOST, Cluster, wait_until
 from lib.kafka import free_ports
-from lib.server import run
+from lib.kafka_admin import Topic
+from lib.server import NIXIE, environment, run
+from lib.sqs import Failure, Raw
 
 
 @pytest.fixture
@@ -131,6 +134,76 @@ def test_a_missing_listener_is_reported(join):
     wait_until(lambda: facts(leader, "D55") == ["listeners differ: node b has amqp, node a does not"], "the finding")
 
 
+def test_a_standbys_kafka_error_reaches_the_leader(join):
+    leader = join()
+    join()
+    wait_until(lambda: any("on node b: 1 of 1 replicas" in fact for fact in facts(leader, "D52")), "the finding")
+    assert 'nixie_cluster_node_kafka_failing{node="b"} 1' in request(leader, "/metrics")[1]
+
+
+def test_a_foreign_record_is_reported(join, broker, tmp_path):
+    leader = join()
+    assert not facts(leader, "D53")
+    Topic(broker, tmp_path.name).produce(b"hello")
+    assert request(join(), "/queues/q/messages", {"payload": "x"})[0] == 201
+    assert facts(leader, "D53") == ["node a has skipped foreign records in the topic: 1"]
+    assert "nixie_cluster_foreign_records_total 1" in request(leader, "/metrics")[1]
+
+
+def test_a_node_started_under_steady_load_serves(join, tmp_path):
+    leader = join()
+    (tmp_path / "properties").write_text("fetch.wait.max.ms=5000")  # no fetch is empty, even if the load stalls
+    load = subprocess.Popen([NIXIE, "bench", "--server", leader.url, "--connections", "2", "--for", "5m"], env=environment())
+    try:
+        wait_until(lambda: request(leader, "/queues")[1]["queues"], "the load has started")
+        standby = join("--kafka-properties", tmp_path / "properties")
+        assert request(standby, "/queues/q/messages", {"payload": "empty directory"})[0] == 201
+        standby.restart()
+        wait_for_role(standby, "standby")
+        assert request(standby, "/queues/q/messages", {"payload": "restarted"})[0] == 201
+        assert load.poll() is None
+    finally:
+        load.kill()
+        load.wait()
+
+
+def fill(node):
+    """Enqueues until the node is the leader and its disk is full."""
+    def is_refused():
+        return request(node, "/queues/q/messages", [{"payload": "x" * 100_000}] * 8)[0] == 507
+    wait_until(lambda: is_refused() and status(node, "/healthz")[1].get("role") == "leader" and is_refused(), "the disk is full")
+
+
+def assert_delivers(node):
+    wait_until(lambda: request(node, "/queues/q/claim", {})[1].get("claimed"), "a message is delivered")
+
+
+def test_a_standby_does_not_lead_until_the_log_fits_on_its_disk(join, tmp_path):
+    settings = tmp_path / "b.conf"
+    settings.write_text("data-max-bytes = 16M")
+    leader, standby = join("--data-max-bytes", "32M"), join("--config", settings)
+    fill(leader)
+    wait_until(lambda: "pending writes are retried" in standby.stderr(), "the standby is out of space")
+    leader.kill()
+    time.sleep(6)  # longer than the election timeout of a full node
+    assert not standby.epochs()
+    assert standby.stderr().count("pending writes are retried") == 1
+    assert facts(standby, "D51", port=standby.status_port) == ["node b has a full disk"]
+    settings.write_text("data-max-bytes = 64M")
+    standby.process.send_signal(signal.SIGHUP)
+    assert_delivers(standby)
+
+
+def test_the_largest_of_the_full_disks_leads(join):
+    large, small = join("--data-max-bytes", "32M"), join("--data-max-bytes", "24M")
+    fill(large)
+    large.kill()
+    wait_until(small.epochs, "the standby leads, with the whole log but without a reserve")
+    large.start()
+    wait_until(lambda: len(large.epochs()) == 2, "the larger node leads again")
+    assert_delivers(small)
+
+
 def test_nodes_answer_while_kafka_is_down(join, broker, tmp_path):
     flags, tls = certificate(tmp_path)
     leader, standby = join(*flags, tls=tls), join(*flags, tls=tls)
@@ -151,6 +224,11 @@ def test_nodes_answer_while_kafka_is_down(join, broker, tmp_path):
         assert "no record of node b" in run("doctor", "--server", f"https://{standby.http}", "--cacert", flags[1]).stdout
         code, problem = request(standby, "/queues/q/messages", {"payload": "x" * 500000})
         assert (code, problem["title"]) == (503, "no leader")
+        for binding in "json", "query":  # SDKs retry only errors that they can parse
+            sqs = Raw(standby, binding)
+            sqs.connection = http.client.HTTPSConnection("127.0.0.1", standby.port, context=tls, timeout=30)
+            with pytest.raises(Failure, match="ServiceUnavailable"):
+                sqs("ListQueues")
     finally:
         broker.start()
     wait_for_role(standby, "leader")

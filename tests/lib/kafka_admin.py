@@ -7,8 +7,17 @@ AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.Sta
               "allow.everyone.if.no.acl.found": "true"}
 OPERATIONS = {"All": 2, "Read": 3, "Write": 4, "Create": 5, "Delete": 6, "Describe": 8, "DescribeConfigs": 10}
 DENY, ALLOW = 2, 3
-LIST_OFFSETS, CREATE_ACLS, DELETE_ACLS, ALTER_CONFIGS = 2, 30, 31, 44
+PRODUCE, LIST_OFFSETS, DELETE_RECORDS, CREATE_ACLS, DELETE_ACLS, ALTER_CONFIGS = 0, 2, 21, 30, 31, 44
 ONE = struct.pack(">i", 1)  # length of an array
+
+
+def _crc32c(data):
+    crc = 0xFFFFFFFF
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = (crc >> 1) ^ (0x82F63B78 * (crc & 1))
+    return crc ^ 0xFFFFFFFF
 
 
 class Topic:
@@ -36,6 +45,23 @@ class Topic:
         body = struct.pack(">i", -1) + ONE + _text(self.name) + ONE + struct.pack(">iq", 0, -2)
         with self.kafka.leader(self.name).ask(LIST_OFFSETS, 1, body, timeout=30) as reply:
             reply.skip(4 + len(_text(self.name)) + 18)
+            return reply.take(">q")
+
+    def delete_records(self, before):
+        body = ONE + _text(self.name) + ONE + struct.pack(">iqi", 0, before, 30000)
+        with self.kafka.leader(self.name).ask(DELETE_RECORDS, 0, body, timeout=30) as reply:
+            reply.skip(8 + len(_text(self.name)) + 16)
+            assert reply.take(">h") == 0
+
+    def produce(self, value):
+        """Appends a record without a key, and returns its offset. The value has at most 57 bytes, so each varint is one byte."""
+        record = bytes([0, 0, 0, 1, 2 * len(value)]) + value + b"\0"
+        batch = struct.pack(">hiqqqhiiB", 0, 0, -1, -1, -1, -1, -1, 1, 2 * len(record)) + record
+        batch = struct.pack(">qiibI", 0, len(batch) + 9, -1, 2, _crc32c(batch)) + batch
+        body = struct.pack(">hhi", -1, -1, 30000) + ONE + _text(self.name) + ONE + struct.pack(">ii", 0, len(batch)) + batch
+        with self.kafka.leader(self.name).ask(PRODUCE, 3, body, timeout=30) as reply:
+            reply.skip(4 + len(_text(self.name)) + 8)
+            assert reply.take(">h") == 0
             return reply.take(">q")
 
     def _acl(self, api, operation, permission):
