@@ -1,9 +1,7 @@
 #include "api/access.h"
 
-#include "engine/queues.h"
 #include "http/origin.h"
 
-#include <stdio.h>
 #include <strings.h>
 
 /* -- authentication -------------------------------------------------------------------------- */
@@ -121,24 +119,4 @@ bool call_require_route(struct call *c, const struct route *route) {
 
 bool call_require_if_named(struct call *c, enum action action, struct span queue) {
     return queue.n == 0 || call_require(c, action, queue);
-}
-
-bool call_require_origin(struct call *c) {
-    struct message_view m;
-    if (call_queues(c).n == 0 ||
-        engine_message_in_parts(call_engine(c), c->queue, c->id, &m, NULL) != OK)
-        return true;
-    return m.state == STATE_DEAD || call_require_if_named(c, ACTION_ROUTE_TO, m.origin);
-}
-
-bool call_require_job(struct call *c, const struct job_new *job) {
-    struct queue_view q;
-    if (!call_require(c, ACTION_OPERATE, job->queue))
-        return false;
-    if (job->kind != JOB_REDRIVE || job->to.n > 0)
-        return call_require_if_named(c, ACTION_ROUTE_TO, job->to);
-    /* Dead letters that came from other queues return there. */
-    bool stays = !job->home &&
-                 (engine_queue_brief(call_engine(c), job->queue, &q) != OK || q.moved_letters == 0);
-    return stays || call_require(c, ACTION_ROUTE_TO, WHOLE_SERVER);
 }

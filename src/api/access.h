@@ -24,7 +24,3 @@ bool call_require(struct call *c, enum action action, struct span queue) MUST_CH
 bool call_require_route(struct call *c, const struct route *route) MUST_CHECK;
 /* For the optional `queue` parameter of a list: passes if it is empty. */
 bool call_require_if_named(struct call *c, enum action action, struct span queue) MUST_CHECK;
-/* For the queue to which a replay or an edit sends the message of the path. */
-bool call_require_origin(struct call *c) MUST_CHECK;
-/* For all queues that a job reads or writes. */
-bool call_require_job(struct call *c, const struct job_new *job) MUST_CHECK;

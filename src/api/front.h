@@ -14,6 +14,7 @@
 
 struct events;
 struct reading;
+struct redrive_check;
 struct work;
 
 /* What the reply at work lacks (api/parts.h). */
@@ -63,6 +64,7 @@ struct call {
     struct connection *connection;
     const struct request *request;
     struct principal principal;
+    struct redrive_check *redrive_check; /* the connection's */
     struct reading *reading; /* of its body, when that was large (api/reading.h); else NULL */
     struct span queue;       /* of the path, decoded */
     uint64_t id;             /* of the path: a message's or a job's */

@@ -4,6 +4,7 @@
 #include "api/front.h"
 #include "api/parts.h"
 #include "api/reading.h"
+#include "api/redrive_access.h"
 #include "api/route.h"
 
 #include "base/mem.h"
@@ -17,7 +18,8 @@ struct caller {
     struct connection *connection;
     struct principal principal; /* of the current call, once it is dispatched */
     bool skips_commit;          /* of the current call */
-    struct asked asked;         /* what is answered later */
+    struct redrive_check redrive_check;
+    struct asked asked; /* what is answered later */
 };
 
 static void on_commit(struct barrier_waiter *w) {
@@ -110,11 +112,13 @@ static enum outcome dispatch(struct caller *caller, struct call *call) {
     call->service = api->service;
     call->connection = caller->connection;
     call->now = service_now(api->service);
+    call->redrive_check = &caller->redrive_check;
     call_dispatch(call);
     caller->principal = call->principal;
     caller->skips_commit = call->skips_commit;
     if (call->comes_again)
         return OUTCOME_AGAIN;
+    caller->redrive_check.has_begun = false;
     if (!call->waits && call->reply.status >= 400)
         tell_failed(caller, call->request, &call->reply);
     if (!call->waits && complete(caller, &call->reply, call->is_stateful))

@@ -7,6 +7,7 @@
 #include "api/work.h"
 
 #include "base/mem.h"
+#include "engine/masking.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -22,16 +23,17 @@ struct planning {
     struct job_plan *plan;
 };
 
-static void put_parts(struct json_writer *w, const char *name, struct span headers,
-                      struct span payload) {
+static void put_parts(const struct planning *p, const char *name, struct message_view m,
+                      struct json_writer *w) {
+    engine_mask(p->work.api->service->engine, &m);
     json_name(w, name);
     json_begin(w, '{');
     json_name(w, "headers");
-    if (headers.n > 0)
-        json_put_raw(w, headers);
+    if (m.headers.n > 0)
+        json_put_raw(w, m.headers);
     else
         json_put_null(w);
-    view_payload(w, payload);
+    view_payload(w, m.payload);
     json_end(w, '}');
 }
 
@@ -44,9 +46,13 @@ static void put_preview(const struct planning *p, const struct message_view *m,
     enum err e = patch_apply(patch, m->headers, m->payload, &headers, &payload);
     json_begin(w, '{');
     view_number(w, "id", m->id);
-    put_parts(w, "before", m->headers, m->payload);
+    put_parts(p, "before", *m, w);
+    struct message_view after = *m;
+    after.headers = buf_span(&headers);
+    after.payload = buf_span(&payload);
+    after.envelope = (struct span){0};
     if (e == OK)
-        put_parts(w, "after", buf_span(&headers), buf_span(&payload));
+        put_parts(p, "after", after, w);
     else
         view_str(w, "error", patch_trouble(e, m->payload));
     json_end(w, '}');

@@ -4,6 +4,8 @@
 #include "api/job_plan.h"
 #include "api/job_view.h"
 #include "api/parameters.h"
+#include "api/reading.h"
+#include "api/redrive_access.h"
 #include "api/view.h"
 
 #include <assert.h>
@@ -121,7 +123,10 @@ static void handle_new(struct call *c, enum job_kind kind) {
     }
     plan_or_start(c, &b, &json);
     job_body_release(&b);
-    json_free(json);
+    if (c->comes_again && c->reading != NULL)
+        c->reading->json = json;
+    else
+        json_free(json);
 }
 
 void handle_redrive(struct call *c) {
@@ -235,8 +240,7 @@ static void change(struct call *c, const struct sought *s, const struct job_chan
     struct job_view j;
     if (change->has_state && change->state == JOB_RUNNING && call_queues(c).n > 0 &&
         engine_job(call_engine(c), c->now, s->number, &j) == OK &&
-        !call_require_job(
-            c, &(struct job_new){.kind = j.kind, .queue = j.queue, .to = j.to, .home = j.home}))
+        !call_require_if_named(c, ACTION_ROUTE_TO, j.to))
         return;
     enum err e = engine_job_change(call_engine(c), c->now, s->number, change, act);
     if (e == OK)

@@ -1,9 +1,11 @@
 /* Acting on one dead letter. */
-#include "api/access.h"
 #include "api/front.h"
 #include "api/jobs_body.h"
 #include "api/parameters.h"
+#include "api/redrive_access.h"
+#include "engine/masking.h"
 #include "engine/queues.h"
+#include "model/mask.h"
 
 #include <inttypes.h>
 
@@ -82,7 +84,7 @@ void handle_replay(struct call *c) {
     struct replay_body b;
     struct act act;
     replay_body_read(&b, json, &c->api->errors);
-    if (call_is_valid(c) && call_require_origin(c) && call_actor(c, &act.actor)) {
+    if (call_is_valid(c) && call_require_resend(c) && call_actor(c, &act.actor)) {
         act.reason = b.reason;
         enum err e =
             engine_replay(call_engine(c), c->now, c->queue, c->id, b.force, b.clear_deaths, &act);
@@ -153,7 +155,7 @@ static void refuse_copy(struct call *c, const struct edit *edit) {
 
 static void edit(struct call *c, const struct edit_body *b) {
     struct act act = {.reason = b->reason};
-    if (!call_require_origin(c) || !call_actor(c, &act.actor))
+    if (!call_require_resend(c) || !call_actor(c, &act.actor))
         return;
     uint64_t id;
     enum err e = engine_edit(call_engine(c), c->now, c->queue, c->id, &b->edit, &act, &id);
@@ -198,6 +200,38 @@ static void edit_patched(struct call *c, struct edit_body *b) {
     buf_release(&headers);
 }
 
+static void restore(struct call *c, const char *field, struct span *edited, struct span shown,
+                    struct span original, struct buf *out) {
+    if (!mask_restore(*edited, shown, original, out))
+        field_error_add(&c->api->errors, "", field, "not_allowed",
+                        "must keep each " MASK_PLACEHOLDER
+                        " in its place or replace it; or use a patch");
+    *edited = buf_span(out);
+}
+
+/* The client edited the masked view, so its placeholders stand for the letter's values. */
+static void edit_replaced(struct call *c, struct edit_body *b) {
+    struct message_view m = {0}, shown = {0};
+    if (engine_message(call_engine(c), c->queue, c->id, &m) == OK) {
+        shown = m;
+        engine_mask(call_engine(c), &shown);
+    }
+    struct buf headers, payload;
+    buf_init(&headers, SIZE_MAX);
+    buf_init(&payload, SIZE_MAX);
+    if (shown.is_masked && b->edit.has_headers)
+        restore(c, "headers", &b->edit.headers, shown.headers, m.headers, &headers);
+    if (shown.is_masked && b->edit.has_payload)
+        restore(c, "payload", &b->edit.payload, shown.payload, m.payload, &payload);
+    if ((headers.n > LIMIT_HEADERS && headers.n > m.headers.n) ||
+        payload.n > c->service->limits.payload_bytes_most)
+        reply_error(&c->reply, ERR_TOO_LARGE);
+    else if (call_is_valid(c))
+        edit(c, b);
+    buf_release(&payload);
+    buf_release(&headers);
+}
+
 void handle_edit(struct call *c) {
     struct json *json;
     if (!call_body(c, true, &json))
@@ -209,7 +243,7 @@ void handle_edit(struct call *c) {
         if (b.patch.n > 0)
             edit_patched(c, &b);
         else
-            edit(c, &b);
+            edit_replaced(c, &b);
     }
     edit_body_release(&b);
     json_free(json);

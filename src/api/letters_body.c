@@ -251,7 +251,11 @@ static void check_names(const struct fields *f, const struct fields *death) {
                                               "trace_id",
                                               "unroutable",
                                               NULL};
-    fields_known(f, names);
+    if (json_get(f->object, "masked") != NULL)
+        field_error_add(f->errors, f->prefix, "masked", "not_allowed",
+                        "marks an incomplete letter: export it again without the queue's mask");
+    else
+        fields_known(f, names);
     fields_known(death, death_names);
 }
 

@@ -46,6 +46,7 @@ core_sources += files(
   'queues.c',
   'ranking.c',
   'reading.c',
+  'redrive_access.c',
   'route.c',
   'session.c',
   'settle.c',

@@ -3,6 +3,7 @@
 #include "api/view.h"
 
 #include "base/mem.h"
+#include "engine/masking.h"
 
 #include <assert.h>
 #include <stddef.h>
@@ -36,8 +37,14 @@ enum err parts_message(struct api *api, struct span queue, uint64_t id, unsigned
     bool is_shown = (flags & VIEW_NO_PAYLOAD) == 0;
     enum err e =
         engine_message_in_parts(api->service->engine, queue, id, ret, is_shown ? &payload : NULL);
+    if (e == OK && (flags & VIEW_CLAIM) == 0)
+        engine_mask(api->service->engine, ret);
     if (e != OK || payload == NULL)
         return e;
+    if (ret->payload.p != NULL) { /* a placeholder replaced it */
+        log_part_free(payload);
+        return OK;
+    }
     struct part *p = mem_alloc(sizeof *p);
     p->payload = payload;
     ret->payload_place = &p->place;

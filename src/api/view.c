@@ -263,6 +263,8 @@ void view_message_members(const struct message_view *m, unsigned flags, int64_t 
         put_payload_gone(w);
     else if ((flags & VIEW_NO_PAYLOAD) == 0)
         put_payload(w, m);
+    if (m->is_masked)
+        view_flag(w, "masked", true);
     view_str(w, "status", state_name(m->state));
     view_number(w, "retry_count", m->retry_count);
     view_number(w, "max_retries", m->max_retries);

@@ -47,6 +47,8 @@ void engine_free(struct engine *e) {
     buf_release(&e->facts);
     free(e->copies);
     buf_release(&e->scoped);
+    buf_release(&e->masked_payload);
+    buf_release(&e->masked_headers);
     routes_release(&e->published);
     routes_release(&e->routed);
     free(e->ids);

@@ -14,16 +14,17 @@ struct engine {
     struct rng rng;
     /* Memory for what is read from the log; kept between calls. */
     struct buf message, story;
-    struct buf cause;    /* of a death: its claim, or its last failure */
-    struct buf title;    /* of a new cause group */
-    struct buf heads;    /* of a walk over letters */
-    struct buf keys;     /* of a message whose key matters (park.c) */
-    struct buf texts[2]; /* of a patched copy: headers, payload */
-    struct buf result;   /* of an audit entry */
-    struct buf envelope; /* of what is published */
-    struct buf onward;   /* of what is dead-lettered */
-    struct buf facts;    /* of a failure, as a message's headers tell it */
-    struct buf scoped;   /* a name */
+    struct buf cause;                          /* of a death: its claim, or its last failure */
+    struct buf title;                          /* of a new cause group */
+    struct buf heads;                          /* of a walk over letters */
+    struct buf keys;                           /* of a message whose key matters (park.c) */
+    struct buf texts[2];                       /* of a patched copy: headers, payload */
+    struct buf result;                         /* of an audit entry */
+    struct buf envelope;                       /* of what is published */
+    struct buf onward;                         /* of what is dead-lettered */
+    struct buf facts;                          /* of a failure, as a message's headers tell it */
+    struct buf masked_payload, masked_headers; /* of engine_mask */
+    struct buf scoped;                         /* a name */
     struct routes published, routed;
     struct copy *copies; /* of the current publish */
     size_t copies_cap;

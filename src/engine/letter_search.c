@@ -2,8 +2,10 @@
  * or the memory of a letter rules out is never read from disk, and the work of a call is bounded. */
 #include "engine/engine_int.h"
 
+#include "engine/masking.h"
 #include "model/arn.h"
 #include "model/fingerprint.h"
+#include "model/mask.h"
 #include "model/metadata.h"
 #include "model/trace.h"
 
@@ -173,9 +175,13 @@ static enum verdict ask_disk(struct look *k, const struct filter_term *t) {
         return known(property_matches(t, v, STANDARD_CONTENT_TYPE));
     case WORD_HEADER:
         root = parsed(v->headers, &k->headers, &k->headers_parsed);
+        if (v->is_masked && mask_is_placeholder(header_of(root, t->name)))
+            return VERDICT_MAYBE;
         return ask_json(t, v->headers, root, header_of(root, t->name));
     case WORD_PAYLOAD:
         root = parsed(v->payload, &k->payload, &k->payload_parsed);
+        if (v->is_masked && mask_hides_path(root, t->name))
+            return VERDICT_MAYBE;
         return ask_json(t, v->payload, root, term_value_at(t, root));
     default:
         assert(false && "not a word of letters");
@@ -205,6 +211,7 @@ static bool matches_on_disk(struct engine *e, struct look *k, struct walk *w, fi
     }
     w->reads++;
     w->read_bytes += v.payload.n + v.headers.n + v.detail.n + 512;
+    engine_mask(e, &v);
     k->view = &v;
     enum verdict verdict = filter_eval(w->query.filter, ask_it, k);
     w->unjudged += verdict == VERDICT_MAYBE;

@@ -22,6 +22,7 @@ core_sources += files(
   'letter_actions.c',
   'letter_search.c',
   'lineage.c',
+  'masking.c',
   'memory.c',
   'park.c',
   'publish.c',

@@ -21,6 +21,7 @@ core_sources += files(
   'header_table.c',
   'identifier.c',
   'log_identity.c',
+  'mask.c',
   'message.c',
   'metadata.c',
   'normalise.c',

@@ -159,6 +159,7 @@ struct message_view {
     /* The payload was not read, and its p is NULL: whoever writes the message says here where in the
      * text it belongs; NULL = it is there */
     size_t *payload_place;
+    bool is_masked;  /* engine_mask hid part of the payload or headers */
     bool is_emptied; /* succeeded: payload, headers and the like made way, for want of room */
     bool has_error;  /* a failure since the last replay: */
     int64_t failed_at;

@@ -1,6 +1,7 @@
 #include "model/policy_extensions.h"
 
 #include "base/limits.h"
+#include "model/mask.h"
 
 #include <assert.h>
 
@@ -11,6 +12,7 @@ static const struct extension {
     /* Never called with null. It must reject values that could approach DUMP_BYTES_MAX. */
     void (*check)(const struct json *value, struct field_errors *errors);
 } extensions[] = {
+    {"mask", mask_check},
     {NULL, NULL},
 };
 static_assert(sizeof extensions / sizeof *extensions <= POLICY_EXTENSIONS_MAX + 1, "the names fit");

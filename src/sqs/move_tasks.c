@@ -1,6 +1,7 @@
 /* Message move tasks: redrives that leave their queue (engine/letters.h), in Amazon's words. Nothing is kept here: the
  * job knows how far it is, and goes on after a restart. */
 #include "engine/letters.h"
+#include "engine/masking.h"
 #include "sqs/access.h"
 #include "sqs/handle.h"
 #include "sqs/operations.h"
@@ -169,6 +170,9 @@ static bool check(struct call *c, struct job_new *job) {
     job->queue = source.name;
     job->to = arn.n > 0 ? destination.name : span_of(NULL, 0);
     job->home = arn.n == 0;
+    if (!engine_mask_is_kept(c->service->engine, job->queue, job->to) &&
+        !access_require(c, ACTION_CONSUME, job->queue))
+        return false;
     job->rate_milli = (uint64_t)rate * 1000;
     return find_task(c, source.name, false) == 0 ||
            call_fail(c, FAULT_INVALID_PARAMETER,

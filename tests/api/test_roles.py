@@ -155,3 +155,14 @@ def test_a_producer_cannot_read_through_an_idempotency_key(admin, clients):
     for body in ({"payload": "x"}, {}):
         reply = clients["produce"].post("/queues/keys/messages", body, headers={"Idempotency-Key": "k"})
         assert (reply.status, reply.json) == (200, {"id": first["id"], "queue": "keys", "status": "pending"})
+
+
+def test_a_redrive_checks_the_origin_of_every_letter(admin):
+    move_to_dlq(admin, "rare", "big-dlq")
+    move_to_dlq(admin, "big", "big-dlq")
+    queue = admin.queue("big")
+    queue.batch([{"payload": "x", "max_retries": 1}] * 250)
+    queue.settle([{"id": m["id"], "action": "fail"} for m in queue.claim_many(250)])
+    body = b'{"queue": "big-dlq", "all": true}' + b" " * 200_000
+    assert grant(admin, "operate", queues=["big*"]).post("/redrives", data=body).status == 403
+    assert grant(admin, "operate", queues=["big*", "rare"]).post("/redrives", data=body).json["selected"] == 252

@@ -18,6 +18,7 @@ fuzz_targets = [
   'json',
   'json_edit',
   'letters',
+  'mask',
   'node_state',
   'policy',
   'postmark',

@@ -20,6 +20,7 @@
 enum { PATH_BYTES = 4096 };
 
 struct export {
+    bool has_masked;
     struct subject subject;
     const char *to;        /* NULL: standard output */
     char part[PATH_BYTES]; /* the file's name until it is whole */
@@ -137,6 +138,7 @@ static int write_page(const struct cli *cli, struct export *e, const struct json
             *ret_is_end = true;
             return -1;
         }
+        e->has_masked |= json_get(letter, "masked") != NULL;
         int code = write_letter(cli, e, letter);
         if (code >= 0)
             return code;
@@ -185,6 +187,8 @@ static void say_exported(const struct cli *cli, const struct export *e) {
     text_add_counted(e->manifest.count, "letter", "letters", &text);
     cli_note(cli, "%s: %.*s exported%s%s", e->subject.queue, (int)text.n, (const char *)text.p,
              e->to != NULL ? " to " : "", e->to != NULL ? e->to : "");
+    if (e->has_masked)
+        cli_error(cli, "warning: the export lacks masked values, so it cannot be imported");
     buf_release(&text);
 }
 

@@ -1,0 +1,13 @@
+/* Applies the queues' masks (model/mask.h) to messages. Every view that reaches a person or a filter
+ * passes through here; deliveries to consumers do not. */
+#pragma once
+
+#include "model/message.h"
+
+struct engine;
+
+/* Applies the masks of the message's queue and of the queues that it came from, and sets is_masked if
+ * they hide anything. The new texts are valid until the next call; the original ones are untouched. */
+void engine_mask(struct engine *e, struct message_view *m);
+/* True if queue `to` masks everything that queue `from` does. */
+bool engine_mask_is_kept(const struct engine *e, struct span from, struct span to);

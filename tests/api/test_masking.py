@@ -1,0 +1,135 @@
+"""A queue's mask hides values from people, but not from consumers."""
+import base64
+import json
+
+import pika
+import pytest
+
+from lib.access import grant
+from lib.client import Client
+from lib.server import run
+from lib.sqs import Failure, Raw
+
+from .test_roles import READS
+
+SECRET, HIDDEN = "4111-secret", "[masked]"
+MASK = ["payload.card", "header.auth*"]
+PAYLOAD, HEADERS = {"card": {"number": SECRET}, "amount": 1}, {"auth.token": SECRET, "shop": "a"}
+PATCH = [{"op": "set", "path": "payload.amount", "value": 2}]
+
+
+def dead_letter(queue, **policy):
+    queue.put(**policy)
+    queue.enqueue(json.dumps(PAYLOAD), headers=HEADERS, max_retries=1)
+    claimed = queue.claim()
+    assert (json.loads(claimed["payload"]), claimed["headers"]) == (PAYLOAD, HEADERS)
+    return queue.fail(claimed)
+
+
+@pytest.mark.parametrize("path, payload, shown", [
+    ("a.b", '{"a": {"b": 1, "c": 1.10}, "b": 2}', '{"a":{"b":#,"c":1.10},"b":2}'),
+    ("a.b", '[{"a": [{"b": 1}, {"b": 2}]}]', '[{"a":[{"b":#},{"b":#}]}]'),
+    ("a.1", '{"a": [1, 2]}', '{"a":[#,#]}'),
+    ("*.b", '{"x": {"b": 1}, "y": {}}', '{"x":{"b":#},"y":{}}'),
+    ("a", '{"a": 1, "\\u0061": 2}', '{"a":#,"a":#}'),
+    ("a.b", '{"a": "{\\"b\\": 1}"}', '{"a":#}'),
+    ("a", '{"b":  1}', '{"b":  1}'),
+    ("a", '{"a": "truncated', HIDDEN),
+    pytest.param("a", "[" * 2000 + "]" * 2000, "[" * 32 + "#" + "]" * 32, id="deep"),
+])
+def test_paths(queue, path, payload, shown):
+    queue.put(mask=[f"payload.{path}"])
+    message = queue.enqueue(payload)
+    assert queue.payload(message).decode() == shown.replace("#", f'"{HIDDEN}"')
+    assert message.get("masked", False) == (shown != payload)
+
+
+@pytest.mark.parametrize("mask", ["payload", ["card"], ["payload."], ["payload.a[0]"], ["headers.a"], [1], ["payload"] * 33])
+def test_invalid_masks(queue, mask):
+    assert queue.put(mask=mask, expect=422)["errors"][0]["field"] == "mask"
+
+
+def test_a_large_payload_is_hidden_whole_also_after_a_restart(start):
+    server = start("--payload-max", "4M")
+    queue, payload = Client(server).queue("q"), json.dumps({"card": SECRET * 200_000})
+    queue.put(mask=MASK)
+    message = queue.enqueue(payload)
+    server.restart(kill=True)
+    queue = Client(server).queue("q")
+    assert queue.payload(message).decode() == queue.list()[0]["payload"] == HIDDEN
+    assert queue.claim()["payload"] == payload
+
+
+@pytest.mark.parametrize("is_moved", [False, True])
+def test_no_route_filter_or_command_reveals_a_value(start, is_moved):
+    client = Client(start(test_clock=False))
+    client.queue("dlq").put()
+    letter = dead_letter(client.queue("q"), mask=MASK, dead_target={"queue": "dlq"} if is_moved else None)
+    name = letter["queue"]
+    assert json.loads(letter["payload"]) == {"card": HIDDEN, "amount": 1}
+    for path in READS:
+        assert SECRET.encode() not in client.get(path.format(queue=name, id=letter["id"], key=letter["death"]["group"], job=1)).body, path
+    for more in ({}, {"patch": PATCH}):
+        plan = client.post("/redrives", {"queue": name, "all": True, "dry_run": True, **more})
+        assert plan.json["examples"] and SECRET.encode() not in plan.body
+    for text, count in [("payload.amount:1 header.shop:a", 1), ("payload.card.number:4*", 0), ("-payload.card.number:5*", 0),
+                        ("header.auth.token:4*", 0), ("-header.auth.token:5*", 0)]:
+        assert len(client.letters(text)) == len(client.queue(name).list(q=text)) == count, text
+        assert client.post("/discards", {"filter": text, "why": "other", "dry_run": True}).json["selected"] == count
+    other = client.queue("q").enqueue(json.dumps({"card": "other", "amount": 2}))
+    for command in (["show", letter["id"]], ["diff", letter["id"], other["id"]], ["export", name]):
+        done = run(*map(str, command), "--server", f"{client.server.host}:{client.server.port}")
+        assert "amount" in done.stdout and SECRET not in done.stdout, done
+    assert "cannot be imported" in done.stderr
+
+
+def test_a_masked_export_cannot_be_imported(client, queue):
+    dead_letter(queue, mask=MASK)
+    (error,) = client.take_in("copy", queue.letters(exact="yes"), expect=422)["errors"]
+    assert (error["field"], error["code"]) == ("letters[0].masked", "not_allowed")
+
+
+@pytest.mark.parametrize("edit", [{"patch": PATCH},
+                                  {"payload": json.dumps({"amount": 2, "card": HIDDEN}), "headers": {"shop": "a", "auth.token": HIDDEN}}])
+def test_an_edit_keeps_the_hidden_values(queue, edit):
+    assert SECRET not in json.dumps(queue.edit(dead_letter(queue, mask=MASK), **edit))
+    claimed = queue.claim()
+    assert (json.loads(claimed["payload"]), claimed["headers"]) == ({**PAYLOAD, "amount": 2}, HEADERS)
+
+
+def test_an_edit_cannot_move_a_hidden_value(queue):
+    letter = dead_letter(queue, mask=MASK)
+    for payload in ({"amount": HIDDEN}, {"card": {"number": HIDDEN}}, [{"card": HIDDEN}]):
+        queue.edit(letter, payload=json.dumps(payload), expect=422)
+    queue.edit(letter, payload=letter["payload"] + "not JSON", expect=422)
+    queue.edit(letter, headers={"shop": HIDDEN}, expect=422)
+
+
+@pytest.mark.parametrize("masked", ["q", "dlq"])
+def test_an_operator_cannot_send_a_letter_to_a_queue_without_the_mask(start, masked):
+    admin = Client(start(test_clock=False))
+    operator = grant(admin, "operate")
+    for name in ("plain", "safe", "dlq"):
+        admin.queue(name).put(mask=MASK if name in ("safe", masked) else None)
+    letter = dead_letter(admin.queue("q"), mask=MASK if masked == "q" else None, dead_target={"queue": "dlq"})
+    if masked == "dlq":
+        operator.queue("dlq").edit(letter, patch=PATCH, expect=403)
+        with pytest.raises(Failure, match="AccessDenied"):
+            Raw(admin.server, "json", **{"X-Amz-Security-Token": operator.token})(
+                "StartMessageMoveTask", SourceArn="arn:aws:sqs:us-east-1:000000000000:dlq")
+    for to, status in (("plain", 403), ("safe", 202)):
+        assert operator.post("/redrives", {"queue": "dlq", "all": True, "to": to, "patch": PATCH}).status == status
+
+
+def test_typed_amqp_headers(amqp_server):
+    queue = Client(amqp_server).queue("masked-headers")
+    queue.put(mask=MASK)
+    with pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", amqp_server.amqp_port)) as connection:
+        channel = connection.channel()
+        channel.confirm_delivery()
+        channel.basic_publish("", queue.name, b"{}", pika.BasicProperties(headers=HEADERS))
+        queue.fail(queue.claim(), permanent=True)
+        (letter,) = queue.letters(exact="yes")
+        assert SECRET not in json.dumps(letter) and SECRET.encode() not in base64.b64decode(letter["envelope_base64"])
+        queue.edit(letter, headers={**letter["headers"], "shop": "b"})
+        assert channel.basic_get(queue.name, auto_ack=True)[1].headers["auth.token"] == SECRET
