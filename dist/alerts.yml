@@ -1,5 +1,5 @@
-# Alerting rules for Prometheus. Adjust the thresholds to your queues. Each runbook is the section of docs/runbook.md that bears
-# the rule's name, which does not change: put the address where you keep the docs before it, as in
+# Alerting rules for Prometheus. Adjust the thresholds to your queues. Each rule links to its section in docs/runbook.md.
+# To point the links at your own copy of the manual:
 #   sed 's|docs/runbook.md|https://wiki.example.org/nixie/runbook.md|' alerts.yml
 groups:
   - name: nixie
@@ -10,7 +10,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.queue }}: a letter has been dead for more than an hour'
+          summary: '{{ $labels.queue }}: the oldest dead letter is more than an hour old'
           runbook_url: 'docs/runbook.md#nixiedeadletters'
       - alert: NixieDeathRateStep
         expr: 'rate(nixie_deaths_total[5m]) > 5 * rate(nixie_deaths_total[1d]) and increase(nixie_deaths_total[5m]) > 10'
@@ -18,14 +18,14 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.queue }}: messages die five times as fast as over the day'
+          summary: '{{ $labels.queue }}: the dead-letter rate is more than five times the daily average'
           runbook_url: 'docs/runbook.md#nixiedeathratestep'
       - alert: NixieNewCause
         expr: 'nixie_dead_groups > nixie_dead_groups offset 15m'
         labels:
           severity: info
         annotations:
-          summary: '{{ $labels.queue }}: more causes of death than a quarter of an hour ago'
+          summary: '{{ $labels.queue }}: the number of failure causes has increased in the last 15 minutes'
           runbook_url: 'docs/runbook.md#nixienewcause'
       - alert: NixieRetentionHalfUsed
         expr: 'nixie_dead_oldest_age_seconds > 0.5 * nixie_dead_retention_seconds'
@@ -41,7 +41,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.queue }}: the oldest dead letter has used four fifths of its retention'
+          summary: '{{ $labels.queue }}: the oldest dead letter has used 80% of its retention'
           runbook_url: 'docs/runbook.md#nixieretentionnearlyused'
       - alert: NixieDeadLettersExpireSoon
         expr: 'nixie_dead_min_ttl_seconds < 86400'
@@ -49,21 +49,21 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.queue }}: retention discards a dead letter within a day'
+          summary: '{{ $labels.queue }}: a dead letter will expire within a day'
           runbook_url: 'docs/runbook.md#nixiedeadlettersexpiresoon'
       - alert: NixieDeadLettersExpired
         expr: 'increase(nixie_dead_expired_total[15m]) > 0'
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.queue }}: retention discarded dead letters that nobody decided about'
+          summary: '{{ $labels.queue }}: retention discarded unresolved dead letters'
           runbook_url: 'docs/runbook.md#nixiedeadlettersexpired'
       - alert: NixieRedriveDiesAgain
         expr: 'increase(nixie_redrive_outcome_total{outcome="died_again"}[15m]) > ignoring(outcome) 0.2 * sum without(outcome) (increase(nixie_redrive_outcome_total[15m]))'
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.queue }}: more than a fifth of what was sent again died again'
+          summary: '{{ $labels.queue }}: more than 20% of redriven messages were dead-lettered again'
           runbook_url: 'docs/runbook.md#nixieredrivediesagain'
       - alert: NixieQueuePaused
         expr: 'nixie_queue_paused == 1'
@@ -78,7 +78,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.queue }}: its breaker is open'
+          summary: '{{ $labels.queue }}: the circuit breaker is open'
           runbook_url: 'docs/runbook.md#nixiebreakeropen'
       - alert: NixieDeathsOutrunRedrives
         expr: 'rate(nixie_deaths_total[15m]) > rate(nixie_redriven_total[15m]) and rate(nixie_redriven_total[15m]) > 0'
@@ -86,7 +86,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.queue }}: messages die faster than they are sent again'
+          summary: '{{ $labels.queue }}: messages are dead-lettered faster than they are redriven'
           runbook_url: 'docs/runbook.md#nixiedeathsoutrunredrives'
       - alert: NixieDiskNearlyFull
         expr: 'nixie_log_bytes > 0.8 * nixie_log_capacity_bytes'
@@ -94,7 +94,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'the log takes more than four fifths of what it may'
+          summary: 'the log uses more than 80% of its disk capacity'
           runbook_url: 'docs/runbook.md#nixiedisknearlyfull'
       - alert: NixieDown
         expr: 'up == 0 and on (job, instance) present_over_time(nixie_build_info[7d])'
@@ -102,21 +102,21 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.instance }}: the server does not answer'
+          summary: '{{ $labels.instance }}: the server is unreachable'
           runbook_url: 'docs/runbook.md#nixiedown'
       - alert: NixieRestarts
         expr: 'changes(nixie_start_time_seconds[15m]) > 2'
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.instance }}: the server has started again at least three times within a quarter of an hour'
+          summary: '{{ $labels.instance }}: the server has restarted at least three times in 15 minutes'
           runbook_url: 'docs/runbook.md#nixierestarts'
       - alert: NixieLogFull
         expr: 'nixie_log_full == 1'
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.instance }}: no room on the disk, new messages are refused'
+          summary: '{{ $labels.instance }}: the disk is full, new messages are refused'
           runbook_url: 'docs/runbook.md#nixielogfull'
       - alert: NixieDiskFillsUp
         expr: 'predict_linear((nixie_log_capacity_bytes - nixie_log_bytes)[1h:1m], 4 * 3600) < 0'
@@ -124,7 +124,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }}: the disk will be full within four hours, whoever writes to it'
+          summary: '{{ $labels.instance }}: the disk is predicted to fill up within four hours'
           runbook_url: 'docs/runbook.md#nixiediskfillsup'
       - alert: NixieBackupStale
         expr: 'time() - (nixie_backup_timestamp_seconds > 0) > 26 * 3600'
@@ -138,7 +138,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }}: requests fail, and it is the server that cannot do them'
+          summary: '{{ $labels.instance }}: requests are failing with server errors (5xx)'
           runbook_url: 'docs/runbook.md#nixieservererrors'
       - alert: NixieNobodyClaims
         expr: '(nixie_queue_oldest_ready_age_seconds > 600 and increase(nixie_claims_total[10m]) == 0) unless (nixie_queue_needs_consumers == 0 or nixie_queue_paused == 1 or nixie_queue_breaker_state == 1)'
@@ -146,14 +146,14 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.queue }}: messages have been ready for more than ten minutes, and nobody takes them'
+          summary: '{{ $labels.queue }}: messages have been ready for more than ten minutes, but no worker is claiming them'
           runbook_url: 'docs/runbook.md#nixienobodyclaims'
       - alert: NixieBalanceBroken
         expr: 'nixie_queue_conservation_holds == 0'
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.queue }}: the numbers of its messages do not add up'
+          summary: '{{ $labels.queue }}: message counts violate the conservation equation'
           runbook_url: 'docs/runbook.md#nixiebalancebroken'
       - alert: NixieDescriptorsRunOut
         expr: 'nixie_open_fds > 0.8 * nixie_max_fds'
@@ -161,7 +161,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }}: more than four fifths of the file descriptors are in use'
+          summary: '{{ $labels.instance }}: more than 80% of the file descriptors are in use'
           runbook_url: 'docs/runbook.md#nixiedescriptorsrunout'
       - alert: NixieMemoryNearlyFull
         expr: 'nixie_memory_used_bytes > 0.8 * (nixie_memory_capacity_bytes > 0)'
@@ -191,7 +191,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'node {{ $labels.node }} of the cluster is away'
+          summary: 'node {{ $labels.node }} of the cluster is unreachable'
           runbook_url: 'docs/runbook.md#nixienodeaway'
       - alert: NixieNodeBehind
         expr: 'max by (job, node) (nixie_cluster_behind_bytes) > 256 * 1024 * 1024 and on (job, node) nixie_cluster_node_up == 1'
@@ -206,7 +206,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'Kafka confirms nothing to the cluster: all requests wait'
+          summary: 'Kafka is not confirming writes, so all requests are blocked'
           runbook_url: 'docs/runbook.md#nixienothingconfirmed'
       - alert: NixieKafkaErrors
         expr: 'max by (job, node) (nixie_cluster_node_kafka_failing) == 1'

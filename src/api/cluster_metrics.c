@@ -57,12 +57,13 @@ static void put_errors(struct buf *out, const struct cluster_view *v, const char
 }
 
 void cluster_metrics_put(const struct cluster_view *v, struct buf *out) {
-    put_nodes(out, v, "nixie_cluster_leader", "1 for the node that leads.", node_leads);
-    put_nodes(out, v, "nixie_cluster_node_up", "0 when nothing was heard of the node lately.",
+    put_nodes(out, v, "nixie_cluster_leader", "1 for the leader.", node_leads);
+    put_nodes(out, v, "nixie_cluster_node_up", "0 if the node has not been seen recently.",
               node_is_up);
     put_nodes(out, v, "nixie_cluster_behind_bytes",
-              "What of the log the node does not have on its disk yet.", node_behind_bytes);
-    put_one(out, "nixie_cluster_epoch", "gauge", "How often the lead has changed.", v->epoch);
+              "Replication lag: log bytes not yet on the node's disk.", node_behind_bytes);
+    put_one(out, "nixie_cluster_epoch", "gauge", "Leader epoch; increases with each leader change.",
+            v->epoch);
     put_nodes(out, v, "nixie_cluster_settings_differ",
               "1 if shared settings of the node differ from the leader's.", node_settings_differ);
     put_nodes(out, v, "nixie_cluster_node_kafka_failing",

@@ -450,7 +450,7 @@ static enum err open_or_check(const struct log_config *config, bool repair,
         int l = log->io->lock(log->io_ctx);
         if (l < 0)
             e = l == -EWOULDBLOCK
-                    ? trouble(&o, ERR_LOCKED, "another process has this data directory")
+                    ? trouble(&o, ERR_LOCKED, "another process is using this data directory")
                     : io_trouble(&o, "lock", "the data directory", l);
     }
     if (e == OK)

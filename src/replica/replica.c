@@ -139,7 +139,7 @@ static enum node_event open_with_tail(struct replica *r) {
 static enum node_event open_directory(struct replica *r) {
     int e = r->config.io->lock(r->config.io_ctx);
     if (e == -EWOULDBLOCK)
-        return fail(r, "another process has this data directory");
+        return fail(r, "another process is using this data directory");
     if (e == 0)
         e = files_resume(&r->config);
     if (e == 0)
@@ -264,9 +264,10 @@ static enum node_event follow(struct replica *r, struct node_news news) {
                      : log_read_frames(r->log, news.position, news.frames, &observer);
     if (e == OK)
         return NODE_NOTHING;
-    return fail(r, e == ERR_CORRUPT
-                       ? "what the leader sent does not fit the log here"
-                       : "the leader writes what this version does not know: upgrade it");
+    return fail(
+        r, e == ERR_CORRUPT
+               ? "data from the leader does not match the local log"
+               : "the leader writes records that this version does not support: upgrade this node");
 }
 
 /* What the leader cleaned goes here, too, as soon as that is known to be on disk. */

@@ -114,8 +114,7 @@ static void on_wake(void *ctx) {
         c->is_full = true;
         break;
     case COLLECTED_FAILED:
-        log_fatal("the disk failed: %s: stopped at once; nothing that was not on disk was "
-                  "acknowledged",
+        log_fatal("the disk failed: %s: stopping immediately; no unwritten data was acknowledged",
                   strerror(errno));
     }
 }

@@ -200,7 +200,7 @@ def test_a_clock_that_went_back(start, tmp_path):
     w = World(server)
     w.call("GET", "/healthz", now=T0)
     [found] = [f for f in w.findings(now=T0) if f["code"] == "D18"]
-    assert found["queue"] == "a" and "lies 1d00h ahead of the server's clock" in found["fact"]
+    assert found["queue"] == "a" and "is 1d00h ahead of the server's clock" in found["fact"]
     w.client.close()
 
 

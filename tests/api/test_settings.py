@@ -145,7 +145,7 @@ def test_what_a_server_runs_with(serve, conf):
     settings, notes = told()
     assert settings["idle-timeout"]["value"] == "30"
     assert settings["durability"]["value"] == "sync" and settings["durability"]["awaits_restart"]
-    assert notes.count("\n") == 1 and "durability was changed since" in notes
+    assert notes.count("\n") == 1 and "durability was changed and takes effect after a restart" in notes
     assert re.search(r"^idle-timeout +30 +/.*:2$", run("config", "-o", "table", env=ask).stdout, re.M)
 
 

@@ -67,7 +67,7 @@ def test_makes_changes_and_leaves_alone(own, write):
     assert before[1:] == [("queue_created", "a", "as agreed"), ("queue_created", "b", "as agreed")]
 
     done = own.run("apply", "-f", path, "--yes")
-    assert (done.returncode, done.stdout) == (0, "") and "0 to make, 0 to change, 2 are as the file says" in done.stderr
+    assert (done.returncode, done.stdout) == (0, "") and "0 to create, 0 to change, 2 unchanged" in done.stderr
     assert audit(own) == before, "what is as it should be is not put again"
 
     path = write("queues:\n  a:\n    max_retries: 5\n    breaker: {share: 0.5}\n    owner: ann\n  b: {}\n")
@@ -192,8 +192,8 @@ def test_a_backoff_of_another_kind(own, write):
     ("queues:", "1: queues is required"),
     ("[1]", "1: queues is required"),
     ("queues: [a]", "1: queues is required"),
-    ("queues: {}\nversion: 1", "2: version is not known: at the top stands queues, alone"),
-    ("queues:\n  a: 1", "2: a: must be the members of a policy"),
+    ("queues: {}\nversion: 1", "2: version is not known: the only top-level key is queues"),
+    ("queues:\n  a: 1", "2: a: must be a mapping of policy settings"),
     ("queues:\n  a:\n    max_retries: 0", "3: a: max_retries must be a whole number from 1 to 250"),
     ("queues:\n  a:\n\n    max_retires: 3", "4: a: max_retires is not known here"),
     ("queues:\n  a:\n    owner: ann\n    order: fifo", "4: a: order must be one of"),
@@ -213,7 +213,7 @@ def test_a_backoff_of_another_kind(own, write):
     ("queues:\n\ta: 1", "2: indented by a tab"),
     ("queues:\n  a:\n    owner: x\n  \tmax_retries: 3", "4: indented by a tab"),
     ("queues:\n  a:\n    owner:\u00a0x\n    order: none", "3: contains a no-break space"),
-    ("queues:\n  - name: a\n    max_retries: 3", "1: queues is required as the names of queues, each with its policy, not as a list"),
+    ("queues:\n  - name: a\n    max_retries: 3", "1: queues must map queue names to policies instead of being a list"),
     ("queues:\n  a:\n    max_retries: '5'", "3: a: max_retries must be a whole number from 1 to 250, without quotes"),
     ("queues:\n  a:\n    max_retries: many", "3: a: max_retries must be a whole number from 1 to 250\n"),
     ("queues:\n  [a]: 1", "2: a name must be text"),

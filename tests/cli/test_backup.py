@@ -58,7 +58,7 @@ def test_a_backup_and_the_way_back(small, tmp_path):
     done = run("restore", tmp_path / "backup", tmp_path / "elsewhere")
     assert done.returncode == 0, done
     assert f"queue {server.cli.queue}: 100 accepted" in done.stdout
-    assert f"until {about['at']}Z" in done.stdout
+    assert f"before {about['at']}Z" in done.stdout
     with Server(tmp_path / "elsewhere", "--payload-max", "100000", test_clock=False) as other:
         cli = Cli(f"http://{other.host}:{other.port}", tmp_path)
         cli.queue = server.cli.queue

@@ -100,7 +100,7 @@ def test_what_is_no_utf_8_is_named(cli, encoding):
 
 def test_enqueue_lines_tells_of_carriage_returns(cli):
     """As line ends they are those of another age."""
-    assert "1 of them hold carriage returns" in cli.run("enqueue", cli.queue, "--lines", stdin=b"a\rb\rc").stderr
+    assert "1 of them contain carriage returns" in cli.run("enqueue", cli.queue, "--lines", stdin=b"a\rb\rc").stderr
 
 
 def test_an_empty_file_is_no_policy(cli):

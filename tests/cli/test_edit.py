@@ -39,7 +39,7 @@ def editor(script, tmp_path):
     (["q", "1", "--payload", "-", "--remove", "payload.a", "--yes"], "only one of them"),
     (["q", "1", "--header", "novalue", "--yes"], "--header novalue: must be NAME=VALUE"),
     (["q", "1", "--set", "payload.a=", "--yes"], "is not JSON"),
-    (["q", "1", "--remove", "a.b", "--yes"], "must be header.NAME, or payload."),
+    (["q", "1", "--remove", "a.b", "--yes"], "must be header.NAME or payload."),
     (["q", "1", "--remove", "payload.a", "--yes", "--reason", "x" * 1025], "longer than 1024 bytes"),
 ])
 def test_wrong_usage(args, said):

@@ -40,8 +40,8 @@ def check(job):
     (["q", "--all", "--set", "payload.a"], "--set payload.a: must be PATH=JSON"),
     (["q", "--all", "--set", "payload.a={acme"], "{acme is not JSON"),
     (["q", "--all", "--set", 'payload."a=b"'], "must be PATH=JSON"),
-    (["q", "--all", "--set", "a=1"], "must be header.NAME, or payload."),
-    (["q", "--all", "--remove", "payload."], "must be header.NAME, or payload."),
+    (["q", "--all", "--set", "a=1"], "must be header.NAME or payload."),
+    (["q", "--all", "--remove", "payload."], "must be header.NAME or payload."),
     (["q", "--all", *(["--remove", "payload.a"] * 33)], "more than 32 changes"),
     (["q", "error:" + "x" * 4096], "longer than 4096 bytes"),
     (["q", "-version:1"], "put -- before a filter that begins with -"),
@@ -217,7 +217,7 @@ def test_the_rate_and_the_time_left_are_shown(cli):
         terminal = Terminal(cli, "redrive", cli.queue, "--all", "--yes", "--rate", "20", "--sample", "0")
         terminal.until(r"running \| 60 selected \| [1-9]\d* sent \| \d+ ok \| 0 died \|.* \d+(\.\d)?/s \| ETA \ds")
         code, text = terminal.end()
-    assert code == 0 and "20 a second, in about 3s" in text
+    assert code == 0 and "20 per second, in about 3s" in text
 
 
 def test_no_wait(cli):

@@ -377,7 +377,7 @@ static int put_all(struct apply *a) {
 
 static int ask(const struct apply *a) {
     char question[128];
-    (void)snprintf(question, sizeof question, "Make %zu queues, change %zu?", a->created,
+    (void)snprintf(question, sizeof question, "Create %zu queues, change %zu?", a->created,
                    a->changed);
     return ask_yes(a->cli, question);
 }
@@ -387,7 +387,7 @@ static int run(struct apply *a, bool is_sure, bool is_dry_run) {
     int code = out_finish(&a->out, compare_all(a));
     if (code >= 0)
         return code;
-    cli_note(a->cli, "%zu to make, %zu to change, %zu are as the file says", a->created, a->changed,
+    cli_note(a->cli, "%zu to create, %zu to change, %zu unchanged", a->created, a->changed,
              a->file.count - a->created - a->changed);
     if (a->created + a->changed == 0 || is_dry_run)
         return CLI_DONE;
@@ -404,8 +404,8 @@ static const struct option_spec options[] = {
      .letter = 'f',
      .value = "FILE",
      .text = &file,
-     .help = "the policies (-: standard input, with --yes or --dry-run)"},
-    {.name = "dry-run", .flag = &is_dry_run, .help = "show what differs; change nothing"},
+     .help = "policy file (-: standard input, with --yes or --dry-run)"},
+    {.name = "dry-run", .flag = &is_dry_run, .help = "preview the changes without applying them"},
     OPTION_YES(&is_sure),
     OPTION_REASON(&reason),
     OPTION_END,
@@ -432,12 +432,12 @@ static int run_apply(struct cli *cli, char **args) {
 
 const struct command apply_command = {
     .name = "apply",
-    .summary = "Make queues match a file of policies",
+    .summary = "Create or update queues from a policy file",
     .usage = "FILE|- [options]",
     .help =
-        "The file is YAML: the key queues has the name of each queue with the members of its policy. Members that\n"
-        "are not given get their defaults; queues that are not in the file are left alone. The command shows the\n"
-        "differences, asks, and changes only those.\n",
+        "The file is YAML. Its top-level key, queues, maps queue names to policies. Omitted settings are\n"
+        "reset to their defaults; queues that are not listed are unaffected. The command shows the\n"
+        "differences and asks for confirmation before applying them.\n",
     .examples =
         "  nixie apply queues.yaml\n"
         "  nixie apply queues.yaml --dry-run\n"

@@ -53,8 +53,10 @@ static int dump_policies(struct remote *r, char **queues) {
 static void tell_own(const struct remote *r, const char *section, const char *what) {
     size_t n = json_count(json_get(r->reply, section));
     if (n > 0)
-        cli_note(r->cli, "%zu %s stand in %s: RabbitMQ cannot take them, nixie import-rabbitmq can",
-                 n, what, section);
+        cli_note(
+            r->cli,
+            "%zu %s are listed under %s: RabbitMQ cannot import them, but nixie import-rabbitmq can",
+            n, what, section);
 }
 
 static int dump_rabbitmq(struct remote *r, const char *vhost) {
@@ -84,12 +86,12 @@ static const char *only_vhost;
 static const struct option_spec options[] = {
     {.name = "rabbitmq",
      .flag = &is_rabbitmq,
-     .help = "exchanges, queues, bindings and policies by pattern, as RabbitMQ's definitions"},
+     .help = "export exchanges, queues, bindings and pattern policies as RabbitMQ definitions"},
     {.name = "vhost",
      .value = "VHOST",
      .text = &only_vhost,
      .max = LIMIT_QUEUE_NAME,
-     .help = "with --rabbitmq: only those of VHOST"},
+     .help = "with --rabbitmq: export only VHOST"},
     OPTION_END,
 };
 
@@ -97,7 +99,7 @@ static int run_dump(struct cli *cli, char **args) {
     if (is_rabbitmq && args[0] != NULL)
         return cli_usage_error(cli, "--rabbitmq writes all queues, or those of a vhost");
     if (only_vhost != NULL && !is_rabbitmq)
-        return cli_usage_error(cli, "--vhost goes with --rabbitmq");
+        return cli_usage_error(cli, "--vhost requires --rabbitmq");
     struct remote *r = cli->remote;
     int code = is_rabbitmq ? dump_rabbitmq(r, only_vhost) : dump_policies(r, args);
     return out_check(cli, code < 0 ? CLI_DONE : code);
@@ -105,11 +107,11 @@ static int run_dump(struct cli *cli, char **args) {
 
 const struct command dump_command = {
     .name = "dump",
-    .summary = "Write the policies of queues as a file for nixie apply",
+    .summary = "Export queue policies as a file for nixie apply",
     .usage = "[QUEUE... | --rabbitmq] [options]",
     .help =
-        "The file is YAML, whatever the output format. It has *** in place of each alert's secret; for nixie apply\n"
-        "that means the secret that the queue has already.\n",
+        "Policies are written as YAML regardless of --output. Alert secrets are masked as ***, which tells\n"
+        "nixie apply to keep the existing secret.\n",
     .examples = "  nixie dump > queues.yaml\n"
                 "  nixie dump emails\n"
                 "  nixie dump --rabbitmq > definitions.json\n",

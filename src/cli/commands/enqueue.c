@@ -268,11 +268,13 @@ static int enqueue_lines(struct remote *r, const struct enqueue *e) {
     } else if (code < 0) {
         cli_note(r->cli, "%s: %llu messages enqueued", e->queue, (unsigned long long)run.sent);
         if (run.empty > 0)
-            cli_note(r->cli, "%s: %llu of them are empty, for blank lines between others", e->queue,
-                     (unsigned long long)run.empty);
+            cli_note(r->cli, "%s: %llu of them are empty because the input has blank lines",
+                     e->queue, (unsigned long long)run.empty);
         if (run.with_return > 0)
-            cli_note(r->cli, "%s: %llu of them hold carriage returns, which end no line", e->queue,
-                     (unsigned long long)run.with_return);
+            cli_note(
+                r->cli,
+                "%s: %llu of them contain carriage returns, which are not treated as line endings",
+                e->queue, (unsigned long long)run.with_return);
     }
     return out_finish(&run.out, code < 0 ? CLI_DONE : code);
 }
@@ -287,7 +289,8 @@ static int check(const struct cli *cli, struct enqueue *e) {
         return cli_usage_error(
             cli, "no payload: give it as an argument, with --file, or on standard input");
     if (e->by_lines && e->idempotency_key != NULL)
-        return cli_usage_error(cli, "--idempotency-key is for one message, --lines are many");
+        return cli_usage_error(
+            cli, "--idempotency-key is for one message and cannot be combined with --lines");
     return build_headers(cli, e);
 }
 
@@ -301,39 +304,39 @@ static const struct option_spec options[] = {
      .letter = 'f',
      .value = "FILE",
      .text = &given.file,
-     .help = "the payload is the content of FILE (-: standard input)"},
+     .help = "read the payload from FILE (-: standard input)"},
     {.name = "lines",
      .letter = 'l',
      .flag = &given.by_lines,
-     .help = "each line of standard input is a message; blank lines at the end are ignored"},
+     .help = "send each line of standard input as a message; trailing blank lines are ignored"},
     {.name = "priority",
      .letter = 'p',
      .value = "N",
      .number = &given.priority,
      .max = 9,
-     .help = "0 to 9, 9 goes first"},
+     .help = "priority from 0 (lowest) to 9 (highest)"},
     {.name = "delay",
      .value = "S",
      .seconds = &given.delay_s,
      .max = LIMIT_DELAY_SECONDS,
-     .help = "not claimable for S seconds"},
+     .help = "delay delivery by S seconds"},
     {.name = "ttl",
      .value = "S",
      .seconds = &given.ttl_s,
      .min = 1,
      .max = LIMIT_DELAY_SECONDS,
-     .help = "dies when it has not succeeded after S seconds"},
+     .help = "dead-letter the message unless it succeeds within S seconds"},
     {.name = "key",
      .letter = 'k',
      .value = "KEY",
      .text = &given.key,
      .max = LIMIT_KEY,
-     .help = "the ordering key"},
+     .help = "ordering key (message group)"},
     {.name = "header",
      .letter = 'H',
      .value = "K=V",
      .list = &given.headers,
-     .help = "a header; may be repeated"},
+     .help = "set a header; may be repeated"},
     {.name = "message-id",
      .value = "ID",
      .text = &given.message_id,
@@ -354,12 +357,12 @@ static const struct option_spec options[] = {
      .number = &given.retries_max,
      .min = 1,
      .max = LIMIT_RETRIES,
-     .help = "dead after N failures"},
+     .help = "dead-letter the message after N failed attempts"},
     {.name = "idempotency-key",
      .value = "KEY",
      .text = &given.idempotency_key,
      .max = LIMIT_IDEMPOTENCY_KEY,
-     .help = "enqueue once, however often this is run"},
+     .help = "deduplication key that makes the command safe to repeat"},
     OPTION_END,
 };
 
@@ -377,11 +380,10 @@ static int run_enqueue(struct cli *cli, char **args) {
 
 const struct command enqueue_command = {
     .name = "enqueue",
-    .summary = "Put a message into a queue, or each line of standard input",
+    .summary = "Send messages to a queue",
     .usage = "QUEUE [PAYLOAD | - | --file FILE | --lines] [options]",
-    .help =
-        "Without PAYLOAD it is read from standard input. It can be any bytes. --lines sends batches of 1000;\n"
-        "each batch is enqueued as a whole or not at all.\n",
+    .help = "The payload may be binary, and is read from standard input if PAYLOAD is omitted.\n"
+            "--lines sends atomic batches of 1000 messages.\n",
     .examples = "  nixie enqueue emails '{\"to\": \"a@example.org\"}'\n"
                 "  nixie enqueue images --file cat.png --header type=image/png --priority 9\n"
                 "  nixie enqueue urls --lines < urls.txt\n",

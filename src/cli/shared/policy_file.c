@@ -51,7 +51,7 @@ static bool read_queue(void *ctx, const char *name, const struct json *v) {
     size_t node = yaml_member(&r->file->yaml, r->queues, span_str(name));
     check_name(r, r->file->yaml.nodes[node].line, name);
     if (e->given != NULL && !json_is(v, JSON_OBJECT)) {
-        say(r, r->file->yaml.nodes[node].line, name, "", "must be the members of a policy");
+        say(r, r->file->yaml.nodes[node].line, name, "", "must be a mapping of policy settings");
         return true;
     }
     e->policy = policy_from_json(e->given, &errors, &e->memory, &e->texts);
@@ -71,7 +71,7 @@ static bool check_top(void *ctx, const char *name, const struct json *v) {
     size_t node = yaml_member(&r->file->yaml, 0, span_str(name));
     if (strcmp(name, "queues") != 0)
         say(r, r->file->yaml.nodes[node].line, NULL, name,
-            "is not known: at the top stands queues, alone");
+            "is not known: the only top-level key is queues");
     return true;
 }
 
@@ -83,8 +83,7 @@ static void read_all(struct reading *r) {
     if (!json_is(queues, JSON_OBJECT)) {
         say(r, r->file->yaml.nodes[r->queues].line, NULL, "queues",
             json_is(queues, JSON_ARRAY)
-                ? "is required as the names of queues, each with its policy, not as a list: write "
-                  "'orders:' instead of '- name: orders'"
+                ? "must map queue names to policies instead of being a list: write 'orders:' instead of '- name: orders'"
                 : "is required: the names of queues, each with its policy");
         return;
     }
