@@ -1,7 +1,7 @@
 """One adapter per protocol. To add a protocol to the matrix and the manual, add a class to ADAPTERS.
 
-`produces` and `consumes` say how the protocol expresses each capability that a feature may need (features.py). An Unsupported entry excludes
-the cells that need it, and is allowed only if the protocol has no way to express the capability.
+`produces` and `consumes` say how the protocol expresses each capability that a feature may need (features.py). An Unsupported entry
+excludes the cells that need it, and is allowed only if the protocol has no way to express the capability.
 """
 import base64
 import dataclasses
@@ -138,7 +138,8 @@ class Amqp(Adapter):
             return None
         p.headers = {k: v for k, v in (p.headers or {}).items() if not k.startswith(self.ADDED_BY_SERVER)}
         properties = given(**{name: getattr(p, name) for name in PROPERTIES})
-        return Delivery(body.decode(), p.headers, properties, repr([method.exchange, method.routing_key, vars(p), body]), method.delivery_tag)
+        native = repr([method.exchange, method.routing_key, vars(p), body])
+        return Delivery(body.decode(), p.headers, properties, native, method.delivery_tag)
 
     def wait_until_processed(self):
         self.channel.basic_qos()
@@ -193,7 +194,8 @@ class Sqs(Adapter):
                   **given(MessageGroupId=key, DelaySeconds=delay))
 
     def receive(self, queue):
-        reply = self.call("ReceiveMessage", QueueUrl=queue, MessageAttributeNames=["All"], AttributeNames=["MessageGroupId", "SentTimestamp"])
+        reply = self.call("ReceiveMessage", QueueUrl=queue, MessageAttributeNames=["All"],
+                          AttributeNames=["MessageGroupId", "SentTimestamp"])
         if not reply.get("Messages"):
             return None
         [m] = reply["Messages"]
