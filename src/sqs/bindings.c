@@ -66,7 +66,7 @@ static bool read_json(struct call *c, struct json **ret_in) {
         return call_fail(c, FAULT_SERIALIZATION, "line %d, column %d: %s", error.line, error.column,
                          error.text);
     return json_is(*ret_in, JSON_OBJECT) ||
-           call_fail(c, FAULT_SERIALIZATION, "%s", "The body is no JSON object.");
+           call_fail(c, FAULT_SERIALIZATION, "%s", "The body is not a JSON object.");
 }
 
 static bool read_form(struct call *c, struct json **ret_in) {

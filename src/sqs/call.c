@@ -84,7 +84,7 @@ bool member_list(struct call *c, const struct json *object, const char *name,
                  const struct json **ret) {
     *ret = member(object, name);
     return *ret == NULL || json_is(*ret, JSON_ARRAY) ||
-           call_fail(c, FAULT_SERIALIZATION, "%s is no list.", name);
+           call_fail(c, FAULT_SERIALIZATION, "%s is not a list.", name);
 }
 
 bool member_map(struct call *c, const struct json *object, const char *name,

@@ -169,7 +169,7 @@ bool sqs_settings_check(void *settings, const struct common_settings *common, st
         if (!identity_exists(s->who, k->user))
             return trouble_say(t,
                                "--sqs-key %.*s:...: there is no user '%.*s': --amqp-user names "
-                               "the users, and KEY:SECRET:USER whose the key is",
+                               "the users, and KEY:SECRET:USER assigns the key",
                                (int)k->id.n, (const char *)k->id.p, (int)k->user.n,
                                (const char *)k->user.p);
     }

@@ -270,7 +270,7 @@ static void targets(void) {
     CHECK(place("D07") < 0);
     queue.target = TARGET_MISSING;
     look();
-    FOUND("D07", SEVERITY_WARN, "dead is not there");
+    FOUND("D07", SEVERITY_WARN, "dead does not exist");
     queue.target = TARGET_REFUSES;
     look();
     FOUND("D07", SEVERITY_WARN, "allow_from");
@@ -361,7 +361,7 @@ static void letters_without_a_class(void) {
     g.letters = 1;
     add(g);
     look();
-    FOUND("D16", SEVERITY_INFO, "6 of 11 letters");
+    FOUND("D16", SEVERITY_INFO, "6 of 11 dead letters");
 }
 
 static void too_many_groups(void) {
@@ -373,7 +373,7 @@ static void too_many_groups(void) {
     CHECK(place("D17") < 0); /* 29 letters */
     add(group(1, NOW));
     look();
-    FOUND("D17", SEVERITY_INFO, "30 letters have 11 causes");
+    FOUND("D17", SEVERITY_INFO, "30 dead letters have 11 causes");
     add(group(3, NOW));
     add(group(3, NOW));
     add(group(3, NOW));
@@ -446,7 +446,7 @@ static void clocks(void) {
     CHECK_EQ(found_count, 0);
     state.newest_at = NOW + 5001;
     look();
-    FOUND("D18", SEVERITY_WARN, "lies 5s ahead of the server's clock");
+    FOUND("D18", SEVERITY_WARN, "is 5s ahead of the server's clock");
 }
 
 /* -- care, names, the server ------------------------------------------------------------------- */
