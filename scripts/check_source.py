@@ -16,7 +16,8 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 # A folder means all its headers, a path just that one. Every folder may include its own. A folder within another that
 # is listed goes by its own line alone.
 VERBS = {"engine/backlog.h", "engine/late_success.h", "engine/masking.h", "engine/tokens.h",
-         "engine/happened.h", "engine/letters.h", "engine/messages.h", "engine/queues.h", "engine/topology.h", "engine/topology_walk.h",
+         "engine/happened.h", "engine/letters.h", "engine/messages.h", "engine/queues.h", "engine/topology.h",
+         "engine/topics.h", "engine/topology_walk.h",
          "engine/memory.h", "engine/vhosts.h"}
 PROTOCOL = VERBS | {"base", "model", "net", "service/barrier.h", "service/failures.h", "service/front.h", "service/identity.h", "service/receipt.h",
                     "service/service.h", "service/setting.h", "service/settings.h", "service/subscribers.h", "service/principal.h"}

@@ -96,6 +96,7 @@ struct content_out {
     uint32_t delivery_count, acquired_count;
     bool has_id; /* x-nixie-id, x-nixie-lease */
     uint64_t id;
+    uint64_t publish_id; /* x-nixie-publish-id, with has_id; 0 = none */
     uint32_t lease, generation;
 };
 

@@ -126,7 +126,9 @@ static bool is_ours(const struct content_out *c, struct span key) {
         return true;
     if (c->acquired_count > 0 && span_equal_str(key, "x-acquired-count"))
         return true;
-    return c->has_id && (span_equal_str(key, "x-nixie-id") || span_equal_str(key, "x-nixie-lease"));
+    return c->has_id &&
+           (span_equal_str(key, "x-nixie-id") || span_equal_str(key, "x-nixie-lease") ||
+            span_equal_str(key, "x-nixie-publish-id"));
 }
 
 /* The entries that the message itself has, those that there is room for. */
@@ -160,6 +162,8 @@ static void add_counts(struct work *w) {
         add_number(w->out, "x-acquired-count", 'l', c->acquired_count);
     if (c->has_id) {
         add_number(w->out, "x-nixie-id", 'l', c->id);
+        if (c->publish_id != 0)
+            add_number(w->out, "x-nixie-publish-id", 'l', c->publish_id);
         char text[48];
         struct buf receipt = {.p = (uint8_t *)text, .cap = sizeof text, .max = sizeof text};
         receipt_write(c->id, c->lease, c->generation, &receipt);

@@ -80,6 +80,7 @@ void handout_write(struct buf *out, const struct handout *h) {
         .priority = m->priority,
         .has_id = h->with_ids,
         .id = m->id,
+        .publish_id = m->publish_id,
         .lease = m->deliveries,
         .generation = m->generation,
     };

@@ -156,9 +156,9 @@ static int64_t read_seconds(const struct fields *f, const char *name, int64_t lo
 static void read_item(struct enqueue_body *b, size_t i, const struct fields *f,
                       struct span header_key) {
     static const char *const names[] = {
-        "payload",     "payload_base64", "max_retries",     "priority",   "delay_seconds",
-        "ttl_seconds", "key_base64",     "header_list",     "properties", "payload_null",
-        "key",         "headers",        "idempotency_key", NULL};
+        "routing_key",   "payload",     "payload_base64", "max_retries",     "priority",
+        "delay_seconds", "ttl_seconds", "key_base64",     "header_list",     "properties",
+        "payload_null",  "key",         "headers",        "idempotency_key", NULL};
     struct message_new *m = &b->items[i];
     *m = (struct message_new){0};
 
@@ -169,7 +169,9 @@ static void read_item(struct enqueue_body *b, size_t i, const struct fields *f,
     m->ttl_ms = read_seconds(f, "ttl_seconds", 1, LIMIT_DELAY_SECONDS);
     metadata_read(&b->contents[i], f, m->priority, &b->bytes);
     m->idempotency_key = read_idempotency_key(f, header_key);
-    fields_known(f, names);
+    if (b->is_for_topic)
+        m->routing_key = field_string(f, "routing_key", LIMIT_KEY);
+    fields_known(f, b->is_for_topic ? names : names + 1);
 }
 
 /* `bytes` moved while it grew: the spans into it are set when it is complete. */
@@ -218,6 +220,7 @@ enum body_verdict enqueue_body_read(struct enqueue_body *b, const struct json *v
                                     const struct enqueue_limits *limits,
                                     struct field_errors *errors) {
     buf_clear(&b->bytes);
+    b->is_for_topic = limits->is_for_topic;
     b->count = 0;
     enum body_verdict verdict;
     if (json_is(v, JSON_ARRAY)) {

@@ -44,12 +44,13 @@ bool content_is_too_large(const struct content *c, const char *prefix, size_t pa
 
 struct enqueue_limits {
     size_t payload_bytes_max;
+    bool is_for_topic;      /* messages may have a routing key */
     struct span header_key; /* of the header Idempotency-Key; p is NULL when not given */
 };
 
 /* Items borrow from the JSON tree and from `bytes`. */
 struct enqueue_body {
-    bool is_batch;
+    bool is_batch, is_for_topic;
     size_t count;
     struct message_new items[LIMIT_BATCH];
     struct content contents[LIMIT_BATCH];

@@ -74,6 +74,7 @@ bool call_enqueue_body(struct call *c, struct json **ret_json, struct enqueue_bo
     }
     const struct enqueue_limits limits = {
         .payload_bytes_max = c->service->limits.payload_bytes_max,
+        .is_for_topic = c->key.n > 0,
         .header_key = c->request->headers[HEADER_IDEMPOTENCY_KEY],
     };
     return call_body_is_good(c, enqueue_body_read(*ret_body, *ret_json, &limits, &api->errors));
@@ -183,9 +184,8 @@ static bool read_id(struct call *c, struct span text, bool is_job) {
     return false;
 }
 
-/* No route has both a queue and a key: they share the memory of a name. */
 static bool read_key(struct call *c, struct span encoded) {
-    struct buf *name = &c->api->name;
+    struct buf *name = &c->api->key;
     buf_clear(name);
     if (percent_decode(encoded, false, name)) {
         c->key = buf_span(name);

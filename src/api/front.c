@@ -50,6 +50,7 @@ struct api *api_new(struct service *s) {
     buf_init(&api->later_body, HTTP_REPLY_MAX);
     buf_init(&api->scratch, LIMIT_HEAD);
     buf_init(&api->name, LIMIT_HEAD);
+    buf_init(&api->key, LIMIT_HEAD);
     buf_init(&api->policy, SIZE_MAX);
     api->events = events_new(api);
     enqueue_body_init(&api->enqueue, s->limits.body_bytes_max);
@@ -67,6 +68,7 @@ void api_free(struct api *api) {
     buf_release(&api->later_body);
     buf_release(&api->scratch);
     buf_release(&api->name);
+    buf_release(&api->key);
     buf_release(&api->policy);
     enqueue_body_release(&api->enqueue);
     free(api);

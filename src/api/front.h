@@ -41,7 +41,8 @@ struct api {
     struct buf later_body; /* of a reply to one that waited: it may be made meanwhile */
     struct parts parts;    /* that its reply lacks */
     struct buf scratch;    /* its query, decoded */
-    struct buf name;       /* its queue or key, decoded */
+    struct buf name;       /* its queue, decoded */
+    struct buf key;        /* its key, decoded */
     struct buf policy;     /* texts of the policy in it */
     struct field_errors errors;
     struct enqueue_body enqueue;
@@ -68,7 +69,8 @@ struct call {
     struct reading *reading; /* of its body, when that was large (api/reading.h); else NULL */
     struct span queue;       /* of the path, decoded */
     uint64_t id;             /* of the path: a message's or a job's */
-    struct span key; /* of the path: a cause group's, or a vhost's or policy's name; decoded */
+    struct span
+        key; /* of the path: a cause group's, or a topic's, vhost's or policy's name; decoded */
     int64_t now;
     struct reply reply;
     bool is_stateful;  /* the engine was asked: what the reply says must be on disk first */
@@ -103,6 +105,10 @@ bool call_body_is_good(struct call *c, enum body_verdict verdict);
 /* Replies with a message as it is now. It may have moved on from the queue of the path, to the target
  * of its dead letters. */
 void call_show(struct call *c, uint64_t id);
+/* Publishes into api->enqueued. The waiting consumers of a full queue are served before it refuses. */
+enum err call_publish(struct call *c, const struct publish *p) MUST_CHECK;
+/* The members count, ids and duplicates of the reply to a batch. */
+void view_batch_members(struct json_writer *w, const struct enqueued *results, size_t count);
 /* Replies to what brings so much, and finds no room: 429, or 413 when there never is any. */
 void call_refuse_full(struct call *c, uint64_t messages, uint64_t bytes);
 /* Replies with the error of a verb on the message of the path; in a wrong state it says in which. */

@@ -15,6 +15,7 @@ void handle_root(struct call *c) {
     view_str(&w, "groups", "/groups");
     view_str(&w, "redrives", "/redrives");
     view_str(&w, "discards", "/discards");
+    view_str(&w, "topics", "/topics");
     view_str(&w, "vhosts", "/vhosts");
     view_str(&w, "policies", "/policies");
     view_str(&w, "definitions", "/definitions");

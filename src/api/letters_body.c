@@ -222,6 +222,7 @@ static void check_names(const struct fields *f, const struct fields *death) {
                                         "generation",
                                         "parent_id",
                                         "origin_id",
+                                        "publish_id",
                                         "edited_to",
                                         "origin_queue",
                                         "job",
@@ -308,6 +309,7 @@ static void read_letter(struct letters_body *b, size_t i, const struct fields *f
         .parent_id = (uint64_t)field_int(f, "parent_id", 1, (int64_t)LIMIT_ID, 0),
         .edited_to = (uint64_t)field_int(f, "edited_to", 1, (int64_t)LIMIT_ID, 0),
         .origin_id = (uint64_t)field_int(f, "origin_id", 1, (int64_t)LIMIT_ID, 0),
+        .publish_id = (uint64_t)field_int(f, "publish_id", 1, (int64_t)LIMIT_ID, 0),
         .may_be_renumbered = b->new_ids,
         .origin = read_origin(b, f),
     };

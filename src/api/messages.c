@@ -70,22 +70,36 @@ static void reply_duplicate(struct call *c, uint64_t id) {
     json_end(&w, '}');
 }
 
+void view_batch_members(struct json_writer *w, const struct enqueued *results, size_t count) {
+    view_number(w, "count", count);
+    json_name(w, "ids");
+    json_begin(w, '[');
+    size_t duplicates = 0;
+    for (size_t i = 0; i < count; i++) {
+        json_put_u64(w, results[i].id);
+        duplicates += results[i].duplicate ? 1 : 0;
+    }
+    json_end(w, ']');
+    view_number(w, "duplicates", duplicates);
+}
+
 static void reply_batch(struct call *c, const struct enqueued *enqueued, size_t count) {
     struct json_writer w;
     json_writer_init(&w, c->reply.body);
     json_begin(&w, '{');
-    view_number(&w, "count", count);
-    json_name(&w, "ids");
-    json_begin(&w, '[');
-    size_t duplicates = 0;
-    for (size_t i = 0; i < count; i++) {
-        json_put_u64(&w, enqueued[i].id);
-        duplicates += enqueued[i].duplicate ? 1 : 0;
-    }
-    json_end(&w, ']');
-    view_number(&w, "duplicates", duplicates);
+    view_batch_members(&w, enqueued, count);
     json_end(&w, '}');
     c->reply.status = 201;
+}
+
+enum err call_publish(struct call *c, const struct publish *p) {
+    struct engine *engine = call_engine(c);
+    enum err e = engine_publish(engine, c->now, p, c->api->enqueued);
+    if (e != ERR_QUEUE_FULL || engine_watched(engine, engine_full_queue(engine)) == NULL)
+        return e;
+    service_serve(c->service);
+    reply_init(&c->reply, c->reply.body);
+    return engine_publish(engine, c->now, p, c->api->enqueued);
 }
 
 /* What is new in it finds no room. */
@@ -104,13 +118,8 @@ static void refuse_full(struct call *c, const struct enqueue_body *body) {
 
 static void enqueue(struct call *c, const struct enqueue_body *body) {
     struct api *api = c->api;
-    struct engine *engine = call_engine(c);
-    enum err e = engine_enqueue(engine, c->now, c->queue, body->items, body->count, api->enqueued);
-    if (e == ERR_QUEUE_FULL && engine_watched(engine, c->queue) != NULL) {
-        service_serve(c->service); /* who waits there may take what fills it */
-        reply_init(&c->reply, c->reply.body);
-        e = engine_enqueue(engine, c->now, c->queue, body->items, body->count, api->enqueued);
-    }
+    enum err e = call_publish(
+        c, &(struct publish){.queue = c->queue, .messages = body->items, .count = body->count});
     if (e == ERR_QUEUE_FULL) {
         refuse_full(c, body);
     } else if (e != OK) {

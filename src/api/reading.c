@@ -1,6 +1,7 @@
 #include "api/reading.h"
 
 #include "api/route.h"
+#include "api/topics.h"
 
 #include "base/mem.h"
 
@@ -84,8 +85,10 @@ bool reading_begin(struct api *api, struct connection *k, const struct request *
     r->done = done;
 
     struct match m = route_find(request->method, request->path);
-    r->is_enqueue = m.route != NULL && m.route->handle == handle_enqueue;
+    r->is_enqueue =
+        m.route != NULL && (m.route->handle == handle_enqueue || m.route->handle == handle_publish);
     r->limits = (struct enqueue_limits){.payload_bytes_max = limits->payload_bytes_max,
+                                        .is_for_topic = m.key.n > 0,
                                         .header_key = request->headers[HEADER_IDEMPOTENCY_KEY]};
     enqueue_body_init(&r->enqueue, limits->body_bytes_max);
     connection_set_later(k, &r->later);

@@ -2,6 +2,7 @@
 
 #include "api/backup.h"
 #include "api/front.h"
+#include "api/topics.h"
 
 #include <string.h>
 
@@ -60,6 +61,19 @@ static const struct route routes[] = {
      ACTION_OPERATE, ON_QUEUE},
     {METHOD_POST, "/queues/{queue}/messages/{id}/undiscard", handle_undiscard, ACCESS_WORK,
      ACTION_OPERATE, ON_QUEUE},
+    {METHOD_POST, "/topics/{key}/messages", handle_publish, ACCESS_WORK, ACTION_PRODUCE,
+     ON_RESOLVED},
+    {METHOD_GET, "/topics", handle_topics, ACCESS_WORK, ACTION_INSPECT, ON_RESOLVED},
+    {METHOD_GET, "/topics/{key}", handle_topic, ACCESS_WORK, ACTION_INSPECT, ON_RESOLVED},
+    {METHOD_PUT, "/topics/{key}", handle_topic_put, ACCESS_WORK, ACTION_DECLARE, ON_RESOLVED},
+    {METHOD_DELETE, "/topics/{key}", handle_topic_delete, ACCESS_WORK, ACTION_CONFIGURE,
+     ON_RESOLVED},
+    {METHOD_GET, "/topics/{key}/subscriptions", handle_subscriptions, ACCESS_WORK, ACTION_INSPECT,
+     ON_RESOLVED},
+    {METHOD_PUT, "/topics/{key}/subscriptions/{queue}", handle_subscription_put, ACCESS_WORK,
+     ACTION_CONSUME, ON_QUEUE},
+    {METHOD_DELETE, "/topics/{key}/subscriptions/{queue}", handle_subscription_delete, ACCESS_WORK,
+     ACTION_CONSUME, ON_QUEUE},
     {METHOD_GET, "/dead", handle_dead, ACCESS_WORK, ACTION_READ, ON_RESOLVED},
     {METHOD_POST, "/dead", handle_dead_import, ACCESS_WORK, ACTION_OPERATE, ON_RESOLVED},
     {METHOD_GET, "/queues/{queue}/export", handle_export, ACCESS_WORK, ACTION_READ, ON_QUEUE},

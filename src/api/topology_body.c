@@ -181,6 +181,46 @@ bool queue_argument_is_idle(const char *name) {
 
 /* -- bindings -------------------------------------------------------------------------------- */
 
+static bool read_routing_keys(struct subscription *s, const struct json *keys) {
+    size_t count = json_count(keys);
+    if (!json_is(keys, JSON_ARRAY) || count == 0 || count > LIMIT_SUBSCRIPTION_KEYS)
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        const struct json *key = json_at(keys, i);
+        if (!json_is(key, JSON_STRING) || json_string(key).n > LIMIT_KEY)
+            return false;
+        s->keys[i] = json_string(key);
+    }
+    s->key_count = count;
+    return true;
+}
+
+void subscription_read(struct subscription *s, enum exchange_type type, const struct fields *f,
+                       struct buf *texts) {
+    static const char *const names[] = {"routing_keys", "headers", NULL};
+    static const char *const modes[] = {"all", "any", "all-with-x", "any-with-x", NULL};
+    if (f->object != NULL && !json_is(f->object, JSON_OBJECT))
+        field_error_add(f->errors, "", "body", "wrong_type", "must be an object");
+    s->keys[0] = span_str(type == EXCHANGE_TOPIC ? "#" : "");
+    s->key_count = 1;
+    const struct json *keys = field_get(f, "routing_keys");
+    if (keys != NULL && type != EXCHANGE_TOPIC && type != EXCHANGE_DIRECT)
+        field_error_add(f->errors, "", "routing_keys", "not_allowed",
+                        "do not apply to a topic of type %s", exchange_type_name(type));
+    else if (keys != NULL && !read_routing_keys(s, keys))
+        field_error_add(f->errors, "", "routing_keys", "out_of_range",
+                        "must be an array of 1 to %d strings of at most %d bytes",
+                        LIMIT_SUBSCRIPTION_KEYS, LIMIT_KEY);
+    s->arguments = object_text(f, "headers", texts);
+    if (s->arguments.n > 0 && type != EXCHANGE_HEADERS)
+        field_error_add(f->errors, "", "headers", "not_allowed",
+                        "apply only to a topic of type headers");
+    const struct fields headers = {
+        .object = field_get(f, "headers"), .prefix = "headers.", .errors = f->errors};
+    (void)field_choice(&headers, "x-match", modes, 0);
+    fields_known(f, names);
+}
+
 void binding_read(struct binding_new *b, const struct fields *f, struct buf *texts) {
     static const char *const types[] = {"queue", "exchange", NULL};
     *b = (struct binding_new){.source = required_string(f, "source", LIMIT_QUEUE_NAME),

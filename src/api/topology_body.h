@@ -2,6 +2,7 @@
  * functions: JSON in, structs or errors out; nothing here asks the engine. Any thread. */
 #pragma once
 
+#include "engine/topics.h"
 #include "model/exchange.h"
 #include "model/fields.h"
 
@@ -18,6 +19,9 @@ void exchange_read(struct exchange_new *x, const struct fields *f, struct buf *t
  * arguments. */
 void queue_read(struct queue_declare *q, const struct fields *f, struct buf *texts);
 void binding_read(struct binding_new *b, const struct fields *f, struct buf *texts);
+/* The filter of a subscription to a topic of that type. A missing object or member selects the default. */
+void subscription_read(struct subscription *s, enum exchange_type type, const struct fields *f,
+                       struct buf *texts);
 
 /* The name under which the entry of a dump from here says all of its "arguments" or "definition": another
  * where RabbitMQ could not take them (definitions_export.c). */

@@ -211,6 +211,8 @@ static void put_lineage(struct json_writer *w, const struct message_view *m) {
     }
     if (m->parent_id != 0)
         view_number(w, "parent_id", m->parent_id);
+    if (m->publish_id != 0)
+        view_number(w, "publish_id", m->publish_id);
     if (m->origin_id != 0)
         view_number(w, "origin_id", m->origin_id);
     if (m->edited_to != 0)

@@ -94,6 +94,7 @@
 #define LIMIT_PUBLISH_QUEUES 5000     /* that a publishing goes to in one turn; the same */
 /* Of its copies in one turn, or a single one; the same */
 #define LIMIT_PUBLISH_BYTES (64 * 1024 * 1024)
+#define LIMIT_SUBSCRIPTION_KEYS 100    /* routing keys in one request */
 #define LIMIT_PUBLISH_COPIES 50000     /* in an atomic batch */
 #define LIMIT_AMQP_LEAVE 4000          /* deliveries of ended channels, in one turn; the same */
 #define LIMIT_AMQP_ENDS 250            /* connections that end, in one turn; the same */

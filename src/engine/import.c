@@ -89,6 +89,7 @@ static struct record_message message_of(const struct engine *e, const struct que
                                         const struct group_choice *choice) {
     return (struct record_message){
         .id = id,
+        .publish_id = log_allows_format(e->log, 3) ? l->publish_id : 0,
         .origin_id = id == l->id ? l->origin_id : first_id(l),
         .queue = q->number,
         .how = MESSAGE_IMPORTED,

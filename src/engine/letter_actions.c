@@ -256,7 +256,7 @@ void copy_of(struct engine *e, const struct slot *s, int64_t now, struct record_
     if (s->state != STATE_DEAD)
         m->ttl_ms = 0; /* it was that of the queue where the letter lies */
     m->parent_id = m->id;
-    m->origin_id = 0;
+    m->origin_id = m->publish_id = 0;
     m->trail = (struct span){0};
     m->id = e->st.next_id;
     m->queue = q->number;

@@ -66,6 +66,7 @@ struct letter_new {
     uint32_t deliveries, redrive_count;
     int64_t created_at, died_at, first_failed_at, ttl_ms;
     uint64_t parent_id, edited_to; /* 0 = none */
+    uint64_t publish_id;           /* 0 = none */
     uint64_t origin_id;            /* it had another id before; 0 = none */
     bool may_be_renumbered;        /* when its id is taken */
     struct span origin;

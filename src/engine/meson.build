@@ -39,6 +39,7 @@ core_sources += files(
   'target.c',
   'tokens.c',
   'topic_keys.c',
+  'topics.c',
   'topology.c',
   'topology_walk.c',
   'unrouted.c',

@@ -29,5 +29,8 @@ void route(struct engine_state *st, struct exchange *x, const struct message_key
            struct routes *r);
 void routes_release(struct routes *r);
 
+/* A binding with the names of its ends, borrowed from the state. */
+struct binding_new binding_view(const struct engine_state *st, const struct binding *b);
+
 /* A topic exchange's rule: words between dots; * is one word, # any number of them. */
 bool topic_matches(struct span pattern, struct span key);

@@ -52,7 +52,8 @@ static uint64_t *exchange_numbers(const struct engine *e, size_t *ret_n) {
 
 static struct exchange_view view_of(const struct exchange *x) {
     const struct record_exchange *r = &x->image;
-    return (struct exchange_view){.name = r->name,
+    return (struct exchange_view){.number = x->number,
+                                  .name = r->name,
                                   .type = r->type,
                                   .durable = r->durable,
                                   .auto_delete = r->auto_delete,
@@ -325,14 +326,7 @@ void engine_bindings(const struct engine *e, bool (*f)(void *ctx, const struct b
             numbers[n++] = t->bindings[i]->number;
     qsort(numbers, n, sizeof *numbers, compare_numbers);
     for (size_t i = 0; i < n; i++) {
-        const struct binding *b = binding_by_number(&e->st, numbers[i]);
-        const struct queue *q = b->to_exchange ? NULL : queue_at(&e->st, b->to);
-        const struct binding_new v = {.source = exchange_at(&e->st, b->source)->image.name,
-                                      .destination = q ? span_of(q->name, q->name_bytes)
-                                                       : exchange_at(&e->st, b->to)->image.name,
-                                      .to_exchange = b->to_exchange,
-                                      .key = binding_key(b),
-                                      .arguments = binding_arguments(b)};
+        const struct binding_new v = binding_view(&e->st, binding_by_number(&e->st, numbers[i]));
         if (!f(ctx, &v))
             break;
     }

@@ -44,6 +44,7 @@ void engine_vhosts(const struct engine *e,
 /* -- exchanges --------------------------------------------------------------------------------- */
 
 struct exchange_view {
+    uint64_t number; /* in order of creation */
     struct span name;
     enum exchange_type type;
     bool durable, auto_delete, internal, is_delayed;

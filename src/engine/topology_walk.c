@@ -32,7 +32,7 @@ uint64_t engine_walk_exchanges(const struct engine *e, uint64_t after,
     return end < e->st.topology.next_exchange ? end - 1 : 0;
 }
 
-static struct binding_new view_of(const struct engine_state *st, const struct binding *b) {
+struct binding_new binding_view(const struct engine_state *st, const struct binding *b) {
     const struct queue *q = b->to_exchange ? NULL : queue_at(st, b->to);
     return (struct binding_new){.source = exchange_at(st, b->source)->image.name,
                                 .destination = q ? span_of(q->name, q->name_bytes)
@@ -49,7 +49,7 @@ uint64_t engine_walk_bindings(const struct engine *e, uint64_t after,
         const struct binding *b = binding_by_number(&e->st, number);
         if (!b)
             continue;
-        const struct binding_new view = view_of(&e->st, b);
+        const struct binding_new view = binding_view(&e->st, b);
         f(ctx, &view);
     }
     return end < e->st.topology.next_binding ? end - 1 : 0;

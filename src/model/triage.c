@@ -96,6 +96,10 @@ static const char *const audit_actions[AUDIT_ACTION_COUNT] = {
     [AUDIT_SALVAGE] = "salvage",
     [AUDIT_TOKEN_CREATED] = "token_created",
     [AUDIT_TOKEN_REVOKED] = "token_revoked",
+    [AUDIT_TOPIC_CREATED] = "topic_created",
+    [AUDIT_TOPIC_DELETED] = "topic_deleted",
+    [AUDIT_SUBSCRIBED] = "subscribed",
+    [AUDIT_UNSUBSCRIBED] = "unsubscribed",
 };
 
 const char *audit_action_name(enum audit_action a) {

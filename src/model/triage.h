@@ -117,8 +117,13 @@ enum audit_action {
     AUDIT_SALVAGE = 25,
     AUDIT_TOKEN_CREATED = 26, /* the scope is its name */
     AUDIT_TOKEN_REVOKED = 27,
+    /* The scope of these four is the topic. */
+    AUDIT_TOPIC_CREATED = 28,
+    AUDIT_TOPIC_DELETED = 29,
+    AUDIT_SUBSCRIBED = 30,
+    AUDIT_UNSUBSCRIBED = 31,
 };
-#define AUDIT_ACTION_COUNT 28
+#define AUDIT_ACTION_COUNT 32
 const char *audit_action_name(enum audit_action a); /* "replay", "job_created" */
 int audit_action_parse(struct span name);           /* -1 when it is none */
 

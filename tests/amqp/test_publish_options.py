@@ -20,6 +20,15 @@ def test_ordering_key_holds_back_later_messages(broker, channel, queue):
     assert channel.basic_get(queue)[2] == b"a2"
 
 
+def test_consumer_sees_the_route_and_id_of_an_http_publish(broker, channel, queue):
+    channel.queue_bind(queue, "amq.topic", queue)
+    done = broker.request("POST", "/topics/amq.topic/messages", {"payload": "x", "routing_key": queue, "headers": {"h": 1}, "priority": 3})
+    method, properties, _ = next(channel.consume(queue, arguments={"x-nixie-ids": True}, inactivity_timeout=30))
+    assert (method.exchange, method.routing_key) == ("amq.topic", queue)
+    assert (properties.headers["h"], properties.headers["x-nixie-publish-id"]) == (1, done["id"])
+    assert (properties.delivery_mode, properties.priority) == (2, 3)
+
+
 def test_delay(broker, channel, queue):
     publish(channel, queue, "later", {"x-nixie-delay": 3_600_000})
     assert channel.basic_get(queue)[2] is None

@@ -311,6 +311,23 @@ def provoke_scans(client, queue):
     yield one("get", "/queues/{queue}/export")
 
 
+def provoke_topics(client, queue):
+    one = requester(client, queue)
+    topic, subscription, messages = "/topics/{key}", "/topics/{key}/subscriptions/{queue}", "/topics/{key}/messages"
+    keyed = {"payload": "x", "idempotency_key": "k"}
+    queue.put(max_messages=1)
+    client.post("/definitions", {"exchanges": [{"name": "api-internal", "vhost": "/", "type": "fanout", "internal": True}]})
+    yield one("post", messages, keyed, key="api-internal")
+    for query in ("", "?nope=1"):
+        yield one("get", "/topics", query=query)
+    for key in (queue.name, "%2F%2Fnowhere%2Ft", "t" * 256):
+        for step in [("put", topic), ("put", topic), ("put", topic, {"type": "direct"}), ("get", topic),
+                     ("put", subscription), ("put", subscription), ("get", "/topics/{key}/subscriptions"),
+                     ("post", messages, keyed), ("post", messages, keyed), ("post", messages, [keyed]), ("post", messages, {"payload": "x"}),
+                     ("delete", topic), ("delete", subscription), ("delete", topic)]:
+            yield one(*step, key=key)
+
+
 def provoke_topology(client, queue):
     """The same for policies by pattern, and definitions."""
     one = requester(client, queue)
@@ -490,7 +507,7 @@ def test_every_status_it_names_really_happens(api, client, queue):
     happened = {}
     letters = client.queue(queue.name + "-letters")
     for (method, template, status), reply in itertools.chain(provoke(client, queue), provoke_letters(client, letters), provoke_topology(client, queue),
-                                                             provoke_backup(client, queue), provoke_tokens(client),
+                                                             provoke_backup(client, queue), provoke_tokens(client), provoke_topics(client, client.queue(queue.name + "-topics")),
                                                              provoke_settings(client, client.queue(queue.name + "-settings")),
                                                              provoke_scans(client, client.queue(queue.name + "-scans")),
                                                              provoke_breaker(client, client.queue(queue.name + "-breaker"))):

@@ -13,16 +13,17 @@ ROUTES = re.findall(r'\{METHOD_(\w+),\s+"([^"]+)",\s+handle_(\w+)', (ROOT / "src
 # Handlers by the access that they require. A new route fails until it is listed here.
 HANDLERS = {
     "public": "session_begin session_end healthz readyz",
-    "inspect": "queue queue_effective queues classify openapi root",
+    "inspect": "topics topic subscriptions queue queue_effective queues classify openapi root",
     "monitor": """groups group redrives redrive_read discards discards_read workers doctor stats events metrics
                   vhosts vhost policies policy cluster""",
     "read": "message any_message payload attempts list export parked dead scan audit",
-    "produce": "enqueue",
-    "consume": "claim succeed settle fail extend release",
+    "produce": "enqueue publish",
+    "declare": "topic_put",
+    "consume": "claim succeed settle fail extend release subscription_put subscription_delete",
     "operate": """replay cancel hurry queue_pause queue_resume key_park key_unpark alerts_snooze purge cancels edit discard undiscard
                   dead_import group_change redrive redrive_change discards_post discards_change discards_undo""",
     "admin": """queue_put queue_patch queue_delete vhost_put vhost_delete policy_put policy_delete definitions definitions_post
-                cluster_lead config backup backup_segment backup_record token_create tokens token_revoke""",
+                cluster_lead config backup backup_segment backup_record token_create tokens token_revoke topic_delete""",
 }
 REQUIRED = {handler: access for access, handlers in HANDLERS.items() for handler in handlers.split()}
 READS = [path for method, path, handler in ROUTES if method == "GET" and handler != "openapi"]

@@ -1,6 +1,7 @@
 /* Exchanges, queues, bindings and policies out of JSON: whatever the text, either errors or something
  * that holds together; arguments equal themselves. */
 #include "api/topology_body.h"
+#include "model/topic.h"
 
 #include <assert.h>
 
@@ -63,6 +64,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     binding_read(&b, &f, &texts);
     if (errors.count == 0)
         check_arguments(b.arguments);
+    struct subscription s;
+    subscription_read(&s, EXCHANGE_TOPIC, &f, &texts);
+    assert(s.key_count >= 1 && s.key_count <= LIMIT_SUBSCRIPTION_KEYS);
+    assert(topic_delay_ms(span_of(data, size)) >= 0);
     buf_release(&texts);
     json_free(v);
     return 0;

@@ -41,7 +41,7 @@ ALWAYS = {"id", "queue", "payload", "status", "retry_count", "max_retries", "ret
           "updated_at", "properties"}
 SOMETIMES = {"unroutable", "masked", "payload_base64", "payload_gone", "headers", "key", "priority", "available_at", "expires_at", "deliveries", "lease",
              "lease_expires_at", "attempt", "worker", "worker_version", "error_class", "detail", "reason", "died_at", "redrive_count", "generation",
-             "parent_id", "edited_to", "origin_id", "origin_queue", "job", "death", "discarded"}
+             "parent_id", "edited_to", "origin_id", "publish_id", "origin_queue", "job", "death", "discarded"}
 STORY = {"attempts", "attempts_total", "attempts_omitted"}  # of letters, when they are asked for
 DEATH = {"dead_seq", "by", "died_at", "first_failed_at", "last_failed_at", "first_enqueued_at", "expires_at", "origin",
          "redrive_count"}

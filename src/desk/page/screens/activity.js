@@ -12,10 +12,13 @@ const deeds = {
   leader_changed: 'had another node lead',
   token_created: 'created a token', token_revoked: 'revoked a token',
 };
+/** @type {Record<string, string>} */
+const topicDeeds = { topic_created: 'created', topic_deleted: 'deleted', subscribed: 'subscribed to', unsubscribed: 'unsubscribed from' };
 /** @param {Entry} e */
 function deed(e) {
   const target = e.target ?? '';
   if (['backup', 'restore', 'salvage'].includes(e.action)) return [e.action, `: ${e.result}`];
+  if (e.action in topicDeeds) return [`${topicDeeds[e.action]} the topic ${e.scope}`];
   if (e.action.startsWith('job')) {
     // Only its first entry says of what kind it is.
     const kind = e.action !== 'job_created' ? 'job' : e.result?.startsWith('redrive') ? 'redrive' : 'discard';
