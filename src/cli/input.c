@@ -255,6 +255,12 @@ int input_check_text(const struct cli *cli, const char *what, const char *text, 
     return -1;
 }
 
+int input_check_topic(const struct cli *cli, const char *name) {
+    if (name[0] == '\0')
+        return cli_usage_error(cli, "the topic name is empty");
+    return input_check_text(cli, "the topic name", name, LIMIT_QUEUE_NAME);
+}
+
 int input_check_queue(const struct cli *cli, const char *name) {
     if (name[0] == '\0')
         return cli_usage_error(cli, "the queue's name is empty");

@@ -62,6 +62,7 @@ int input_ids_next(struct input_ids *in, const struct cli *cli, struct input_id 
 
 /* Checks a queue's name: -1, or CLI_USAGE and said. */
 int input_check_queue(const struct cli *cli, const char *name);
+int input_check_topic(const struct cli *cli, const char *name);
 /* Checks that an argument is UTF-8 of at most bytes_max bytes: -1, or CLI_USAGE and said. NULL is
  * fine. */
 int input_check_text(const struct cli *cli, const char *what, const char *text, size_t bytes_max);

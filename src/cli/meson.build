@@ -58,6 +58,7 @@ core_sources += files(
   'commands/stats.c',
   'commands/token.c',
   'commands/top.c',
+  'commands/topics.c',
   'commands/vhosts.c',
   'commands/workers.c',
   'completion/candidates.c',

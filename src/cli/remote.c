@@ -129,6 +129,12 @@ void remote_set_queue(struct remote *r, const char *queue) {
     (void)snprintf(r->queue, sizeof r->queue, "%s", strlen(queue) < sizeof r->queue ? queue : "");
 }
 
+void remote_begin_topic(struct remote *r, const char *topic) {
+    remote_begin(r);
+    buf_add_str(&r->path, "/topics/");
+    text_add_segment(topic, &r->path);
+}
+
 void remote_begin_queue(struct remote *r, const char *queue) {
     remote_begin(r);
     remote_set_queue(r, queue);

@@ -42,6 +42,8 @@ void remote_begin(struct remote *r);
 void remote_header(struct remote *r, const char *name, const char *value);
 /* Begins the path "/queues/NAME". */
 void remote_begin_queue(struct remote *r, const char *queue);
+/* Begins the path "/topics/NAME". */
+void remote_begin_topic(struct remote *r, const char *topic);
 /* For a request that names its queue elsewhere: when there is none, a name like it is looked for. */
 void remote_set_queue(struct remote *r, const char *queue);
 /* Appends "?NAME=VALUE" to the path, or "&NAME=VALUE"; nothing when value is NULL. The caller bounds the

@@ -18,6 +18,12 @@
     X(fail)                                                                                        \
     X(release)                                                                                     \
     X(extend)                                                                                      \
+    TASK("Publish and subscribe")                                                                  \
+    X(publish)                                                                                     \
+    X(topics)                                                                                      \
+    X(topic)                                                                                       \
+    X(subscribe)                                                                                   \
+    X(unsubscribe)                                                                                 \
     TASK("Inspect or reschedule messages")                                                         \
     X(ls)                                                                                          \
     X(show)                                                                                        \

@@ -1,4 +1,4 @@
-/* nixie enqueue: one message, or each line of standard input. */
+/* nixie enqueue and nixie publish: one message, or each line of standard input. */
 #include "base/clock.h"
 #include "cli/commands/commands.h"
 #include "cli/input.h"
@@ -25,6 +25,8 @@ enum {
 struct enqueue {
     const char *queue, *payload, *file, *key, *idempotency_key;
     const char *message_id, *correlation_id, *content_type;
+    const char *routing_key;
+    bool to_topic; /* `queue` names a topic */
     bool by_lines;
     int64_t priority, delay_s, ttl_s, retries_max;
     struct option_list headers;
@@ -76,6 +78,7 @@ static void write_message(struct json_writer *w, const struct enqueue *e, struct
     body_put_number(w, "delay_seconds", e->delay_s);
     body_put_number(w, "ttl_seconds", e->ttl_s);
     body_put_text(w, "key", e->key);
+    body_put_text(w, "routing_key", e->routing_key);
     body_put_text(w, "idempotency_key", e->idempotency_key);
     if (e->message_id != NULL || e->correlation_id != NULL || e->content_type != NULL) {
         json_name(w, "properties");
@@ -93,7 +96,10 @@ static void write_message(struct json_writer *w, const struct enqueue *e, struct
 }
 
 static void begin(struct remote *r, const struct enqueue *e) {
-    remote_begin_queue(r, e->queue);
+    if (e->to_topic)
+        remote_begin_topic(r, e->queue);
+    else
+        remote_begin_queue(r, e->queue);
     buf_add_str(&r->path, "/messages");
 }
 
@@ -105,6 +111,19 @@ static const struct column columns[] = {
     {.title = "CREATED", .member = "created_at"},
     {.title = "QUEUE", .member = "queue", .is_name = true},
 };
+
+static const struct column published_columns[] = {
+    {.title = "ID", .member = "id", .is_right = true},
+    {.title = "COPIES", .member = "copies", .is_right = true},
+    {.title = "DUPLICATE", .member = "duplicate"},
+    {.title = "TOPIC", .member = "topic", .is_name = true},
+};
+
+static int print_published(struct remote *r, const char *topic) {
+    if (r->status == 201 && reply_number(r->reply, "copies", -1) == 0)
+        cli_note(r->cli, "%s: the message matched no subscription and was dropped", topic);
+    return out_one(r->cli, OUT_COLUMNS(published_columns), r->reply);
+}
 
 static int enqueue_one(struct remote *r, const struct enqueue *e) {
     struct buf payload;
@@ -125,6 +144,8 @@ static int enqueue_one(struct remote *r, const struct enqueue *e) {
     buf_release(&payload);
     if (code >= 0)
         return code;
+    if (e->to_topic)
+        return print_published(r, e->queue);
     return out_one(r->cli, OUT_COLUMNS(columns), r->reply);
 }
 
@@ -134,6 +155,7 @@ struct lines_run {
     uint64_t sent, empty, with_return; /* of those sent: empty; with a carriage return */
     struct span line;                  /* the next one that is not blank, while has_line */
     uint64_t blank_left;               /* blank lines before it */
+    uint64_t unrouted;
     bool has_line;
     int64_t started_us, shown_us;
     bool shows_progress;
@@ -246,6 +268,7 @@ static int send_lines(struct remote *r, const struct enqueue *e, struct lines_ru
             return code;
         out_item(&run->out, r->reply);
         run->sent += (uint64_t)n;
+        run->unrouted += (uint64_t)reply_number(r->reply, "unrouted", 0);
         show_progress(run, false);
     }
 }
@@ -276,6 +299,9 @@ static int enqueue_lines(struct remote *r, const struct enqueue *e) {
                 "%s: %llu of them contain carriage returns, which are not treated as line endings",
                 e->queue, (unsigned long long)run.with_return);
     }
+    if (run.unrouted > 0)
+        cli_note(r->cli, "%s: %llu of them matched no subscription and were dropped", e->queue,
+                 (unsigned long long)run.unrouted);
     return out_finish(&run.out, code < 0 ? CLI_DONE : code);
 }
 
@@ -300,6 +326,12 @@ static struct enqueue given = {.priority = OPTION_NOT_GIVEN,
                                .retries_max = OPTION_NOT_GIVEN};
 
 static const struct option_spec options[] = {
+    {.name = "routing-key",
+     .letter = 'r',
+     .value = "KEY",
+     .text = &given.routing_key,
+     .max = LIMIT_KEY,
+     .help = "the key that subscriptions are matched against"},
     {.name = "file",
      .letter = 'f',
      .value = "FILE",
@@ -390,6 +422,27 @@ const struct command enqueue_command = {
     .args_min = 1,
     .args_max = 2,
     .takes_queue = true,
-    .options = options,
+    .options = options + 1, /* without --routing-key */
     .run = run_enqueue,
+};
+
+static int run_publish(struct cli *cli, char **args) {
+    given.to_topic = true;
+    int code = input_check_topic(cli, args[0]);
+    return code < 0 ? run_enqueue(cli, args) : code;
+}
+
+const struct command publish_command = {
+    .name = "publish",
+    .summary = "Publish a message to a topic, or each line of standard input",
+    .usage = "TOPIC [PAYLOAD | - | --file FILE | --lines] [options]",
+    .help =
+        "Each matching subscription gets a copy. If one of their queues is full, nothing is published.\n"
+        "Payloads are read as by nixie enqueue.\n",
+    .examples = "  nixie publish orders '{\"order\": 17}' --routing-key eu.paid\n"
+                "  nixie publish clicks --lines < clicks.ndjson\n",
+    .args_min = 1,
+    .args_max = 2,
+    .options = options,
+    .run = run_publish,
 };

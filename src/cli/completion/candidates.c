@@ -403,7 +403,10 @@ static void add_arguments(struct typed *t) {
         add_words_of_usage(t);
     if (strcmp(t->command->name, "cluster") == 0 && t->args == 1 && strcmp(t->queue, "lead") == 0)
         add_members(t, "/cluster", "nodes", "name", "version");
-    if (strstr(usage, "QUEUE") != NULL && (t->args == 0 || takes_many))
+    bool takes_topic = strstr(usage, "TOPIC") != NULL;
+    if (takes_topic && t->args == (strcmp(t->command->name, "topic") == 0))
+        add_members(t, "/topics?limit=1000", "topics", "topic", "type");
+    if (strstr(usage, "QUEUE") != NULL && (takes_topic ? t->args == 1 : t->args == 0 || takes_many))
         add_queues(t);
     if (strstr(usage, "QUEUE KEY") != NULL && t->args == 1)
         add_parked_keys(t);
