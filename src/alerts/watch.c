@@ -252,10 +252,6 @@ static int64_t oldest_kept(const struct queue_view *q) {
     return q->soonest_expiry != 0 ? q->soonest_expiry - q->policy->keep_dead_ms : 0;
 }
 
-static uint64_t letters_in(const struct queue_view *q) {
-    return q->count[STATE_DEAD] + q->moved_letters;
-}
-
 /* Whether it has something to tell, as far as the queue itself shows. */
 static bool may_hold(const struct watch *w, const struct alert *a, const struct alert_told *t,
                      const struct queue_view *q, int64_t now) {
@@ -290,7 +286,7 @@ static void say(struct buf *out, const struct watch *w, const struct alert *a,
     switch (a->kind) {
     case ALERT_DEAD_LETTER:
         buf_printf(out, ": dead letters: %" PRIu64 ", the oldest for %" PRId64 " seconds",
-                   letters_in(q), age_s);
+                   q->dead_letters, age_s);
         break;
     case ALERT_RATE:
         buf_printf(out, ": %" PRIu64 " messages dead-lettered within a minute",
@@ -339,7 +335,7 @@ static void write_body(struct watch *w, const struct alert *a, const struct queu
         json_put_null(out);
     put_time(out, "at", now);
     put_text(out, "summary", buf_span(&summary));
-    put_number(out, "dead", letters_in(q));
+    put_number(out, "dead", q->dead_letters);
     put_time(out, "oldest_death", q->oldest_death_at);
     put_time(out, "soonest_expiry", q->soonest_expiry);
     put_number(out, "deaths_a_minute", deaths_a_minute(w, q, now));

@@ -152,6 +152,7 @@ void handle_fail(struct call *c);
 void handle_release(struct call *c);
 void handle_extend(struct call *c);
 void handle_settle(struct call *c);
+void handle_error_report(struct call *c);
 
 /* letter.c: one dead letter */
 void handle_replay(struct call *c);

@@ -49,6 +49,10 @@ void view_group(const struct group_view *g, struct json_writer *w) {
     json_begin(w, '{');
     view_str(w, "key", key);
     view_text(w, "queue", g->queue);
+    if (g->stored_in.n > 0) {
+        view_text(w, "source_queue", g->source);
+        view_text(w, "stored_in", g->stored_in);
+    }
     view_text(w, "title", g->title);
     view_text_or_null(w, "error_class", g->error_class);
     view_str(w, "reason", reason_name(g->reason));
@@ -75,7 +79,8 @@ static bool read_key(struct call *c, uint64_t *ret_key) {
     struct group_view g;
     if (group_key_parse(c->key, ret_key) &&
         (engine_group(call_engine(c), c->now, *ret_key, &g) != OK ||
-         call_permits(c, ACTION_MONITOR, g.queue)))
+         call_permits(c, ACTION_MONITOR, g.queue) ||
+         (g.stored_in.n > 0 && call_permits(c, ACTION_MONITOR, g.stored_in))))
         return true;
     reply_error(&c->reply, ERR_NO_GROUP);
     return false;

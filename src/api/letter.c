@@ -174,7 +174,9 @@ static void edit(struct call *c, const struct edit_body *b) {
 /* Applies the patch to the letter as it is, and edits it with what comes of that. */
 static void edit_patched(struct call *c, struct edit_body *b) {
     struct message_view m;
-    enum err e = engine_message(call_engine(c), c->queue, c->id, &m);
+    enum err e = engine_message_in_parts(call_engine(c), c->queue, c->id, &m, NULL);
+    if (e == OK) /* with its whole payload, from whichever queue stores it */
+        e = engine_letter(call_engine(c), c->id, &m);
     if (e == OK && !m.is_letter)
         e = ERR_WRONG_STATE;
     if (e != OK) {

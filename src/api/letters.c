@@ -101,7 +101,10 @@ static void put_next(struct page *p) {
     struct api *api = p->work.api;
     struct message_view m;
     enum err e = parts_message(api, (struct span){0}, p->ids[p->at++], p->flags, &m);
-    if (e != OK || !m.is_letter || !queue_patterns_match(work_queues(&p->work), m.queue))
+    struct span permitted = work_queues(&p->work);
+    if (e != OK || !m.is_letter ||
+        !(queue_patterns_match(permitted, m.queue) ||
+          (m.source.n > 0 && queue_patterns_match(permitted, m.source))))
         return;
     const struct letter_place place = {.died_at = m.died_at, .dead_seq = m.dead_seq};
     if (p->with_attempts)

@@ -16,6 +16,7 @@ core_sources += files(
   'definitions_narrow.c',
   'definitions_users.c',
   'doctor.c',
+  'error_report.c',
   'events.c',
   'export.c',
   'failed.c',

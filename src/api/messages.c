@@ -169,7 +169,9 @@ void handle_message(struct call *c) {
 
 void handle_any_message(struct call *c) {
     struct message_view m;
-    if (message_of(c, (struct span){0}, c->id, &m) == OK && call_permits(c, ACTION_READ, m.queue))
+    if (message_of(c, (struct span){0}, c->id, &m) == OK &&
+        (call_permits(c, ACTION_READ, m.queue) ||
+         (m.source.n > 0 && call_permits(c, ACTION_READ, m.source))))
         reply_view(c, &m, VIEW_DETAIL);
     else
         reply_problem(&c->reply, 404, problem_of(ERR_NO_MESSAGE).title,

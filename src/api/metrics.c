@@ -231,6 +231,7 @@ enum series {
     SERIES_RETRIES,
     SERIES_FAILING_OLDEST,
     SERIES_DEAD_OLDEST,
+    SERIES_DEAD_LETTERS,
     SERIES_GROUPS,
     SERIES_HELD,
     SERIES_KEYS_PARKED,
@@ -249,6 +250,12 @@ static uint64_t tally_value(enum series series, const struct queue_tally *t) {
            : series == SERIES_REDELIVERIES ? t->redeliveries
            : series == SERIES_RETRIES      ? t->retries
                                            : t->redriven_again;
+}
+
+static uint64_t breaker_value(enum series series, const struct queue_view *q) {
+    if (series == SERIES_BREAKER_HELD)
+        return q->breaker != BREAKER_CLOSED ? q->ready : 0;
+    return series == SERIES_BREAKER ? (uint64_t)q->breaker : q->breaker_opened;
 }
 
 static uint64_t series_value(enum series series, const struct numbers *n, int64_t now) {
@@ -295,6 +302,8 @@ static uint64_t series_value(enum series series, const struct numbers *n, int64_
         return age_s(q->failing_since, now);
     case SERIES_DEAD_OLDEST:
         return age_s(q->oldest_death_at, now);
+    case SERIES_DEAD_LETTERS:
+        return q->dead_letters;
     case SERIES_GROUPS:
         return q->groups;
     case SERIES_HELD:
@@ -308,11 +317,9 @@ static uint64_t series_value(enum series series, const struct numbers *n, int64_
     case SERIES_ALONE:
         return q->alone_claims;
     case SERIES_BREAKER:
-        return (uint64_t)q->breaker;
     case SERIES_BREAKER_OPENED:
-        return q->breaker_opened;
     case SERIES_BREAKER_HELD:
-        return q->breaker != BREAKER_CLOSED ? q->ready : 0;
+        return breaker_value(series, q);
     case SERIES_CONSUMERS:
         return q->waiting;
     case SERIES_COUNT:
@@ -365,6 +372,8 @@ static const struct {
          "Time since the first failure of the longest-failing known message."},
     [SERIES_DEAD_OLDEST] = {"nixie_dead_oldest_age_seconds", "gauge",
                             "Age of the oldest dead letter; 0 if there is none."},
+    [SERIES_DEAD_LETTERS] = {"nixie_dead_letters", "gauge",
+                             "Dead letters that the queue owns or stores."},
     [SERIES_GROUPS] = {"nixie_dead_groups", "gauge", "Cause groups that contain dead letters."},
     [SERIES_HELD] = {"nixie_queue_held", "gauge",
                      "Pending messages blocked by an earlier message with the same key."},

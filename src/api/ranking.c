@@ -66,7 +66,7 @@ static bool see(void *ctx, const struct queue_view *q) {
     r->queues++;
     bool is_idle = q->ready > 0 && q->waiting == 0 && q->count[STATE_PROCESSING] == 0;
     if (r->by == RANKED_BY_DEAD)
-        rank(r, q->name, q->count[STATE_DEAD] + 1);
+        rank(r, q->name, q->dead_letters + 1);
     else if (r->by == RANKED_BY_READY)
         rank(r, q->name, q->ready + 1);
     else if (r->by == RANKED_BY_NAME) /* they come in this order */

@@ -23,10 +23,12 @@ static bool require_destination(struct call *c, struct span queue, uint64_t id, 
     struct message_view m;
     if (engine_message_in_parts(call_engine(c), queue, id, &m, NULL) != OK)
         return true;
-    if (to.n == 0)
-        to = m.origin.n > 0 && (home || m.state != STATE_DEAD) ? m.origin : m.queue;
+    if (to.n == 0 && !home && span_equal(m.source, queue))
+        to = m.source;
+    if (to.n == 0) /* an edited original is dead in its dead-letter queue, but returns if forced */
+        to = m.origin.n > 0 && (home || m.state != STATE_DEAD || m.edited_to) ? m.origin : m.queue;
     return call_require(c, ACTION_ROUTE_TO, to) && require_mask_kept(c, m.queue, to) &&
-           require_mask_kept(c, m.origin, to);
+           require_mask_kept(c, m.origin, to) && require_mask_kept(c, m.source, to);
 }
 
 bool call_require_resend(struct call *c) {
@@ -62,6 +64,9 @@ bool call_require_job(struct call *c, struct job_new *job) {
         return false;
     if (job->kind != JOB_REDRIVE || !needs_check(c))
         return true;
+    /* Also covers its letters that are in flight in a dead-letter queue. */
+    if (job->to.n > 0 && !require_mask_kept(c, job->queue, job->to))
+        return false;
     if (!check->has_begun)
         *check = (struct redrive_check){
             .has_begun = true,
@@ -71,7 +76,7 @@ bool call_require_job(struct call *c, struct job_new *job) {
     size_t count = 0;
     bool is_last = next_messages(c, job->queue, ids, &count);
     for (size_t i = 0; i < count; i++)
-        if (!require_destination(c, (struct span){0}, ids[i], job->to, job->home))
+        if (!require_destination(c, job->queue, ids[i], job->to, job->home))
             return false;
     if (!job->has_fence || job->fence > check->letters.fence)
         job->fence = check->letters.fence;

@@ -218,6 +218,7 @@ static void put_lineage(struct json_writer *w, const struct message_view *m) {
     if (m->edited_to != 0)
         view_number(w, "edited_to", m->edited_to);
     view_text_if_any(w, "origin_queue", m->origin);
+    view_text_if_any(w, "source_queue", m->source);
     if (m->job != 0)
         view_number(w, "job", m->job);
 }
@@ -341,6 +342,7 @@ static void put_letters(struct json_writer *w, const struct queue_view *q) {
     }
     json_end(w, '}');
     view_number(w, "moved_letters", q->moved_letters);
+    view_number(w, "dead_letters", q->dead_letters);
     view_number(w, "groups", q->groups);
     view_time_or_null(w, "oldest_death", q->oldest_death_at);
     view_time_or_null(w, "soonest_expiry", q->soonest_expiry);

@@ -151,6 +151,8 @@ static void on_serving_turn(struct serve *v) {
     plan_due(v, now, due < v->trim_at ? due : v->trim_at);
     alerts_turn(v->service.alerts, now);
     history_turn(v->service.history, now);
+    if (engine_upgrade_letters(v->service.engine))
+        loop_again(v->service.loop);
     if (engine_evict(v->service.engine))
         loop_again(v->service.loop);
     if (engine_clean(v->service.engine))

@@ -44,9 +44,18 @@ enum err engine_leader_changed(struct engine *e, int64_t now, struct span node,
     return OK;
 }
 
+/* An action on one moved letter is listed under both its source and its dead-letter queue. */
+static struct span other_queue(const struct audit_entry *entry) {
+    bool is_of_letter = entry->action == AUDIT_REPLAY || entry->action == AUDIT_EDIT ||
+                        entry->action == AUDIT_DISCARD || entry->action == AUDIT_UNDISCARD;
+    return is_of_letter && entry->scope.n > 0 ? entry->scope : entry->queue;
+}
+
 static bool is_wanted(const struct audit_query *q, const struct audit_entry *entry) {
-    return queue_patterns_match(q->permitted, entry->queue) &&
-           (q->queue.n == 0 || span_equal(q->queue, entry->queue)) &&
+    return (queue_patterns_match(q->permitted, entry->queue) ||
+            queue_patterns_match(q->permitted, other_queue(entry))) &&
+           (q->queue.n == 0 || span_equal(q->queue, entry->queue) ||
+            span_equal(q->queue, other_queue(entry))) &&
            (q->actor.n == 0 || span_equal(q->actor, entry->actor)) &&
            (q->action == 0 || (int)entry->action == q->action);
 }

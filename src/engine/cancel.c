@@ -2,6 +2,7 @@
  * that takes them, too. What is taken back ends as if somebody had killed and discarded it in one act: no
  * death is counted, and undiscarding makes it a dead letter, which does nothing until it is sent again. */
 #include "engine/jobs.h"
+#include "engine/letter_source.h"
 #include "engine/space.h"
 
 #include "model/fingerprint.h"
@@ -19,7 +20,7 @@ static void choose_group(struct engine *e, int64_t now, const struct slot *s,
     size_t bytes;
     if (error)
         read_event(e, error, &e->cause, &failure, &bytes);
-    const struct failure_facts facts = {.queue = span_of(q->name, q->name_bytes),
+    const struct failure_facts facts = {.queue = letter_owner(e, s),
                                         .reason = REASON_MANUAL,
                                         .fingerprint = failure.fingerprint,
                                         .error_class = failure.error_class,
@@ -253,8 +254,11 @@ static void change_some(struct engine *e, struct record_job *r, const uint64_t *
 /* How many of the first have one cause: none of them ever failed, or it is one that did. */
 static uint32_t alike(const struct engine *e, const uint64_t *ids, uint32_t n) {
     uint32_t i = 0;
-    while (i < n && !slot_extra(&e->st, slot_at(&e->st, slot_find(&e->st, ids[i])))->error)
-        i++;
+    for (; i < n; i++) {
+        const struct slot *s = slot_at(&e->st, slot_find(&e->st, ids[i]));
+        if (slot_extra(&e->st, s)->error || slot_source(&e->st, s).n > 0)
+            break;
+    }
     return i || !n ? i : 1;
 }
 

@@ -2,7 +2,9 @@
  * rules, the breaker (a failure while it is not closed costs no attempt), the limits. A death is one
  * frame: the cause group when it is new or has something new to say, the message, and where its
  * queue names a target, the move there. */
+#include "engine/error_report.h"
 #include "engine/guard.h"
+#include "engine/letter_source.h"
 #include "engine/unrouted.h"
 
 #include "model/fingerprint.h"
@@ -45,8 +47,9 @@ static bool is_delay_over(const struct queue *q, enum reason reason, const struc
 }
 
 static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, int64_t now,
-                       const struct failure_facts *facts) {
+                       const struct failure_facts *reported) {
     const struct slot *s = slot_at(&e->st, slot);
+    const struct failure_facts grouped = error_group_by(e, s, *reported), *facts = &grouped;
     struct queue *q = queue_at(&e->st, s->queue);
     struct target target;
     target_begin(&target);
@@ -74,7 +77,8 @@ static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, 
     set_dead(e, &r->image, now, facts->reason);
     r->image.is_unroutable = target.is_unroutable;
     struct group_choice choice;
-    group_choose(e, now, q, facts, r->event.worker_version, target.count == 0, &choice);
+    group_choose(e, now, q, facts, r->event.worker_version, target_keeps_letter(e, q, now, &target),
+                 &choice);
     r->image.letter.group = choice.group;
     r->image.letter.version = choice.version;
     log_frame_begin(e->log, choice.bytes + state_bytes(r) + target.bytes);
@@ -101,7 +105,8 @@ void arrival_plan(struct engine *e, int64_t now, const struct queue *q, struct r
         t->is_unroutable = t->by_exchange;
     }
     m->image.is_unroutable = t->is_unroutable;
-    group_choose(e, now, q, &facts, (struct span){0}, t->count == 0, &ret->choice);
+    group_choose(e, now, q, &facts, (struct span){0}, target_keeps_letter(e, q, now, t),
+                 &ret->choice);
     m->image.letter.group = ret->choice.group;
     m->image.letter.version = ret->choice.version;
     ret->bytes = ret->choice.bytes + message_bytes(m) + (t->count ? t->bytes : 0);
@@ -117,10 +122,10 @@ void arrival_append(struct engine *e, int64_t now, const struct record_message *
     target_release(&a->target);
 }
 
-static struct failure_facts facts_of(const struct queue *q, const struct record_event *ev,
-                                     enum reason reason) {
+static struct failure_facts facts_of(const struct engine *e, const struct slot *s,
+                                     const struct record_event *ev, enum reason reason) {
     return (struct failure_facts){
-        .queue = span_of(q->name, q->name_bytes),
+        .queue = letter_owner(e, s),
         .reason = reason,
         .fingerprint = ev->fingerprint,
         .error_class = ev->error_class,
@@ -129,14 +134,26 @@ static struct failure_facts facts_of(const struct queue *q, const struct record_
     };
 }
 
+/* Replaces the texts of a generic failure with the known error, if there is one. */
+static bool use_specific_error(struct engine *e, const struct slot *s, bool is_fatal,
+                               struct record_event *ev) {
+    struct record_event known;
+    if (!error_find_specific(e, s, is_fatal, &known))
+        return false;
+    ev->error_class = known.error_class;
+    ev->error = known.error;
+    ev->detail = known.detail;
+    ev->fingerprint = known.fingerprint;
+    return true;
+}
+
 static void die_of_failure(struct engine *e, struct record_state *r, uint32_t slot, int64_t now,
                            enum reason reason) {
     struct record_event claim =
         read_claim(e, slot_extra(&e->st, slot_at(&e->st, slot))->history, &e->cause);
     r->event.worker = claim.worker;
     r->event.worker_version = claim.worker_version;
-    const struct queue *q = queue_at(&e->st, slot_at(&e->st, slot)->queue);
-    struct failure_facts facts = facts_of(q, &r->event, reason);
+    struct failure_facts facts = facts_of(e, slot_at(&e->st, slot), &r->event, reason);
     emit_death(e, r, slot, now, &facts);
 }
 
@@ -219,7 +236,7 @@ static void saturate_retries(const struct queue *q, uint8_t max_retries, struct 
         m->retry_count = LIMIT_POLICY_RETRIES - 3;
 }
 
-void fail_message(struct engine *e, struct slot *s, int64_t now, const struct failure *f) {
+static void count_failure(struct engine *e, struct slot *s, int64_t now, const struct failure *f) {
     uint32_t i = slot_find(&e->st, s->id);
     struct queue *q = queue_at(&e->st, s->queue);
     struct rule rule;
@@ -266,6 +283,8 @@ void fail_message(struct engine *e, struct slot *s, int64_t now, const struct fa
     }
     /* What is free of cost waits as after a first failure. */
     unsigned failures = v.what == FREE || r.image.retry_count == 0 ? 1 : r.image.retry_count;
+    if (v.what == DIES && f->is_generic)
+        (void)use_specific_error(e, s, true, &r.event);
     if (v.what == DIES)
         die_of_failure(e, &r, i, now, v.reason);
     else
@@ -276,6 +295,20 @@ void fail_message(struct engine *e, struct slot *s, int64_t now, const struct fa
         breaker_note(e, q, now, false, f->error_class);
     else
         breaker_probe_back(e, q);
+}
+
+void fail_message(struct engine *e, struct slot *s, int64_t now, const struct failure *reported) {
+    struct failure f = *reported;
+    struct record_event attached;
+    f.is_generic |= f.event == EVENT_LEASE_EXPIRED;
+    if (f.is_generic && error_find_specific(e, s, false, &attached)) {
+        f.error_class = attached.error_class;
+        f.error = attached.error;
+        f.detail = attached.detail;
+        f.fingerprint = attached.fingerprint;
+        f.is_generic = false;
+    }
+    count_failure(e, s, now, &f);
 }
 
 /* -- facts that a message's headers tell --------------------------------------------------------- */
@@ -320,9 +353,8 @@ static void die_unclaimed(struct engine *e, struct slot *s, int64_t now, enum ev
                           enum reason reason) {
     uint32_t i = slot_find(&e->st, s->id);
     struct record_state r = change_of(e, s, now, event);
-    const struct queue *q = queue_at(&e->st, s->queue);
     struct record_event failure = read_failure(e, s);
-    struct failure_facts facts = facts_of(q, &failure, reason);
+    struct failure_facts facts = facts_of(e, s, &failure, reason);
     emit_death(e, &r, i, now, &facts);
 }
 
@@ -366,9 +398,10 @@ void reject_message(struct engine *e, struct slot *s, int64_t now, const struct 
     struct queue *q = queue_at(&e->st, s->queue);
     duration_note(q, now - (int64_t)s->updated_at);
     struct record_state r = change_by_receiver(e, s, now, EVENT_FAILED, item);
-    struct record_event failure = tells_error(item) ? r.event : read_failure(e, s);
-    struct failure_facts facts = facts_of(q, &failure, REASON_REJECTED);
-    if (!tells_error(item)) {
+    bool has_error = use_specific_error(e, s, !tells_error(item), &r.event) || tells_error(item);
+    struct record_event failure = has_error ? r.event : read_failure(e, s);
+    struct failure_facts facts = facts_of(e, s, &failure, REASON_REJECTED);
+    if (!has_error) {
         r.event.error_class = failure.error_class;
         r.event.error = failure.error.n ? failure.error : span_str("rejected");
     }
@@ -400,14 +433,18 @@ static void come_back(const struct queue *q, const struct slot *s, enum tried tr
 void return_message(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
     uint32_t i = slot_find(&e->st, s->id);
     struct queue *q = queue_at(&e->st, s->queue);
-    bool is_failure = tells_error(item);
+    struct record_event attached;
+    bool is_failure = tells_error(item) || error_find_specific(e, s, false, &attached);
     struct record_state r =
         change_by_receiver(e, s, now, is_failure ? EVENT_FAILED : EVENT_RELEASED, item);
     int64_t left = tries_left(e, q, s);
     enum tried tried = q->breaker == BREAKER_CLOSED ? item->tried : WAS_BUFFERED; /* exempt */
-    if (left == 0 && tried == WAS_TRIED) {
+    bool is_fatal = left == 0 && tried == WAS_TRIED;
+    if (is_failure)
+        (void)use_specific_error(e, s, is_fatal, &r.event);
+    if (is_fatal) {
         struct record_event failure = is_failure ? r.event : read_failure(e, s);
-        struct failure_facts facts = facts_of(q, &failure, REASON_DELIVERY_LIMIT);
+        struct failure_facts facts = facts_of(e, s, &failure, REASON_DELIVERY_LIMIT);
         if (!is_failure)
             r.event.event = EVENT_EXPIRED;
         emit_death(e, &r, i, now, &facts);

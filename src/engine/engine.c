@@ -1,3 +1,4 @@
+#include "engine/letter_source.h"
 #include "engine/park.h"
 #include "engine/space.h"
 
@@ -22,6 +23,7 @@ struct engine *engine_new(uint64_t seed) {
     buf_init(&e->envelope, SIZE_MAX);
     buf_init(&e->onward, SIZE_MAX);
     buf_init(&e->facts, SIZE_MAX);
+    buf_init(&e->grouping, SIZE_MAX);
     buf_init(&e->scoped, SIZE_MAX);
     e->emptied_seen = e->clean_frames_seen = UINT64_MAX;
     e->succeeded_percent = 100;
@@ -45,6 +47,7 @@ void engine_free(struct engine *e) {
     buf_release(&e->envelope);
     buf_release(&e->onward);
     buf_release(&e->facts);
+    buf_release(&e->grouping);
     free(e->copies);
     buf_release(&e->scoped);
     buf_release(&e->masked_payload);
@@ -338,7 +341,7 @@ enum err find_message_in(const struct engine *e, struct span queue, uint64_t id,
 }
 
 enum err find_letter(const struct engine *e, struct span queue, uint64_t id, uint32_t *ret_slot) {
-    enum err r = find_message(e, queue, id, ret_slot);
+    enum err r = find_owned(e, queue, id, ret_slot);
     if (r != OK)
         return r;
     const struct slot *s = slot_at(&e->st, *ret_slot);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "engine/engine.h"
+#include "engine/letter_upgrade.h"
 #include "engine/route.h"
 #include "engine/topology.h"
 #include "model/fingerprint.h"
@@ -25,6 +26,8 @@ struct engine {
     struct buf facts;                          /* of a failure, as a message's headers tell it */
     struct buf masked_payload, masked_headers; /* of engine_mask */
     struct buf scoped;                         /* a name */
+    struct buf grouping;                       /* the fingerprint of a death, by group_by */
+    struct letter_upgrade upgrade;
     struct routes published, routed;
     struct copy *copies; /* of the current publish */
     size_t copies_cap;
@@ -170,6 +173,7 @@ struct record_state change_of(const struct engine *e, const struct slot *s, int6
 /* One failure of a message in processing: back to pending with its backoff, or dead. */
 struct failure {
     enum event event; /* EVENT_FAILED, EVENT_LEASE_EXPIRED */
+    bool is_generic;  /* as in struct settle; implied by an expired lease */
     bool permanent;
     int64_t delay_ms; /* -1 = the backoff */
     struct span error_class, error, detail, fingerprint;
@@ -212,11 +216,14 @@ void send_again(struct engine *e, const struct slot *s, int64_t now, struct reco
 /* Makes of a dead letter's message, as read, the copy to be enqueued in its place. */
 void copy_of(struct engine *e, const struct slot *s, int64_t now, struct record_message *m);
 /* The copy goes to another queue. */
-void copy_to(struct engine *e, struct record_message *copy, const struct queue *to, int64_t now);
+void copy_to(struct engine *e, const struct slot *s, struct record_message *copy,
+             const struct queue *to, int64_t now);
 /* The queue that a letter came to first: NULL = its own. False when that is gone. */
 bool find_home(struct engine *e, const struct slot *s, struct queue **ret) MUST_CHECK;
-/* Without another word a moved letter goes home, a dead one stays in its queue: NULL. False as above. */
-bool find_way(struct engine *e, const struct slot *s, struct queue **ret) MUST_CHECK;
+/* The default destination of a letter addressed through the queue `via` (or NULL): its source if
+ * `via` is that, else home for a moved letter, else NULL for its own queue. False as above. */
+bool find_way(struct engine *e, const struct slot *s, struct queue *via,
+              struct queue **ret) MUST_CHECK;
 /* Its envelope tells no death any more; false when it told none. */
 bool forget_deaths(struct engine *e, struct record_message *m);
 /* Makes of a change of a dead letter its discard. */
@@ -288,7 +295,7 @@ void renewal_release(struct renewal *n);
 /* What a cause group's image takes at most. */
 #define GROUP_ROOM                                                                                 \
     (RECORD_META_MAX + FINGERPRINT_TITLE_MAX + LIMIT_ERROR_CLASS + LIMIT_OWNER + LIMIT_NOTE +      \
-     GROUP_VERSIONS_STORED * LIMIT_WORKER + 64)
+     GROUP_VERSIONS_STORED * LIMIT_WORKER + LIMIT_QUEUE_NAME + 64)
 
 /* Where a message goes when it dies, found before the frame begins. */
 struct target {
@@ -312,6 +319,9 @@ void target_find(struct engine *e, const struct queue *q, const struct slot *s, 
 void target_append(struct engine *e, uint32_t slot, int64_t now, const struct failure_facts *facts,
                    const struct record_state *death, struct target *t);
 void target_release(struct target *t);
+/* True if the death adds a letter to its cause, here or in the target; false for a retry step. */
+bool target_keeps_letter(const struct engine *e, const struct queue *q, int64_t now,
+                         const struct target *t);
 /* The same through the queue's dead-letter exchange (dead_letter_exchange.c). False when it has none. */
 bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now, enum reason reason,
                       struct target *t);
@@ -321,7 +331,8 @@ bool target_makes_cycle(const struct engine *e, struct span queue, struct span t
 /* -- cause groups (groups.c) ----------------------------------------------------------------- */
 
 /* Where a death belongs: decided before the frame begins, appended first in it. `stays`: the letter
- * does not move on to a target, so that its group, when it was done with, is open again. */
+ * remains in its cause, which is reopened if it was resolved. `q` stores the letter, and
+ * facts->queue owns it. */
 struct group_choice {
     uint32_t group;     /* number */
     uint8_t version;    /* place in its table, VERSION_NONE */
@@ -375,6 +386,7 @@ bool goes_with_queue(const struct queue *q, bool is_moved);
 struct walk {
     struct letter_query query; /* its queue's name and limit are not looked at */
     const struct queue *only;  /* NULL = all queues */
+    bool is_stored_only;       /* leaves out the letters of `only` that other queues store */
     uint64_t looked_most, reads_most;
     uint64_t looked_at, reads;
     uint64_t unjudged; /* looked at, and the filter cannot tell: no match */
@@ -394,6 +406,9 @@ void walk_begin_step(struct walk *w);
 /* Cut to what is kept. */
 struct act act_cut(const struct act *act);
 
-static inline bool queue_is_permitted(const struct queue *q, struct span patterns) {
-    return queue_patterns_match(patterns, span_of(q->name, q->name_bytes));
+static inline bool group_is_permitted(const struct engine_state *st, const struct group *g,
+                                      struct span patterns) {
+    const struct queue *q = queue_at(st, g->queue);
+    return queue_patterns_match(patterns, span_of(q->name, q->name_bytes)) ||
+           queue_patterns_match(patterns, group_owner(st, g));
 }

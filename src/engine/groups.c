@@ -17,7 +17,7 @@ static uint32_t find_forgettable(struct engine *e) {
     for (uint32_t i = 1; i <= e->st.group_count; i++) {
         const struct group *g = e->st.groups[i];
         if (!g || !group_is_empty(g) || g->image.owner.n || g->image.note.n ||
-            g->image.state == GROUP_ACKNOWLEDGED)
+            g->image.state == GROUP_ACKNOWLEDGED || !cause_is_empty(&e->st, g->image.key))
             continue;
         if (!quietest || g->image.last_seen < quietest->image.last_seen)
             quietest = g;
@@ -55,12 +55,14 @@ static void begin_group(struct engine *e, int64_t now, const struct queue *q,
         .title = buf_span(&e->title),
         .error_class = facts->error_class,
     };
+    if (!span_equal(facts->queue, span_of(q->name, q->name_bytes)))
+        c->image.source = facts->queue;
     c->is_written = true;
 }
 
 /* Another letter came to a group that was done with. */
-static bool reopen(const struct group *g, int64_t now, struct record_group *image) {
-    if (image->state != GROUP_RESOLVED && !group_is_empty(g))
+static bool reopen(const struct engine *e, int64_t now, struct record_group *image) {
+    if (image->state != GROUP_RESOLVED && !cause_is_empty(&e->st, image->key))
         return false;
     if (image->total == 0)
         return false;
@@ -71,6 +73,16 @@ static bool reopen(const struct group *g, int64_t now, struct record_group *imag
     return true;
 }
 
+/* An upgraded group (letter_upgrade.h) has a key that was derived from the name of its dead-letter
+ * queue. That queue's own letters then take the next key. */
+static struct group *find_group(const struct engine *e, const struct queue *q, struct span owner,
+                                uint64_t *key) {
+    struct group *g;
+    while ((g = group_by_key(&e->st, *key, q->place)) && !span_equal(group_owner(&e->st, g), owner))
+        ++*key;
+    return g;
+}
+
 void group_choose(struct engine *e, int64_t now, const struct queue *q,
                   const struct failure_facts *facts, struct span worker_version, bool stays,
                   struct group_choice *ret) {
@@ -78,10 +90,10 @@ void group_choose(struct engine *e, int64_t now, const struct queue *q,
     const struct failure_facts other = {
         .queue = facts->queue, .reason = facts->reason, .fingerprint = span_str("(other causes)")};
     uint64_t key = fingerprint_v1(facts);
-    struct group *g = group_by_key(&e->st, key, q->place);
-    if (!g) { /* those that are there keep their letters */
+    struct group *g = find_group(e, q, facts->queue, &key);
+    if (!g && !cause_primary(&e->st, key)) { /* those that are there keep their letters */
         key = fingerprint_v2(facts);
-        g = group_by_key(&e->st, key, q->place);
+        g = find_group(e, q, facts->queue, &key);
     }
     *ret = (struct group_choice){0};
     bool has_room = space_allows_diagnostics(e, 0);
@@ -90,13 +102,13 @@ void group_choose(struct engine *e, int64_t now, const struct queue *q,
         if (!ret->forgotten) {
             facts = &other;
             key = fingerprint_v1(facts);
-            g = group_by_key(&e->st, key, q->place);
+            g = find_group(e, q, facts->queue, &key);
         }
     }
     if (g) {
         ret->image = g->image;
         ret->image.group = g->number;
-        ret->is_written = stays && reopen(g, now, &ret->image);
+        ret->is_written = stays && reopen(e, now, &ret->image);
     } else {
         begin_group(e, now, q, facts, key, ret);
     }
@@ -122,20 +134,45 @@ void group_append(struct engine *e, const struct group_choice *c) {
 
 /* -- what people see ------------------------------------------------------------------------- */
 
-/* The id of that one of two letters that died first, or last; 0 = none. */
-static uint64_t id_of_either(const struct engine_state *st, uint32_t a, uint32_t b, bool is_first) {
+/* Of two letters (0 = none), the one that died first, or last. */
+static uint32_t either(const struct engine_state *st, uint32_t a, uint32_t b, bool is_first) {
     if (!a || !b)
-        return a || b ? slot_at(st, letter_at(st, a ? a : b)->slot)->id : 0;
+        return a ? a : b;
     const struct letter *x = letter_at(st, a), *y = letter_at(st, b);
     bool x_is_first =
         x->died_at != y->died_at ? x->died_at < y->died_at : x->dead_seq < y->dead_seq;
-    return slot_at(st, x_is_first == is_first ? x->slot : y->slot)->id;
+    return x_is_first == is_first ? a : b;
 }
 
-/* What filters ask for. */
-static struct group_view brief_of(const struct engine *e, const struct group *g) {
+/* The id of the cause's oldest or newest letter; 0 = none. */
+static uint64_t end_of_cause(const struct engine_state *st, uint64_t key, const struct queue *scope,
+                             bool is_first) {
+    uint32_t end = 0;
+    for (const struct group *g = NULL; (g = cause_next_in(st, key, scope, g));) {
+        const struct letter_set *sets[] = {&g->dead, &g->moved};
+        for (size_t i = 0; i < 2; i++)
+            end = either(st, end, is_first ? letters_first(st, sets[i]) : letters_last(st, sets[i]),
+                         is_first);
+    }
+    return end ? slot_at(st, letter_at(st, end)->slot)->id : 0;
+}
+
+static void add_counts(const struct group *g, struct group_view *v) {
+    v->count += g->count;
+    v->open += g->open;
+    for (unsigned i = 0; i < g->image.version_count; i++)
+        for (size_t k = 0; k < v->version_count && g->version_count[i]; k++)
+            if (span_equal(v->versions[k].name, g->image.versions[i].name))
+                v->versions[k].count += g->version_count[i];
+}
+
+/* The fields that filters use. `g` is the cause's primary group; only letters in `scope` count. */
+static struct group_view brief_of(const struct engine *e, const struct group *g,
+                                  const struct queue *scope) {
     const struct record_group *r = &g->image;
-    const struct queue *q = queue_at(&e->st, g->queue);
+    const struct queue *q = scope || r->source.n == 0 ? scope : queue_by_name(&e->st, r->source);
+    if (!q)
+        q = queue_at(&e->st, g->queue);
     struct group_view v = {
         .key = r->key,
         .queue = span_of(q->name, q->name_bytes),
@@ -143,12 +180,10 @@ static struct group_view brief_of(const struct engine *e, const struct group *g)
         .error_class = r->error_class,
         .reason = r->reason,
         .is_explicit = r->is_explicit,
-        .count = g->count,
-        .open = g->open,
+        .source = group_owner(&e->st, g),
         .total = r->total,
         .first_seen = r->first_seen,
         .last_seen = r->last_seen,
-        .state = g->count + g->open == 0 ? GROUP_RESOLVED : r->state,
         .state_at = r->state_at,
         .regressed_at = r->regressed_at,
         .quiet_ms = r->quiet_ms,
@@ -159,8 +194,18 @@ static struct group_view brief_of(const struct engine *e, const struct group *g)
     for (unsigned i = 0; i < r->version_count; i++) {
         v.versions[i].name = r->versions[i].name;
         v.versions[i].total = r->versions[i].total;
-        v.versions[i].count = g->version_count[i];
     }
+    const struct group *largest = NULL;
+    for (const struct group *part = NULL; (part = cause_next_in(&e->st, r->key, scope, part));) {
+        add_counts(part, &v);
+        if (part->image.source.n > 0 && (!largest || part->count > largest->count))
+            largest = part;
+    }
+    if (largest) {
+        q = queue_at(&e->st, largest->queue);
+        v.stored_in = span_of(q->name, q->name_bytes);
+    }
+    v.state = v.count + v.open == 0 ? GROUP_RESOLVED : r->state;
     return v;
 }
 
@@ -173,12 +218,11 @@ static void read_ring(const uint32_t *ring, int64_t size, int64_t newest, int64_
     }
 }
 
-static struct group_view view_of(const struct engine *e, const struct group *g, int64_t now) {
-    struct group_view v = brief_of(e, g);
-    v.newest = id_of_either(&e->st, letters_last(&e->st, &g->dead), letters_last(&e->st, &g->moved),
-                            false);
-    v.oldest = id_of_either(&e->st, letters_first(&e->st, &g->dead),
-                            letters_first(&e->st, &g->moved), true);
+static struct group_view view_of(const struct engine *e, const struct group *g,
+                                 const struct queue *scope, int64_t now) {
+    struct group_view v = brief_of(e, g, scope);
+    v.newest = end_of_cause(&e->st, v.key, scope, false);
+    v.oldest = end_of_cause(&e->st, v.key, scope, true);
     group_window(g, now, &v.hour, &v.day);
     const struct record_group *r = &g->image;
     read_ring(r->minutes, GROUP_MINUTES, r->minute_at, now / 60000, v.minutes);
@@ -190,12 +234,28 @@ static enum verdict known(bool is_so) {
     return is_so ? VERDICT_YES : VERDICT_NO;
 }
 
+struct candidate {
+    const struct engine_state *st;
+    const struct group_view *view;
+};
+
+/* A cause matches its source and each queue that stores a part of it. */
+static bool matches_queue(const struct candidate *c, const struct filter_term *t) {
+    for (const struct group *g = NULL; (g = cause_next_in(c->st, c->view->key, NULL, g));) {
+        const struct queue *q = queue_at(c->st, g->queue);
+        if (term_matches_text(t, span_of(q->name, q->name_bytes)))
+            return true;
+    }
+    return term_matches_text(t, c->view->source);
+}
+
 static enum verdict ask_group(void *ctx, const struct filter_term *t) {
-    const struct group_view *v = ctx;
+    const struct candidate *candidate = ctx;
+    const struct group_view *v = candidate->view;
     char key[GROUP_KEY_SIZE];
     switch (t->word) {
     case WORD_QUEUE:
-        return known(term_matches_text(t, v->queue));
+        return known(matches_queue(candidate, t));
     case WORD_REASON:
         return known(term_matches_text(t, span_str(reason_name(v->reason))));
     case WORD_ERROR:
@@ -254,13 +314,14 @@ struct listed {
     int64_t value;
 };
 
-static int64_t value_in(enum group_order order, const struct group *g, int64_t now) {
+static int64_t value_in(enum group_order order, const struct group *g, uint64_t count,
+                        int64_t now) {
     uint64_t hour, day;
     switch (order) {
     case GROUPS_BY_LAST_SEEN:
         return g->image.last_seen;
     case GROUPS_BY_COUNT:
-        return (int64_t)g->count;
+        return (int64_t)count;
     case GROUPS_BY_FIRST_SEEN:
         return g->image.first_seen;
     case GROUPS_BY_HOUR:
@@ -281,17 +342,6 @@ static int compare(const void *pa, const void *pb, void *order) {
     return c ? c : order_down(a->group->number, b->group->number);
 }
 
-/* The next group behind that place (0 = the first), of one queue or of all; 0 = none. */
-static uint32_t group_behind(const struct engine_state *st, const struct queue *only,
-                             uint32_t place) {
-    if (only)
-        return place ? group_at(st, place)->next_of_queue : only->first_group;
-    while (++place <= st->group_count)
-        if (st->groups[place])
-            return place;
-    return 0;
-}
-
 void engine_groups(struct engine *e, int64_t now, const struct group_query *query,
                    void (*f)(void *ctx, const struct group_view *g), void *ctx,
                    uint64_t *ret_total) {
@@ -302,34 +352,44 @@ void engine_groups(struct engine *e, int64_t now, const struct group_query *quer
         return;
     struct listed *found = mem_alloc((e->st.live_groups + 1) * sizeof *found);
     size_t n = 0;
-    for (uint32_t i = 0; (i = group_behind(&e->st, only, i));) {
-        const struct group *g = group_at(&e->st, i);
-        if (queue_at(&e->st, g->queue)->dropping || (!query->with_empty && g->count + g->open == 0))
+    for (const struct group *part = NULL; (part = group_next_in(&e->st, only, part));) {
+        if (part != cause_next_in(&e->st, part->image.key, only, NULL))
+            continue; /* each cause once */
+        const struct group *g = cause_primary(&e->st, part->image.key);
+        struct group_view v = brief_of(e, g, only);
+        if (!group_is_permitted(&e->st, g, query->permitted) &&
+            !(v.stored_in.n > 0 && queue_patterns_match(query->permitted, v.stored_in)))
             continue;
-        if (!queue_is_permitted(queue_at(&e->st, g->queue), query->permitted))
+        if (!query->with_empty && v.count + v.open == 0)
             continue;
-        if (query->filter) {
-            struct group_view v = brief_of(e, g);
-            if (filter_eval(query->filter, ask_group, &v) != VERDICT_YES)
-                continue;
-        }
-        found[n++] = (struct listed){g, value_in(query->order, g, now)};
+        if (query->filter &&
+            filter_eval(query->filter, ask_group, &(struct candidate){&e->st, &v}) != VERDICT_YES)
+            continue;
+        found[n++] = (struct listed){g, value_in(query->order, g, v.count, now)};
     }
     enum group_order order = query->order;
     qsort_r(found, n, sizeof *found, compare, &order);
     for (size_t i = query->offset; i < n && i - query->offset < query->limit; i++) {
-        struct group_view v = view_of(e, found[i].group, now);
+        struct group_view v = view_of(e, found[i].group, only, now);
         f(ctx, &v);
     }
     free(found);
     *ret_total = n;
 }
 
+void engine_stored_groups(struct engine *e, int64_t now,
+                          void (*f)(void *ctx, const struct group_view *g), void *ctx) {
+    for (const struct group *g = NULL; (g = group_next_in(&e->st, NULL, g));) {
+        const struct group_view v = view_of(e, g, queue_at(&e->st, g->queue), now);
+        f(ctx, &v);
+    }
+}
+
 enum err engine_group(struct engine *e, int64_t now, uint64_t key, struct group_view *ret) {
-    const struct group *g = group_by_key(&e->st, key, 0);
+    const struct group *g = cause_primary(&e->st, key);
     if (!g)
         return ERR_NO_GROUP;
-    *ret = view_of(e, g, now);
+    *ret = view_of(e, g, NULL, now);
     return OK;
 }
 
@@ -349,7 +409,7 @@ static void say_change(struct engine *e, const struct group_change *c) {
 
 enum err engine_group_change(struct engine *e, int64_t now, uint64_t key,
                              const struct group_change *change, const struct act *act) {
-    const struct group *g = group_by_key(&e->st, key, 0);
+    const struct group *g = cause_primary(&e->st, key);
     if (!g)
         return ERR_NO_GROUP;
     struct record_group image = g->image;
@@ -367,7 +427,7 @@ enum err engine_group_change(struct engine *e, int64_t now, uint64_t key,
     say_change(e, change);
     const struct audit_entry entry = {.at = now,
                                       .action = AUDIT_GROUP,
-                                      .count = g->count,
+                                      .count = brief_of(e, g, NULL).count,
                                       .target = key,
                                       .queue = span_of(q->name, q->name_bytes),
                                       .actor = who.actor,

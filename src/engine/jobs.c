@@ -197,8 +197,8 @@ void engine_jobs(struct engine *e, int64_t now, int kind, uint32_t before,
 /* -- making ---------------------------------------------------------------------------------- */
 
 /* A dead-letter queue: none died in it, and without another word each goes where it came from. */
-static bool has_only_moved(const struct queue *q) {
-    return q->moved_letters > 0 && q->count[STATE_DEAD] == 0;
+static bool has_only_moved(const struct engine *e, const struct queue *q) {
+    return q->moved_letters > 0 && queue_letter_count(&e->st, q) == q->moved_letters;
 }
 
 /* What was sent to the queue itself. */
@@ -230,7 +230,7 @@ enum err job_image_of_new(const struct engine *e, int64_t now, const struct job_
         .sample_passed = !samples,
         .force = job->force,
         .clear_deaths = job->clear_deaths,
-        .home = job->home || (job->kind == JOB_REDRIVE && q && !to && has_only_moved(q)),
+        .home = job->home || (job->kind == JOB_REDRIVE && q && !to && has_only_moved(e, q)),
         .hold = samples && job->hold,
         .only_in_use = job->only_in_use,
         .queue = q ? q->number : 0,
@@ -304,7 +304,7 @@ static enum log_use start_use(const struct engine *e, const struct record_job *r
     if (!q)
         return job_log_use(r);
     uint64_t count =
-        r->kind == JOB_CANCEL ? q->count[STATE_PENDING] : q->count[STATE_DEAD] + q->moved_letters;
+        r->kind == JOB_CANCEL ? q->count[STATE_PENDING] : queue_letter_count(&e->st, q);
     return count > 0 ? job_log_use(r) : LOG_USE_OPTIONAL;
 }
 

@@ -1,6 +1,7 @@
 /* What people do with one dead letter. Each is one frame: the change, and who did it and why. */
 #include "engine/envelopes.h"
 #include "engine/guard.h"
+#include "engine/letter_source.h"
 #include "engine/vacate.h"
 
 #include <assert.h>
@@ -23,9 +24,9 @@ bool find_home(struct engine *e, const struct slot *s, struct queue **ret) {
     return home != NULL;
 }
 
-bool find_way(struct engine *e, const struct slot *s, struct queue **ret) {
-    *ret = NULL;
-    return s->state == STATE_DEAD || (find_home(e, s, ret) && *ret);
+bool find_way(struct engine *e, const struct slot *s, struct queue *via, struct queue **ret) {
+    *ret = via && via->place != s->queue ? via : NULL;
+    return *ret || !letter_is_moved(e, s) || (find_home(e, s, ret) && *ret);
 }
 
 /* In another queue its settings hold, too. */
@@ -35,10 +36,12 @@ static void take_settings(struct record_message *m, const struct queue *to, int6
     m->image.priority = priority_of_letter(to, m->image.priority);
 }
 
-void copy_to(struct engine *e, struct record_message *copy, const struct queue *to, int64_t now) {
+void copy_to(struct engine *e, const struct slot *s, struct record_message *copy,
+             const struct queue *to, int64_t now) {
     restore_publishing(e, copy);
     copy->queue = to->number;
     take_place(&copy->image, to, copy->id, copy->key); /* not in the line of the other queue */
+    source_restore(e, s, to, copy);
     take_settings(copy, to, now);
 }
 
@@ -61,6 +64,7 @@ void send_again(struct engine *e, const struct slot *s, int64_t now, struct reco
     r->image.state = STATE_PENDING;
     r->image.reason = REASON_NONE;
     r->image.retry_count = 0;
+    r->image.is_retry = false;
     r->image.next_at = 0;
     r->image.crowd = CROWD_NONE; /* as of one that was dead */
     /* A job's letters wait behind all others; one that a person replays has its old place. */
@@ -76,11 +80,11 @@ void send_again(struct engine *e, const struct slot *s, int64_t now, struct reco
     redrive_note(q, r->image.letter.redrive_count);
 }
 
-static enum err may_send_again(const struct engine *e, const struct slot *s) {
+static enum err may_send_again(const struct engine *e, struct span queue, const struct slot *s) {
     const struct letter *l = slot_letter(&e->st, s);
     if (l->edited_to)
         return ERR_EDITED;
-    if (l->redrive_count >= queue_at(&e->st, s->queue)->policy.redrive_limit)
+    if (l->redrive_count >= queue_by_name(&e->st, queue)->policy.redrive_limit)
         return ERR_REDRIVE_LIMIT;
     return OK;
 }
@@ -92,8 +96,8 @@ enum err engine_replay(struct engine *e, int64_t now, struct span queue, uint64_
     enum err err = find_letter(e, queue, id, &i);
     struct slot *s = err == OK ? slot_at(&e->st, i) : NULL;
     if (err == OK && !force)
-        err = may_send_again(e, s);
-    if (err == OK && !find_way(e, s, &to))
+        err = may_send_again(e, queue, s);
+    if (err == OK && !find_way(e, s, queue_by_name(&e->st, queue), &to))
         err = ERR_NO_HOME;
     if (err != OK)
         return err;
@@ -104,8 +108,8 @@ enum err engine_replay(struct engine *e, int64_t now, struct span queue, uint64_
     sign(&r.event, &who);
     send_again(e, s, now, &r);
     r.image.letter.job_part = JOB_PART_NONE;
-    struct audit_entry entry = entry_about(queue_at(&e->st, s->queue), now, AUDIT_REPLAY, id, &who,
-                                           force ? "sent again, forced" : "sent again");
+    struct audit_entry entry = letter_entry(e, queue, s, now, AUDIT_REPLAY, &who,
+                                            force ? "sent again, forced" : "sent again");
     struct renewal renewal;
     renewal_plan(e, s, to, clear_deaths, audit_bytes(&entry), &r, &renewal);
     if (!log_has_room(e->log, LOG_USE_OPTIONAL, renewal.bytes))
@@ -127,16 +131,21 @@ static void plan_move(struct engine *e, const struct slot *s, const struct queue
                       struct record_message *m, struct record_state *r) {
     const struct queue *from = queue_at(&e->st, s->queue);
     struct span home = m->origin, name = span_of(to->name, to->name_bytes);
-    if (s->state != STATE_DEAD)
-        m->ttl_ms = 0; /* it was that of the queue where the letter lay */
     m->how = MESSAGE_MOVED;
     m->moved_from = from->number;
     m->queue = r->queue = to->number;
-    r->image.letter.group = 0; /* it belonged to the other queue */
+    r->image.letter.group = 0; /* in the record of the move, a group would count a death */
+    r->image.letter.version = VERSION_NONE;
     m->image = r->image;
     take_place(&m->image, to, m->id, m->key); /* it stood in a line of the other queue */
+    source_restore(e, s, to, m);
     take_settings(m, to, r->image.updated_at);
     r->image = m->image;
+    /* Back in its source, it stays open in its cause until the outcome is known. */
+    uint64_t key = group_at(&e->st, slot_letter(&e->st, s)->group)->image.key;
+    const struct group *g = group_by_key(&e->st, key, to->place);
+    if (g && g->image.source.n == 0)
+        r->image.letter.group = g->number;
     if (home.n == 0 && s->state == STATE_DEAD) /* else it only lay there, and begins in the other */
         m->origin = span_of(from->name, from->name_bytes);
     else if (span_equal(home, name))
@@ -202,9 +211,9 @@ enum err engine_edit(struct engine *e, int64_t now, struct span queue, uint64_t 
         return err;
     const struct slot *s = slot_at(&e->st, i);
     struct queue *to;
-    if (!edit->force && (err = may_send_again(e, s)) != OK)
+    if (!edit->force && (err = may_send_again(e, queue, s)) != OK)
         return err;
-    if (!find_way(e, s, &to))
+    if (!find_way(e, s, queue_by_name(&e->st, queue), &to))
         return ERR_NO_HOME;
     if (!queue_bring_back(e, to ? to : queue_at(&e->st, s->queue)))
         return ERR_DISK_FULL;
@@ -216,7 +225,9 @@ enum err engine_edit(struct engine *e, int64_t now, struct span queue, uint64_t 
     if (edit->has_headers)
         change_headers(e, &copy, edit->headers);
     if (to)
-        copy_to(e, &copy, to, now);
+        copy_to(e, s, &copy, to, now);
+    else
+        copy.source = (struct source_image){0};
 
     const struct queue *q = queue_at(&e->st, s->queue);
     struct act who = act_cut(act);
@@ -225,11 +236,10 @@ enum err engine_edit(struct engine *e, int64_t now, struct span queue, uint64_t 
     char number[24];
     snprintf(number, sizeof number, "%llu", (unsigned long long)copy.id);
     r.event.error = span_str(number);
-    r.image.letter.edited_to = copy.id;
-    r.image.letter.job_part = JOB_PART_NONE;
+    letter_supersede(&r.image, copy.id);
     buf_clear(&e->result);
     buf_printf(&e->result, "copy %s", number);
-    struct audit_entry entry = entry_about(q, now, AUDIT_EDIT, id, &who, "");
+    struct audit_entry entry = letter_entry(e, queue, s, now, AUDIT_EDIT, &who, "");
     entry.result = buf_span(&e->result);
 
     size_t bytes = message_bytes(&copy) + state_bytes(&r) + audit_bytes(&entry);
@@ -251,10 +261,8 @@ enum err engine_edit(struct engine *e, int64_t now, struct span queue, uint64_t 
 
 void copy_of(struct engine *e, const struct slot *s, int64_t now, struct record_message *m) {
     const struct letter *l = slot_letter(&e->st, s);
-    const struct line_place *p = slot_line_place(&e->st, s);
+    const struct line_place *p = s->by_hand ? NULL : slot_line_place(&e->st, s);
     const struct queue *q = queue_at(&e->st, s->queue);
-    if (s->state != STATE_DEAD)
-        m->ttl_ms = 0; /* it was that of the queue where the letter lies */
     m->parent_id = m->id;
     m->origin_id = m->publish_id = 0;
     m->trail = (struct span){0};
@@ -287,7 +295,7 @@ void copy_of(struct engine *e, const struct slot *s, int64_t now, struct record_
 
 void discard_change(struct record_state *r, int64_t now, enum discard_reason why,
                     struct span text) {
-    r->image.is_retry = r->image.state == STATE_PENDING; /* then undoing it makes it that again */
+    r->image.is_retry |= r->image.state == STATE_PENDING; /* then undoing it makes it that again */
     r->image.is_alone = false;
     r->image.state = STATE_DISCARDED;
     r->image.next_at = now + LIMIT_UNDISCARD_MS;
@@ -307,8 +315,8 @@ enum err engine_discard(struct engine *e, int64_t now, struct span queue, uint64
     struct record_state r = change_of(e, s, now, EVENT_DISCARDED);
     sign(&r.event, &who);
     discard_change(&r, now, why, who.reason);
-    struct audit_entry entry = entry_about(queue_at(&e->st, s->queue), now, AUDIT_DISCARD, id, &who,
-                                           discard_reason_name(why));
+    struct audit_entry entry =
+        letter_entry(e, queue, s, now, AUDIT_DISCARD, &who, discard_reason_name(why));
     return emit_state_audited(e, LOG_USE_SETTLE, &r, &entry);
 }
 
@@ -316,9 +324,9 @@ static struct record_state undiscarded(struct engine *e, const struct slot *s, i
                                        const struct act *who) {
     struct record_state r = change_of(e, s, now, EVENT_UNDISCARDED);
     sign(&r.event, who);
-    bool was_moved = r.image.is_retry;
+    bool was_moved = r.image.is_retry && !r.image.letter.edited_to;
     r.image.state = was_moved ? STATE_PENDING : STATE_DEAD;
-    r.image.is_retry = false;
+    r.image.is_retry = r.image.is_retry && !was_moved;
     r.image.next_at = 0;
     if (was_moved)
         r.image.expires_at = 0; /* its time there may be over */
@@ -329,15 +337,17 @@ static struct record_state undiscarded(struct engine *e, const struct slot *s, i
 enum err engine_undiscard(struct engine *e, int64_t now, struct span queue, uint64_t id,
                           const struct act *act) {
     uint32_t i;
-    enum err err = find_message_in(e, queue, id, STATE_DISCARDED, &i);
+    enum err err = find_owned(e, queue, id, &i);
     if (err != OK)
         return err;
     const struct slot *s = slot_at(&e->st, i);
+    if (s->state != STATE_DISCARDED)
+        return ERR_WRONG_STATE;
     struct act who = act_cut(act);
     struct record_state r = undiscarded(e, s, now, &who);
     struct audit_entry entry =
-        entry_about(queue_at(&e->st, s->queue), now, AUDIT_UNDISCARD, id, &who,
-                    r.image.state == STATE_PENDING ? "pending again" : "dead again");
+        letter_entry(e, queue, s, now, AUDIT_UNDISCARD, &who,
+                     r.image.state == STATE_PENDING ? "pending again" : "dead again");
     return emit_state_audited(e, LOG_USE_OPTIONAL, &r, &entry);
 }
 
@@ -351,9 +361,9 @@ static uint32_t next_discarded(struct engine *e, const struct job *j, struct und
     struct engine_state *st = &e->st;
     for (; u->queue <= st->queue_count; u->queue++, u->arrival = 0) {
         const struct queue *q = queue_at(st, u->queue);
-        bool is_its = q && !q->dropping && (!j->image.queue || q->number == j->image.queue);
         uint32_t i;
-        while (is_its && *looks > 0 && (i = set_after(st, q, SET_DISCARDED, 0, u->arrival))) {
+        while (q && !q->dropping && *looks > 0 &&
+               (i = set_after(st, q, SET_DISCARDED, 0, u->arrival))) {
             const struct slot *s = slot_at(st, i);
             const struct letter *l = slot_letter(st, s);
             u->arrival = slot_arrival(st, s);

@@ -56,7 +56,8 @@ static enum verdict ask_group(const struct look *k, const struct filter_term *t)
     const struct queue *q = queue_at(k->st, k->group->queue);
     char key[GROUP_KEY_SIZE];
     if (t->word == WORD_QUEUE)
-        return known(term_matches_text(t, span_of(q->name, q->name_bytes)));
+        return known(term_matches_text(t, span_of(q->name, q->name_bytes)) ||
+                     (r->source.n > 0 && term_matches_text(t, r->source)));
     if (t->word == WORD_GROUP) {
         group_key_write(r->key, key);
         return known(term_matches_text(t, span_str(key)));
@@ -366,7 +367,7 @@ static struct letter_place start_of(const struct letter_query *q, int64_t low, i
 
 static void add_head(struct engine *e, const struct walk *w, const struct group *g,
                      struct letter_place start) {
-    if (!queue_is_permitted(queue_at(&e->st, g->queue), w->query.permitted))
+    if (!group_is_permitted(&e->st, g, w->query.permitted))
         return;
     enum verdict verdict = VERDICT_YES;
     if (w->query.filter) {
@@ -401,9 +402,9 @@ static bool add_named(struct engine *e, const struct walk *w, struct letter_plac
         const struct queue *q = s ? queue_at(st, s->queue) : NULL;
         const struct letter *l = s ? slot_letter(st, s) : NULL;
         if (!s || !slot_is_letter(s, l) || goes_with_queue(q, s->state != STATE_DEAD) ||
-            (w->only && q != w->only))
+            !group_is_in(st, group_at(st, l->group), w->only))
             continue;
-        if (!queue_is_permitted(queue_at(st, group_at(st, l->group)->queue), w->query.permitted))
+        if (!group_is_permitted(st, group_at(st, l->group), w->query.permitted))
             continue;
         struct head h = {.place = {l->died_at, l->dead_seq},
                          .letter = slot_extra(st, s)->letter,
@@ -420,17 +421,10 @@ static bool add_named(struct engine *e, const struct walk *w, struct letter_plac
 static size_t begin_walk(struct engine *e, const struct walk *w, struct letter_place start) {
     const struct engine_state *st = &e->st;
     buf_clear(&e->heads);
-    if (add_named(e, w, start)) {
-        /* that is all */
-    } else if (w->only) {
-        for (uint32_t i = w->only->first_group; i; i = group_at(st, i)->next_of_queue)
-            if (group_at(st, i)->count)
-                add_head(e, w, group_at(st, i), start);
-    } else {
-        for (uint32_t i = 1; i <= st->group_count; i++)
-            if (st->groups[i] && st->groups[i]->count &&
-                !queue_at(st, st->groups[i]->queue)->dropping)
-                add_head(e, w, st->groups[i], start);
+    if (!add_named(e, w, start)) {
+        for (const struct group *g = NULL; (g = group_next_in(st, w->only, g));)
+            if (g->count && (!w->is_stored_only || queue_at(st, g->queue) == w->only))
+                add_head(e, w, g, start);
     }
     size_t n = e->heads.n / sizeof(struct head);
     for (size_t i = n / 2; i > 0; i--)

@@ -145,7 +145,10 @@ uint64_t engine_fence(const struct engine *e);
 #define GROUP_VIEW_HOURS 24
 struct group_view {
     uint64_t key;
-    struct span queue;
+    struct span
+        queue; /* the queue of the query; else the source, or stored_in if the source is gone */
+    struct span source;             /* where its letters failed */
+    struct span stored_in;          /* the dead-letter queue with most of them; empty = none */
     struct span title, error_class; /* of its first letter */
     enum reason reason;             /* the same */
     bool is_explicit;               /* the fingerprint came from the worker */
@@ -189,6 +192,9 @@ struct group_query {
 void engine_groups(struct engine *e, int64_t now, const struct group_query *query,
                    void (*f)(void *ctx, const struct group_view *g), void *ctx,
                    uint64_t *ret_total);
+/* Calls f once for each cause and each queue that has stored a part of it, with that queue's totals. */
+void engine_stored_groups(struct engine *e, int64_t now,
+                          void (*f)(void *ctx, const struct group_view *g), void *ctx);
 /* ERR_NO_GROUP */
 enum err engine_group(struct engine *e, int64_t now, uint64_t key,
                       struct group_view *ret) MUST_CHECK;

@@ -29,7 +29,7 @@ static bool rewrite(bool (*apply)(const struct json *, struct span, struct buf *
 }
 
 void engine_mask(struct engine *e, struct message_view *m) {
-    const struct span queues[] = {m->queue, m->origin};
+    const struct span queues[] = {m->queue, m->origin, m->source};
     const struct span headers = m->headers;
     for (size_t i = 0; i < sizeof queues / sizeof queues[0]; i++) {
         const struct json *mask = mask_of(e, queues[i]);

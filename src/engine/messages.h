@@ -87,6 +87,7 @@ struct settle {
     /* succeed, extend: also when its lease ran out since: while it waits again, or whoever has it now */
     bool is_late;
     bool is_stopping; /* extend: its worker is being stopped: the end of this lease counts not */
+    bool is_generic;  /* fail: the front end supplied the texts, so a known error replaces them */
     struct span error, error_class, detail, fingerprint; /* fail; cut to their limits */
 };
 
@@ -95,6 +96,12 @@ struct settle {
  * whole. */
 enum err engine_settle(struct engine *e, int64_t now, struct span queue, const struct settle *items,
                        size_t n, enum err *ret_results) MUST_CHECK;
+
+/* Stores the report's texts as the error of a delivery in progress, without settling it. They apply if
+ * it then fails without an error of its own. ERR_NO_QUEUE, ERR_NO_MESSAGE, ERR_STALE_LEASE,
+ * ERR_WRONG_STATE (it is a dead letter), ERR_DISK_FULL. */
+enum err engine_attach_error(struct engine *e, int64_t now, struct span queue,
+                             const struct settle *report) MUST_CHECK;
 
 /* -- messages that wait (cancel.c) ------------------------------------------------------------ */
 

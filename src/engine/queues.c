@@ -315,13 +315,23 @@ static void take_older(int64_t *oldest, int64_t died_at) {
         *oldest = died_at;
 }
 
-/* The oldest death is the first of one of its groups. Retention takes none that moved here. */
+/* True for one non-empty group of each cause. */
+static bool represents_cause(const struct engine *e, const struct queue *q, const struct group *g) {
+    const struct group *first = NULL;
+    do
+        first = cause_next_in(&e->st, g->image.key, q, first);
+    while (first && first->count == 0);
+    return first == g;
+}
+
+/* The queue's retention applies only to the dead messages that it stores. */
 static void view_groups(const struct engine *e, const struct queue *q, struct queue_view *v) {
     int64_t oldest_dead = 0;
-    for (uint32_t i = q->first_group; i; i = group_at(&e->st, i)->next_of_queue) {
-        const struct group *g = group_at(&e->st, i);
-        v->groups += g->count > 0;
-        take_older(&oldest_dead, oldest_of(e, &g->dead));
+    v->dead_letters = queue_letter_count(&e->st, q);
+    for (const struct group *g = NULL; (g = group_next_in(&e->st, q, g));) {
+        v->groups += represents_cause(e, q, g);
+        take_older(g->queue == q->place ? &oldest_dead : &v->oldest_death_at,
+                   oldest_of(e, &g->dead));
         take_older(&v->oldest_death_at, oldest_of(e, &g->moved));
     }
     take_older(&v->oldest_death_at, oldest_dead);
@@ -473,6 +483,7 @@ void engine_queues_in(struct engine *e, const struct queue_range *range,
             (range->prefix.n > 0 && memcmp(place.name.p, range->prefix.p, range->prefix.n) != 0))
             return;
         struct queue_view v = brief_of(q);
+        v.dead_letters = queue_letter_count(&e->st, q);
         if (queue_is_seen(q) && !f(ctx, &v))
             return;
     }

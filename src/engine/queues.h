@@ -84,6 +84,7 @@ struct queue_view {
     uint64_t count[STATE_COUNT];
     uint64_t ready;         /* part of pending that can be claimed */
     uint64_t moved_letters; /* part of pending: letters that died in other queues */
+    uint64_t dead_letters;  /* that it owns or stores; not set by engine_queue_brief */
     /* payload and headers of what is pending, processing, parked or dead */
     uint64_t bytes;
     struct ledger ledger;

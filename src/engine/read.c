@@ -1,4 +1,6 @@
 #include "engine/engine_int.h"
+#include "engine/error_report.h"
+#include "engine/letter_source.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -61,6 +63,7 @@ static void view_letter(const struct engine *e, const struct slot *s, const stru
     v->job_part = (enum job_part)l->job_part;
     v->edited_to = l->edited_to;
     v->is_letter = slot_is_letter(s, l);
+    v->source = slot_source(&e->st, s);
     if (!v->is_letter && s->state != STATE_DISCARDED)
         return;
     v->reason = (enum reason)x->reason;
@@ -163,7 +166,7 @@ enum err engine_letter(struct engine *e, uint64_t id, struct message_view *ret) 
 enum err engine_message_in_parts(struct engine *e, struct span queue, uint64_t id,
                                  struct message_view *ret, struct log_part **ret_payload) {
     uint32_t i;
-    enum err r = queue.n > 0 ? find_message(e, queue, id, &i) : find_anywhere(e, id, &i);
+    enum err r = queue.n > 0 ? find_owned(e, queue, id, &i) : find_anywhere(e, id, &i);
     if (r != OK)
         return r;
     const struct slot *s = slot_at(&e->st, i);
@@ -221,18 +224,21 @@ enum err engine_history(struct engine *e, struct span queue, uint64_t id,
                         void (*f)(void *ctx, const struct history_entry *entry), void *ctx,
                         uint32_t *ret_omitted) {
     uint32_t i;
-    enum err r = find_message(e, queue, id, &i);
+    enum err r = find_owned(e, queue, id, &i);
     if (r != OK)
         return r;
     const struct slot *s = slot_at(&e->st, i);
     uint32_t deliveries = (uint32_t)s->deliveries, told = 0, newest = UINT32_MAX;
+    uint32_t failed = 0; /* the attempt of the next line, if that is a failure */
     struct buf places;
     buf_init(&places, SIZE_MAX);
     struct record_event ev;
     size_t bytes;
     for (uint64_t at = slot_extra(&e->st, s)->history; at; at = ev.previous) {
         read_event(e, at, &e->story, &ev, &bytes);
-        if (!is_told(ev.attempt, deliveries))
+        bool is_repeated = failed > 0 && ev.attempt == failed && error_is_attached(&ev);
+        failed = ev.event == EVENT_FAILED || ev.event == EVENT_LEASE_EXPIRED ? ev.attempt : 0;
+        if (is_repeated || !is_told(ev.attempt, deliveries))
             continue;
         struct place place = {at, ev.attempt};
         buf_add(&places, &place, sizeof place);

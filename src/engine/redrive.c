@@ -7,6 +7,7 @@
  * A letter goes in one frame: it is either still dead and remaining, or on its way and open. */
 #include "engine/envelopes.h"
 #include "engine/jobs.h"
+#include "engine/letter_source.h"
 #include "engine/memory.h"
 #include "engine/space.h"
 #include "engine/vacate.h"
@@ -51,7 +52,8 @@ bool selection_add(struct selection *sel, const struct slot *s, const struct let
     struct engine_state *st = &sel->engine->st;
     struct record_job *r = sel->job;
     r->counts.selected++;
-    bool at_limit = l->redrive_count >= queue_at(st, s->queue)->policy.redrive_limit;
+    const struct queue *q = r->queue ? queue_by_number(st, r->queue) : queue_at(st, s->queue);
+    bool at_limit = l->redrive_count >= q->policy.redrive_limit;
     if (is_taken(sel->engine, l, r->job)) {
         r->counts.skipped[SKIP_OTHER_JOB]++;
         return false;
@@ -112,6 +114,7 @@ static uint32_t select_some(struct engine *e, struct job *j, int64_t now) {
                                .after = {r.cursor_died_at, r.cursor_seq},
                                .fence = r.fence},
                      .only = queue_by_number(&e->st, r.queue),
+                     .is_stored_only = r.only_in_use, /* a move task empties one queue */
                      .looked_most = LIMIT_JOB_LOOKS,
                      .reads_most = LIMIT_JOB_READS};
     struct taking t = {.selection = {.engine = e, .job = &r}, .ids = e->ids};
@@ -157,10 +160,15 @@ static int64_t interval_ns(const struct record_job *r) {
 
 /* -- after a restart ------------------------------------------------------------------------- */
 
+struct loading {
+    const struct engine_state *st;
+    struct job *job;
+};
+
 static bool load_letter(void *ctx, const struct slot *s, const struct letter *l) {
-    struct job *j = ctx;
-    if (l->job == j->number && l->job_part == JOB_PART_REMAINING)
-        job_push_id(j, s->id);
+    const struct loading *loading = ctx;
+    if (l->job == loading->job->number && l->job_part == JOB_PART_REMAINING)
+        job_add_letter(loading->st, loading->job, s);
     return true;
 }
 
@@ -174,8 +182,11 @@ static uint32_t load_some(struct engine *e, struct job *j, int64_t now) {
                      .only = r->queue ? queue_by_number(&e->st, r->queue) : NULL,
                      .looked_most = LIMIT_JOB_LOOKS,
                      .reads_most = 1}; /* it reads none */
-    bool is_nothing = r->kind == JOB_CANCEL || (r->queue && !w.only);
-    j->is_loaded = is_nothing || letters_walk(e, &w, load_letter, j, &j->loaded_to);
+    if (w.only && w.only->dropping)
+        w.only = NULL; /* its letters in other queues remain */
+    struct loading loading = {&e->st, j};
+    j->is_loaded =
+        r->kind == JOB_CANCEL || letters_walk(e, &w, load_letter, &loading, &j->loaded_to);
     j->due_ns = now * NS_PER_MS + (r->rate_milli ? interval_ns(r) : 0);
     return (uint32_t)(w.looked_at / LOOKS_PER_LETTER) + 1;
 }
@@ -219,14 +230,15 @@ static bool never_fits(const struct queue *q, uint64_t bytes) {
 /* The next letter that still remains in the job; 0 = none, or many have gone that did: the next step goes on
  * behind them. */
 static uint32_t next_letter(struct engine *e, struct job *j) {
-    for (uint32_t looked = 0; j->next < j->id_count && looked < LIMIT_JOB_LOOKS; looked++) {
-        uint32_t i = slot_find(&e->st, j->ids[j->next]);
+    for (uint32_t looked = 0; j->order.next < j->order.count && looked < LIMIT_JOB_LOOKS;
+         looked++) {
+        uint32_t i = slot_find(&e->st, send_order_peek(&j->order));
         const struct slot *s = i ? slot_at(&e->st, i) : NULL;
         const struct letter *l = s ? slot_letter(&e->st, s) : NULL;
         if (l && l->job == j->number && l->job_part == JOB_PART_REMAINING &&
             !goes_with_queue(queue_at(&e->st, s->queue), s->state != STATE_DEAD))
             return i;
-        j->next++;
+        j->order.next++;
     }
     return 0;
 }
@@ -265,8 +277,8 @@ static bool is_in_use(struct engine *e, const struct queue *receiver) {
 static bool goes_alone(const struct engine *e, const struct job *j, uint32_t slot) {
     const struct slot *s = slot_at(&e->st, slot);
     const struct queue *q = queue_at(&e->st, s->queue);
-    return j->image.kind == JOB_REDRIVE &&
-           (s->state != STATE_DEAD || (q->deleted_at && !q->dropping));
+    return j->image.kind == JOB_REDRIVE && (letter_is_moved(e, s) || q->number != j->image.queue ||
+                                            (q->deleted_at && !q->dropping));
 }
 
 /* Letters that change where they are, many in one frame. */
@@ -281,7 +293,7 @@ static uint32_t change_in_place(struct engine *e, struct job *j, int64_t now, ui
     while (n < most && (i = next_letter(e, j)) && !goes_alone(e, j, i)) {
         struct record_state r = change_by(e, j, i, now, actor);
         append_state(e, &r);
-        j->next++;
+        j->order.next++;
         n++;
     }
     log_frame_end(e->log);
@@ -289,15 +301,16 @@ static uint32_t change_in_place(struct engine *e, struct job *j, int64_t now, ui
 }
 
 static uint32_t purge_some(struct engine *e, struct job *j, uint32_t most) {
-    struct record_gone gone = {.queue = j->image.queue,
-                               .cause = GONE_PURGED,
-                               .job = j->number,
-                               .job_part = JOB_PART_REMAINING,
-                               .ids = e->ids};
+    struct record_gone gone = {
+        .cause = GONE_PURGED, .job = j->number, .job_part = JOB_PART_REMAINING, .ids = e->ids};
     uint32_t i;
     while (gone.count < most && (i = next_letter(e, j))) {
+        uint64_t queue = queue_at(&e->st, slot_at(&e->st, i)->queue)->number;
+        if (gone.count > 0 && queue != gone.queue)
+            break;
+        gone.queue = queue;
         e->ids[gone.count++] = slot_at(&e->st, i)->id;
-        j->next++;
+        j->order.next++;
     }
     if (gone.count > 0)
         emit_gone(e, &gone);
@@ -362,11 +375,12 @@ static bool send_patched(struct engine *e, struct job *j, uint32_t slot, const s
     copy.image.letter.job = j->number;
     copy.image.letter.job_part = JOB_PART_OPEN;
     if (to)
-        copy_to(e, &copy, to, now);
+        copy_to(e, s, &copy, to, now);
     if (j->image.clear_deaths)
         (void)forget_deaths(e, &copy);
     if (!to) {
         const struct queue *own = queue_at(&e->st, s->queue);
+        copy.source = (struct source_image){0};
         copy.image.expires_at = expiry_of_sent(own, now, copy.ttl_ms);
     }
     char actor[24], number[24];
@@ -374,8 +388,7 @@ static bool send_patched(struct engine *e, struct job *j, uint32_t slot, const s
     sign(j, actor, &r.event);
     snprintf(number, sizeof number, "%" PRIu64, copy.id);
     r.event.error = span_str(number);
-    r.image.letter.edited_to = copy.id;
-    r.image.letter.job_part = JOB_PART_NONE;
+    letter_supersede(&r.image, copy.id);
     size_t bytes = message_bytes(&copy) + state_bytes(&r);
     if (bytes > log_frame_bytes_max(e->log) || copy.headers.n > LIMIT_HEADERS_OF_AMQP) {
         skip(e, j, s->id, SKIP_UNPATCHABLE);
@@ -409,6 +422,15 @@ static bool is_closed(const struct job *j, const struct queue *to) {
     return to && to->deleted_at && j->image.only_in_use;
 }
 
+/* The destination of a job without `to`; NULL = the letter's own queue. False if it is gone. */
+static bool find_destination(struct engine *e, const struct job *j, const struct slot *s,
+                             struct queue **ret) {
+    if (j->image.home)
+        return find_home(e, s, ret) && (*ret || !letter_is_moved(e, s));
+    struct queue *via = queue_by_number(&e->st, j->image.queue);
+    return via && !via->dropping && find_way(e, s, via, ret);
+}
+
 /* Sends the next letter, and those behind it when they go the same way, many in a frame. 0 when it was
  * skipped, or there is no room: then j->full says where. */
 static uint32_t redrive_some(struct engine *e, struct job *j, struct queue *to, int64_t now,
@@ -417,10 +439,9 @@ static uint32_t redrive_some(struct engine *e, struct job *j, struct queue *to, 
     if (!i)
         return 0;
     const struct slot *s = slot_at(&e->st, i);
-    bool is_asked = j->image.home && s->state == STATE_DEAD; /* else it stays in its queue */
-    bool has_way = to || (is_asked ? find_home(e, s, &to) : find_way(e, s, &to));
+    bool has_way = to || find_destination(e, j, s, &to);
     if (!has_way || is_closed(j, to)) {
-        bool lies_at_home = find_home(e, s, &to) && !to;
+        bool lies_at_home = slot_source(&e->st, s).n == 0 && find_home(e, s, &to) && !to;
         skip(e, j, s->id, lies_at_home ? SKIP_NO_ORIGIN : SKIP_HOMELESS);
         return 0;
     }
@@ -429,8 +450,8 @@ static uint32_t redrive_some(struct engine *e, struct job *j, struct queue *to, 
     uint64_t room = find_room(e, j, s->id, receiver, is_patched ? 0 : s->payload_bytes);
     if (room == 0 || (!is_patched && !is_in_use(e, receiver)))
         return 0;
-    if (sends_one_by_one(j, to))
-        return send_one(e, j, i, to, now);
+    if (sends_one_by_one(j, to) || receiver->number != j->image.queue)
+        return send_one(e, j, i, receiver->place == s->queue ? NULL : to, now);
     if (j->image.home || room < most)
         most = j->image.home ? 1 : (uint32_t)room; /* the next may have another home */
     return change_in_place(e, j, now, most);
@@ -567,7 +588,6 @@ static void plan_next(struct engine *e, struct job *j, int64_t at) {
 
 static uint32_t send_now(struct engine *e, struct job *j, int64_t now) {
     const struct record_job *r = &j->image;
-    const struct queue *q = r->queue ? queue_by_number(&e->st, r->queue) : NULL;
     struct queue *to = r->to ? queue_by_number(&e->st, r->to) : NULL;
     if (r->to && (!to || to->dropping || is_closed(j, to))) {
         char result[LIMIT_QUEUE_NAME + 32];
@@ -576,8 +596,6 @@ static uint32_t send_now(struct engine *e, struct job *j, int64_t now) {
         change_state(e, j, now, JOB_STOPPED, AUDIT_JOB_CHANGED, result);
         return 1;
     }
-    if (r->queue && (!q || q->dropping))
-        return 0; /* its letters are on their way out: each wakes the job */
     uint64_t remained = r->counts.remaining;
     j->full = 0;
     uint32_t most = quota(j, now), sent = most ? send_some(e, j, to, now, most) : 0;

@@ -55,6 +55,9 @@ static void fail(struct engine *e, struct slot *s, int64_t now, const struct set
     struct failure f = {
         .event = EVENT_FAILED,
         .permanent = item->permanent,
+        .is_generic =
+            item->is_generic ||
+            item->error.n + item->error_class.n + item->detail.n + item->fingerprint.n == 0,
         .delay_ms = item->delay_ms,
         .error_class = span_cut_utf8(item->error_class, LIMIT_ERROR_CLASS),
         .error = span_cut_utf8(item->error, LIMIT_ERROR),

@@ -1,5 +1,6 @@
 /* Dead-letter targets: a message that dies moves on to the queue that its own names, in the frame of
  * its death; without a valid target it stays dead where it died. */
+#include "engine/letter_source.h"
 #include "engine/space.h"
 
 #include <assert.h>
@@ -131,27 +132,41 @@ static bool is_to_wait(const struct queue *q, const struct record_message *m) {
 
 /* Whether the message, as it comes to the queue, is a letter there: not while it is on its way, to wait
  * there or back where it was before (docs/decisions/0030-moved-letters.md). */
+static bool is_final_stop(const struct queue *from, const struct queue *to,
+                          const struct record_message *m) {
+    return from != to && m->origin.n > 0 && !is_to_wait(to, m) &&
+           !trail_leads_back(m->trail, from->number, to->number);
+}
+
 static bool stays_letter(const struct queue *from, const struct queue *to,
                          const struct record_message *m) {
     bool has_died =
         m->image.letter.died_at && m->image.reason != REASON_NONE; /* else it was sent again */
-    return has_died && from != to && m->origin.n > 0 && !is_to_wait(to, m) &&
-           !trail_leads_back(m->trail, from->number, to->number);
+    return has_died && is_final_stop(from, to, m);
+}
+
+bool target_keeps_letter(const struct engine *e, const struct queue *q, int64_t now,
+                         const struct target *t) {
+    if (t->count == 0)
+        return true;
+    struct record_message m = t->message;
+    set_ttl(&m, t->queues[0], now, -1);
+    return log_allows_format(e->log, SOURCE_FORMAT) && is_final_stop(q, t->queues[0], &m);
 }
 
 static struct span version_of(const struct record_state *death) {
     return death ? death->event.worker_version : (struct span){0};
 }
 
-/* It lies there with others of its cause. */
-static void join_group(struct engine *e, int64_t now, const struct queue *to,
+/* Adds the letter to a group of `to`. Without a source, that queue also owns it. */
+static void join_group(struct engine *e, int64_t now, const struct queue *to, struct span source,
                        const struct failure_facts *facts, struct span worker_version,
                        struct message_image *m) {
     struct failure_facts there = *facts;
-    there.queue = span_of(to->name, to->name_bytes);
+    there.queue = source.n > 0 ? source : span_of(to->name, to->name_bytes);
     there.reason = m->reason;
     struct group_choice choice;
-    group_choose(e, now, to, &there, worker_version, true, &choice);
+    group_choose(e, now, to, &there, worker_version, source.n == 0, &choice);
     group_append(e, &choice);
     m->letter.group = choice.group;
     m->letter.version = choice.version;
@@ -175,6 +190,7 @@ static void append_copies(struct engine *e, int64_t now, const struct queue *fro
         copy.idempotency_until = 0;
         copy.parent_id = 0;
         copy.origin_id = 0;
+        copy.source.order_rank = 0;
         copy.origin = span_of(from->name, from->name_bytes);
         copy.image = (struct message_image){.state = STATE_PENDING,
                                             .max_retries = q->policy.max_retries,
@@ -188,11 +204,23 @@ static void append_copies(struct engine *e, int64_t now, const struct queue *fro
         take_place(&copy.image, q, copy.id, copy.key);
         take_crowd(e, q, &copy);
         if (stays_letter(from, q, &copy))
-            join_group(e, now, q, facts, version_of(death), &copy.image);
+            join_group(e, now, q, (struct span){0}, facts, version_of(death), &copy.image);
         append_message(e, &copy);
         if (death)
             append_line(e, slot_at(&e->st, slot_find(&e->st, copy.id)), now, death);
     }
+}
+
+/* Returns the name of the queue that owns the moving message; empty if the log cannot store it. */
+static struct span take_source(const struct engine *e, const struct slot *s,
+                               struct record_message *m) {
+    struct span source = slot_source(&e->st, s);
+    if (source.n > 0 || !log_allows_format(e->log, SOURCE_FORMAT))
+        return source;
+    if (s->state != STATE_DEAD)
+        return m->origin; /* it leaves a delay queue */
+    source_save(queue_at(&e->st, s->queue), m);
+    return letter_owner(e, s);
 }
 
 void target_append(struct engine *e, uint32_t slot, int64_t now, const struct failure_facts *facts,
@@ -207,6 +235,7 @@ void target_append(struct engine *e, uint32_t slot, int64_t now, const struct fa
 
     struct record_message *m = &t->message;
     m->image = slot_image(&e->st, s);
+    struct span source = take_source(e, s, m);
     append_copies(e, now, from, facts, death, t);
     if (t->by_exchange) /* it goes behind what is in the queue already, as what is published does */
         m->image.arrival = e->st.next_id;
@@ -226,9 +255,11 @@ void target_append(struct engine *e, uint32_t slot, int64_t now, const struct fa
     }
     m->image.letter.group = 0;
     if (stays_letter(from, to, m))
-        join_group(e, now, to, facts, version_of(death), &m->image);
+        join_group(e, now, to, source, facts, version_of(death), &m->image);
     else
         m->image.letter.dead_seq = 0;
+    if (!m->image.letter.group || span_equal(source, span_of(to->name, to->name_bytes)))
+        m->source.order_rank = 0;
     m->image.letter.deliveries_before = m->image.deliveries;
     m->image.untried = 0;
     carry_append(e, m, &t->carry);

@@ -33,6 +33,9 @@ int64_t engine_tick(struct engine *e, int64_t now);
  * called again next turn. */
 bool engine_clean(struct engine *e);
 
+/* One bounded step of assigning older dead letters to their source queues; true as for engine_clean. */
+bool engine_upgrade_letters(struct engine *e);
+
 /* -- the surroundings ----------------------------------------------------------------------- */
 
 /* The server was away for so long (frozen, asleep, or the clock has jumped; 0 after a start: nobody

@@ -12,6 +12,9 @@ static uint64_t sum_message(const struct engine *e, const struct slot *s, uint64
         .id = s->id, .queue = queue_at(&e->st, s->queue)->number, .image = slot_image(&e->st, s)};
     uint8_t meta[RECORD_META_MAX];
     sum = hash64(span_of(meta, record_state_put(meta, &r)), sum);
+    const struct key_hold *hold = key_hold_of(&e->st, s);
+    if (hold)
+        sum = hash64(span_of(hold, offsetof(struct key_hold, slot)), sum);
     int64_t more[2] = {slot_extra(&e->st, s)->idempotency_until, (int64_t)s->payload_bytes};
     return hash64(span_of(more, sizeof more), sum);
 }

@@ -243,14 +243,12 @@ static bool add_lost(void *ctx, const struct queue_view *q) {
 }
 
 static void find_lost_deaths(struct history *h) {
-    const struct group_query all = {.with_empty = true, .limit = SIZE_MAX};
     struct engine *e = h->service->engine;
     struct lost lost = {.h = h};
-    uint64_t count;
-    engine_groups(e, 0, &all, find_newest, &lost, &count);
-    if (count == 0)
+    engine_stored_groups(e, 0, find_newest, &lost);
+    if (lost.newest == 0)
         return;
-    engine_groups(e, lost.newest, &all, add_group, &lost, &count);
+    engine_stored_groups(e, lost.newest, add_group, &lost);
     enum err err = engine_queues(e, span_of(NULL, 0), add_lost, &lost);
     assert(err == OK);
     deaths_release(&lost.of_groups);

@@ -482,8 +482,28 @@ enum {
     MESSAGE_HAS_ORIGIN_ID = 2,
     MESSAGE_HAS_UNTRIED = 4,
     MESSAGE_HAS_PUBLISH_ID = 8,
-    MESSAGE_MORE_MOST = 15
+    MESSAGE_HAS_SOURCE = 16,
+    MESSAGE_MORE_MOST = 31
 };
+
+static void source_put(struct out *o, const struct source_image *m) {
+    put64(o, m->queue);
+    put_time(o, m->ttl_ms);
+    put64(o, m->order_key);
+    put64(o, m->order_rank);
+    put8(o, m->max_retries);
+    put8(o, m->priority);
+}
+
+static void source_get(struct in *in, struct source_image *ret) {
+    ret->queue = get64(in);
+    ret->ttl_ms = get_time(in);
+    ret->order_key = get64(in);
+    ret->order_rank = get64(in);
+    ret->max_retries = get8(in);
+    ret->priority = get8(in);
+    in->bad |= ret->queue == 0;
+}
 
 size_t record_message_put(uint8_t meta[static RECORD_META_MAX], const struct record_message *r) {
     struct out o = {meta, 0};
@@ -509,10 +529,10 @@ size_t record_message_put(uint8_t meta[static RECORD_META_MAX], const struct rec
     put32(&o, r->payload.n);
     if (r->image.crowd)
         put64(&o, r->crowd_key);
-    unsigned more = (r->is_emptied ? MESSAGE_IS_EMPTIED : 0U) |
-                    (r->origin_id ? MESSAGE_HAS_ORIGIN_ID : 0U) |
-                    (r->image.untried ? MESSAGE_HAS_UNTRIED : 0U) |
-                    (r->publish_id ? MESSAGE_HAS_PUBLISH_ID : 0U);
+    unsigned more =
+        (r->is_emptied ? MESSAGE_IS_EMPTIED : 0U) | (r->origin_id ? MESSAGE_HAS_ORIGIN_ID : 0U) |
+        (r->image.untried ? MESSAGE_HAS_UNTRIED : 0U) |
+        (r->publish_id ? MESSAGE_HAS_PUBLISH_ID : 0U) | (r->source.queue ? MESSAGE_HAS_SOURCE : 0U);
     if (more)
         put8(&o, more);
     if (r->origin_id)
@@ -520,6 +540,8 @@ size_t record_message_put(uint8_t meta[static RECORD_META_MAX], const struct rec
     put_untried(&o, &r->image);
     if (r->publish_id)
         put64(&o, r->publish_id);
+    if (r->source.queue)
+        source_put(&o, &r->source);
     return o.n;
 }
 
@@ -549,6 +571,8 @@ enum err record_message_get(struct span meta, struct span data, struct record_me
     r.origin_id = more & MESSAGE_HAS_ORIGIN_ID ? get64(&in) : 0;
     r.image.untried = more & MESSAGE_HAS_UNTRIED ? get16(&in) : 0;
     r.publish_id = more & MESSAGE_HAS_PUBLISH_ID ? get64(&in) : 0;
+    if (more & MESSAGE_HAS_SOURCE)
+        source_get(&in, &r.source);
     if (more > MESSAGE_MORE_MOST || (has_more && more == 0))
         in.bad = true;
     r.trail = get_data(&in, &data, trail);

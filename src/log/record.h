@@ -137,7 +137,7 @@ struct message_image {
     enum state state;
     enum reason reason;
     uint8_t retry_count, max_retries, priority;
-    /* next_at is set by a failure; discarded: it was pending, a letter from another queue */
+    /* next_at is set by a failure; dead or discarded: it was pending in a dead-letter queue */
     bool is_retry;
     uint32_t deliveries;
     uint16_t untried; /* of them, since it was last sent again: they count for no limit */
@@ -179,6 +179,14 @@ enum message_origin {
     MESSAGE_COPIED = 4,   /* an edited copy: accepted, and perhaps open in a job */
 };
 
+/* The settings that a moved dead letter had in the queue where it failed. Format 3. */
+struct source_image {
+    uint64_t queue; /* number; 0 = the record has no such image */
+    int64_t ttl_ms;
+    uint64_t order_key, order_rank; /* rank 0 = not ordered */
+    uint8_t max_retries, priority;
+};
+
 struct record_message {
     uint64_t id;
     uint64_t queue;
@@ -200,6 +208,7 @@ struct record_message {
     struct span payload;
     /* succeeded, and kept for its idempotency key alone: texts and payload made way */
     bool is_emptied;
+    struct source_image source;
 };
 
 struct record_state {
@@ -323,6 +332,8 @@ struct record_group {
     uint8_t version_count;
     struct group_version versions[GROUP_VERSIONS_STORED];
     struct span title, error_class, owner, note;
+    /* Name of the queue where its letters failed, if that is not `queue`. Format 3. */
+    struct span source;
 };
 
 /* -- jobs ------------------------------------------------------------------------------------ */
@@ -379,7 +390,7 @@ struct record_job_skip {
 /* Writing: fills `meta` and returns its bytes; the data spans to append, in this order, are the
  * caller's: record_*_spans; of state and history those of its event. Others: none. */
 #define MESSAGE_SPANS 6
-#define GROUP_SPANS (4 + GROUP_VERSIONS_STORED)
+#define GROUP_SPANS (5 + GROUP_VERSIONS_STORED)
 #define JOB_SPANS (9 + GROUP_VERSIONS_STORED)
 #define AUDIT_SPANS 5
 void record_event_spans(const struct record_event *r, struct span ret[static EVENT_SPANS]);

@@ -49,6 +49,8 @@ size_t record_group_put(uint8_t meta[static RECORD_META_MAX], const struct recor
     put8(&o, (unsigned)r->owner.n);
     put16(&o, r->note.n);
     versions_put(&o, r->version_count, r->versions);
+    if (r->source.n > 0)
+        put8(&o, (unsigned)r->source.n);
     assert(o.n <= RECORD_META_MAX);
     return o.n;
 }
@@ -60,7 +62,8 @@ size_t record_group_spans(const struct record_group *r, struct span ret[static G
     ret[3] = r->note;
     for (unsigned i = 0; i < r->version_count; i++)
         ret[4 + i] = r->versions[i].name;
-    return 4U + r->version_count;
+    ret[4 + r->version_count] = r->source;
+    return 4U + r->version_count + (r->source.n > 0);
 }
 
 enum err record_group_get(struct span meta, struct span data, struct record_group *ret) {
@@ -93,6 +96,10 @@ enum err record_group_get(struct span meta, struct span data, struct record_grou
     r.note = get_data(&in, &data, note);
     for (unsigned i = 0; i < r.version_count; i++)
         r.versions[i].name = get_data(&in, &data, names[i]);
+    if (in.left.n > 0) {
+        r.source = get_data(&in, &data, get8(&in));
+        in.bad |= r.source.n == 0;
+    }
     *ret = r;
     return r.group == 0 ? ERR_CORRUPT : done(&in, data);
 }

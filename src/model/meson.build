@@ -18,6 +18,7 @@ core_sources += files(
   'filter_queue.c',
   'filter_value.c',
   'fingerprint.c',
+  'group_by.c',
   'header_table.c',
   'identifier.c',
   'log_identity.c',

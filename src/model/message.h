@@ -183,8 +183,9 @@ struct message_view {
     struct span envelope; /* packed (model/envelope.h), or empty */
     /* its queue's dead-letter exchange led nowhere: it is dead, or pending until there is a way */
     bool is_unroutable;
-    bool is_letter; /* dead, or moved to another queue since, and pending there */
-    bool is_held;   /* pending: waits behind the head of its key */
+    bool is_letter;     /* dead, or moved to another queue since, and pending there */
+    struct span source; /* the queue where it failed, if another queue stores it */
+    bool is_held;       /* pending: waits behind the head of its key */
 };
 
 /* Whether JSON holds a payload as text: it is UTF-8, and no longer so than in base64. */

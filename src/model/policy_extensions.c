@@ -1,6 +1,7 @@
 #include "model/policy_extensions.h"
 
 #include "base/limits.h"
+#include "model/group_by.h"
 #include "model/mask.h"
 
 #include <assert.h>
@@ -13,6 +14,7 @@ static const struct extension {
     void (*check)(const struct json *value, struct field_errors *errors);
 } extensions[] = {
     {"mask", mask_check},
+    {"group_by", group_by_check},
     {NULL, NULL},
 };
 static_assert(sizeof extensions / sizeof *extensions <= POLICY_EXTENSIONS_MAX + 1, "the names fit");

@@ -39,6 +39,26 @@ uint32_t receipt_read(struct span text, uint64_t id, uint32_t *ret_generation) {
     return (uint32_t)lease;
 }
 
+bool receipt_read_any(struct span text, uint64_t *ret_id, uint32_t *ret_lease,
+                      uint32_t *ret_generation) {
+    uint64_t fields[5];
+    size_t n = 0;
+    for (size_t begin = 0, end = 0; end <= text.n && text.n > 0; end++) {
+        if (end < text.n && text.p[end] != '-')
+            continue;
+        if (n == 5 || !number_parse(span_of(text.p + begin, end - begin), INT64_MAX, &fields[n++]))
+            return false;
+        begin = end + 1;
+    }
+    uint64_t generation = n % 2 ? fields[n - 1] : 0;
+    if (n < 2 || fields[0] > LIMIT_ID || fields[1] > LIMIT_DELIVERIES || generation > UINT32_MAX)
+        return false;
+    *ret_id = fields[0];
+    *ret_lease = (uint32_t)fields[1];
+    *ret_generation = (uint32_t)generation;
+    return true;
+}
+
 void receipt_write(uint64_t id, uint32_t lease, uint32_t generation, struct buf *out) {
     buf_add_u64(out, id);
     buf_add_byte(out, '-');

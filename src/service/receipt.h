@@ -9,7 +9,11 @@
 
 /* The lease in a receipt of the message `id`; RECEIPT_NONE when it is malformed or another message's. */
 uint32_t receipt_read(struct span text, uint64_t id, uint32_t *ret_generation);
-/* Appends it. */
+/* Reads the token of any protocol: a receipt, or one with two more fields before the generation, which
+ * are ignored. False if it is malformed. */
+bool receipt_read_any(struct span text, uint64_t *ret_id, uint32_t *ret_lease,
+                      uint32_t *ret_generation);
+/* Appends a receipt. */
 void receipt_write(uint64_t id, uint32_t lease, uint32_t generation, struct buf *out);
 
 /* The generation suffix, for other forms of token. receipt_take_generation removes it from a token

@@ -94,6 +94,7 @@ static void change_one(struct call *c, const struct json *in) {
                                 .lease = visibility_s > 0 || c->is_fifo ? h.lease : 0,
                                 .is_late = visibility_s > 0 && !c->is_fifo,
                                 .lease_ms = visibility_s * 1000,
+                                .is_generic = true,
                                 .error_class = span_str("returned"),
                                 .error = span_str("its receiver made it visible again")};
     enum err result;

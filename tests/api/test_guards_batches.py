@@ -82,7 +82,9 @@ def test_a_dead_one_lets_the_others_go_on(world):
     queue.fail(a1, permanent=True)
     assert claim(queue) == [a2]
     queue.replay(a1)
-    assert claim(queue) == [a1]  # it stands before the other again
+    assert claim(queue) == []
+    queue.release(a2)
+    assert claim(queue) == [a1, a2]
 
 
 def test_messages_without_a_key_take_turns_with_the_keys(world):

@@ -19,7 +19,7 @@ HANDLERS = {
     "read": "message any_message payload attempts list export parked dead scan audit",
     "produce": "enqueue publish",
     "declare": "topic_put",
-    "consume": "claim succeed settle fail extend release subscription_put subscription_delete",
+    "consume": "claim succeed settle fail extend release error_report subscription_put subscription_delete",
     "operate": """replay cancel hurry queue_pause queue_resume key_park key_unpark alerts_snooze purge cancels edit discard undiscard
                   dead_import group_change redrive redrive_change discards_post discards_change discards_undo""",
     "admin": """queue_put queue_patch queue_delete vhost_put vhost_delete policy_put policy_delete definitions definitions_post

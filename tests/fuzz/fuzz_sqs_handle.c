@@ -1,5 +1,6 @@
 /* What is taken for a receipt handle or a MessageId is written again as the same text. */
 #include "model/arn.h"
+#include "service/receipt.h"
 #include "sqs/handle.h"
 
 #include <assert.h>
@@ -9,8 +10,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct span text = span_of(data, size);
-    struct handle h;
+    struct handle h, any;
+    bool is_receipt = receipt_read_any(text, &any.id, &any.lease, &any.generation);
     if (handle_read(text, &h)) {
+        assert(is_receipt && any.id == h.id && any.lease == h.lease &&
+               any.generation == h.generation);
         struct buf again;
         buf_init(&again, SIZE_MAX);
         handle_write(&h, &again);

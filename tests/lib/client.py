@@ -30,7 +30,7 @@ def encode(name):
 
 TIME = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\Z")
 STATUSES = ("pending", "processing", "parked", "succeeded", "dead", "discarded")
-REASONS = ("max_retries", "permanent", "expired", "lease_expired", "delivery_limit", "max_length", "manual")
+REASONS = ("max_retries", "permanent", "expired", "lease_expired", "delivery_limit", "max_length", "manual", "rejected")
 PROPERTIES = {"cc", "content_type", "content_encoding", "correlation_id", "reply_to", "message_id", "type", "user_id", "app_id",
               "cluster_id", "delivery_mode", "priority", "timestamp", "expiration"}
 DECIDERS = {"permanent": "receiver", "rejected": "receiver", "manual": "operator"}  # all else: system
@@ -41,7 +41,7 @@ ALWAYS = {"id", "queue", "payload", "status", "retry_count", "max_retries", "ret
           "updated_at", "properties"}
 SOMETIMES = {"unroutable", "masked", "payload_base64", "payload_gone", "headers", "key", "priority", "available_at", "expires_at", "deliveries", "lease",
              "lease_expires_at", "attempt", "worker", "worker_version", "error_class", "detail", "reason", "died_at", "redrive_count", "generation",
-             "parent_id", "edited_to", "origin_id", "publish_id", "origin_queue", "job", "death", "discarded"}
+             "parent_id", "edited_to", "origin_id", "publish_id", "origin_queue", "source_queue", "job", "death", "discarded"}
 STORY = {"attempts", "attempts_total", "attempts_omitted"}  # of letters, when they are asked for
 DEATH = {"dead_seq", "by", "died_at", "first_failed_at", "last_failed_at", "first_enqueued_at", "expires_at", "origin",
          "redrive_count"}
@@ -164,7 +164,7 @@ def check_queue(q):
     """The form of a queue object, and the equation."""
     assert {"queue", "created_at", "policy", "counts", "dead_by_reason", "moved_letters", "groups", "oldest_death", "soonest_expiry",
             "expired_total", "deaths_total", "deaths_by_hour", "consumers", "breaker", "parked_keys", "alone_claims", "paused", "alerts_snoozed_until", "bytes",
-            "amqp", "conservation", "fence"} == set(q) - {"deleted_at", "no_worker_since", "keys_parked_by_hand", "etag", "protocols"} | {"policy"}, q
+            "dead_letters", "amqp", "conservation", "fence"} == set(q) - {"deleted_at", "no_worker_since", "keys_parked_by_hand", "etag", "protocols"} | {"policy"}, q
     check_amqp(q["amqp"])
     c, n = q["conservation"], q["counts"]
     assert set(n) == {"pending", "ready", "held", "processing", "parked", "dead", "succeeded", "discarded"}, q
@@ -182,14 +182,15 @@ def check_queue(q):
     assert n["succeeded"] <= c["succeeded_total"] and n["discarded"] <= c["discarded_total"], q
     assert is_whole(q["bytes"]) and q["bytes"] >= 0, q
     assert sum(q["dead_by_reason"].values()) == n["dead"] and all(v > 0 for v in q["dead_by_reason"].values()), q
-    letters = n["dead"] + q["moved_letters"]
+    letters = q["dead_letters"]
+    assert letters >= n["dead"] + q["moved_letters"], q
     assert 0 <= q["moved_letters"] <= n["pending"] + n["parked"], q
     assert is_whole(q["groups"]) and (letters > 0) <= q["groups"] <= letters, q
     assert (q["oldest_death"] is not None) == (letters > 0), q
     check_times(q, ("created_at", "oldest_death", "soonest_expiry"))
     assert q["soonest_expiry"] is None or "policy" not in q or (n["dead"] > 0 and q["policy"]["retention"]["dead_seconds"] is not None), q
     assert is_whole(q["expired_total"]) and 0 <= q["expired_total"] <= c["discarded_total"], q
-    assert q["parked_keys"] <= n["dead"], q
+    assert q["parked_keys"] <= n["dead"] + c["moved_out"], q
     check_paused(q["paused"])
     check_breaker(q["breaker"])
 
@@ -235,7 +236,7 @@ def check_breaker(b):
 def check_group(g):
     minutes, hours = g["deaths_by_minute"], g["deaths_by_hour"]
     assert (len(minutes), len(hours), sum(minutes), sum(hours)) == (60, 24, g["last_hour"], g["last_day"]), g
-    assert set(g) == GROUP, g
+    assert set(g) - {"source_queue", "stored_in"} == GROUP, g
     assert GROUP_KEY.match(g["key"]) and g["title"] and g["queue"] and g["reason"] in REASONS, g
     check_times(g, ("first_seen", "last_seen", "state_at", "regressed_at"))
     assert g["first_seen"] <= g["last_seen"] and g["last_hour"] <= g["last_day"] <= g["total"], g

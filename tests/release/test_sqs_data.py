@@ -123,11 +123,18 @@ def test_the_history_file(old):
         assert list(differences(before, [client.ask("GET", path) for path in STATISTICS])) == []
 
 
-def test_the_release_reads_the_records_of_newer_sqs_operations(program, old):
-    """Its nodes replicate them during a rolling upgrade."""
-    old.server.stop()
-    assert_opens_whole(old.server.data, old)
-    with Server(old.server.data) as server:
-        Plain(server, now=at(10000)).ask("GET", "/queues")
-        Raw(server, "json")("PurgeQueue", QueueUrl="orders")
-    subprocess.run([program, "log", "check", old.server.data], env=environment(), check=True)
+def test_the_release_reads_the_records_of_newer_sqs_operations(program, tmp_path):
+    """Its nodes replicate them during a rolling upgrade. There is no dead-letter queue: a single server moves letters in format 3."""
+    with Server(tmp_path / "data") as server:
+        client, sqs = Plain(server, now=at(0)), Raw(server, "json")
+        client.ask("PUT", "/queues/orders", {"max_retries": 1})
+        for _ in range(2):
+            sqs("SendMessage", QueueUrl="orders", MessageBody="x")
+        late = receive(sqs, "orders", VisibilityTimeout=1)[0]["ReceiptHandle"]
+        client.ask("POST", "/queues/orders/errors", {"receipt": late, "error": "slow"})
+        client.now = at(120)
+        assert client.ask("GET", "/queues/orders")["counts"]["dead"] == 1
+        sqs("DeleteMessage", QueueUrl="orders", ReceiptHandle=late)
+        sqs("SetQueueAttributes", QueueUrl="orders", Attributes={"MessageRetentionPeriod": "86400"})
+        sqs("PurgeQueue", QueueUrl="orders")
+    subprocess.run([program, "log", "check", server.data], env=environment(), check=True)

@@ -114,11 +114,19 @@ def picture(c):
 NOT_STORED = {"consumers", "claiming", "looked_at", "warnings", "nixie_version"}
 
 
+def counts_for_source(name, old, new):
+    """Members that changed because moved dead letters now belong to their source queue (test_letter_sources.py)."""
+    if name == "queue":
+        return "stored_in" not in old and new.get("stored_in") == old[name]
+    return (name in ("groups", "oldest_death") and "dead_letters" in new.keys() - old.keys()
+            and new["dead_letters"] > new["counts"]["dead"] + new["moved_letters"])
+
+
 def differences(old, new, where=""):
     """What the old program said and the new one doesn't say alike. New members are none."""
     if isinstance(old, dict) and isinstance(new, dict):
         for name, value in old.items():
-            if name in NOT_STORED:
+            if name in NOT_STORED or counts_for_source(name, old, new):
                 continue
             if name not in new:
                 yield f"{where}.{name}: gone, was {value!r}"

@@ -213,6 +213,13 @@ struct broker_message {
     uint32_t tag, bytes;
     bool has_origin;
     struct place origin;
+    bool is_superseded; /* dead: it was edited in a dead-letter queue */
+    bool has_source;    /* another queue owns it: */
+    struct place source;
+    struct broker_saved {
+        int64_t ttl_ms;
+        uint8_t max_retries, priority; /* max_retries 0 = nothing is saved */
+    } saved;
     struct broker_trail trail;
     /* Its story tells so many moves for a death, and the last one: */
     uint32_t moves;
@@ -240,6 +247,7 @@ struct broker_queue {
 
 /* A redrive. */
 struct broker_job {
+    uint64_t queue; /* number */
     uint64_t number;
     bool has_to, clear_deaths;
     uint64_t to; /* a queue's number */

@@ -150,6 +150,7 @@ static void copy_to(struct broker_run *r, const struct broker_message *original,
     x->headers = original->headers;
     x->envelope = original->envelope;
     x->trail = original->trail;
+    x->saved = original->saved;
     x->has_origin = true;
     x->origin = from;
     x->priority = broker_priority_there(r->b, q, w->priority);
@@ -184,6 +185,10 @@ static void move_on(struct broker_run *r, struct broker_message *x, enum reason 
         x->trail.queues[x->trail.n] = q->number;
         x->trail.reasons[x->trail.n++] = reason;
     }
+    if (!x->has_source && x->state == STATE_DEAD)
+        x->saved = (struct broker_saved){x->ttl_ms, x->max_retries, x->priority};
+    if (!x->has_source)
+        x->source = x->state == STATE_DEAD || !x->has_origin ? from : x->origin;
     uint64_t id = x->id;
     for (size_t i = 1; i < w->n; i++) {
         struct broker_message original = *broker_find(b, id);
@@ -209,6 +214,7 @@ static void move_on(struct broker_run *r, struct broker_message *x, enum reason 
     broker_set_ttl(r, x, -1);
     x->has_moved =
         x->died_at && x->reason != REASON_NONE && x->has_origin && !is_on_its_way(b, x, q->number);
+    x->has_source = x->has_moved && !is_same_place(x->source, to->name);
     x->remains_in = 0;
     broker_touch(r, x);
 }

@@ -9,9 +9,18 @@ bool broker_is_letter(const struct broker_message *x) {
     return x->state == STATE_DEAD || (x->state == STATE_PENDING && x->has_moved);
 }
 
-/* Where it goes when nobody says where to; NULL: that queue is gone. */
-static struct broker_queue *way_of(struct broker *b, const struct broker_message *x) {
-    return x->state == STATE_DEAD ? broker_queue_of(b, x->queue) : broker_queue_at(b, x->origin);
+static bool is_moved(const struct broker_message *x) {
+    return x->state != STATE_DEAD || x->is_superseded;
+}
+
+static bool is_in(const struct broker_message *x, const struct broker_queue *q) {
+    return x->queue == q->number || (x->has_source && is_same_place(x->source, q->name));
+}
+
+/* The default destination of a letter addressed through `via`; NULL: that queue is gone. */
+static struct broker_queue *way_of(struct broker *b, uint64_t via, const struct broker_message *x) {
+    return via != x->queue || !is_moved(x) ? broker_queue_of(b, via)
+                                           : broker_queue_at(b, x->origin);
 }
 
 static enum err find_letter(struct broker_run *r, struct broker_queue **ret_queue,
@@ -20,7 +29,7 @@ static enum err find_letter(struct broker_run *r, struct broker_queue **ret_queu
     *ret = broker_find(r->b, r->op->id);
     if (!*ret_queue)
         return ERR_NO_QUEUE;
-    if (!*ret || (*ret)->queue != (*ret_queue)->number)
+    if (!*ret || !is_in(*ret, *ret_queue))
         return ERR_NO_MESSAGE;
     return broker_is_letter(*ret) ? OK : ERR_WRONG_STATE;
 }
@@ -31,7 +40,7 @@ static enum err may_go_again(const struct broker_run *r, const struct broker_que
         return ERR_EDITED;
     if (x->redrive_count >= q->native.policy.redrive_limit && !r->op->force)
         return ERR_REDRIVE_LIMIT;
-    return way_of(r->b, x) ? OK : ERR_NO_HOME;
+    return way_of(r->b, q->number, x) ? OK : ERR_NO_HOME;
 }
 
 /* Its time to live begins when a worker has it, but where nobody ever works. */
@@ -47,7 +56,7 @@ static int64_t expiry_of_sent(struct broker_run *r, const struct broker_message 
 static void go_again(struct broker_run *r, struct broker_message *x, bool clear_deaths) {
     x->state = STATE_PENDING;
     x->reason = REASON_NONE;
-    x->has_moved = x->is_unrouted = false;
+    x->has_moved = x->is_unrouted = x->is_superseded = false;
     x->may_join = 0;
     x->retry_count = 0;
     x->next_at = 0;
@@ -71,6 +80,7 @@ static void restore_publishing(struct broker_envelope *v) {
         v->exchange = d->exchange;
         v->key_count = d->key_count;
         v->bcc_count = 0;
+        v->expiration_ms = d->expiration_ms;
         memcpy(v->keys, d->keys, sizeof v->keys);
     }
 }
@@ -78,7 +88,17 @@ static void restore_publishing(struct broker_envelope *v) {
 /* In another queue its settings hold, too; a time to live that it had where it lay does not. */
 static void take_settings(struct broker_run *r, struct broker_message *x, bool has_moved) {
     const struct broker_queue *to = broker_queue_of(r->b, x->queue);
-    broker_set_ttl(r, x, x->ttl_ms && !has_moved ? x->ttl_ms : -1);
+    if (has_moved || x->has_source) {
+        const struct policy *p = &to->native.policy;
+        if (!x->saved.max_retries)
+            x->saved = (struct broker_saved){p->ttl_ms, p->max_retries, x->priority};
+        x->ttl_ms = x->saved.ttl_ms;
+        x->max_retries = x->saved.max_retries;
+        x->priority = x->saved.priority;
+    }
+    x->has_source = false;
+    x->saved = (struct broker_saved){0};
+    broker_set_ttl(r, x, x->ttl_ms ? x->ttl_ms : -1);
     x->expires_at = expiry_of_sent(r, x);
     x->priority = broker_priority_there(r->b, to, x->priority);
 }
@@ -86,7 +106,7 @@ static void take_settings(struct broker_run *r, struct broker_message *x, bool h
 /* It goes again, from one queue to the other, or stays where it is. */
 static void send(struct broker_run *r, struct broker_message *x, struct broker_queue *q,
                  struct broker_queue *to, bool clear_deaths) {
-    bool has_moved = x->state != STATE_DEAD;
+    bool has_moved = is_moved(x);
     if (to != q) {
         q->ledger.moved_out++;
         to->ledger.moved_in++;
@@ -109,11 +129,12 @@ enum err broker_replay(struct broker_run *r) {
     e = may_go_again(r, q, x);
     if (e != OK)
         return e;
-    struct broker_queue *to = way_of(r->b, x);
+    struct broker_queue *to = way_of(r->b, q->number, x);
     if (!broker_bring_back(r, to) || r->op->error == ERR_DISK_FULL)
         return r->op->error;
     if (!broker_frame(r))
         return OK;
+    q = broker_queue_of(r->b, x->queue);
     send(r, x, q, to, r->op->clear_deaths);
     if (to == q)
         x->expires_at = x->ttl_ms ? r->op->now + x->ttl_ms : 0;
@@ -125,9 +146,13 @@ enum err broker_replay(struct broker_run *r) {
 static void put_edited(struct broker_run *r, struct broker_queue *to, uint64_t id) {
     const struct broker_op *op = r->op;
     struct broker_message *copy = broker_put(r, to), *x = broker_find(r->b, id);
-    bool has_moved = x->state != STATE_DEAD;
+    bool has_moved = is_moved(x);
     uint64_t new_id = copy->id;
     x->edited_to = new_id;
+    x->state = STATE_DEAD;
+    x->is_superseded = has_moved;
+    x->is_alone = x->is_retry = false;
+    x->next_at = 0;
     x->remains_in = 0;
     broker_touch(r, x);
     *copy = *x;
@@ -159,10 +184,12 @@ static void put_edited(struct broker_run *r, struct broker_queue *to, uint64_t i
             copy->envelope.has_headers = true;
         copy->headers = op->headers;
     }
-    if (has_moved) {
+    if (to->number != x->queue) {
         restore_publishing(&copy->envelope);
-        take_settings(r, copy, true);
+        take_settings(r, copy, has_moved);
     }
+    copy->has_source = copy->is_superseded = false;
+    copy->saved = (struct broker_saved){0};
     r->ret->ids[0] = new_id;
 }
 
@@ -172,7 +199,7 @@ enum err broker_edit(struct broker_run *r) {
     enum err e = find_letter(r, &q, &x);
     if (e == OK)
         e = may_go_again(r, q, x);
-    struct broker_queue *to = e == OK ? way_of(r->b, x) : NULL;
+    struct broker_queue *to = e == OK ? way_of(r->b, q->number, x) : NULL;
     if (e == OK && !broker_bring_back(r, to))
         return r->op->error;
     if (e == OK && !broker_fits(r->b, to, 1))
@@ -193,6 +220,7 @@ enum err broker_discard(struct broker_run *r) {
     if (e == OK && r->op->error == ERR_DISK_FULL)
         e = ERR_DISK_FULL;
     if (e == OK && broker_frame(r)) {
+        q = broker_queue_of(r->b, x->queue);
         q->ledger.discarded++;
         q->has_discarded = true;
         broker_remove(r->b, x);
@@ -216,15 +244,16 @@ enum err broker_job_start(struct broker_run *r) {
         return OK;
     struct broker_job *j = &b->jobs[b->job_count++ % BROKER_JOBS];
     *j = (struct broker_job){.number = b->job_count,
+                             .queue = q->number,
                              .has_to = op->has_to && to != q,
                              .to = to ? to->number : 0,
                              .clear_deaths = op->clear_deaths};
     r->ret->ids[0] = j->number;
     for (size_t i = 0; i < b->message_count; i++) {
         struct broker_message *x = &b->messages[i];
-        if (x->queue == q->number && broker_is_letter(x) && !x->remains_in)
+        if (is_in(x, q) && broker_is_letter(x) && !x->remains_in)
             x->remains_in = j->number;
-        else if (x->queue == q->number && x->has_moved)
+        else if (is_in(x, q) && x->has_moved)
             x->may_join = j->number;
     }
     return OK;
@@ -248,7 +277,7 @@ static bool is_in_next_frame(struct broker_run *r, const struct doing *d) {
 /* Where the job sends the letter; NULL: that queue is gone. */
 static struct broker_queue *way_by(struct broker *b, const struct broker_job *j,
                                    const struct broker_message *x) {
-    return j->has_to ? broker_queue_of(b, j->to) : way_of(b, x);
+    return j->has_to ? broker_queue_of(b, j->to) : way_of(b, j->queue, x);
 }
 
 void broker_find_letter(struct broker_run *r, struct doing *d) {

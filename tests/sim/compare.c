@@ -41,7 +41,7 @@ static bool same_ledger(const struct complaint *c, const char *of, uint64_t id,
 /* What is counted of the messages of a queue. */
 struct sums {
     uint64_t count[STATE_COUNT], ready, held, parked_keys, bytes, dead_by[REASON_COUNT], groups,
-        moved_letters;
+        moved_letters, dead_letters;
     int64_t oldest_death_at, oldest_dead_at;
 };
 
@@ -56,20 +56,26 @@ static struct sums sums_of(const struct model *m, int queue) {
     memset(seen, 0, m->group_count * sizeof *seen);
     for (size_t i = 0; i < m->message_count; i++) {
         const struct model_message *x = &m->messages[i];
+        s.parked_keys += model_parks(m, queue, x);
+        if (model_is_letter(x) && model_is_in(x, queue)) {
+            size_t cause = x->group - 1;
+            if (x->source)
+                cause = model_primary(m, m->groups[cause].key);
+            s.dead_letters++;
+            s.groups += !seen[cause];
+            seen[cause] = true;
+            take_older(&s.oldest_death_at, x->died_at);
+        }
         if (x->queue != queue)
             continue;
         enum standing standing = model_standing(m, x);
         s.count[standing == PARKED ? STATE_PARKED : x->state]++;
         s.ready += x->state == STATE_PENDING && standing == GOES && !x->waiting;
         s.held += standing == HELD;
-        s.parked_keys += model_parks(m, x);
         if (x->state != STATE_SUCCEEDED && x->state != STATE_DISCARDED)
             s.bytes += x->payload.bytes;
         if (!model_is_letter(x))
             continue;
-        s.groups += !seen[x->group - 1];
-        seen[x->group - 1] = true;
-        take_older(&s.oldest_death_at, x->died_at);
         s.moved_letters += x->state != STATE_DEAD;
         if (x->state != STATE_DEAD)
             continue;
@@ -92,6 +98,7 @@ static bool same_counts(const struct complaint *c, const struct model *m, int qu
     SAME("queue", id, "bytes", v->bytes, s.bytes);
     for (int i = 0; i < REASON_COUNT; i++)
         SAME("queue", id, reason_name((enum reason)i), v->dead_by[i], s.dead_by[i]);
+    SAME("queue", id, "dead_letters", v->dead_letters, s.dead_letters);
     SAME("queue", id, "groups", v->groups, s.groups);
     SAME("queue", id, "moved_letters", v->moved_letters, s.moved_letters);
     SAME("queue", id, "oldest_death_at", v->oldest_death_at, s.oldest_death_at);

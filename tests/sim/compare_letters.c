@@ -23,7 +23,7 @@ static struct group_sums sums_of(const struct model *m, size_t group) {
     struct group_sums s = {0};
     for (size_t i = 0; i < m->message_count; i++) {
         const struct model_message *x = &m->messages[i];
-        if (x->group != group + 1)
+        if (!x->group || m->groups[x->group - 1].key != m->groups[group].key)
             continue;
         s.open += !model_is_letter(x) && x->state != STATE_DISCARDED;
         if (!model_is_letter(x))
@@ -59,7 +59,7 @@ static bool same_group_texts(const struct complaint *c, const struct model_group
     }
     fingerprint_title(&facts, &title);
     if (!span_equal(v->title, buf_span(&title)) || !span_equal(v->error_class, facts.error_class) ||
-        !span_equal(v->queue, model_queue_name(g->queue)))
+        !span_equal(v->source, model_queue_name(g->failed_in)))
         return differs(c, "group %llx: another title, class or queue", (unsigned long long)g->key);
     if (!span_equal(v->owner, model_owner(g->owner)) || !span_equal(v->note, model_note(g->note)))
         return differs(c, "group %llx: another owner or note", (unsigned long long)g->key);
@@ -105,7 +105,7 @@ bool model_same_group(const struct model *m, struct engine *e, int64_t now, size
     struct group_view v;
     if (engine_group(e, now, m->groups[group].key, &v) != OK)
         return differs(c, "group %zu is not there", group);
-    return same_group(c, m, now, group, &v);
+    return same_group(c, m, now, model_primary(m, v.key), &v);
 }
 
 struct group_check {
@@ -126,11 +126,7 @@ static uint64_t place_in(enum group_order order, const struct group_view *v) {
 
 static void check_group(void *ctx, const struct group_view *v) {
     struct group_check *k = ctx;
-    size_t i = 0;
-    while (i < k->m->group_count &&
-           !(k->m->groups[i].exists && k->m->groups[i].key == v->key &&
-             span_equal(model_queue_name(k->m->groups[i].queue), v->queue)))
-        i++;
+    size_t i = model_primary(k->m, v->key);
     k->n++;
     if (!k->same)
         return;
@@ -152,7 +148,7 @@ static bool same_groups(const struct complaint *c, const struct model *m, struct
     for (; query.offset <= total && k.same; query.offset += query.limit)
         engine_groups(e, now, &query, check_group, &k, &total);
     for (size_t i = 0; i < m->group_count; i++)
-        want += m->groups[i].exists;
+        want += m->groups[i].exists && model_primary(m, m->groups[i].key) == i;
     if (k.same)
         SAME("all", 0, "groups", total, want);
     if (k.same)
@@ -287,7 +283,8 @@ static bool same_entry(const struct complaint *c, const struct audit_entry *got,
     if (!span_equal(got->queue, queue) ||
         !span_equal(got->actor, model_actor_kept(want->who.actor)) ||
         !span_equal(got->reason, model_reason_kept(want->who.reason)) ||
-        !span_equal(got->scope, letter_filter_text(&want->scope)))
+        !span_equal(got->scope, want->other_queue ? model_queue_name(want->other_queue - 1)
+                                                  : letter_filter_text(&want->scope)))
         return differs(c, "audit %llu: another queue, actor, reason or scope",
                        (unsigned long long)got->number);
     return true;
@@ -351,8 +348,8 @@ bool model_same_pages(const struct model *m, struct engine *e, int64_t now, int 
     size_t n = 0, k = 0;
     for (size_t i = 0; i < m->message_count; i++) {
         const struct model_message *x = &m->messages[i];
-        if ((queue < 0 || x->queue == queue) && model_matches(m, filter, now, x) &&
-            (!query->fence || x->dead_seq <= query->fence))
+        if ((queue < 0 || (m->queues[queue].exists && model_is_in(x, queue))) &&
+            model_matches(m, filter, now, x) && (!query->fence || x->dead_seq <= query->fence))
             want[n++] = x;
     }
     qsort(want, n, sizeof *want, compare_places);

@@ -205,8 +205,13 @@ struct model_message {
     uint64_t origin_id; /* it had where it was imported from; 0 = the same */
     int8_t origin;      /* a queue, -1 = none */
     enum discard_reason why;
-    bool
-        was_moved; /* discarded: it lay in a queue that it had moved to, and does again when that is undone */
+    bool was_moved; /* dead or discarded: it was pending in a dead-letter queue */
+    int source;     /* 1 + the queue where it failed; 0 = the queue that stores it */
+    struct {
+        uint64_t serial, rank; /* rank 0 = not ordered */
+        int64_t ttl_ms;
+        uint8_t max_retries;
+    } saved; /* its settings in the source */
 };
 
 /* What was seen in a window of time, told apart by sixteenths of it. */
@@ -265,6 +270,8 @@ struct model_bucket {
 struct model_group {
     bool exists;
     int queue;
+    int failed_in;   /* the queue that owns its letters */
+    uint64_t serial; /* order of creation */
     uint64_t key;
     /* of its first letter: */
     enum reason reason;
@@ -320,6 +327,7 @@ struct model_audit {
     enum audit_action action;
     int8_t queue; /* -1 = none */
     struct who who;
+    int other_queue; /* of a moved letter, + 1 */
     struct letter_filter scope;
 };
 
@@ -332,7 +340,7 @@ struct model_turn {
 };
 
 struct model {
-    uint64_t next_id, next_serial, next_dead_seq;
+    uint64_t next_id, next_serial, next_dead_seq, next_group;
     int64_t latest; /* the latest time any operation had */
     /* When the server was away last, and how long then and since it started. */
     int64_t back_at, away_ms, away_sum_ms;
@@ -376,13 +384,19 @@ enum standing model_standing(const struct model *m, const struct model_message *
 /* As the message is shown: parked, too. */
 enum state model_state(const struct model *m, const struct model_message *x);
 /* The dead letter is the head of its key: later ones are parked until something is done about it. */
-bool model_parks(const struct model *m, const struct model_message *x);
+bool model_parks(const struct model *m, int queue, const struct model_message *x);
 
 /* A claim would be given something. */
 bool model_has_for_claim(struct model *m, int queue, int64_t now);
 
 /* Dead, or pending in a queue that it moved to when it died: people and jobs may act on it. */
 bool model_is_letter(const struct model_message *x);
+/* The queue where it failed; its own if it did not move. */
+int model_owner_of(const struct model_message *x);
+/* The queue owns or stores it. */
+bool model_is_in(const struct model_message *x, int queue);
+/* The group that represents a cause; group_count = none. */
+size_t model_primary(const struct model *m, uint64_t key);
 
 struct model_message *model_find(struct model *m, uint64_t id); /* NULL when it is gone */
 uint64_t model_unfinished(const struct model *m, int queue);    /* without the dead */

@@ -47,9 +47,10 @@ void job_cancel(struct run *r, struct model_job *j) {
                    (unsigned long long)x->id);
             return;
         }
-        if ((x->has_error || !is_in_frame) && !next_frame(r))
+        bool is_alone = x->has_error || model_owner_of(x) != x->queue;
+        if ((is_alone || !is_in_frame) && !next_frame(r))
             return;
-        is_in_frame = !x->has_error;
+        is_in_frame = !is_alone;
         take(r, j, x);
         n--;
     }

@@ -227,11 +227,16 @@ void fail(struct run *r, struct model_message *x, enum event event, uint32_t tag
     if (v.what == DIES)
         x->retry_count++;
     q->failures++;
-    x->has_error = true;
-    x->error_tag = tag;
-    x->error_at = now;
-    x->error_worker = x->worker;
-    x->error_version = x->version;
+    bool is_generic = event == EVENT_LEASE_EXPIRED || tag == 0;
+    uint32_t shown =
+        reason != REASON_NONE && is_generic && x->dead_seq && x->has_error ? x->error_tag : tag;
+    if (reason != REASON_NONE || !x->dead_seq) { /* a letter keeps its error */
+        x->has_error = true;
+        x->error_tag = shown;
+        x->error_at = now;
+        x->error_worker = x->worker;
+        x->error_version = x->version;
+    }
     if (!x->first_failed_at)
         x->first_failed_at = now;
     bool is_before_crash = was_before_crash(r->op, x);
@@ -243,7 +248,7 @@ void fail(struct run *r, struct model_message *x, enum event event, uint32_t tag
     }
     tell(m, x, now,
          (struct model_line){.event = event,
-                             .tag = tag,
+                             .tag = shown,
                              /* the line of a death says it again, others leave it to the claim's */
                              .worker = reason != REASON_NONE ? x->error_worker : 0,
                              .version = reason != REASON_NONE ? x->error_version : 0});

@@ -16,8 +16,9 @@ struct run {
 /* A death on its way to its cause group; the message may be in another queue by then. */
 struct model_death {
     uint64_t id, position; /* where in the log */
-    int queue;
+    int queue, owner;
     enum reason reason;
+    bool reopens;
     bool stays;         /* it does not move on to a target */
     bool is_taken_back; /* no death, but it has a number, too */
     int letter_in;      /* the queue that it moved on to and is a letter in; -1 = none */
@@ -153,6 +154,14 @@ int target_of(const struct model *m, const struct model_message *x, enum reason 
 /* Of big messages the engine says whether there is room for the move. */
 int target_with_room(struct run *r, const struct model_message *x, enum reason reason);
 void move_to(struct model *m, struct model_message *x, int queue);
+/* It will be a letter in its queue's target. */
+bool will_be_letter(const struct model *m, const struct model_message *x, enum reason reason);
+/* `x` is the letter `of` or its copy, and has arrived in another queue. */
+void restore_settings(const struct model *m, const struct model_message *of,
+                      struct model_message *x);
+/* A letter is sent again to another queue. */
+void send_to(struct model *m, struct model_message *x, int queue);
+void supersede(struct model_message *x, uint64_t copy);
 void dead_letter(struct run *r, struct model_message *x, int to);
 enum err target_check(const struct model *m, int queue, const struct queue_texts *texts);
 
@@ -172,7 +181,7 @@ void group_join(struct run *r, const struct model_death *d);
 /* When it dies of its time to live in a queue that it is sent again to; 0 = not yet. */
 int64_t model_expiry_of_sent(const struct model *m, int queue, int64_t now, int64_t ttl_ms);
 /* Where a letter goes when nobody says where to: -1 = that queue is gone. */
-int model_way_of(const struct model *m, const struct model_message *x);
+int model_way_of(const struct model *m, int via, const struct model_message *x);
 void go_again(const struct model *m, struct model_message *x, int64_t now);
 /* Makes a letter's copy, the message after all others. */
 struct model_message *copy_put(struct model *m, const struct model_message *x, int queue,
@@ -195,6 +204,11 @@ void change_group(struct run *r, struct outcome *ret);
 
 /* The letter's part in its job is over: the counts that say what became of it, NULL when it has none. */
 struct job_counts *job_leave(struct model *m, struct model_message *x);
+/* A redrive takes these by rank, not by time of death. */
+bool goes_by_rank(const struct model_job *j, const struct model_message *x);
+bool queue_is_there(const struct model *m, int queue, uint64_t serial);
+/* Where the job sends the letter: -1 = that queue is gone. */
+int way_by(const struct model *m, const struct model_job *j, const struct model_message *x);
 void job_start(struct run *r, struct outcome *ret);
 void job_change(struct run *r, struct outcome *ret);
 /* In which job that has not ended the letter remains; NULL = none. */

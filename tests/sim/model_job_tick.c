@@ -102,7 +102,7 @@ static void goes(struct run *r, struct model_job *j, const struct model_message 
     if (x->dead_seq > j->fence)
         object(r, "job %u took message %llu, which died after its fence", j->number,
                (unsigned long long)x->id);
-    if (is_before(j->last, place))
+    if (!goes_by_rank(j, x) && is_before(j->last, place))
         j->last = place;
     j->went++;
 }
@@ -112,22 +112,13 @@ static void leaves_group(struct run *r, const struct model_message *x) {
         r->tick->group_left[x->group - 1] = true;
 }
 
-static bool is_there(const struct model *m, int queue, uint64_t serial) {
-    return m->queues[queue].exists && m->queues[queue].serial == serial;
-}
-
-/* Where the job sends the letter: -1 = that queue is gone. */
-static int way_by(const struct model *m, const struct model_job *j, const struct model_message *x) {
-    return j->to >= 0 ? j->to : model_way_of(m, x);
-}
-
 static void is_moved(struct run *r, const struct model_job *j, struct model_message *x, int to) {
     struct model *m = r->m;
-    if (j->to >= 0 && !is_there(m, j->to, j->to_serial))
+    if (j->to >= 0 && !queue_is_there(m, j->to, j->to_serial))
         object(r, "job %u sent message %llu to a queue that is gone", j->number,
                (unsigned long long)x->id);
     leaves_group(r, x);
-    move_to(m, x, to);
+    send_to(m, x, to);
 }
 
 static void is_sent(struct run *r, struct model_job *j, struct model_message *x) {
@@ -168,7 +159,7 @@ static void is_copied(struct run *r, struct model_job *j, struct model_message *
     copy->expires_at = model_expiry_of_sent(m, copy->queue, now, copy->ttl_ms);
     j->counts.open++;
     j->sent++;
-    x->edited_to = copy->id;
+    supersede(x, copy->id);
     touch(x, now);
     tell(m, x, now,
          (struct model_line){.event = EVENT_PATCHED, .job = j->number, .copy = copy->id});
@@ -224,7 +215,7 @@ static enum fate find_fate(struct run *r, const struct model_message *x, const s
         engine_message_state(r->look, model_queue_name(x->queue), x->id, &state) == OK;
     bool lies_there = x->state == STATE_DEAD ? state == STATE_DEAD
                                              : state != STATE_DISCARDED; /* it moved there */
-    if (is_at_home && lies_there && !may_be_skipped(r->m, j, x))
+    if (is_at_home && lies_there && !x->source && !may_be_skipped(r->m, j, x))
         return STAYS;
     if (engine_letter(r->look, x->id, &v) != OK)
         return WENT;
@@ -244,7 +235,7 @@ static void is_skipped(struct run *r, struct model_job *j, struct model_message 
     if (!j->acts || (!has_no_home && is_patched && !is_too_large(r->m, j, x, payload.bytes)))
         object(r, "job %u did not send message %llu", j->number, (unsigned long long)x->id);
     struct letter_place place = {x->died_at, x->dead_seq};
-    if (is_before(j->last, place))
+    if (!goes_by_rank(j, x) && is_before(j->last, place))
         j->last = place;
     (void)job_leave(r->m, x);
     j->counts.skipped[has_no_home  ? SKIP_HOMELESS
@@ -572,7 +563,7 @@ static bool may_be(const struct run *r, const struct model_job *j, enum news new
     case STOPPED_SHARE:
         return may_stop(j);
     case STOPPED_TARGET:
-        return j->to >= 0 && !is_there(r->m, j->to, j->to_serial) &&
+        return j->to >= 0 && !queue_is_there(r->m, j->to, j->to_serial) &&
                (j->state == JOB_SAMPLING || j->state == JOB_RUNNING);
     case DONE:
         return (j->state == JOB_SAMPLING || j->state == JOB_RUNNING) && j->counts.remaining == 0 &&
@@ -638,7 +629,8 @@ static void check_order(struct run *r) {
     for (size_t i = 0; i < r->m->message_count; i++) {
         const struct model_message *x = &r->m->messages[i];
         const struct model_job *j = job_of(r->m, x);
-        if (j && !j->adopts && is_before((struct letter_place){x->died_at, x->dead_seq}, j->last))
+        if (j && !j->adopts && !goes_by_rank(j, x) &&
+            is_before((struct letter_place){x->died_at, x->dead_seq}, j->last))
             object(r, "job %u passed over message %llu", j->number, (unsigned long long)x->id);
     }
 }

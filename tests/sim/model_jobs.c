@@ -40,6 +40,22 @@ struct job_counts *job_leave(struct model *m, struct model_message *x) {
     return j ? &j->counts : NULL;
 }
 
+bool goes_by_rank(const struct model_job *j, const struct model_message *x) {
+    return j->kind == JOB_REDRIVE && (x->is_ordered || (x->source && x->saved.rank));
+}
+
+bool queue_is_there(const struct model *m, int queue, uint64_t serial) {
+    return m->queues[queue].exists && m->queues[queue].serial == serial;
+}
+
+int way_by(const struct model *m, const struct model_job *j, const struct model_message *x) {
+    if (j->to >= 0)
+        return j->to;
+    return j->queue >= 0 && queue_is_there(m, j->queue, j->queue_serial)
+               ? model_way_of(m, j->queue, x)
+               : -1;
+}
+
 /* -- filters ----------------------------------------------------------------------------------------- */
 
 /* A letter has that of its cause; where its worker named the cause, that of its last failure. */
@@ -130,7 +146,8 @@ static struct model_message *next_candidate(struct model *m, const struct model_
         bool is_first = !best || x->died_at < best->died_at ||
                         (x->died_at == best->died_at && x->dead_seq < best->dead_seq);
         if (model_is_letter(x) && is_behind && is_first && x->dead_seq <= j->fence &&
-            is_its_queue(m, j, x->queue) && model_matches(m, &j->filter, j->ages_from, x))
+            (is_its_queue(m, j, x->queue) || is_its_queue(m, j, model_owner_of(x))) &&
+            model_matches(m, &j->filter, j->ages_from, x))
             best = x;
     }
     return best;
@@ -146,7 +163,7 @@ static void select_one(struct model *m, struct model_job *j, struct model_messag
         return;
     }
     if (j->kind == JOB_REDRIVE) {
-        bool at_limit = x->redrive_count >= m->queues[x->queue].policy.redrive_limit;
+        bool at_limit = x->redrive_count >= m->queues[j->queue].policy.redrive_limit;
         j->redriven_before += x->redrive_count > 0;
         j->at_limit += at_limit;
         if (!j->force && (x->edited_to || at_limit)) {

@@ -13,12 +13,34 @@
 static uint64_t members(const struct model *m, size_t group) {
     uint64_t n = 0;
     for (size_t i = 0; i < m->message_count; i++)
-        n += m->messages[i].group == group + 1;
+        n +=
+            m->messages[i].group && m->groups[m->messages[i].group - 1].key == m->groups[group].key;
     return n;
 }
 
+size_t model_primary(const struct model *m, uint64_t key) {
+    size_t oldest = m->group_count;
+    for (size_t i = 0; i < m->group_count; i++) {
+        const struct model_group *g = &m->groups[i];
+        if (!g->exists || g->key != key)
+            continue;
+        if (g->failed_in == g->queue)
+            return i;
+        if (oldest == m->group_count || g->serial < m->groups[oldest].serial)
+            oldest = i;
+    }
+    return oldest;
+}
+
+static bool cause_lost_letter(const struct run *r, uint64_t key) {
+    for (size_t i = 0; r->tick && i < r->m->group_count; i++)
+        if (r->tick->group_left[i] && r->m->groups[i].key == key)
+            return true;
+    return false;
+}
+
 static struct failure_facts facts_of(const struct model_death *d) {
-    struct failure_facts f = {.queue = model_queue_name(d->queue), .reason = d->reason};
+    struct failure_facts f = {.queue = model_queue_name(d->owner), .reason = d->reason};
     if (d->has_error) {
         f.fingerprint = span_cut_utf8(model_fingerprint(d->error_tag), LIMIT_FINGERPRINT);
         f.error_class = error_class_kept(d->error_tag);
@@ -46,6 +68,8 @@ static size_t group_make(struct run *r, const struct model_death *d, uint64_t ke
         m->group_count++;
     m->groups[i] = (struct model_group){.exists = true,
                                         .queue = d->queue,
+                                        .failed_in = d->owner,
+                                        .serial = m->next_group++,
                                         .key = key,
                                         .reason = d->reason,
                                         .has_error = d->has_error,
@@ -62,7 +86,7 @@ static void reopen(struct run *r, size_t group) {
     struct model_group *g = &r->m->groups[group];
     int64_t now = r->op->now;
     bool is_resolved = g->state == GROUP_RESOLVED, is_empty = members(r->m, group) == 0;
-    if (!is_resolved && is_empty && r->tick && r->tick->group_left[group]) {
+    if (!is_resolved && is_empty && cause_lost_letter(r, g->key)) {
         struct group_view v;
         is_empty = remember(r, r->look && engine_group(r->look, now, g->key, &v) == OK &&
                                    v.regressed_at == now);
@@ -115,7 +139,7 @@ void group_join(struct run *r, const struct model_death *d) {
     if (i == m->group_count) {
         i = group_make(r, d, key);
         m->groups[i].is_explicit = facts.fingerprint.n > 0;
-    } else if (d->stays) {
+    } else if (d->reopens) {
         reopen(r, i);
     }
     struct model_group *g = &m->groups[i];
@@ -138,6 +162,8 @@ static struct model_death death_of(const struct model_message *x, bool stays) {
                                 .queue = x->queue,
                                 .reason = x->reason,
                                 .stays = stays,
+                                .reopens = stays,
+                                .owner = model_owner_of(x),
                                 .has_error = x->has_error,
                                 .error_tag = x->error_tag,
                                 .version = x->death_version,
@@ -148,6 +174,7 @@ static struct model_death death_of(const struct model_message *x, bool stays) {
 void letter_lies_in(struct run *r, const struct model_message *x, int queue) {
     struct model_death d = death_of(x, true);
     d.queue = queue;
+    d.reopens = false;
     if (r->tick)
         r->tick->deaths[r->tick->death_count - 1].letter_in = queue;
     else
@@ -170,7 +197,9 @@ void die(struct run *r, struct model_message *x, enum reason reason, uint8_t ver
         c->skipped[SKIP_TAKEN]++;
     else if (c)
         c->died_again++;
+    x->was_moved = false;
     struct model_death d = death_of(x, stays);
+    d.reopens = stays || will_be_letter(r->m, x, reason);
     if (!r->tick) {
         x->dead_seq = r->m->next_dead_seq++;
         group_join(r, &d);
@@ -188,11 +217,14 @@ void die(struct run *r, struct model_message *x, enum reason reason, uint8_t ver
 /* -- one letter ---------------------------------------------------------------------------------------- */
 
 static void audit_letter(struct run *r, enum audit_action action, const struct model_message *x) {
+    int owner = model_owner_of(x), other = r->op->queue == owner ? x->queue : owner;
+    bool has_other = owner != x->queue && action != AUDIT_CANCEL && action != AUDIT_HURRY;
     audit_add(r->m, &(struct model_audit){.at = r->op->now,
                                           .action = action,
                                           .count = 1,
                                           .target = x->id,
-                                          .queue = (int8_t)x->queue,
+                                          .queue = (int8_t)r->op->queue,
+                                          .other_queue = has_other ? other + 1 : 0,
                                           .who = r->op->who});
 }
 
@@ -200,9 +232,9 @@ bool model_is_letter(const struct model_message *x) {
     return x->state == STATE_DEAD || (x->state == STATE_PENDING && x->group && x->dead_seq);
 }
 
-int model_way_of(const struct model *m, const struct model_message *x) {
-    if (x->state == STATE_DEAD)
-        return x->queue;
+int model_way_of(const struct model *m, int via, const struct model_message *x) {
+    if (via != x->queue || (x->state == STATE_DEAD && !x->was_moved))
+        return via;
     return m->queues[x->origin].exists ? x->origin : -1;
 }
 
@@ -211,7 +243,8 @@ static struct model_message *letter_of(struct run *r, enum state state, struct o
     struct model_message *x = model_find(r->m, r->op->id);
     if (!r->m->queues[r->op->queue].exists)
         ret->error = ERR_NO_QUEUE;
-    else if (!x || x->queue != r->op->queue)
+    else if (!x ||
+             (state == STATE_PENDING ? x->queue != r->op->queue : !model_is_in(x, r->op->queue)))
         ret->error = ERR_NO_MESSAGE;
     else if (state == STATE_DEAD ? !model_is_letter(x) : x->state != state)
         ret->error = ERR_WRONG_STATE;
@@ -225,9 +258,9 @@ static struct model_message *letter_to_send(struct run *r, struct outcome *ret) 
         return x;
     if (x->edited_to && !r->op->force)
         ret->error = ERR_EDITED;
-    else if (x->redrive_count >= r->m->queues[x->queue].policy.redrive_limit && !r->op->force)
+    else if (x->redrive_count >= r->m->queues[r->op->queue].policy.redrive_limit && !r->op->force)
         ret->error = ERR_REDRIVE_LIMIT;
-    else if (model_way_of(r->m, x) < 0)
+    else if (model_way_of(r->m, r->op->queue, x) < 0)
         ret->error = ERR_NO_HOME;
     return ret->error == OK ? x : NULL;
 }
@@ -258,7 +291,7 @@ void go_again(const struct model *m, struct model_message *x, int64_t now) {
     x->retry_count = 0;
     x->next_at = 0;
     x->expires_at = model_expiry_of_sent(m, x->queue, now, x->ttl_ms);
-    x->has_error = false;
+    x->has_error = x->was_moved = false;
     x->crowd = CROWD_NONE;
     x->dead_seq = 0;
     x->redrive_count++;
@@ -274,14 +307,15 @@ void replay(struct run *r, struct outcome *ret) {
     if (c)
         c->skipped[SKIP_REPLAYED]++;
     audit_letter(r, AUDIT_REPLAY, x);
-    int from = x->queue, to = model_way_of(r->m, x);
+    int from = x->queue, to = model_way_of(r->m, r->op->queue, x);
     struct model_line line = {.event = EVENT_REPLAYED, .actor = r->op->who.actor};
     go_again(r->m, x, r->op->now);
     x->expires_at = x->ttl_ms ? r->op->now + x->ttl_ms : 0;
     if (to != from) {
         line.moved_from = (int8_t)from;
         line.moved_to = (int8_t)to;
-        move_to(r->m, x, to);
+        send_to(r->m, x, to);
+        x->expires_at = model_expiry_of_sent(r->m, to, r->op->now, x->ttl_ms);
     }
     r->m->queues[x->queue].redriven++;
     tell(r->m, x, r->op->now, line);
@@ -304,6 +338,10 @@ struct model_message *copy_put(struct model *m, const struct model_message *x, i
     stand_in_line(m, c);
     if (of.is_ordered && queue == of.queue)
         c->rank = of.rank;
+    if (queue != of.queue) {
+        restore_settings(m, &of, c);
+        c->expires_at = model_expiry_of_sent(m, queue, now, c->ttl_ms);
+    }
     touch(c, now);
     m->queues[queue].ledger.accepted++;
     return c;
@@ -317,7 +355,7 @@ void edit(struct run *r, struct outcome *ret) {
         return;
     const struct op_item *item = &op->items[0];
     uint32_t bytes = op->has_payload ? item->payload.bytes : x->payload.bytes;
-    int to = model_way_of(m, x);
+    int to = model_way_of(m, op->queue, x);
     if (queue_is_full(m, to, 1, bytes))
         ret->error = ERR_QUEUE_FULL;
     if (!goes_on(r, ret))
@@ -330,7 +368,7 @@ void edit(struct run *r, struct outcome *ret) {
     struct job_counts *c = job_leave(m, x);
     if (c)
         c->skipped[SKIP_EDITED]++;
-    x->edited_to = copy->id;
+    supersede(x, copy->id);
     touch(x, op->now);
     tell(m, x, op->now,
          (struct model_line){.event = EVENT_EDITED, .actor = op->who.actor, .copy = copy->id});
@@ -343,7 +381,7 @@ void discard(struct model *m, struct model_message *x, int64_t now, struct model
     struct job_counts *c = job_leave(m, x);
     if (c)
         c->discarded++;
-    x->was_moved = x->state == STATE_PENDING;
+    x->was_moved |= x->state == STATE_PENDING;
     x->is_alone = false;
     x->state = STATE_DISCARDED;
     x->next_at = now + LIMIT_UNDISCARD_MS;
@@ -367,6 +405,7 @@ void discard_one(struct run *r, struct outcome *ret) {
 
 void join_taken_back(struct run *r, struct model_message *x) {
     const struct model_death d = {.queue = x->queue,
+                                  .owner = model_owner_of(x),
                                   .reason = REASON_MANUAL,
                                   .has_error = x->has_error,
                                   .error_tag = x->error_tag};
@@ -430,7 +469,7 @@ void undiscard(struct run *r, struct outcome *ret) {
     struct model_message *x = letter_of(r, STATE_DISCARDED, ret);
     if (!x || !goes_on(r, ret))
         return;
-    x->state = x->was_moved ? STATE_PENDING : STATE_DEAD;
+    x->state = x->was_moved && !x->edited_to ? STATE_PENDING : STATE_DEAD;
     x->next_at = 0;
     if (x->was_moved)
         x->expires_at = 0;
@@ -602,9 +641,7 @@ void import(struct run *r, struct outcome *ret) {
 void change_group(struct run *r, struct outcome *ret) {
     struct model *m = r->m;
     const struct op *op = r->op;
-    size_t i = 0;
-    while (i < m->group_count && (!m->groups[i].exists || m->groups[i].key != op->group))
-        i++;
+    size_t i = model_primary(m, op->group);
     if (i == m->group_count)
         ret->error = ERR_NO_GROUP;
     if (ret->error != OK || !goes_on(r, ret))
@@ -620,7 +657,8 @@ void change_group(struct run *r, struct outcome *ret) {
         g->note = op->note;
     uint64_t dead = 0;
     for (size_t k = 0; k < m->message_count; k++)
-        dead += m->messages[k].group == i + 1 && model_is_letter(&m->messages[k]);
+        dead +=
+            model_is_letter(&m->messages[k]) && m->groups[m->messages[k].group - 1].key == g->key;
     audit_add(m, &(struct model_audit){.at = op->now,
                                        .action = AUDIT_GROUP,
                                        .count = dead,

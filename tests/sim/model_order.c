@@ -30,9 +30,31 @@ bool model_is_of_its_key(const struct model *m, const struct model_message *x,
            counts(m, other);
 }
 
-/* A copy stands where its original does; the original, should it go after all, before it. */
-static bool is_before(const struct model_message *a, const struct model_message *b) {
-    return a->rank != b->rank ? a->rank < b->rank : a->id < b->id;
+/* A letter in another queue that still parks its key in this one. */
+static bool holds_key(const struct model *m, int queue, const struct model_message *x) {
+    const struct model_queue *q = &m->queues[queue];
+    return x->source == queue + 1 && x->saved.rank && x->saved.serial == q->serial &&
+           q->policy.order == ORDER_PARK && !x->edited_to &&
+           (is_unfinished(x) || x->state == STATE_DEAD);
+}
+
+static uint64_t rank_in(int queue, const struct model_message *x) {
+    return x->queue == queue ? x->rank : x->saved.rank;
+}
+
+static const struct model_message *head_of_key(const struct model *m, int queue,
+                                               const struct model_message *x) {
+    const struct model_message *head = x;
+    for (size_t i = 0; i < m->message_count; i++) {
+        const struct model_message *other = &m->messages[i];
+        uint64_t rank = rank_in(queue, other), head_rank = rank_in(queue, head);
+        /* A copy has the rank of its original, and follows it. */
+        bool is_before = rank != head_rank ? rank < head_rank : other->id < head->id;
+        if (is_before && is_same_line(other->key, rank, x->key, rank_in(queue, x)) &&
+            (other->queue == queue ? counts(m, other) : holds_key(m, queue, other)))
+            head = other;
+    }
+    return head;
 }
 
 static bool is_parked_by_hand(const struct model *m, const struct model_message *x) {
@@ -52,32 +74,30 @@ enum standing model_standing(const struct model *m, const struct model_message *
         return PARKED;
     if (!x->is_ordered)
         return GOES;
-    const struct model_message *head = x;
-    bool is_in_work = false;
+    const struct model_message *head = head_of_key(m, x->queue, x);
+    if (head->state == STATE_DEAD || head->queue != x->queue)
+        return PARKED;
+    if (head != x)
+        return HELD;
+    bool is_in_work = false, is_exclusive = !in_batches;
     for (size_t i = 0; i < m->message_count; i++) {
         const struct model_message *other = &m->messages[i];
         if (!model_is_of_its_key(m, x, other))
             continue;
         is_in_work |= other->state == STATE_PROCESSING;
-        if (is_before(other, head))
-            head = other;
+        is_exclusive |= other->redrive_count > 0 && !other->dead_seq;
     }
-    if (head->state == STATE_DEAD)
-        return PARKED;
-    return head == x && (in_batches || !is_in_work) ? GOES : HELD;
+    return is_exclusive && is_in_work ? HELD : GOES;
 }
 
 enum state model_state(const struct model *m, const struct model_message *x) {
     return model_standing(m, x) == PARKED ? STATE_PARKED : x->state;
 }
 
-bool model_parks(const struct model *m, const struct model_message *x) {
-    if (x->state != STATE_DEAD || !counts(m, x))
-        return false;
-    for (size_t i = 0; i < m->message_count; i++)
-        if (model_is_of_its_key(m, x, &m->messages[i]) && is_before(&m->messages[i], x))
-            return false;
-    return true;
+bool model_parks(const struct model *m, int queue, const struct model_message *x) {
+    bool blocks =
+        x->queue == queue ? x->state == STATE_DEAD && counts(m, x) : holds_key(m, queue, x);
+    return blocks && head_of_key(m, queue, x) == x;
 }
 
 void stand_in_line(const struct model *m, struct model_message *x) {

@@ -65,6 +65,47 @@ static bool leads_back(const struct model_trail *t, uint64_t from, uint64_t to) 
     return i < t->n && t->serials[i] == to;
 }
 
+int model_owner_of(const struct model_message *x) {
+    return x->source && x->state != STATE_SUCCEEDED ? x->source - 1 : x->queue;
+}
+
+bool model_is_in(const struct model_message *x, int queue) {
+    return x->queue == queue || model_owner_of(x) == queue;
+}
+
+bool will_be_letter(const struct model *m, const struct model_message *x, enum reason reason) {
+    int to = target_of(m, x, reason);
+    return x->origin != to &&
+           !leads_back(&x->trail, m->queues[x->queue].serial, m->queues[to].serial);
+}
+
+void restore_settings(const struct model *m, const struct model_message *of,
+                      struct model_message *x) {
+    if (of->source) {
+        x->ttl_ms = of->saved.ttl_ms;
+        x->max_retries = of->saved.max_retries;
+        if (x->is_ordered && of->saved.rank && of->saved.serial == m->queues[x->queue].serial)
+            x->rank = of->saved.rank;
+    }
+    x->source = 0;
+}
+
+void send_to(struct model *m, struct model_message *x, int queue) {
+    size_t group = model_primary(m, m->groups[x->group - 1].key);
+    move_to(m, x, queue);
+    restore_settings(m, x, x);
+    if (m->groups[group].queue == queue && m->groups[group].failed_in == queue)
+        x->group = group + 1;
+}
+
+void supersede(struct model_message *x, uint64_t copy) {
+    x->edited_to = copy;
+    x->was_moved |= x->state == STATE_PENDING;
+    x->state = STATE_DEAD;
+    x->is_alone = x->is_retry = false;
+    x->next_at = 0;
+}
+
 void dead_letter(struct run *r, struct model_message *x, int to) {
     struct model *m = r->m;
     int from = x->queue;
@@ -72,6 +113,14 @@ void dead_letter(struct run *r, struct model_message *x, int to) {
     uint64_t dead_seq = x->dead_seq;
     x->trail.serials[x->trail.n] = (uint32_t)m->queues[from].serial;
     x->trail.reasons[x->trail.n++] = (uint8_t)x->reason;
+    int owner = model_owner_of(x);
+    if (owner == from) {
+        x->saved.serial = m->queues[from].serial;
+        x->saved.rank = x->is_ordered ? x->rank : 0;
+        x->saved.ttl_ms = x->ttl_ms;
+        x->saved.max_retries = x->max_retries;
+    }
+    x->source = 0;
     move_to(m, x, to);
     if (r->tick)
         x->group = group; /* until its death has its turn */
@@ -84,6 +133,9 @@ void dead_letter(struct run *r, struct model_message *x, int to) {
     x->dead_seq = 0;
     if (x->origin >= 0 && !leads_back(&x->trail, m->queues[from].serial, m->queues[to].serial)) {
         x->dead_seq = dead_seq;
+        x->source = owner + 1;
+        if (owner == to)
+            x->saved.rank = 0;
         letter_lies_in(r, x, to);
     }
     join_crowd(r, x);

@@ -183,6 +183,7 @@ static void deaths_join(struct run *r) {
             struct model_death there = *d;
             there.queue = d->letter_in;
             there.stays = true;
+            there.reopens = false;
             group_join(r, &there);
         }
         if (!d->stays && !d->is_taken_back && d->letter_in < 0)

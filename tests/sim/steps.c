@@ -301,7 +301,7 @@ static void lift_limits(struct world *w) {
 static void decide_heads(struct world *w) {
     for (size_t i = 0; i < w->live.message_count; i++) {
         const struct model_message *x = &w->live.messages[i];
-        if (!model_parks(&w->live, x))
+        if (!model_parks(&w->live, model_owner_of(x), x) && !model_parks(&w->live, x->queue, x))
             continue;
         struct op *op = world_op(w, OP_DISCARD, x->queue);
         op->id = x->id;

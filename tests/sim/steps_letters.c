@@ -377,8 +377,8 @@ static void read_new_since(struct world *w) {
     for (size_t i = 0; i < m->message_count; i++) {
         const struct model_message *x = &m->messages[i];
         bool is_new = j->kind != JOB_CANCEL && x->dead_seq > j->fence && x->job != j->number &&
-                      (j->queue < 0 ||
-                       (x->queue == j->queue && m->queues[x->queue].serial == j->queue_serial)) &&
+                      (j->queue < 0 || (model_is_in(x, j->queue) && m->queues[j->queue].exists &&
+                                        m->queues[j->queue].serial == j->queue_serial)) &&
                       model_matches(m, &j->filter, j->ages_from, x);
         most += is_new;
         least += is_new && x->died_at >= j->created_at;

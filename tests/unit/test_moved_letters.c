@@ -82,10 +82,10 @@ static void keeps_its_cause(void) {
     for (int round = 0; round < 2; round++) {
         struct seen_groups seen = groups(&r, "dlq");
         CHECK(seen.n == 2 && seen.count == 3 && seen.open == 0 && seen.total == 3);
-        CHECK(groups(&r, "work").n == 0);
+        CHECK(groups(&r, "work").n == groups(&r, "dlq").n);
         CHECK(letters(&r, "dlq", NULL) == 3 && letters(&r, NULL, "error:Timeout") == 2);
         CHECK(letters(&r, "dlq", "reason:rejected -message:*5*") == 2 &&
-              letters(&r, "work", NULL) == 0);
+              letters(&r, "work", NULL) == letters(&r, "dlq", NULL));
         struct message_view m = message(&r, "dlq", id);
         CHECK(m.is_letter && m.state == STATE_PENDING && m.reason == REASON_REJECTED);
         CHECK(m.died_at == r.now && m.dead_seq == 1 && m.group_key && !m.dead_expires_at);
@@ -374,6 +374,20 @@ static void waits_for_a_route(void) {
     rig_end(&r);
 }
 
+/* While an older node is in the cluster, no source is stored; it is assigned afterwards. */
+static void gets_its_source_after_a_rolling_upgrade(void) {
+    struct rig r;
+    begin(&r);
+    log_limit_format(r.log, 2);
+    send_and_die(&r, "Timeout", "late");
+    CHECK(!engine_upgrade_letters(r.engine));
+    CHECK(letters(&r, "work", NULL) == 0 && letters(&r, "dlq", NULL) == 1);
+    log_limit_format(r.log, 3);
+    CHECK(!engine_upgrade_letters(r.engine));
+    CHECK(letters(&r, "work", NULL) == 1 && letters(&r, "dlq", NULL) == 1);
+    rig_end(&r);
+}
+
 int main(void) {
     RUN(keeps_its_cause);
     RUN(is_consumed_like_any_message);
@@ -386,5 +400,6 @@ int main(void) {
     RUN(takes_what_was_sent_there);
     RUN(stays_without_an_origin);
     RUN(waits_for_a_route);
+    RUN(gets_its_source_after_a_rolling_upgrade);
     return check_done();
 }

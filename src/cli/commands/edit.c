@@ -54,7 +54,7 @@ static void edit_release(struct edit *e) {
 static int check_dead(const struct edit *e, const struct cli *cli, const struct json *letter) {
     struct span status = reply_text(letter, "status");
     int64_t copy = reply_number(letter, "edited_to", 0);
-    if (!span_equal_str(status, "dead")) {
+    if (json_get(letter, "death") == NULL || span_equal_str(status, "discarded")) {
         struct buf text;
         buf_init(&text, TEXT_BYTES_MAX);
         text_escape(status, TEXT_ONE_LINE, &text);

@@ -26,6 +26,21 @@ static void add_state(struct out *o, const struct json *group) {
     buf_release(&text);
 }
 
+/* "orders", or "orders (in orders.dead)" */
+static void add_queue(struct out *o, const struct json *group) {
+    struct span queue = reply_text(group, "queue"), stored_in = reply_text(group, "stored_in");
+    struct buf text;
+    buf_init(&text, TEXT_BYTES_MAX);
+    buf_add_span(&text, queue);
+    if (stored_in.n > 0 && !span_equal(stored_in, queue)) {
+        buf_add_str(&text, " (in ");
+        buf_add_span(&text, stored_in);
+        buf_add_byte(&text, ')');
+    }
+    out_cell(o, buf_span(&text));
+    buf_release(&text);
+}
+
 static void add_versions(struct out *o, const struct json *group) {
     struct buf text;
     const struct json *versions = json_get(group, "versions");
@@ -71,7 +86,7 @@ static const struct column columns[] = {
     {.title = "FIRST SEEN", .cell = add_first_seen, .is_right = true, .spare = 6},
     {.title = "LAST SEEN", .cell = add_last_seen, .is_right = true, .spare = 1},
     {.title = "STATE", .cell = add_state, .width_max = 40, .spare = 2},
-    {.title = "QUEUE", .member = "queue", .is_name = true},
+    {.title = "QUEUE", .cell = add_queue, .is_name = true},
     {.title = "VERSIONS", .cell = add_versions, .width_max = 24, .spare = 3},
     {.title = "KEY", .member = "key"},
     {.title = "CAUSE", .member = "title", .width_max = 80},

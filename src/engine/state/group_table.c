@@ -92,6 +92,8 @@ static void keep_texts(struct group *g, const struct record_group *r) {
     g->image.note = spans[3];
     for (unsigned i = 0; i < r->version_count; i++)
         g->image.versions[i].name = spans[4 + i];
+    if (r->source.n > 0)
+        g->image.source = spans[4 + r->version_count];
     free(g->texts); /* r may point into the old ones */
     g->texts = texts;
 }
@@ -99,9 +101,14 @@ static void keep_texts(struct group *g, const struct record_group *r) {
 void apply_group(struct engine_state *st, const struct record_group *r, uint64_t position,
                  size_t bytes) {
     struct group *g = group_of_record(st, r->group, queue_of_record(st, r->queue));
+    bool is_new_source = !span_equal(g->image.source, r->source);
+    if (is_new_source && g->image.source.n > 0)
+        hash_index_remove(&st->groups_by_source, g->place);
     keep_texts(g, r);
     if (g->position == 0)
         hash_index_add(&st->groups_by_key, g->place);
+    if (is_new_source && r->source.n > 0)
+        hash_index_add(&st->groups_by_source, g->place);
     st->live_bytes += bytes - g->image_bytes;
     g->position = position;
     g->image_bytes = bytes;
@@ -115,6 +122,8 @@ void group_remove(struct engine_state *st, struct group *g) {
     unlink_from_queue(st, g);
     if (g->position)
         hash_index_remove(&st->groups_by_key, g->place);
+    if (g->image.source.n > 0)
+        hash_index_remove(&st->groups_by_source, g->place);
     hash_index_remove(&st->groups_by_number, g->place);
     st->live_bytes -= g->image_bytes;
     st->live_groups--;
@@ -190,4 +199,5 @@ void groups_release(struct engine_state *st) {
         }
     free(st->groups);
     free(st->free_groups);
+    hash_index_release(&st->groups_by_source);
 }

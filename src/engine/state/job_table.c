@@ -65,9 +65,7 @@ void jobs_wake_for_room(struct engine_state *st, const struct queue *q) {
 }
 
 static void forget_ids(struct job *j) {
-    free(j->ids);
-    j->ids = NULL;
-    j->id_count = j->id_cap = j->next = 0;
+    send_order_release(&j->order);
     j->is_loaded = false;
     j->loaded_to = (struct letter_place){0};
 }
@@ -107,12 +105,11 @@ void apply_job(struct engine_state *st, const struct record_job *r, uint64_t pos
     job_wake(st, j);
 }
 
-void job_push_id(struct job *j, uint64_t id) {
-    if (j->id_count == j->id_cap) {
-        j->id_cap = j->id_cap ? j->id_cap * 2 : 64;
-        j->ids = mem_grow(j->ids, j->id_cap * sizeof *j->ids);
-    }
-    j->ids[j->id_count++] = id;
+void job_add_letter(const struct engine_state *st, struct job *j, const struct slot *s) {
+    const struct key_hold *hold = key_hold_of(st, s);
+    const struct line_place *place = slot_line_place(st, s);
+    uint64_t rank = hold ? hold->rank : place ? place->rank : 0;
+    send_order_add(&j->order, s->id, j->image.kind == JOB_REDRIVE ? rank : 0);
 }
 
 void apply_job_letters(struct engine_state *st, const struct record_job_letters *r) {
@@ -127,7 +124,7 @@ void apply_job_letters(struct engine_state *st, const struct record_job_letters 
         l->job = r->job;
         l->job_part = JOB_PART_REMAINING;
         if (j->is_loaded)
-            job_push_id(j, r->ids[k]);
+            job_add_letter(st, j, slot_at(st, i));
     }
 }
 

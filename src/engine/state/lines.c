@@ -5,7 +5,7 @@
  *
  * In a queue that goes in batches a claim that has the head may take those behind it, too, up to the first
  * that is in work or waits for its time (line_next). Its lines take turns: one whose head becomes ready
- * joins behind the others.
+ * joins behind the others. A line with a redriven message starts no batch while another is in flight.
  *
  * A person may park a key: then nobody of its line goes, whoever the head is. In a queue without order those of
  * the key that are pending stand in a line as long as they are held for that, in the order of being found. */
@@ -98,7 +98,8 @@ static void count(struct engine_state *st, uint32_t i) {
     struct line *l = &st->lines[i];
     struct queue *q = queue_at(st, l->queue);
     const struct slot *head = l->first ? slot_at(st, place_at(st, l->first)->slot) : NULL;
-    l->has_dead_head = head && head->state == STATE_DEAD;
+    l->has_dead_head =
+        head && (head->state == STATE_DEAD || place_at(st, l->first)->is_placeholder);
     l->is_parked = l->has_dead_head || (head && head->by_hand) || parked_key_find(q, l->key);
     if (l->is_parked)
         q->parked += l->pending;
@@ -127,7 +128,8 @@ static void turn_leave(struct engine_state *st, uint32_t i) {
 
 static void follow_turn(struct engine_state *st, uint32_t i) {
     const struct line *l = &st->lines[i];
-    bool is_ready = l->first && slot_set(slot_at(st, place_at(st, l->first)->slot)) == SET_READY;
+    bool is_ready = l->first && !l->has_dead_head &&
+                    slot_set(slot_at(st, place_at(st, l->first)->slot)) == SET_READY;
     if (is_ready && !l->has_turn)
         turn_join(st, i);
     else if (!is_ready && l->has_turn)
@@ -153,7 +155,7 @@ static void stand(struct engine_state *st, uint32_t line, uint32_t i) {
     p->line = line;
     /* New ones come last. While the log is read, carried ones come late. */
     uint32_t before = l->last;
-    bool is_sorted = !slot_at(st, p->slot)->by_hand; /* else nothing depends on it */
+    bool is_sorted = p->is_placeholder || !slot_at(st, p->slot)->by_hand;
     if (is_sorted && l->first && is_before(st, p, place_at(st, l->first)))
         before = 0;
     while (is_sorted && before && is_before(st, p, place_at(st, before)))
@@ -192,8 +194,16 @@ static void count_as(struct line *l, struct line_place *p, unsigned state) {
     p->counted_as = (uint8_t)state;
 }
 
+static void count_redriven(struct line *l, struct line_place *p, bool is_redriven) {
+    l->redriven -= p->is_redriven;
+    l->redriven += is_redriven;
+    p->is_redriven = is_redriven;
+}
+
 /* Held or let go, as its place in line says now. */
 static void review(struct engine_state *st, uint32_t i) {
+    if (place_at(st, i)->is_placeholder)
+        return;
     uint32_t slot = place_at(st, i)->slot;
     const struct slot *s = slot_at(st, slot);
     bool holds = line_holds(st, s);
@@ -254,6 +264,8 @@ void line_follow(struct engine_state *st, uint32_t slot) {
     uncount(st, line);
     bool was_in = p->line != 0;
     count_as(&st->lines[line], p, counted_state(st, s));
+    const struct letter *l = slot_letter(st, s);
+    count_redriven(&st->lines[line], p, is_wanted && l && l->redrive_count > 0 && !l->dead_seq);
     if (is_wanted && !was_in)
         stand(st, line, i);
     else if (!is_wanted && was_in)
@@ -278,7 +290,7 @@ bool line_holds(const struct engine_state *st, const struct slot *s) {
     if (!line)
         return false;
     uint64_t others = st->lines[line].processing - (p->counted_as == STATE_PROCESSING);
-    if (others > 0 && !in_batches)
+    if (others > 0 && (!in_batches || st->lines[line].redriven > 0))
         return true;
     return p->line ? p->before != 0 : is_before(st, place_at(st, st->lines[line].first), p);
 }
@@ -327,7 +339,7 @@ void line_take_in(struct engine_state *st, uint32_t slot, uint64_t key) {
 
 uint32_t line_taken_in(const struct engine_state *st, const struct queue *q, uint64_t key) {
     uint32_t line = line_find(st, q->place, key), first = line ? st->lines[line].first : 0;
-    uint32_t slot = first ? place_at(st, first)->slot : 0;
+    uint32_t slot = first && !place_at(st, first)->is_placeholder ? place_at(st, first)->slot : 0;
     return slot && slot_at(st, slot)->by_hand ? slot : 0;
 }
 
@@ -356,6 +368,7 @@ void line_clear(struct engine_state *st, uint32_t slot) {
     if (line) {
         uncount(st, line);
         count_as(&st->lines[line], p, STATE_COUNT);
+        count_redriven(&st->lines[line], p, false);
         step_out(st, i);
         count(st, line);
     }
@@ -367,7 +380,37 @@ void line_clear(struct engine_state *st, uint32_t slot) {
         settle(st, line);
 }
 
+uint32_t line_add_placeholder(struct engine_state *st, const struct queue *q,
+                              const struct key_hold *h) {
+    uint32_t i = place_new(st), line = line_need(st, q->place, h->key);
+    struct line_place *p = place_at(st, i);
+    p->key = h->key;
+    p->rank = h->rank;
+    p->slot = h->slot;
+    p->is_placeholder = true;
+    uncount(st, line);
+    stand(st, line, i);
+    count(st, line);
+    settle(st, line);
+    return i;
+}
+
+uint32_t line_of_placeholder(const struct engine_state *st, uint32_t placeholder) {
+    return place_at(st, placeholder)->line;
+}
+
+void line_remove_placeholder(struct engine_state *st, uint32_t placeholder) {
+    uint32_t line = line_of_placeholder(st, placeholder);
+    uncount(st, line);
+    step_out(st, placeholder);
+    count(st, line);
+    place_at(st, placeholder)->behind = st->free_line_place;
+    st->free_line_place = placeholder;
+    settle(st, line);
+}
+
 void lines_release(struct engine_state *st) {
+    free(st->key_holds.items);
     for (uint32_t page = 0; st->line_place_count && page <= st->line_place_count >> PAGE_BITS;
          page++)
         free(st->line_place_pages[page]);

@@ -195,6 +195,8 @@ void slot_attach_again(struct engine_state *st, uint32_t i, bool was_on_time) {
     enter_set(st, q, i);
     enter_group(st, q, s);
     line_follow(st, i);
+    if (l && l->key_hold)
+        key_hold_update(st, i);
     if (q->deleted_at)
         queue_plan_upkeep(st, q);
 }

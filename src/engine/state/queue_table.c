@@ -156,6 +156,8 @@ void queue_remove(struct engine_state *st, struct queue *q) {
     keys_leave(st, q);
     timers_clear(&st->timers, TIMER_OF_QUEUE | q->place);
     hash_index_remove(&st->queues_by_number, q->place);
+    if (q->parked_keys)
+        key_holds_update(st);
     if (q->name && !q->dropping)
         hash_index_remove(&st->queues_by_name, q->place);
     unlink_by_age(st, q);

@@ -49,6 +49,8 @@ uint32_t slot_new(struct engine_state *st, uint64_t id) {
 
 void slot_free(struct engine_state *st, uint32_t i) {
     struct slot *s = slot_at(st, i);
+    if (st->key_holds.count)
+        key_hold_clear(st, i);
     line_clear(st, i);
     crowd_leave(st, i);
     slot_drop_extra(st, s);

@@ -117,6 +117,7 @@ void state_init(struct engine_state *st, uint64_t seed) {
     timers_init(&st->timers, st, timer_place);
     st->timers.rank = timer_rank;
     renumbered_init(&st->renumbered, seed);
+    causes_init(st);
     topology_init(st);
 }
 
@@ -283,6 +284,8 @@ void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t
         queue_set_name(st, q, r->name);
     else if (r->dropping && !was_dropping)
         queue_lose_name(st, q);
+    if (orders_anew || (q->dropping && (q->first_group || q->policy.order == ORDER_PARK)))
+        key_holds_update(st);
     queue_enter_order(st, q);
     if (q->dropping || q->deleted_at) {
         queue_lose_bindings(st, q);
@@ -455,6 +458,8 @@ void apply_message(struct engine_state *st, const struct record_message *r, uint
     }
     if (r->origin_id)
         renumbered_add(st, r->origin_id, r->created_at, r->id);
+    if (r->image.has_letter)
+        key_hold_set(st, i, &r->source);
     hold_by_hand(st, i, r->key);
     slot_attach_again(st, i, was_on_time);
 }
@@ -493,9 +498,11 @@ void apply_state(struct engine_state *st, const struct record_state *r, uint64_t
         holder_follow(st, extra_at(st, s->extra), r->event.event, r->image.updated_at,
                       r->image.state == STATE_PROCESSING);
     enum event event = r->event.event;
+    /* A letter that returns to its dead-letter queue keeps the error that it died of. */
+    bool is_error = (event == EVENT_FAILED || event == EVENT_LEASE_EXPIRED) &&
+                    !slot_is_moved_letter(s, slot_letter(st, s));
     if (event != EVENT_NONE)
-        remember(st, s, event, event == EVENT_FAILED || event == EVENT_LEASE_EXPIRED, position,
-                 bytes);
+        remember(st, s, event, is_error, position, bytes);
     if ((event == EVENT_REPLAYED || event == EVENT_REDRIVEN) && s->extra)
         extra_at(st, s->extra)->error = 0;
     /* A success at the first attempt has no story worth its memory. */

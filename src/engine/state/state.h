@@ -31,13 +31,17 @@
 #include "base/timers.h"
 #include "engine/state/audit_table.h"
 #include "engine/state/by_name.h"
+#include "engine/state/causes.h"
 #include "engine/state/declaration.h"
 #include "engine/state/engine_record.h"
 #include "engine/state/footprint.h"
+#include "engine/state/group_table.h"
 #include "engine/state/holders.h"
+#include "engine/state/key_holds.h"
 #include "engine/state/parked_keys.h"
 #include "engine/state/renumbered.h"
 #include "engine/state/seen.h"
+#include "engine/state/send_order.h"
 #include "engine/state/token_table.h"
 #include "engine/state/topology_table.h"
 #include "log/log.h"
@@ -103,6 +107,8 @@ struct line_place {
     uint32_t slot;
     uint32_t line;           /* 0 = it is in none now */
     uint8_t counted_as;      /* enum state, as its line counts it; STATE_COUNT = not at all */
+    bool is_redriven;        /* counted in its line's `redriven` */
+    bool is_placeholder;     /* for a letter in another queue (key_holds.h) */
     uint32_t before, behind; /* in the line; of the free ones: behind */
     uint32_t crowd;          /* held by hand: its crowd, which stood in its extra */
 };
@@ -112,6 +118,7 @@ struct line {
     uint64_t key;
     uint32_t queue;
     uint32_t first, last;
+    uint32_t redriven;            /* pending or processing after a replay, redrive or edit */
     uint64_t pending, processing; /* how many of them are */
     bool is_parked;               /* the head is dead, or a person parked the key */
     bool has_dead_head;
@@ -136,6 +143,7 @@ struct letter {
     uint32_t group;       /* place, 0 = none */
     uint32_t job;         /* number */
     uint32_t deliveries_before;
+    uint32_t key_hold; /* index, 0 = none */
     uint16_t redrive_count;
     uint8_t version;
     uint8_t job_part;
@@ -193,7 +201,7 @@ struct group {
     struct letter_set dead, moved;                 /* together `count` */
     uint64_t position;
     size_t image_bytes;
-    uint32_t next_by_number, next_by_key;
+    uint32_t next_by_number, next_by_key, next_by_source;
     uint32_t next_of_queue, previous_of_queue; /* places */
 };
 
@@ -208,9 +216,8 @@ struct job {
     /* -- not durable: found again after a restart */
     bool has_count_max; /* as in struct job_new; lost in a restart */
     uint64_t count_max;
-    uint64_t *ids; /* of letters selected, in the order of going; those before `next` have gone */
-    size_t id_count, id_cap, next;
-    bool is_loaded;                /* ids is complete as far as selection went */
+    struct send_order order;       /* of the selected letters */
+    bool is_loaded;                /* `order` is complete as far as selection went */
     struct letter_place loaded_to; /* how far the search for them has come */
     struct filter *filter;         /* NULL: not parsed yet, or all */
     int64_t due_ns; /* rate: when the next letter is due, nanoseconds since the epoch */
@@ -343,13 +350,14 @@ struct engine_state {
     uint64_t emptied_groups; /* how often one became empty */
     uint32_t *free_groups;
     uint32_t free_group_count, free_group_cap;
-    struct hash_index groups_by_number, groups_by_key;
+    struct hash_index groups_by_number, groups_by_key, groups_by_source;
 
     struct line_place **line_place_pages;
     uint32_t line_place_count, free_line_place;
     struct line *lines;
     uint32_t line_count, line_cap, free_line;
     struct hash_index lines_by_key;
+    struct key_holds key_holds;
     uint64_t parked_keys; /* by hand, in all queues */
 
     struct crowd_of_key *crowds;
@@ -460,33 +468,6 @@ bool slot_is_fresh(const struct slot *s); /* its first claim */
 /* In processing: its success, which leaves nothing but the slot. */
 bool slot_has_no_story(const struct engine_state *st, const struct slot *s);
 
-/* -- letters of a cause group (group_letters.c), by (died_at, dead_seq) ---------------------------------- */
-
-void letters_add(struct engine_state *st, struct letter_set *set, uint32_t i);
-void letters_remove(struct engine_state *st, struct letter_set *set, uint32_t i);
-uint32_t letters_first(const struct engine_state *st, const struct letter_set *set);
-uint32_t letters_last(const struct engine_state *st, const struct letter_set *set);
-/* The nearest above, or below, a place; 0 = none. */
-uint32_t letters_above(const struct engine_state *st, const struct letter_set *set,
-                       struct letter_place p);
-uint32_t letters_below(const struct engine_state *st, const struct letter_set *set,
-                       struct letter_place p);
-
-/* -- cause groups (group_table.c) -------------------------------------------------------------- */
-
-struct group *group_at(const struct engine_state *st, uint32_t place);
-struct group *group_by_number(const struct engine_state *st, uint32_t number); /* or NULL */
-/* Of this queue (place), or of any that has a name when it is 0; NULL = none. */
-struct group *group_by_key(const struct engine_state *st, uint64_t key, uint32_t queue);
-/* The group a record of that queue speaks of; made without an image when it is not there yet. */
-struct group *group_of_record(struct engine_state *st, uint32_t number, struct queue *q);
-/* One more death at that time. */
-void group_count_death(struct group *g, int64_t at, uint8_t version);
-void group_window(const struct group *g, int64_t now, uint64_t *ret_hour, uint64_t *ret_day);
-bool group_is_empty(const struct group *g);                  /* no letter names it */
-void group_remove(struct engine_state *st, struct group *g); /* it is empty */
-void groups_release(struct engine_state *st);
-
 /* -- jobs (job_table.c) ------------------------------------------------------------------------ */
 
 struct job *job_by_number(const struct engine_state *st, uint32_t number); /* or NULL */
@@ -496,7 +477,7 @@ bool job_has_ended(const struct job *j); /* done or cancelled */
 void job_count_event(struct engine_state *st, const struct record_state *r);
 void job_count_gone(struct engine_state *st, const struct record_gone *r);
 /* Adds a letter to those of a job that is loaded. */
-void job_push_id(struct job *j, uint64_t id);
+void job_add_letter(const struct engine_state *st, struct job *j, const struct slot *s);
 /* There may be something to decide: engine_tick looks at it. */
 void job_wake(struct engine_state *st, struct job *j);
 /* The same for those that wait for room in the queue; NULL: in any. */

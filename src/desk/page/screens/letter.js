@@ -139,7 +139,7 @@ export async function letter([id], query) {
   const cause = l.reason === 'max_retries' ? `${count(l.max_retries, 'failure')} ${l.max_retries === 1 ? 'is' : 'are'} its limit` : ended[l.reason ?? ''] ?? l.reason;
   const end = { at: l.died_at, tone: 'dead', head: [h('b', {}, 'Dead'), `: ${cause}`], body: l.death.expires_at && h('small', {}, 'Retention discards it ', when(l.death.expires_at)) };
   const born = { at: l.death.first_enqueued_at, tone: '', head: ['Accepted in ', h('a', { href: to(['queue', l.death.origin.queue]) }, l.death.origin.queue)] };
-  const off = l.status !== 'dead' && 'It is discarded: bring it back first';
+  const off = l.status === 'discarded' && 'It is discarded: bring it back first';
   return [
     h('p', { class: 'crumbs' }, h('a', { href: to(['cause', g.key]) }, `${g.error_class ?? g.reason}, ${count(g.count, 'letter')}`), near(newer, 'newer', 'K'), near(older, 'older', 'J'), l.edited_to && h('a', { href: to(['letter', l.edited_to]) }, `copy ${l.edited_to} was sent`)),
     h('h1', {}, `Letter ${l.id} of ${l.queue} `, word(l.status)),

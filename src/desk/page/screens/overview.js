@@ -67,7 +67,7 @@ export async function overview(_, { sort = 'dead', rows: many }) {
       { title: 'ready', kind: 'n', sort: 'ready', cell: (q) => num(q.counts.ready) },
       { title: 'in work', kind: 'n', cell: (q) => num(q.counts.processing) },
       { title: 'waiting', kind: 'n', cell: (q) => num(q.counts.pending - q.counts.ready + q.counts.parked) },
-      { title: 'dead', kind: 'n', sort: 'dead', cell: (q) => (q.counts.dead ? h('a', { class: 'dead', href: to(['causes'], { q: `queue:${quoted(q.queue)}` }) }, num(q.counts.dead)) : '0') },
+      { title: 'dead', kind: 'n', sort: 'dead', cell: (q) => (q.dead_letters ? h('a', { class: 'dead', href: to(['causes'], { q: `queue:${quoted(q.queue)}` }) }, num(q.dead_letters)) : '0') },
       { title: 'deaths an hour', kind: 'chart', cell: (q) => bars(q.deaths_by_hour, { label: `Deaths an hour in the last 24 hours: ${q.deaths_by_hour.join(', ')}` }) },
       { title: 'oldest', kind: 'time', cell: (q) => when(q.oldest_death) },
     ] }),

@@ -1,0 +1,29 @@
+/* The source of a dead letter: the queue where it failed, which owns it wherever it is stored
+ * (docs/decisions/0050-dead-letter-ownership.md). Internal to src/engine/. */
+#pragma once
+
+#include "engine/engine_int.h"
+
+#define SOURCE_FORMAT 3 /* the record format that can store a source */
+
+/* Name of the queue that owns the message, or will own it if it dies now. */
+struct span letter_owner(const struct engine *e, const struct slot *s);
+/* True for a letter that was moved to its queue and did not fail there. */
+bool letter_is_moved(const struct engine *e, const struct slot *s);
+/* As find_message, but also finds a letter that the queue owns and another queue stores. */
+enum err find_owned(const struct engine *e, struct span queue, uint64_t id,
+                    uint32_t *ret_slot) MUST_CHECK;
+/* The audit entry for an action on one letter that was addressed through `queue`. If the letter has
+ * a source, the entry's scope names the other of its two queues. */
+struct audit_entry letter_entry(const struct engine *e, struct span queue, const struct slot *s,
+                                int64_t now, enum audit_action action, const struct act *who,
+                                const char *result);
+/* Changes a letter's image when an edited copy replaces it. Consumers no longer receive it. */
+void letter_supersede(struct message_image *image, uint64_t copy_id);
+
+/* Saves the settings of a message that is about to leave the queue where it failed. */
+void source_save(const struct queue *q, struct record_message *m);
+/* Replaces the dead-letter queue's settings in `m`, the letter or its edited copy, which is sent to
+ * `to`. Call it after take_place. */
+void source_restore(const struct engine *e, const struct slot *s, const struct queue *to,
+                    struct record_message *m);

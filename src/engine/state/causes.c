@@ -1,0 +1,91 @@
+#include "engine/state/state.h"
+
+static struct span name_of(const struct queue *q) {
+    return span_of(q->name, q->name_bytes);
+}
+
+static uint64_t source_hash(void *ctx, uint32_t i) {
+    const struct engine_state *st = ctx;
+    return hash64(group_at(st, i)->image.source, st->hash_seed);
+}
+
+static uint32_t *source_link(void *ctx, uint32_t i) {
+    return &group_at(ctx, i)->next_by_source;
+}
+
+void causes_init(struct engine_state *st) {
+    hash_index_init(&st->groups_by_source, st, source_hash, source_link);
+}
+
+struct span group_owner(const struct engine_state *st, const struct group *g) {
+    return g->image.source.n > 0 ? g->image.source : name_of(queue_at(st, g->queue));
+}
+
+bool group_is_in(const struct engine_state *st, const struct group *g, const struct queue *scope) {
+    return !queue_at(st, g->queue)->dropping &&
+           (!scope || g->queue == scope->place || span_equal(g->image.source, name_of(scope)));
+}
+
+static const struct group *next_of_all(const struct engine_state *st, uint32_t place) {
+    while (++place <= st->group_count)
+        if (st->groups[place] && group_is_in(st, st->groups[place], NULL))
+            return st->groups[place];
+    return NULL;
+}
+
+/* First the groups that the queue stores, then those that name it as their source. */
+const struct group *group_next_in(const struct engine_state *st, const struct queue *scope,
+                                  const struct group *previous) {
+    if (!scope)
+        return next_of_all(st, previous ? previous->place : 0);
+    uint32_t i;
+    if (previous && previous->queue != scope->place)
+        i = previous->next_by_source;
+    else if ((i = previous ? previous->next_of_queue : scope->first_group))
+        return group_at(st, i);
+    else
+        i = hash_index_first(&st->groups_by_source, hash64(name_of(scope), st->hash_seed));
+    for (; i; i = group_at(st, i)->next_by_source)
+        if (group_at(st, i)->queue != scope->place && group_is_in(st, group_at(st, i), scope))
+            return group_at(st, i);
+    return NULL;
+}
+
+const struct group *cause_next_in(const struct engine_state *st, uint64_t key,
+                                  const struct queue *scope, const struct group *previous) {
+    uint32_t i = previous ? previous->next_by_key : hash_index_first(&st->groups_by_key, key);
+    for (; i; i = group_at(st, i)->next_by_key)
+        if (group_at(st, i)->image.key == key && group_is_in(st, group_at(st, i), scope))
+            return group_at(st, i);
+    return NULL;
+}
+
+const struct group *cause_primary(const struct engine_state *st, uint64_t key) {
+    const struct group *oldest = NULL;
+    for (const struct group *g = NULL; (g = cause_next_in(st, key, NULL, g));) {
+        if (g->image.source.n == 0)
+            return g;
+        if (!oldest || g->number < oldest->number)
+            oldest = g;
+    }
+    return oldest;
+}
+
+bool cause_is_empty(const struct engine_state *st, uint64_t key) {
+    for (const struct group *g = NULL; (g = cause_next_in(st, key, NULL, g));)
+        if (!group_is_empty(g))
+            return false;
+    return true;
+}
+
+uint64_t queue_letter_count(const struct engine_state *st, const struct queue *q) {
+    uint64_t count = 0;
+    for (const struct group *g = NULL; (g = group_next_in(st, q, g));)
+        count += queue_at(st, g->queue)->deleted_at ? g->dead.count : g->count;
+    return count;
+}
+
+struct span slot_source(const struct engine_state *st, const struct slot *s) {
+    const struct letter *l = slot_letter(st, s);
+    return l && l->group ? group_at(st, l->group)->image.source : (struct span){0};
+}

@@ -1,0 +1,36 @@
+/* The table of cause groups, and the ordered sets of their letters. */
+#pragma once
+
+#include "model/triage.h"
+
+struct engine_state;
+struct group;
+struct letter_set;
+struct queue;
+
+/* -- letters of a cause group (group_letters.c), by (died_at, dead_seq) ---------------------------------- */
+
+void letters_add(struct engine_state *st, struct letter_set *set, uint32_t i);
+void letters_remove(struct engine_state *st, struct letter_set *set, uint32_t i);
+uint32_t letters_first(const struct engine_state *st, const struct letter_set *set);
+uint32_t letters_last(const struct engine_state *st, const struct letter_set *set);
+/* The nearest above, or below, a place; 0 = none. */
+uint32_t letters_above(const struct engine_state *st, const struct letter_set *set,
+                       struct letter_place p);
+uint32_t letters_below(const struct engine_state *st, const struct letter_set *set,
+                       struct letter_place p);
+
+/* -- cause groups (group_table.c) -------------------------------------------------------------- */
+
+struct group *group_at(const struct engine_state *st, uint32_t place);
+struct group *group_by_number(const struct engine_state *st, uint32_t number); /* or NULL */
+/* Of this queue (place), or of any that has a name when it is 0; NULL = none. */
+struct group *group_by_key(const struct engine_state *st, uint64_t key, uint32_t queue);
+/* The group a record of that queue speaks of; made without an image when it is not there yet. */
+struct group *group_of_record(struct engine_state *st, uint32_t number, struct queue *q);
+/* One more death at that time. */
+void group_count_death(struct group *g, int64_t at, uint8_t version);
+void group_window(const struct group *g, int64_t now, uint64_t *ret_hour, uint64_t *ret_day);
+bool group_is_empty(const struct group *g);                  /* no letter names it */
+void group_remove(struct engine_state *st, struct group *g); /* it is empty */
+void groups_release(struct engine_state *st);

@@ -1,0 +1,58 @@
+#include "engine/state/send_order.h"
+
+#include "base/mem.h"
+
+#include <stdbool.h>
+#include <stdlib.h>
+
+static bool is_lower(struct ranked_id a, struct ranked_id b) {
+    return a.rank != b.rank ? a.rank < b.rank : a.id < b.id;
+}
+
+static void heap_push(struct send_order *o, struct ranked_id item) {
+    if (o->heap_count == o->heap_cap) {
+        o->heap_cap = o->heap_cap ? o->heap_cap * 2 : 64;
+        o->heap = mem_grow(o->heap, o->heap_cap * sizeof *o->heap);
+    }
+    size_t at = o->heap_count++;
+    for (; at > 0 && is_lower(item, o->heap[(at - 1) / 2]); at = (at - 1) / 2)
+        o->heap[at] = o->heap[(at - 1) / 2];
+    o->heap[at] = item;
+}
+
+static uint64_t heap_pop(struct send_order *o) {
+    uint64_t id = o->heap[0].id;
+    const struct ranked_id last = o->heap[--o->heap_count];
+    size_t at = 0;
+    for (size_t child; (child = 2 * at + 1) < o->heap_count; at = child) {
+        if (child + 1 < o->heap_count && is_lower(o->heap[child + 1], o->heap[child]))
+            child++;
+        if (!is_lower(o->heap[child], last))
+            break;
+        o->heap[at] = o->heap[child];
+    }
+    o->heap[at] = last;
+    return id;
+}
+
+void send_order_add(struct send_order *o, uint64_t id, uint64_t rank) {
+    if (o->count == o->cap) {
+        o->cap = o->cap ? o->cap * 2 : 64;
+        o->ids = mem_grow(o->ids, o->cap * sizeof *o->ids);
+    }
+    o->ids[o->count++] = rank ? 0 : id;
+    if (rank)
+        heap_push(o, (struct ranked_id){rank, id});
+}
+
+uint64_t send_order_peek(struct send_order *o) {
+    if (!o->ids[o->next])
+        o->ids[o->next] = heap_pop(o);
+    return o->ids[o->next];
+}
+
+void send_order_release(struct send_order *o) {
+    free(o->ids);
+    free(o->heap);
+    *o = (struct send_order){0};
+}

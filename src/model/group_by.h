@@ -1,0 +1,13 @@
+/* The policy field `group_by`: a header or payload field whose value names a dead letter's cause. Pure
+ * functions; any thread. */
+#pragma once
+
+#include "model/fields.h"
+
+/* Accepts "header.NAME" and "payload.PATH". */
+void group_by_check(const struct json *value, struct field_errors *errors);
+bool group_by_needs_payload(struct span field);
+/* Replaces `out` with "FIELD=VALUE", cut to LIMIT_FINGERPRINT. False if the message has no such
+ * string, number or boolean. `field` has passed group_by_check. */
+bool group_by_fingerprint(struct span field, struct span headers, struct span payload,
+                          struct buf *out);

@@ -1,0 +1,257 @@
+"""A dead letter behaves the same through the queue where it failed, wherever it is stored."""
+import json
+
+import pytest
+
+from lib.access import grant
+from lib.guards import World, claim_ids, ids
+from lib.jobs import Jobs
+from lib.server import run
+from lib.sqs import Raw
+
+pika = pytest.importorskip("pika")
+MOVED = ["dead_target", "exchange", "redrive_policy"]
+only_moved = pytest.mark.parametrize("place", MOVED)
+
+
+@pytest.fixture
+def world(start):
+    w = World(start(amqp="127.0.0.1:0"))
+    yield w
+    w.client.check_conservation()
+    w.close()
+    w.server.stop()
+    done = run("log", "check", w.server.data)
+    assert done.returncode == 0, done
+
+
+@pytest.fixture(params=["in_place", *MOVED])
+def place(request):
+    return request.param
+
+
+@pytest.fixture
+def dlq(world):
+    return world.queue("dlq", max_retries=2, backoff={"kind": "fixed", "base_seconds": 0})
+
+
+@pytest.fixture
+def jobs(world):
+    return Jobs(world.client)
+
+
+@pytest.fixture
+def make(world, dlq, place):
+    def make_queue(name="orders", **policy):
+        if place == "exchange":
+            with connect(world) as amqp:
+                arguments = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dlq"}
+                amqp.channel().queue_declare(name, durable=True, arguments=arguments)
+        if place == "redrive_policy":
+            redrive = {"deadLetterTargetArn": "arn:aws:sqs:us-east-1:000000000000:dlq", "maxReceiveCount": 1}
+            Raw(world.server, "json")("CreateQueue", QueueName=name, Attributes={"RedrivePolicy": json.dumps(redrive)})
+            policy = world.queue(name).info()["policy"] | {"fair": False} | policy
+        if place == "dead_target":
+            policy["dead_target"] = {"queue": dlq.name}
+        return world.queue(name, **{"max_retries": 1, **policy})
+    return make_queue
+
+
+def connect(world):
+    return pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", world.server.amqp_port))
+
+
+def kill(queue, payload="x", **fields):
+    queue.enqueue(payload, **fields)
+    return queue.fail(queue.claim(), error="no answer", error_class="Timeout", permanent=True)["id"]
+
+
+def receive(sqs, queue):
+    return sqs("ReceiveMessage", QueueUrl=queue.name)["Messages"][0]["ReceiptHandle"]
+
+
+def attach(queue, receipt, **fields):
+    return queue.client.post(queue.path + "/errors", {"receipt": receipt, "error": "card declined", **fields}).status
+
+
+def test_listing_causes_and_counts(world, make, dlq, place):
+    orders, mails = make(), make("mails")
+    dead = [kill(orders), kill(orders)]
+    kill(mails)
+    world.restart()
+    assert ids(orders.letters(order="oldest")) == ids(world.client.letters("queue:orders", order="oldest")) == dead
+    assert sorted((g["queue"], g["count"], g["total"]) for g in world.client.groups(all="yes")) == [("mails", 1, 1), ("orders", 2, 2)]
+    info = orders.info()
+    assert (info["dead_letters"], info["groups"], info["oldest_death"]) == (2, 1, world.time())
+    assert len(dlq.letters()) == (0 if place == "in_place" else 3)
+
+
+def test_one_cause_spans_both_places(world, dlq, jobs):
+    orders = world.queue("orders", max_retries=1)
+    stayed = kill(orders)
+    orders.put(dead_target={"queue": dlq.name})
+    moved = kill(orders)
+    [cause] = orders.groups()
+    assert (cause["count"], cause["oldest_id"], cause["newest_id"], cause["stored_in"]) == (2, stayed, moved, "dlq")
+    jobs.read_sent(jobs.redrive(queue="orders"))
+    assert claim_ids(orders) == [stayed, moved]
+
+
+def test_a_cause_stays_open_until_the_outcome_and_can_regress(make):
+    orders = make()
+    orders.replay(kill(orders))
+    assert [(g["count"], g["open"]) for g in orders.groups()] == [(0, 1)]
+    orders.succeed(orders.claim())
+    assert orders.groups() == []
+    kill(orders)
+    assert orders.groups()[0]["regressed_at"]
+
+
+def test_jobs_take_only_the_letters_of_their_queue(world, make, jobs):
+    orders, mails = make(), make("mails")
+    dead, other = kill(orders), kill(mails)
+    job = jobs.read_sent(jobs.discard(queue="orders", all=True, why="other", reason="test"))
+    assert orders.letters() == []
+    world.client.post(jobs.path(job) + "/undo", {})
+    jobs.read_sent(jobs.redrive(queue="orders"))
+    assert claim_ids(orders) == [dead]
+    kill(orders)
+    jobs.read_sent(jobs.purge(orders, reason="test"))
+    assert ids(world.client.letters()) == [other]
+
+
+@pytest.mark.parametrize("action", ["replay", "edit", "discard"])
+def test_a_letter_parks_its_key_until_it_is_resolved(world, make, dlq, action):
+    orders = make(order="park")
+    dead = kill(orders, "first", key="k")
+    orders.enqueue("second", key="k")
+    world.restart()
+    assert orders.claim() is None and (orders.info()["parked_keys"], orders.counts()["parked"]) == (1, 1)
+    getattr(orders, action)(dead, **({"payload": "edited"} if action == "edit" else {}))
+    for payload in {"replay": ["first"], "edit": ["edited"], "discard": []}[action] + ["second"]:
+        assert orders.succeed(orders.claim())["payload"] == payload
+    assert dlq.claim() is None
+
+
+@only_moved
+def test_consuming_or_deleting_the_letter_releases_its_key(make, dlq):
+    orders = make(order="park")
+    kill(orders, key="k")
+    second, third = orders.enqueue(key="k"), orders.enqueue(key="k")
+    letter = dlq.claim()
+    assert orders.claim() is None
+    dlq.succeed(letter)
+    assert orders.fail(orders.claim(), permanent=True)["id"] == second["id"]
+    dlq.delete(discard=True)
+    assert claim_ids(orders) == [third["id"]]
+
+
+@only_moved
+def test_the_audit_lists_an_action_under_both_queues(world, make, dlq):
+    orders = make()
+    orders.discard(kill(orders))
+    dlq.discard(kill(orders))
+    for name in ("orders", "dlq"):
+        assert len(world.client.get(f"/audit?queue={name}&action=discard").json["entries"]) == 2
+
+
+def test_a_redrive_restores_the_settings_of_the_message(world, make, jobs):
+    orders = make()
+    kill(orders, ttl_seconds=500, max_retries=7)
+    world.restart()
+    jobs.read_sent(jobs.redrive(queue="orders"))
+    m = orders.claim()
+    assert (m["max_retries"], m["expires_at"]) == (7, world.time(500))
+
+
+def test_a_redrive_keeps_the_order_of_a_key_and_waits_for_its_worker(world, make, jobs):
+    orders = make(order="batch")
+    sent = orders.batch([{"payload": "x", "key": "k"}] * 6)["ids"]
+    for m in reversed(orders.claim_many(5)):
+        orders.fail(m, permanent=True)
+    in_flight = orders.claim()
+    jobs.redrive(queue="orders", rate=1, sample=0)
+    assert orders.claim() is None and orders.counts()["held"] == 1
+    orders.succeed(in_flight)
+    for expected in sent[:5]:
+        assert orders.succeed(orders.claim())["id"] == expected
+        world.wait(1)
+        orders.counts()
+
+
+@only_moved
+def test_receiving_a_letter_does_not_change_its_error(world, make, dlq):
+    orders = make()
+    dead = kill(orders)
+    for status in ("pending", "dead"):  # the second receive uses up the DLQ's attempts
+        sqs = Raw(world.server, "json")
+        receipt = receive(sqs, dlq)
+        assert attach(dlq, receipt) == 409
+        sqs("ChangeMessageVisibility", QueueUrl="dlq", ReceiptHandle=receipt, VisibilityTimeout=0)
+        world.restart()
+        assert [(m["id"], m["status"]) for m in orders.letters('error:Timeout message:"no answer"')] == [(dead, status)]
+
+
+@pytest.mark.parametrize("field", ["header.type", "payload.order.type"])
+def test_group_by(world, make, field):
+    orders = make(group_by=field)
+    world.restart()
+    for value in ("refund", "refund", 7):
+        kill(orders, json.dumps({"order": {"type": value}}), headers={"type": value})
+    kill(orders, "not JSON")
+    assert {g["title"]: g["count"] for g in orders.groups()} == {f"{field}=refund": 2, f"{field}=7": 1, "Timeout: no answer": 1}
+    assert len(orders.letters("error:Timeout")) == 4
+
+
+def test_a_token_for_the_source_reaches_only_its_own_letters(world, make):
+    dead, other = kill(make()), kill(make("mails"))
+    operator = grant(world.client, "operate", queues=["orders"])
+    assert ids(operator.letters()) == [dead] and [g["queue"] for g in operator.groups()] == ["orders"]
+    assert [operator.get(f"/messages/{number}").status for number in (dead, other)] == [200, 404]
+    operator.queue("orders").replay(other, expect=404)
+    assert operator.queue("orders").replay(dead)["queue"] == "orders"
+
+
+def test_group_by_hides_a_masked_value(world):
+    orders = world.queue(group_by="header.card", mask=["header.card"])
+    kill(orders, headers={"card": "4111"})
+    assert [g["title"] for g in orders.groups()] == ["header.card=[masked]"]
+
+
+def test_invalid_group_by(world):
+    for value in ("", "type", "header.", "payload.a..b", "header." + "x" * 100, 1, ["header.a"]):
+        assert world.client.put("/queues/q", {"group_by": value}).status == 422, value
+
+
+@pytest.mark.parametrize("end", ["returned", "expired", "rejected"])
+def test_an_attached_error_becomes_the_cause(world, make, end):
+    orders = make()
+    m = orders.enqueue()
+    sqs = Raw(world.server, "json")
+    if end == "rejected":
+        with connect(world) as amqp:
+            channel = amqp.channel()
+            method, properties, _ = next(channel.consume("orders", arguments={"x-nixie-ids": True}, inactivity_timeout=30))
+            assert attach(orders, properties.headers["x-nixie-lease"], error_class="Payment") == 204
+            channel.basic_reject(method.delivery_tag, requeue=False)
+    else:
+        receipt = receive(sqs, orders)
+        assert attach(orders, receipt, error="replaced") == attach(orders, receipt, error_class="Payment") == 204
+    if end == "returned":
+        sqs("ChangeMessageVisibility", QueueUrl="orders", ReceiptHandle=receipt, VisibilityTimeout=0)
+    if end == "expired":
+        world.restart()
+        world.wait(3600)
+        orders.counts()
+    assert [g["title"] for g in orders.groups()] == ["Payment: card declined"]
+    assert [a.get("error") for a in orders.attempts(m) if a["event"] != "dead_lettered"] == [None, "card declined"]
+
+
+def test_an_attached_error_applies_to_one_delivery(dlq):
+    dlq.enqueue()
+    first = dlq.claim()
+    assert attach(dlq, first["lease"]) == 204
+    assert dlq.fail(first, error="reported")["last_error"] == "reported"
+    second = dlq.claim()
+    assert [attach(dlq, receipt) for receipt in (first["lease"], "99-1", "1", "1-2-3-4-5-6", "")] == [409, 404, 422, 422, 422]
+    assert dlq.fail(second)["last_error"] == "unknown error"
