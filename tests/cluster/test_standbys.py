@@ -167,6 +167,19 @@ def test_a_node_started_under_steady_load_serves(join, tmp_path):
         load.wait()
 
 
+def test_a_node_that_is_catching_up_does_not_blame_kafka(join, tmp_path):
+    leader, standby = join(), join()
+    standby.stop()
+    for _ in range(300):
+        assert request(leader, "/queues/q/messages", {"payload": "x" * 2000})[0] == 201
+    # With these limits, librdkafka pauses after each small fetch.
+    (tmp_path / "properties").write_text("queued.min.messages=1\nmax.partition.fetch.bytes=1000\n")
+    standby.flags = [*standby.flags, "--kafka-properties", str(tmp_path / "properties")]
+    standby.start()
+    wait_until(lambda: status(standby, "/cluster")[1]["confirmed_ms_ago"] > 6000, "the node has been reading for a while")
+    wait_until(lambda: "has not caught up" in status(standby, "/readyz")[1]["detail"], "the node says so", timeout=15)
+
+
 def fill(node):
     """Enqueues until the node is the leader and its disk is full."""
     def is_refused():

@@ -1,0 +1,84 @@
+"""A cluster's topic and node directory, written by a release, open whole with the current program."""
+import subprocess
+import uuid
+
+import pytest
+from cluster.conftest import broker, kafka_cache  # noqa: F401
+
+from lib.client import at
+from lib.cluster import wait_until
+from lib.kafka_admin import Topic
+from lib.server import ROOT, Server, run
+
+from .conftest import Released
+from .test_storage import Plain, differences, fill_over_amqp, fill_over_http, picture
+
+
+@pytest.fixture(scope="module")
+def program():
+    return subprocess.check_output([ROOT / "scripts/released", "5a42c74"], text=True).strip() + "/build/nixie"
+
+
+@pytest.fixture
+def topic(program, broker):  # noqa: F811
+    topic = Topic(broker, uuid.uuid4().hex)
+    topic.url = f"kafka://{broker.bootstrap}/{topic.name}"
+    subprocess.run([program, "cluster", "init", topic.url, "--segment-bytes", "4M"], check=True)
+    return topic
+
+
+def flags(topic, name):
+    return "--cluster", topic.url, "--node", name
+
+
+def wait_until_leading(server):
+    wait_until(lambda: "leads, epoch" in server.stderr(), "the node leads")
+
+
+def snapshot(server):
+    result = picture(Plain(server, now=at(120)))
+    for queue in result["queues"].values():
+        queue.pop("no_worker_since", None)  # measured from the start of the server
+    return result
+
+
+@pytest.mark.parametrize("is_trimmed", [False, True], ids=["whole", "trimmed"])
+def test_topic_and_node_directory_open_whole(program, topic, tmp_path, is_trimmed):
+    with Released(program, tmp_path / "old", *flags(topic, "old"), amqp="127.0.0.1:0") as old:
+        wait_until_leading(old)
+        client = Plain(old, now=at(0))
+        fill_over_http(client)
+        fill_over_amqp(old.amqp_port)
+        if is_trimmed:
+            for _ in range(40):
+                client.enqueue("large", "x" * 900_000)
+            client.ask("DELETE", "/queues/large?discard=true")
+            wait_until(lambda: topic.first_offset() > 0, "the topic is trimmed")
+        expected = snapshot(old)
+        old.kill()
+    for name in "old", "empty":
+        with Server(tmp_path / name, *flags(topic, name), amqp="127.0.0.1:0") as node:
+            wait_until_leading(node)
+            assert list(differences(expected, snapshot(node))) == []
+        assert not list(node.data.glob("aside-*"))
+        assert run("log", "check", node.data).returncode == 0
+
+
+def test_new_records_wait_until_every_node_is_upgraded(program, topic, tmp_path):
+    access = ("--token", "secret")
+    with Server(tmp_path / "a", *flags(topic, "a"), *access, test_clock=False) as leader:
+        def nixie(*words):
+            return run(*words, "--server", f"127.0.0.1:{leader.port}", *access)
+
+        def create_token():
+            return nixie("token", "create", "grafana", "--role", "monitor")
+
+        wait_until_leading(leader)
+        with Released(program, tmp_path / "b", *flags(topic, "b"), *access, test_clock=False) as old:
+            wait_until(lambda: '"b"' in nixie("cluster").stdout, "the old node has joined")
+            assert "upgrade incomplete" in create_token().stderr
+            wait_until((old.data / "replica").exists, "the old node writes a checkpoint")
+            assert old.is_running()
+        assert "upgrade incomplete" in create_token().stderr
+        with Server(tmp_path / "b", *flags(topic, "b"), *access, test_clock=False):
+            wait_until(lambda: create_token().returncode == 0, "the token is created")
