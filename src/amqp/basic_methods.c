@@ -14,11 +14,11 @@ static void qos(struct channel *c, const amqp_basic_qos_t *m) {
         return;
     }
     if (m->global) {
-        c->prefetch_channel = m->prefetch_count;
+        c->credit.limit = m->prefetch_count;
         channel_schedule(c);
     } else {
         c->prefetch = m->prefetch_count;
-        c->prefetch_channel = 0; /* so RabbitMQ, against the specification: the later one holds */
+        c->credit.limit = 0; /* so RabbitMQ, against the specification: the later one holds */
         channel_schedule(c);
     }
     amqp_basic_qos_ok_t ok = {0};
@@ -70,7 +70,7 @@ static bool read_consumer(struct channel *c, const struct place *q, const amqp_b
     *ret = (struct consumer){
         .no_ack = m->no_ack,
         .is_exclusive = m->exclusive,
-        .prefetch = c->prefetch,
+        .credit = {.limit = c->prefetch},
     };
     const amqp_field_value_t *v = find_argument(&m->arguments, "x-priority");
     int64_t priority = 0;

@@ -99,7 +99,7 @@ void consumer_new(struct channel *c, struct amqp_queue *q, const struct consumer
     k->channel = c;
     k->queue = q;
     k->number = ++c->session->amqp->consumer_numbers;
-    k->unacked = 0;
+    k->credit.used = 0;
     struct worker_who who = who_of(c->session, q->name);
     who.tag = k->tag;
     struct service *service = c->session->amqp->service;
@@ -164,21 +164,21 @@ void consumer_free(struct consumer *k) {
     if (q->active == k)
         q->active = q->is_gone ? NULL : elect(q);
     k->is_gone = true;
-    if (k->unacked == 0)
+    if (k->credit.used == 0)
         free(k);
 
-    q->refs++;
+    q->source.refs++;
     if (q->consumer_count == 0)
         without_consumers(q);
     else
         queue_schedule(q);
-    q->refs--;
+    q->source.refs--;
     registry_release(q);
 }
 
 void consumer_settled(struct consumer *k) {
-    k->unacked--;
-    if (k->is_gone && k->unacked == 0)
+    k->credit.used--;
+    if (k->is_gone && k->credit.used == 0)
         free(k);
 }
 
@@ -238,17 +238,7 @@ static uint32_t room_of(const struct consumer *k, bool is_over) {
         return room;
     if (c->unacked.count >= UNACKED_MAX)
         return 0;
-    if (k->prefetch != 0) {
-        uint32_t left = k->unacked < k->prefetch ? k->prefetch - k->unacked : 0;
-        room = left < room ? left : room;
-    }
-    if (c->prefetch_channel != 0) {
-        uint32_t left = c->consumer_unacked < c->prefetch_channel
-                            ? c->prefetch_channel - c->consumer_unacked
-                            : 0;
-        room = left < room ? left : room;
-    }
-    return room;
+    return credit_allows(&c->credit, credit_allows(&k->credit, room));
 }
 
 struct choice {
@@ -264,7 +254,7 @@ static bool may_go_on(struct amqp_queue *q) {
     struct consumer *first = elect(q);
     q->priority_most = first->priority;
     if (first->priority > q->active->priority) {
-        if (q->active->unacked > 0)
+        if (q->active->credit.used > 0)
             return false;
         q->active = first;
     }
@@ -350,11 +340,14 @@ static void deliver(struct consumer *k, const uint64_t *ids, size_t n) {
         };
         handout_write(out, &h);
         if (k->no_ack) {
-            settling_add(a, q, ids[i], m.deliveries, SETTLE_SUCCEED);
+            settler_add(a->settler, &q->source, ids[i], m.deliveries, SETTLE_SUCCEED, WAS_TRIED);
             continue;
         }
-        const struct delivery d = {
-            .tag = c->delivery_tag, .id = ids[i], .lease = m.deliveries, .queue = q, .consumer = k};
+        const struct delivery d = {.tag = c->delivery_tag,
+                                   .id = ids[i],
+                                   .lease = m.deliveries,
+                                   .source = &q->source,
+                                   .consumer = k};
         delivery_add(c, &d);
     }
 }
@@ -475,11 +468,11 @@ enum err queue_get(struct channel *c, const struct place *queue, bool no_ack, bo
     handout_write(session_out(c->session, true), &h);
     struct amqp_queue *q = registry_need(a, queue->scoped);
     if (no_ack) {
-        settling_add(a, q, id, m.deliveries, SETTLE_SUCCEED);
+        settler_add(a->settler, &q->source, id, m.deliveries, SETTLE_SUCCEED, WAS_TRIED);
         return OK;
     }
     const struct delivery d = {
-        .tag = c->delivery_tag, .id = id, .lease = m.deliveries, .is_get = true, .queue = q};
+        .tag = c->delivery_tag, .id = id, .lease = m.deliveries, .source = &q->source};
     delivery_add(c, &d);
     return OK;
 }

@@ -1,267 +1,56 @@
-/* What was delivered and is not settled: each channel's ring, and the settling of a turn.
+/* AMQP's acknowledgements, on top of service/unsettled.h and service/settler.h.
  *
- * D1 A delivery is in its channel's ring, or taken out of it by somebody who settles it or puts it
- *    back. Until it is settled it counts in its channel, its consumer and its queue's `refs`.
- * D2 Tags in a ring rise. A settled delivery keeps its place until all before it are settled, or until
- *    half of the ring is such places.
- * D3 A method settles at most LIMIT_AMQP_SETTLE of them in a turn. Until it has settled the rest, its
- *    session is not read, so that nothing overtakes it.
- * D4 Acknowledgements wait in `settling` for others of their queue, at most until the end of the turn.
- *    What gives a message back, or lets it die, is settled at once: the order is seen from outside.
- * D5 When a channel ends, as many go back at once; the rest stays in `leaving`, and goes back in the
- *    turns that follow, the oldest first. D3's session waits for that, too. */
+ * D1 Until it is settled, a delivery counts in its session, its credits and its queue's references,
+ *    even while a transaction holds it outside the ring.
+ * D2 A method settles at most LIMIT_AMQP_SETTLE deliveries per loop iteration. Its session is not read
+ *    until the rest is settled, so nothing overtakes it. The same applies to closing a channel.
+ * D3 Acknowledgements are batched until the end of the iteration. Returns and rejections are flushed at
+ *    once, because clients can observe their order. */
 #include "amqp/front.h"
 
-#include "base/mem.h"
+#include <stddef.h>
 
-#include <assert.h>
-#include <stdlib.h>
-#include <string.h>
+#define REJECT_SETTLES 5 /* a rejection may copy the message, which costs this many settlements */
 
-#define RING_FIRST 16
-/* A rejected message is written anew where it goes as a dead letter: that takes as long as settling so many. */
-#define REJECT_SETTLES 5
-#define RING_KEPT 1024 /* an empty ring that is larger is freed */
-#define HOLES_BEFORE_PACKED 64
-
-/* Settled when there is room on the disk again. */
-struct late {
-    struct amqp_queue *queue;
-    struct settle item;
-};
-
-struct settling {
-    struct amqp_queue *queue; /* of all items; counted in its `refs` */
-    size_t n;
-    struct settle items[LIMIT_BATCH];
-    enum err results[LIMIT_BATCH];
-    struct late *late;
-    size_t late_count, late_cap;
-};
-
-/* -- settling -------------------------------------------------------------------------------- */
-
-static void keep_for_later(struct settling *t) {
-    while (t->late_count + t->n > t->late_cap) {
-        t->late_cap = t->late_cap ? t->late_cap * 2 : LIMIT_BATCH;
-        t->late = mem_grow(t->late, t->late_cap * sizeof *t->late);
-    }
-    for (size_t i = 0; i < t->n; i++) {
-        t->queue->refs++;
-        t->late[t->late_count++] = (struct late){.queue = t->queue, .item = t->items[i]};
-    }
+static struct amqp_queue *queue_of(struct delivery_source *s) {
+    return (struct amqp_queue *)(void *)((char *)s - offsetof(struct amqp_queue, source));
 }
 
-static void flush_now(struct amqp *a) {
-    struct settling *t = a->settling;
-    if (t->n == 0)
-        return;
-    struct amqp_queue *q = t->queue;
-    /* Deliveries that were settled over HTTP meanwhile, or went with their queue, are nothing to tell
-     * a client of. */
-    enum err e = engine_settle(a->service->engine, service_now(a->service), q->name, t->items, t->n,
-                               t->results);
-    if (e != OK && e != ERR_NO_QUEUE)
-        keep_for_later(t);
-    q->refs -= (unsigned)t->n;
-    t->n = 0;
-    t->queue = NULL;
-    registry_release(q);
+static void on_source_unreferenced(struct delivery_source *s) {
+    registry_release(queue_of(s));
 }
 
-/* Tries again what found no room, in its order, as far as there is room. */
-static void flush_late(struct amqp *a) {
-    struct settling *t = a->settling;
-    size_t n = 0;
-    for (; n < t->late_count; n++) {
-        struct late *l = &t->late[n];
-        enum err e = engine_settle(a->service->engine, service_now(a->service), l->queue->name,
-                                   &l->item, 1, t->results);
-        if (e != OK && e != ERR_NO_QUEUE)
-            break;
-        l->queue->refs--;
-        registry_release(l->queue);
-    }
-    if (n == 0)
-        return;
-    t->late_count -= n;
-    memmove(t->late, t->late + n, t->late_count * sizeof *t->late);
+static void on_consumer_settled(void *consumer) {
+    consumer_settled(consumer);
 }
 
-void settling_flush(struct amqp *a) {
-    if (a->settling->late_count > 0)
-        flush_late(a);
-    flush_now(a);
+static void on_returned(void *session) {
+    struct session *s = session;
+    if (--s->leaving == 0)
+        session_settled(s);
 }
 
-void settling_add(struct amqp *a, struct amqp_queue *q, uint64_t id, uint32_t lease,
-                  enum settle_action action) {
-    struct settling *t = a->settling;
-    if (t->n == LIMIT_BATCH || (t->n > 0 && t->queue != q))
-        flush_now(a);
-    t->queue = q;
-    /* no text, no time: what else there is stays zero */
-    t->items[t->n].action = action;
-    t->items[t->n].tried = WAS_TRIED;
-    t->items[t->n].id = id;
-    t->items[t->n].lease = lease;
-    t->items[t->n].delay_ms = -1;
-    t->n++;
-    q->refs++;
-}
-
-static void settling_add_return(struct amqp *a, const struct delivery *d, enum tried tried) {
-    settling_add(a, d->queue, d->id, d->lease, SETTLE_RETURN);
-    a->settling->items[a->settling->n - 1].tried = tried;
-}
-
-void settling_init(struct amqp *a) {
-    a->settling = mem_alloc(sizeof *a->settling);
-}
-
-void settling_release(struct amqp *a) {
-    if (a->settling == NULL)
-        return;
-    settling_flush(a);
-    free(a->settling->late);
-    free(a->settling);
-    a->settling = NULL;
-}
-
-/* -- the ring -------------------------------------------------------------------------------- */
-
-static struct delivery *at(const struct deliveries *r, uint32_t i) {
-    return &r->items[(r->first + i) & (r->cap - 1)];
-}
-
-static void grow(struct deliveries *r) {
-    uint32_t cap = r->cap ? r->cap * 2 : RING_FIRST;
-    struct delivery *items = mem_alloc(cap * sizeof *items);
-    for (uint32_t i = 0; i < r->count; i++)
-        items[i] = *at(r, i);
-    free(r->items);
-    r->items = items;
-    r->cap = cap;
-    r->first = 0;
-}
-
-/* Closes up (D2). */
-static void tidy(struct deliveries *r) {
-    while (r->count > 0 && at(r, 0)->id == 0) {
-        r->first = (r->first + 1) & (r->cap - 1);
-        r->count--;
-        r->settled--;
-    }
-    if (r->settled > HOLES_BEFORE_PACKED && r->settled > r->count / 2) {
-        uint32_t n = 0;
-        for (uint32_t i = 0; i < r->count; i++) {
-            if (at(r, i)->id != 0)
-                *at(r, n++) = *at(r, i);
-        }
-        r->count = n;
-        r->settled = 0;
-    }
-    if (r->count == 0 && r->cap > RING_KEPT) {
-        free(r->items);
-        *r = (struct deliveries){0};
-    }
-}
-
-/* The index of the first one with at least this tag; count when there is none. */
-static uint32_t find(const struct deliveries *r, uint64_t tag) {
-    if (r->count == 0)
-        return 0;
-    /* Tags without a gap are the rule. */
-    uint64_t guess = tag - at(r, 0)->tag;
-    if (guess < r->count && at(r, (uint32_t)guess)->tag == tag)
-        return (uint32_t)guess;
-    uint32_t low = 0, high = r->count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (at(r, middle)->tag < tag)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
+const struct settler_hooks amqp_settler_hooks = {on_source_unreferenced, on_consumer_settled,
+                                                 on_returned};
 
 void delivery_add(struct channel *c, const struct delivery *d) {
-    struct deliveries *r = &c->unacked;
-    if (r->count == r->cap)
-        grow(r);
-    struct delivery *added = at(r, r->count++);
-    *added = *d;
-    added->given_s = c->session->amqp->awake_s & (UINT32_MAX >> 1);
-    d->queue->refs++;
-    if (d->consumer != NULL)
-        d->consumer->unacked++;
-    if (!d->is_get)
-        c->consumer_unacked++;
+    struct consumer *k = d->consumer;
+    unsettled_add(&c->unacked, d)->given_s = c->session->amqp->awake_s;
+    d->source->refs++;
     c->session->unacked++;
-}
-
-static void take(struct deliveries *r, uint32_t i, void (*f)(void *ctx, const struct delivery *d),
-                 void *ctx) {
-    struct delivery *d = at(r, i);
-    if (d->id == 0)
-        return;
-    struct delivery taken = *d;
-    d->id = 0;
-    r->settled++;
-    f(ctx, &taken);
-}
-
-/* Whether the one found for the tag is the one, and not settled. */
-static bool is_out(const struct deliveries *r, uint32_t i, uint64_t tag) {
-    return i < r->count && at(r, i)->tag == tag && at(r, i)->id != 0;
-}
-
-bool deliveries_take(struct channel *c, uint64_t tag, bool multiple,
-                     void (*f)(void *ctx, const struct delivery *d), void *ctx) {
-    struct deliveries *r = &c->unacked;
-    uint32_t last;
-    if (multiple && tag == 0) {
-        last = r->count;
-    } else {
-        uint32_t i = find(r, tag);
-        if (!is_out(r, i, tag))
-            return false;
-        last = i + 1;
-        if (!multiple) {
-            take(r, i, f, ctx);
-            tidy(r);
-            return true;
-        }
+    if (k != NULL) { /* basic.get uses no credit */
+        k->credit.used++;
+        c->credit.used++;
     }
-    for (uint32_t i = 0; i < last; i++)
-        take(r, i, f, ctx);
-    tidy(r);
+}
+
+bool deliveries_take(struct channel *c, uint64_t tag, bool multiple, delivery_taken *f, void *ctx) {
+    if (!multiple)
+        return unsettled_take(&c->unacked, tag, f, ctx);
+    if (tag != 0 && !unsettled_has(&c->unacked, tag))
+        return false;
+    (void)unsettled_take_through(&c->unacked, tag ? tag : UINT64_MAX, UINT32_MAX, f, ctx);
     return true;
-}
-
-static int by_tag(const void *a, const void *b) {
-    const struct delivery *x = a, *y = b;
-    return x->tag < y->tag ? -1 : x->tag > y->tag;
-}
-
-void deliveries_put_back(struct channel *c, const struct delivery *items, size_t n) {
-    struct deliveries *r = &c->unacked;
-    if (n == 0)
-        return;
-    struct deliveries all = {.cap = RING_FIRST};
-    while (all.cap < r->count + n)
-        all.cap *= 2;
-    all.items = mem_alloc(all.cap * sizeof *all.items);
-    for (uint32_t i = 0; i < r->count; i++) {
-        if (at(r, i)->id != 0)
-            all.items[all.count++] = *at(r, i);
-    }
-    for (size_t i = 0; i < n; i++)
-        all.items[all.count++] = items[i];
-    qsort(all.items, all.count, sizeof *all.items, by_tag);
-    free(r->items);
-    *r = all;
 }
 
 /* -- what becomes of them -------------------------------------------------------------------- */
@@ -278,19 +67,15 @@ static void session_emptied(struct session *s) {
 
 void delivery_settle(struct channel *c, const struct delivery *d, enum settle_action action,
                      enum tried tried) {
-    struct amqp *a = c->session->amqp;
-    if (!d->is_get)
-        c->consumer_unacked--;
-    if (action == SETTLE_RETURN) /* it holds the queue in memory */
-        settling_add_return(a, d, tried);
-    else
-        settling_add(a, d->queue, d->id, d->lease, action);
+    settler_add(c->session->amqp->settler, d->source, d->id, d->lease, action,
+                action == SETTLE_RETURN ? tried : WAS_TRIED);
     if (--c->session->unacked == 0)
         session_emptied(c->session);
-    d->queue->refs--;
+    d->source->refs--;
     if (d->consumer != NULL) {
-        if (c->prefetch_channel == 0) /* else its queues take turns: channel_schedule */
-            queue_schedule(d->queue);
+        c->credit.used--;
+        if (c->credit.limit == 0) /* else its queues take turns: channel_schedule */
+            queue_schedule(queue_of(d->source));
         consumer_settled(d->consumer);
     }
 }
@@ -308,8 +93,8 @@ static void settle_taken(void *ctx, const struct delivery *d) {
 
 static void after_settling(struct channel *c, enum settle_action action) {
     if (action != SETTLE_SUCCEED)
-        settling_flush(c->session->amqp);
-    if (c->prefetch_channel != 0)
+        settler_flush(c->session->amqp->settler);
+    if (c->credit.limit != 0)
         channel_schedule(c);
 }
 
@@ -319,12 +104,7 @@ static bool settle_some(struct channel *c) {
     if (c->settle_action == SETTLE_REJECT)
         most /= REJECT_SETTLES;
     struct to_settle to = {.channel = c, .action = c->settle_action, .tried = c->settle_tried};
-    struct deliveries *r = &c->unacked;
-    uint32_t i = 0;
-    for (; i < r->count && at(r, i)->tag <= c->settle_to && i < most; i++)
-        take(r, i, settle_taken, &to);
-    bool has_more = i < r->count && at(r, i)->tag <= c->settle_to;
-    tidy(r);
+    bool has_more = unsettled_take_through(&c->unacked, c->settle_to, most, settle_taken, &to);
     after_settling(c, c->settle_action);
     return has_more;
 }
@@ -349,27 +129,19 @@ static void unlink_unsettled(struct channel *c) {
     c->link_unsettled = NULL;
 }
 
-/* More than one is out, up to the tag. */
-static bool has_several(const struct deliveries *r, uint64_t to) {
-    unsigned n = 0;
-    for (uint32_t i = 0; i < r->count && at(r, i)->tag <= to && n < 2; i++)
-        n += at(r, i)->id != 0;
-    return n > 1;
-}
-
 bool deliveries_settle(struct channel *c, uint64_t tag, bool multiple, enum settle_action action) {
     struct to_settle to = {.channel = c, .action = action};
     if (!multiple) {
-        if (!deliveries_take(c, tag, false, settle_taken, &to))
+        if (!unsettled_take(&c->unacked, tag, settle_taken, &to))
             return false;
         after_settling(c, action);
         return true;
     }
-    if (tag != 0 && !is_out(&c->unacked, find(&c->unacked, tag), tag))
+    if (tag != 0 && !unsettled_has(&c->unacked, tag))
         return false;
     c->settle_to = tag != 0 ? tag : c->delivery_tag;
     c->settle_action = action;
-    c->settle_tried = has_several(&c->unacked, c->settle_to) ? MAY_BE_POISON : WAS_TRIED;
+    c->settle_tried = unsettled_has_several(&c->unacked, c->settle_to) ? MAY_BE_POISON : WAS_TRIED;
     if (settle_some(c))
         link_unsettled(c);
     return true;
@@ -402,8 +174,8 @@ void deliveries_recover(struct channel *c, bool tell) {
 }
 
 bool deliveries_are_late(const struct channel *c, uint32_t time_s) {
-    /* the first in the ring is not settled (D2), and none is older */
-    return c->unacked.count > 0 && at(&c->unacked, 0)->given_s < time_s;
+    const struct delivery *oldest = unsettled_oldest(&c->unacked);
+    return oldest != NULL && oldest->given_s < time_s;
 }
 
 /* Of what a channel had when it ended. A client that is lost was perhaps killed by one of them; one that
@@ -413,27 +185,8 @@ static enum tried tried_at_end(const struct channel *c) {
     if (s->amqp->is_draining)
         return WAS_BUFFERED;
     if (!s->is_wound_up)
-        return has_several(&c->unacked, UINT64_MAX) ? WAS_BUFFERED : WAS_TRIED;
+        return unsettled_has_several(&c->unacked, UINT64_MAX) ? WAS_BUFFERED : WAS_TRIED;
     return !s->had_several ? WAS_TRIED : s->was_closed ? WAS_BUFFERED : MAY_BE_POISON;
-}
-
-/* -- what ended channels had (D5) -------------------------------------------------------------- */
-
-struct leaving {
-    struct leaving *next;
-    struct session *session; /* counts it in its own `leaving`; NULL = it has ended */
-    struct deliveries unacked;
-    enum tried tried;
-};
-
-static void leave(struct session *s, const struct deliveries *unacked, enum tried tried) {
-    struct amqp *a = s->amqp;
-    struct leaving *l = mem_alloc(sizeof *l);
-    *l =
-        (struct leaving){.session = s->is_wound_up ? NULL : s, .unacked = *unacked, .tried = tried};
-    s->leaving += l->session != NULL;
-    *a->leaving_last = l;
-    a->leaving_last = &l->next;
 }
 
 /* What is left of a method that settles is given back, too, when its channel ends meanwhile. */
@@ -443,60 +196,17 @@ void deliveries_free(struct channel *c) {
     c->settle_action = SETTLE_RETURN;
     c->settle_tried = tried_at_end(c);
     if (settle_some(c)) {
-        c->session->unacked -= c->unacked.count - c->unacked.settled;
-        leave(c->session, &c->unacked, c->settle_tried);
-    } else {
-        free(c->unacked.items);
+        struct session *s = c->session;
+        s->unacked -= c->unacked.count - c->unacked.holes;
+        s->leaving += !s->is_wound_up;
+        settler_abandon(s->amqp->settler, &c->unacked, c->settle_tried, s->is_wound_up ? NULL : s);
     }
-    c->unacked = (struct deliveries){0};
-    c->consumer_unacked = 0;
-}
-
-/* `is_returned`: else it only lets go of its queue and consumer. */
-static void let_go(struct amqp *a, const struct delivery *d, enum tried tried, bool is_returned) {
-    if (d->id == 0)
-        return;
-    if (is_returned)
-        settling_add_return(a, d, tried);
-    d->queue->refs--;
-    if (d->consumer != NULL)
-        consumer_settled(d->consumer);
-}
-
-static void let_go_of_some(struct amqp *a, uint32_t most, bool is_returned) {
-    struct leaving *l = a->leaving;
-    struct deliveries *r = &l->unacked;
-    for (uint32_t n = 0; n < most && r->count > 0; n++) {
-        let_go(a, at(r, 0), l->tried, is_returned);
-        r->first = (r->first + 1) & (r->cap - 1);
-        r->count--;
-    }
-    if (r->count > 0)
-        return;
-    a->leaving = l->next;
-    if (a->leaving == NULL)
-        a->leaving_last = &a->leaving;
-    if (l->session != NULL && --l->session->leaving == 0)
-        session_settled(l->session);
-    free(r->items);
-    free(l);
+    unsettled_release(&c->unacked);
+    c->credit.used = 0;
 }
 
 void deliveries_forget(struct session *s) {
-    for (struct leaving *l = s->leaving > 0 ? s->amqp->leaving : NULL; l != NULL; l = l->next) {
-        if (l->session == s)
-            l->session = NULL;
-    }
+    if (s->leaving > 0)
+        settler_forget(s->amqp->settler, s);
     s->leaving = 0;
-}
-
-bool deliveries_leave(struct amqp *a) {
-    if (a->leaving != NULL)
-        let_go_of_some(a, LIMIT_AMQP_LEAVE, true);
-    return a->leaving != NULL;
-}
-
-void deliveries_release(struct amqp *a) {
-    while (a->leaving != NULL)
-        let_go_of_some(a, UINT32_MAX, false);
 }

@@ -23,7 +23,9 @@
 #include "amqp/method.h"
 #include "engine/messages.h"
 #include "engine/topology.h"
+#include "service/credit.h"
 #include "service/identity.h"
+#include "service/settler.h"
 
 #include "base/hash_table.h"
 #include "base/limits.h"
@@ -52,9 +54,8 @@ struct amqp {
     struct channel *unconfirmed;   /* channels with confirms to be written (publish.c) */
     struct channel *unsettled;     /* channels with more to settle (deliveries.c) */
     struct reply_address *replies; /* reply.c */
-    struct settling *settling;     /* what is settled once a turn (deliveries.c) */
-    struct leaving *leaving, **leaving_last; /* deliveries of channels that ended (deliveries.c) */
-    unsigned left_count;                     /* queues of connections that ended (registry.c) */
+    struct settler *settler;
+    unsigned left_count; /* queues of connections that ended (registry.c) */
     uint64_t consumer_numbers;
     struct envelope *envelope; /* of the message at work: it is large */
     int64_t expire_at;         /* the next x-expires is due then, or later (registry.c) */
@@ -226,23 +227,6 @@ void session_look_at_disk(struct amqp *a);
 
 /* -- channels (channel.c) ------------------------------------------------------------------------ */
 
-struct delivery {
-    uint64_t tag;
-    uint64_t id; /* 0: it is settled, and only keeps its place */
-    uint32_t lease;
-    uint32_t is_get : 1;       /* by basic.get: counts towards no prefetch */
-    uint32_t given_s : 31;     /* amqp.awake_s then */
-    struct amqp_queue *queue;  /* counted in its `refs` */
-    struct consumer *consumer; /* NULL: by basic.get */
-};
-
-/* Deliveries by rising tag: a ring. */
-struct deliveries {
-    struct delivery *items;
-    uint32_t first, count, cap; /* cap is 0 or a power of two */
-    uint32_t settled;           /* of count: they only keep their place */
-};
-
 struct channel {
     struct session *session;
     uint16_t number;
@@ -261,11 +245,10 @@ struct channel {
     struct channel *next_going_on, **link_going_on;       /* of amqp.going_on; or NULL */
     struct tx *tx;                                        /* tx.c */
     /* deliveries */
-    uint64_t delivery_tag;     /* the last one given */
-    struct deliveries unacked; /* deliveries.c */
-    uint32_t prefetch;         /* per consumer, of those to come; 0 = no limit */
-    uint32_t prefetch_channel; /* shared by all its consumers; 0 = no limit */
-    uint32_t consumer_unacked; /* of deliveries to consumers (not of get) */
+    uint64_t delivery_tag;    /* the last one given */
+    struct unsettled unacked; /* deliveries.c */
+    uint32_t prefetch;        /* per consumer, of those to come; 0 = no limit */
+    struct credit credit;     /* shared by all its consumers */
     /* what a method settles beyond a turn's measure: the rest, up to this tag; 0 = nothing */
     uint64_t settle_to;
     enum settle_action settle_action;
@@ -418,10 +401,7 @@ bool reply_is_there(const struct amqp *a, struct span key);
 void delivery_add(struct channel *c, const struct delivery *d);
 /* Takes those up to `tag` out (multiple; 0: all), or that one, and gives each to f, the oldest first.
  * They still count. False: unknown tag. */
-bool deliveries_take(struct channel *c, uint64_t tag, bool multiple,
-                     void (*f)(void *ctx, const struct delivery *d), void *ctx);
-/* Puts back what was taken. */
-void deliveries_put_back(struct channel *c, const struct delivery *items, size_t n);
+bool deliveries_take(struct channel *c, uint64_t tag, bool multiple, delivery_taken *f, void *ctx);
 /* Settles one that was taken; it counts no longer. What is acknowledged is settled with others of its
  * queue, at the latest at the end of the turn. */
 void delivery_settle(struct channel *c, const struct delivery *d, enum settle_action action,
@@ -438,17 +418,9 @@ void deliveries_recover(struct channel *c, bool tell);
 void deliveries_free(struct channel *c);
 /* True when one that is outstanding was handed out before `time_s` (amqp.awake_s). */
 bool deliveries_are_late(const struct channel *c, uint32_t time_s);
-/* Goes on with that; true when there still is something. */
-bool deliveries_leave(struct amqp *a);
 /* The session ends: nobody waits for what is still going back. */
 void deliveries_forget(struct session *s);
-void deliveries_release(struct amqp *a); /* at the end: a start returns them */
-/* To be settled with others, soon. */
-void settling_add(struct amqp *a, struct amqp_queue *q, uint64_t id, uint32_t lease,
-                  enum settle_action action);
-void settling_flush(struct amqp *a);
-void settling_init(struct amqp *a);
-void settling_release(struct amqp *a);
+extern const struct settler_hooks amqp_settler_hooks;
 
 /* -- what goes out (handout.c) ----------------------------------------------------------------------- */
 
@@ -480,10 +452,10 @@ struct consumer {
     struct consumer *next_of_queue, *previous_of_queue; /* a ring: the next to be served */
     struct span tag;                                    /* owned */
     bool no_ack, is_exclusive, wants_ids;
-    bool is_gone; /* from channel and queue; its memory stays while `unacked` deliveries name it */
+    bool is_gone; /* from channel and queue; its memory stays while deliveries name it */
     int32_t priority;
     uint64_t number; /* rising in the order of their coming */
-    uint32_t prefetch, unacked;
+    struct credit credit;
     uint32_t worker; /* its number (service/workers.h) */
 };
 
@@ -527,8 +499,8 @@ struct amqp_queue {
     struct session *owner;                     /* exclusive */
     bool is_left;                              /* its owner has gone: to be deleted soon */
     struct amqp_queue *next_owned, **link_owned;
-    unsigned refs; /* deliveries that name it, and what is to be settled */
-    bool is_gone;  /* deleted; waits for refs */
+    struct delivery_source source;
+    bool is_gone; /* deleted; waits for refs */
     bool is_scheduled;
     struct amqp_queue *next_scheduled;
     int64_t used_at;    /* for x-expires */

@@ -55,12 +55,10 @@ static void count_time(struct amqp *a, int64_t now) {
 /* How long the oldest delivery of a channel may take: what its queue says, or else the server; 0 = any
  * time. */
 static int64_t ack_timeout_ms(const struct amqp *a, const struct channel *c) {
-    const struct deliveries *d = &c->unacked;
+    const struct delivery *d = unsettled_oldest(&c->unacked);
     struct queue_amqp_view q;
-    bool is_said =
-        d->count > 0 &&
-        engine_queue_amqp(a->service->engine, d->items[d->first].queue->name, &q) == OK &&
-        q.effective.consumer_timeout_ms >= 0;
+    bool is_said = d != NULL && engine_queue_amqp(a->service->engine, d->source->name, &q) == OK &&
+                   q.effective.consumer_timeout_ms >= 0;
     return is_said ? q.effective.consumer_timeout_ms : a->config.ack_timeout_ms;
 }
 

@@ -34,7 +34,7 @@ struct amqp_queue *registry_need(struct amqp *a, struct span scoped) {
     if (scoped.n > 0)
         memcpy(name, scoped.p, scoped.n);
     q->amqp = a;
-    q->name = span_of(name, scoped.n);
+    q->name = q->source.name = span_of(name, scoped.n);
     q->expires_ms = -1;
     hash_table_add(&a->queues, &q->by_name, hash64(scoped, 0));
     return q;
@@ -79,7 +79,7 @@ static void disown(struct amqp_queue *q) {
 }
 
 void registry_release(struct amqp_queue *q) {
-    bool is_needed = q->refs > 0 || q->consumer_count > 0 || q->is_scheduled;
+    bool is_needed = q->source.refs > 0 || q->consumer_count > 0 || q->is_scheduled;
     if (!q->is_gone)
         is_needed = is_needed || q->owner != NULL || q->expires_ms >= 0;
     if (is_needed)
@@ -97,11 +97,11 @@ void registry_gone(struct amqp_queue *q) {
     q->amqp->left_count -= q->is_left;
     hash_table_remove(&q->amqp->queues, &q->by_name); /* one made anew under that name is another */
     disown(q);
-    q->refs++;
+    q->source.refs++;
     while (q->consumers != NULL)
         consumer_end(q->consumers);
     registry_unwatch(q);
-    q->refs--;
+    q->source.refs--;
     registry_release(q);
 }
 

@@ -118,7 +118,7 @@ static void roll_back(struct channel *c, struct tx *t) {
     struct delivery *all = mem_alloc((t->settle_count + 1) * sizeof *all);
     for (size_t i = 0; i < t->settle_count; i++)
         all[i] = t->settles[i].delivery;
-    deliveries_put_back(c, all, t->settle_count);
+    unsettled_put_back(&c->unacked, all, t->settle_count);
     free(all);
     release(c, t);
 }
@@ -176,7 +176,7 @@ static void finish_commit(struct channel *c, struct tx *t) {
     c->tx = NULL;
     for (size_t i = 0; i < t->settle_count; i++)
         delivery_settle(c, &t->settles[i].delivery, t->settles[i].action, WAS_TRIED);
-    settling_flush(c->session->amqp);
+    settler_flush(c->session->amqp->settler);
     release(c, t);
     channel_schedule(c);
     amqp_tx_commit_ok_t ok = {0};

@@ -12,8 +12,7 @@ enum { STEPS_BYTES = 256 * 1024 };
 void amqp_work_init(struct amqp *a) {
     a->scheduled_last = &a->scheduled_first;
     a->envelope = mem_alloc(sizeof *a->envelope);
-    a->leaving_last = &a->leaving;
-    settling_init(a);
+    a->settler = settler_new(a->service, &amqp_settler_hooks);
 }
 
 static void forget_scheduled(struct amqp *a) {
@@ -27,8 +26,7 @@ static void forget_scheduled(struct amqp *a) {
 }
 
 void amqp_work_release(struct amqp *a) {
-    deliveries_release(a);
-    settling_release(a);
+    settler_free(a->settler);
     forget_scheduled(a);
     for (unsigned i = 0; i < a->queues.bucket_count; i++) {
         for (struct hash_link *l = a->queues.buckets[i], *next; l != NULL; l = next) {
@@ -42,9 +40,9 @@ void amqp_work_release(struct amqp *a) {
 }
 
 void amqp_serve(struct amqp *a) {
-    settling_flush(a);
+    settler_flush(a->settler);
     queues_deliver(a);
-    settling_flush(a); /* of consumers that do not acknowledge */
+    settler_flush(a->settler); /* of consumers that do not acknowledge */
 }
 
 /* A step of what takes several turns; true when the next can follow at once. What others send waits for the
@@ -53,7 +51,8 @@ static bool go_on(struct amqp *a) {
     struct service *s = a->service;
     if (!service_is_committed(s, s->step_end))
         return false; /* there is a turn when it is */
-    bool is_settling = deliveries_settle_rest(a), is_leaving = deliveries_leave(a);
+    bool is_settling = deliveries_settle_rest(a);
+    bool is_leaving = settler_return_some(a->settler, LIMIT_AMQP_LEAVE);
     bool is_publishing = publishings_go_on(a);
     if (service_position(s) - s->step_end > STEPS_BYTES)
         s->step_end = service_position(s);

@@ -7,6 +7,7 @@
 
 #include "alerts/alerts.h"
 #include "model/policy_report.h"
+#include "service/long_poll.h"
 
 #include <inttypes.h>
 
@@ -174,7 +175,7 @@ void handle_queue_delete(struct call *c) {
     } else if (e != OK) {
         reply_error(&c->reply, e);
     } else {
-        waiters_dismiss(c->api, watched);
+        long_polls_expire(c->service, watched);
         c->reply.status = 204;
     }
 }

@@ -3,28 +3,26 @@
 #include "api/claims.h"
 
 #include "base/mem.h"
+#include "service/long_poll.h"
 
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
 struct waiter {
-    struct loop_timer timer; /* first: see on_timer */
+    struct long_poll poll; /* first */
     struct later later;
     struct connection *connection;
     struct api *api;
-    struct subscriber subscriber;
     enum claim_shape shape;
     struct claim claim; /* its texts are those below */
     uint8_t worker[LIMIT_WORKER], worker_version[LIMIT_WORKER];
-    uint8_t name[LIMIT_QUEUE_NAME];
-    size_t name_bytes;
     struct buf results;
 };
 
-static struct span name_of(const struct waiter *w) {
-    return span_of(w->name, w->name_bytes);
-}
+static bool claim_now(struct long_poll *p);
+static void expire(struct long_poll *p);
+static void waiter_free(struct waiter *w);
 
 /* -- life ------------------------------------------------------------------------------------ */
 
@@ -37,14 +35,8 @@ static void on_closed(struct later *l) {
 }
 
 static void on_drain(struct later *l) {
-    waiter_dismiss(waiter_of(l));
+    expire(&waiter_of(l)->poll);
 }
-
-static void on_timer(struct loop_timer *t) {
-    waiter_dismiss((struct waiter *)t);
-}
-
-static bool take(struct subscriber *s, bool is_shared);
 
 static struct span copy(uint8_t *to, struct span from) {
     if (from.n > 0)
@@ -55,25 +47,22 @@ static struct span copy(uint8_t *to, struct span from) {
 enum err waiter_add(struct call *c, const struct claim_body *claim, enum claim_shape shape,
                     struct span results) {
     struct waiter *w = mem_alloc(sizeof *w);
-    w->subscriber.take = take;
-    enum err e = subscribers_add(&c->service->subscribers, c->now, c->queue, &w->subscriber);
+    static const struct long_poll_hooks hooks = {.claim = claim_now, .expire = expire};
+    enum err e = long_poll_start(&w->poll, c->service, &hooks, c->queue, claim->claim.holder,
+                                 claim->wait_ms);
     if (e != OK) {
         free(w);
         return e;
     }
-    workers_wait(&c->service->workers, claim->claim.holder);
     w->connection = c->connection;
     w->api = c->api;
     w->shape = shape;
     w->claim = claim->claim;
     w->claim.worker = copy(w->worker, claim->claim.worker);
     w->claim.worker_version = copy(w->worker_version, claim->claim.worker_version);
-    w->name_bytes = copy(w->name, c->queue).n;
     buf_init(&w->results, results.n);
     buf_add_span(&w->results, results);
 
-    loop_timer_init(c->service->loop, &w->timer, on_timer);
-    loop_timer_start(&w->timer, claim->wait_ms);
     /* A client that is gone must be given nothing. */
     w->later = (struct later){.closed = on_closed, .drain = on_drain, .ends_with_peer = true};
     connection_set_later(c->connection, &w->later);
@@ -81,12 +70,9 @@ enum err waiter_add(struct call *c, const struct claim_body *claim, enum claim_s
     return OK;
 }
 
-void waiter_free(struct waiter *w) {
-    struct api *api = w->api;
+static void waiter_free(struct waiter *w) {
     connection_set_later(w->connection, NULL);
-    subscribers_remove(&api->service->subscribers, &w->subscriber);
-    workers_wait_no_more(&api->service->workers, service_now(api->service), w->claim.holder);
-    loop_timer_close(&w->timer);
+    long_poll_stop(&w->poll);
     buf_release(&w->results);
     free(w);
 }
@@ -104,34 +90,28 @@ static void finish(struct waiter *w, struct reply *r) {
     call_answer(k, r);
 }
 
-void waiter_dismiss(struct waiter *w) {
+static void expire(struct long_poll *p) {
+    struct waiter *w = (struct waiter *)p;
     struct reply r;
     begin_reply(w, &r);
-    claim_reply(w->api, &r, name_of(w), w->shape, NULL, 0, 0);
+    claim_reply(w->api, &r, w->poll.queue, w->shape, NULL, 0, 0);
     finish(w, &r);
 }
 
-static bool take(struct subscriber *s, bool is_shared) {
-    (void)is_shared;
-    struct waiter *w = (struct waiter *)(void *)((char *)s - offsetof(struct waiter, subscriber));
+static bool claim_now(struct long_poll *p) {
+    struct waiter *w = (struct waiter *)p;
     struct api *api = w->api;
     int64_t now = service_now(api->service);
     size_t n = 0;
-    enum err e = engine_claim(api->service->engine, now, name_of(w), &w->claim, api->ids, &n);
+    enum err e = engine_claim(api->service->engine, now, w->poll.queue, &w->claim, api->ids, &n);
     if (e == OK && n == 0)
         return false;
     struct reply r;
     begin_reply(w, &r);
     if (e == OK)
-        claim_reply(api, &r, name_of(w), w->shape, api->ids, n, now);
+        claim_reply(api, &r, w->poll.queue, w->shape, api->ids, n, now);
     else
         claim_reply_error(&r, w->shape, e);
     finish(w, &r);
     return true;
-}
-
-void waiters_dismiss(struct api *api, const struct queue *q) {
-    const struct subscribers *all = &api->service->subscribers;
-    for (struct subscriber *s; (s = subscribers_find(all, q, take)) != NULL;)
-        waiter_dismiss((struct waiter *)(void *)((char *)s - offsetof(struct waiter, subscriber)));
 }

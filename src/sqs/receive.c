@@ -12,6 +12,7 @@
 
 #include "base/mem.h"
 #include "net/loop.h"
+#include "service/long_poll.h"
 
 #include <assert.h>
 #include <stddef.h>
@@ -245,22 +246,18 @@ static void view_again(struct call *c) {
 /* -- who waits ----------------------------------------------------------------------------------- */
 
 struct waiter {
-    struct loop_timer timer; /* first: see on_timer */
+    struct long_poll poll; /* first */
     struct later later;
-    struct subscriber subscriber;
     struct call call; /* without its request */
     struct credential credential;
     struct receive receive;
     struct json *in; /* its names are here */
-    uint8_t region[SQS_REGION_MAX], queue[LIMIT_QUEUE_NAME];
+    uint8_t region[SQS_REGION_MAX];
 };
 
 static void waiter_end(struct waiter *w) {
-    struct service *s = w->call.service;
     connection_set_later(w->call.connection, NULL);
-    subscribers_remove(&s->subscribers, &w->subscriber);
-    workers_wait_no_more(&s->workers, service_now(s), w->receive.claim.holder);
-    loop_timer_close(&w->timer);
+    long_poll_stop(&w->poll);
     json_free(w->in);
     free(w);
 }
@@ -285,8 +282,8 @@ static bool answer(struct waiter *w, bool is_over) {
     return true;
 }
 
-static void on_timer(struct loop_timer *t) {
-    (void)answer((struct waiter *)t, true);
+static void on_expiry(struct long_poll *p) {
+    (void)answer((struct waiter *)p, true);
 }
 
 static struct waiter *waiter_of(struct later *l) {
@@ -301,21 +298,19 @@ static void on_drain(struct later *l) {
     (void)answer(waiter_of(l), true);
 }
 
-static bool on_ready(struct subscriber *s, bool is_shared) {
-    (void)is_shared;
-    return answer((struct waiter *)(void *)((char *)s - offsetof(struct waiter, subscriber)),
-                  false);
+static bool on_ready(struct long_poll *p) {
+    return answer((struct waiter *)p, false);
 }
 
 static void wait(struct call *c, const struct receive *r) {
     struct service *s = c->service;
     struct waiter *w = mem_alloc(sizeof *w);
-    w->subscriber.take = on_ready;
-    if (!call_check(c, subscribers_add(&s->subscribers, c->now, c->queue_name, &w->subscriber))) {
+    static const struct long_poll_hooks hooks = {.claim = on_ready, .expire = on_expiry};
+    if (!call_check(c, long_poll_start(&w->poll, s, &hooks, c->queue_name, r->claim.holder,
+                                       r->wait_s * 1000))) {
         free(w);
         return;
     }
-    workers_wait(&s->workers, r->claim.holder);
     c->waits = true;
     w->in = c->tree;
     c->tree = NULL;
@@ -325,11 +320,8 @@ static void wait(struct call *c, const struct receive *r) {
     w->call.in = NULL;
     access_save(c, &w->credential);
     memcpy(w->region, c->region.p, c->region.n);
-    memcpy(w->queue, c->queue_name.p, c->queue_name.n);
     w->call.region = span_of(w->region, c->region.n);
-    w->call.queue_name = span_of(w->queue, c->queue_name.n);
-    loop_timer_init(s->loop, &w->timer, on_timer);
-    loop_timer_start(&w->timer, r->wait_s * 1000);
+    w->call.queue_name = w->poll.queue;
     /* A client that is gone must be given nothing. */
     w->later = (struct later){.closed = on_closed, .drain = on_drain, .ends_with_peer = true};
     connection_set_later(c->connection, &w->later);
