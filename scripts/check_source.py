@@ -20,6 +20,7 @@ VERBS = {"engine/backlog.h", "engine/late_success.h", "engine/masking.h", "engin
          "engine/topics.h", "engine/topology_walk.h",
          "engine/memory.h", "engine/vhosts.h"}
 PROTOCOL = VERBS | {"base", "model", "net", "service/barrier.h", "service/failures.h", "service/front.h", "service/identity.h", "service/receipt.h",
+                    "service/credit.h", "service/long_poll.h", "service/settler.h", "service/unsettled.h",
                     "service/service.h", "service/setting.h", "service/settings.h", "service/subscribers.h", "service/principal.h"}
 MAY_INCLUDE = {
     "base": set(),

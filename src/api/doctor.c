@@ -74,7 +74,8 @@ static void add_patient(struct round *d, const struct queue_view *q) {
     struct patient *p = &d->patients[d->n++];
     *p = (struct patient){0};
     keep(&p->name, q->name);
-    keep(&p->target, q->texts->target);
+    if (!q->effective->dead_topic.is_set)
+        keep(&p->target, q->texts->target);
     keep(&p->owner, q->texts->owner);
     d->seeks_sharers |= p->target.n > 0 && p->owner.n > 0;
 }
@@ -254,6 +255,32 @@ static int64_t newest_of(const struct queue_view *q) {
     return later(at, later(q->oldest_ready_at, q->oldest_death_at));
 }
 
+struct override_check {
+    const struct doctor_queue *queue;
+    struct round *round;
+};
+
+static void check_override(void *ctx, const struct reported_setting *s) {
+    const struct override_check *c = ctx;
+    if (!s->overrides)
+        return;
+    struct buf fact;
+    buf_init(&fact, SIZE_MAX);
+    buf_printf(&fact, "%s in the queue's policy is overridden: the effective value is ", s->name);
+    buf_add_span(&fact, s->value);
+    policy_describe_origin(c->queue->sources, s->name, &fact);
+    const struct finding f = {
+        .code = "D29",
+        .severity = SEVERITY_INFO,
+        .queue = c->queue->name,
+        .fact = buf_span(&fact),
+        .fix = span_str(
+            "remove one of the two settings; nixie queues QUEUE --effective lists all origins"),
+    };
+    put_finding(c->round, &f);
+    buf_release(&fact);
+}
+
 static void check_patient(struct round *d, const struct patient *p) {
     struct queue_view q;
     struct doctor_state s = {.now = d->now};
@@ -291,14 +318,17 @@ static void check_patient(struct round *d, const struct patient *p) {
     s.soonest_expiry = q.soonest_expiry;
     s.durations = q.durations;
     s.newest_at = newest_of(&q);
+    const struct policy_sources sources = {q.policy, q.texts, q.effective, q.protocols};
     const struct doctor_queue facts = {.name = q.name,
                                        .policy = q.policy,
                                        .texts = q.texts,
+                                       .sources = &sources,
                                        .target = target,
                                        .sharer = kept(&p->sharer),
                                        .sharer_owner = kept(&p->sharer_owner),
                                        .state = &s};
     doctor_check_queue(&facts, put_finding, d);
+    policy_report(&sources, check_override, &(struct override_check){&facts, d});
 }
 
 /* -- the reply ------------------------------------------------------------------------------- */

@@ -6,6 +6,7 @@ export type Body = Record<string, unknown>;
 export interface Queue {
   queue: string;
   policy: Policy;
+  etag: string;
   counts: { pending: number; ready: number; held: number; processing: number; parked: number; dead: number; succeeded: number; discarded: number };
   oldest_death: string | null;
   soonest_expiry: string | null;
@@ -17,7 +18,10 @@ export interface Queue {
   consumers: number;
 }
 export interface ParkedKey { key: string; since: string; by: string; reason: string | null; messages: number }
+export interface Setting { name: string; value: unknown; origin: string; source: string | null; overrides: boolean }
+
 export interface Policy {
+  max_deliveries: number | null;
   max_retries: number;
   backoff: { kind: string; base_seconds?: number; factor?: number; cap_seconds?: number; jitter?: string; list_seconds?: number[] };
   lease_seconds: number;

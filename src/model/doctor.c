@@ -170,17 +170,9 @@ static int64_t mean_delay_ms(const struct backoff *b, unsigned n) {
     return wait_ms;
 }
 
-/* The policy field that ends a failing message first. */
-struct attempt_limit {
-    const char *name;
-    unsigned count;
-};
-
-static struct attempt_limit attempt_limit_of(const struct policy *p) {
-    if (p->deliveries_max > 0 &&
-        (p->deliveries_max < p->max_retries || p->max_retries == LIMIT_POLICY_RETRIES))
-        return (struct attempt_limit){"max_deliveries", p->deliveries_max};
-    return (struct attempt_limit){"max_retries", p->max_retries};
+static void put_origin(struct check *c, const char *setting) {
+    if (c->q->sources != NULL)
+        policy_describe_origin(c->q->sources, setting, &c->fact);
 }
 
 int64_t doctor_horizon_ms(const struct policy *p) {
@@ -230,6 +222,7 @@ static void check_retries(struct check *c) {
             &c->fix,
             "set max_retries: 20 with a longer backoff, and use a circuit breaker for outages");
     }
+    put_origin(c, limit.name);
     tell(c, "D03", SEVERITY_WARN);
 }
 
@@ -238,7 +231,9 @@ static void check_horizon(struct check *c) {
     if (c->q->policy->breaker.is_on || horizon_ms >= HORIZON_LEAST_MS)
         return;
     const struct attempt_limit limit = attempt_limit_of(c->q->policy);
-    buf_printf(&c->fact, "%s of %u spans ", limit.name, limit.count);
+    buf_printf(&c->fact, "%s of %u", limit.name, limit.count);
+    put_origin(c, limit.name);
+    buf_add_str(&c->fact, " spans ");
     put_span(&c->fact, horizon_ms);
     buf_add_str(&c->fact,
                 ", and there is no circuit breaker: a longer outage dead-letters healthy messages");
@@ -260,7 +255,8 @@ static const struct {
 /* A rule by which failures cost nothing, where nothing else ends the message. */
 static void check_endless(struct check *c) {
     const struct policy *p = c->q->policy;
-    if (c->q->texts->rules.n == 0 || p->deliveries_max > 0 || p->ttl_ms > 0)
+    if (c->q->texts->rules.n == 0 || p->deliveries_max > 0 || p->ttl_ms > 0 ||
+        (c->q->sources != NULL && policy_ttl_is_capped(p, c->q->sources->effective)))
         return;
     struct rules *rules = rules_new(c->q->texts->rules);
     for (size_t i = 0; i < sizeof endless_failures / sizeof endless_failures[0]; i++) {

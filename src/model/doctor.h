@@ -3,7 +3,7 @@
  * policies in a file. It changes nothing. Any thread. */
 #pragma once
 
-#include "model/policy.h"
+#include "model/policy_report.h"
 #include "model/triage.h"
 
 #define DOCTOR_VERSIONS 16
@@ -113,6 +113,7 @@ struct doctor_queue {
     struct span name;
     const struct policy *policy;
     const struct policy_texts *texts;
+    const struct policy_sources *sources; /* NULL: only its own policy is known */
     enum doctor_target target;
     /* Another queue with the same target, whose owner is another; empty when there is none. */
     struct span sharer, sharer_owner;

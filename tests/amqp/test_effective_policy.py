@@ -20,6 +20,10 @@ def effective(api, queue):
     return {s["name"]: (s["value"], s["origin"], s["source"]) for s in json.loads(done.stdout)}
 
 
+def findings(api, queue):
+    return str([(f["code"], f["fact"]) for f in api.get(f"/doctor?queue={queue}").json["findings"]])
+
+
 def test_origins_follow_the_precedence(api):
     arguments = {"x-queue-type": "quorum", "x-max-length": 5, "x-message-ttl": 90000, "x-dead-letter-exchange": "dead"}
     api.queue("mixed").put(ttl_seconds=60, dead_target={"queue": "other"}, protocols={"amqp": {"arguments": arguments}})
@@ -30,6 +34,8 @@ def test_origins_follow_the_precedence(api):
     assert got["max_ready_messages"] == (5, "amqp", "x-max-length")
     assert got["max_returns"] == (20, "amqp", "x-queue-type")
     assert got["dead_target"] == (None, "amqp", "x-dead-letter-exchange")
+    found = findings(api, "mixed")
+    assert "1.5 (from the pattern policy limits)" in found and found.count("D29") == 2 and "D07" not in found
     api.delete("/policies/limits")
     got = effective(api, "mixed")
     assert (got["ttl_seconds"], got["max_ttl_seconds"]) == ((60, "queue", "ttl_seconds"), (90, "amqp", "x-message-ttl"))
@@ -42,6 +48,7 @@ def test_sqs_attributes(api):
     sqs.create_queue(QueueName="thumbs", Attributes={"RedrivePolicy": json.dumps({"deadLetterTargetArn": arn, "maxReceiveCount": 2})})
     got = effective(api, "thumbs")
     assert (got["max_attempts"], got["lease_seconds"]) == ((2, "sqs", "RedrivePolicy"), (30, "sqs", "VisibilityTimeout"))
+    assert "2 (from SQS RedrivePolicy)" in findings(api, "thumbs")
 
 
 def test_an_undeclared_queue_honors_amqp_priorities(broker, channel):

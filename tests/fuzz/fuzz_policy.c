@@ -1,7 +1,10 @@
 /* Policies: whatever is accepted is within its bounds, what is shown of it reads back the same, and its rules and alerts can be
  * used. */
+#include "base/json_merge.h"
 #include "model/alert.h"
 #include "model/policy.h"
+#include "model/protocol_settings.h"
+#include "model/rabbitmq_policy.h"
 #include "model/rules.h"
 
 #include <assert.h>
@@ -85,7 +88,43 @@ static void check_masks(struct span json) {
     buf_release(&back);
 }
 
+static struct json *parse_and_clear(struct buf *text) {
+    struct json *v = json_parse(buf_span(text), &(struct json_error){0});
+    assert(v != NULL);
+    buf_clear(text);
+    return v;
+}
+
+/* A merge patch yields valid JSON, and accepted protocol settings survive export and import. */
+static void check_document(const struct json *document) {
+    const struct json *protocols = json_get(document, "protocols");
+    struct field_errors errors = {0};
+    struct buf text, stored;
+    buf_init(&text, SIZE_MAX);
+    buf_init(&stored, SIZE_MAX);
+    json_merge(protocols, document, &text);
+    json_free(parse_and_clear(&text));
+    protocol_settings_import(protocols, span_of(NULL, 0), &stored, &errors);
+    if (errors.count == 0) {
+        buf_add_byte(&text, '{');
+        protocol_settings_export(buf_span(&stored), &text);
+        buf_add_byte(&text, '}');
+        struct json *exported = parse_and_clear(&text);
+        protocol_settings_import(exported, buf_span(&stored), &text, &errors);
+        assert(errors.count == 0 && span_equal(buf_span(&text), buf_span(&stored)));
+        json_free(exported);
+    }
+    buf_clear(&text);
+    (void)rabbitmq_declaration_read(protocols, &errors, &text, &(struct queue_declare){0});
+    buf_release(&text);
+    buf_release(&stored);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    struct json *document = json_parse(span_of(data, size), &(struct json_error){0});
+    if (document != NULL)
+        check_document(document);
+    json_free(document);
     struct read first, second;
     if (read_policy(span_of(data, size), &first)) {
         check_policy(&first.policy);

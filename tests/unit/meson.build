@@ -102,6 +102,7 @@ unit_tests = [
   'publish',
   'trace',
   'tries',
+  'unsettled',
   'vacate',
   'view_amqp',
   'view_cluster',

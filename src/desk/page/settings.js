@@ -1,11 +1,15 @@
 // What a queue's settings mean, in sentences; each ends with its name in the API, so that it can be found there.
-/** @import { Policy, Queue, Rule } from '../types.js' */
+/** @import { Policy, Queue, Rule, Setting } from '../types.js' */
 import { put, queuePath } from './api.js';
 import { dialog, diff, facts, field, h, why } from './ui.js';
 import { count, num, span } from './words.js';
 
+/** The limit that ends a failing message first. At its maximum, max_retries yields to max_deliveries. @param {Policy} p */
+export const attempts = (p) => (p.max_deliveries && (p.max_deliveries < p.max_retries || p.max_retries === 250) ? p.max_deliveries : p.max_retries);
+
 /** The pauses between attempts, in seconds. @param {Policy} p */
-function waits({ max_retries: tries, backoff: b }) {
+function waits(p) {
+  const tries = attempts(p), b = p.backoff;
   const { base_seconds: base = 1, factor = 2, cap_seconds: cap = Infinity, list_seconds: list } = b;
   const wait = (/** @type {number} */ i) => (list ? list[Math.min(i, list.length - 1)] : b.kind === 'fixed' ? base : Math.min(base * factor ** (i + 1), cap));
   return Array.from({ length: Math.max(0, Math.min(tries - 1, 250)) }, (_, i) => wait(i));
@@ -23,12 +27,18 @@ const orders = {
   park: 'Messages with one key go one after another; a dead one holds those behind it.',
 };
 
-/** @param {Queue} q */
-export function settings({ policy: p }) {
+/** @type {Record<string, string>} */
+const origins = { queue: 'queue policy', sqs: 'SQS', amqp: 'AMQP', pattern: 'pattern policy' };
+
+/** @param {Queue} q @param {Setting[]} [effective] */
+export function settings({ policy }, effective = []) {
+  /** @type {Policy} */
+  const p = { ...policy, ...Object.fromEntries(effective.map((s) => [s.name, s.value])) };
+  const changed = effective.filter((s) => s.origin !== 'default' && s.name !== 'max_retries');
   const pauses = waits(p), total = pauses.reduce((sum, s) => sum + s, 0);
   /** @type {([string, import('../types.js').Part, string] | false | null)[]} */
   const list = [
-    ['When it fails', p.max_retries > 1 ? `It is tried ${num(p.max_retries)} times, with ${pauses.slice(0, 4).map(span).join(', ')}${pauses.length > 4 ? ' …' : ''} between, ${span(total)} in all. Then it dies.` : 'It dies at once.', 'max_retries, backoff'],
+    ['When it fails', attempts(p) > 1 ? `It is tried ${num(attempts(p))} times, with ${pauses.slice(0, 4).map(span).join(', ')}${pauses.length > 4 ? ' …' : ''} between, ${span(total)} in all. Then it dies.` : 'It dies at once.', `${attempts(p) === p.max_retries ? 'max_retries' : 'max_deliveries'}, backoff`],
     p.rules && ['Exceptions', p.rules.map((r) => h('span', { class: 'line' }, rule(r))), 'rules'],
     ['A worker has', `${span(p.lease_seconds)} for a message. After that it counts as failed.`, 'lease_seconds'],
     p.ttl_seconds != null && ['Time to live', `A message that has not succeeded after ${span(p.ttl_seconds)} dies.`, 'ttl_seconds'],
@@ -37,7 +47,9 @@ export function settings({ policy: p }) {
     ['Sent again', `at most ${count(p.redrive_limit, 'time')}, then only by force.`, 'redrive_limit'],
     ['Order', orders[p.order] ?? p.order, 'order'],
     ['When most fail', p.breaker ? `The breaker opens at ${num(p.breaker.share * 100)} % and tries again after ${span(p.breaker.open_seconds)}.` : 'Nothing stops it: an outage kills every message.', 'breaker'],
-    ['Who hears of it', `${p.owner ?? 'Nobody owns it'}; ${p.alerts?.length ? count(p.alerts.length, 'alert') : 'no alert'}.`, 'owner, alerts']];
+    ['Who hears of it', `${p.owner ?? 'Nobody owns it'}; ${p.alerts?.length ? count(p.alerts.length, 'alert') : 'no alert'}.`, 'owner, alerts'],
+    changed.length > 0 && ['Origins', changed.map((s) => h('span', { class: 'line' },
+      `${s.name}${s.value instanceof Object ? '' : ` = ${JSON.stringify(s.value)}`}: ${origins[s.origin] ?? s.origin}${s.source === s.name ? '' : ` ${s.source}`}`)), 'effective']];
   return facts(list.map((one) => one && [one[0], [one[1], ' ', h('code', { class: 'key' }, one[2])]]));
 }
 
@@ -49,7 +61,7 @@ export function settingsDialog(q) {
     title: `Settings of ${q.queue}`, yes: 'Change the settings',
     body: [field('As in the API', text), shown, why('such as: the provider is slow on Mondays')],
     done: async (f) => {
-      await put(queuePath(q.queue), JSON.parse(f.policy), { reason: f.reason });
+      await put(queuePath(q.queue), JSON.parse(f.policy), { reason: f.reason }, q.etag);
       return null;
     },
   });

@@ -51,8 +51,8 @@ const parked = (keys) => keys.length > 0 && h('section', {}, h('h2', {}, 'Parked
 /** @type {Screen} */
 export async function queue([name], query) {
   const show = Object.hasOwn(views, query.show ?? '') ? query.show : 'ready', view = views[show], path = queuePath(name);
-  /** @type {[Queue, { messages: Message[] }, { findings: Finding[] }, ParkedKey[] | null]} */
-  const [q, first, { findings }, keys] = await Promise.all([get(path), get(`${path}/messages`, { status: view.status, limit: ROWS }), get('/doctor', { queue: name }), parkedKeys(name)]);
+  /** @type {[Queue, { messages: Message[] }, { findings: Finding[] }, ParkedKey[] | null, { settings: import('../../types.js').Setting[] }]} */
+  const [q, first, { findings }, keys, effective] = await Promise.all([get(path), get(`${path}/messages`, { status: view.status, limit: ROWS }), get('/doctor', { queue: name }), parkedKeys(name), get(`${path}/effective`)]);
   const unparked = query.do === 'unpark' && keys?.find((k) => k.key === query.id);
   // Those of a view may stand behind others of the same status.
   const isMixed = first.messages.length === ROWS && !first.messages.every(view.is);
@@ -82,7 +82,7 @@ export async function queue([name], query) {
         show === 'work' ? { title: 'worker', cell: (m) => m.worker } : show !== 'parked' && { title: 'change', kind: 'do', cell: doing },
       ],
     }),
-    h('h2', {}, 'What happens to a message here'), settings(q),
+    h('h2', {}, 'What happens to a message here'), settings(q, effective.settings),
     query.do === 'pause' && pauseDialog(q), query.do === 'settings' && settingsDialog(q), query.do === 'cancel' && cancelDialog(path, query.id), query.do === 'hurry' && hurryDialog(path, query.id),
     query.do === 'close' && closeBreakerDialog(q), query.do === 'park' && parkDialog(name), unparked && unparkDialog(name, unparked)];
 }

@@ -2,6 +2,7 @@
 /** @import { Queue, Screen } from '../../types.js' */
 import { get } from '../api.js';
 import { stateOf } from '../queues.js';
+import { attempts } from '../settings.js';
 import { h, more, same, table, to, word } from '../ui.js';
 import { count, span } from '../words.js';
 
@@ -26,7 +27,7 @@ export async function queues(_, { name = '', after }) {
         { title: 'queue', kind: 'name', cell: (q) => h('a', { href: to(['queue', q.queue]) }, q.queue) },
         { title: 'state', kind: 'state', cell: (q) => word(stateOf(q)) },
         { title: 'owner', cell: (q) => q.policy.owner ?? h('span', { class: 'soft' }, 'nobody') },
-        { title: 'tries', kind: 'n', cell: (q) => q.policy.max_retries },
+        { title: 'tries', kind: 'n', cell: (q) => attempts(q.policy) },
         { title: 'lease', kind: 'n', cell: (q) => span(q.policy.lease_seconds) },
         { title: 'order', cell: (q) => orders[q.policy.order] ?? q.policy.order },
         { title: 'dead kept', cell: (q) => (q.policy.retention.dead_seconds ? span(q.policy.retention.dead_seconds) : 'for ever') },
