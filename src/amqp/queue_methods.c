@@ -103,8 +103,12 @@ static bool fits_type(struct channel *c, const struct place *q, const struct que
 /* Asked of who gives a queue its exchange, once. */
 static bool may_dead_letter(struct channel *c, const struct place *q,
                             const struct queue_settings *s) {
+    /* As in publishing, a token uses the default exchange through its access to the queue. */
+    bool is_direct =
+        c->session->principal.kind == PRINCIPAL_NAMED_TOKEN && s->dlx.n == 0 && s->has_dlrk;
     return !s->has_dlx || (access_queue(c, ACTION_CONSUME, q->plain, DECLARE) &&
-                           access_exchange(c, ACTION_ROUTE_TO, s->dlx, DECLARE));
+                           (is_direct ? access_queue(c, ACTION_ROUTE_TO, s->dlrk, DECLARE)
+                                      : access_exchange(c, ACTION_ROUTE_TO, s->dlx, DECLARE)));
 }
 
 /* False: the channel failed. Creates the queue when there is none. */
@@ -120,6 +124,12 @@ static bool declare_so(struct channel *c, const struct place *q, struct queue_de
         registry_gone(known); /* deleted over another protocol */
     if (is_there && !is_equivalent(c, q, want, &is))
         return false;
+    /* The first declaration of another protocol's queue changes it, and could make it drop messages. */
+    if (is_there && !is.is_declared &&
+        !authorize(a->service, &c->session->principal, ACTION_CONFIGURE, q->scoped)) {
+        bool is_plain = table->num_entries == 0 && !want->exclusive && !want->auto_delete;
+        return is_plain || access_queue(c, ACTION_CONFIGURE, q->plain, DECLARE);
+    }
     if (!is_there || !is.is_declared) {
         if (!queue_settings_read(arguments, true, &want->settings, &want->type, &error)) {
             fail_argument(c, q, &error);

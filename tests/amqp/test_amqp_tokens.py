@@ -84,3 +84,22 @@ def test_a_consumer_is_disconnected_and_its_message_returns(admin, cause):
     with pytest.raises(pika.exceptions.ConnectionClosedByBroker, match="has expired or was revoked"):
         next(deliveries)
     assert queue.claim(wait_seconds=20)
+
+
+def declare_with(arguments):
+    return lambda channel, name: channel.queue_declare(name, durable=True, arguments=arguments)
+
+
+def test_a_declaration_cannot_change_a_queue_of_another_protocol(admin):
+    client, queue = grant(admin, "produce", "consume"), admin.queue("existing")
+    queue.enqueue()
+    before = queue.info()
+    assert not is_allowed(client, declare_with({"x-max-length": 0}), "existing")
+    assert is_allowed(client, declare_with({}), "existing")
+    assert queue.info() == before
+
+
+def test_the_dead_letter_route_is_authorized(admin):
+    client = grant(admin, "consume", queues=["a*"])
+    for route, expected in [({}, False), ({"x-dead-letter-routing-key": "other"}, False), ({"x-dead-letter-routing-key": "a-dlq"}, True)]:
+        assert is_allowed(client, declare_with({"x-dead-letter-exchange": "", **route}), "a") == expected

@@ -127,9 +127,28 @@ def test_typed_amqp_headers(amqp_server):
     with pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", amqp_server.amqp_port)) as connection:
         channel = connection.channel()
         channel.confirm_delivery()
+        channel.queue_declare(queue.name, durable=True)
         channel.basic_publish("", queue.name, b"{}", pika.BasicProperties(headers=HEADERS))
         queue.fail(queue.claim(), permanent=True)
         (letter,) = queue.letters(exact="yes")
         assert SECRET not in json.dumps(letter) and SECRET.encode() not in base64.b64decode(letter["envelope_base64"])
         queue.edit(letter, headers={**letter["headers"], "shop": "b"})
         assert channel.basic_get(queue.name, auto_ack=True)[1].headers["auth.token"] == SECRET
+
+
+def test_every_value_of_a_repeated_header(client, queue):
+    queue.put(mask=MASK)
+    headers = [{"name": "auth", "type": "string", "value": f"{SECRET}-{i}"} for i in range(3)]
+    reply = client.raw("POST", f"{queue.path}/messages", json.dumps({"payload": "{}", "header_list": headers}))
+    assert reply.json["header_list"] and SECRET.encode() not in reply.body
+    assert client.raw("POST", f"{queue.path}/claim").json["message"]["header_list"] == headers
+
+
+def test_sqs_keeps_the_mask_and_receives_the_original(server, queue):
+    sqs = Raw(server, "json")
+    queue.put(mask=MASK)
+    sqs("SetQueueAttributes", QueueUrl=queue.name, Attributes={"VisibilityTimeout": "5"})
+    sqs("SendMessage", QueueUrl=queue.name, MessageBody=SECRET, MessageAttributes={"auth": {"DataType": "String", "StringValue": SECRET}})
+    (message,) = queue.list()
+    assert SECRET not in json.dumps(message)
+    assert sqs("ReceiveMessage", QueueUrl=queue.name)["Messages"][0]["Body"] == SECRET

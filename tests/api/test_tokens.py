@@ -163,3 +163,11 @@ def test_salvage_does_not_revive_a_revoked_token(admin, start, tmp_path):
     assert "revoked: tokens" in run("log", "salvage", admin.server.data, tmp_path / "salvaged").stdout
     server = start("--token", SERVER_TOKEN, data=tmp_path / "salvaged")
     assert (status(server, kept), status(server, revoked)) == (200, 401)
+
+
+def test_a_scan_belongs_to_the_token_that_started_it(admin):
+    for _ in range(11):
+        admin.queue("q").batch([{"payload": "{}"}] * 1000)
+    scan = admin.post("/queues/q/cancel", {"filter": "payload.a:1", "dry_run": True}, headers={"Nixie-Progress": "yes"}).json["scan"]
+    assert grant(admin, "read", queues=["other"]).get(f"/scans/{scan}").status == 404
+    assert admin.get(f"/scans/{scan}").status in (200, 202)
