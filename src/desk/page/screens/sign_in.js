@@ -18,6 +18,6 @@ export function signIn() {
   };
   return h('form', { class: 'sign-in', onsubmit: enter }, h('h1', {}, 'This server asks for a token'),
     field('Your name', h('input', { id: 'actor', name: 'actor', required: true, maxlength: 40, autocomplete: 'username', value: localStorage.getItem('actor') ?? '' }), 'Stands beside what you do, for those who come after you.'),
-    field('Token', h('input', { id: 'token', name: 'token', type: 'password', required: true, autocomplete: 'current-password' }), 'What nixie serve was given with --token-file. The browser forgets it; you stay signed in for 12 hours.'),
+    field('Token', h('input', { id: 'token', name: 'token', type: 'password', required: true, autocomplete: 'current-password' }), 'A token from nixie token create, or the server token. The browser does not store it; the session lasts 12 hours.'),
     failed, h('div', { class: 'acts' }, h('button', { class: 'main' }, 'Sign in')));
 }
