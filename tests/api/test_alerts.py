@@ -175,6 +175,17 @@ def test_rate(client, receiver):
     repeats(client, receiver, 1, 2, holds=False)
 
 
+@pytest.mark.parametrize("kind", ["dead_letter", "new_group"])
+def test_the_source_alerts_on_a_moved_letter(client, receiver, kind):
+    client.queue("dlq").put()
+    q = client.queue("orders")
+    q.put(alerts=[alert(receiver, kind)], dead_target={"queue": "dlq"})
+    kill(q, at(1))
+    client.get("/queues", now=at(7200))
+    body = told(receiver, 1)
+    assert (body["queue"], body["dead"], [cause["count"] for cause in body["causes"]]) == ("orders", 1, [1])
+
+
 def test_new_group(client, receiver):
     q = client.queue("orders")
     kill(q, error_class="Old")

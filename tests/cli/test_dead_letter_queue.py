@@ -24,3 +24,11 @@ def test_from_the_cause_to_the_way_back(cli, dead):
     wait_until(lambda: [cli.api("GET", f"/messages/{id}").status_code for id in late] == [200, 200])
     [letter] = dead.ok("discard", dead.queue, refused[0], "--why", "obsolete")
     assert letter["status"] == "discarded" and dead.ok("dead", dead.queue) == []
+
+
+def test_the_source_queue_shows_and_edits_a_moved_letter(cli, dead):
+    [number] = bury(cli, 1)
+    assert [(m["id"], m["queue"]) for m in cli.ok("dead", cli.queue)] == [(number, dead.queue)]
+    assert f"{cli.queue} (in {dead.queue})" in cli.table("groups", cli.queue)[1]
+    [copy] = cli.ok("edit", cli.queue, number, "--set", "header.fixed=1", "--yes")
+    assert (copy["queue"], copy["parent_id"]) == (cli.queue, number)
