@@ -191,13 +191,13 @@ static enum body_verdict read_batch(struct enqueue_body *b, const struct json *v
     b->is_batch = true;
     b->count = json_count(v);
     if (b->count < 1 || b->count > LIMIT_BATCH) {
-        field_error_add(errors, "", "body", "out_of_range", "must hold 1 to %d messages",
+        field_error_add(errors, "", "body", "out_of_range", "must contain 1 to %d messages",
                         LIMIT_BATCH);
         return BODY_INVALID;
     }
     if (limits->header_key.p != NULL)
         field_error_add(errors, "", "Idempotency-Key", "not_allowed",
-                        "is not for batches: give each item its idempotency_key");
+                        "is not allowed for batches: give each item its idempotency_key");
 
     for (size_t i = 0; i < b->count; i++) {
         char prefix[PREFIX_SIZE];
@@ -382,7 +382,7 @@ void settle_body_read(struct settle_body *b, const struct json *v, struct field_
     } else if (!json_is(items, JSON_ARRAY)) {
         field_error_add(errors, "", "items", "wrong_type", "must be an array");
     } else if (json_count(items) > LIMIT_BATCH) {
-        field_error_add(errors, "", "items", "out_of_range", "must hold at most %d items",
+        field_error_add(errors, "", "items", "out_of_range", "must contain at most %d items",
                         LIMIT_BATCH);
     } else {
         b->count = json_count(items);

@@ -288,7 +288,7 @@ static void check(const struct json *definitions, struct field_errors *errors) {
 static bool tell_unknown(void *ctx, const char *name, const struct json *value) {
     (void)value;
     if (!is_section(name) && !is_known_beside(name))
-        import_refuse(ctx, "member", span_str(name), NULL, "is not known here");
+        import_refuse(ctx, "member", span_str(name), NULL, "is not recognized");
     return true;
 }
 

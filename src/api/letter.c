@@ -23,16 +23,16 @@ static void refuse_limit(struct call *c, const struct message_view *m) {
     const char *times = count == 1 ? "time" : "times";
     if (limit == 0)
         reply_problem(&c->reply, p.status, p.title,
-                      "the queue's redrive_limit is 0: force to send it again");
+                      "the queue's redrive_limit is 0: use force to override");
     else if (count == limit)
         reply_problem(&c->reply, p.status, p.title,
-                      "it was sent again %" PRIu32 " %s, which is the queue's redrive_limit: force "
-                      "to send it again",
+                      "it was redriven %" PRIu32
+                      " %s, which is the queue's redrive_limit: use force to override",
                       count, times);
     else
         reply_problem(&c->reply, p.status, p.title,
-                      "it was sent again %" PRIu32 " %s, and the queue's redrive_limit is %" PRIu32
-                      ": force to send it again",
+                      "it was redriven %" PRIu32 " %s, and the queue's redrive_limit is %" PRIu32
+                      ": use force to override",
                       count, times, limit);
 }
 
@@ -43,12 +43,13 @@ struct verb {
 };
 
 static const struct verb replaying = {"only a dead letter can be replayed",
-                                      "force to send this one, too"};
-static const struct verb editing = {"only a dead letter can be edited", "force to send another"};
+                                      "use force to send the original too"};
+static const struct verb editing = {"only a dead letter can be edited",
+                                    "use force to send another"};
 static const struct verb discarding = {.needs = "only a dead letter can be discarded"};
-static const struct verb cancelling = {.needs = "only what waits can be cancelled"};
-static const struct verb hurrying = {.needs = "only what waits can be hurried"};
-static const struct verb undiscarding = {.needs = "only a discarded letter can be brought back"};
+static const struct verb cancelling = {.needs = "only a waiting message can be cancelled"};
+static const struct verb hurrying = {.needs = "only a waiting message can be hurried"};
+static const struct verb undiscarding = {.needs = "only a discarded message can be restored"};
 
 /* The error of a verb, with what is in the way and what would do. */
 static void refuse(struct call *c, enum err e, const struct verb *verb) {

@@ -76,7 +76,7 @@ static int read_name(const struct fields *f, const char *name, int (*parse)(stru
         return -1;
     int value = parse(text);
     if (value < 0)
-        field_error_add(f->errors, f->prefix, name, "out_of_range", "is not known here");
+        field_error_add(f->errors, f->prefix, name, "out_of_range", "is not recognized");
     return value;
 }
 
@@ -184,7 +184,7 @@ static void read_envelope(struct letters_body *b, size_t i, const struct fields 
               properties_headers_check(p.headers);
     if (!is_good)
         field_error_add(f->errors, f->prefix, "envelope_base64", "bad_encoding",
-                        "must be as exact=yes gives it");
+                        "must have the format returned by exact=yes");
     b->items[i].envelope.n = packed.n;
 }
 
@@ -341,7 +341,7 @@ static bool read_item(struct letters_body *b, size_t i, const struct json *v,
         return true;
     for (size_t j = 0; j < i; j++) {
         if (b->items[j].id == b->items[i].id && json_get(v, "id") != NULL) {
-            field_error_add(errors, prefix, "id", "conflict", "is that of letters[%zu], too", j);
+            field_error_add(errors, prefix, "id", "conflict", "duplicates that of letters[%zu]", j);
             break;
         }
     }

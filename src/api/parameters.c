@@ -21,7 +21,7 @@ static void add_unknown(struct field_errors *errors, struct span name) {
     if (cut.n > 0)
         memcpy(text, cut.p, cut.n);
     text[cut.n] = '\0';
-    field_error_add(errors, "", text, "unknown_field", "is not known here");
+    field_error_add(errors, "", text, "unknown_field", "is not recognized");
 }
 
 void query_read(struct span query, const char *const names[], struct span values[],

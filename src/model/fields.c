@@ -185,7 +185,7 @@ static bool check_known(void *ctx, const char *name, const struct json *member) 
             return true;
     }
     struct field_errors *errors = known->fields->errors;
-    field_error_add(errors, known->fields->prefix, name, "unknown_field", "is not known here");
+    field_error_add(errors, known->fields->prefix, name, "unknown_field", "is not recognized");
     return errors->count < FIELD_ERRORS_MAX;
 }
 

@@ -46,7 +46,7 @@ def test_each_that_waits(queue):
 def test_what_does_not_wait(queue):
     queue.enqueue("x")
     m = queue.claim()
-    assert "only what waits" in delete(queue, m["id"], 409)["detail"]
+    assert "only a waiting message" in delete(queue, m["id"], 409)["detail"]
     queue.fail(m, permanent=True)
     assert "is dead" in delete(queue, m["id"], 409)["detail"]
     delete(queue, 999999999, 404)

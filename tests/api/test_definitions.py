@@ -320,7 +320,7 @@ def test_a_long_report_is_cut(client):
 def test_an_export_of_today(client):
     """Of RabbitMQ 4.0.5 and later: what is new in it is no reason to refuse the rest."""
     report = take_in(client, {"original_cluster_name": "rabbit@a", "rabbitmq_definition_format": "cluster", "brand_new": 1, "queues": []})
-    assert why(report) == {"member 'brand_new'": "is not known here"}
+    assert why(report) == {"member 'brand_new'": "is not recognized"}
 
 
 def test_the_vhost_that_a_file_is_of(client):

@@ -76,7 +76,7 @@ def test_only_dead_letters(queue, state):
 def test_only_discarded_letters_come_back(queue):
     a = bury(queue, 1)[0]
     reply = queue.act(a, "undiscard", expect=409)
-    assert reply["detail"] == f"message {a} is dead: only a discarded letter can be brought back"
+    assert reply["detail"] == f"message {a} is dead: only a discarded message can be restored"
 
 
 @pytest.mark.parametrize("verb, body", [("replay", {}), ("edit", {"payload": "y"})])

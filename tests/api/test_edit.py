@@ -85,7 +85,7 @@ def test_a_second_edit_names_the_copy(queue):
     assert reply["title"] == "edited"
     assert reply["detail"] == f"an edited copy was sent in its place: message {copy['id']}; force to send another"
     reply = queue.replay(d["id"], expect=409)
-    assert reply["detail"] == f"an edited copy was sent in its place: message {copy['id']}; force to send this one, too"
+    assert reply["detail"] == f"an edited copy was sent in its place: message {copy['id']}; use force to send the original too"
     assert queue.info()["conservation"]["accepted"] == 2
     second = edit(queue, d["id"], payload="two", force=True)
     assert queue.read(d["id"])["edited_to"] == second["id"] and queue.read(copy["id"])["parent_id"] == d["id"]
@@ -109,7 +109,7 @@ def test_a_chain_of_copies_ends_at_the_limit(queue):
         mid = edit(queue, mid, payload="again")["id"]
         finish(queue, "fail")
     reply = edit(queue, mid, payload="once more", expect=409)
-    assert reply["detail"] == "it was sent again 2 times, which is the queue's redrive_limit: force to send it again"
+    assert reply["detail"] == "it was redriven 2 times, which is the queue's redrive_limit: use force to override"
     assert edit(queue, mid, payload="once more", force=True)["status"] == "pending"
 
 

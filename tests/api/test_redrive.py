@@ -488,7 +488,7 @@ def test_the_redrive_limit(queue, jobs):
     j = jobs.read(j)
     assert counts(j, "state", "selected", "skipped") == ("done", 1, 1) and j["skipped_by"] == {"redrive_limit": 1}
     reply = queue.replay(mid, expect=409)
-    assert reply["detail"] == "it was sent again 2 times, which is the queue's redrive_limit: force to send it again"
+    assert reply["detail"] == "it was redriven 2 times, which is the queue's redrive_limit: use force to override"
     j = jobs.redrive(queue=queue.name, force=True)
     finish(queue, "fail", error="boom")
     assert counts(jobs.read(j), "state", "died_again", "force") == ("done", 1, True)

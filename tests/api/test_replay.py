@@ -111,12 +111,12 @@ def test_the_redrive_limit_ends_a_loop(queue):
         queue.fail(queue.claim())
     reply = queue.replay(d, expect=409)
     assert reply["title"] == "redrive limit"
-    assert reply["detail"] == "it was sent again 3 times, which is the queue's redrive_limit: force to send it again"
+    assert reply["detail"] == "it was redriven 3 times, which is the queue's redrive_limit: use force to override"
     assert queue.read(d)["status"] == "dead"
     assert queue.replay(d, force=True)["redrive_count"] == 4
     queue.fail(queue.claim())
     reply = queue.replay(d, expect=409)
-    assert reply["detail"] == "it was sent again 4 times, and the queue's redrive_limit is 3: force to send it again"
+    assert reply["detail"] == "it was redriven 4 times, and the queue's redrive_limit is 3: use force to override"
     queue.put(redrive_limit=5)
     assert queue.replay(d)["redrive_count"] == 5
 
@@ -125,7 +125,7 @@ def test_a_limit_of_zero_forbids_all_but_force(queue):
     queue.put(redrive_limit=0)
     d = queue.dead()
     reply = queue.replay(d, expect=409)
-    assert reply["detail"] == "the queue's redrive_limit is 0: force to send it again"
+    assert reply["detail"] == "the queue's redrive_limit is 0: use force to override"
     queue.replay(d, force=True)
 
 

@@ -93,7 +93,7 @@ def test_asks(own, write):
     assert "needs --yes" in own.fails(2, "apply", "-f", path)
     for answer, made in (("n", False), ("y", True)):
         t = Terminal(own, "apply", "-f", path)
-        t.until(r"Make 1 queues, change 0\? \[y/N\] ")
+        t.until(r"Create 1 queues, change 0\? \[y/N\] ")
         t.type(answer + "\n")
         assert t.end()[0] == (0 if made else 1)
         assert (policy(own, "a") is not None) == made
@@ -191,18 +191,18 @@ def test_a_backoff_of_another_kind(own, write):
     ("", "1: the document is empty"),
     ("queues:", "1: queues is required"),
     ("[1]", "1: queues is required"),
-    ("queues: [a]", "1: queues is required"),
+    ("queues: [a]", "1: queues must map"),
     ("queues: {}\nversion: 1", "2: version is not known: the only top-level key is queues"),
     ("queues:\n  a: 1", "2: a: must be a mapping of policy settings"),
     ("queues:\n  a:\n    max_retries: 0", "3: a: max_retries must be a whole number from 1 to 250"),
-    ("queues:\n  a:\n\n    max_retires: 3", "4: a: max_retires is not known here"),
+    ("queues:\n  a:\n\n    max_retires: 3", "4: a: max_retires is not recognized"),
     ("queues:\n  a:\n    owner: ann\n    order: fifo", "4: a: order must be one of"),
     ("queues:\n  a:\n    backoff:\n      kind: fixed\n      factor: 2", "5: a: backoff.factor has no meaning with kind fixed"),
     ("queues:\n  a:\n    backoff: {kind: list,\n list_seconds: [1,\n x]}", "5: a: backoff.list_seconds[1] must be a whole number"),
     ("queues:\n  a:\n    rules:\n      - action: dead\n      - error: x\n        action: drop", "6: a: rules[1].action must be one of"),
     ("queues:\n  a:\n    rules:\n      - action: dead\n      - error: x", "5: a: rules[1].action is required"),
     ("queues:\n  a: {}\n  b:\n    owner: 7", "4: b: owner must be a string"),
-    ("queues:\n  a.b:\n    c.d: 7", "3: a.b: c.d is not known here"),
+    ("queues:\n  a.b:\n    c.d: 7", "3: a.b: c.d is not recognized"),
     ("queues:\n  a: {}\n  b: {}\n  a: {}", "4: "),
     ("queues:\n  a:\n    owner: x\n    owner: y", "4: "),
     ("queues:\n  a: &x\n    owner: x\n  b: *x", "2: anchors (&) and aliases (*) are not supported"),

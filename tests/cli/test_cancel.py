@@ -10,7 +10,7 @@ def test_by_ids(cli):
     assert [(m["id"], m["status"], m["discarded"]["reason"]) for m in done] == [(a, "discarded", "obsolete"), (b, "discarded", "obsolete")]
     assert cli.ok("hurry", cli.queue, c)[0]["status"] == "pending"
     assert cli.ok("claim", cli.queue)[0]["id"] == c
-    assert "only what waits can be cancelled" in cli.fails(5, "cancel", cli.queue, c)
+    assert "only a waiting message can be cancelled" in cli.fails(5, "cancel", cli.queue, c)
     assert cli.ok("undiscard", cli.queue, a)[0]["status"] == "dead"
 
 

@@ -12,7 +12,7 @@ def test_letters_that_die_before_the_answer_stay(cli, act):
     args = {"redrive": ["--all"], "discard": ["--all", "--why", "test"], "purge": ["--reason", "test"]}[act]
     terminal = Terminal(cli, act, cli.queue, *args, *(["--no-wait"] if act == "redrive" else []))
     terminal.until(r"3 (dead )?letters of")
-    terminal.until(r"(\[y/N\]|to go on:) $")
+    terminal.until(r"(\[y/N\]|to confirm:) $")
     bury(cli, 2)
     terminal.type("y\n" if act != "purge" else f"{cli.queue}\n")
     assert terminal.end()[0] == 0
@@ -22,7 +22,7 @@ def test_letters_that_die_before_the_answer_stay(cli, act):
 def test_a_queue_that_got_more_before_the_answer_stays(cli):
     cli.put("a", "b")
     terminal = Terminal(cli, "queues", cli.queue, "--delete", "--discard")
-    terminal.until(r"2 pending.*\n.*to go on: $")
+    terminal.until(r"2 pending.*\n.*to confirm: $")
     cli.put("c")
     terminal.type(f"{cli.queue}\n")
     code, text = terminal.end()

@@ -153,12 +153,12 @@ def test_purge_asks_for_the_name(cli):
     bury(cli, 1)
     for answer in ("\n", "y\n", "yes\n", cli.queue.upper() + "\n"):
         terminal = Terminal(cli, "purge", cli.queue, "--reason", "test")
-        terminal.until(r"1 dead letter of \S+ will be permanently deleted: there is no undo.\nType the queue's name to go on: ")
+        terminal.until(r"1 dead letter of \S+ will be permanently deleted: there is no undo.\nType the queue's name to confirm: ")
         terminal.type(answer)
         code, text = terminal.end()
         assert code == 1 and "not confirmed" in text and counts(cli)["dead"] == 1
     terminal = Terminal(cli, "purge", cli.queue, "--reason", "test")
-    terminal.until("Type the queue's name to go on: ")
+    terminal.until("Type the queue's name to confirm: ")
     terminal.type(cli.queue + "\n")
     code, text = terminal.end()
     assert code == 0 and "1 discarded" in text and counts(cli)["dead"] == 0

@@ -105,7 +105,7 @@ def test_overview_groups_commands_like_the_manual():
     (["enqueue", "q", "x", "--lines"], "only one of them"),
     (["enqueue", "q", "--lines", "--idempotency-key", "k"], "cannot be combined with --lines"),
     (["queues", "--put", "f"], "which queue?"),
-    (["queues", "q", "--discard"], "--discard goes with --delete"),
+    (["queues", "q", "--discard"], "--discard requires --delete"),
     (["queues", "q", "--put", "f", "--delete"], "not both"),
     (["queues", "q", "--delete", "--discard"], "needs --yes"),
     (["policy", "make", "x"], "make: must be put or delete"),

@@ -149,7 +149,7 @@ def test_third_stop_kills(cli, tmp_path):
     [id] = cli.put("a")
     worker = cli.work("--", "sh", "-c", "trap '' TERM; echo $NIXIE_ID; while :; do sleep 300; done")
     wait_until(lambda: worker.stdout())
-    for said in ("stopping", "ending"):
+    for said in ("stopping", "terminating"):
         worker.process.send_signal(signal.SIGTERM)
         wait_until(lambda: said in worker.stderr())
     assert worker.stop(timeout=4) == 0

@@ -132,7 +132,7 @@ def test_json(server, queue):
     ("GetQueueAttributes", {"QueueUrl": {}}, "Start of structure or map found where not expected."),
     ("SetQueueAttributes", {"Attributes": []}, "Start of structure or map found where not expected."),
     ("ReceiveMessage", {"MaxNumberOfMessages": "a"}, "STRING_VALUE can not be converted to an Integer"),
-    *((action, {name: value}, f"{name} is no list.") for action, name in (
+    *((action, {name: value}, f"{name} is not a list.") for action, name in (
         ("GetQueueAttributes", "AttributeNames"), ("ReceiveMessage", "AttributeNames"), ("ReceiveMessage", "MessageSystemAttributeNames"),
         ("ReceiveMessage", "MessageAttributeNames"), ("UntagQueue", "TagKeys"), ("AddPermission", "Actions"), ("AddPermission", "AWSAccountIds"),
         ("SendMessageBatch", "Entries")) for value in ("All", {"a": "b"}, 1)),

@@ -62,7 +62,7 @@ static int ask(const struct cli *cli, const struct purge *p, uint64_t n) {
         buf_release(&text);
         return -1;
     }
-    buf_add_str(&text, "Type the queue's name to go on: ");
+    buf_add_str(&text, "Type the queue's name to confirm: ");
     buf_add_byte(&text, '\0');
     int code = ask_name(cli, (const char *)text.p, p->queue);
     buf_release(&text);

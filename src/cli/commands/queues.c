@@ -110,7 +110,7 @@ static int put(struct remote *r, const char *queue, const char *file) {
     if (code >= 0)
         return code;
     if (encoding_trim(buf_span(&r->body)).n == 0) {
-        cli_error(r->cli, "%s: empty; {} stands for a policy of defaults", file);
+        cli_error(r->cli, "%s: empty; use {} for the default policy", file);
         return CLI_FAILED;
     }
     return remote_call(r, "PUT", queue);
@@ -120,8 +120,7 @@ static int put(struct remote *r, const char *queue, const char *file) {
 static int confirm(struct remote *r, const char *queue, int64_t *ret_fence) {
     if (!isatty(STDIN_FILENO))
         return cli_usage_error(
-            r->cli,
-            "--discard ends messages for good; without a terminal to ask at, it needs --yes");
+            r->cli, "--discard deletes messages permanently; without a terminal it needs --yes");
     int code = get(r, queue);
     if (code >= 0)
         return code;
@@ -137,7 +136,8 @@ static int confirm(struct remote *r, const char *queue, int64_t *ret_fence) {
         if (json_is(count, JSON_INTEGER))
             buf_printf(&text, "%lld %s, ", (long long)json_integer(count), names[i]);
     }
-    buf_add_str(&text, "all of which will be discarded.\nType the queue's name to go on: ");
+    buf_add_str(&text, "all of which will be discarded.\n"
+                       "Type the queue's name to confirm: ");
     buf_add_byte(&text, '\0');
     code = ask_name(r->cli, (const char *)text.p, queue);
     buf_release(&text);
@@ -173,7 +173,7 @@ static const struct option_spec options[] = {
     {.name = "put",
      .value = "FILE",
      .text = &given.policy,
-     .help = "create it, or change its policy to the JSON in FILE (-: standard input)"},
+     .help = "create the queue or replace its policy with the JSON in FILE (-: standard input)"},
     {.name = "set",
      .value = "NAME=VALUE",
      .list = &given.sets,
@@ -193,17 +193,16 @@ static const struct option_spec options[] = {
      .help = "with --set or --put: the reason, for the audit log"},
     {.name = "delete",
      .flag = &given.is_deleting,
-     .help = "delete the queue; refused while it holds unfinished messages"},
+     .help = "delete the queue; fails if it has unfinished messages"},
     {.name = "discard",
      .flag = &given.is_discarding,
-     .help = "with --delete: discard unfinished messages, on record; asks first"},
-    {.name = "yes", .flag = &given.is_sure, .help = "do not ask"},
+     .help = "with --delete: discard unfinished messages after confirmation, and record it"},
+    {.name = "yes", .flag = &given.is_sure, .help = "do not ask for confirmation"},
     {.name = "fence",
      .value = "N",
      .number = &given.fence,
      .max = INT64_MAX,
-     .help =
-         "with --delete: only if the queue's fence is still N, so that nothing has arrived since"},
+     .help = "with --delete: fail if messages have arrived since fence (cutoff) N"},
     OPTION_END,
 };
 
@@ -225,7 +224,7 @@ static int run_queues(struct cli *cli, char **args) {
         (is_changing || given.is_effective || given.is_deleting || given.is_discarding))
         return cli_usage_error(cli, "which queue?");
     if ((given.is_discarding || given.fence != OPTION_NOT_GIVEN) && !given.is_deleting)
-        return cli_usage_error(cli, "%s goes with --delete",
+        return cli_usage_error(cli, "%s requires --delete",
                                given.is_discarding ? "--discard" : "--fence");
     if (given.policy != NULL && given.is_deleting)
         return cli_usage_error(cli, "--put or --delete, not both");
@@ -255,7 +254,7 @@ static int run_queues(struct cli *cli, char **args) {
 
 const struct command queues_command = {
     .name = "queues",
-    .summary = "List the queues, or show, configure or delete one",
+    .summary = "List, show, configure or delete queues",
     .usage =
         "[QUEUE [--effective | --set NAME=VALUE | --put FILE | --delete [--discard]]] [options]",
     .examples =

@@ -93,10 +93,11 @@ static int confirm(const struct remote *r, const struct content *v, const char *
     struct buf text;
     buf_init(&text, TEXT_BYTES_MAX);
     text_escape(span_str(name), TEXT_ONE_LINE, &text);
-    buf_printf(&text,
-               " has %llu queues with %lld messages and %lld dead letters, all of which will be "
-               "discarded.\nType the vhost's name to go on: ",
-               (unsigned long long)v->count, (long long)v->messages, (long long)v->dead);
+    buf_printf(
+        &text,
+        " has %llu queues with %lld messages and %lld dead letters, all of which will be discarded.\n"
+        "Type the vhost's name to confirm: ",
+        (unsigned long long)v->count, (long long)v->messages, (long long)v->dead);
     buf_add_byte(&text, '\0');
     int code = ask_name(r->cli, (const char *)text.p, name);
     buf_release(&text);
