@@ -293,6 +293,7 @@ static enum verdict ask_group(void *ctx, const struct filter_term *t) {
     case WORD_KEY:
     case WORD_WORKER:
     case WORD_TRACE:
+    case WORD_PUBLISH_ID:
     case WORD_MESSAGE_ID:
     case WORD_CORRELATION_ID:
     case WORD_CONTENT_TYPE:

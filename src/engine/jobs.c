@@ -313,8 +313,8 @@ static bool filter_needs_format_3(const struct record_job *r) {
     struct filter *f = r->filter.n > 0
                            ? filter_parse_kept(r->filter, job_filter_scope(r->kind), r->ages_from)
                            : NULL;
-    bool is_new = f && (filter_has(f, WORD_MESSAGE_ID) || filter_has(f, WORD_CORRELATION_ID) ||
-                        filter_has(f, WORD_CONTENT_TYPE));
+    bool is_new = f && (filter_has(f, WORD_PUBLISH_ID) || filter_has(f, WORD_MESSAGE_ID) ||
+                        filter_has(f, WORD_CORRELATION_ID) || filter_has(f, WORD_CONTENT_TYPE));
     filter_free(f);
     return is_new;
 }

@@ -167,6 +167,9 @@ static enum verdict ask_disk(struct look *k, const struct filter_term *t) {
         return known(term_matches_text(t, v->worker));
     case WORD_TRACE:
         return known(trace_id_of(v->headers, trace) && term_matches_text(t, span_str(trace)));
+    case WORD_PUBLISH_ID:
+        return known(
+            term_matches_number(t, (int64_t)(v->publish_id ? v->publish_id : message_first_id(v))));
     case WORD_MESSAGE_ID:
         return known(property_matches(t, v, STANDARD_MESSAGE_ID) ||
                      message_uuid_matches(t->pattern, v->created_at, message_first_id(v)));

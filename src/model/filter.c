@@ -35,6 +35,7 @@ static const struct {
     [WORD_KEY] = {"key", KIND_TEXT, true, false, true},
     [WORD_WORKER] = {"worker", KIND_TEXT, true, false, true},
     [WORD_TRACE] = {"trace", KIND_TEXT, true, false, true},
+    [WORD_PUBLISH_ID] = {"publish_id", KIND_NUMBER, true, false, true},
     [WORD_MESSAGE_ID] = {"message_id", KIND_TEXT, true, false, true},
     [WORD_CORRELATION_ID] = {"correlation_id", KIND_TEXT, true, false, true},
     [WORD_CONTENT_TYPE] = {"content_type", KIND_TEXT, true, false, true},

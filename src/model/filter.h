@@ -44,6 +44,7 @@ enum filter_word {
     WORD_KEY,            /* text: ordering key */
     WORD_WORKER,         /* text: worker of its last failure */
     WORD_TRACE,          /* text: trace id of the header traceparent, lower case hex */
+    WORD_PUBLISH_ID,     /* number: the id that the publish or enqueue returned */
     WORD_MESSAGE_ID,     /* text: the standard property, or a whole SQS MessageId */
     WORD_CORRELATION_ID, /* text */
     WORD_CONTENT_TYPE,   /* text */

@@ -198,6 +198,21 @@ def test_show_finds_a_discarded_message(c):
     assert show(c, c.queue, "gone")["status"] == "discarded"
 
 
+def test_copies_from_a_topic_keep_their_metadata_and_share_an_id(c):
+    channel = c.node.adapter(Amqp).channel
+    channel.exchange_declare(c.queue, "fanout")
+    cells = [Cell(c.node, c.spare, Http, Amqp, PLACES[0]) for _ in range(2)]
+    for cell in cells:
+        channel.queue_bind(cell.queue, c.queue)
+    ids = c.node.call("POST", f"/topics/{c.queue}/messages", [
+        {"payload": "plain", "headers": {"a": 1}}, {"payload": "named", "properties": {"message_id": "m"}}])["ids"]
+    for cell in cells:
+        _, plain, _ = channel.basic_get(cell.queue, auto_ack=True)
+        assert (plain.delivery_mode, plain.headers) == (2, {"a": 1})
+        assert cell.exhaust().properties == {"message_id": "m"}
+        assert [len(cell.letters(f"publish_id:{n}")) for n in ids] == [0, 1]
+
+
 def test_an_sqs_message_id_survives_renumbering_by_an_import(start):
     c = Cell(Node(start()), Node(start()), Sqs, Sqs, PLACES[0])
     c.spare.adapter(Http).send("other", "has the same id")

@@ -1,4 +1,5 @@
 #include "cli/shared/find_message.h"
+#include "cli/shared/queue_walk.h"
 
 #include "model/arn.h"
 #include "model/filter_queue.h"
@@ -47,27 +48,22 @@ static int search_queue(struct search *s, const char *queue, const char *status)
     return -1;
 }
 
+static bool add_name(void *names, const struct json *queue) {
+    buf_add_span(names, reply_text(queue, "queue"));
+    buf_add_byte(names, '\0');
+    return true;
+}
+
 static int search_all_queues(struct search *s, const char *status) {
-    struct remote *r = s->remote;
-    char name[LIMIT_QUEUE_NAME + 1] = "";
-    int code = -1;
-    for (size_t n = LIMIT_BATCH; code < 0 && n == LIMIT_BATCH;) {
-        struct json *page = NULL;
-        remote_begin(r);
-        buf_add_str(&r->path, "/queues");
-        remote_query(r, "policy", "no");
-        remote_query_number(r, "limit", LIMIT_BATCH);
-        remote_query(r, "after", name[0] != '\0' ? name : NULL);
-        code = remote_take(r, "GET", NULL, &page);
-        const struct json *queues = json_get(page, "queues");
-        n = json_is(queues, JSON_ARRAY) ? json_count(queues) : 0;
-        for (size_t i = 0; code < 0 && i < n; i++) {
-            struct span queue = reply_text(json_at(queues, i), "queue");
-            (void)snprintf(name, sizeof name, "%.*s", (int)queue.n, (const char *)queue.p);
-            code = search_queue(s, name, status);
-        }
-        json_free(page);
+    struct buf names;
+    buf_init(&names, SIZE_MAX);
+    int code = queue_walk_brief(s->remote, add_name, &names);
+    for (size_t at = 0; code < 0 && at < names.n;) {
+        const char *name = (const char *)names.p + at;
+        code = search_queue(s, name, status);
+        at += strlen(name) + 1;
     }
+    buf_release(&names);
     return code;
 }
 
