@@ -179,8 +179,9 @@ static void put_edited(struct broker_run *r, struct broker_queue *to, uint64_t i
         copy->bytes = op->bytes;
     }
     if (op->has_headers) {
-        if (copy->envelope.priority &&
-            !span_equal(table_text(copy->headers), table_text(op->headers)))
+        /* Properties without a table get one only if the message had no headers at all. */
+        if (copy->envelope.priority && table_text(copy->headers).n == 0 &&
+            table_text(op->headers).n > 0)
             copy->envelope.has_headers = true;
         copy->headers = op->headers;
     }
