@@ -8,6 +8,7 @@ export interface Queue {
   policy: Policy;
   etag: string;
   counts: { pending: number; ready: number; held: number; processing: number; parked: number; dead: number; succeeded: number; discarded: number };
+  dead_letters: number;
   oldest_death: string | null;
   soonest_expiry: string | null;
   deaths_by_hour: number[];
@@ -155,7 +156,7 @@ export interface Job {
 }
 
 export interface Finding { code: string; severity: string; queue: string | null; fact: string; fix: string }
-export interface Entry { number: number; at: string; actor: string; action: string; queue: string | null; target: string | null; count: number; reason: string | null; result: string | null }
+export interface Entry { number: number; at: string; actor: string; action: string; queue: string | null; target: string | null; scope: string | null; count: number; reason: string | null; result: string | null }
 
 /** What a screen is made of: nodes, texts, lists of them; what is false or null is left out. */
 export type Part = Node | string | number | false | null | undefined | Part[];

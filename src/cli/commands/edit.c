@@ -54,7 +54,8 @@ static void edit_release(struct edit *e) {
 static int check_dead(const struct edit *e, const struct cli *cli, const struct json *letter) {
     struct span status = reply_text(letter, "status");
     int64_t copy = reply_number(letter, "edited_to", 0);
-    if (json_get(letter, "death") == NULL || span_equal_str(status, "discarded")) {
+    bool is_moved = json_get(letter, "death") != NULL && !span_equal_str(status, "discarded");
+    if (!span_equal_str(status, "dead") && !is_moved) {
         struct buf text;
         buf_init(&text, TEXT_BYTES_MAX);
         text_escape(status, TEXT_ONE_LINE, &text);
