@@ -151,9 +151,9 @@ static bool is_as_shown(struct call *c, uint64_t fence) {
     struct queue_view q;
     if (engine_queue_brief(call_engine(c), c->queue, &q) != OK || queue_view_fence(&q) == fence)
         return true; /* that there is none is said by the verb */
-    reply_problem(&c->reply, 409, "the queue has changed",
-                  "messages came to it since the fence was given; nothing was deleted: look at the "
-                  "queue again");
+    reply_problem(
+        &c->reply, 409, "the queue has changed",
+        "messages have arrived since the fence; nothing was deleted: check the queue again");
     return false;
 }
 
@@ -210,7 +210,7 @@ static bool read_ranking(struct call *c, const struct span *sort, const struct s
     ret->after = parameter_text(*after, "after", LIMIT_QUEUE_NAME, errors);
     if (after->n > 0 && ret->by != RANKED_BY_NAME)
         field_error_add(errors, "", "after", "conflict",
-                        "must not be given together with sort, but for sort=name");
+                        "must not be given together with sort, except sort=name");
     return true;
 }
 

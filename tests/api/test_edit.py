@@ -83,7 +83,7 @@ def test_a_second_edit_names_the_copy(queue):
     copy = edit(queue, d["id"], payload="one")
     reply = edit(queue, d["id"], payload="two", expect=409)
     assert reply["title"] == "edited"
-    assert reply["detail"] == f"an edited copy was sent in its place: message {copy['id']}; force to send another"
+    assert reply["detail"] == f"an edited copy was sent in its place: message {copy['id']}; use force to send another"
     reply = queue.replay(d["id"], expect=409)
     assert reply["detail"] == f"an edited copy was sent in its place: message {copy['id']}; use force to send the original too"
     assert queue.info()["conservation"]["accepted"] == 2

@@ -91,7 +91,7 @@ def test_a_queue_is_deleted_as_it_was_shown(queue):
     queue.enqueue("b")
     path = f"{queue.path}?discard=true&fence="
     reply = queue.client.call("DELETE", path + str(fence))
-    assert reply.status == 409 and "messages came to it" in reply.json["detail"]
+    assert reply.status == 409 and "messages have arrived" in reply.json["detail"]
     assert queue.counts()["pending"] == 2
     fence = queue.info()["fence"]
     queue.succeed(queue.claim())  # less is no surprise

@@ -68,7 +68,7 @@ def test_another_leads(fake):
 
 
 def test_a_third_one_leads(fake):
-    assert "b did not take over: c leads" in fake(changing((200, cluster("c", 5)))).cli.fails(1, "cluster", "lead", "b")
+    assert "b did not take over: c is the leader" in fake(changing((200, cluster("c", 5)))).cli.fails(1, "cluster", "lead", "b")
 
 
 def test_without_waiting(fake):

@@ -26,7 +26,7 @@ def test_a_queue_that_got_more_before_the_answer_stays(cli):
     cli.put("c")
     terminal.type(f"{cli.queue}\n")
     code, text = terminal.end()
-    assert code == 5 and "messages came to it" in text and counts(cli)["pending"] == 3
+    assert code == 5 and "messages have arrived" in text and counts(cli)["pending"] == 3
 
 
 def test_a_script_confirms_what_it_has_seen(cli):
