@@ -13,6 +13,8 @@ import time
 import pika
 import pytest
 
+from lib.access import SERVER_TOKEN, grant, revoke
+from lib.client import Client
 from lib.cluster import LOST, Cluster, wait_until
 from lib.kafka import free_ports
 from lib.kafka_admin import Topic
@@ -298,3 +300,15 @@ def test_a_former_leader_keeps_its_process_and_its_settings(join, tmp_path):
 def test_status_port_is_validated(flags, message):
     done = run("serve", "--check", *flags)
     assert done.returncode == 2 and message in done.stderr
+
+
+def test_named_tokens_and_revocations_survive_a_failover(join):
+    leader, standby = join("--token", SERVER_TOKEN), join("--token", SERVER_TOKEN)
+    admin = Client(leader, token=SERVER_TOKEN)
+    wait_until(lambda: admin.post("/tokens", {"name": "first", "roles": ["read"]}).status == 201, "all nodes support tokens")
+    clients = [grant(admin, role) for role in ("monitor", "produce", "admin")]
+    revoke(admin, clients[2])
+    wait_until(lambda: [status(standby, "/metrics", token=c.token)[0] for c in clients] == [200, 403, 401], "the standby has the tokens")
+    leader.kill()
+    wait_for_role(standby, "leader")
+    assert [request(standby, "/metrics", token=c.token)[0] for c in clients] == [200, 403, 401]
