@@ -351,6 +351,7 @@ static enum published_how publish(struct channel *c, const struct publication *p
     const struct publish request = {.topic = buf_span(&a->name),
                                     .messages = &m,
                                     .count = 1,
+                                    .envelope = a->envelope,
                                     .is_partial = is_partial,
                                     .consumers_first = is_first,
                                     .rest = is_partial && trial == NULL ? rest : NULL,

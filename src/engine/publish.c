@@ -98,6 +98,10 @@ static enum err plan_queue(struct batch *b) {
     return err;
 }
 
+static struct copy plain_copy(const struct message_new *m, uint32_t message) {
+    return (struct copy){.message = message, .bytes = copy_bytes(m, m->envelope.n)};
+}
+
 /* The part that all copies of a message have in common. Adds the topic and the routing key to an envelope
  * that has neither, for consumers and dead-letter exchanges. */
 static struct copy address(const struct batch *b, uint32_t message, struct envelope *ret) {
@@ -105,7 +109,7 @@ static struct copy address(const struct batch *b, uint32_t message, struct envel
     enum err err = envelope_unpack(m->envelope, ret);
     assert(err == OK);
     if (ret->key_count > 0)
-        return (struct copy){.message = message, .bytes = copy_bytes(m, m->envelope.n)};
+        return plain_copy(m, message);
     struct span vhost;
     scope_split(b->request->topic, &vhost, &ret->exchange);
     ret->keys[ret->key_count++] = m->routing_key;
@@ -144,15 +148,16 @@ static enum err plan_message(struct batch *b, struct exchange *x, uint32_t messa
             return OK;
         b->bytes += topic_key_bytes();
     }
-    struct envelope v;
-    struct copy c = address(b, message, &v);
+    struct envelope unpacked;
+    const struct envelope *v = p->envelope ? p->envelope : &unpacked;
+    struct copy c = p->envelope ? plain_copy(m, message) : address(b, message, &unpacked);
     /* A copy that dies on arrival is written twice. */
     if (p->is_partial &&
         2 * c.bytes + LOG_DEATH_ROOM + LOG_STATE_ROOM > log_frame_bytes_max(e->log))
         return ERR_TOO_LARGE;
     struct routes *r = &e->published;
     const struct message_keys keys = {
-        .keys = v.keys, .count = v.key_count, .headers = m->headers, .deaths = &v};
+        .keys = v->keys, .count = v->key_count, .headers = m->headers, .deaths = v};
     route(&e->st, x, &keys, r);
     b->needs_ids |= r->n == 0 && !p->is_partial && !p->trial;
     if (!p->is_partial && b->count + r->n > LIMIT_PUBLISH_COPIES)
@@ -199,26 +204,29 @@ static size_t plan_rest(struct batch *b, const struct publish_rest *rest) {
     return at;
 }
 
-static struct record_message record_of(const struct batch *b, const struct copy *c) {
+static struct record_message base_record(const struct batch *b, const struct copy *c) {
+    return message_for(b->engine, c->queue, b->now, &b->request->messages[c->message]);
+}
+
+/* Adds the fields that depend on the destination. Works in place, because the record is large. */
+static void complete_record(const struct batch *b, const struct copy *c, struct record_message *r) {
     const struct engine *e = b->engine;
     const struct publish *p = b->request;
     const struct message_new *m = &p->messages[c->message];
-    struct record_message r = message_for(e, c->queue, b->now, m);
     if (c->envelope_bytes > 0)
-        r.envelope = span_of(e->envelope.p + c->envelope_at, c->envelope_bytes);
+        r->envelope = span_of(e->envelope.p + c->envelope_at, c->envelope_bytes);
     if (c->topic_delay_ms > 0) { /* as if it reached the queue that much later */
-        r.image.next_at = (r.image.next_at ? r.image.next_at : b->now) + c->topic_delay_ms;
-        r.image.expires_at += r.image.expires_at ? c->topic_delay_ms : 0;
+        r->image.next_at = (r->image.next_at ? r->image.next_at : b->now) + c->topic_delay_ms;
+        r->image.expires_at += r->image.expires_at ? c->topic_delay_ms : 0;
     }
     if (m->idempotency_key.n > 0 && !b->topic) {
-        r.idempotency_hash = key_hash(c->queue->number, m->idempotency_key);
-        r.idempotency_until = b->now + c->queue->policy.idempotency_window_ms;
+        r->idempotency_hash = key_hash(c->queue->number, m->idempotency_key);
+        r->idempotency_until = b->now + c->queue->policy.idempotency_window_ms;
     }
     bool may_have_siblings =
         b->topic || (p->queue.n == 0 && b->count > 1) || (p->rest && p->rest->queues);
     if (may_have_siblings && log_allows_format(e->log, 3))
-        r.publish_id = b->results[c->message].id ? b->results[c->message].id : r.id;
-    return r;
+        r->publish_id = b->results[c->message].id ? b->results[c->message].id : r->id;
 }
 
 /* -- admission --------------------------------------------------------------------------------- */
@@ -249,7 +257,8 @@ static void reserve_deaths(struct batch *b) {
         if (c->queue->tried > 0) /* one cause group for each queue */
             b->bytes += log_record_bytes(GROUP_ROOM, 0);
         c->queue->tried = 0;
-        struct record_message r = record_of(b, c);
+        struct record_message r = base_record(b, c);
+        complete_record(b, c, &r);
         struct arrival a;
         arrival_plan(b->engine, b->now, c->queue, &r, SIZE_MAX, &a);
         c->move_bytes = a.target.count ? a.target.bytes : 0;
@@ -311,7 +320,8 @@ static void count_copy(const struct batch *b, const struct copy *c, uint64_t id)
 
 /* Appends to the open frame. Of a batch that overflows a queue, only the excess dies. */
 static void write_copy(const struct batch *b, const struct copy *c) {
-    struct record_message r = record_of(b, c);
+    struct record_message r = base_record(b, c);
+    complete_record(b, c, &r);
     count_copy(b, c, r.id);
     if (c->intake == INTAKE_TAKES ||
         (c->intake == INTAKE_KILLS && queue_fits(c->queue, 1, r.payload.n))) {
@@ -341,7 +351,8 @@ static void write_atomic(const struct batch *b) {
 /* A frame of its own for a copy that dies on arrival. */
 static void write_overflow(const struct batch *b, const struct copy *c) {
     struct engine *e = b->engine;
-    struct record_message r = record_of(b, c);
+    struct record_message r = base_record(b, c);
+    complete_record(b, c, &r);
     struct arrival a;
     size_t room = log_frame_bytes_max(e->log) - 2 * LOG_DEATH_ROOM - c->bytes;
     arrival_plan(e, b->now, c->queue, &r, room, &a);
@@ -426,6 +437,7 @@ enum err engine_publish(struct engine *e, int64_t now, const struct publish *p,
                         struct enqueued *ret) {
     assert(p->count > 0 && p->count <= LIMIT_BATCH);
     assert(p->is_partial ? p->count == 1 && p->messages[0].idempotency_key.n == 0 : !p->rest);
+    assert(!p->envelope || p->count == 1);
     struct batch b = {.engine = e, .now = now, .request = p, .results = ret, .copies = e->copies};
     buf_clear(&e->envelope);
     if (p->rest && p->rest->queues)

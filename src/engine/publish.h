@@ -6,6 +6,7 @@
 #include "model/message.h"
 
 struct engine;
+struct envelope;
 
 struct enqueued {
     /* The publish id, which all copies share. It is also the message id of the first copy. 0 if a partial
@@ -37,6 +38,8 @@ struct publish {
     struct span topic; /* scoped (model/scope.h) */
     const struct message_new *messages;
     size_t count; /* 1..LIMIT_BATCH */
+    /* Optional: the envelope of a single message with routing keys, which saves unpacking it. */
+    const struct envelope *envelope;
 
     /* Gives up atomicity: a full queue refuses only its own copy, and the copies may span several frames.
      * Requires a single message without an idempotency key. */
