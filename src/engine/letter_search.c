@@ -2,6 +2,7 @@
  * or the memory of a letter rules out is never read from disk, and the work of a call is bounded. */
 #include "engine/engine_int.h"
 
+#include "base/number.h"
 #include "engine/masking.h"
 #include "model/arn.h"
 #include "model/fingerprint.h"
@@ -146,6 +147,11 @@ static const struct json *header_of(const struct json *headers, struct span name
     return json_get(headers, text);
 }
 
+static bool publish_id_matches(const struct filter_term *t, const struct message_view *v) {
+    uint64_t id;
+    return v->publish_id != 0 && number_parse(t->pattern, LIMIT_ID, &id) && id == v->publish_id;
+}
+
 static bool property_matches(const struct filter_term *t, const struct message_view *v,
                              enum standard_property which) {
     struct span value = metadata_unpack(v->envelope).properties[which];
@@ -171,7 +177,7 @@ static enum verdict ask_disk(struct look *k, const struct filter_term *t) {
         return known(
             term_matches_number(t, (int64_t)(v->publish_id ? v->publish_id : message_first_id(v))));
     case WORD_MESSAGE_ID:
-        return known(property_matches(t, v, STANDARD_MESSAGE_ID) ||
+        return known(property_matches(t, v, STANDARD_MESSAGE_ID) || publish_id_matches(t, v) ||
                      message_uuid_matches(t->pattern, v->created_at, message_first_id(v)));
     case WORD_CORRELATION_ID:
         return known(property_matches(t, v, STANDARD_CORRELATION_ID));

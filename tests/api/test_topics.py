@@ -5,6 +5,7 @@ import pytest
 
 from lib.access import SERVER_TOKEN, grant
 from lib.client import Client, at
+from lib.server import run
 
 numbers = itertools.count(1)
 
@@ -56,7 +57,7 @@ def test_publish_id_survives_export_and_replay(topic, start):
     queue = topic.subscribe("second")
     published = topic.publish(max_retries=1)["id"]
     queue.fail(queue.claim())
-    [letter] = queue.letters(exact="yes", attempts="yes")
+    [letter] = queue.letters(f"message_id:{published}", exact="yes", attempts="yes")
     other = Client(start(), now=at(0))
     other.take_in(queue.name, [letter])
     assert other.queue(queue.name).replay(letter)["publish_id"] == published != letter["id"]
@@ -115,6 +116,20 @@ def test_keys_and_ids_survive_a_crash(start):
     assert topic.publish(idempotency_key="stored", expect=200) == {**first, "copies": 0, "duplicate": True}
     assert topic.publish("retry", idempotency_key="dropped")["id"] > unrouted["id"] > first["id"]
     assert payloads(queue) == ["retry"]
+
+
+def test_keys_survive_restore_and_lossless_salvage(start, tmp_path):
+    server = start()
+    topic = Topic(Client(server, now=at(0)))
+    topic.subscribe("a")
+    first = topic.publish(idempotency_key="k")
+    backup = str(tmp_path / "backup")
+    assert run("backup", backup, "--server", f"http://{server.host}:{server.port}").returncode == 0
+    for command in (["restore"], ["log", "salvage"]):
+        data = tmp_path / command[-1]
+        assert run(*command, backup, str(data)).returncode == 0
+        topic.client = Client(start(data=data))
+        assert topic.publish(idempotency_key="k", expect=200)["id"] == first["id"]
 
 
 def test_delayed_headers_topic(client):
