@@ -1,9 +1,11 @@
 /* Letters from elsewhere land as dead, with their story, all of a batch or none. */
 #include "engine/engine_int.h"
+#include "engine/envelopes.h"
 #include "engine/memory.h"
 
 #include "model/fingerprint.h"
 #include "model/metadata.h"
+#include "model/scope.h"
 
 #include <assert.h>
 
@@ -151,6 +153,16 @@ static size_t lines_bytes(const struct letter_new *l) {
     return bytes;
 }
 
+/* True if a dead-letter exchange last took the message out of this queue. A redrive in place will not
+ * undo that routing, so the import does. */
+static bool was_routed_from(const struct queue *q, struct span envelope) {
+    struct envelope v;
+    struct span vhost, name;
+    scope_split(span_of(q->name, q->name_bytes), &vhost, &name);
+    return envelope_unpack(envelope, &v) == OK && v.death_count > 0 &&
+           span_equal(v.deaths[0].queue, name);
+}
+
 static void append_letter(struct engine *e, int64_t now, const struct queue *q,
                           const struct letter_new *l, uint64_t id) {
     const struct letter_attempt *failure = last_failure(l);
@@ -167,6 +179,8 @@ static void append_letter(struct engine *e, int64_t now, const struct queue *q,
     group_choose(e, now, q, &facts, version, true, &choice);
     group_append(e, &choice);
     struct record_message m = message_of(e, q, l, id, &choice);
+    if (was_routed_from(q, m.envelope))
+        restore_publishing(e, &m);
     append_message(e, &m);
     uint64_t previous = 0;
     for (size_t i = 0; i < l->attempt_count; i++) {
@@ -186,9 +200,10 @@ static size_t bytes_of(const struct letter_new *items, size_t n, const enum impo
     size_t bytes = 0;
     for (size_t i = 0; i < n; i++) {
         const struct letter_new *l = &items[i];
+        size_t envelope_max = 2 * l->envelope.n; /* restore_publishing repeats a part of it */
         if (lands(results[i]))
             bytes += log_record_bytes(STATE_RECORD_BYTES, l->origin.n + l->headers.n + l->key.n +
-                                                              l->payload.n + l->envelope.n) +
+                                                              l->payload.n + envelope_max) +
                      lines_bytes(l) + log_record_bytes(GROUP_ROOM, 0);
     }
     return bytes;

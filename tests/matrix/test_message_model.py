@@ -146,6 +146,12 @@ def test_a_list_of_too_many_values_is_not_expanded(c, values, shown):
     assert len(c.consume().receipt.get("header_list", [])) == shown
 
 
+def test_a_mask_hides_every_value_of_a_repeated_header(c):
+    c.configure(mask=["header.z"])
+    shown = c.node.call("GET", f"/messages/{enqueue(c, header_list=HEADER_LIST)['id']}")
+    assert [h["value"] for h in shown["header_list"] if h["name"] == "z"] == ["[masked]"] * 2
+
+
 def nested(depth):
     return {"type": "array", "value": [nested(depth - 1)] if depth > 1 else []}
 
