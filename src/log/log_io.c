@@ -191,12 +191,9 @@ static int posix_lock(void *ctx) {
         close(fd);
         return -e;
     }
-    /* For people who look: the lock itself is the kernel's, and goes with the process. */
-    if (ftruncate(fd, 0) != 0 || dprintf(fd, "%ld\n", (long)getpid()) < 0) {
-        int e = errno;
-        close(fd);
-        return -e;
-    }
+    /* The process ID is only informational, so a full file system must not prevent the start. */
+    if (ftruncate(fd, 0) == 0)
+        (void)dprintf(fd, "%ld\n", (long)getpid());
     dir->lock_fd = fd;
     return 0;
 }

@@ -143,6 +143,7 @@ def test_a_small_log_without_a_reserve_can_be_consumed(mount_disk, tmp_path):
     with serve(disk / "data", tmp_path, 1024 * KIB) as server:
         assert Backlog(server).call("POST", "/messages", [{"payload": "x"}] * 20)
         server.stop()
+        (server.data / "lock").write_bytes(b"")  # the rival can take this block too, when the server rewrites the file
         with rival(disk / "filler"):
             server.start()
             Backlog(server).drain()
