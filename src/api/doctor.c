@@ -345,6 +345,7 @@ static void check_server(struct round *d) {
     const struct engine_memory m = engine_memory(d->engine);
     const struct doctor_memory memory = {.used_bytes = m.used_bytes,
                                          .capacity_bytes = m.capacity_bytes,
+                                         .key_bytes = engine_memory_key_bytes(d->engine),
                                          .uploads_waiting = s->bodies.waiting};
     doctor_check_memory(&memory, put_finding, d);
     doctor_check_certificate(s->certificate_expires_at, clock_now_ms(), put_finding, d);

@@ -39,6 +39,15 @@ struct engine_memory engine_memory(const struct engine *e) {
                                   .evicted = e->memory.evicted};
 }
 
+uint64_t engine_memory_key_bytes(const struct engine *e) {
+    const struct engine_state *st = &e->st;
+    uint64_t keys = st->by_key.count, succeeded = 0;
+    for (uint32_t i = st->oldest_queue; i; i = queue_at(st, i)->newer)
+        succeeded += queue_at(st, i)->count[STATE_SUCCEEDED];
+    return (succeeded < keys ? succeeded : keys) * MESSAGE_BYTES + keys * KEY_BYTES +
+           (uint64_t)st->topology.keys.by_hash.count * TOPIC_KEY_BYTES;
+}
+
 bool engine_memory_is_full(const struct engine *e) {
     return e->memory.capacity_bytes > 0 && used_bytes(&e->st) >= e->memory.capacity_bytes;
 }

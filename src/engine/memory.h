@@ -15,6 +15,9 @@ struct engine_memory {
 };
 
 struct engine_memory engine_memory(const struct engine *e);
+/* The part of used_bytes that is charged to idempotency keys and succeeded messages. Near the limit,
+ * only a key keeps such a message. */
+uint64_t engine_memory_key_bytes(const struct engine *e);
 bool engine_memory_is_full(const struct engine *e);
 void engine_limit_memory(struct engine *e, uint64_t capacity_bytes);
 

@@ -8,6 +8,13 @@
 #define MEMORY_WARN_PERCENT 80
 #define CERTIFICATE_WARN_MS (14 * INT64_C(86400000))
 
+static const char *memory_fix(const struct doctor_memory *m) {
+    if (m->key_bytes > m->used_bytes / 2)
+        return "idempotency keys hold most of it until their window ends: raise memory-max and "
+               "reload, or wait; a shorter window applies to new keys only";
+    return "consume or purge the backlog, or raise memory-max and reload";
+}
+
 void doctor_check_memory(const struct doctor_memory *m, doctor_found *found, void *ctx) {
     char fact[160];
     uint64_t percent = m->capacity_bytes > 0 ? m->used_bytes * 100 / m->capacity_bytes : 0;
@@ -15,13 +22,12 @@ void doctor_check_memory(const struct doctor_memory *m, doctor_found *found, voi
         snprintf(fact, sizeof fact,
                  "messages and queues use %" PRIu64 "%% of their memory: new messages %s", percent,
                  percent >= 100 ? "are refused" : "will be refused at 100%");
-        found(ctx,
-              &(struct finding){
-                  .code = "D40",
-                  .severity = percent >= 100 ? SEVERITY_CRITICAL : SEVERITY_WARN,
-                  .fact = span_str(fact),
-                  .fix = span_str("consume or purge the backlog, or raise memory-max and reload"),
-              });
+        found(ctx, &(struct finding){
+                       .code = "D40",
+                       .severity = percent >= 100 ? SEVERITY_CRITICAL : SEVERITY_WARN,
+                       .fact = span_str(fact),
+                       .fix = span_str(memory_fix(m)),
+                   });
     }
     if (m->uploads_waiting > 0) {
         snprintf(fact, sizeof fact,

@@ -5,6 +5,7 @@
 
 struct doctor_memory {
     uint64_t used_bytes, capacity_bytes; /* capacity 0: no limit */
+    uint64_t key_bytes;                  /* the part of used_bytes that idempotency keys hold */
     unsigned uploads_waiting;
 };
 void doctor_check_memory(const struct doctor_memory *m, doctor_found *found, void *ctx);

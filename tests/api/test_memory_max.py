@@ -147,3 +147,14 @@ def test_the_default_follows_the_system_limit(server, client, tmp_path):
     (tmp_path / "conf").write_text("")
     reload(server)
     assert (metric(client, "nixie_memory_capacity_bytes"), metric(client, "nixie_body_budget_bytes")) == (225e6, 75e6)
+
+
+def test_the_doctor_distinguishes_idempotency_keys_from_a_backlog(client):
+    def advice():
+        return next(f["fix"] for f in client.get("/doctor").json["findings"] if f["code"] == "D40")
+    for batch in range(9):
+        assert client.post("/queues/q/messages", [{"payload": "x", "idempotency_key": f"{batch}-{i}"} for i in range(1000)]).status == 201
+    assert "backlog" in advice()
+    for _ in range(9):
+        settle_batch(client)
+    assert "idempotency keys" in advice() and "backlog" not in advice()
