@@ -8,7 +8,6 @@
     TASK("Run the server")                                                                         \
     X(serve)                                                                                       \
     X(config)                                                                                      \
-    X(token)                                                                                       \
     X(version)                                                                                     \
     TASK("Send and process messages")                                                              \
     X(enqueue)                                                                                     \
@@ -64,6 +63,8 @@
     X(doctor)                                                                                      \
     X(balance)                                                                                     \
     X(audit)                                                                                       \
+    TASK("Control access")                                                                         \
+    X(token)                                                                                       \
     TASK("Manage AMQP topology")                                                                   \
     X(import_rabbitmq)                                                                             \
     X(vhosts)                                                                                      \
