@@ -97,6 +97,17 @@ def test_a_killed_leader(cluster, tell):
     assert cluster.leader() is not leader
 
 
+def test_topic_deduplicates_across_a_failover(cluster):
+    leader = cluster.leader()
+    request = ("/topics/amq.fanout/messages", {"payload": "x", "idempotency_key": "k"})
+    assert Client(leader).put("/topics/amq.fanout/subscriptions/q").status == 201
+    first = Client(leader).post(*request)
+    assert first.status == 201, first
+    leader.kill()
+    cluster.wait_for_answer()
+    assert Client(cluster.leader()).post(*request).json == {**first.json, "copies": 0, "duplicate": True}
+
+
 def test_a_frozen_leader(cluster, tell):
     """Woken up, it answers nothing from what it knew, and stands by."""
     ids = fill(cluster)
