@@ -25,7 +25,7 @@ def fail_once(queue, now=0, **fields):
 def test_the_defaults_are_exactly_as_documented(queue):
     queue.enqueue("abc")
     info = queue.info()
-    assert info.pop("fence") > 0
+    assert info.pop("fence") > 0 and info.pop("etag")
     assert info == {
         "queue": queue.name, "created_at": T0, "policy": DEFAULTS,
         "counts": {"pending": 1, "ready": 1, "processing": 0, "parked": 0, "dead": 0, "succeeded": 0, "discarded": 0, "held": 0},
