@@ -113,7 +113,9 @@ def test_an_operator_cannot_send_a_letter_to_a_queue_without_the_mask(start, mas
         admin.queue(name).put(mask=MASK if name in ("safe", masked) else None)
     letter = dead_letter(admin.queue("q"), mask=MASK if masked == "q" else None, dead_target={"queue": "dlq"})
     if masked == "dlq":
-        operator.queue("dlq").edit(letter, patch=PATCH, expect=403)
+        for name in ("q", "dlq"):
+            operator.queue(name).edit(letter, patch=PATCH, expect=403)
+            assert operator.post("/redrives", {"queue": name, "all": True}).status == 403
         with pytest.raises(Failure, match="AccessDenied"):
             Raw(admin.server, "json", **{"X-Amz-Security-Token": operator.token})(
                 "StartMessageMoveTask", SourceArn="arn:aws:sqs:us-east-1:000000000000:dlq")

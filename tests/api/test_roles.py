@@ -167,3 +167,12 @@ def test_a_redrive_checks_the_origin_of_every_letter(admin):
     body = b'{"queue": "big-dlq", "all": true}' + b" " * 200_000
     assert grant(admin, "operate", queues=["big*"]).post("/redrives", data=body).status == 403
     assert grant(admin, "operate", queues=["big*", "rare"]).post("/redrives", data=body).json["selected"] == 252
+
+
+def test_a_team_handles_only_its_letters_in_a_shared_dead_letter_queue(admin):
+    own, other = (move_to_dlq(admin, team, "teams-dlq") for team in ("team-a", "team-b"))
+    client = grant(admin, "operate", queues=["team-a"])
+    assert [letter["id"] for letter in client.letters()] == [own["id"]]
+    assert [client.get(f"/groups/{m['death']['group']}").status for m in (own, other)] == [200, 404]
+    client.queue("team-a").replay(other, expect=404)
+    assert client.post("/redrives", {"queue": "team-a", "all": True}).json["selected"] == 1
