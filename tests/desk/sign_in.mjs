@@ -7,7 +7,7 @@ await heading(page, 'This server asks for a token');
 await page.getByLabel('Your name').fill('dyżur łódź');
 await page.getByLabel('Token').fill('wrong');
 await page.getByRole('button', { name: 'Sign in' }).click();
-await page.getByRole('alert').filter({ hasText: 'not this server' }).waitFor();
+await page.getByRole('alert').filter({ hasText: 'not valid for this server' }).waitFor();
 await page.getByLabel('Token').fill(given.token);
 await page.getByRole('button', { name: 'Sign in' }).click();
 await heading(page, 'orders');
