@@ -156,7 +156,7 @@ static void find_redrives(struct round *d) {
 static void count_at_limit(struct round *d, const struct queue_view *q, struct span name,
                            struct doctor_state *s) {
     unsigned limit = q->policy->redrive_limit;
-    if (limit == 0 || q->count[STATE_DEAD] == 0 || q->redriven + q->ledger.moved_in == 0)
+    if (limit == 0 || q->dead_letters == q->moved_letters || q->redriven + q->ledger.moved_in == 0)
         return;
     char text[32];
     struct buf words = {.p = (uint8_t *)text, .cap = sizeof text, .max = sizeof text};
@@ -285,9 +285,9 @@ static void check_patient(struct round *d, const struct patient *p) {
     struct queue_view q;
     struct doctor_state s = {.now = d->now};
     struct span name = kept(&p->name);
-    if (engine_queue_brief(d->engine, name, &q) != OK)
+    if (engine_queue(d->engine, name, &q) != OK)
         return;
-    bool has_letters = q.count[STATE_DEAD] > 0;
+    bool has_letters = q.dead_letters > q.moved_letters;
     count_at_limit(d, &q, name, &s);
     if (has_letters) {
         add_groups(d, name, &s.letters);
