@@ -211,7 +211,8 @@ struct model_message {
         uint64_t serial, rank; /* rank 0 = not ordered */
         int64_t ttl_ms;
         uint8_t max_retries;
-    } saved; /* its settings in the source */
+    } saved;             /* its settings in the source */
+    uint64_t lost_cause; /* until the end of a tick: it was sent to a queue without that group */
 };
 
 /* What was seen in a window of time, told apart by sixteenths of it. */

@@ -195,6 +195,18 @@ static void deaths_join(struct run *r) {
     }
 }
 
+/* In a recreated source, a death of this tick may have created the group before a job sent the letter. */
+static void rejoin_causes(struct run *r) {
+    for (size_t i = 0; i < r->m->message_count; i++) {
+        struct model_message *x = &r->m->messages[i];
+        struct message_view v;
+        if (x->lost_cause && !x->group &&
+            remember(r, r->look && engine_has(r, x, &v) && v.group_key == x->lost_cause))
+            x->group = model_primary(r->m, x->lost_cause) + 1;
+        x->lost_cause = 0;
+    }
+}
+
 /* -- retention of what succeeded ---------------------------------------------------------------------- */
 
 /* Which succeeded messages retention let go: each must be allowed to go. */
@@ -285,6 +297,7 @@ void tick(struct run *r) {
     messages_due(r);
     cancels_go_on(r);
     deaths_join(r);
+    rejoin_causes(r);
     for (int q = 0; q < MODEL_QUEUES; q++)
         if (m->queues[q].exists)
             retention(r, q);
