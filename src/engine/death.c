@@ -68,7 +68,7 @@ static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, 
         return;
     }
     end_note(q, false, r->image.deliveries);
-    bool waits_for_room = target.count == 0 && target.one; /* in the target of its queue's policy */
+    bool waits_for_room = target.is_deferred || (target.count == 0 && target.one);
     if (target.count == 0 && !waits_for_room && is_discarded(q, facts->reason)) {
         target_release(&target);
         emit_discard(e, s, facts->reason);
@@ -76,6 +76,7 @@ static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, 
     }
     set_dead(e, &r->image, now, facts->reason);
     r->image.is_unroutable = target.is_unroutable;
+    r->image.next_at = target.is_deferred ? now : 0;
     struct group_choice choice;
     group_choose(e, now, q, facts, r->event.worker_version, target_keeps_letter(e, q, now, &target),
                  &choice);
@@ -105,6 +106,7 @@ void arrival_plan(struct engine *e, int64_t now, const struct queue *q, struct r
         t->is_unroutable = t->by_exchange;
     }
     m->image.is_unroutable = t->is_unroutable;
+    m->image.next_at = t->is_deferred ? now : 0;
     group_choose(e, now, q, &facts, (struct span){0}, target_keeps_letter(e, q, now, t),
                  &ret->choice);
     m->image.letter.group = ret->choice.group;
@@ -347,6 +349,16 @@ static struct record_event read_failure(struct engine *e, const struct slot *s) 
     else
         read_facts(e, s, &failure);
     return failure;
+}
+
+struct failure_facts letter_facts(struct engine *e, const struct slot *s,
+                                  struct record_event *ret_failure) {
+    *ret_failure = read_failure(e, s);
+    struct failure_facts facts =
+        facts_of(e, s, ret_failure, (enum reason)slot_extra(&e->st, s)->reason);
+    if (facts.reason == REASON_REJECTED && span_equal_str(facts.error, "rejected"))
+        facts.error.n = 0; /* a placeholder that is not part of the cause */
+    return facts;
 }
 
 static void die_unclaimed(struct engine *e, struct slot *s, int64_t now, enum event event,

@@ -1,6 +1,7 @@
 /* What time does: leases and times to live that run out, retries that become due, retention, queues
  * on their way out, jobs. */
 #include "engine/backlog.h"
+#include "engine/deferred_moves.h"
 #include "engine/guard.h"
 #include "engine/park.h"
 #include "engine/space.h"
@@ -281,6 +282,8 @@ static bool queue_due(struct engine *e, struct queue *q, int64_t now, uint32_t b
         *ret_done = budget;
         return true;
     }
+    if (q->deferred_from && q->deferred_resume_at <= now)
+        deferred_moves_resume(e, q, now);
     struct park_work work = {.moves = budget, .reads = LIMIT_JOB_READS};
     follow_parked_keys(e, q, now, &work);
     keys_forget_until(&e->st, q, now);

@@ -305,6 +305,9 @@ struct target {
     bool by_exchange;
     uint8_t priority;   /* as it was published, or where that is not known, as it is */
     bool is_unroutable; /* it stays because its dead-letter exchange leads nowhere */
+    bool is_full;       /* it stays because every target is at its length limit */
+    bool is_deferred;   /* it stays until there is disk space and memory (deferred_moves.h) */
+    bool is_resumed;    /* set by the caller: the death was recorded earlier */
     struct record_message message;
     uint8_t trail[TRAIL_MAX * TRAIL_ENTRY_BYTES];
     struct carry carry;
@@ -345,6 +348,12 @@ struct failure_facts;
 void group_choose(struct engine *e, int64_t now, const struct queue *q,
                   const struct failure_facts *facts, struct span worker_version, bool stays,
                   struct group_choice *ret);
+/* For a dead letter that moves to `to` after its death: chooses the group there that has the same cause. */
+void group_inherit(struct engine *e, int64_t now, const struct queue *to, const struct letter *l,
+                   struct group_choice *ret);
+/* The facts of a dead letter's death, as far as they are stored, and its last failure. */
+struct failure_facts letter_facts(struct engine *e, const struct slot *s,
+                                  struct record_event *ret_failure);
 void group_append(struct engine *e, const struct group_choice *choice);
 
 /* -- dead on arrival (death.c): there is no room in the queue, whose policy says that then it is

@@ -83,6 +83,17 @@ static struct group *find_group(const struct engine *e, const struct queue *q, s
     return g;
 }
 
+static void finish_choice(struct group_choice *ret, struct span worker_version) {
+    bool is_new_version;
+    ret->version = version_place(&ret->image, worker_version, &is_new_version);
+    ret->is_written |= is_new_version;
+    ret->group = ret->image.group;
+    if (ret->forgotten)
+        ret->bytes += log_record_bytes(STATE_RECORD_BYTES, 0);
+    if (ret->is_written)
+        ret->bytes += group_bytes(&ret->image);
+}
+
 void group_choose(struct engine *e, int64_t now, const struct queue *q,
                   const struct failure_facts *facts, struct span worker_version, bool stays,
                   struct group_choice *ret) {
@@ -112,14 +123,33 @@ void group_choose(struct engine *e, int64_t now, const struct queue *q,
     } else {
         begin_group(e, now, q, facts, key, ret);
     }
-    bool is_new_version;
-    ret->version = version_place(&ret->image, worker_version, &is_new_version);
-    ret->is_written |= is_new_version;
-    ret->group = ret->image.group;
-    if (ret->forgotten)
-        ret->bytes += log_record_bytes(STATE_RECORD_BYTES, 0);
-    if (ret->is_written)
-        ret->bytes += group_bytes(&ret->image);
+    finish_choice(ret, worker_version);
+}
+
+void group_inherit(struct engine *e, int64_t now, const struct queue *to, const struct letter *l,
+                   struct group_choice *ret) {
+    const struct group *from = group_at(&e->st, l->group);
+    const struct record_group *cause = &from->image;
+    const struct failure_facts facts = {.queue = group_owner(&e->st, from),
+                                        .reason = cause->reason,
+                                        .error_class = cause->error_class};
+    struct span version =
+        l->version < cause->version_count ? cause->versions[l->version].name : (struct span){0};
+    uint64_t key = cause->key;
+    const struct group *g = find_group(e, to, facts.queue, &key);
+    *ret = (struct group_choice){0};
+    if (g) {
+        ret->image = g->image;
+        ret->image.group = g->number;
+    } else if (e->st.live_groups < LIMIT_GROUPS) {
+        begin_group(e, now, to, &facts, key, ret);
+        ret->image.title = cause->title;
+        ret->image.is_explicit = cause->is_explicit;
+    } else {
+        group_choose(e, now, to, &facts, version, false, ret);
+        return;
+    }
+    finish_choice(ret, version);
 }
 
 void group_append(struct engine *e, const struct group_choice *c) {

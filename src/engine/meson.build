@@ -6,6 +6,7 @@ core_sources += files(
   'clean.c',
   'dead_letter_exchange.c',
   'death.c',
+  'deferred_moves.c',
   'due.c',
   'engine.c',
   'enqueue.c',

@@ -1,6 +1,7 @@
 /* Dead-letter targets: a message that dies moves on to the queue that its own names, in the frame of
  * its death; without a valid target it stays dead where it died. */
 #include "engine/letter_source.h"
+#include "engine/memory.h"
 #include "engine/space.h"
 
 #include <assert.h>
@@ -36,6 +37,21 @@ static bool leave_full_out(struct target *t, size_t payload_bytes, struct queue 
 
 /* Beside a copy's message: its cause, and how it died. */
 #define COPY_ROOM (GROUP_ROOM + LOG_STATE_ROOM + LIMIT_ERROR)
+
+/* At memory-max, copies still go to targets with a short backlog. Otherwise the letters that fill the memory
+ * could never reach the consumers that free it. */
+#define FULL_MEMORY_BACKLOG 100
+
+static bool memory_allows_copies(const struct engine *e, const struct target *t) {
+    if (t->count == 1 || !engine_memory_is_full(e))
+        return true;
+    for (size_t i = 0; i < t->count; i++) {
+        const struct queue *q = t->queues[i];
+        if (q->count[STATE_PENDING] + q->count[STATE_PROCESSING] >= FULL_MEMORY_BACKLOG)
+            return false;
+    }
+    return true;
+}
 
 void target_begin(struct target *t) {
     *t = (struct target){0};
@@ -73,6 +89,7 @@ void target_find(struct engine *e, const struct queue *q, const struct slot *s, 
     if (!goes)
         return;
     if (!leave_full_out(t, m->payload.n, has_exchange ? e->routed.queues : &t->one)) {
+        t->is_full = true;
         t->is_unroutable = has_exchange;
         return;
     }
@@ -100,12 +117,13 @@ void target_find(struct engine *e, const struct queue *q, const struct slot *s, 
         t->carry.count = 0;
         t->bytes = message_bytes(m) + around;
     }
-    if (t->bytes <= most && space_allows_move(e, t->bytes, copies)) {
+    if (t->bytes <= most && space_allows_move(e, t->bytes, copies) && memory_allows_copies(e, t)) {
         t->bytes += log_record_bytes(GROUP_ROOM, 0); /* its cause there may be new */
         return;
     }
+    t->is_deferred = t->bytes <= most && !e->is_lossless;
+    t->is_unroutable = has_exchange && !t->is_deferred;
     t->count = t->bytes = 0; /* it does not fit: it stays */
-    t->is_unroutable = has_exchange;
 }
 
 /* A line of the story: how it died. */
@@ -172,6 +190,16 @@ static void join_group(struct engine *e, int64_t now, const struct queue *to, st
     m->letter.version = choice.version;
     if (!m->letter.dead_seq)
         m->letter.dead_seq = e->st.next_dead_seq;
+}
+
+/* A deferred move keeps the cause: the failure report may have been shortened or dropped since. */
+static void keep_cause(struct engine *e, int64_t now, const struct queue *to, const struct slot *s,
+                       struct message_image *m) {
+    struct group_choice choice;
+    group_inherit(e, now, to, slot_letter(&e->st, s), &choice);
+    group_append(e, &choice);
+    m->letter.group = choice.group;
+    m->letter.version = choice.version;
 }
 
 /* The others that it goes to get copies, which are letters of their own. */
@@ -254,16 +282,18 @@ void target_append(struct engine *e, uint32_t slot, int64_t now, const struct fa
         m->image.letter.version = VERSION_NONE;
     }
     m->image.letter.group = 0;
-    if (stays_letter(from, to, m))
-        join_group(e, now, to, source, facts, version_of(death), &m->image);
-    else
+    if (!stays_letter(from, to, m))
         m->image.letter.dead_seq = 0;
+    else if (t->is_resumed && source.n > 0)
+        keep_cause(e, now, to, s, &m->image);
+    else
+        join_group(e, now, to, source, facts, version_of(death), &m->image);
     if (!m->image.letter.group || span_equal(source, span_of(to->name, to->name_bytes)))
         m->source.order_rank = 0;
     m->image.letter.deliveries_before = m->image.deliveries;
     m->image.untried = 0;
     carry_append(e, m, &t->carry);
-    if (death)
+    if (death && !t->is_resumed)
         append_line(e, s, now, death);
     struct record_state r = change_of(e, s, now, EVENT_DEAD_LETTERED);
     r.image.letter.job_part = JOB_PART_NONE;

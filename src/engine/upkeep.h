@@ -63,7 +63,8 @@ struct space_losses engine_space_losses(const struct engine *e);
 /* -- for tests and tools ---------------------------------------------------------------------- */
 
 /* Keeps all history, failure texts, cause groups and finished messages on a full disk, so that the state
- * can be compared with a model. Expiry is not postponed either. Such a disk may be impossible to empty. */
+ * can be compared with a model. Expiry and moves are not deferred either.
+ * Such a disk may be impossible to empty. */
 void engine_disable_losses(struct engine *e);
 
 /* A checksum over the durable state, independent of positions in the log: two engines that agree

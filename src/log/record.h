@@ -142,7 +142,8 @@ struct message_image {
     uint32_t deliveries;
     uint16_t untried; /* of them, since it was last sent again: they count for no limit */
     int64_t updated_at;
-    /* pending: claimable from; processing: end of lease; discarded: gone from; 0 = none */
+    /* pending: claimable from; processing: end of lease; discarded: gone from; dead: when its move to a
+     * dead-letter target was deferred; 0 = none */
     int64_t next_at;
     int64_t expires_at;      /* end of its time to live; 0 = none */
     int64_t first_failed_at; /* 0 = it never failed */

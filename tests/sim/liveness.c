@@ -16,9 +16,19 @@
 
 /* In a vhost of their own, so that no policy of the run matches them. */
 #define BACKLOG span_str("//liveness/backlog")
+#define TARGET span_str("//liveness/target")
 #define GUARDED span_str("//liveness/guarded")
 
-enum remedy { CONSUME, CANCEL, DISCARD, PURGE_LETTERS, PURGE_QUEUE, DELETE, REMEDY_COUNT };
+enum remedy {
+    CONSUME,
+    CANCEL,
+    DISCARD,
+    PURGE_LETTERS,
+    PURGE_QUEUE,
+    DELETE,
+    CONSUME_TARGET,
+    REMEDY_COUNT
+};
 
 struct server {
     struct world *world;
@@ -212,6 +222,18 @@ static void fill_guarded_queue(struct server *s) {
         world_fail(s->world, "liveness: cannot set up the queue with a circuit breaker");
 }
 
+static void set_dead_target(struct server *s) {
+    struct policy policy = policy_default();
+    bool created;
+    enum err err = engine_queue_put(s->engine, s->now, TARGET, &policy, &(struct policy_texts){0},
+                                    &OPERATOR, &created);
+    policy.target_reasons = 1U << REASON_PERMANENT;
+    if (err != OK ||
+        engine_queue_put(s->engine, s->now, BACKLOG, &policy,
+                         &(struct policy_texts){.target = TARGET}, &OPERATOR, &created) != OK)
+        world_fail(s->world, "liveness: cannot set up the dead-letter target");
+}
+
 static void fill_disk(struct server *s) {
     size_t bytes = dice(s->world, sizeof filler >> dice(s->world, 14));
     size_t count = 1 + dice(s->world, 1 + (BATCH - 1) * 256 / (256 + bytes));
@@ -301,6 +323,10 @@ static bool drain_guarded_queue(struct server *s) {
 static bool empty_backlog(struct server *s) {
     const struct queue *q = queue_of(s, BACKLOG);
     uint64_t purged;
+    if (s->remedy == CONSUME_TARGET && deliverable(q) == 0) {
+        consume(s, TARGET);
+        return q->count[STATE_DEAD] + deliverable(queue_of(s, TARGET)) == 0;
+    }
     if (!q || deliverable(q) + q->count[STATE_DEAD] == 0)
         return true;
     if (s->remedy == CONSUME)
@@ -343,6 +369,8 @@ void liveness_check(struct world *w) {
     start(&s);
     override_pattern_policies(&s);
     fill_guarded_queue(&s);
+    if (s.remedy == CONSUME_TARGET)
+        set_dead_target(&s);
     commit(&s);
     int64_t bytes = crash_io_counts(s.disk).bytes;
     crash_io_capacity(s.disk, (bytes > 4 * SEGMENT ? bytes : 4 * SEGMENT) +

@@ -56,6 +56,10 @@ bool slot_is_letter(const struct slot *s, const struct letter *l) {
     return s->state == STATE_DEAD || slot_is_moved_letter(s, l);
 }
 
+bool slot_has_deferred_move(const struct engine_state *st, const struct slot *s) {
+    return s->state == STATE_DEAD && slot_extra(st, s)->next_at && !slot_letter(st, s)->edited_to;
+}
+
 static struct letter_set *set_of_letter(struct group *g, const struct slot *s) {
     return s->state == STATE_DEAD ? &g->dead : &g->moved;
 }
@@ -76,6 +80,9 @@ static void enter_group(struct engine_state *st, struct queue *q, const struct s
     }
     if (s->state == STATE_DEAD) {
         q->dead_by[extra_at(st, s->extra)->reason]++;
+        if (slot_has_deferred_move(st, s) &&
+            (!q->deferred_from || slot_arrival(st, s) < q->deferred_from))
+            q->deferred_from = slot_arrival(st, s);
         queue_plan_dead(q, l->died_at);
         queue_plan_upkeep(st, q);
     } else if (slot_is_moved_letter(s, l)) {
@@ -267,6 +274,8 @@ void queue_plan_upkeep(struct engine_state *st, struct queue *q) {
         at = st->keys[q->keys_oldest].until;
     if (q->backlog_change.is_pending && q->backlog_resume_at < at)
         at = q->backlog_resume_at;
+    if (q->deferred_from && q->deferred_resume_at < at)
+        at = q->deferred_resume_at;
     if (queue_has_keys_to_follow(q))
         at = INT64_MIN;
     if (at != TIME_NEVER)

@@ -269,6 +269,8 @@ struct queue {
     struct backlog_change backlog_change;
     struct backlog_update backlog_update; /* of backlog_resume; not durable */
     int64_t backlog_resume_at;
+    uint64_t deferred_from; /* lowest arrival that may have a deferred move; 0 = none */
+    int64_t deferred_resume_at;
     struct effective_policy effective;
     struct ledger ledger;
     uint64_t deliveries, failures;
@@ -513,6 +515,8 @@ enum set slot_set(const struct slot *s);
 bool slot_is_moved_letter(const struct slot *s, const struct letter *l);
 /* What people and jobs may act on: that, and what is dead. */
 bool slot_is_letter(const struct slot *s, const struct letter *l);
+/* A dead letter that has yet to move to its target (deferred_moves.h). */
+bool slot_has_deferred_move(const struct engine_state *st, const struct slot *s);
 /* It died, and waits until its dead-letter exchange leads somewhere (unrouted.h). */
 bool is_unrouted(const struct slot *s, const struct extra *x);
 void slot_attach(struct engine_state *st, uint32_t i); /* by its image */
