@@ -177,8 +177,10 @@ struct verdict_of_failure {
     bool is_seen;     /* by the breaker: bad data, and what a rule releases, tell of no outage */
 };
 
-static bool is_last_delivery(const struct engine *e, const struct queue *q, const struct slot *s) {
-    return q->policy.deliveries_max && tries_of(&e->st, s) >= q->policy.deliveries_max;
+/* True if a message that fails after so many deliveries may not be delivered again. */
+static bool is_last_delivery(const struct queue *q, uint32_t tries) {
+    return (q->policy.deliveries_max && tries >= q->policy.deliveries_max) ||
+           (q->effective.failures_are_returns && tries > q->effective.returns_max);
 }
 
 static struct verdict_of_failure judge(struct engine *e, struct queue *q, const struct slot *s,
@@ -227,7 +229,7 @@ static int64_t delay_of(struct engine *e, const struct verdict_of_failure *v, un
 static bool goes_alone(const struct queue *q, const struct record_state *r,
                        const struct verdict_of_failure *v, uint32_t tries) {
     bool near_retries = r->image.retry_count + 1 >= v->max_retries;
-    return near_retries || (q->policy.deliveries_max && tries + 1 >= q->policy.deliveries_max);
+    return near_retries || is_last_delivery(q, tries + 1);
 }
 
 /* max_retries cannot exceed LIMIT_POLICY_RETRIES. At that value it yields to a higher max_deliveries: the failure count
@@ -259,7 +261,8 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
     bool is_expiry = f->event == EVENT_LEASE_EXPIRED;
     if (v.what == RETRIES) {
         saturate_retries(q, v.max_retries, &r.image);
-        bool is_spent = is_last_delivery(e, q, s), is_spared = is_expiry && was_in_company;
+        bool is_spent = is_last_delivery(q, tries_of(&e->st, s)),
+             is_spared = is_expiry && was_in_company;
         bool is_last = r.image.retry_count + 1 >= v.max_retries || is_spent;
         if (is_last && is_spared && !is_spent) {
             /* It gets one more chance, alone. */

@@ -71,6 +71,7 @@ struct effective_policy {
     enum priority_levels priority_levels;
     uint8_t priority_max;
     bool resets_moved_priority; /* see effective_priority */
+    bool failures_are_returns;  /* returns_max also limits failures and expired leases */
     bool discards_evicted;      /* expired and dropped messages leave no dead letter */
     bool is_transient;          /* the queue is deleted when the server starts */
     struct dead_topic dead_topic;

@@ -120,6 +120,8 @@ struct queue_settings rabbitmq_policy_compile(const struct rabbitmq_sources *fro
     if (is_quorum && own.delivery_limit == NO_LIMIT_GIVEN &&
         (!from->pattern || from->pattern->delivery_limit == NO_LIMIT_GIVEN))
         imply(p, COMPILED_RETURNS);
+    else /* the default of a quorum queue must not override a higher max_retries */
+        p->failures_are_returns = p->returns_max >= 0;
     json_free(arguments);
     return s;
 }

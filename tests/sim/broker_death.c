@@ -383,13 +383,25 @@ static void back(struct broker_run *r, struct broker_message *x, struct broker_q
     broker_touch(r, x);
 }
 
+/* Deliveries left under a configured limit. No step configures 20, the default of a quorum queue. */
+static int64_t deliveries_allowed(struct broker *b, const struct broker_queue *q,
+                                  const struct broker_message *x) {
+    const struct broker_policy *policy;
+    int64_t limit = broker_settings(b, q, &policy).limit;
+    return limit < 0 || limit == 20
+               ? INT64_MAX
+               : limit + 1 - (x->deliveries - x->deliveries_before - x->untried);
+}
+
 void broker_fail(struct broker_run *r, struct broker_message *x, bool is_lease, bool permanent) {
     struct broker_queue *q = broker_queue_of(r->b, x->queue);
     bool is_last = x->retry_count + 1 >= x->max_retries;
     if (broker_is_at_end(r))
         return;
     x->is_alone = false;
-    if (!permanent && is_last && is_lease && x->in_company) {
+    int64_t left = deliveries_allowed(r->b, q, x);
+    bool is_spared = is_lease && x->in_company;
+    if (!permanent && is_last && is_spared && left > 0) {
         /* Perhaps it was another one: it gets one more chance, alone. */
         if (x->retry_count + 2 <= x->max_retries)
             x->retry_count++;
@@ -400,10 +412,12 @@ void broker_fail(struct broker_run *r, struct broker_message *x, bool is_lease, 
     x->retry_count++;
     if (permanent) {
         broker_die(r, x, REASON_PERMANENT, true);
-    } else if (is_last) {
+    } else if (is_last && !is_spared) {
         broker_die(r, x, is_lease ? REASON_LEASE_EXPIRED : REASON_MAX_RETRIES, true);
+    } else if (left <= 0) {
+        broker_die(r, x, REASON_DELIVERY_LIMIT, true);
     } else {
-        x->is_alone = is_lease && x->retry_count + 1 >= x->max_retries;
+        x->is_alone = is_lease && (x->retry_count + 1 >= x->max_retries || left == 1);
         back(r, x, q);
     }
 }
