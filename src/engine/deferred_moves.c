@@ -33,7 +33,7 @@ static bool try_move(struct engine *e, const struct queue *q, uint32_t slot, int
     const struct slot *s = slot_at(&e->st, slot);
     bool is_selected_by_job = change_of(e, s, now, EVENT_NONE).job_was == JOB_PART_REMAINING;
     if (is_selected_by_job || is_disk_behind(e) ||
-        !space_allows_move(e, slot_record_bytes(s) + LOG_DEATH_ROOM, 0))
+        !space_allows_deferred_move(e, slot_record_bytes(s)))
         return false;
     struct record_event error;
     const struct failure_facts facts = error_group_by(e, s, letter_facts(e, s, &error));

@@ -7,7 +7,7 @@
 #define FULL 22
 #define DROP_RETRY_HISTORY 18
 #define DROP_LETTER_HISTORY 16
-#define REFUSE_JOBS 14
+#define REFUSE_GROWTH 14
 #define EXHAUSTED 10
 
 /* A shortened failure report must fit SETTLE_BYTES. */
@@ -119,10 +119,19 @@ bool space_allows_move(const struct engine *e, size_t bytes, size_t copy_bytes) 
            log_has_room(e->log, LOG_USE_CLAIM, bytes);
 }
 
-bool space_allows_job(const struct engine *e) {
+/* True when compaction can restore the room for deliveries after the live data has grown by `bytes`. */
+static bool allows_growth(const struct engine *e, size_t bytes) {
     const struct log_space s = log_space(e->log);
     return attainable(e, &s) + (int64_t)e->st.footprint.retry_history_bytes >=
-           eighths(&s, REFUSE_JOBS);
+           eighths(&s, REFUSE_GROWTH) + (int64_t)bytes;
+}
+
+bool space_allows_deferred_move(const struct engine *e, size_t bytes) {
+    return allows_growth(e, bytes) && log_has_room(e->log, LOG_USE_CLAIM, bytes);
+}
+
+bool space_allows_job(const struct engine *e) {
+    return allows_growth(e, 0);
 }
 
 uint32_t space_step_size(const struct engine *e, uint32_t count, size_t bytes) {

@@ -4,7 +4,7 @@
  * The log guarantees that compaction can always pass over all of it (log/log_space.c). Such a pass
  * restores the space that consumers need, because live data can only grow in three ways:
  *
- * G1 by LOG_USE_ACCEPT and LOG_USE_OPTIONAL writes, which stop above the floor of deliveries;
+ * G1 by LOG_USE_ACCEPT and LOG_USE_OPTIONAL writes and deferred moves, which stop above the floor of deliveries;
  * G2 by the fields that a message gains when it fails or dies, which are reserved when it is accepted;
  * G3 by attempt history, which has no useful bound, and which compaction therefore drops as a last resort.
  *
@@ -37,6 +37,8 @@ void space_fit_failure(struct engine *e, struct record_event *failure);
 
 /* True when a dead letter can be written to its target. `copy_bytes` of the `bytes` are additional copies. */
 bool space_allows_move(const struct engine *e, size_t bytes, size_t copy_bytes);
+/* The same with a lower floor, for a deferred move that consumers are waiting for. */
+bool space_allows_deferred_move(const struct engine *e, size_t bytes);
 
 /* True when deliveries can continue after storing a job that turns out to free nothing. */
 bool space_allows_job(const struct engine *e);

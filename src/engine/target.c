@@ -38,19 +38,24 @@ static bool leave_full_out(struct target *t, size_t payload_bytes, struct queue 
 /* Beside a copy's message: its cause, and how it died. */
 #define COPY_ROOM (GROUP_ROOM + LOG_STATE_ROOM + LIMIT_ERROR)
 
-/* At memory-max, copies still go to targets with a short backlog. Otherwise the letters that fill the memory
- * could never reach the consumers that free it. */
-#define FULL_MEMORY_BACKLOG 100
+#define SHORT_BACKLOG 100
 
-static bool memory_allows_copies(const struct engine *e, const struct target *t) {
-    if (t->count == 1 || !engine_memory_is_full(e))
-        return true;
+static bool has_short_backlogs(const struct target *t) {
     for (size_t i = 0; i < t->count; i++) {
         const struct queue *q = t->queues[i];
-        if (q->count[STATE_PENDING] + q->count[STATE_PROCESSING] >= FULL_MEMORY_BACKLOG)
+        if (q->count[STATE_PENDING] + q->count[STATE_PROCESSING] >= SHORT_BACKLOG)
             return false;
     }
     return true;
+}
+
+/* Targets with a short backlog are served past the usual limits. Otherwise the letters that fill the memory or
+ * the disk could never reach the consumers that free it. */
+static bool has_room_to_move(const struct engine *e, const struct target *t, size_t copy_bytes) {
+    if (t->count > 1 && engine_memory_is_full(e) && !has_short_backlogs(t))
+        return false;
+    return space_allows_move(e, t->bytes, copy_bytes) ||
+           (t->is_resumed && has_short_backlogs(t) && space_allows_deferred_move(e, t->bytes));
 }
 
 void target_begin(struct target *t) {
@@ -109,7 +114,7 @@ void target_find(struct engine *e, const struct queue *q, const struct slot *s, 
         t->carry.bytes = message_bytes(m);
     /* How it died, for what has a story, and where it went. */
     size_t around = copies + LOG_STATE_ROOM + 2 * LIMIT_QUEUE_NAME;
-    if (s)
+    if (s && !t->is_resumed)
         around += LOG_STATE_ROOM + LIMIT_ERROR + LIMIT_DETAIL;
     t->bytes = t->carry.bytes + around;
     size_t most = log_frame_bytes_max(e->log) - 2 * LOG_DEATH_ROOM - LIMIT_DETAIL;
@@ -117,7 +122,7 @@ void target_find(struct engine *e, const struct queue *q, const struct slot *s, 
         t->carry.count = 0;
         t->bytes = message_bytes(m) + around;
     }
-    if (t->bytes <= most && space_allows_move(e, t->bytes, copies) && memory_allows_copies(e, t)) {
+    if (t->bytes <= most && has_room_to_move(e, t, copies)) {
         t->bytes += log_record_bytes(GROUP_ROOM, 0); /* its cause there may be new */
         return;
     }

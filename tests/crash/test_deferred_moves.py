@@ -10,7 +10,7 @@ from lib.server import Server, run
 @pytest.fixture
 def serve(tmp_path):
     """Starts a server with the given options, always on the same data."""
-    yield lambda *options: Server(tmp_path / "data", "--segment-bytes", "256K", "--payload-max", "32K", "--durability", "none", *options,
+    yield lambda *options: Server(tmp_path / "data", "--segment-bytes", "512K", "--payload-max", "32K", "--durability", "none", *options,
                                   amqp="127.0.0.1:0", test_clock=False, log=tmp_path / "log")
     assert run("log", "check", tmp_path / "data").returncode == 0
 
@@ -55,7 +55,7 @@ def consume(server, targets, count):
     backlog.wait_for_room()
 
 
-@pytest.mark.parametrize("targets", [["a"]])
+@pytest.mark.parametrize("targets", [["a"], ["a", "b", "c"]])
 def test_consuming_the_targets_empties_a_full_disk(serve, targets):
     with serve("--data-max-bytes", "3M") as server:
         declare(server, targets)
