@@ -231,16 +231,20 @@ static void put_rare(struct json_writer *w, const struct message_view *m, unsign
         json_put_raw(w, m->headers);
     }
     metadata_view(m, w);
-    if (m->priority != 0)
-        view_number(w, "priority", m->priority);
+    /* An export carries the settings that a redrive would restore. */
+    bool is_moved_export = (flags & VIEW_EXACT) != 0 && m->source.n > 0;
+    uint8_t priority = is_moved_export ? m->source_priority : m->priority;
+    int64_t ttl_ms = is_moved_export ? m->source_ttl_ms : m->ttl_ms;
+    if (priority != 0)
+        view_number(w, "priority", priority);
     if (m->state == STATE_PENDING && m->available_at > now)
         view_time_as(w, "available_at", m->available_at, flags);
     if (m->state == STATE_PENDING && m->is_unroutable)
         view_flag(w, "unroutable", true);
     if (m->expires_at != 0)
         view_time_as(w, "expires_at", m->expires_at, flags);
-    if ((flags & VIEW_EXACT) != 0 && m->ttl_ms != 0)
-        put_exact(w, "ttl", m->ttl_ms);
+    if ((flags & VIEW_EXACT) != 0 && ttl_ms != 0)
+        put_exact(w, "ttl", ttl_ms);
     /* Even if empty, this member lets an import accept the larger headers of other protocols. */
     if ((flags & VIEW_EXACT) != 0 && (m->envelope.n > 0 || m->headers.n > LIMIT_HEADERS)) {
         json_name(w, "envelope_base64");

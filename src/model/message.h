@@ -168,6 +168,9 @@ struct message_view {
     struct span holder, holder_version; /* who has it, as far as engine_message_holder said */
 
     /* the dead letter; all 0 or empty for a message that never died */
+    /* Before a move to a dead-letter queue changed them; else the same as priority and ttl_ms. */
+    uint8_t source_priority;
+    int64_t source_ttl_ms;
     uint64_t dead_seq;       /* while it is dead or discarded */
     int64_t dead_expires_at; /* when retention discards it, 0 = never; discarded: when it is gone */
     uint64_t group_key;      /* of its cause group, 0 = none; kept until its outcome is known */
