@@ -23,9 +23,8 @@ static struct problem no_room(const char *title, const char *detail) {
 }
 
 struct problem problem_of(enum err e) {
+    assert(e != OK);
     switch (e) {
-    case OK:
-        break;
     case ERR_INVALID:
         return problem(400, "invalid request", "a value is out of range or of the wrong form");
     case ERR_TOO_LARGE:
@@ -56,6 +55,8 @@ struct problem problem_of(enum err e) {
         return problem(409, "targets form a cycle", "dead letters would come back to this queue");
     case ERR_TARGET_REFUSED:
         return problem(409, "target refused", "the target's allow_from does not name this queue");
+    case ERR_MASK_IN_USE:
+        return problem(409, "mask in use", err_text(e));
     case ERR_EDITED:
         return problem(409, "edited", "an edited copy was already sent; force sends it anyway");
     case ERR_NO_HOME:
@@ -63,8 +64,7 @@ struct problem problem_of(enum err e) {
     case ERR_IN_USE:
         return problem(409, "exchange in use", "the exchange has bindings");
     case ERR_REFUSED:
-        return problem(409, "exchange is internal",
-                       "an internal exchange does not accept publishes");
+        return problem(409, "exchange is internal", "it does not accept publishes");
     case ERR_QUEUE_FULL:
         return problem_for(1, "queue full", "the queue is at its max_messages or max_bytes");
     case ERR_TOO_MANY_JOBS:
@@ -83,14 +83,14 @@ struct problem problem_of(enum err e) {
         return no_room("memory full", "memory-max is reached; retry when the backlog is smaller");
     case ERR_OLD_NODE:
         return problem(409, "upgrade incomplete", err_text(e));
+    case OK:
     case ERR_IO:
     case ERR_CORRUPT:
     case ERR_LOCKED:
     case ERR_VERSION:
-        return problem(500, "internal error", "the server could not complete the request");
+        break;
     }
-    assert(false && "not an error of the engine");
-    return problem(500, "internal error", "unknown");
+    return problem(500, "internal error", "the server could not complete the request");
 }
 
 void problem_write(struct problem p, struct json_writer *w) {

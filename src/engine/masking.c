@@ -1,6 +1,7 @@
 #include "engine/masking.h"
 
 #include "engine/envelopes.h"
+#include "engine/state/causes.h"
 #include "model/mask.h"
 #include "model/policy_extensions.h"
 
@@ -47,4 +48,16 @@ void engine_mask(struct engine *e, struct message_view *m) {
 
 bool engine_mask_is_kept(const struct engine *e, struct span from, struct span to) {
     return mask_includes(mask_of(e, to), mask_of(e, from));
+}
+
+bool engine_mask_is_in_use(const struct engine *e, const struct queue *q) {
+    const struct json *mask = policy_extension(q->extensions, "mask");
+    if (mask == NULL)
+        return false;
+    for (const struct group *g = NULL; (g = group_next_in(&e->st, q, g));) {
+        const struct queue *dlq = queue_at(&e->st, g->queue);
+        if (!group_is_empty(g) && !mask_includes(policy_extension(dlq->extensions, "mask"), mask))
+            return true;
+    }
+    return false;
 }

@@ -1,4 +1,5 @@
 #include "engine/guard.h"
+#include "engine/masking.h"
 #include "engine/vacate.h"
 
 #include "base/clock.h"
@@ -197,6 +198,8 @@ enum err engine_queue_delete(struct engine *e, int64_t now, struct span queue, b
         return ERR_NO_QUEUE;
     if (!discard && unfinished(q) > 0)
         return ERR_NOT_EMPTY;
+    if (engine_mask_is_in_use(e, q))
+        return ERR_MASK_IN_USE;
     struct record_queue r = queue_image(q);
     r.dropping = true;
     buf_clear(&e->result);
@@ -230,6 +233,10 @@ enum err engine_queue_vacate(struct engine *e, int64_t now, struct span queue,
     const struct queue *q = queue_in_use(&e->st, queue);
     if (!q)
         return ERR_NO_QUEUE;
+    /* The automatic deletion of a temporary queue has no client to report a refusal to. */
+    bool is_temporary = q->effective.is_transient || q->effective.idle_expiry_ms >= 0;
+    if (!is_temporary && engine_mask_is_in_use(e, q))
+        return ERR_MASK_IN_USE;
     const struct record_queue r = image_of_deleted(q, now);
     buf_clear(&e->result);
     buf_printf(&e->result, "%llu unfinished messages discarded",
