@@ -6,13 +6,26 @@
 #include "api/view.h"
 
 #include "alerts/alerts.h"
+#include "model/alert.h"
 #include "model/policy_report.h"
 #include "service/long_poll.h"
 
 #include <inttypes.h>
 
-void view_whole_queue(struct service *s, int64_t now, const struct queue_view *q,
-                      bool has_no_policy, struct json_writer *w) {
+/* The texts of the queue's policy as the principal may see them. The caller releases `ret_storage`. */
+static struct policy_texts visible_texts(const struct service *s, const struct principal *p,
+                                         const struct queue_view *q, struct buf *ret_storage) {
+    struct policy_texts texts = *q->texts;
+    buf_init(ret_storage, SIZE_MAX);
+    if (texts.alerts.n > 0 && !authorize(s, p, ACTION_CONFIGURE, q->name)) {
+        alerts_mask_urls(texts.alerts, ret_storage);
+        texts.alerts = buf_span(ret_storage);
+    }
+    return texts;
+}
+
+void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
+                      const struct queue_view *q, bool has_no_policy, struct json_writer *w) {
     struct queue_amqp_view amqp;
     bool has_amqp = engine_queue_amqp(s->engine, q->name, &amqp) == OK;
     struct queue_more more = {
@@ -22,7 +35,12 @@ void view_whole_queue(struct service *s, int64_t now, const struct queue_view *q
         .has_no_policy = has_no_policy,
     };
     history_deaths(s->history, now, q->name, more.deaths);
-    view_queue(q, &more, w);
+    struct buf storage;
+    const struct policy_texts texts = visible_texts(s, p, q, &storage);
+    struct queue_view visible = *q;
+    visible.texts = &texts;
+    view_queue(&visible, &more, w);
+    buf_release(&storage);
 }
 
 void reply_queue(struct call *c, unsigned status) {
@@ -34,12 +52,16 @@ void reply_queue(struct call *c, unsigned status) {
     }
     struct queue_amqp_view amqp;
     char etag[ETAG_BYTES];
+    struct buf storage;
+    const struct policy_texts texts = visible_texts(c->service, &c->principal, &q, &storage);
+    q.texts = &texts;
     queue_etag(&q, engine_queue_amqp(call_engine(c), c->queue, &amqp) == OK ? &amqp : NULL, etag);
     reply_header(&c->reply, "ETag", "\"%s\"", etag);
     c->reply.status = status;
     struct json_writer w;
     json_writer_init(&w, c->reply.body);
-    view_whole_queue(c->service, c->now, &q, false, &w);
+    view_whole_queue(c->service, &c->principal, c->now, &q, false, &w);
+    buf_release(&storage);
 }
 
 void handle_queue(struct call *c) {
@@ -71,8 +93,11 @@ void handle_queue_effective(struct call *c) {
     view_text(&w, "queue", q.name);
     json_name(&w, "settings");
     json_begin(&w, '[');
-    const struct policy_sources sources = {q.policy, q.texts, q.effective, q.protocols};
+    struct buf storage;
+    const struct policy_texts texts = visible_texts(c->service, &c->principal, &q, &storage);
+    const struct policy_sources sources = {q.policy, &texts, q.effective, q.protocols};
     policy_report(&sources, put_setting, &w);
+    buf_release(&storage);
     json_end(&w, ']');
     json_end(&w, '}');
 }
@@ -193,7 +218,8 @@ static bool add_queue(void *ctx, const struct queue_view *q) {
     struct queue_page *page = ctx;
     if (!call_permits(page->call, ACTION_INSPECT, q->name))
         return true;
-    view_whole_queue(page->call->service, page->call->now, q, page->has_no_policy, &page->w);
+    view_whole_queue(page->call->service, &page->call->principal, page->call->now, q,
+                     page->has_no_policy, &page->w);
     return ++page->count < page->limit;
 }
 

@@ -6,6 +6,8 @@
 #include "engine/topology.h"
 #include "history/history.h"
 
+struct principal;
+
 enum {
     VIEW_CLAIM = 1,      /* with the lease: for the one who claimed it */
     VIEW_DETAIL = 2,     /* with the detail of the newest failure */
@@ -29,8 +31,8 @@ struct queue_more {
 /* The secrets of its alerts are masked. */
 void view_queue(const struct queue_view *q, const struct queue_more *more, struct json_writer *w);
 /* The same, with all that the service knows of it. (queues.c) */
-void view_whole_queue(struct service *s, int64_t now, const struct queue_view *q,
-                      bool has_no_policy, struct json_writer *w);
+void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
+                      const struct queue_view *q, bool has_no_policy, struct json_writer *w);
 /* What AMQP has to say of a queue; null when that is nothing. (view_amqp.c, as the next) */
 void view_queue_amqp(const struct queue_amqp_view *q, struct json_writer *w);
 /* What AMQP knows of a message, as packed (model/envelope.h); null when it came another way. */

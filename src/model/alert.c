@@ -161,6 +161,7 @@ static struct span text_of(const struct json *alert, const char *name) {
 struct rewriting {
     struct json_writer *w;
     struct span secret;
+    bool masks_url;
 };
 
 static bool rewrite_member(void *ctx, const char *name, const struct json *member) {
@@ -168,6 +169,10 @@ static bool rewrite_member(void *ctx, const char *name, const struct json *membe
     json_name(r->w, name);
     if (strcmp(name, "secret") == 0) {
         json_put_string(r->w, r->secret);
+        return true;
+    }
+    if (r->masks_url && strcmp(name, "url") == 0) {
+        json_put_str(r->w, ALERT_URL_MASK);
         return true;
     }
     struct buf text;
@@ -178,14 +183,15 @@ static bool rewrite_member(void *ctx, const char *name, const struct json *membe
     return true;
 }
 
-static void rewrite(const struct json *alert, struct span secret, struct json_writer *w) {
-    struct rewriting r = {.w = w, .secret = secret};
+static void rewrite(const struct json *alert, struct span secret, bool masks_url,
+                    struct json_writer *w) {
+    struct rewriting r = {.w = w, .secret = secret, .masks_url = masks_url};
     json_begin(w, '{');
     (void)json_each(alert, rewrite_member, &r);
     json_end(w, '}');
 }
 
-void alerts_mask(struct span json, struct buf *out) {
+static void mask(struct span json, bool masks_urls, struct buf *out) {
     if (json.n == 0)
         return;
     struct json_error error;
@@ -197,10 +203,18 @@ void alerts_mask(struct span json, struct buf *out) {
     for (size_t i = 0; i < json_count(alerts); i++) {
         const struct json *alert = json_at(alerts, i);
         bool is_signed = text_of(alert, "secret").n > 0;
-        rewrite(alert, span_str(is_signed ? ALERT_SECRET_MASK : ""), &w);
+        rewrite(alert, span_str(is_signed ? ALERT_SECRET_MASK : ""), masks_urls, &w);
     }
     json_end(&w, ']');
     json_free(alerts);
+}
+
+void alerts_mask(struct span json, struct buf *out) {
+    mask(json, false, out);
+}
+
+void alerts_mask_urls(struct span json, struct buf *out) {
+    mask(json, true, out);
 }
 
 /* The secret of an alert among `present`; empty when there is none to the same URL. */
@@ -233,16 +247,19 @@ void alerts_unmask(struct span json, struct span present, struct buf *out,
     for (size_t i = 0; i < json_count(alerts); i++) {
         const struct json *alert = json_at(alerts, i);
         struct span secret = text_of(alert, "secret");
-        if (span_equal_str(secret, ALERT_SECRET_MASK)) {
-            char prefix[PREFIX_SIZE];
-            snprintf(prefix, sizeof prefix, "alerts[%zu].", i);
+        char prefix[PREFIX_SIZE];
+        snprintf(prefix, sizeof prefix, "alerts[%zu].", i);
+        if (span_equal_str(text_of(alert, "url"), ALERT_URL_MASK)) {
+            field_error_add(errors, prefix, "url", "required",
+                            "is masked: read the policy again with the role admin");
+        } else if (span_equal_str(secret, ALERT_SECRET_MASK)) {
             secret = find_secret(known, alert);
             if (secret.n == 0)
                 field_error_add(
                     errors, prefix, "secret", "required",
                     "refers to the stored secret for this URL, but there is none: give the secret itself");
         }
-        rewrite(alert, secret, &w);
+        rewrite(alert, secret, false, &w);
     }
     json_end(&w, ']');
     json_free(known);

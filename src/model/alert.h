@@ -28,6 +28,8 @@ int alert_kind_parse(struct span name); /* -1 when it is none */
 
 /* Stands for a secret where alerts are shown, and for the secret that is there where they are set. */
 #define ALERT_SECRET_MASK "***"
+/* Replaces a URL for callers who cannot configure the queue: webhook URLs often contain a credential. */
+#define ALERT_URL_MASK "https://***"
 
 struct alert {
     enum alert_kind kind;
@@ -49,6 +51,8 @@ size_t alerts_read(struct span json, struct alert *ret, size_t most);
 
 /* Appends such JSON text with the mask in place of each secret; nothing for an empty text. */
 void alerts_mask(struct span json, struct buf *out);
+/* The same, and also masks the URLs. */
+void alerts_mask_urls(struct span json, struct buf *out);
 /* Appends it with the secret that `present` (of the same form) has in place of each mask: of an alert
  * to the same URL, of the same kind before others. Adds an error where there is none: a secret is
  * never sent to another receiver than the one it was given for. */
