@@ -105,8 +105,8 @@ static void declare_new(struct channel *c, const struct place *x, struct exchang
         return;
     }
     if (want->has_alternate &&
-        (!access_exchange(c, ACTION_CONSUME, x->plain, AMQP_EXCHANGE_DECLARE_METHOD) ||
-         !access_exchange(c, ACTION_ROUTE_TO, want->alternate, AMQP_EXCHANGE_DECLARE_METHOD)))
+        (!access_exchange(c, ACTION_DIVERT, x->plain, AMQP_EXCHANGE_DECLARE_METHOD) ||
+         !access_exchange(c, ACTION_DIVERT_TO, want->alternate, AMQP_EXCHANGE_DECLARE_METHOD)))
         return;
     enum err e = want->arguments.n > LIMIT_HEADERS
                      ? ERR_TOO_LARGE

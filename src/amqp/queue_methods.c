@@ -106,9 +106,9 @@ static bool may_dead_letter(struct channel *c, const struct place *q,
     /* As in publishing, a token uses the default exchange through its access to the queue. */
     bool is_direct =
         c->session->principal.kind == PRINCIPAL_NAMED_TOKEN && s->dlx.n == 0 && s->has_dlrk;
-    return !s->has_dlx || (access_queue(c, ACTION_CONSUME, q->plain, DECLARE) &&
-                           (is_direct ? access_queue(c, ACTION_ROUTE_TO, s->dlrk, DECLARE)
-                                      : access_exchange(c, ACTION_ROUTE_TO, s->dlx, DECLARE)));
+    return !s->has_dlx || (access_queue(c, ACTION_DIVERT, q->plain, DECLARE) &&
+                           (is_direct ? access_queue(c, ACTION_DIVERT_TO, s->dlrk, DECLARE)
+                                      : access_exchange(c, ACTION_DIVERT_TO, s->dlx, DECLARE)));
 }
 
 /* False: the channel failed. Creates the queue when there is none. */
@@ -387,12 +387,19 @@ static bool may_delete(struct channel *c, const struct place *q, const amqp_queu
     return false;
 }
 
+/* A connection may delete its own exclusive queue, which disconnecting would also do. */
+static enum action action_to_delete(const struct session *s, const struct place *queue) {
+    const struct amqp_queue *q = registry_find(s->amqp, queue->scoped);
+    return q != NULL && q->owner == s ? ACTION_DECLARE : ACTION_CONFIGURE;
+}
+
 static void delete_queue(struct channel *c, const amqp_queue_delete_t *m) {
     struct amqp *a = c->session->amqp;
     const uint32_t method = AMQP_QUEUE_DELETE_METHOD;
     struct place q;
     if (!name_read_queue(c, m->queue, method, &a->name, &q) ||
-        !access_queue(c, ACTION_CONFIGURE, q.plain, method) || !name_may_use(c, &q, method))
+        !access_queue(c, action_to_delete(c->session, &q), q.plain, method) ||
+        !name_may_use(c, &q, method))
         return;
     uint64_t ready = ready_in(a, q.scoped);
     if (!may_delete(c, &q, m, ready))

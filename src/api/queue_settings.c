@@ -105,14 +105,15 @@ static bool read_update(struct call *c, const struct current *q, const struct js
 }
 
 /* A dead-letter exchange can route to any queue, and a vhost belongs to the whole server. */
-static bool is_permitted(struct call *c, const struct update *u) {
+static bool is_permitted(struct call *c, const struct current *q, const struct update *u) {
     struct span vhost, name;
     scope_split(c->queue, &vhost, &name);
     if (u->declares &&
         (u->declaration.settings.has_dlx || !engine_vhost_is_there(call_engine(c), vhost)) &&
         !call_require(c, ACTION_ADMINISTER, WHOLE_SERVER))
         return false;
-    return call_require_if_named(c, ACTION_ROUTE_TO, u->texts.target);
+    bool keeps_target = q->exists && span_equal(u->texts.target, q->view.texts->target);
+    return keeps_target || call_require_if_named(c, ACTION_ROUTE_TO, u->texts.target);
 }
 
 static void reply_dry_run(struct call *c, const struct current *q, const struct update *u) {
@@ -163,7 +164,7 @@ static void put_document(struct call *c, const struct current *q, const struct j
     buf_init(&u.alerts, ALERTS_MAX * LIMIT_POLICY_TEXT);
     buf_init(&u.protocols, SIZE_MAX);
     buf_init(&u.arguments, SIZE_MAX);
-    if (precondition_holds(c, q) && read_update(c, q, document, &u) && is_permitted(c, &u)) {
+    if (precondition_holds(c, q) && read_update(c, q, document, &u) && is_permitted(c, q, &u)) {
         if (u.is_dry_run)
             reply_dry_run(c, q, &u);
         else

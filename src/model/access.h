@@ -12,7 +12,9 @@ enum action {
     ACTION_PRODUCE,    /* publish */
     ACTION_CONSUME,    /* receive and settle */
     ACTION_DECLARE,    /* create a queue or topic without changing an existing one */
-    ACTION_ROUTE_TO,   /* be the destination of a binding, a redrive or dead letters */
+    ACTION_DIVERT,     /* declare a dead-letter route for a queue, or an alternate for a topic */
+    ACTION_DIVERT_TO,  /* be the destination of such a route */
+    ACTION_ROUTE_TO,   /* be the destination of a binding, a redrive or a dead_target */
     ACTION_OPERATE,    /* redrive, edit, discard, purge, pause, park */
     ACTION_CONFIGURE,  /* change or delete a queue or topic */
     ACTION_ADMINISTER, /* tokens, backups and server-wide settings */

@@ -107,8 +107,8 @@ bool redrive_policy_set(struct call *c, struct profile *p, struct span text) {
     if (!read_policy(c, p, text, &receives, &target))
         return false;
     /* A new target takes messages out of this queue, which the configure right alone does not allow. */
-    if (!access_require(c, ACTION_ROUTE_TO, target) ||
-        (!span_equal(target, p->texts.target) && !access_require(c, ACTION_CONSUME, c->queue_name)))
+    if (!access_require(c, ACTION_DIVERT_TO, target) ||
+        (!span_equal(target, p->texts.target) && !access_require(c, ACTION_DIVERT, c->queue_name)))
         return false;
     struct queue_view q;
     if (engine_queue_brief(c->service->engine, target, &q) != OK || q.deleted_at != 0)

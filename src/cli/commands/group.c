@@ -307,9 +307,14 @@ static int get_letters(struct remote *r, struct page *p) {
     remote_query(r, "q", filter);
     remote_query(r, "payload", "no");
     remote_query_number(r, "limit", IDS_SHOWN);
-    int code = remote_take(r, "GET", p->key, &p->letters);
+    remote_run(r, "GET", 0);
+    if (r->status == 403) /* the role monitor sees the group, but not its letters */
+        return -1;
+    int code = remote_check(r, p->key);
     if (code >= 0)
         return code;
+    p->letters = r->reply;
+    r->reply = NULL;
     const struct json *letters = json_get(p->letters, "letters");
     if (!json_is(letters, JSON_ARRAY) || json_count(letters) == 0)
         return -1;

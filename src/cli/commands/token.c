@@ -44,6 +44,7 @@ static bool put_values(struct json_writer *w, const char *name, const struct opt
         if (!span_is_utf8(span_str(rest)))
             return false;
         do {
+            rest += strspn(rest, " ");
             size_t n = strcspn(rest, ",");
             json_put_string(w, span_of(rest, n));
             rest += n;
@@ -109,6 +110,7 @@ static int list_tokens(struct remote *r) {
         {.title = "NAME", .member = "name"},
         {.title = "ROLES", .cell = cell_roles},
         {.title = "EXPIRES", .member = "expires_at"},
+        {.title = "EXPIRED", .member = "expired"},
         {.title = "CREATED BY", .member = "created_by", .width_max = 30, .spare = 1},
         {.title = "QUEUES", .cell = cell_queues},
     };

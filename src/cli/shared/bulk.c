@@ -156,7 +156,8 @@ static void show(const struct bulk *b, const struct cli *cli, const struct json 
     struct buf text;
     buf_init(&text, TEXT_BYTES_MAX);
     add_letters(b, plan, job_number(plan, "selected"), &text);
-    buf_add_str(&text, !b->is_all      ? " match\n"
+    const char *verb = job_number(plan, "selected") == 1 ? " matches\n" : " match\n";
+    buf_add_str(&text, !b->is_all      ? verb
                        : b->is_waiting ? ", all currently pending\n"
                                        : ", all current dead letters\n");
     add_text_row(plan, "filter", &text);

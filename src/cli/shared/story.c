@@ -56,9 +56,9 @@ int story_get_message(struct remote *r, const char *queue, int64_t id, struct js
     return take(r, queue, id, ret_message);
 }
 
-int story_queue_of(const struct cli *cli, const struct json *message,
-                   char ret_queue[static LIMIT_QUEUE_NAME + 1]) {
-    struct span name = reply_text(message, "queue");
+static int copy_queue_name(const struct cli *cli, const struct json *message, const char *member,
+                           char ret_queue[static LIMIT_QUEUE_NAME + 1]) {
+    struct span name = reply_text(message, member);
     if (name.n == 0 || name.n > LIMIT_QUEUE_NAME || memchr(name.p, '\0', name.n) != NULL) {
         cli_error(cli, "%lld: the server's response does not name the queue",
                   (long long)reply_number(message, "id", 0));
@@ -66,6 +66,18 @@ int story_queue_of(const struct cli *cli, const struct json *message,
     }
     (void)snprintf(ret_queue, LIMIT_QUEUE_NAME + 1, "%.*s", (int)name.n, (const char *)name.p);
     return -1;
+}
+
+int story_queue_of(const struct cli *cli, const struct json *message,
+                   char ret_queue[static LIMIT_QUEUE_NAME + 1]) {
+    int code = copy_queue_name(cli, message, "queue", ret_queue);
+    if (code >= 0 || reply_text(message, "source_queue").n == 0)
+        return code;
+    /* A token may cover the queue where a dead letter failed, but not its dead-letter queue. */
+    remote_begin_queue(cli->remote, ret_queue);
+    remote_run(cli->remote, "GET", 0);
+    return cli->remote->status == 403 ? copy_queue_name(cli, message, "source_queue", ret_queue)
+                                      : -1;
 }
 
 int story_find_queue(struct remote *r, int64_t id, char ret_queue[static LIMIT_QUEUE_NAME + 1]) {
