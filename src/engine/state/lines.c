@@ -149,17 +149,32 @@ static bool is_before(const struct engine_state *st, const struct line_place *a,
                               : slot_at(st, a->slot)->id < slot_at(st, b->slot)->id;
 }
 
+/* Searches backward from the tail and forward from the cursor in lockstep. A redrive or a log replay
+ * inserts ascending ranks ahead of a backlog, which takes quadratic time from either end alone. */
+static uint32_t find_predecessor(const struct engine_state *st, const struct line *l,
+                                 const struct line_place *p) {
+    if (!l->first || is_before(st, p, place_at(st, l->first)))
+        return 0;
+    uint32_t low = l->cursor && is_before(st, place_at(st, l->cursor), p) ? l->cursor : l->first;
+    uint32_t high = l->last;
+    while (is_before(st, p, place_at(st, high))) {
+        uint32_t next = place_at(st, low)->behind;
+        if (is_before(st, p, place_at(st, next)))
+            return low;
+        low = next;
+        high = place_at(st, high)->before;
+    }
+    return high;
+}
+
 static void stand(struct engine_state *st, uint32_t line, uint32_t i) {
     struct line *l = &st->lines[line];
     struct line_place *p = place_at(st, i);
     p->line = line;
-    /* New ones come last. While the log is read, carried ones come late. */
-    uint32_t before = l->last;
     bool is_sorted = p->is_placeholder || !slot_at(st, p->slot)->by_hand;
-    if (is_sorted && l->first && is_before(st, p, place_at(st, l->first)))
-        before = 0;
-    while (is_sorted && before && is_before(st, p, place_at(st, before)))
-        before = place_at(st, before)->before;
+    uint32_t before = is_sorted ? find_predecessor(st, l, p) : l->last;
+    if (before && before != l->last)
+        l->cursor = i;
     p->before = before;
     p->behind = before ? place_at(st, before)->behind : l->first;
     if (p->before)
@@ -175,6 +190,8 @@ static void stand(struct engine_state *st, uint32_t line, uint32_t i) {
 static void step_out(struct engine_state *st, uint32_t i) {
     struct line_place *p = place_at(st, i);
     struct line *l = &st->lines[p->line];
+    if (l->cursor == i)
+        l->cursor = p->before;
     if (p->before)
         place_at(st, p->before)->behind = p->behind;
     else

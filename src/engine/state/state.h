@@ -118,8 +118,9 @@ struct line {
     uint64_t key;
     uint32_t queue;
     uint32_t first, last;
-    uint32_t redriven;            /* pending or processing after a replay, redrive or edit */
-    uint64_t pending, processing; /* how many of them are */
+    uint32_t cursor;   /* the place last inserted between two others, or a predecessor; may be 0 */
+    uint32_t redriven; /* pending or processing after a replay, redrive or edit */
+    uint32_t pending, processing; /* how many of them are */
     bool is_parked;               /* the head is dead, or a person parked the key */
     bool has_dead_head;
     bool has_turn;                     /* the head is ready: */
