@@ -223,6 +223,11 @@ static void put_lineage(struct json_writer *w, const struct message_view *m) {
         view_number(w, "job", m->job);
 }
 
+/* An export carries the settings that a redrive would restore. */
+static bool is_moved_export(const struct message_view *m, unsigned flags) {
+    return (flags & VIEW_EXACT) != 0 && m->source.n > 0;
+}
+
 /* What is only there when it says something. */
 static void put_rare(struct json_writer *w, const struct message_view *m, unsigned flags,
                      int64_t now) {
@@ -231,10 +236,8 @@ static void put_rare(struct json_writer *w, const struct message_view *m, unsign
         json_put_raw(w, m->headers);
     }
     metadata_view(m, w);
-    /* An export carries the settings that a redrive would restore. */
-    bool is_moved_export = (flags & VIEW_EXACT) != 0 && m->source.n > 0;
-    uint8_t priority = is_moved_export ? m->source_priority : m->priority;
-    int64_t ttl_ms = is_moved_export ? m->source_ttl_ms : m->ttl_ms;
+    uint8_t priority = is_moved_export(m, flags) ? m->source_priority : m->priority;
+    int64_t ttl_ms = is_moved_export(m, flags) ? m->source_ttl_ms : m->ttl_ms;
     if (priority != 0)
         view_number(w, "priority", priority);
     if (m->state == STATE_PENDING && m->available_at > now)
@@ -274,7 +277,8 @@ void view_message_members(const struct message_view *m, unsigned flags, int64_t 
         view_flag(w, "masked", true);
     view_str(w, "status", state_name(m->state));
     view_number(w, "retry_count", m->retry_count);
-    view_number(w, "max_retries", m->max_retries);
+    view_number(w, "max_retries",
+                is_moved_export(m, flags) ? m->source_max_retries : m->max_retries);
     put_time_or_null_as(w, "retry_after", m->retry_after, flags);
     json_name(w, "last_error");
     if (m->has_error)

@@ -66,26 +66,43 @@ enum err engine_attach_error(struct engine *e, int64_t now, struct span queue,
     return OK;
 }
 
+/* Returns the owner's `group_by` field, or an empty span if none applies to this failure. */
+static struct span grouping_field(const struct engine *e, const struct failure_facts *facts) {
+    const struct queue *owner = queue_by_name(&e->st, facts->queue);
+    const struct json *setting = owner ? policy_extension(owner->extensions, "group_by") : NULL;
+    if (!json_is(setting, JSON_STRING) || facts->fingerprint.n > 0 ||
+        facts->reason == REASON_EXPIRED || facts->reason == REASON_MAX_LENGTH)
+        return (struct span){0};
+    return json_string(setting);
+}
+
+struct failure_facts error_group_by_content(struct engine *e, struct message_view *m,
+                                            struct failure_facts facts) {
+    struct span field = grouping_field(e, &facts);
+    if (field.n == 0)
+        return facts;
+    if (!group_by_needs_payload(field) || m->payload.n > LIMIT_PAYLOAD_AT_ONCE)
+        m->payload = span_str("{}");
+    engine_mask(e, m); /* the value appears in the cause's title */
+    if (!group_by_fingerprint(field, m->headers, m->payload, &e->grouping))
+        return facts;
+    return (struct failure_facts){
+        .queue = facts.queue, .reason = facts.reason, .fingerprint = buf_span(&e->grouping)};
+}
+
 struct failure_facts error_group_by(struct engine *e, const struct slot *s,
                                     struct failure_facts facts) {
-    const struct queue *owner = queue_by_name(&e->st, facts.queue);
-    const struct json *setting = owner ? policy_extension(owner->extensions, "group_by") : NULL;
-    if (!json_is(setting, JSON_STRING) || facts.fingerprint.n > 0 ||
-        facts.reason == REASON_EXPIRED || facts.reason == REASON_MAX_LENGTH)
+    struct span field = grouping_field(e, &facts);
+    if (field.n == 0)
         return facts;
-    struct span field = json_string(setting);
     const struct queue *q = queue_at(&e->st, s->queue);
     struct record_message stored;
-    bool needs_payload = group_by_needs_payload(field);
-    read_message_but(e, s, needs_payload ? LIMIT_PAYLOAD_AT_ONCE : 0, &e->message, &stored);
+    read_message_but(e, s, group_by_needs_payload(field) ? LIMIT_PAYLOAD_AT_ONCE : 0, &e->message,
+                     &stored);
     struct message_view m = {.queue = span_of(q->name, q->name_bytes),
                              .origin = stored.origin,
                              .source = slot_source(&e->st, s),
                              .headers = stored.headers,
-                             .payload = needs_payload ? stored.payload : span_str("{}")};
-    engine_mask(e, &m); /* the value appears in the cause's title */
-    if (!group_by_fingerprint(field, m.headers, m.payload, &e->grouping))
-        return facts;
-    return (struct failure_facts){
-        .queue = facts.queue, .reason = facts.reason, .fingerprint = buf_span(&e->grouping)};
+                             .payload = stored.payload};
+    return error_group_by_content(e, &m, facts);
 }

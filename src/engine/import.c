@@ -1,6 +1,7 @@
 /* Letters from elsewhere land as dead, with their story, all of a batch or none. */
 #include "engine/engine_int.h"
 #include "engine/envelopes.h"
+#include "engine/error_report.h"
 #include "engine/memory.h"
 
 #include "model/fingerprint.h"
@@ -74,16 +75,21 @@ static bool is_failure(const struct letter_attempt *a) {
     return a->event == EVENT_FAILED || a->event == EVENT_LEASE_EXPIRED;
 }
 
-/* Its newest failure since it was last sent again; NULL = none. */
-static const struct letter_attempt *last_failure(const struct letter_new *l) {
+/* Returns the failure that caused the dead-lettering, or NULL. Receives from a dead-letter queue add
+ * later failures, so the newest one applies only if none has the letter's error. */
+static const struct letter_attempt *fatal_failure(const struct letter_new *l) {
+    const struct letter_attempt *newest = NULL;
     for (size_t i = l->attempt_count; i > 0; i--) {
         const struct letter_attempt *a = &l->attempts[i - 1];
-        if (is_failure(a))
+        if (is_failure(a) && l->error.n > 0 && span_equal(a->error, l->error) &&
+            span_equal(a->error_class, l->error_class))
             return a;
+        if (is_failure(a) && !newest)
+            newest = a;
         if (a->event == EVENT_REPLAYED || a->event == EVENT_REDRIVEN)
             break;
     }
-    return NULL;
+    return newest;
 }
 
 static struct record_message message_of(const struct engine *e, const struct queue *q,
@@ -163,9 +169,17 @@ static bool was_routed_from(const struct queue *q, struct span envelope) {
            span_equal(v.deaths[0].queue, name);
 }
 
+/* A redrive must follow the order of the original ids, not of the failures or of new ids. With ORDER_PARK
+ * a position would park the key, so the letter gets one only when it is resent. */
+static void restore_position(const struct queue *q, const struct letter_new *l,
+                             struct record_message *m) {
+    if (q->policy.order != ORDER_PARK && m->key.n > 0)
+        take_place(&m->image, q, first_id(l), m->key);
+}
+
 static void append_letter(struct engine *e, int64_t now, const struct queue *q,
                           const struct letter_new *l, uint64_t id) {
-    const struct letter_attempt *failure = last_failure(l);
+    const struct letter_attempt *failure = fatal_failure(l);
     struct failure_facts facts = {.queue = span_of(q->name, q->name_bytes), .reason = l->reason};
     struct span version = {0};
     if (failure) {
@@ -175,12 +189,16 @@ static void append_letter(struct engine *e, int64_t now, const struct queue *q,
         facts.fingerprint = failure->fingerprint;
         version = failure->worker_version;
     }
+    struct message_view content = {
+        .queue = facts.queue, .origin = l->origin, .headers = l->headers, .payload = l->payload};
+    facts = error_group_by_content(e, &content, facts);
     struct group_choice choice;
     group_choose(e, now, q, &facts, version, true, &choice);
     group_append(e, &choice);
     struct record_message m = message_of(e, q, l, id, &choice);
     if (was_routed_from(q, m.envelope))
         restore_publishing(e, &m);
+    restore_position(q, l, &m);
     append_message(e, &m);
     uint64_t previous = 0;
     for (size_t i = 0; i < l->attempt_count; i++) {

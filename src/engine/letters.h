@@ -68,7 +68,9 @@ struct letter_new {
     uint64_t parent_id, edited_to; /* 0 = none */
     uint64_t publish_id;           /* 0 = none */
     uint64_t origin_id;            /* it had another id before; 0 = none */
-    bool may_be_renumbered;        /* when its id is taken */
+    struct span error_class,
+        error;              /* identify the fatal failure among the attempts; may be empty */
+    bool may_be_renumbered; /* when its id is taken */
     struct span origin;
     struct span envelope;                  /* packed and good, or empty */
     const struct letter_attempt *attempts; /* oldest first, at most LIMIT_IMPORT_ATTEMPTS */

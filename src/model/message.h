@@ -168,8 +168,8 @@ struct message_view {
     struct span holder, holder_version; /* who has it, as far as engine_message_holder said */
 
     /* the dead letter; all 0 or empty for a message that never died */
-    /* Before a move to a dead-letter queue changed them; else the same as priority and ttl_ms. */
-    uint8_t source_priority;
+    /* Before a move to a dead-letter queue changed them; otherwise the current values. */
+    uint8_t source_priority, source_max_retries;
     int64_t source_ttl_ms;
     uint64_t dead_seq;       /* while it is dead or discarded */
     int64_t dead_expires_at; /* when retention discards it, 0 = never; discarded: when it is gone */

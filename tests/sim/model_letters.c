@@ -578,6 +578,9 @@ static void import_one(struct run *r, const struct op_item *item, uint64_t id) {
     x->key = item->key;
     x->payload = item->payload;
     x->headers = item->headers;
+    enum order order = m->queues[x->queue].policy.order;
+    x->is_ordered = (order == ORDER_BLOCK || order == ORDER_BATCH) && x->key.bytes > 0;
+    x->rank = first_id(item);
     x->died_at = item->died_at;
     x->first_failed_at = item->failures ? item->created_at + 3 : 0;
     x->redrive_count = item->redrive_count;
