@@ -86,6 +86,7 @@ export interface Message {
   died_at_ms?: number;
   redrive_count?: number;
   parent_id?: number;
+  source_queue?: string;
   edited_to?: number;
   origin_queue?: string;
   job?: number;

@@ -117,7 +117,7 @@ export const closeBreakerDialog = (q) => dialog({
 
 /** What people parked in a queue; null: it is deleted, and only there for its letters. @param {string} queue @returns {Promise<ParkedKey[] | null>} */
 export const parkedKeys = (queue) => get(queuePath(queue, '/parked')).then((p) => p.keys, (problem) => {
-  if (problem.status === 404) return null;
+  if (problem.status === 404 || problem.status === 403) return null;
   throw problem;
 });
 /** @param {string} queue @param {string} [key] */

@@ -101,9 +101,10 @@ function editDialog(l, text) {
 // ---- its key: that of a customer, say, whose other messages may do the same -----------------------------------------------
 /** The act and its dialog. @param {Message} m @param {string} asked @returns {Promise<[Part, Part]>} */
 async function keyOf(m, asked) {
-  const keys = m.key ? await parkedKeys(m.queue) : null, is = keys?.find((k) => k.key === m.key);
+  const queue = m.source_queue ?? m.queue;
+  const keys = m.key ? await parkedKeys(queue) : null, is = keys?.find((k) => k.key === m.key);
   if (!m.key || !keys) return [null, null];
-  return [act('park', is ? 'Unpark its key …' : 'Park its key …', { key: 'h' }), asked === 'park' && (is ? unparkDialog(m.queue, is) : parkDialog(m.queue, m.key))];
+  return [act('park', is ? 'Unpark its key …' : 'Park its key …', { key: 'h' }), asked === 'park' && (is ? unparkDialog(queue, is) : parkDialog(queue, m.key))];
 }
 
 // ---- the page -----------------------------------------------------------------------------------------------------------
@@ -125,6 +126,8 @@ const living = (m) => [
 export async function letter([id], query) {
   /** @type {[Message, Page | null]} */
   const [m, placed] = await Promise.all([get(`/messages/${encodeURIComponent(id)}`), get('/dead', { q: `id:${quoted(id)}`, exact: 'yes', payload: 'no' }).catch(() => null)]);
+  // A token may cover the queue where a letter failed, but not its dead-letter queue.
+  if (m.source_queue && await get(queuePath(m.queue)).then(() => false, (problem) => problem.status === 403)) m.queue = m.source_queue;
   const path = queuePath(m.queue, `/messages/${m.id}`);
   const [{ attempts }, payload, [newer, older], g, [parks, parkBox]] = await Promise.all([
     get(`${path}/attempts`), read(m), neighbours(placed?.letters[0], query.q), m.death && get(`/groups/${m.death.group}`), keyOf(m, query.do)]);
