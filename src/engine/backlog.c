@@ -19,14 +19,15 @@ static int64_t updated_expiry(struct engine *e, const struct slot *s, const stru
     const struct queue *q = queue_at(&e->st, s->queue);
     bool is_redriven = m->letter.redrive_count > 0;
     /* Dead letters that moved here have no retention, nor have redriven messages before their first delivery. */
-    if (ttl_ms == q->policy.ttl_ms || m->reason != REASON_NONE || (is_redriven && !m->expires_at))
+    if (ttl_ms == q->effective.base.ttl_ms || m->reason != REASON_NONE ||
+        (is_redriven && !m->expires_at))
         return m->expires_at;
     struct record_message stored;
     read_message_but(e, s, 0, &e->message, &stored);
     /* A redrive restarts the time to live, at the last change or before. */
     int64_t since = is_redriven ? m->updated_at : stored.created_at;
-    bool follows_queue = m->expires_at == expiry_under(q, m, since, q->policy.ttl_ms) ||
-                         (is_redriven && stored.ttl_ms == q->policy.ttl_ms);
+    bool follows_queue = m->expires_at == expiry_under(q, m, since, q->effective.base.ttl_ms) ||
+                         (is_redriven && stored.ttl_ms == q->effective.base.ttl_ms);
     return follows_queue ? expiry_under(q, m, since, ttl_ms) : m->expires_at;
 }
 
@@ -38,7 +39,7 @@ static enum err update_message(struct engine *e, const struct slot *s,
     struct record_state r = change_of(e, s, (int64_t)s->updated_at, EVENT_NONE);
     r.image.is_excused = x->is_excused;
     r.image.expires_at = updated_expiry(e, s, &r.image, policy->ttl_ms);
-    if (s->max_retries == queue_at(&e->st, s->queue)->policy.max_retries)
+    if (s->max_retries == queue_at(&e->st, s->queue)->effective.base.max_retries)
         r.image.max_retries = policy->max_retries;
     if (r.image.expires_at == x->expires_at && r.image.max_retries == s->max_retries)
         return OK;
@@ -51,8 +52,9 @@ static enum err update_message(struct engine *e, const struct slot *s,
 static enum err update_some(struct engine *e, const struct queue *q, const struct policy *policy,
                             struct backlog_update *u) {
     /* Start over if another update finished meanwhile, or the queue was replaced. */
-    if (u->passed == 0 || u->ttl_ms != q->policy.ttl_ms || u->accepted > q->ledger.accepted)
-        *u = (struct backlog_update){.ttl_ms = q->policy.ttl_ms, .accepted = q->ledger.accepted};
+    if (u->passed == 0 || u->ttl_ms != q->effective.base.ttl_ms || u->accepted > q->ledger.accepted)
+        *u = (struct backlog_update){.ttl_ms = q->effective.base.ttl_ms,
+                                     .accepted = q->ledger.accepted};
     /* Outpace the producers, or the update would never reach the end of the queue. */
     uint64_t budget = LIMIT_JOB_READS + q->ledger.accepted - u->accepted;
     u->accepted = q->ledger.accepted;
@@ -98,7 +100,7 @@ static void schedule_resume(struct engine *e, struct queue *q, int64_t at) {
 }
 
 enum err backlog_resume(struct engine *e, struct queue *q, int64_t now) {
-    struct policy policy = q->policy;
+    struct policy policy = q->effective.base;
     policy.ttl_ms = q->backlog_change.ttl_ms;
     policy.max_retries = q->backlog_change.max_retries;
     enum err err = update_some(e, q, &policy, &q->backlog_update);
@@ -117,7 +119,8 @@ enum err engine_backlog_update(struct engine *e, int64_t now, struct span queue,
     const struct backlog_change *c = &q->backlog_change;
     if (c->is_pending && (c->ttl_ms != policy->ttl_ms || c->max_retries != policy->max_retries))
         return backlog_resume(e, q, now); /* the earlier change finishes first */
-    u->is_done = policy->ttl_ms == q->policy.ttl_ms && policy->max_retries == q->policy.max_retries;
+    u->is_done = policy->ttl_ms == q->effective.base.ttl_ms &&
+                 policy->max_retries == q->effective.base.max_retries;
     if (u->is_done)
         return OK;
     if (!c->is_pending && queue_undead(q) > 0 && log_allows_format(e->log, 3)) {

@@ -17,7 +17,8 @@ static bool is_over(const struct engine *e, const struct slot *s, int64_t now) {
 /* It was tried as often as it may be. */
 static bool is_at_delivery_limit(const struct engine *e, const struct queue *q,
                                  const struct slot *s) {
-    return q->policy.deliveries_max && tries_of(&e->st, s) >= q->policy.deliveries_max;
+    return q->effective.base.deliveries_max &&
+           tries_of(&e->st, s) >= q->effective.base.deliveries_max;
 }
 
 /* What was sent again has its time to live from when a worker first has it. */
@@ -177,7 +178,7 @@ static bool is_turn_of_lower(const struct queue *q) {
 static uint32_t first_ready(const struct engine *e, const struct queue *q, int64_t now,
                             uint32_t last) {
     const struct engine_state *st = &e->st;
-    if (q->policy.order == ORDER_BATCH) {
+    if (q->effective.base.order == ORDER_BATCH) {
         uint32_t next = last ? line_next(st, last) : 0;
         return next ? next : line_turn(st, q);
     }
@@ -248,7 +249,7 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
     breaker_due(e, q, now);
     if (q->paused_at)
         return OK;
-    int64_t lease_ms = claim->lease_ms ? claim->lease_ms : q->policy.lease_ms;
+    int64_t lease_ms = claim->lease_ms ? claim->lease_ms : q->effective.base.lease_ms;
     bool in_company = false;
     e->run = 0;
     uint32_t last = 0, reads = (uint32_t)claim->count + LIMIT_JOB_READS;

@@ -179,7 +179,7 @@ struct verdict_of_failure {
 
 /* True if a message that fails after so many deliveries may not be delivered again. */
 static bool is_last_delivery(const struct queue *q, uint32_t tries) {
-    return (q->policy.deliveries_max && tries >= q->policy.deliveries_max) ||
+    return (q->effective.base.deliveries_max && tries >= q->effective.base.deliveries_max) ||
            (q->effective.failures_are_returns && tries > q->effective.returns_max);
 }
 
@@ -187,7 +187,7 @@ static struct verdict_of_failure judge(struct engine *e, struct queue *q, const 
                                        int64_t now, const struct failure *f, struct rule *rule) {
     struct verdict_of_failure v = {.what = RETRIES,
                                    .max_retries = (uint8_t)s->max_retries,
-                                   .backoff = &q->policy.backoff,
+                                   .backoff = &q->effective.base.backoff,
                                    .delay_ms = f->delay_ms};
     bool has_rule = !f->permanent && rules_find(q->rules, f->error_class, f->error, rule);
     if (f->permanent || (has_rule && rule->action == RULE_DEAD)) {
@@ -235,7 +235,7 @@ static bool goes_alone(const struct queue *q, const struct record_state *r,
 /* max_retries cannot exceed LIMIT_POLICY_RETRIES. At that value it yields to a higher max_deliveries: the failure count
  * stops short of the last two attempts, which are treated specially. */
 static void saturate_retries(const struct queue *q, uint8_t max_retries, struct message_image *m) {
-    if (max_retries == LIMIT_POLICY_RETRIES && q->policy.deliveries_max > max_retries &&
+    if (max_retries == LIMIT_POLICY_RETRIES && q->effective.base.deliveries_max > max_retries &&
         m->retry_count > max_retries - 3)
         m->retry_count = LIMIT_POLICY_RETRIES - 3;
 }
@@ -441,8 +441,8 @@ static void come_back(const struct queue *q, const struct slot *s, enum tried tr
     if (tried == WAS_BUFFERED && s->untried < UINT16_MAX)
         r->image.untried++;
     if (tried == MAY_BE_POISON)
-        r->image.is_alone =
-            left <= 1 || (q->policy.deliveries_max && tries + 1 >= q->policy.deliveries_max);
+        r->image.is_alone = left <= 1 || (q->effective.base.deliveries_max &&
+                                          tries + 1 >= q->effective.base.deliveries_max);
 }
 
 void return_message(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {

@@ -52,7 +52,7 @@ static int64_t lease_ends_at(const struct engine *e, const struct slot *s) {
  * here: its queue may only be a delay. */
 static bool must_wait_to_move(const struct engine *e, const struct slot *s) {
     const struct queue *q = queue_at(&e->st, s->queue);
-    bool has_target = q->texts.target.n > 0 || q->effective.dead_topic.is_set;
+    bool has_target = q->effective.texts.target.n > 0 || q->effective.dead_topic.is_set;
     size_t bytes = slot_record_bytes(s) + slot_extra(&e->st, s)->history_bytes;
     return has_target && !e->is_lossless &&
            !space_allows_move(e, bytes + LOG_DEATH_ROOM + LIMIT_DETAIL, 0);
@@ -127,7 +127,7 @@ static int64_t next_walk(const struct queue *q, int64_t now) {
  * it looked at. */
 static uint32_t trim_succeeded(struct engine *e, struct queue *q, int64_t now, uint32_t most) {
     struct engine_state *st = &e->st;
-    const struct policy *p = &q->policy;
+    const struct policy *p = &q->effective.base;
     uint64_t count = q->count[STATE_SUCCEEDED];
     uint64_t over = count > p->keep_succeeded_max ? count - p->keep_succeeded_max : 0;
     bool walks = over == 0 && q->trim_at <= now;
@@ -189,7 +189,7 @@ static uint32_t trim_group(struct engine *e, struct queue *q, int64_t now, uint3
     while (i && looked < most) {
         const struct letter *l = letter_at(st, i);
         const struct slot *s = slot_at(st, l->slot);
-        int64_t over_at = l->died_at + q->policy.keep_dead_ms;
+        int64_t over_at = l->died_at + q->effective.base.keep_dead_ms;
         bool is_last = over_at > now; /* those behind it may be due as soon, whatever keeps it */
         if (!is_last && slot_extra(st, s)->idempotency_until > over_at)
             over_at = slot_extra(st, s)->idempotency_until;
@@ -212,7 +212,7 @@ static uint32_t trim_group(struct engine *e, struct queue *q, int64_t now, uint3
 
 /* Walks over the groups of the queue; with many groups not more often than is worth its time. */
 static uint32_t trim_dead(struct engine *e, struct queue *q, int64_t now, uint32_t most) {
-    if (!q->policy.keep_dead_ms || q->dead_trim_at > now || q->count[STATE_DEAD] == 0)
+    if (!q->effective.base.keep_dead_ms || q->dead_trim_at > now || q->count[STATE_DEAD] == 0)
         return 0;
     if (!q->dead_trim_group) {
         q->dead_trim_group = q->first_group;

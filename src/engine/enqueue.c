@@ -6,7 +6,7 @@ static uint64_t unfinished(const struct queue *q) {
 }
 
 bool queue_fits(const struct queue *q, uint64_t messages, uint64_t bytes) {
-    const struct policy *p = &q->policy;
+    const struct policy *p = &q->effective.base;
     uint64_t held = q->bytes[STATE_PENDING] + q->bytes[STATE_PROCESSING] + q->bytes[STATE_PARKED];
     return (!p->messages_max || unfinished(q) + messages <= p->messages_max) &&
            (!p->bytes_max || held + bytes <= p->bytes_max);
@@ -14,17 +14,17 @@ bool queue_fits(const struct queue *q, uint64_t messages, uint64_t bytes) {
 
 void take_place(struct message_image *image, const struct queue *q, uint64_t id, struct span key) {
     /* Where lines take turns, a message without a key is a line of its own. */
-    bool takes_turns = q->policy.order == ORDER_BATCH;
+    bool takes_turns = q->effective.base.order == ORDER_BATCH;
     if (key.n == 0 && takes_turns)
         key = span_of((const uint8_t *)&id, sizeof id);
-    image->is_ordered = q->policy.order != ORDER_NONE && key.n > 0;
+    image->is_ordered = q->effective.base.order != ORDER_NONE && key.n > 0;
     image->order_key = image->is_ordered ? hash64(key, q->number) : 0;
     image->order_rank = image->is_ordered ? id : 0;
 }
 
 void take_crowd(const struct engine *e, const struct queue *q, struct record_message *m) {
     m->image.crowd = CROWD_NONE;
-    if (!q->policy.is_fair || q->policy.order != ORDER_NONE || m->key.n == 0)
+    if (!q->effective.base.is_fair || q->effective.base.order != ORDER_NONE || m->key.n == 0)
         return;
     m->crowd_key = hash64(m->key, q->number);
     uint32_t others = crowd_size(&e->st, m->crowd_key);
@@ -48,12 +48,12 @@ void set_ttl(struct record_message *m, const struct queue *q, int64_t now, int64
 }
 
 uint8_t priority_of_letter(const struct queue *q, uint8_t priority) {
-    return effective_priority(&q->effective, priority, q->effective.resets_moved_priority);
+    return effective_priority(&q->effective, priority, true);
 }
 
 enum intake intake_of(const struct queue *q, uint64_t messages, uint64_t bytes) {
     if (!queue_fits(q, messages, bytes))
-        return q->policy.overflow == OVERFLOW_DEAD ? INTAKE_KILLS : INTAKE_REFUSES;
+        return q->effective.base.overflow == OVERFLOW_DEAD ? INTAKE_KILLS : INTAKE_REFUSES;
     const struct ready_limit *limit = &q->effective.ready;
     if (limit->overflow == READY_DROP_OLDEST ||
         ready_limit_allows(limit, q->ready + messages, q->ready_bytes + bytes))
@@ -63,7 +63,7 @@ enum intake intake_of(const struct queue *q, uint64_t messages, uint64_t bytes) 
 
 struct record_message message_for(const struct engine *e, const struct queue *q, int64_t now,
                                   const struct message_new *m) {
-    const struct policy *p = &q->policy;
+    const struct policy *p = &q->effective.base;
     int64_t delay_ms = m->delay_ms < 0 ? p->delay_ms : m->delay_ms;
     int64_t ttl_ms = m->ttl_ms < 0 ? p->ttl_ms : m->ttl_ms; /* 0 = none */
     struct record_message r = {
@@ -94,7 +94,7 @@ struct small_limit engine_small_limit(const struct engine *e, struct span queue,
     const struct queue *q = queue_by_name(&e->st, queue);
     if (!q)
         return (struct small_limit){0};
-    const struct policy *p = &q->policy;
+    const struct policy *p = &q->effective.base;
     const struct ready_limit *ready = &q->effective.ready;
     bool refuses = ready->overflow != READY_DROP_OLDEST;
     const struct small_limit limits[] = {

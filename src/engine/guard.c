@@ -145,11 +145,12 @@ static void turn(struct engine *e, struct queue *q, int64_t now, enum breaker_st
 }
 
 bool breaker_sees(const struct queue *q, struct span error_class) {
-    return q->texts.breaker_error.n == 0 || glob_match(q->texts.breaker_error, error_class);
+    return q->effective.texts.breaker_error.n == 0 ||
+           glob_match(q->effective.texts.breaker_error, error_class);
 }
 
 static int64_t open_ms(const struct queue *q) {
-    return q->policy.breaker.is_on ? q->policy.breaker.open_ms : OPEN_MS_DEFAULT;
+    return q->effective.base.breaker.is_on ? q->effective.base.breaker.open_ms : OPEN_MS_DEFAULT;
 }
 
 void breaker_open(struct engine *e, struct queue *q, int64_t now, struct span cause) {
@@ -160,7 +161,7 @@ void breaker_open(struct engine *e, struct queue *q, int64_t now, struct span ca
 }
 
 static uint32_t probes_wanted(const struct queue *q) {
-    return q->policy.breaker.is_on ? q->policy.breaker.probes : 1;
+    return q->effective.base.breaker.is_on ? q->effective.base.breaker.probes : 1;
 }
 
 static void note_probe(struct engine *e, struct queue *q, int64_t now, bool is_good,
@@ -175,7 +176,7 @@ static void note_probe(struct engine *e, struct queue *q, int64_t now, bool is_g
 }
 
 void breaker_note(struct engine *e, struct queue *q, int64_t now, bool is_good, struct span cause) {
-    const struct breaker_policy *p = &q->policy.breaker;
+    const struct breaker_policy *p = &q->effective.base.breaker;
     if (q->breaker == BREAKER_HALF_OPEN) {
         note_probe(e, q, now, is_good, cause);
         return;
@@ -231,16 +232,16 @@ void breaker_probe_back(struct engine *e, struct queue *q) {
 
 bool budget_is_spent(const struct queue *q, int64_t now) {
     const struct guard *g = q->guard;
-    if (!q->policy.retry_budget_ppm || !g)
+    if (!q->effective.base.retry_budget_ppm || !g)
         return false;
     uint64_t claims, retries;
     sum(now, BUDGET_WINDOW_MS, g->claim_at, g->claims, g->retries, &claims, &retries);
     return claims >= BUDGET_CLAIMS_MIN &&
-           (retries + 1) * MILLION > (uint64_t)q->policy.retry_budget_ppm * (claims + 1);
+           (retries + 1) * MILLION > (uint64_t)q->effective.base.retry_budget_ppm * (claims + 1);
 }
 
 void budget_note(struct queue *q, int64_t now, bool is_retry) {
-    if (!q->policy.retry_budget_ppm)
+    if (!q->effective.base.retry_budget_ppm)
         return;
     struct guard *g = guard_of(q);
     unsigned i = bucket(now, BUDGET_WINDOW_MS, g->claim_at, g->claims, g->retries);
@@ -255,7 +256,7 @@ void budget_note(struct queue *q, int64_t now, bool is_retry) {
  * message when somebody last asked has its place beside that: who asks now and then gets the whole rate. */
 static int64_t tokens_of(const struct queue *q, int64_t now) {
     const struct guard *g = q->guard;
-    int64_t rate = q->policy.rate_milli;
+    int64_t rate = q->effective.base.rate_milli;
     int64_t most = rate * RATE_BURST_MS > MILLION ? rate * RATE_BURST_MS : MILLION;
     if (!g || !g->tokens_at || now < g->tokens_at || now - g->tokens_at >= MILLION)
         return most; /* the slowest rate fills it in a million milliseconds */
@@ -266,12 +267,12 @@ static int64_t tokens_of(const struct queue *q, int64_t now) {
 
 size_t limits_allow(const struct queue *q, int64_t now, size_t wanted) {
     uint64_t left = wanted;
-    if (q->policy.processing_max) {
-        uint64_t most = q->policy.processing_max, taken = q->count[STATE_PROCESSING];
+    if (q->effective.base.processing_max) {
+        uint64_t most = q->effective.base.processing_max, taken = q->count[STATE_PROCESSING];
         uint64_t free_places = taken < most ? most - taken : 0;
         left = free_places < left ? free_places : left;
     }
-    if (q->policy.rate_milli) {
+    if (q->effective.base.rate_milli) {
         uint64_t due = (uint64_t)(tokens_of(q, now) / MILLION);
         left = due < left ? due : left;
     }
@@ -279,7 +280,7 @@ size_t limits_allow(const struct queue *q, int64_t now, size_t wanted) {
 }
 
 void rate_note(struct queue *q, int64_t now) {
-    if (!q->policy.rate_milli)
+    if (!q->effective.base.rate_milli)
         return;
     struct guard *g = guard_of(q);
     g->tokens = tokens_of(q, now) - MILLION;
@@ -287,7 +288,7 @@ void rate_note(struct queue *q, int64_t now) {
 }
 
 void rate_plan(struct engine *e, struct queue *q, int64_t now) {
-    int64_t rate = q->policy.rate_milli;
+    int64_t rate = q->effective.base.rate_milli;
     if (!rate || q->ready == 0)
         return;
     int64_t missing = MILLION - tokens_of(q, now);

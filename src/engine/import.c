@@ -173,7 +173,7 @@ static bool was_routed_from(const struct queue *q, struct span envelope) {
  * a position would park the key, so the letter gets one only when it is resent. */
 static void restore_position(const struct queue *q, const struct letter_new *l,
                              struct record_message *m) {
-    if (q->policy.order != ORDER_PARK && m->key.n > 0)
+    if (q->effective.base.order != ORDER_PARK && m->key.n > 0)
         take_place(&m->image, q, first_id(l), m->key);
 }
 

@@ -55,7 +55,7 @@ void send_again(struct engine *e, const struct slot *s, int64_t now, struct reco
     struct record_message m = {0};
     struct queue *q = queue_at(&e->st, s->queue);
     /* One that came in dead has never stood in line. */
-    bool wants_place = q->policy.order != ORDER_NONE && !r->image.is_ordered;
+    bool wants_place = q->effective.base.order != ORDER_NONE && !r->image.is_ordered;
     /* One that was sent again before may have waited for a worker without an end. */
     if (r->image.expires_at || r->image.letter.redrive_count > 0 || wants_place)
         read_message_head(e, s, &e->message, &m);
@@ -84,7 +84,7 @@ static enum err may_send_again(const struct engine *e, struct span queue, const 
     const struct letter *l = slot_letter(&e->st, s);
     if (l->edited_to)
         return ERR_EDITED;
-    if (l->redrive_count >= queue_by_name(&e->st, queue)->policy.redrive_limit)
+    if (l->redrive_count >= queue_by_name(&e->st, queue)->effective.base.redrive_limit)
         return ERR_REDRIVE_LIMIT;
     return OK;
 }

@@ -112,9 +112,9 @@ static enum verdict ask_memory(const struct look *k, const struct filter_term *t
         number = l->edited_to != 0;
         break;
     case WORD_EXPIRES:
-        if (!q->policy.keep_dead_ms || s->state != STATE_DEAD)
+        if (!q->effective.base.keep_dead_ms || s->state != STATE_DEAD)
             return VERDICT_NO;
-        number = l->died_at + q->policy.keep_dead_ms;
+        number = l->died_at + q->effective.base.keep_dead_ms;
         break;
     default:
         assert(false && "not a word of memory");

@@ -63,8 +63,8 @@ void source_restore(const struct engine *e, const struct slot *s, const struct q
     if (!letter_is_moved(e, s) && slot_source(&e->st, s).n == 0)
         return;
     if (!saved.queue) { /* moved in an older record format */
-        m->ttl_ms = to->policy.ttl_ms;
-        m->image.max_retries = to->policy.max_retries;
+        m->ttl_ms = to->effective.base.ttl_ms;
+        m->image.max_retries = to->effective.base.max_retries;
         return;
     }
     m->ttl_ms = saved.ttl_ms;

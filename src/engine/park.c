@@ -45,7 +45,7 @@ bool is_looked_at(const struct queue *q, uint64_t arrival) {
 static void hold_some(struct engine *e, struct queue *q, struct park_work *work) {
     uint64_t ids[SOME_IDS];
     size_t n = SOME_IDS;
-    if (queue_keys_parked(q) == 0 || q->policy.order != ORDER_NONE)
+    if (queue_keys_parked(q) == 0 || q->effective.base.order != ORDER_NONE)
         q->hand->reached = UINT64_MAX;
     while (q->hand->reached < UINT64_MAX && work->moves > 0 && work->reads > 0) {
         n = list_waiting(e, q, q->hand->reached, ids, SOME_IDS);

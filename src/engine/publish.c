@@ -221,7 +221,7 @@ static void complete_record(const struct batch *b, const struct copy *c, struct 
     }
     if (m->idempotency_key.n > 0 && !b->topic) {
         r->idempotency_hash = key_hash(c->queue->number, m->idempotency_key);
-        r->idempotency_until = b->now + c->queue->policy.idempotency_window_ms;
+        r->idempotency_until = b->now + c->queue->effective.base.idempotency_window_ms;
     }
     bool may_have_siblings =
         b->topic || (p->queue.n == 0 && b->count > 1) || (p->rest && p->rest->queues);

@@ -101,7 +101,7 @@ static enum err check_target(const struct engine *e, struct span queue,
     if (target_makes_cycle(e, queue, texts->target))
         return ERR_TARGET_CYCLE;
     const struct queue *to = queue_by_name(&e->st, texts->target);
-    return to && !policy_admits(&to->texts, queue) ? ERR_TARGET_REFUSED : OK;
+    return to && !policy_admits(&to->effective.texts, queue) ? ERR_TARGET_REFUSED : OK;
 }
 
 /* A change of a protocol's local fields, such as a modification time, is not audited. */
@@ -151,12 +151,14 @@ enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue
             r.extras = *config->protocols;
         return emit_audited(e, &r, now, AUDIT_QUEUE_CREATED, act, "");
     }
-    if (!policy || (policy_equal(policy, &q->policy) && policy_texts_equal(texts, &q->texts)))
+    if (!policy || (policy_equal(policy, &q->effective.base) &&
+                    policy_texts_equal(texts, &q->effective.texts)))
         return put_protocols(e, now, q, config, act);
-    if (policy->order != q->policy.order && !order_may_change(q))
+    if (policy->order != q->effective.base.order && !order_may_change(q))
         return ERR_NOT_EMPTY;
     struct record_queue r = queue_image(q);
-    if (policy->ttl_ms != q->policy.ttl_ms || policy->max_retries != q->policy.max_retries)
+    if (policy->ttl_ms != q->effective.base.ttl_ms ||
+        policy->max_retries != q->effective.base.max_retries)
         r.backlog_change.is_pending = false; /* completed or superseded */
     r.policy = *policy;
     r.texts = *texts;
@@ -164,7 +166,7 @@ enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue
         r.extras = *config->protocols;
     if (policy->breaker.is_on && r.breaker_until > r.breaker_at + policy->breaker.open_ms)
         r.breaker_until = r.breaker_at + policy->breaker.open_ms;
-    if (q->breaker != BREAKER_CLOSED && q->policy.breaker.is_on && !policy->breaker.is_on)
+    if (q->breaker != BREAKER_CLOSED && q->effective.base.breaker.is_on && !policy->breaker.is_on)
         err = emit_closing_breaker(e, &r, now, AUDIT_QUEUE_CHANGED, act,
                                    "policy, circuit breaker closed");
     else
@@ -342,8 +344,8 @@ static void view_groups(const struct engine *e, const struct queue *q, struct qu
         take_older(&v->oldest_death_at, oldest_of(e, &g->moved));
     }
     take_older(&v->oldest_death_at, oldest_dead);
-    if (oldest_dead && q->policy.keep_dead_ms)
-        v->soonest_expiry = oldest_dead + q->policy.keep_dead_ms;
+    if (oldest_dead && q->effective.base.keep_dead_ms)
+        v->soonest_expiry = oldest_dead + q->effective.base.keep_dead_ms;
 }
 
 /* Since when it could be claimed: a delay, or the wait before a retry, is over at next_at. */
@@ -378,7 +380,7 @@ static struct queue_view brief_of(const struct queue *q) {
         .name = span_of(q->name, q->name_bytes),
         .created_at = q->created_at,
         .deleted_at = q->deleted_at,
-        .policy = &q->policy,
+        .policy = &q->effective.base,
         .effective = &q->effective,
         .protocols = q->extras,
         .ready = q->ready,
@@ -394,7 +396,7 @@ static struct queue_view brief_of(const struct queue *q) {
         .paused_by = span_of(q->pause_texts, q->paused_by_bytes),
         .pause_reason = span_of(q->pause_texts + q->paused_by_bytes, q->pause_reason_bytes),
         .claimed_at = q->claimed_at,
-        .texts = &q->texts,
+        .texts = &q->effective.texts,
         .held = q->held - q->parked,
         .parked_keys = q->parked_keys,
         .keys_parked_by_hand = queue_keys_parked(q),

@@ -71,8 +71,8 @@ static void view_letter(const struct engine *e, const struct slot *s, const stru
     v->dead_seq = l->dead_seq;
     if (s->state == STATE_DISCARDED)
         v->dead_expires_at = x->next_at;
-    else if (s->state == STATE_DEAD && q->policy.keep_dead_ms)
-        v->dead_expires_at = l->died_at + q->policy.keep_dead_ms;
+    else if (s->state == STATE_DEAD && q->effective.base.keep_dead_ms)
+        v->dead_expires_at = l->died_at + q->effective.base.keep_dead_ms;
 }
 
 /* Parked is what stands behind a dead head of its key. */

@@ -53,7 +53,7 @@ bool selection_add(struct selection *sel, const struct slot *s, const struct let
     struct record_job *r = sel->job;
     r->counts.selected++;
     const struct queue *q = r->queue ? queue_by_number(st, r->queue) : queue_at(st, s->queue);
-    bool at_limit = l->redrive_count >= q->policy.redrive_limit;
+    bool at_limit = l->redrive_count >= q->effective.base.redrive_limit;
     if (is_taken(sel->engine, l, r->job)) {
         r->counts.skipped[SKIP_OTHER_JOB]++;
         return false;
@@ -203,7 +203,7 @@ static uint64_t room_beside(uint64_t count, uint64_t most, uint64_t open) {
 
 /* How many letters of the job the queue can take now, when the next has so many bytes. */
 static uint64_t room_in(const struct job *j, const struct queue *q, uint64_t bytes) {
-    const struct policy *p = &q->policy;
+    const struct policy *p = &q->effective.base;
     const struct ready_limit *limit = &q->effective.ready;
     uint64_t room = UINT64_MAX, open = j->image.counts.open;
     uint64_t live = q->count[STATE_PENDING] + q->count[STATE_PROCESSING] + q->count[STATE_PARKED];
@@ -220,7 +220,7 @@ static uint64_t room_in(const struct job *j, const struct queue *q, uint64_t byt
 
 /* Whether a letter of so many bytes would wait for ever. */
 static bool never_fits(const struct queue *q, uint64_t bytes) {
-    const struct policy *p = &q->policy;
+    const struct policy *p = &q->effective.base;
     const struct ready_limit *limit = &q->effective.ready;
     return (p->bytes_max && bytes > p->bytes_max) || !ready_limit_allows(limit, 1, bytes);
 }

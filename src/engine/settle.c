@@ -45,7 +45,7 @@ static void extend(struct engine *e, struct slot *s, int64_t now, const struct s
     if (r.image.letter.job_part == JOB_PART_REMAINING)
         r.image.letter.job_part = JOB_PART_NONE; /* its worker was first */
     int64_t lease_ms =
-        item->lease_ms ? item->lease_ms : queue_at(&e->st, s->queue)->policy.lease_ms;
+        item->lease_ms ? item->lease_ms : queue_at(&e->st, s->queue)->effective.base.lease_ms;
     r.image.is_excused = item->is_stopping;
     r.image.next_at = now + lease_ms;
     emit_state(e, &r);

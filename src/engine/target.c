@@ -10,10 +10,10 @@
 /* The target for this death; NULL when it stays. */
 static struct queue *find(struct engine *e, const struct queue *q, enum reason reason,
                           struct span trail) {
-    if (q->texts.target.n == 0 || !(q->policy.target_reasons & 1U << reason))
+    if (q->effective.texts.target.n == 0 || !(q->effective.base.target_reasons & 1U << reason))
         return NULL;
-    struct queue *to = queue_in_use(&e->st, q->texts.target);
-    if (!to || to == q || !policy_admits(&to->texts, span_of(q->name, q->name_bytes)))
+    struct queue *to = queue_in_use(&e->st, q->effective.texts.target);
+    if (!to || to == q || !policy_admits(&to->effective.texts, span_of(q->name, q->name_bytes)))
         return NULL;
     /* It would come back to where it died of the same, and nobody rejected it since. */
     return trail_has(trail, to->number, reason) ? NULL : to;
@@ -83,7 +83,7 @@ static bool find_by_policy(struct engine *e, const struct queue *q, enum reason 
 void target_find(struct engine *e, const struct queue *q, const struct slot *s, int64_t now,
                  enum reason reason, struct target *t) {
     bool has_exchange = q->effective.dead_topic.is_set;
-    if (!has_exchange && q->texts.target.n == 0)
+    if (!has_exchange && q->effective.texts.target.n == 0)
         return;
     struct record_message *m = &t->message;
     if (s)
@@ -148,8 +148,9 @@ static void append_line(struct engine *e, const struct slot *s, int64_t now,
 
 /* It goes on by itself when its time there is over. */
 static bool is_to_wait(const struct queue *q, const struct record_message *m) {
-    bool leads_on = q->effective.dead_topic.is_set ||
-                    (q->texts.target.n > 0 && q->policy.target_reasons & 1U << REASON_EXPIRED);
+    bool leads_on =
+        q->effective.dead_topic.is_set || (q->effective.texts.target.n > 0 &&
+                                           q->effective.base.target_reasons & 1U << REASON_EXPIRED);
     return m->image.expires_at && leads_on;
 }
 
@@ -226,7 +227,7 @@ static void append_copies(struct engine *e, int64_t now, const struct queue *fro
         copy.source.order_rank = 0;
         copy.origin = span_of(from->name, from->name_bytes);
         copy.image = (struct message_image){.state = STATE_PENDING,
-                                            .max_retries = q->policy.max_retries,
+                                            .max_retries = q->effective.base.max_retries,
                                             .priority = priority_of_letter(q, t->priority),
                                             .updated_at = now,
                                             .reason = original->reason,
@@ -278,7 +279,7 @@ void target_append(struct engine *e, uint32_t slot, int64_t now, const struct fa
     m->image.is_retry = m->image.is_alone = m->image.in_company = false;
     m->image.is_unroutable = false;
     m->image.retry_count = 0;
-    m->image.max_retries = to->policy.max_retries;
+    m->image.max_retries = to->effective.base.max_retries;
     set_ttl(m, to, now, -1); /* what was asked for was for where it came from */
     take_place(&m->image, to, m->id, m->key);
     take_crowd(e, to, m);
@@ -316,7 +317,7 @@ bool target_makes_cycle(const struct engine *e, struct span queue, struct span t
         if (span_equal(target, queue) || steps > e->st.live_queues)
             return true;
         const struct queue *q = queue_by_name(&e->st, target);
-        target = q ? q->texts.target : (struct span){0};
+        target = q ? q->effective.texts.target : (struct span){0};
     }
     return false;
 }

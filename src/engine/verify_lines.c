@@ -16,7 +16,7 @@ struct sums {
 
 static bool stands(const struct engine *e, const struct slot *s) {
     const struct letter *l = slot_letter(&e->st, s);
-    bool parks = queue_at(&e->st, s->queue)->policy.order == ORDER_PARK;
+    bool parks = queue_at(&e->st, s->queue)->effective.base.order == ORDER_PARK;
     return s->state == STATE_PENDING || s->state == STATE_PROCESSING ||
            (s->state == STATE_DEAD && parks && l && !l->edited_to);
 }
@@ -56,7 +56,7 @@ static bool count_placeholders(const struct engine *e, struct recount *r,
 
 static bool waits_in_batch(const struct engine *e, const struct slot *s) {
     return s->state == STATE_PENDING && s->aside && !s->by_hand &&
-           queue_at(&e->st, s->queue)->policy.order == ORDER_BATCH;
+           queue_at(&e->st, s->queue)->effective.base.order == ORDER_BATCH;
 }
 
 static bool count_slot(const struct engine *e, struct recount *r, uint32_t i,
@@ -89,7 +89,7 @@ static bool check_slot(const struct engine *e, const struct recount *r, uint32_t
         return true;
     const struct line *l = &e->st.lines[p->line];
     bool is_head = r->head[p->line] == i;
-    bool in_batches = queue_at(&e->st, s->queue)->policy.order == ORDER_BATCH;
+    bool in_batches = queue_at(&e->st, s->queue)->effective.base.order == ORDER_BATCH;
     bool is_by_hand = s->by_hand || parked_key_find(queue_at(&e->st, s->queue), l->key) != NULL;
     bool waits =
         s->state == STATE_PENDING && !waits_in_batch(e, s) &&
@@ -127,7 +127,8 @@ static bool verify_queue(const struct engine *e, const struct queue *q, struct r
                     return false;
                 i = set_after(&e->st, q, set, slot_line(s), slot_arrival(&e->st, s));
             }
-    for (uint32_t line = 1; q->policy.order == ORDER_PARK && line <= e->st.line_count; line++)
+    for (uint32_t line = 1; q->effective.base.order == ORDER_PARK && line <= e->st.line_count;
+         line++)
         sums.parked_keys += e->st.lines[line].queue == q->place && r->head[line] &&
                             is_placeholder(e, line, slot_at(&e->st, r->head[line]));
     return (sums.held == q->held && sums.parked == q->parked &&

@@ -1,9 +1,9 @@
-/* The effective policy of a queue: protocol-neutral behavior, compiled from the queue's declaration
- * and the pattern policy that matches it. The engine recompiles it whenever a source changes and never
- * stores it. Plain data; spans are borrowed from the sources. Any thread. */
+/* The effective policy of a queue: all settings that the engine's operations read, in protocol-neutral
+ * terms. It is compiled from the queue's own policy (which includes SQS attributes), its declaration and
+ * the matching pattern policy whenever one of them changes. Spans are borrowed from them. Any thread. */
 #pragma once
 
-#include "base/bytes.h"
+#include "model/policy.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -64,16 +64,20 @@ enum compiled_setting {
 };
 
 struct effective_policy {
+    /* The queue's own policy, as stored. The other members constrain it further. */
+    struct policy base;
+    struct policy_texts texts;
+
     struct ready_limit ready;
     int64_t ttl_max_ms;     /* upper bound on the TTL of every message; -1 = none */
     int64_t returns_max;    /* how often consumers may return a message; -1 = unlimited */
     int64_t idle_expiry_ms; /* the queue is deleted when unused for this long; -1 = never */
     enum priority_levels priority_levels;
     uint8_t priority_max;
-    bool resets_moved_priority; /* see effective_priority */
-    bool failures_are_returns;  /* returns_max also limits failures and expired leases */
-    bool discards_evicted;      /* expired and dropped messages leave no dead letter */
-    bool is_transient;          /* the queue is deleted when the server starts */
+    bool ignores_priority_hints; /* see effective_priority */
+    bool failures_are_returns;   /* returns_max also limits failures and expired leases */
+    bool discards_evicted;       /* expired and dropped messages leave no dead letter */
+    bool is_transient;           /* the queue is deleted when the server starts */
     struct dead_topic dead_topic;
     /* Only for model/policy_report.h: */
     uint8_t origins[COMPILED_COUNT]; /* enum policy_origin */
@@ -81,14 +85,15 @@ struct effective_policy {
     struct span pattern;             /* the name of the matching pattern policy */
 };
 
-struct effective_policy effective_policy_default(void);
+/* Resets everything except the queue's own policy. */
+void effective_policy_reset(struct effective_policy *p);
 
 /* The level at which a message is queued. `is_hint`: the priority comes from another queue, or from a
  * protocol whose queues opt in to priorities. */
 static inline uint8_t effective_priority(const struct effective_policy *p, uint8_t priority,
                                          bool is_hint) {
     if (p->priority_levels == PRIORITY_AS_SENT)
-        return is_hint && p->resets_moved_priority ? 0 : priority;
+        return is_hint && p->ignores_priority_hints ? 0 : priority;
     if (p->priority_levels == PRIORITY_TWO_LEVELS)
         return priority >= PRIORITY_HIGH ? PRIORITY_HIGH : 0;
     return priority < p->priority_max ? priority : p->priority_max;

@@ -103,7 +103,7 @@ struct queue_settings rabbitmq_policy_compile(const struct rabbitmq_sources *fro
     } else if (is_quorum) {
         p->priority_levels = PRIORITY_TWO_LEVELS;
     }
-    p->resets_moved_priority = d != NULL;
+    p->ignores_priority_hints = d != NULL;
     const struct json *keep = json_get(arguments, "x-nixie-keep");
     p->discards_evicted = d && !s.has_dlx && !(json_is(keep, JSON_BOOL) && json_bool(keep));
     p->is_transient = d && (!d->durable || d->exclusive);

@@ -218,7 +218,7 @@ static void append_copies_apart(struct world *w, const struct broker_op *op) {
         copy.created_at = w->now;
         copy.origin = from;
         copy.image = (struct message_image){.state = STATE_PENDING,
-                                            .max_retries = q->policy.max_retries,
+                                            .max_retries = q->effective.base.max_retries,
                                             .priority = x->priority,
                                             .updated_at = w->now};
         set_ttl(&copy, q, w->now, -1);

@@ -164,11 +164,11 @@ static void spoil_retention(struct world *w, bool begins) {
     for (uint32_t i = st->oldest_queue; i; i = queue_at(st, i)->newer) {
         struct queue *q = queue_at(st, i);
         if (begins) {
-            saved[i % SAVED_MOST] = q->policy.keep_dead_ms;
-            q->policy.keep_dead_ms /= 2;
+            saved[i % SAVED_MOST] = q->effective.base.keep_dead_ms;
+            q->effective.base.keep_dead_ms /= 2;
             q->dead_trim_at = INT64_MIN;
         } else {
-            q->policy.keep_dead_ms = saved[i % SAVED_MOST];
+            q->effective.base.keep_dead_ms = saved[i % SAVED_MOST];
             q->dead_trim_at = INT64_MIN;
         }
         queue_plan_upkeep(st, q);

@@ -18,8 +18,8 @@ static struct saved {
 static void spoil_queue(enum control control, struct queue *q) {
     switch ((int)control) {
     case CONTROL_ORDER_UNPARKED:
-        if (q->policy.order == ORDER_PARK)
-            q->policy.order = ORDER_BLOCK;
+        if (q->effective.base.order == ORDER_PARK)
+            q->effective.base.order = ORDER_BLOCK;
         break;
     case CONTROL_HAND_FORGOTTEN:
         q->hand = NULL;
@@ -29,31 +29,31 @@ static void spoil_queue(enum control control, struct queue *q) {
             q->breaker = BREAKER_CLOSED;
         break;
     case CONTROL_BUDGET_FORGOTTEN:
-        q->policy.retry_budget_ppm = 0;
+        q->effective.base.retry_budget_ppm = 0;
         break;
     case CONTROL_DELIVERIES_UNBOUND:
-        q->policy.deliveries_max = 0;
+        q->effective.base.deliveries_max = 0;
         break;
     case CONTROL_TARGET_FORGOTTEN:
-        q->texts.target.n = 0;
+        q->effective.texts.target.n = 0;
         break;
     case CONTROL_TARGET_UNASKED:
-        q->texts.allow_from.n = 0;
+        q->effective.texts.allow_from.n = 0;
         break;
     case CONTROL_PLACES_UNBOUND:
-        q->policy.processing_max = 0;
+        q->effective.base.processing_max = 0;
         break;
     case CONTROL_RATE_FORGOTTEN:
-        q->policy.rate_milli = 0;
+        q->effective.base.rate_milli = 0;
         break;
     case CONTROL_CROWD_FORGOTTEN:
-        q->policy.is_fair = false;
+        q->effective.base.is_fair = false;
         break;
     case CONTROL_OVERFLOW_FORGOTTEN:
-        q->policy.messages_max = q->policy.bytes_max = 0;
+        q->effective.base.messages_max = q->effective.base.bytes_max = 0;
         break;
     case CONTROL_OVERFLOW_REJECTS:
-        q->policy.overflow = OVERFLOW_REJECT;
+        q->effective.base.overflow = OVERFLOW_REJECT;
         break;
     case CONTROL_RULES_FORGOTTEN:
         q->rules = NULL;
@@ -64,18 +64,19 @@ static void spoil_queue(enum control control, struct queue *q) {
 }
 
 static void save_queue(struct saved *s, const struct queue *q) {
-    *s = (struct saved){q->policy, q->texts_memory, q->texts, q->rules, q->breaker, q->hand};
+    *s = (struct saved){q->effective.base, q->texts_memory, q->effective.texts,
+                        q->rules,          q->breaker,      q->hand};
 }
 
 /* What the operation itself gave the queue stays. */
 static void mend_queue(enum control control, const struct saved *s, struct queue *q) {
-    q->policy = s->policy;
+    q->effective.base = s->policy;
     q->hand = s->hand;
     if (control == CONTROL_BREAKER_COSTS && s->breaker == BREAKER_OPEN &&
         q->breaker == BREAKER_CLOSED)
         q->breaker = s->breaker;
     if (q->texts_memory == s->texts_memory) {
-        q->texts = s->texts;
+        q->effective.texts = s->texts;
         q->rules = s->rules;
     } else if (control == CONTROL_RULES_FORGOTTEN) {
         rules_free(s->rules);
@@ -91,7 +92,7 @@ static bool is_spoilt(enum control control, enum op_kind kind) {
 
 /* When its breaker turned, the spoilt policy would be written down, and found by that alone. */
 static bool may_be_written(enum control control, const struct op *op, const struct queue *q) {
-    bool may_turn = q->policy.breaker.is_on || q->rules || q->breaker != BREAKER_CLOSED;
+    bool may_turn = q->effective.base.breaker.is_on || q->rules || q->breaker != BREAKER_CLOSED;
     bool is_asked = op->kind == OP_TICK ||
                     span_equal(model_queue_name(op->queue), span_of(q->name, q->name_bytes));
     return may_turn && is_asked && control != CONTROL_BREAKER_COSTS &&

@@ -13,16 +13,16 @@ static const struct queue *queue(void) {
 }
 
 static enum err step(int64_t ttl_ms, struct backlog_update *u) {
-    struct policy policy = queue()->policy;
+    struct policy policy = queue()->effective.base;
     policy.ttl_ms = ttl_ms;
     return engine_backlog_update(rig.engine, rig.now, span_str("q"), &policy, u);
 }
 
 static void put(int64_t ttl_ms) {
-    struct policy policy = queue()->policy;
+    struct policy policy = queue()->effective.base;
     policy.ttl_ms = ttl_ms;
     bool is_created;
-    CHECK(engine_queue_put(rig.engine, rig.now, span_str("q"), &policy, &queue()->texts,
+    CHECK(engine_queue_put(rig.engine, rig.now, span_str("q"), &policy, &queue()->effective.texts,
                            &(struct act){0}, &is_created) == OK);
 }
 
@@ -57,7 +57,7 @@ static void end_with_ttl(int64_t ttl_ms) {
     run();
     rig_restart(&rig);
     const struct engine_state *st = &rig.engine->st;
-    CHECK(queue()->policy.ttl_ms == ttl_ms && !queue()->backlog_change.is_pending);
+    CHECK(queue()->effective.base.ttl_ms == ttl_ms && !queue()->backlog_change.is_pending);
     for (uint64_t id = 1; id <= MESSAGES; id++)
         CHECK(slot_extra(st, slot_at(st, slot_find(st, id)))->expires_at ==
               (ttl_ms ? sent_at + ttl_ms : 0));
@@ -97,7 +97,7 @@ static void a_new_policy_supersedes_it(void) {
     begin_change(3);
     put(2 * TTL_MS);
     run();
-    CHECK(queue()->policy.ttl_ms == 2 * TTL_MS);
+    CHECK(queue()->effective.base.ttl_ms == 2 * TTL_MS);
     rig_end(&rig);
 }
 

@@ -9,7 +9,7 @@ static bool comes_first(const struct queue_place *a, const struct queue_place *b
 }
 
 struct queue_place queue_place_of(const struct queue *q, bool is_source) {
-    return (struct queue_place){.target = is_source ? q->texts.target : span_of(NULL, 0),
+    return (struct queue_place){.target = is_source ? q->effective.texts.target : span_of(NULL, 0),
                                 .name = span_of(q->name, q->name_bytes),
                                 .number = q->number};
 }
@@ -79,5 +79,5 @@ struct queue *queue_behind(const struct engine_state *st, const struct queue_pla
     }
     uint32_t i = treap_behind(&sources, st, st->in_order.sources, place);
     struct queue *q = i ? queue_at(st, i) : NULL;
-    return q && span_equal(q->texts.target, place->target) ? q : NULL;
+    return q && span_equal(q->effective.texts.target, place->target) ? q : NULL;
 }

@@ -49,7 +49,7 @@ void queue_release_declaration(struct queue *q) {
 
 void queue_compile_policy(struct engine_state *st, struct queue *q, const struct pattern *pattern) {
     int64_t idle_expiry_ms = q->effective.idle_expiry_ms;
-    q->effective = effective_policy_default();
+    effective_policy_reset(&q->effective);
     if (pattern || q->amqp) {
         struct queue_amqp *a = need_amqp(q);
         const struct queue_declare d = {.durable = a->image.durable,

@@ -41,7 +41,7 @@ const struct queue *key_hold_blocks(const struct engine_state *st, const struct 
     const struct queue *q = queue_by_number(st, h->queue);
     bool is_resolved = s->state == STATE_SUCCEEDED || s->state == STATE_DISCARDED ||
                        slot_letter(st, s)->edited_to || queue_at(st, s->queue)->dropping;
-    return q && q->policy.order == ORDER_PARK && !q->dropping && !is_resolved ? q : NULL;
+    return q && q->effective.base.order == ORDER_PARK && !q->dropping && !is_resolved ? q : NULL;
 }
 
 static void update(struct engine_state *st, struct key_hold *h) {

@@ -241,7 +241,7 @@ static void settle(struct engine_state *st, uint32_t line) {
 }
 
 static bool goes_in_batches(const struct engine_state *st, const struct slot *s) {
-    return queue_at(st, s->queue)->policy.order == ORDER_BATCH;
+    return queue_at(st, s->queue)->effective.base.order == ORDER_BATCH;
 }
 
 /* In batches what waits for its time is not held, and so not parked. */
@@ -258,7 +258,7 @@ static bool belongs(const struct engine_state *st, const struct slot *s) {
         return true;
     case STATE_DEAD:
         /* One that was edited has its copy in its place. */
-        return queue_at(st, s->queue)->policy.order == ORDER_PARK && l->edited_to == 0;
+        return queue_at(st, s->queue)->effective.base.order == ORDER_PARK && l->edited_to == 0;
     case STATE_SUCCEEDED:
     case STATE_PARKED:
     case STATE_DISCARDED:

@@ -146,7 +146,7 @@ static void enter_set(struct engine_state *st, struct queue *q, uint32_t i) {
     if (at)
         timers_set(&st->timers, i, at);
     if (s->state == STATE_SUCCEEDED) {
-        int64_t over_at = (int64_t)s->updated_at + q->policy.keep_succeeded_ms;
+        int64_t over_at = (int64_t)s->updated_at + q->effective.base.keep_succeeded_ms;
         if (over_at < q->trim_at)
             q->trim_at = over_at;
         if (over_at < q->trim_next_at)
@@ -220,7 +220,7 @@ void slot_detach(struct engine_state *st, uint32_t i) {
         st->succeeded_bytes -= slot_record_bytes(s) + slot_extra(st, s)->history_bytes;
     /* It was the last one that the limit allows: those who wait may have another. */
     if (s->state == STATE_PROCESSING && q->ready > 0 &&
-        q->count[STATE_PROCESSING] + 1 == q->policy.processing_max)
+        q->count[STATE_PROCESSING] + 1 == q->effective.base.processing_max)
         queue_wake(st, q);
     if (q->deleted_at)
         queue_plan_upkeep(st, q);
@@ -246,8 +246,8 @@ void slot_end_aside(struct engine_state *st, uint32_t i) {
 }
 
 void queue_plan_dead(struct queue *q, int64_t died_at) {
-    int64_t over_at = died_at + q->policy.keep_dead_ms;
-    if (!q->policy.keep_dead_ms)
+    int64_t over_at = died_at + q->effective.base.keep_dead_ms;
+    if (!q->effective.base.keep_dead_ms)
         return;
     if (over_at < q->dead_trim_at)
         q->dead_trim_at = over_at;
@@ -261,10 +261,10 @@ void queue_plan_dead(struct queue *q, int64_t died_at) {
 void queue_plan_upkeep(struct engine_state *st, struct queue *q) {
     uint32_t owner = TIMER_OF_QUEUE | q->place;
     int64_t at = q->sets[SET_SUCCEEDED] ? q->trim_at : TIME_NEVER;
-    if (queue_is_emptying(q) ||
-        (q->sets[SET_SUCCEEDED] && q->count[STATE_SUCCEEDED] > q->policy.keep_succeeded_max))
+    if (queue_is_emptying(q) || (q->sets[SET_SUCCEEDED] &&
+                                 q->count[STATE_SUCCEEDED] > q->effective.base.keep_succeeded_max))
         at = INT64_MIN;
-    if (q->count[STATE_DEAD] && q->policy.keep_dead_ms && q->dead_trim_at < at)
+    if (q->count[STATE_DEAD] && q->effective.base.keep_dead_ms && q->dead_trim_at < at)
         at = q->dead_trim_at;
     if (q->breaker == BREAKER_OPEN && q->breaker_until < at)
         at = q->breaker_until;

@@ -78,8 +78,8 @@ struct queue *queue_new(struct engine_state *st, uint64_t number) {
     q->place = place_new(st);
     st->queues[q->place] = q;
     q->number = number;
-    q->policy = policy_default();
-    q->effective = effective_policy_default();
+    q->effective.base = policy_default();
+    effective_policy_reset(&q->effective);
     q->trim_at = q->trim_next_at = q->dead_trim_at = TIME_NEVER;
     hash_index_add(&st->queues_by_number, q->place);
     link_by_age(st, q);
@@ -105,16 +105,16 @@ void queue_set_name(struct engine_state *st, struct queue *q, struct span name) 
 void queue_take_texts(struct queue *q, const struct record_queue *r) {
     struct span spans[QUEUE_SPANS];
     record_queue_spans(r, spans);
-    bool has_new_rules = !span_equal(q->texts.rules, r->texts.rules);
-    bool has_new_extensions = !span_equal(q->texts.extensions, r->texts.extensions);
+    bool has_new_rules = !span_equal(q->effective.texts.rules, r->texts.rules);
+    bool has_new_extensions = !span_equal(q->effective.texts.extensions, r->texts.extensions);
     char *memory =
         spans_bytes(spans, QUEUE_SPANS) || q->texts_memory ? spans_keep(spans, QUEUE_SPANS) : NULL;
     free(q->texts_memory); /* r may point into the old ones */
     q->texts_memory = memory;
-    q->texts = policy_texts_of(spans);
+    q->effective.texts = policy_texts_of(spans);
     q->breaker_cause = spans[POLICY_TEXTS];
     q->extras = spans[POLICY_TEXTS + 4];
-    q->texts.extensions = spans[POLICY_TEXTS + 5];
+    q->effective.texts.extensions = spans[POLICY_TEXTS + 5];
     struct record_queue_amqp declaration = r->amqp;
     declaration.arguments = spans[POLICY_TEXTS + 1];
     declaration.settings.dlx = spans[POLICY_TEXTS + 2];
@@ -123,12 +123,14 @@ void queue_take_texts(struct queue *q, const struct record_queue *r) {
     if (has_new_extensions) {
         struct json_error error;
         json_free(q->extensions);
-        q->extensions = q->texts.extensions.n ? json_parse(q->texts.extensions, &error) : NULL;
+        q->extensions = q->effective.texts.extensions.n
+                            ? json_parse(q->effective.texts.extensions, &error)
+                            : NULL;
     }
     if (!has_new_rules)
         return;
     rules_free(q->rules);
-    q->rules = rules_new(q->texts.rules);
+    q->rules = rules_new(q->effective.texts.rules);
 }
 
 void queue_lose_name(struct engine_state *st, struct queue *q) {
@@ -177,7 +179,8 @@ void queue_remove(struct engine_state *st, struct queue *q) {
 /* -- waiting consumers ----------------------------------------------------------------------- */
 
 static bool is_at_processing_limit(const struct queue *q) {
-    return q->policy.processing_max && q->count[STATE_PROCESSING] >= q->policy.processing_max;
+    return q->effective.base.processing_max &&
+           q->count[STATE_PROCESSING] >= q->effective.base.processing_max;
 }
 
 void queue_wake(struct engine_state *st, struct queue *q) {
@@ -243,7 +246,7 @@ struct record_queue queue_image(const struct queue *q) {
         .created_at = q->created_at,
         .deleted_at = q->deleted_at,
         .name = span_of(q->name, q->name_bytes),
-        .policy = q->policy,
+        .policy = q->effective.base,
         .backlog_change = q->backlog_change,
         .ledger = q->ledger,
         .deliveries = q->deliveries,
@@ -251,7 +254,7 @@ struct record_queue queue_image(const struct queue *q) {
         .redriven = q->redriven,
         .redriven_succeeded = q->redriven_succeeded,
         .redriven_died = q->redriven_died,
-        .texts = q->texts,
+        .texts = q->effective.texts,
         .extras = q->extras,
         .breaker = q->breaker,
         .breaker_at = q->breaker_at,

@@ -223,8 +223,8 @@ static void take_pause(struct engine_state *st, struct queue *q, const struct re
 static bool may_open_routes(const struct queue *q, const struct record_queue *r) {
     return !q->deleted_at != !r->deleted_at ||
            queue_is_declared(q) != (r->has_amqp && r->amqp.is_declared) ||
-           q->policy.messages_max != r->policy.messages_max ||
-           q->policy.bytes_max != r->policy.bytes_max;
+           q->effective.base.messages_max != r->policy.messages_max ||
+           q->effective.base.bytes_max != r->policy.bytes_max;
 }
 
 void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t position,
@@ -233,19 +233,19 @@ void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t
     if (r->queue >= st->next_queue)
         st->next_queue = r->queue + 1;
     q->created_at = r->created_at;
-    if (q->policy.keep_succeeded_ms != r->policy.keep_succeeded_ms) {
+    if (q->effective.base.keep_succeeded_ms != r->policy.keep_succeeded_ms) {
         q->trim_at = INT64_MIN; /* what is kept is measured anew */
         q->trim_after = 0;
     }
-    if (q->policy.keep_dead_ms != r->policy.keep_dead_ms) {
+    if (q->effective.base.keep_dead_ms != r->policy.keep_dead_ms) {
         q->dead_trim_at = INT64_MIN;
         q->dead_trim_group = 0;
     }
-    bool has_new_limits = q->policy.processing_max != r->policy.processing_max ||
-                          q->policy.rate_milli != r->policy.rate_milli;
+    bool has_new_limits = q->effective.base.processing_max != r->policy.processing_max ||
+                          q->effective.base.rate_milli != r->policy.rate_milli;
     st->topology.has_new_routes |= may_open_routes(q, r);
-    bool orders_anew = q->policy.order != r->policy.order;
-    q->policy = r->policy;
+    bool orders_anew = q->effective.base.order != r->policy.order;
+    q->effective.base = r->policy;
     q->backlog_change = r->deleted_at ? (struct backlog_change){0} : r->backlog_change;
     q->ledger = r->ledger;
     q->deliveries = r->deliveries;
@@ -284,7 +284,7 @@ void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t
         queue_set_name(st, q, r->name);
     else if (r->dropping && !was_dropping)
         queue_lose_name(st, q);
-    if (orders_anew || (q->dropping && (q->first_group || q->policy.order == ORDER_PARK)))
+    if (orders_anew || (q->dropping && (q->first_group || q->effective.base.order == ORDER_PARK)))
         key_holds_update(st);
     queue_enter_order(st, q);
     if (q->dropping || q->deleted_at) {

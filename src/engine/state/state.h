@@ -266,7 +266,6 @@ struct queue {
     struct queue_amqp *amqp; /* private to declaration.c */
     int64_t created_at;
     int64_t deleted_at; /* it only holds its dead letters (vacate.h); 0 = it is in use */
-    struct policy policy;
     struct backlog_change backlog_change;
     struct backlog_update backlog_update; /* of backlog_resume; not durable */
     int64_t backlog_resume_at;
@@ -280,8 +279,7 @@ struct queue {
     int64_t paused_at;
     char *pause_texts; /* by, then reason */
     uint32_t paused_by_bytes, pause_reason_bytes;
-    struct policy_texts texts; /* in texts_memory */
-    struct span extras;        /* the same */
+    struct span extras; /* in texts_memory, like effective.texts */
     char *texts_memory;
     struct rules *rules;
     struct json *extensions; /* texts.extensions, parsed; or NULL */
