@@ -15,10 +15,10 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 # -- who may include whom (ARCHITECTURE.md) --------------------------------------------------------
 # A folder means all its headers, a path just that one. Every folder may include its own. A folder within another that
 # is listed goes by its own line alone.
-VERBS = {"engine/backlog.h", "engine/late_success.h", "engine/masking.h", "engine/tokens.h",
-         "engine/happened.h", "engine/letters.h", "engine/messages.h", "engine/queues.h", "engine/topology.h",
-         "engine/topics.h", "engine/topology_walk.h",
-         "engine/memory.h", "engine/vhosts.h"}
+VERBS = {"engine/backlog.h", "engine/dead_letters/late_success.h", "engine/masking.h", "engine/tokens.h",
+         "engine/happened.h", "engine/dead_letters/letters.h", "engine/messages.h", "engine/queues.h", "engine/routing/topology.h",
+         "engine/routing/topics.h", "engine/routing/topology_walk.h",
+         "engine/storage/memory.h", "engine/routing/vhosts.h"}
 PROTOCOL = VERBS | {"base", "model", "net", "service/barrier.h", "service/failures.h", "service/front.h", "service/identity.h", "service/receipt.h",
                     "service/credit.h", "service/long_poll.h", "service/settler.h", "service/unsettled.h",
                     "service/service.h", "service/setting.h", "service/settings.h", "service/subscribers.h", "service/principal.h"}
@@ -31,14 +31,14 @@ MAY_INCLUDE = {
     "net": {"base"},
     "service": {"base", "model", "net", "log/log.h", "log/log_thread.h"} | VERBS,
     "replica": {"base", "engine/upkeep.h", "log/log.h", "log/log_tail.h", "log/record.h"},
-    "backup": {"base", "model", "log", "engine/lineage.h", "engine/queues.h", "engine/upkeep.h"},
+    "backup": {"base", "model", "log", "engine/storage/lineage.h", "engine/queues.h", "engine/upkeep.h"},
     "alerts": {"base", "model", "net", "service/courier.h", "service/service.h"} | VERBS,
     "history": {"base", "model", "net", "service/service.h"} | VERBS,
     "app": {"base", "model", "log", "engine", "net", "service", "replica", "alerts", "history", "http", "api", "amqp", "sqs", "desk", "cli",
             "backup"},
     "http": {"base", "net"},
     "api": PROTOCOL | {"alerts/alerts.h", "engine/upkeep.h", "history/history.h", "http", "log/log_copy.h", "service/cluster.h",
-                       "service/session.h", "engine/lineage.h"},
+                       "service/session.h", "engine/storage/lineage.h"},
     "amqp": PROTOCOL,
     "sqs": PROTOCOL | {"http"},
     "desk": {"base", "http", "service/front.h"},
@@ -179,7 +179,7 @@ def no_banned_function():
 
 
 def engine_reads_only_the_effective_policy():
-    """A protocol's queue settings reach the engine's operations only through model/effective_policy.h."""
+    """A protocol's queue settings reach the engine's operations only through model/policy/effective_policy.h."""
     may_use = {  # the files that compile, store or display the sources
         r"\bQUEUE_QUORUM\b": (),
         r"(?<!\br)->amqp\b": ("state/declaration.c",),

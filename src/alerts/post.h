@@ -6,7 +6,7 @@
  * that no message holds one and nothing else put into that queue is ever sent. */
 #pragma once
 
-#include "model/alert.h"
+#include "model/policy/alert.h"
 
 #define ALERT_BODY_MAX (64 * 1024) /* what is sent, at most */
 

@@ -3,8 +3,8 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/percent.h"
-#include "engine/letters.h"
-#include "model/fingerprint.h"
+#include "engine/dead_letters/letters.h"
+#include "model/fingerprint/fingerprint.h"
 
 #include <assert.h>
 #include <inttypes.h>

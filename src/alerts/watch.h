@@ -6,7 +6,7 @@
 #pragma once
 
 #include "engine/queues.h"
-#include "model/alert.h"
+#include "model/policy/alert.h"
 
 /* What an alert of the policy has told. */
 struct alert_told {

@@ -3,9 +3,9 @@
 #pragma once
 
 #include "amqp/method.h"
-#include "model/envelope.h"
+#include "model/metadata/envelope.h"
 
-/* Properties (model/properties.h has their flags) by their place in the list; the flag of the first is bit
+/* Properties (model/metadata/properties.h has their flags) by their place in the list; the flag of the first is bit
  * 15. */
 enum property_place {
     PLACE_CONTENT_TYPE,

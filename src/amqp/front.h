@@ -22,7 +22,7 @@
 #include "amqp/frame.h"
 #include "amqp/method.h"
 #include "engine/messages.h"
-#include "engine/topology.h"
+#include "engine/routing/topology.h"
 #include "service/credit.h"
 #include "service/identity.h"
 #include "service/settler.h"
@@ -356,7 +356,7 @@ enum published_how {
 };
 /* Routes it; returns and confirms it. */
 enum published_how publish_now(struct channel *c, const struct publication *p);
-/* What would become of it (engine/topology.h). */
+/* What would become of it (engine/routing/topology.h). */
 enum published_how publish_try(struct channel *c, const struct publication *p,
                                struct publish_trial *trial);
 /* Goes on with the one that waits for room, or goes to many queues; false: there is none. */

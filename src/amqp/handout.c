@@ -3,7 +3,7 @@
 #include "amqp/front.h"
 #include "base/be.h"
 
-#include "model/properties.h"
+#include "model/metadata/properties.h"
 #include "model/scope.h"
 
 #include <assert.h>

@@ -19,7 +19,7 @@
 #include "base/be.h"
 #include "base/logging.h"
 #include "base/mem.h"
-#include "engine/memory.h"
+#include "engine/storage/memory.h"
 
 #include <assert.h>
 #include <stdarg.h>

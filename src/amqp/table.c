@@ -2,7 +2,7 @@
 
 #include "amqp/method.h"
 #include "base/be.h"
-#include "model/properties.h"
+#include "model/metadata/properties.h"
 
 #include <assert.h>
 #include <stdlib.h>

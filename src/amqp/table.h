@@ -5,7 +5,7 @@
  * loosely: table_check walks before it, always (docs/decisions/0017-amqp-codec.md). */
 #pragma once
 
-#include "model/header_table.h"
+#include "model/metadata/header_table.h"
 
 #include <amqp.h>
 
@@ -31,8 +31,8 @@ enum err table_read(struct method_pool *p, struct span wire, amqp_table_t *ret) 
 /* At most TABLE_DEPTH_MAX deep, of letters that table_read gives. */
 void table_write(const amqp_table_t *t, struct buf *out);
 
-/* Appends the table as a JSON object, as headers_to_json does (model/value.h). */
+/* Appends the table as a JSON object, as headers_to_json does (model/metadata/value.h). */
 void table_to_json(const amqp_table_t *t, const char *skip, struct buf *out);
 
-/* The other way (model/header_table.h). */
+/* The other way (model/metadata/header_table.h). */
 amqp_table_t table_from_json(struct method_pool *p, const struct json *object);

@@ -1,7 +1,7 @@
 /* Field tables as JSON, and back. */
 #include "amqp/method.h"
 #include "amqp/table.h"
-#include "model/value.h"
+#include "model/metadata/value.h"
 
 #include <assert.h>
 

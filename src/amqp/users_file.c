@@ -4,8 +4,8 @@
 #include "base/encoding.h"
 #include "base/json.h"
 #include "base/limits.h"
-#include "model/definitions.h"
 #include "model/expression.h"
+#include "model/rabbitmq/definitions.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* The end of a turn: what the input of all connections amounts to is done together. */
 #include "amqp/front.h"
-#include "model/envelope.h"
+#include "model/metadata/envelope.h"
 
 #include "base/mem.h"
 #include "net/loop.h"

@@ -8,7 +8,7 @@
 #include "history/history.h"
 
 #include "base/clock.h"
-#include "engine/topology.h"
+#include "engine/routing/topology.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* The API as the server sees it (service/front.h): what it is told, its start and its end. */
 #include "api/front.h"
 
-#include "api/events.h"
+#include "api/admin/events.h"
 #include "api/parts.h"
 #include "api/work.h"
 

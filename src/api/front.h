@@ -3,10 +3,10 @@
 #pragma once
 
 #include "api/api.h"
-#include "api/bodies.h"
+#include "api/messages/bodies.h"
+#include "api/messages/waiters.h"
 #include "api/problem.h"
-#include "api/waiters.h"
-#include "engine/letters.h"
+#include "engine/dead_letters/letters.h"
 #include "http/request.h"
 #include "http/server.h"
 #include "service/identity.h"

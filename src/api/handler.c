@@ -1,10 +1,10 @@
 /* What the HTTP server asks the API (http/server.h). */
 #include "api/access.h"
+#include "api/dead_letters/redrive_access.h"
 #include "api/failed.h"
 #include "api/front.h"
 #include "api/parts.h"
 #include "api/reading.h"
-#include "api/redrive_access.h"
 #include "api/route.h"
 
 #include "base/mem.h"

@@ -1,7 +1,7 @@
 #include "api/reading.h"
 
 #include "api/route.h"
-#include "api/topics.h"
+#include "api/topology/topics.h"
 
 #include "base/mem.h"
 

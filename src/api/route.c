@@ -1,8 +1,8 @@
 #include "api/route.h"
 
-#include "api/backup.h"
+#include "api/admin/backup.h"
 #include "api/front.h"
-#include "api/topics.h"
+#include "api/topology/topics.h"
 
 #include <string.h>
 

@@ -1,13 +1,13 @@
 #include "api/view.h"
 
-#include "api/bodies.h"
+#include "api/messages/bodies.h"
 #include "service/receipt.h"
 
-#include "api/metadata_json.h"
-#include "api/queue_document.h"
+#include "api/messages/metadata_json.h"
+#include "api/queues/queue_document.h"
 #include "base/clock.h"
-#include "model/fingerprint.h"
-#include "model/trace.h"
+#include "model/fingerprint/fingerprint.h"
+#include "model/metadata/trace.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
 
 #include "base/json.h"
 #include "engine/queues.h"
-#include "engine/topology.h"
+#include "engine/routing/topology.h"
 #include "history/history.h"
 
 struct principal;
@@ -35,7 +35,7 @@ void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
                       const struct queue_view *q, bool has_no_policy, struct json_writer *w);
 /* What AMQP has to say of a queue; null when that is nothing. (view_amqp.c, as the next) */
 void view_queue_amqp(const struct queue_amqp_view *q, struct json_writer *w);
-/* What AMQP knows of a message, as packed (model/envelope.h); null when it came another way. */
+/* What AMQP knows of a message, as packed (model/metadata/envelope.h); null when it came another way. */
 void view_envelope(struct span packed, struct json_writer *w);
 /* A vhost and its settings; the words of client_x_death, by reads_deaths (NULL-terminated). */
 extern const char *const view_client_x_death[];

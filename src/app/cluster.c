@@ -1,6 +1,6 @@
 #include "app/cluster.h"
 
-#include "api/status.h"
+#include "api/admin/status.h"
 #include "app/config.h"
 #include "app/shared_settings.h"
 #include "base/clock.h"

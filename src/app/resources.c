@@ -2,8 +2,8 @@
 
 #include "base/limits.h"
 #include "base/logging.h"
-#include "engine/memory.h"
-#include "model/doctor_resources.h"
+#include "engine/storage/memory.h"
+#include "model/doctor/doctor_resources.h"
 
 #include <sys/resource.h>
 

@@ -6,7 +6,7 @@
 #include "backup/verifier.h"
 #include "base/clock.h"
 #include "cli/when.h"
-#include "engine/lineage.h"
+#include "engine/storage/lineage.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,8 +2,8 @@
 
 #include "backup/files.h"
 #include "base/mem.h"
-#include "engine/lineage.h"
 #include "engine/queues.h"
+#include "engine/storage/lineage.h"
 #include "engine/upkeep.h"
 #include "log/record.h"
 

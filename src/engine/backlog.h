@@ -3,8 +3,8 @@
 #pragma once
 
 #include "engine/messages.h"
-#include "model/backlog_change.h"
-#include "model/policy.h"
+#include "model/policy/backlog_change.h"
+#include "model/policy/policy.h"
 
 /* One bounded step of giving the values of `policy` to the unfinished messages that have those of the queue's current
  * policy. Messages with values of their own keep them. Once it is done, call engine_queue_put before any other

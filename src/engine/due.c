@@ -1,14 +1,14 @@
 /* What time does: leases and times to live that run out, retries that become due, retention, queues
  * on their way out, jobs. */
 #include "engine/backlog.h"
-#include "engine/deferred_moves.h"
+#include "engine/dead_letters/deferred_moves.h"
+#include "engine/dead_letters/vacate.h"
 #include "engine/guard.h"
 #include "engine/park.h"
-#include "engine/space.h"
-#include "engine/topic_keys.h"
-#include "engine/unrouted.h"
+#include "engine/routing/topic_keys.h"
+#include "engine/routing/unrouted.h"
+#include "engine/storage/space.h"
 #include "engine/upkeep.h"
-#include "engine/vacate.h"
 
 #include "base/clock.h"
 

@@ -1,6 +1,6 @@
-#include "engine/letter_source.h"
+#include "engine/dead_letters/letter_source.h"
 #include "engine/park.h"
-#include "engine/space.h"
+#include "engine/storage/space.h"
 
 #include "base/mem.h"
 

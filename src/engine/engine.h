@@ -16,7 +16,7 @@
  * engine. */
 #pragma once
 
-#include "engine/letters.h"
+#include "engine/dead_letters/letters.h"
 #include "engine/messages.h"
 #include "engine/queues.h"
 #include "engine/upkeep.h"

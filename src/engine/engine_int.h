@@ -1,11 +1,11 @@
 /* What the verbs share. Internal to src/engine/. */
 #pragma once
 
+#include "engine/dead_letters/letter_upgrade.h"
 #include "engine/engine.h"
-#include "engine/letter_upgrade.h"
-#include "engine/route.h"
-#include "engine/topology.h"
-#include "model/fingerprint.h"
+#include "engine/routing/route.h"
+#include "engine/routing/topology.h"
+#include "model/fingerprint/fingerprint.h"
 
 #define BREAKERS_TURNED 64 /* kept for engine_breakers_turned */
 

@@ -1,9 +1,9 @@
 #include "engine/masking.h"
 
-#include "engine/envelopes.h"
+#include "engine/dead_letters/envelopes.h"
 #include "engine/state/causes.h"
 #include "model/mask.h"
-#include "model/policy_extensions.h"
+#include "model/policy/policy_extensions.h"
 
 #include <assert.h>
 

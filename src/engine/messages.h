@@ -1,7 +1,7 @@
 /* The verbs of messages: enqueue, claim, settle, take back, read. engine.h says what holds for all verbs. */
 #pragma once
 
-#include "engine/publish.h"
+#include "engine/routing/publish.h"
 #include "log/log_part.h"
 #include "model/message.h"
 #include "model/triage.h"
@@ -145,7 +145,7 @@ enum err engine_history(struct engine *e, struct span queue, uint64_t id,
                         uint32_t *ret_omitted) MUST_CHECK;
 
 /* A search, and what it has cost so far. */
-struct filter; /* model/filter.h */
+struct filter; /* model/filter/filter.h */
 struct message_search {
     const struct filter *filter; /* of FILTER_WAITING */
     uint64_t looked_at, reads, read_bytes;

@@ -1,10 +1,10 @@
+#include "engine/dead_letters/vacate.h"
 #include "engine/guard.h"
 #include "engine/masking.h"
-#include "engine/vacate.h"
 
 #include "base/clock.h"
 #include "base/hash.h"
-#include "model/protocol_settings.h"
+#include "model/policy/protocol_settings.h"
 
 #include <assert.h>
 #include <string.h>

@@ -2,9 +2,9 @@
  * all verbs. */
 #pragma once
 
-#include "model/effective_policy.h"
 #include "model/message.h"
-#include "model/policy.h"
+#include "model/policy/effective_policy.h"
+#include "model/policy/policy.h"
 #include "model/triage.h"
 
 #include <stdbool.h>
@@ -23,7 +23,7 @@ enum err engine_queue_put(struct engine *e, int64_t now, struct span queue,
 struct queue_config {
     const struct policy *policy;
     const struct policy_texts *texts;
-    const struct span *protocols; /* model/protocol_settings.h; NULL: unchanged */
+    const struct span *protocols; /* model/policy/protocol_settings.h; NULL: unchanged */
     bool is_always_audited;       /* the caller makes a further change that has no audit entry */
 };
 /* Like engine_queue_put, and stores the protocol settings in the same record. */
@@ -79,7 +79,7 @@ struct queue_view {
     int64_t deleted_at; /* it only holds its dead letters; 0 = it is in use */
     const struct policy *policy;
     const struct effective_policy *effective;
-    struct span protocols; /* model/protocol_settings.h */
+    struct span protocols; /* model/policy/protocol_settings.h */
     /* messages now, by state; STATE_SUCCEEDED: what retention still holds */
     uint64_t count[STATE_COUNT];
     uint64_t ready;         /* part of pending that can be claimed */

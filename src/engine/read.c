@@ -1,6 +1,6 @@
+#include "engine/dead_letters/error_report.h"
+#include "engine/dead_letters/letter_source.h"
 #include "engine/engine_int.h"
-#include "engine/error_report.h"
-#include "engine/letter_source.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 #include "engine/guard.h"
-#include "engine/unrouted.h"
+#include "engine/routing/unrouted.h"
 
 #include <assert.h>
 

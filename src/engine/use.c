@@ -1,6 +1,6 @@
 /* What a queue is for, as far as its use shows. */
+#include "engine/routing/topology.h"
 #include "engine/state/state.h"
-#include "engine/topology.h"
 
 #include "engine/engine_int.h"
 

@@ -9,9 +9,9 @@
 
 #include "base/hash.h"
 #include "model/access.h"
-#include "model/backlog_change.h"
-#include "model/exchange.h"
-#include "model/policy.h"
+#include "model/policy/backlog_change.h"
+#include "model/policy/policy.h"
+#include "model/rabbitmq/exchange.h"
 #include "model/triage.h"
 
 /* Stored by number: append only. */
@@ -205,7 +205,7 @@ struct record_message {
     struct span trail;   /* where it was dead-lettered before: struct trail_entry (record.c) */
     struct span origin;  /* name of the queue it was accepted in, when that is another */
     struct span headers, key;
-    struct span envelope; /* packed (model/envelope.h), or empty */
+    struct span envelope; /* packed (model/metadata/envelope.h), or empty */
     struct span payload;
     /* succeeded, and kept for its idempotency key alone: texts and payload made way */
     bool is_emptied;

@@ -96,7 +96,7 @@ struct message_new {
     struct span headers; /* a JSON object as text, or empty */
     struct span key;     /* ordering key, or empty */
     struct span idempotency_key;
-    struct span envelope;    /* packed (model/envelope.h), or empty */
+    struct span envelope;    /* packed (model/metadata/envelope.h), or empty */
     struct span routing_key; /* for a topic, unless the envelope has routing keys */
     uint8_t max_retries;     /* 0 = the queue's */
     uint8_t priority;
@@ -183,7 +183,7 @@ struct message_view {
     uint64_t origin_id;  /* the id it had where it was imported from, when that is another */
     struct span origin;  /* the queue it was accepted in, when that is another */
     enum discard_reason discard_reason;
-    struct span envelope; /* packed (model/envelope.h), or empty */
+    struct span envelope; /* packed (model/metadata/envelope.h), or empty */
     /* its queue's dead-letter exchange led nowhere: it is dead, or pending until there is a way */
     bool is_unroutable;
     bool is_letter;     /* dead, or moved to another queue since, and pending there */

@@ -2,7 +2,7 @@
  * text, or empty. Pure functions; any thread. */
 #pragma once
 
-#include "model/exchange.h"
+#include "model/rabbitmq/exchange.h"
 
 #define TOPIC_DELAYED_TYPE "x-delayed-message"
 #define TOPIC_ROUTING_ARGUMENT "x-delayed-type"

@@ -2,7 +2,7 @@
 
 #include "base/mem.h"
 #include "base/number.h"
-#include "model/value.h"
+#include "model/metadata/value.h"
 #include "sqs/md5.h"
 
 #include <math.h>

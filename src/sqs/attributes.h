@@ -4,7 +4,7 @@
  * have such a name. */
 #pragma once
 
-#include "model/metadata.h"
+#include "model/metadata/metadata.h"
 #include "sqs/call.h"
 
 struct attribute {

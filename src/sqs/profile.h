@@ -1,8 +1,8 @@
 /* A queue as SQS sees it. What Nixie has a setting for is in the queue's policy, so that every protocol goes by it;
- * the rest is kept with the queue for this front end alone (model/sqs_settings.h). */
+ * the rest is kept with the queue for this front end alone (model/policy/sqs_settings.h). */
 #pragma once
 
-#include "model/sqs_settings.h"
+#include "model/policy/sqs_settings.h"
 #include "sqs/call.h"
 
 struct profile {

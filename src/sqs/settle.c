@@ -1,5 +1,5 @@
 /* DeleteMessage, ChangeMessageVisibility, and their batches. */
-#include "engine/late_success.h"
+#include "engine/dead_letters/late_success.h"
 #include "sqs/batch.h"
 #include "sqs/handle.h"
 #include "sqs/operations.h"

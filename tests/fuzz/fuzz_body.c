@@ -1,10 +1,10 @@
 /* Bodies of enqueue, claim, the verbs and settle. The first byte picks which; what is accepted is within its bounds. */
 #include "checks.h"
 
-#include "api/bodies.h"
+#include "api/messages/bodies.h"
 #include "api/parameters.h"
-#include "model/metadata.h"
-#include "model/properties.h"
+#include "model/metadata/metadata.h"
+#include "model/metadata/properties.h"
 
 #include <assert.h>
 

@@ -1,6 +1,6 @@
 /* Packed envelopes: what is accepted is what packing it again gives, byte for byte; it stays within
  * its bounds through any deaths, and comes back. */
-#include "model/envelope.h"
+#include "model/metadata/envelope.h"
 
 #include <assert.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* Filters, in both scopes: an error points into the text; a filter says the same when it is read again, and the opposite when it is
  * negated. The answers to its terms come from the input. */
 #include "base/mem.h"
-#include "model/filter.h"
+#include "model/filter/filter.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
  * accepted can be applied: it changes both parts or neither, and leaves JSON where JSON was. */
 #include "checks.h"
 
-#include "api/jobs_body.h"
+#include "api/dead_letters/jobs_body.h"
 
 #include <assert.h>
 

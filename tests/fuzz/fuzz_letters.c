@@ -1,7 +1,7 @@
 /* The body of POST /dead: what is accepted is within its bounds, and what is wrong is said in good UTF-8. */
 #include "checks.h"
 
-#include "api/letters_body.h"
+#include "api/dead_letters/letters_body.h"
 
 #include <assert.h>
 

@@ -1,11 +1,11 @@
 /* Policies: whatever is accepted is within its bounds, what is shown of it reads back the same, and its rules and alerts can be
  * used. */
 #include "base/json_merge.h"
-#include "model/alert.h"
-#include "model/policy.h"
-#include "model/protocol_settings.h"
-#include "model/rabbitmq_policy.h"
-#include "model/rules.h"
+#include "model/policy/alert.h"
+#include "model/policy/policy.h"
+#include "model/policy/protocol_settings.h"
+#include "model/policy/rules.h"
+#include "model/rabbitmq/rabbitmq_policy.h"
 
 #include <assert.h>
 #include <string.h>

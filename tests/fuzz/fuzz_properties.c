@@ -1,5 +1,5 @@
 /* Property lists: what is read lies within the input, in order, and accounts for all of it. So of the headers' table. */
-#include "model/properties.h"
+#include "model/metadata/properties.h"
 
 #include <assert.h>
 

@@ -1,6 +1,6 @@
 /* Rules: a line of JSON, a line that is the error class, and behind it the message, which may be any bytes. Whatever rules are
  * accepted find the same rule twice, and quickly; an error is shown whole. */
-#include "model/rules.h"
+#include "model/policy/rules.h"
 
 #include <assert.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* Whatever headers a message has, a client of SQS is told a whole result, in both forms. */
-#include "model/properties.h"
-#include "model/value.h"
+#include "model/metadata/properties.h"
+#include "model/metadata/value.h"
 #include "sqs/attributes.h"
 
 #include <assert.h>

@@ -1,6 +1,6 @@
 /* Exchanges, queues, bindings and policies out of JSON: whatever the text, either errors or something
  * that holds together; arguments equal themselves. */
-#include "api/topology_body.h"
+#include "api/topology/topology_body.h"
 #include "model/topic.h"
 
 #include <assert.h>

@@ -3,7 +3,7 @@
  * same) are said here anew, without the engine's code. */
 #pragma once
 
-#include "model/exchange.h"
+#include "model/rabbitmq/exchange.h"
 
 #include <stdbool.h>
 #include <stdint.h>

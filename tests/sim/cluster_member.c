@@ -1,7 +1,7 @@
 /* One node as its owner runs it: the part that the server has in src/app/. */
 #include "sim/cluster.h"
 
-#include "engine/topology.h"
+#include "engine/routing/topology.h"
 #include "engine/upkeep.h"
 
 #include <stddef.h>

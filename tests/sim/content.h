@@ -2,8 +2,8 @@
  * follow from small numbers, so that the model need not keep their bytes. */
 #pragma once
 
-#include "model/policy.h"
-#include "model/rules.h"
+#include "model/policy/policy.h"
+#include "model/policy/rules.h"
 #include "model/triage.h"
 
 #include <stdbool.h>

@@ -2,7 +2,7 @@
 #include "sim/model_int.h"
 
 #include "base/limits.h"
-#include "model/fingerprint.h"
+#include "model/fingerprint/fingerprint.h"
 
 #include <assert.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* What a queue wants to be told of. */
 #include "field_errors.h"
 
-#include "model/alert.h"
+#include "model/policy/alert.h"
 
 #define URL "\"url\": \"https://example.org/hook\""
 

@@ -1,6 +1,6 @@
 #include "field_errors.h"
 
-#include "api/bodies.h"
+#include "api/messages/bodies.h"
 #include "api/parameters.h"
 #include "service/receipt.h"
 

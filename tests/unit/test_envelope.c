@@ -1,7 +1,7 @@
 /* Envelopes: both ways through their packed form, what is refused, and how deaths are counted. */
 #include "check.h"
 
-#include "model/envelope.h"
+#include "model/metadata/envelope.h"
 
 #include <stdlib.h>
 

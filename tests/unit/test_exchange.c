@@ -2,7 +2,7 @@
  * two holds, and when two are the same. */
 #include "check.h"
 
-#include "model/exchange.h"
+#include "model/rabbitmq/exchange.h"
 
 static struct json *root;
 static struct queue_settings settings;

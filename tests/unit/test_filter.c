@@ -3,7 +3,7 @@
 
 #include "base/mem.h"
 #include "base/rng.h"
-#include "model/filter.h"
+#include "model/filter/filter.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 /* Every malformed form: where it is wrong, and what is said about it. */
 #include "check.h"
 
-#include "model/filter.h"
+#include "model/filter/filter.h"
 
 #define COUNT(array) (sizeof(array) / sizeof(array)[0])
 

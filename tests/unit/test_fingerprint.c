@@ -1,5 +1,5 @@
 #include "check.h"
-#include "model/fingerprint.h"
+#include "model/fingerprint/fingerprint.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 #include "field_errors.h"
 
-#include "api/jobs_body.h"
+#include "api/dead_letters/jobs_body.h"
 
 #define NOW INT64_C(1780272000000) /* 2026-06-01 00:00:00 */
 

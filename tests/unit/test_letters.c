@@ -3,7 +3,7 @@
 #include "base/limits.h"
 #include "base/rng.h"
 #include "engine_rig.h"
-#include "model/fingerprint.h"
+#include "model/fingerprint/fingerprint.h"
 
 static struct rig rig;
 static struct rng rng;

@@ -1,6 +1,6 @@
 #include "field_errors.h"
 
-#include "api/letters_body.h"
+#include "api/dead_letters/letters_body.h"
 
 static struct letters_body *body;
 static struct json *json;

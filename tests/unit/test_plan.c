@@ -1,7 +1,7 @@
 /* The calculator, on figures worked out by hand. */
 #include "check.h"
 
-#include "model/plan.h"
+#include "model/policy/plan.h"
 
 #include <math.h>
 

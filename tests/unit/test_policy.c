@@ -1,7 +1,7 @@
 #include "field_errors.h"
 
 #include "model/message.h"
-#include "model/policy.h"
+#include "model/policy/policy.h"
 
 /* Of the policy read last. */
 static struct json *tree;

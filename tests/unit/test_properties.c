@@ -1,7 +1,7 @@
 /* Property lists: all of them, some, and those that make no sense. */
 #include "check.h"
 
-#include "model/properties.h"
+#include "model/metadata/properties.h"
 
 static struct properties p;
 

@@ -1,6 +1,6 @@
 /* Publishing to a topic: atomicity, shared ids, deduplication and delay. */
-#include "engine/memory.h"
-#include "model/metadata.h"
+#include "engine/storage/memory.h"
+#include "model/metadata/metadata.h"
 #include "topology_rig.h"
 
 #define HOUR_MS 3600000

@@ -1,7 +1,7 @@
 /* Rules: which one takes a failure, what is wrong with one, and what a hostile one costs. */
 #include "field_errors.h"
 
-#include "model/rules.h"
+#include "model/policy/rules.h"
 
 #include <time.h>
 

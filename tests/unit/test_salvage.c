@@ -4,7 +4,7 @@
 
 #include "app/recover.h"
 #include "engine/engine_int.h"
-#include "engine/salvage.h"
+#include "engine/storage/salvage.h"
 #include "engine/upkeep.h"
 #include "log/damaged_log.h"
 #include "model/backup.h"

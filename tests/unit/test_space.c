@@ -1,4 +1,4 @@
-/* Corners of the space policy (engine/space.h) that random workloads rarely reach. */
+/* Corners of the space policy (engine/storage/space.h) that random workloads rarely reach. */
 #include "engine/engine_int.h"
 #include "engine_rig.h"
 

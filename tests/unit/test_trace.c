@@ -1,6 +1,6 @@
 /* Trace ids out of the headers of a message. */
 #include "check.h"
-#include "model/trace.h"
+#include "model/metadata/trace.h"
 
 #define TRACE "4bf92f3577b34da6a3ce929d0e0e4736"
 #define GOOD "00-" TRACE "-00f067aa0ba902b7-01"

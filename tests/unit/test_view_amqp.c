@@ -2,7 +2,7 @@
 #include "check.h"
 
 #include "api/view.h"
-#include "model/envelope.h"
+#include "model/metadata/envelope.h"
 
 static struct buf out, packed;
 

@@ -1,7 +1,7 @@
 /* What the API shows of a cluster. */
 #include "check.h"
 
-#include "api/view_cluster.h"
+#include "api/admin/view_cluster.h"
 
 static struct buf out;
 

@@ -8,10 +8,10 @@
 #include "cli/text.h"
 
 #include "base/mem.h"
-#include "model/alert.h"
-#include "model/exchange.h"
-#include "model/policy_extensions.h"
-#include "model/protocol_settings.h"
+#include "model/policy/alert.h"
+#include "model/policy/policy_extensions.h"
+#include "model/policy/protocol_settings.h"
+#include "model/rabbitmq/exchange.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* nixie doctor: what is likely to hurt, of a running server or of policies in a file. */
-#include "model/doctor.h"
+#include "model/doctor/doctor.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"
 #include "cli/out.h"

@@ -8,7 +8,7 @@
 #include "cli/shared/assignment.h"
 #include "cli/text.h"
 #include "model/message.h"
-#include "model/metadata.h"
+#include "model/metadata/metadata.h"
 
 #include <stdio.h>
 #include <string.h>

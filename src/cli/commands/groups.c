@@ -5,7 +5,7 @@
 #include "cli/out.h"
 #include "cli/shared/subject.h"
 #include "cli/text.h"
-#include "model/filter_queue.h"
+#include "model/filter/filter_queue.h"
 
 #include <string.h>
 

@@ -5,7 +5,7 @@
 #include "cli/options.h"
 #include "cli/remote.h"
 #include "cli/shared/carried.h"
-#include "model/definitions.h"
+#include "model/rabbitmq/definitions.h"
 
 enum { FILE_BYTES_MAX = LIMIT_BODY_MOST };
 

@@ -1,5 +1,5 @@
-/* nixie plan: what limits mean, in numbers (model/plan.h). */
-#include "model/plan.h"
+/* nixie plan: what limits mean, in numbers (model/policy/plan.h). */
+#include "model/policy/plan.h"
 
 #include "cli/commands/commands.h"
 #include "cli/input.h"

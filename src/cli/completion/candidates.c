@@ -6,7 +6,7 @@
 #include "cli/settings.h"
 #include "cli/shared/queue_walk.h"
 #include "cli/text.h"
-#include "model/filter.h"
+#include "model/filter/filter.h"
 #include "model/triage.h"
 
 #include <stdio.h>

@@ -2,8 +2,8 @@
 #include "cli/shared/queue_walk.h"
 
 #include "model/arn.h"
-#include "model/filter_queue.h"
-#include "model/metadata.h"
+#include "model/filter/filter_queue.h"
+#include "model/metadata/metadata.h"
 
 enum { MATCHES_SHOWN = 10 };
 

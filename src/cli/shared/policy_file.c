@@ -3,8 +3,8 @@
 #include "base/mem.h"
 #include "cli/input.h"
 #include "cli/text.h"
-#include "model/protocol_settings.h"
-#include "model/rabbitmq_policy.h"
+#include "model/policy/protocol_settings.h"
+#include "model/rabbitmq/rabbitmq_policy.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -11,7 +11,7 @@
 
 #include "cli/context.h"
 #include "cli/shared/yaml.h"
-#include "model/policy.h"
+#include "model/policy/policy.h"
 
 #define POLICY_FILE_BYTES_MAX ((size_t)8 * 1024 * 1024)
 

@@ -2,7 +2,7 @@
 
 #include "cli/input.h"
 #include "cli/text.h"
-#include "model/filter.h"
+#include "model/filter/filter.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -2,7 +2,7 @@
 
 #include "base/mem.h"
 #include "engine/state/state.h"
-#include "model/rabbitmq_policy.h"
+#include "model/rabbitmq/rabbitmq_policy.h"
 
 #include <stdlib.h>
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "log/record.h"
-#include "model/effective_policy.h"
+#include "model/policy/effective_policy.h"
 
 struct engine_state;
 struct pattern;

@@ -3,7 +3,7 @@
 #include "engine/state/state.h"
 
 #include "base/mem.h"
-#include "model/filter.h"
+#include "model/filter/filter.h"
 
 #include <assert.h>
 #include <stdlib.h>

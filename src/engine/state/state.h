@@ -46,7 +46,7 @@
 #include "engine/state/topology_table.h"
 #include "log/log.h"
 #include "log/record.h"
-#include "model/rules.h"
+#include "model/policy/rules.h"
 #include "model/triage.h"
 
 struct slot {

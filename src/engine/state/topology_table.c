@@ -5,7 +5,7 @@
 
 #include "base/mem.h"
 #include "base/number.h"
-#include "model/rabbitmq_policy.h"
+#include "model/rabbitmq/rabbitmq_policy.h"
 #include "model/scope.h"
 #include "model/topic.h"
 

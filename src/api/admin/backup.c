@@ -1,0 +1,211 @@
+/* A copy of the log from a running server: GET /backup says what it is made of, GET /backup/segments/{number}
+ * sends the bytes of a file, as fast as the client reads. Each piece is read on the aside thread.
+ * POST /backup records that a copy was verified and stored. */
+#include "api/admin/backup.h"
+
+#include "api/front.h"
+#include "api/parameters.h"
+#include "api/view.h"
+#include "engine/storage/lineage.h"
+#include "http/stream.h"
+#include "log/log_copy.h"
+#include "model/backup.h"
+
+#include "base/mem.h"
+
+#include <errno.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { PIECE_BYTES = 256 * 1024 };
+
+/* A file on its way. */
+struct sending {
+    struct loop_aside aside; /* first */
+    struct stream stream;
+    struct loop *loop;
+    struct log_copy *file;
+    uint64_t at, end;
+    size_t n; /* of the piece */
+    int error;
+    bool is_reading;           /* a piece, aside */
+    bool is_gone, is_draining; /* meanwhile */
+    uint8_t piece[PIECE_BYTES];
+};
+
+static void sending_free(struct sending *s) {
+    log_copy_free(s->file);
+    free(s);
+}
+
+static void end(struct sending *s, enum stream_ending ending) {
+    stream_end(&s->stream, ending);
+    sending_free(s);
+}
+
+static void read_piece(struct loop_aside *a) {
+    struct sending *s = (struct sending *)a;
+    uint64_t left = s->end - s->at;
+    s->n = left < PIECE_BYTES ? (size_t)left : PIECE_BYTES;
+    s->error = log_copy_read(s->file, s->at, s->piece, s->n);
+}
+
+static void go_on(struct sending *s) {
+    if (s->is_reading)
+        return;
+    s->is_reading = true;
+    loop_aside(s->loop, &s->aside);
+}
+
+static void on_read(struct loop_aside *a) {
+    struct sending *s = (struct sending *)a;
+    s->is_reading = false;
+    if (s->is_gone) {
+        sending_free(s);
+        return;
+    }
+    if (s->error < 0 || s->is_draining) {
+        end(s, STREAM_BREAKS);
+        return;
+    }
+    stream_write(&s->stream, span_of(s->piece, s->n));
+    s->at += s->n;
+    if (s->at == s->end)
+        end(s, STREAM_IS_WHOLE);
+    else if (stream_has_room(&s->stream))
+        go_on(s);
+}
+
+static struct sending *sending_of(struct stream *stream) {
+    return (struct sending *)(void *)((char *)stream - offsetof(struct sending, stream));
+}
+
+static void on_room(struct stream *stream) {
+    go_on(sending_of(stream));
+}
+
+static void on_closed(struct stream *stream) {
+    struct sending *s = sending_of(stream);
+    s->is_gone = true;
+    if (!s->is_reading)
+        sending_free(s);
+}
+
+/* Who copies a log goes on later where it stopped. */
+static void on_drain(struct stream *stream) {
+    struct sending *s = sending_of(stream);
+    s->is_draining = true;
+    if (!s->is_reading)
+        end(s, STREAM_BREAKS);
+}
+
+static void send_file(struct call *c, struct log_copy *file, uint64_t from, uint64_t to) {
+    c->reply.content_type = "application/octet-stream";
+    if (from == to) {
+        log_copy_free(file);
+        return;
+    }
+    struct sending *s = mem_alloc(sizeof *s);
+    s->aside = (struct loop_aside){.work = read_piece, .done = on_read};
+    s->stream = (struct stream){.more = on_room, .closed = on_closed, .drain = on_drain};
+    s->loop = c->service->loop;
+    s->file = file;
+    s->at = from;
+    s->end = to;
+    c->reply.stream = &s->stream;
+}
+
+/* -- the routes ------------------------------------------------------------------------------ */
+
+void handle_backup(struct call *c) {
+    /* call_engine also makes the reply wait until the described log is on disk. */
+    const struct log_identity identity = engine_identity(call_engine(c));
+    const struct log_extent log = log_extent(c->service->log);
+    struct json_writer w;
+    json_writer_init(&w, c->reply.body);
+    json_begin(&w, '{');
+    view_number(&w, "segment_bytes", log.segment_bytes);
+    view_number(&w, "first_segment", log.first_segment);
+    view_number(&w, "last_segment", log.last_segment);
+    view_number(&w, "last_segment_bytes", log.last_bytes);
+    view_time_as(&w, "at", c->now, VIEW_EXACT);
+    backup_id_put(&w, "log_id", identity.log_id);
+    view_number(&w, "generation", identity.generation);
+    json_end(&w, '}');
+}
+
+void handle_backup_segment(struct call *c) {
+    static const char *const names[] = {"from", "to", NULL};
+    struct span values[2];
+    struct field_errors *errors = &c->api->errors;
+    query_read(c->request->query, names, values, &c->api->scratch, errors);
+    uint64_t number, bytes = 0;
+    struct log_copy *file = NULL;
+    int e = number_parse(c->key, LIMIT_ID, &number)
+                ? log_copy_new(c->service->log, number, &file, &bytes)
+                : -ENOENT;
+    if (e == -ENOENT) {
+        reply_problem(&c->reply, 404, "no such segment",
+                      "the segment does not exist or was removed by compaction");
+        return;
+    }
+    if (e < 0) {
+        reply_problem(&c->reply, 503, "overloaded", "the segment cannot be opened: %s",
+                      strerror(-e));
+        return;
+    }
+    uint64_t to = parameter_number(values[1], "to", 0, bytes, bytes, errors);
+    uint64_t from = parameter_number(values[0], "from", 0, to, 0, errors);
+    if (call_is_valid(c))
+        send_file(c, file, from, to);
+    else
+        log_copy_free(file);
+}
+
+static uint64_t field_id(const struct fields *f, const char *name) {
+    uint64_t id = 0;
+    struct span text = field_string(f, name, SIZE_MAX);
+    if (text.p != NULL && !backup_id_parse(text, &id))
+        field_error_add(f->errors, "", name, "bad_encoding", "must be 16 hexadecimal digits");
+    return id;
+}
+
+static void record(struct call *c, const struct backup *b, const struct act *act) {
+    struct engine *engine = call_engine(c);
+    if (b->log_id != engine_identity(engine).log_id) {
+        reply_problem(&c->reply, 409, "another log", "the backup is not of this server's log");
+        return;
+    }
+    uint64_t entry;
+    enum err e = engine_record_backup(engine, c->now, b->id, b->at, act, &entry);
+    if (e != OK) {
+        reply_error(&c->reply, e);
+        return;
+    }
+    struct json_writer w;
+    json_writer_init(&w, c->reply.body);
+    json_begin(&w, '{');
+    view_number(&w, "audit_entry", entry);
+    json_end(&w, '}');
+}
+
+void handle_backup_record(struct call *c) {
+    static const char *const names[] = {"log_id", "backup_id", "at_ms", NULL};
+    struct json *json;
+    if (!call_body(c, true, &json))
+        return;
+    const struct fields f = {.object = json, .prefix = "", .errors = &c->api->errors};
+    struct backup b = {0};
+    b.log_id = field_id(&f, "log_id");
+    b.id = field_id(&f, "backup_id");
+    b.at = field_int(&f, "at_ms", 0, (int64_t)LIMIT_ID, 0);
+    fields_known(&f, names);
+    for (size_t i = 0; names[i] != NULL; i++)
+        if (json_get(json, names[i]) == NULL)
+            field_error_add(f.errors, "", names[i], "required", "is required");
+    struct act act = {0};
+    if (call_actor(c, &act.actor) && call_is_valid(c))
+        record(c, &b, &act);
+    json_free(json);
+}

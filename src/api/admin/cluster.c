@@ -1,0 +1,74 @@
+/* The cluster that this server leads: its nodes, and having another one lead. */
+#include "api/admin/view_cluster.h"
+#include "api/front.h"
+
+#include "service/cluster.h"
+
+#include <string.h>
+
+/* False when the reply is set. */
+static bool is_in_cluster(struct call *c) {
+    if (c->service->cluster != NULL)
+        return true;
+    reply_problem(&c->reply, 404, "no cluster", "this server is not part of a cluster");
+    return false;
+}
+
+static void reply_cluster(struct call *c, unsigned status) {
+    struct cluster_view view;
+    struct json_writer w;
+    c->service->cluster->look(c->service, &view);
+    json_writer_init(&w, c->reply.body);
+    view_cluster(&view, &w);
+    c->reply.status = status;
+}
+
+/* What it says is in no log: it is answered at once, also while nothing is confirmed. */
+void handle_cluster(struct call *c) {
+    if (is_in_cluster(c))
+        reply_cluster(c, 200);
+}
+
+static void hand_over(struct call *c, struct span node, const struct act *act) {
+    char name[LIMIT_QUEUE_NAME + 1];
+    memcpy(name, node.p, node.n);
+    name[node.n] = '\0';
+    switch (c->service->cluster->hand_over(c->service, name)) {
+    case HAND_OVER_BEGINS:
+        break;
+    case HAND_OVER_UNKNOWN:
+        reply_problem(&c->reply, 404, "no such node", "there is no node of that name");
+        return;
+    case HAND_OVER_LEADS:
+        reply_problem(&c->reply, 409, "leads already", "node %s is the leader", name);
+        return;
+    case HAND_OVER_UNFIT:
+        reply_problem(
+            &c->reply, 409, "node is unfit",
+            "node %s cannot lead: it is unreachable, its disk is full, or its log is incomplete",
+            name);
+        return;
+    }
+    /* A leader without room for the entry is one to get rid of: it hands over all the same. */
+    (void)!engine_leader_changed(call_engine(c), c->now, node, act);
+    reply_cluster(c, 202);
+}
+
+void handle_cluster_lead(struct call *c) {
+    static const char *const names[] = {"node", "reason", NULL};
+    struct json *json;
+    if (!call_body(c, true, &json))
+        return;
+    struct field_errors *errors = &c->api->errors;
+    const struct fields f = {.object = json, .prefix = "", .errors = errors};
+    struct span node = field_string(&f, "node", LIMIT_QUEUE_NAME);
+    struct act act = {.reason = field_string(&f, "reason", LIMIT_AUDIT_REASON)};
+    fields_known(&f, names);
+    if (!json_is(json, JSON_OBJECT))
+        field_error_add(errors, "", "body", "wrong_type", "must be an object");
+    else if (node.n == 0 && errors->count == 0)
+        field_error_add(errors, "", "node", "required", "is required");
+    if (call_actor(c, &act.actor) && call_is_valid(c) && is_in_cluster(c))
+        hand_over(c, node, &act);
+    json_free(json);
+}

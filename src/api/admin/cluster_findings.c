@@ -1,0 +1,161 @@
+#include "api/admin/cluster_findings.h"
+
+#include "api/view.h"
+#include "net/forwarded.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+struct sink {
+    doctor_found *found;
+    void *ctx;
+};
+
+static void __attribute__((format(printf, 5, 6)))
+add(const struct sink *s, const char *code, enum severity severity, const char *fix,
+    const char *format, ...) {
+    char fact[1024];
+    va_list ap;
+    va_start(ap, format);
+    vsnprintf(fact, sizeof fact, format, ap);
+    va_end(ap);
+    s->found(s->ctx,
+             &(struct finding){
+                 .code = code, .severity = severity, .fact = span_str(fact), .fix = span_str(fix)});
+}
+
+static void check_self(const struct sink *s, const struct cluster_view *v) {
+    if (v->is_disconnected)
+        add(s, "D50", SEVERITY_CRITICAL,
+            "check that the brokers are reachable and that the topic has enough in-sync replicas",
+            "Kafka has confirmed no record of node %s for %" PRId64 " s; queues were not examined",
+            v->name, v->confirmed_ms_ago / 1000);
+    else if (!v->leads && v->not_ready != NULL)
+        add(s, "D51", SEVERITY_CRITICAL, "see the node's log, and nixie cluster on the other nodes",
+            "node %s %s", v->name, v->not_ready);
+    for (const struct cluster_error *e = v->errors; e < v->errors + v->error_count; e++) {
+        if (e->is_current)
+            add(s, "D52", e->is_critical ? SEVERITY_CRITICAL : SEVERITY_WARN, e->advice,
+                "Kafka error on node %s: %s", v->name, e->text);
+    }
+    if (v->foreign_records > 0)
+        add(s, "D53", SEVERITY_WARN, "allow only the nodes of this cluster to write to the topic",
+            "node %s has skipped foreign records in the topic: %" PRIu64, v->name,
+            v->foreign_records);
+}
+
+/* Returns the line "NAME ADDRESS:PORT" for a listener, or an empty span. */
+static struct span find_listener(const struct cluster_node *n, struct span name) {
+    for (const char *line = n->doors; *line != '\0';) {
+        size_t length = strcspn(line, "\n");
+        if (length > name.n && line[name.n] == ' ' && memcmp(line, name.p, name.n) == 0)
+            return span_of(line, length);
+        line += length + (line[length] == '\n');
+    }
+    return span_of(NULL, 0);
+}
+
+/* Checks that `from` could relay each of its listeners if `to` were the leader. */
+static void check_listeners(const struct sink *s, const struct cluster_node *from,
+                            const struct cluster_node *to) {
+    static const char fix[] =
+        "enable the same listeners on every node, on addresses that the other nodes can reach";
+    for (const char *line = from->doors; *line != '\0';) {
+        size_t length = strcspn(line, "\n"), name = strcspn(line, " \n");
+        struct span other = find_listener(to, span_of(line, name));
+        if (other.n == 0)
+            add(s, "D55", SEVERITY_WARN, fix,
+                "listeners differ: node %s has %.*s, node %s does not", from->name, (int)name, line,
+                to->name);
+        else if (span_equal(other, span_of(line, length)) ||
+                 (name < length && !address_is_loopback(line + name + 1) &&
+                  address_is_loopback((const char *)other.p + name + 1)))
+            add(s, "D55", SEVERITY_WARN, fix,
+                "node %s advertises %.*s, where clients of node %s cannot reach it", to->name,
+                (int)other.n, (const char *)other.p, from->name);
+        line += length + (line[length] == '\n');
+    }
+}
+
+static void check_peer(const struct sink *s, const struct cluster_node *self,
+                       const struct cluster_node *n) {
+    if (n->is_incomplete && !n->is_full)
+        add(s, "D51", SEVERITY_WARN, "wait until it has caught up; otherwise see its log",
+            "node %s has an incomplete log and cannot take over", n->name);
+    if (n->error[0] != '\0')
+        add(s, "D52", SEVERITY_WARN, "see the log of that node", "Kafka error on node %s: %s",
+            n->name, n->error);
+    if (n->different_settings[0] != '\0')
+        add(s, "D54", SEVERITY_WARN,
+            "give all nodes the same values and reload or restart them: only the leader's values apply",
+            "settings of node %s differ from the leader's: %s", n->name, n->different_settings);
+    check_listeners(s, n, self);
+    check_listeners(s, self, n);
+}
+
+void cluster_findings(const struct cluster_view *v, doctor_found *found, void *ctx) {
+    const struct sink s = {found, ctx};
+    check_self(&s, v);
+    if (v->is_disconnected)
+        return; /* reports travel through Kafka, so all other nodes would appear to be down */
+    struct doctor_node nodes[CLUSTER_NODES_MAX] = {0};
+    const struct cluster_node *self = NULL;
+    for (unsigned i = 0; i < v->count; i++) {
+        const struct cluster_node *n = &v->nodes[i];
+        self = strcmp(n->name, v->name) == 0 ? n : self;
+        nodes[i] = (struct doctor_node){.name = n->name,
+                                        .version = n->version,
+                                        .leads = n->leads,
+                                        .is_away = n->is_away,
+                                        .is_full = n->is_full,
+                                        .heard_ms_ago = n->heard_ms_ago};
+    }
+    doctor_check_cluster(nodes, v->count, found, ctx);
+    for (const struct cluster_node *n = v->nodes; self != NULL && n < v->nodes + v->count; n++) {
+        if (n->has_aside_log)
+            add(&s, "D56", SEVERITY_CRITICAL,
+                "recover them as described in docs/cluster-recovery.md, then remove the directory aside-ID",
+                "node %s moved its log aside; it may hold acknowledged messages that the cluster lacks",
+                n->name);
+        if (n != self && !n->is_away)
+            check_peer(&s, self, n);
+    }
+}
+
+/* -- as JSON --------------------------------------------------------------------------------- */
+
+void view_finding(struct json_writer *w, const struct finding *f) {
+    json_begin(w, '{');
+    view_str(w, "code", f->code);
+    view_str(w, "severity", severity_name(f->severity));
+    view_text_or_null(w, "queue", f->queue);
+    view_text(w, "fact", f->fact);
+    view_text(w, "fix", f->fix);
+    json_end(w, '}');
+}
+
+struct findings {
+    struct json_writer w;
+    uint64_t count;
+};
+
+static void put_finding(void *ctx, const struct finding *f) {
+    struct findings *all = ctx;
+    view_finding(&all->w, f);
+    all->count++;
+}
+
+void cluster_findings_reply(const struct cluster_view *v, struct reply *reply) {
+    struct findings all = {.count = 0};
+    json_writer_init(&all.w, reply->body);
+    json_begin(&all.w, '{');
+    json_name(&all.w, "findings");
+    json_begin(&all.w, '[');
+    cluster_findings(v, put_finding, &all);
+    json_end(&all.w, ']');
+    view_number(&all.w, "count", all.count);
+    view_text_or_null(&all.w, "next", span_of(NULL, 0));
+    json_end(&all.w, '}');
+}

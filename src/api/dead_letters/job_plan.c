@@ -1,0 +1,137 @@
+#include "api/dead_letters/job_plan.h"
+
+#include "api/dead_letters/job_view.h"
+#include "api/kept.h"
+#include "api/parts.h"
+#include "api/view.h"
+#include "api/work.h"
+
+#include "base/mem.h"
+#include "engine/masking.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct planning {
+    struct work work; /* first */
+    struct job_body body;
+    struct json *json; /* that the body was read from */
+    struct kept queue;
+    size_t actor_bytes;
+    uint8_t actor[LIMIT_ACTOR];
+    struct job_plan *plan;
+};
+
+static void put_parts(const struct planning *p, const char *name, struct message_view m,
+                      struct json_writer *w) {
+    engine_mask(p->work.api->service->engine, &m);
+    json_name(w, name);
+    json_begin(w, '{');
+    json_name(w, "headers");
+    if (m.headers.n > 0)
+        json_put_raw(w, m.headers);
+    else
+        json_put_null(w);
+    view_payload(w, m.payload);
+    json_end(w, '}');
+}
+
+/* A letter before and after the patch. */
+static void put_preview(const struct planning *p, const struct message_view *m,
+                        struct json_writer *w) {
+    struct buf headers, payload;
+    patched_init(&headers, &payload, m, p->work.api->service->limits.payload_bytes_most);
+    const struct span patch = p->body.job.patch;
+    enum err e = patch_apply(patch, m->headers, m->payload, &headers, &payload);
+    json_begin(w, '{');
+    view_number(w, "id", m->id);
+    put_parts(p, "before", *m, w);
+    struct message_view after = *m;
+    after.headers = buf_span(&headers);
+    after.payload = buf_span(&payload);
+    after.envelope = (struct span){0};
+    if (e == OK)
+        put_parts(p, "after", after, w);
+    else
+        view_str(w, "error", patch_trouble(e, m->payload));
+    json_end(w, '}');
+    buf_release(&payload);
+    buf_release(&headers);
+}
+
+/* Those that went while the rest was looked at are left out. */
+static void put_examples(struct planning *p, const struct job_outlook *outlook,
+                         struct json_writer *w) {
+    struct api *api = p->work.api;
+    bool is_patched = p->body.job.patch.n > 0;
+    json_name(w, "examples");
+    json_begin(w, '[');
+    for (size_t i = 0; i < outlook->n && w->out->n + parts_bytes(api) <= LIMIT_REPLY; i++) {
+        struct message_view m;
+        enum err e = is_patched ? engine_letter(api->service->engine, outlook->ids[i], &m)
+                                : parts_message(api, (struct span){0}, outlook->ids[i], 0, &m);
+        if (e == OK && is_patched)
+            put_preview(p, &m, w);
+        else if (e == OK)
+            view_message(&m, 0, p->work.now, w);
+    }
+    json_end(w, ']');
+}
+
+static bool go_on(struct work *work) {
+    struct planning *p = (struct planning *)work;
+    struct job_outlook outlook;
+    if (!engine_job_plan_step(work->api->service->engine, work->now, p->plan, &outlook)) {
+        work->looked_at = outlook.looked_at;
+        work->matched = outlook.job.counts.selected;
+        return false;
+    }
+    assert(job_counts_hold(&outlook.job.counts));
+    struct json_writer w;
+    json_writer_init(&w, work->reply.body);
+    json_begin(&w, '{');
+    view_flag(&w, "dry_run", true);
+    view_flag(&w, "complete", true);
+    view_number(&w, "max_count", outlook.job.counts.remaining);
+    view_job(&outlook.job, SHOWN_PLAN, &w);
+    put_examples(p, &outlook, &w);
+    json_end(&w, '}');
+    return true;
+}
+
+static void release(struct work *work) {
+    struct planning *p = (struct planning *)work;
+    engine_job_plan_end(p->plan);
+    job_body_release(&p->body);
+    json_free(p->json);
+    free(p);
+}
+
+void job_plan_reply(struct call *c, struct job_body *body, struct json **json) {
+    struct planning *p = mem_alloc(sizeof *p);
+    p->work.step = go_on;
+    p->work.release = release;
+    p->work.is_scan = true;
+    p->body = *body;
+    p->json = *json;
+    job_body_init(body);
+    *json = NULL;
+
+    /* What the request's own text holds. */
+    struct job_new *job = &p->body.job;
+    keep(&p->queue, job->queue);
+    job->queue = kept(&p->queue);
+    p->actor_bytes = job->act.actor.n;
+    memcpy(p->actor, job->act.actor.p, p->actor_bytes);
+    job->act.actor = span_of(p->actor, p->actor_bytes);
+    job->idempotency_key = span_of(NULL, 0);
+
+    enum err e = engine_job_plan_begin(call_engine(c), c->now, job, &p->plan);
+    if (e == OK) {
+        work_begin(c, &p->work);
+    } else {
+        reply_error(&c->reply, e);
+        release(&p->work);
+    }
+}

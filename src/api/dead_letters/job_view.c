@@ -1,0 +1,160 @@
+#include "api/dead_letters/job_view.h"
+
+#include "api/view.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+enum { WARNING_SIZE = 640 };
+
+static void put_counts(const struct job_counts *counts, struct json_writer *w) {
+    view_number(w, "selected", counts->selected);
+    view_number(w, "succeeded", counts->succeeded);
+    view_number(w, "died_again", counts->died_again);
+    view_number(w, "open", counts->open);
+    view_number(w, "discarded", counts->discarded);
+    view_number(w, "skipped", job_skipped(counts));
+    json_name(w, "skipped_by");
+    json_begin(w, '{');
+    for (int i = 0; i < SKIP_COUNT; i++) {
+        if (counts->skipped[i] > 0)
+            view_number(w, job_skip_name((enum job_skip)i), counts->skipped[i]);
+    }
+    json_end(w, '}');
+    view_number(w, "remaining", counts->remaining);
+}
+
+/* What was asked for. */
+static void put_settings(const struct job_view *j, struct json_writer *w) {
+    view_text_or_null(w, "queue", j->queue);
+    view_text_or_null(w, "to", j->to);
+    view_text_or_null(w, "filter", j->filter);
+    view_text_or_null(w, "name", j->name);
+    view_text_or_null(w, "actor", j->actor);
+    view_text_or_null(w, "reason", j->reason);
+    if (j->why != DISCARD_NONE)
+        view_str(w, "why", discard_reason_name(j->why));
+    view_number(w, "fence", j->fence);
+    json_name(w, "ages_from_ms");
+    json_put_i64(w, j->ages_from);
+    view_number(w, "unjudged", j->unjudged);
+    json_name(w, "rate");
+    if (j->rate_milli != 0)
+        json_put_double(w, (double)j->rate_milli / 1000);
+    else
+        json_put_null(w);
+    view_number(w, "sample", j->sample);
+    json_name(w, "stop_if");
+    if (j->stop_if_ppm != STOP_NEVER)
+        json_put_double(w, (double)j->stop_if_ppm / 1000000);
+    else
+        json_put_null(w);
+    view_flag(w, "force", j->force);
+    view_flag(w, "clear_deaths", j->clear_deaths);
+    view_flag(w, "home", j->home);
+    view_flag(w, "hold", j->hold);
+    if (j->patch.n > 0) {
+        json_name(w, "patch");
+        json_put_raw(w, j->patch);
+    }
+}
+
+static void put_warning(struct json_writer *w, const char *code, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+static void put_warning(struct json_writer *w, const char *code, const char *format, ...) {
+    char text[WARNING_SIZE];
+    va_list args;
+    va_start(args, format);
+    int n = vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    assert(n > 0 && (size_t)n < sizeof text);
+    json_begin(w, '{');
+    view_str(w, "code", code);
+    view_str(w, "message", text);
+    json_end(w, '}');
+}
+
+static const char *was_or_were(uint64_t count) {
+    return count == 1 ? "was" : "were";
+}
+
+/* `some`: "at least " when not all letters were looked at. */
+static void put_warnings(const struct job_view *j, const char *some, struct json_writer *w) {
+    const struct job_warnings *warnings = &j->warnings;
+    struct span queue = j->to.n > 0 ? j->to : j->queue; /* that gets the letters */
+    const int n = (int)queue.n;
+    const char *p = (const char *)queue.p;
+    json_name(w, "warnings");
+    json_begin(w, '[');
+    for (size_t i = 0; warnings->old_version_claims && i < j->version_count; i++) {
+        const struct job_version *v = &j->versions[i];
+        if (v->is_claiming)
+            put_warning(w, "old_version",
+                        "workers of version %.*s, which failed %s%" PRIu64
+                        " of these letters, still claim from %.*s",
+                        (int)v->name.n, (const char *)v->name.p, some, v->count, n, p);
+    }
+    if (warnings->is_paused)
+        put_warning(w, "paused", "%.*s is paused: messages will wait until it is resumed", n, p);
+    if (warnings->has_no_worker)
+        put_warning(
+            w, "no_worker",
+            "no worker asked %.*s for work in the last %d seconds: messages will wait for one", n,
+            p, LIMIT_WORKER_SEEN_MS / 1000);
+    if (warnings->full.n > 0)
+        put_warning(
+            w, "no_room",
+            "%.*s has no room for more redriven messages, which may use 10%% of its capacity; "
+            "the job waits until some are processed",
+            (int)warnings->full.n, (const char *)warnings->full.p);
+    uint64_t again = warnings->redriven_before, at_limit = warnings->at_limit;
+    if (again > 0)
+        put_warning(w, "redriven_before", "%s%" PRIu64 " of these letters %s redriven before", some,
+                    again, was_or_were(again));
+    if (at_limit > 0)
+        put_warning(w, "at_limit",
+                    "%s%" PRIu64
+                    " of these letters %s redriven as often as redrive_limit allows: %s",
+                    some, at_limit, was_or_were(at_limit),
+                    j->force ? "force sends them anyway" : "they are skipped, unless forced");
+    json_end(w, ']');
+}
+
+static void put_versions(const struct job_view *j, struct json_writer *w) {
+    json_name(w, "versions");
+    json_begin(w, '[');
+    for (size_t i = 0; i < j->version_count; i++) {
+        json_begin(w, '{');
+        view_text(w, "version", j->versions[i].name);
+        view_number(w, "count", j->versions[i].count);
+        view_flag(w, "claiming", j->versions[i].is_claiming);
+        json_end(w, '}');
+    }
+    json_end(w, ']');
+}
+
+void view_job(const struct job_view *j, enum job_shown shown, struct json_writer *w) {
+    bool is_plan = shown == SHOWN_PLAN;
+    if (!is_plan)
+        view_number(w, "id", j->number);
+    view_str(w, "kind", job_kind_name(j->kind));
+    if (!is_plan)
+        view_str(w, "state", job_state_name(j->state));
+    view_flag(w, "selecting", j->is_selecting);
+    put_settings(j, w);
+    put_counts(&j->counts, w);
+    view_number(w, "sent", j->sent);
+    if (shown != SHOWN_LISTED) {
+        view_number(w, "new_since", j->new_since);
+        view_flag(w, "new_since_complete", j->new_since_is_complete);
+    }
+    view_time_or_null(w, "created_at", j->created_at);
+    view_time_or_null(w, "changed_at", j->changed_at);
+    view_time_or_null(w, "ended_at", j->ended_at);
+    view_text_or_null(w, "stop_reason", j->stop_reason);
+    put_warnings(j, j->is_selecting ? "at least " : "", w);
+    put_versions(j, w);
+}

@@ -1,0 +1,13 @@
+/* A job over many dead letters as the API shows it. Any thread. */
+#pragma once
+
+#include "base/json.h"
+#include "engine/dead_letters/letters.h"
+
+enum job_shown {
+    SHOWN_WHOLE,
+    SHOWN_LISTED, /* new_since was not counted */
+    SHOWN_PLAN,   /* there is no such job */
+};
+/* The members of an object that has begun. */
+void view_job(const struct job_view *j, enum job_shown shown, struct json_writer *w);

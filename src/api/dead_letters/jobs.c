@@ -1,0 +1,275 @@
+/* Jobs over many dead letters: redrives, discards and purges. */
+#include "api/access.h"
+#include "api/dead_letters/job_plan.h"
+#include "api/dead_letters/job_view.h"
+#include "api/dead_letters/redrive_access.h"
+#include "api/front.h"
+#include "api/parameters.h"
+#include "api/reading.h"
+#include "api/view.h"
+
+#include <assert.h>
+#include <inttypes.h>
+
+/* -- making one ------------------------------------------------------------------------------ */
+
+static bool is_redrive(enum job_kind kind) {
+    return kind == JOB_REDRIVE;
+}
+
+/* Filters and patches quote payload values, so they require ACTION_READ. */
+static void put_job(const struct call *c, struct job_view j, enum job_shown shown,
+                    struct json_writer *w) {
+    if (!call_permits(c, ACTION_READ, j.queue))
+        j.filter = j.patch = (struct span){0};
+    json_begin(w, '{');
+    view_job(&j, shown, w);
+    json_end(w, '}');
+}
+
+static void reply_job(struct call *c, uint32_t number) {
+    struct job_view j;
+    enum err e = engine_job(call_engine(c), c->now, number, &j);
+    if (e != OK) {
+        reply_error(&c->reply, e);
+        return;
+    }
+    assert(job_counts_hold(&j.counts));
+    struct json_writer w;
+    json_writer_init(&w, c->reply.body);
+    put_job(c, j, SHOWN_WHOLE, &w);
+}
+
+/* True when there is a queue of that name, or none is named; false when the reply is set. */
+static bool check_queue(struct call *c, struct span name) {
+    struct queue_view q;
+    if (name.n == 0 || engine_queue(call_engine(c), name, &q) == OK)
+        return true;
+    struct problem p = problem_of(ERR_NO_QUEUE);
+    reply_problem(&c->reply, p.status, p.title, "there is no queue named %.*s", (int)name.n,
+                  (const char *)name.p);
+    return false;
+}
+
+static void start(struct call *c, const struct job_new *job) {
+    uint32_t number;
+    enum err e = engine_job_start(call_engine(c), c->now, job, &number);
+    if (e != OK) {
+        reply_error(&c->reply, e);
+        return;
+    }
+    reply_job(c, number);
+    c->reply.status = 202;
+    reply_header(&c->reply, "Location", "/%s/%" PRIu32,
+                 is_redrive(job->kind) ? "redrives" : "discards", number);
+}
+
+/* -- the requests that make one -------------------------------------------------------------- */
+
+/* A repeated request answers with the job that the first one made, whatever its body holds. */
+static bool reply_known(struct call *c, struct job_new *job) {
+    struct span key = c->request->headers[HEADER_IDEMPOTENCY_KEY];
+    uint32_t number;
+    job->idempotency_key = key;
+    if (engine_job_find(call_engine(c), c->now, job->kind, key, &number) != OK)
+        return false;
+    if (call_sees_job(c, number))
+        reply_job(c, number);
+    else
+        reply_problem(&c->reply, 409, "idempotency key in use",
+                      "a job on another queue has this key");
+    return true;
+}
+
+static bool has_good_key(struct call *c) {
+    struct span key = c->request->headers[HEADER_IDEMPOTENCY_KEY];
+    if (key.p != NULL && (key.n == 0 || key.n > LIMIT_IDEMPOTENCY_KEY))
+        field_error_add(&c->api->errors, "", "Idempotency-Key",
+                        key.n == 0 ? "out_of_range" : "too_long", "must be 1 to %d bytes",
+                        LIMIT_IDEMPOTENCY_KEY);
+    return call_is_valid(c);
+}
+
+/* The body was read. A plan goes on with both after the call. */
+static void plan_or_start(struct call *c, struct job_body *b, struct json **json) {
+    if (!has_good_key(c) || !call_require_job(c, &b->job) || !call_actor(c, &b->job.act.actor) ||
+        !check_queue(c, b->job.queue) || !check_queue(c, b->job.to))
+        return;
+    if (b->is_dry_run)
+        job_plan_reply(c, b, json);
+    else if (!reply_known(c, &b->job))
+        start(c, &b->job);
+}
+
+static void handle_new(struct call *c, enum job_kind kind) {
+    struct json *json;
+    if (!call_body(c, true, &json))
+        return;
+    struct job_body b;
+    job_body_init(&b);
+    switch (kind) {
+    case JOB_REDRIVE:
+        redrive_body_read(&b, json, c->now, &c->api->errors);
+        break;
+    case JOB_DISCARD:
+        discards_body_read(&b, json, c->now, &c->api->errors);
+        break;
+    case JOB_PURGE:
+        purge_body_read(&b, c->queue, json, &c->api->errors);
+        break;
+    case JOB_CANCEL:
+        cancels_body_read(&b, c->queue, json, c->now, &c->api->errors);
+        break;
+    }
+    plan_or_start(c, &b, &json);
+    job_body_release(&b);
+    if (c->comes_again && c->reading != NULL)
+        c->reading->json = json;
+    else
+        json_free(json);
+}
+
+void handle_redrive(struct call *c) {
+    handle_new(c, JOB_REDRIVE);
+}
+
+void handle_discards_post(struct call *c) {
+    handle_new(c, JOB_DISCARD);
+}
+
+void handle_purge(struct call *c) {
+    handle_new(c, JOB_PURGE);
+}
+
+void handle_cancels(struct call *c) {
+    handle_new(c, JOB_CANCEL);
+}
+
+/* -- reading --------------------------------------------------------------------------------- */
+
+struct job_page {
+    const struct call *call;
+    struct json_writer w;
+    bool is_redrives; /* else what is no redrive: discards, purges, cancels */
+    uint64_t count, limit;
+};
+
+static bool put_listed(void *ctx, const struct job_view *j) {
+    struct job_page *page = ctx;
+    if (is_redrive(j->kind) != page->is_redrives ||
+        !call_permits(page->call, ACTION_MONITOR, j->queue))
+        return true;
+    put_job(page->call, *j, SHOWN_LISTED, &page->w);
+    return ++page->count < page->limit && page->w.out->n < LIMIT_REPLY;
+}
+
+static void list(struct call *c, bool is_redrives) {
+    static const char *const names[] = {"limit", "before", NULL};
+    struct span values[2];
+    struct field_errors *errors = &c->api->errors;
+    query_read(c->request->query, names, values, &c->api->scratch, errors);
+    struct job_page page = {.call = c,
+                            .is_redrives = is_redrives,
+                            .limit =
+                                parameter_number(values[0], "limit", 1, LIMIT_BATCH, 100, errors)};
+    uint32_t before = (uint32_t)parameter_number(values[1], "before", 1, UINT32_MAX, 0, errors);
+    if (!call_is_valid(c))
+        return;
+
+    struct json_writer *w = &page.w;
+    json_writer_init(w, c->reply.body);
+    json_begin(w, '{');
+    json_name(w, is_redrives ? "redrives" : "discards");
+    json_begin(w, '[');
+    engine_jobs(call_engine(c), c->now, is_redrives ? JOB_REDRIVE : 0, before, put_listed, &page);
+    json_end(w, ']');
+    view_number(w, "count", page.count);
+    json_end(w, '}');
+}
+
+void handle_redrives(struct call *c) {
+    list(c, true);
+}
+
+void handle_discards(struct call *c) {
+    list(c, false);
+}
+
+struct sought {
+    uint32_t number;
+    bool is_redrive, is_found;
+    enum job_state state;
+};
+
+static bool is_sought(void *ctx, const struct job_view *j) {
+    struct sought *s = ctx;
+    s->is_found = j->number == s->number && is_redrive(j->kind) == s->is_redrive;
+    s->state = j->state;
+    return false;
+}
+
+/* The job of the path, when it is of the kind that the path says; else the reply is set. */
+static bool find(struct call *c, bool is_redrive_wanted, struct sought *ret) {
+    *ret = (struct sought){.number = (uint32_t)c->id, .is_redrive = is_redrive_wanted};
+    /* Not engine_job, which would count what is new since. */
+    engine_jobs(call_engine(c), c->now, 0, ret->number + 1, is_sought, ret);
+    ret->is_found = ret->is_found && call_sees_job(c, ret->number);
+    if (!ret->is_found)
+        reply_error(&c->reply, ERR_NO_JOB);
+    return ret->is_found;
+}
+
+static void read_one(struct call *c, bool is_redrive_wanted) {
+    struct sought s;
+    if (find(c, is_redrive_wanted, &s))
+        reply_job(c, s.number);
+}
+
+void handle_redrive_read(struct call *c) {
+    read_one(c, true);
+}
+
+void handle_discards_read(struct call *c) {
+    read_one(c, false);
+}
+
+/* -- changing -------------------------------------------------------------------------------- */
+
+static void change(struct call *c, const struct sought *s, const struct job_change *change,
+                   const struct act *act) {
+    struct job_view j;
+    if (change->has_state && change->state == JOB_RUNNING && call_queues(c).n > 0 &&
+        engine_job(call_engine(c), c->now, s->number, &j) == OK &&
+        !call_require_if_named(c, ACTION_ROUTE_TO, j.to))
+        return;
+    enum err e = engine_job_change(call_engine(c), c->now, s->number, change, act);
+    if (e == OK)
+        reply_job(c, s->number);
+    else if (e == ERR_WRONG_STATE)
+        reply_problem(&c->reply, problem_of(e).status, "job ended",
+                      "job %" PRIu32 " is %s: a finished job cannot be changed; create a new one",
+                      s->number, job_state_name(s->state));
+    else
+        reply_error(&c->reply, e);
+}
+
+static void handle_change(struct call *c, bool is_redrive_wanted) {
+    struct sought s;
+    struct json *json;
+    if (!find(c, is_redrive_wanted, &s) || !call_body(c, true, &json))
+        return;
+    struct job_change wanted;
+    struct act act = {.actor = {NULL, 0}};
+    job_change_read(&wanted, &act.reason, s.is_redrive, json, &c->api->errors);
+    if (call_is_valid(c) && call_actor(c, &act.actor))
+        change(c, &s, &wanted, &act);
+    json_free(json);
+}
+
+void handle_redrive_change(struct call *c) {
+    handle_change(c, true);
+}
+
+void handle_discards_change(struct call *c) {
+    handle_change(c, false);
+}

@@ -1,0 +1,253 @@
+/* Acting on one dead letter. */
+#include "api/dead_letters/jobs_body.h"
+#include "api/dead_letters/redrive_access.h"
+#include "api/front.h"
+#include "api/parameters.h"
+#include "engine/masking.h"
+#include "engine/queues.h"
+#include "model/mask.h"
+
+#include <inttypes.h>
+
+/* -- what is in the way ---------------------------------------------------------------------- */
+
+static void refuse_limit(struct call *c, const struct message_view *m) {
+    struct queue_view q;
+    enum err e = engine_queue(call_engine(c), c->queue, &q);
+    if (e != OK) {
+        reply_error(&c->reply, e);
+        return;
+    }
+    struct problem p = problem_of(ERR_REDRIVE_LIMIT);
+    uint32_t count = m->redrive_count, limit = q.policy->redrive_limit;
+    const char *times = count == 1 ? "time" : "times";
+    if (limit == 0)
+        reply_problem(&c->reply, p.status, p.title,
+                      "the queue's redrive_limit is 0: use force to override");
+    else if (count == limit)
+        reply_problem(&c->reply, p.status, p.title,
+                      "it was redriven %" PRIu32
+                      " %s, which is the queue's redrive_limit: use force to override",
+                      count, times);
+    else
+        reply_problem(&c->reply, p.status, p.title,
+                      "it was redriven %" PRIu32 " %s, and the queue's redrive_limit is %" PRIu32
+                      ": use force to override",
+                      count, times, limit);
+}
+
+/* What to say of a verb that is refused. */
+struct verb {
+    const char *needs;   /* which state, and what for */
+    const char *insists; /* what it takes, and gives, when there is an edited copy */
+};
+
+static const struct verb replaying = {"only a dead letter can be replayed",
+                                      "use force to send the original too"};
+static const struct verb editing = {"only a dead letter can be edited",
+                                    "use force to send another"};
+static const struct verb discarding = {.needs = "only a dead letter can be discarded"};
+static const struct verb cancelling = {.needs = "only a waiting message can be cancelled"};
+static const struct verb hurrying = {.needs = "only a waiting message can be hurried"};
+static const struct verb undiscarding = {.needs = "only a discarded message can be restored"};
+
+/* The error of a verb, with what is in the way and what would do. */
+static void refuse(struct call *c, enum err e, const struct verb *verb) {
+    struct message_view m;
+    struct problem p = problem_of(e);
+    bool is_told = e == ERR_WRONG_STATE || e == ERR_REDRIVE_LIMIT || e == ERR_EDITED;
+    if (!is_told || engine_message_in_parts(call_engine(c), c->queue, c->id, &m, NULL) != OK)
+        reply_error(&c->reply, e);
+    else if (e == ERR_WRONG_STATE)
+        reply_problem(&c->reply, p.status, p.title, "message %" PRIu64 " is %s: %s", m.id,
+                      state_name(m.state), verb->needs);
+    else if (e == ERR_EDITED)
+        reply_problem(&c->reply, p.status, p.title,
+                      "an edited copy was sent in its place: message %" PRIu64 "; %s", m.edited_to,
+                      verb->insists);
+    else
+        refuse_limit(c, &m);
+}
+
+static void reply_to(struct call *c, enum err e, const struct verb *verb) {
+    if (e == OK)
+        call_show(c, c->id);
+    else
+        refuse(c, e, verb);
+}
+
+/* -- replay, discard, undiscard -------------------------------------------------------------- */
+
+void handle_replay(struct call *c) {
+    struct json *json;
+    if (!call_body(c, false, &json))
+        return;
+    struct replay_body b;
+    struct act act;
+    replay_body_read(&b, json, &c->api->errors);
+    if (call_is_valid(c) && call_require_resend(c) && call_actor(c, &act.actor)) {
+        act.reason = b.reason;
+        enum err e =
+            engine_replay(call_engine(c), c->now, c->queue, c->id, b.force, b.clear_deaths, &act);
+        reply_to(c, e, &replaying);
+    }
+    json_free(json);
+}
+
+void handle_discard(struct call *c) {
+    struct json *json;
+    if (!call_body(c, true, &json))
+        return;
+    struct discard_body b;
+    struct act act;
+    discard_body_read(&b, json, &c->api->errors);
+    if (call_is_valid(c) && call_actor(c, &act.actor)) {
+        act.reason = b.reason;
+        enum err e = engine_discard(call_engine(c), c->now, c->queue, c->id, b.why, &act);
+        reply_to(c, e, &discarding);
+    }
+    json_free(json);
+}
+
+void handle_undiscard(struct call *c) {
+    struct json *json;
+    if (!call_body(c, false, &json))
+        return;
+    struct act act = {.reason = reason_body_read(json, &c->api->errors)};
+    if (call_is_valid(c) && call_actor(c, &act.actor)) {
+        enum err e = engine_undiscard(call_engine(c), c->now, c->queue, c->id, &act);
+        reply_to(c, e, &undiscarding);
+    }
+    json_free(json);
+}
+
+/* -- what waits ------------------------------------------------------------------------------ */
+
+void handle_cancel(struct call *c) {
+    static const char *const names[] = {"why", "reason", NULL};
+    struct span values[2];
+    struct field_errors *errors = &c->api->errors;
+    query_read(c->request->query, names, values, &c->api->scratch, errors);
+    enum discard_reason why = values[0].p != NULL ? why_read(values[0], errors) : DISCARD_OBSOLETE;
+    struct act act = {.reason = parameter_text(values[1], "reason", LIMIT_AUDIT_REASON, errors)};
+    if (call_is_valid(c) && call_actor(c, &act.actor))
+        reply_to(c, engine_cancel(call_engine(c), c->now, c->queue, c->id, why, &act), &cancelling);
+}
+
+void handle_hurry(struct call *c) {
+    struct json *json;
+    if (!call_body(c, false, &json))
+        return;
+    struct act act = {.reason = reason_body_read(json, &c->api->errors)};
+    if (call_is_valid(c) && call_actor(c, &act.actor))
+        reply_to(c, engine_hurry(call_engine(c), c->now, c->queue, c->id, &act), &hurrying);
+    json_free(json);
+}
+
+/* -- edit ------------------------------------------------------------------------------------ */
+
+static void refuse_copy(struct call *c, const struct edit *edit) {
+    struct message_view m = {.payload = edit->payload};
+    if (!edit->has_payload &&
+        engine_message_in_parts(call_engine(c), c->queue, c->id, &m, NULL) != OK)
+        m.payload.n = 0;
+    call_refuse_full(c, 1, m.payload.n);
+}
+
+static void edit(struct call *c, const struct edit_body *b) {
+    struct act act = {.reason = b->reason};
+    if (!call_require_resend(c) || !call_actor(c, &act.actor))
+        return;
+    uint64_t id;
+    enum err e = engine_edit(call_engine(c), c->now, c->queue, c->id, &b->edit, &act, &id);
+    if (e == ERR_QUEUE_FULL) {
+        refuse_copy(c, &b->edit);
+        return;
+    }
+    if (e != OK) {
+        refuse(c, e, &editing);
+        return;
+    }
+    call_show(c, id);
+    c->reply.status = 201;
+}
+
+/* Applies the patch to the letter as it is, and edits it with what comes of that. */
+static void edit_patched(struct call *c, struct edit_body *b) {
+    struct message_view m;
+    enum err e = engine_message_in_parts(call_engine(c), c->queue, c->id, &m, NULL);
+    if (e == OK) /* with its whole payload, from whichever queue stores it */
+        e = engine_letter(call_engine(c), c->id, &m);
+    if (e == OK && !m.is_letter)
+        e = ERR_WRONG_STATE;
+    if (e != OK) {
+        refuse(c, e, &editing);
+        return;
+    }
+    struct buf headers, payload;
+    patched_init(&headers, &payload, &m, c->service->limits.payload_bytes_most);
+    e = patch_apply(b->patch, m.headers, m.payload, &headers, &payload);
+    if (e == OK) {
+        b->edit.has_headers = true;
+        b->edit.has_payload = payload.n > 0; /* a null payload stays null */
+        b->edit.headers = buf_span(&headers);
+        b->edit.payload = buf_span(&payload);
+        edit(c, b);
+    } else {
+        field_error_add(&c->api->errors, "", "patch",
+                        e == ERR_TOO_LARGE ? "too_long" : "not_allowed", "cannot be applied: %s",
+                        patch_trouble(e, m.payload));
+        reply_fields(&c->reply, &c->api->errors);
+    }
+    buf_release(&payload);
+    buf_release(&headers);
+}
+
+static void restore(struct call *c, const char *field, struct span *edited, struct span shown,
+                    struct span original, struct buf *out) {
+    if (!mask_restore(*edited, shown, original, out))
+        field_error_add(&c->api->errors, "", field, "not_allowed",
+                        "must keep each " MASK_PLACEHOLDER
+                        " in its place or replace it; or use a patch");
+    *edited = buf_span(out);
+}
+
+/* The client edited the masked view, so its placeholders stand for the letter's values. */
+static void edit_replaced(struct call *c, struct edit_body *b) {
+    struct message_view m = {0}, shown = {0};
+    if (engine_message(call_engine(c), c->queue, c->id, &m) == OK) {
+        shown = m;
+        engine_mask(call_engine(c), &shown);
+    }
+    struct buf headers, payload;
+    buf_init(&headers, SIZE_MAX);
+    buf_init(&payload, SIZE_MAX);
+    if (shown.is_masked && b->edit.has_headers)
+        restore(c, "headers", &b->edit.headers, shown.headers, m.headers, &headers);
+    if (shown.is_masked && b->edit.has_payload)
+        restore(c, "payload", &b->edit.payload, shown.payload, m.payload, &payload);
+    if ((headers.n > LIMIT_HEADERS && headers.n > m.headers.n) ||
+        payload.n > c->service->limits.payload_bytes_most)
+        reply_error(&c->reply, ERR_TOO_LARGE);
+    else if (call_is_valid(c))
+        edit(c, b);
+    buf_release(&payload);
+    buf_release(&headers);
+}
+
+void handle_edit(struct call *c) {
+    struct json *json;
+    if (!call_body(c, true, &json))
+        return;
+    struct edit_body b;
+    edit_body_init(&b);
+    size_t payload_bytes_max = c->service->limits.payload_bytes_most;
+    if (call_body_is_good(c, edit_body_read(&b, json, payload_bytes_max, &c->api->errors))) {
+        if (b.patch.n > 0)
+            edit_patched(c, &b);
+        else
+            edit_replaced(c, &b);
+    }
+    edit_body_release(&b);
+    json_free(json);
+}

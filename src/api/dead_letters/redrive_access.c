@@ -1,0 +1,86 @@
+#include "api/dead_letters/redrive_access.h"
+
+#include "api/access.h"
+#include "engine/masking.h"
+
+enum { STEP_MESSAGES = 100 };
+
+static bool needs_check(const struct call *c) {
+    return !call_permits(c, ACTION_CONSUME, WHOLE_SERVER);
+}
+
+static bool require_mask_kept(struct call *c, struct span from, struct span to) {
+    if (engine_mask_is_kept(call_engine(c), from, to) || call_permits(c, ACTION_CONSUME, from))
+        return true;
+    reply_problem(&c->reply, 403, "forbidden", "queue %.*s would show values that queue %.*s masks",
+                  (int)to.n, (const char *)to.p, (int)from.n, (const char *)from.p);
+    return false;
+}
+
+/* `to` and `home` are as in struct job_new. A missing message is left for the operation to report. */
+static bool require_destination(struct call *c, struct span queue, uint64_t id, struct span to,
+                                bool home) {
+    struct message_view m;
+    if (engine_message_in_parts(call_engine(c), queue, id, &m, NULL) != OK)
+        return true;
+    if (to.n == 0 && !home && span_equal(m.source, queue))
+        to = m.source;
+    if (to.n == 0) /* an edited original is dead in its dead-letter queue, but returns if forced */
+        to = m.origin.n > 0 && (home || m.state != STATE_DEAD || m.edited_to) ? m.origin : m.queue;
+    return call_require(c, ACTION_ROUTE_TO, to) && require_mask_kept(c, m.queue, to) &&
+           require_mask_kept(c, m.origin, to) && require_mask_kept(c, m.source, to);
+}
+
+bool call_require_resend(struct call *c) {
+    return !needs_check(c) || require_destination(c, c->queue, c->id, (struct span){0}, false);
+}
+
+/* Finds the next messages to check. Those in flight count, because a letter that a consumer of a
+ * dead-letter queue releases can still be selected. True when these are the last. */
+static bool next_messages(struct call *c, struct span queue, uint64_t ids[static STEP_MESSAGES],
+                          size_t *ret_count) {
+    struct redrive_check *check = c->redrive_check;
+    if (!check->has_checked_in_flight) {
+        check->in_flight.limit = STEP_MESSAGES;
+        bool is_page_done =
+            engine_list_some(call_engine(c), queue, &check->in_flight, ids, ret_count);
+        check->has_checked_in_flight = is_page_done && *ret_count < STEP_MESSAGES;
+        return false;
+    }
+    struct letter_page page;
+    check->letters.queue = queue;
+    engine_letters(call_engine(c), c->now, &check->letters, ids, &page);
+    check->letters.has_after = true;
+    check->letters.after = page.next;
+    *ret_count = page.n;
+    return page.is_last;
+}
+
+/* Ignores the job's filter, which may match other letters by the time that the job selects. */
+bool call_require_job(struct call *c, struct job_new *job) {
+    struct redrive_check *check = c->redrive_check;
+    if (!call_require(c, ACTION_OPERATE, job->queue) ||
+        !call_require_if_named(c, ACTION_ROUTE_TO, job->to))
+        return false;
+    if (job->kind != JOB_REDRIVE || !needs_check(c))
+        return true;
+    /* Also covers its letters that are in flight in a dead-letter queue. */
+    if (job->to.n > 0 && !require_mask_kept(c, job->queue, job->to))
+        return false;
+    if (!check->has_begun)
+        *check = (struct redrive_check){
+            .has_begun = true,
+            .in_flight = {.state = STATE_PROCESSING},
+            .letters = {.fence = engine_fence(call_engine(c)), .limit = STEP_MESSAGES}};
+    uint64_t ids[STEP_MESSAGES];
+    size_t count = 0;
+    bool is_last = next_messages(c, job->queue, ids, &count);
+    for (size_t i = 0; i < count; i++)
+        if (!require_destination(c, job->queue, ids[i], job->to, job->home))
+            return false;
+    if (!job->has_fence || job->fence > check->letters.fence)
+        job->fence = check->letters.fence;
+    job->has_fence = true;
+    c->comes_again = !is_last;
+    return is_last;
+}

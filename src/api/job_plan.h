@@ -1,9 +1,0 @@
-/* The dry run of a job over many dead letters. */
-#pragma once
-
-#include "api/front.h"
-#include "api/jobs_body.h"
-
-/* Answers the call with what the job would do, after some turns when there is much to look at. Takes over the body and
- * the JSON that it was read from; the caller releases what is left of both. */
-void job_plan_reply(struct call *c, struct job_body *body, struct json **json);

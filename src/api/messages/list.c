@@ -1,0 +1,175 @@
+/* GET /queues/{queue}/messages: a page of a queue, or of those of its messages that a filter means. What stands
+ * before it, and between what is wanted, is passed one by one, over several turns when it is much. */
+#include "api/parameters.h"
+#include "api/parts.h"
+#include "api/view.h"
+#include "api/work.h"
+
+#include "base/mem.h"
+#include "model/filter/filter.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    FOUND_AT_ONCE = 10,
+    STEP_MESSAGES = 200, /* written in a turn, or read for the filter, or so many bytes */
+    STEP_BYTES = 256 * 1024,
+    STEP_LOOKS = 5000, /* by the filter */
+};
+
+struct listing {
+    struct work work;
+    bool has_begun;
+    struct json_writer w;
+    struct list list; /* what is still to come; its limit: so many are wanted */
+    size_t count, bytes;
+    size_t queue_bytes;
+    uint8_t queue[LIMIT_QUEUE_NAME];
+    /* With a filter: */
+    struct filter *filter; /* NULL: all */
+    struct message_search search;
+    size_t skip;   /* so many that it means */
+    uint64_t last; /* id of the one that was dealt with last */
+    bool is_at_end;
+};
+
+static int read_status(struct span value, struct field_errors *errors) {
+    if (value.p == NULL)
+        return -1;
+    int state = state_parse(value);
+    if (state >= 0)
+        return state;
+    field_error_add(errors, "", "status", "out_of_range",
+                    "must be one of pending, processing, parked, succeeded, dead, discarded");
+    return -1;
+}
+
+static void read_query(struct call *c, struct listing *l) {
+    static const char *const names[] = {"status", "limit", "offset", "after", "q", NULL};
+    struct span values[5];
+    struct field_errors *errors = &c->api->errors;
+    query_read(c->request->query, names, values, &c->api->scratch, errors);
+    l->list = (struct list){
+        .state = read_status(values[0], errors),
+        .limit = parameter_number(values[1], "limit", 1, LIMIT_BATCH, 100, errors),
+        .offset = parameter_number(values[2], "offset", 0, LIMIT_OFFSET, 0, errors),
+        .after = parameter_number(values[3], "after", 0, LIMIT_ID, 0, errors),
+    };
+    l->last = l->list.after;
+    if (values[4].p == NULL)
+        return;
+    l->search.filter = l->filter = call_filter(c, values[4], "q", FILTER_WAITING);
+    l->skip = l->list.offset;
+    l->list.offset = 0;
+}
+
+/* False: the reply has become too large for it. */
+static bool write_message(struct listing *l, struct span queue, uint64_t id) {
+    struct message_view m;
+    enum err e = parts_message(l->work.api, queue, id, 0, &m);
+    assert(e == OK); /* it was found a moment ago */
+    l->bytes += m.payload.n + m.headers.n + m.envelope.n;
+    if (l->count > 0 && l->bytes > LIMIT_REPLY)
+        return false;
+    engine_message_holder(l->work.api->service->engine, &m);
+    view_message(&m, 0, l->work.now, &l->w);
+    l->count++;
+    return true;
+}
+
+/* Writes it if the filter means it. False when the page is at its end. */
+static bool judge(struct listing *l, struct span queue, uint64_t id) {
+    if (engine_message_matches(l->work.api->service->engine, id, &l->search)) {
+        if (l->skip > 0)
+            l->skip--;
+        else if (!write_message(l, queue, id))
+            return false;
+        else
+            l->list.limit--;
+    }
+    l->last = id;
+    /* A cursor cannot carry the rest of an offset, so the page does not end before that is skipped. */
+    return l->list.limit > 0 && (l->skip > 0 || !message_search_is_used_up(&l->search));
+}
+
+/* Finds the next ones and writes them. False when the page is at its end. */
+static bool write_some(struct listing *l, bool *ret_is_step_over) {
+    struct list *list = &l->list;
+    const struct span queue = span_of(l->queue, l->queue_bytes);
+    uint64_t ids[FOUND_AT_ONCE];
+    size_t n = 0, limit = list->limit,
+           wanted = limit < FOUND_AT_ONCE && l->filter == NULL ? limit : FOUND_AT_ONCE;
+    list->limit = wanted;
+    *ret_is_step_over = !engine_list_some(l->work.api->service->engine, queue, list, ids, &n);
+    bool is_last = !*ret_is_step_over && n < wanted;
+    list->limit = l->filter == NULL ? limit - n : limit;
+    for (size_t i = 0; i < n; i++) {
+        if (l->filter != NULL ? !judge(l, queue, ids[i]) : !write_message(l, queue, ids[i])) {
+            l->is_at_end = is_last && i == n - 1 && l->last == ids[i];
+            return false;
+        }
+    }
+    l->is_at_end = is_last;
+    return !is_last && list->limit > 0;
+}
+
+/* What a search says of itself. */
+static void end_search(struct listing *l) {
+    bool is_complete = l->is_at_end || l->list.limit == 0 || !message_search_is_used_up(&l->search);
+    view_number_or_null(&l->w, "next", l->is_at_end ? 0 : l->last);
+    view_flag(&l->w, "complete", is_complete);
+    view_number(&l->w, "looked_at", l->search.looked_at);
+    if (l->search.unjudged > 0)
+        view_number(&l->w, "unjudged", l->search.unjudged);
+}
+
+static bool go_on(struct work *work) {
+    struct listing *l = (struct listing *)work;
+    struct json_writer *w = &l->w;
+    if (!l->has_begun) {
+        json_writer_init(w, work->reply.body);
+        json_begin(w, '{');
+        json_name(w, "messages");
+        json_begin(w, '[');
+        l->has_begun = true;
+    }
+    const size_t count = l->count + STEP_MESSAGES, bytes = l->bytes + STEP_BYTES;
+    const uint64_t looks = l->search.looked_at + STEP_LOOKS,
+                   reads = l->search.reads + STEP_MESSAGES,
+                   read_bytes = l->search.read_bytes + LIMIT_WALK_BYTES;
+    bool is_step_over = false;
+    while (write_some(l, &is_step_over)) {
+        if (is_step_over || l->count >= count || l->bytes >= bytes ||
+            l->search.looked_at >= looks || l->search.reads >= reads ||
+            l->search.read_bytes >= read_bytes)
+            return false;
+    }
+    json_end(w, ']');
+    view_number(w, "count", l->count);
+    if (l->filter != NULL)
+        end_search(l);
+    json_end(w, '}');
+    return true;
+}
+
+static void listing_free(struct work *w) {
+    filter_free(((struct listing *)w)->filter);
+    free(w);
+}
+
+void handle_list(struct call *c) {
+    struct listing *l = mem_alloc(sizeof *l);
+    read_query(c, l);
+    if (!call_is_valid(c)) {
+        listing_free(&l->work);
+        return;
+    }
+    (void)call_engine(c); /* what it shows must be on disk */
+    l->work.step = go_on;
+    l->work.release = listing_free;
+    l->queue_bytes = c->queue.n;
+    memcpy(l->queue, c->queue.p, c->queue.n);
+    work_begin(c, &l->work);
+}

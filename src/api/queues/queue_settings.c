@@ -1,0 +1,205 @@
+/* PUT and PATCH /queues/{queue}. A patch is merged into the current settings and then handled as a PUT. */
+#include "api/access.h"
+#include "api/front.h"
+#include "api/parameters.h"
+#include "api/queues/queue_document.h"
+#include "api/view.h"
+
+#include "alerts/alerts.h"
+#include "model/policy/alert.h"
+#include "model/policy/protocol_settings.h"
+#include "model/rabbitmq/rabbitmq_policy.h"
+#include "model/scope.h"
+
+#include <string.h>
+
+/* The queue before the change. */
+struct current {
+    bool exists, is_in_use;
+    struct queue_view view;
+    struct queue_amqp_view amqp;
+};
+
+struct update {
+    struct policy policy;
+    struct policy_texts texts;
+    struct buf alerts, protocols, arguments;
+    bool declares;
+    struct queue_declare declaration;
+    struct act act;
+    bool is_dry_run;
+};
+
+static struct current current_of(struct call *c) {
+    struct current q = {0};
+    q.exists = engine_queue_brief(call_engine(c), c->queue, &q.view) == OK;
+    q.is_in_use = engine_queue_amqp(call_engine(c), c->queue, &q.amqp) == OK;
+    return q;
+}
+
+/* Also accepts the weak form of the tag, because proxies that compress a response weaken its ETag. */
+static bool precondition_holds(struct call *c, const struct current *q) {
+    struct span wanted = request_header(c->request, "If-Match");
+    if (wanted.p == NULL)
+        return true;
+    if (q->exists) {
+        char etag[ETAG_BYTES];
+        queue_etag(&q->view, q->is_in_use ? &q->amqp : NULL, etag);
+        if (span_equal_str(wanted, "*") || memmem(wanted.p, wanted.n, etag, strlen(etag)) != NULL)
+            return true;
+    }
+    reply_problem(&c->reply, 412, "the settings have changed",
+                  "the queue was changed or deleted after it was read; read it again and retry");
+    return false;
+}
+
+/* Replaces masked secrets with the queue's current ones. */
+static void read_alerts(struct call *c, const struct current *q, struct update *u) {
+    struct field_errors *errors = &c->api->errors;
+    alerts_check_urls(c->service->alerts, u->texts.alerts, errors);
+    alerts_unmask(u->texts.alerts, q->exists ? q->view.texts->alerts : span_of(NULL, 0), &u->alerts,
+                  errors);
+    u->texts.alerts = buf_span(&u->alerts);
+    if (u->alerts.n > LIMIT_POLICY_TEXT)
+        field_error_add(errors, "", "alerts", "too_long", "must be at most %d bytes as JSON",
+                        LIMIT_POLICY_TEXT);
+}
+
+static void refuse_redeclaration(struct call *c, const char *difference) {
+    reply_problem(&c->reply, 409, "the queue is already declared",
+                  "an AMQP declaration cannot be changed (%s); use a pattern policy, or delete the "
+                  "queue first",
+                  difference);
+}
+
+/* Returns false if the reply is set. */
+static bool read_update(struct call *c, const struct current *q, const struct json *document,
+                        struct update *u) {
+    struct field_errors *errors = &c->api->errors;
+    u->policy = policy_from_json(document, errors, &c->api->policy, &u->texts);
+    if (errors->count == 0)
+        read_alerts(c, q, u);
+    const struct json *protocols = json_get(document, "protocols");
+    if (protocols != NULL)
+        protocol_settings_import(protocols, q->view.protocols, &u->protocols, errors);
+    else
+        buf_add_span(&u->protocols, q->view.protocols);
+    bool has_amqp = rabbitmq_declaration_read(protocols, errors, &u->arguments, &u->declaration);
+    u->declaration.name = c->queue;
+    u->declares = has_amqp && !q->amqp.is_declared;
+
+    static const char *const names[] = {"reason", "dry_run", NULL};
+    struct span values[2];
+    query_read(c->request->query, names, values, &c->api->scratch, errors);
+    u->act.reason = parameter_text(values[0], "reason", LIMIT_AUDIT_REASON, errors);
+    u->is_dry_run = parameter_flag(values[1], "dry_run", errors);
+    if (!call_actor(c, &u->act.actor) || !call_is_valid(c))
+        return false;
+    char argument[64];
+    if (has_amqp && q->amqp.is_declared &&
+        arguments_difference(q->amqp.arguments, u->declaration.arguments, argument)) {
+        refuse_redeclaration(c, argument);
+        return false;
+    }
+    return true;
+}
+
+/* A dead-letter exchange can route to any queue, and a vhost belongs to the whole server. */
+static bool is_permitted(struct call *c, const struct current *q, const struct update *u) {
+    struct span vhost, name;
+    scope_split(c->queue, &vhost, &name);
+    if (u->declares &&
+        (u->declaration.settings.has_dlx || !engine_vhost_is_there(call_engine(c), vhost)) &&
+        !call_require(c, ACTION_ADMINISTER, WHOLE_SERVER))
+        return false;
+    bool keeps_target = q->exists && span_equal(u->texts.target, q->view.texts->target);
+    return keeps_target || call_require_if_named(c, ACTION_ROUTE_TO, u->texts.target);
+}
+
+static void reply_dry_run(struct call *c, const struct current *q, const struct update *u) {
+    bool is_same = q->exists && !u->declares && policy_equal(&u->policy, q->view.policy) &&
+                   policy_texts_equal(&u->texts, q->view.texts) &&
+                   protocol_settings_equal(buf_span(&u->protocols), q->view.protocols);
+    struct json_writer w;
+    json_writer_init(&w, c->reply.body);
+    json_begin(&w, '{');
+    view_flag(&w, "dry_run", true);
+    view_str(&w, "action", !q->exists ? "create" : is_same ? "none" : "change");
+    json_end(&w, '}');
+}
+
+/* Creates the queue's vhost if necessary, so that a dump applies to an empty server. */
+static enum err declare(struct call *c, const struct update *u) {
+    struct engine *e = call_engine(c);
+    struct span vhost, name;
+    scope_split(c->queue, &vhost, &name);
+    enum err err = engine_vhost_is_there(e, vhost)
+                       ? OK
+                       : engine_vhost_put(e, c->now, vhost, &(struct vhost_settings){0}, &u->act);
+    bool is_created;
+    return err == OK ? engine_queue_declare(e, c->now, &u->declaration, &is_created) : err;
+}
+
+static void apply_update(struct call *c, const struct update *u) {
+    const struct span protocols = buf_span(&u->protocols);
+    const struct queue_config config = {&u->policy, &u->texts, &protocols, u->declares};
+    bool is_created = false;
+    enum err e =
+        engine_queue_configure(call_engine(c), c->now, c->queue, &config, &u->act, &is_created);
+    if (e == OK)
+        alerts_note(c->service->alerts, c->queue, c->now);
+    if (e == OK && u->declares)
+        e = declare(c, u);
+    if (e == OK)
+        reply_queue(c, is_created ? 201 : 200);
+    else if (e == ERR_NOT_EMPTY)
+        reply_problem(&c->reply, 409, "the queue is not empty",
+                      "its order can be changed only while it holds no message");
+    else
+        reply_error(&c->reply, e);
+}
+
+static void put_document(struct call *c, const struct current *q, const struct json *document) {
+    struct update u = {0};
+    buf_init(&u.alerts, ALERTS_MAX * LIMIT_POLICY_TEXT);
+    buf_init(&u.protocols, SIZE_MAX);
+    buf_init(&u.arguments, SIZE_MAX);
+    if (precondition_holds(c, q) && read_update(c, q, document, &u) && is_permitted(c, q, &u)) {
+        if (u.is_dry_run)
+            reply_dry_run(c, q, &u);
+        else
+            apply_update(c, &u);
+    }
+    buf_release(&u.alerts);
+    buf_release(&u.protocols);
+    buf_release(&u.arguments);
+}
+
+void handle_queue_put(struct call *c) {
+    struct json *document;
+    if (!call_body(c, false, &document))
+        return;
+    const struct current q = current_of(c);
+    put_document(c, &q, document);
+    json_free(document);
+}
+
+void handle_queue_patch(struct call *c) {
+    struct json *patch;
+    if (!call_body(c, true, &patch))
+        return;
+    const struct current q = current_of(c);
+    if (!q.exists) {
+        reply_error(&c->reply, ERR_NO_QUEUE);
+    } else if (!json_is(patch, JSON_OBJECT)) {
+        field_error_add(&c->api->errors, "", "body", "wrong_type", "must be an object");
+        (void)call_is_valid(c);
+    } else if (q.amqp.is_declared && json_get(json_get(patch, "protocols"), "amqp") != NULL) {
+        refuse_redeclaration(c, "protocols.amqp");
+    } else {
+        struct json *document = queue_document_patch(&q.view, patch);
+        put_document(c, &q, document);
+        json_free(document);
+    }
+    json_free(patch);
+}

@@ -1,0 +1,145 @@
+#include "api/queues/ranking.h"
+#include "api/kept.h"
+#include "api/view.h"
+#include "api/work.h"
+
+#include "base/mem.h"
+
+#include <stdlib.h>
+
+enum {
+    LOOKS = 1000, /* at queues, in a turn */
+    IDLE_MS = 10 * 60 * 1000,
+    EXPIRY_MS = 24 * 3600 * 1000,
+};
+
+const char *const ranked_by_names[] = {"dead", "ready", "trouble", "name", NULL};
+
+struct ranked {
+    uint64_t value; /* 0: it isn't listed */
+    struct kept name;
+};
+
+struct ranking {
+    struct work work; /* first */
+    enum ranked_by by;
+    bool has_no_policy;
+    uint64_t limit, count, queues;
+    struct ranked *first; /* `limit` of them, the highest value first */
+    struct kept part, after;
+    struct kept at; /* the last queue that was seen */
+    unsigned looks, in_doubt;
+    struct kept doubtful[LOOKS]; /* of this turn: a whole look says whether they are in trouble */
+};
+
+static uint8_t small(uint8_t c) {
+    return c >= 'A' && c <= 'Z' ? (uint8_t)(c + 'a' - 'A') : c;
+}
+
+static bool has_part(struct span name, struct span part) {
+    for (size_t at = 0; at + part.n <= name.n; at++) {
+        size_t i = 0;
+        while (i < part.n && small(name.p[at + i]) == small(part.p[i]))
+            i++;
+        if (i == part.n)
+            return true;
+    }
+    return false;
+}
+
+static void rank(struct ranking *r, struct span name, uint64_t value) {
+    uint64_t i = r->count;
+    if (value == 0 || (i == r->limit && r->first[i - 1].value >= value))
+        return;
+    r->count += i < r->limit;
+    for (i = r->count - 1; i > 0 && r->first[i - 1].value < value; i--)
+        r->first[i] = r->first[i - 1];
+    r->first[i].value = value;
+    keep(&r->first[i].name, name);
+}
+
+static bool see(void *ctx, const struct queue_view *q) {
+    struct ranking *r = ctx;
+    keep(&r->at, q->name);
+    if (!has_part(q->name, kept(&r->part)) || !queue_patterns_match(work_queues(&r->work), q->name))
+        return ++r->looks < LOOKS;
+    r->queues++;
+    bool is_idle = q->ready > 0 && q->waiting == 0 && q->count[STATE_PROCESSING] == 0;
+    if (r->by == RANKED_BY_DEAD)
+        rank(r, q->name, q->dead_letters + 1);
+    else if (r->by == RANKED_BY_READY)
+        rank(r, q->name, q->ready + 1);
+    else if (r->by == RANKED_BY_NAME) /* they come in this order */
+        rank(r, q->name, r->after.n == 0 || span_compare(q->name, kept(&r->after)) > 0);
+    else if (is_idle || (q->policy->keep_dead_ms > 0 && q->count[STATE_DEAD] > 0))
+        keep(&r->doubtful[r->in_doubt++], q->name);
+    return ++r->looks < LOOKS;
+}
+
+/* Those without workers first, by what waits; then what retention takes soonest. */
+static uint64_t trouble_of(struct engine *e, int64_t now, const struct queue_view *q) {
+    int64_t idle_since = engine_queue_unattended(e, now, q);
+    if (idle_since != 0 && now - idle_since >= IDLE_MS)
+        return EXPIRY_MS + 1 + q->ready;
+    int64_t left = q->soonest_expiry - now;
+    return q->soonest_expiry == 0 || left >= EXPIRY_MS
+               ? 0
+               : (uint64_t)(EXPIRY_MS - (left > 0 ? left : 0));
+}
+
+static void write(struct ranking *r) {
+    struct json_writer w;
+    struct queue_view q;
+    uint64_t count = 0;
+    json_writer_init(&w, r->work.reply.body);
+    json_begin(&w, '{');
+    json_name(&w, "queues");
+    json_begin(&w, '[');
+    for (uint64_t i = 0; i < r->count; i++) {
+        if (engine_queue(r->work.api->service->engine, kept(&r->first[i].name), &q) != OK)
+            continue; /* it is gone since */
+        view_whole_queue(r->work.api->service, &r->work.principal, r->work.now, &q,
+                         r->has_no_policy, &w);
+        count++;
+    }
+    json_end(&w, ']');
+    view_number(&w, "count", count);
+    view_number(&w, "total", r->queues);
+    json_end(&w, '}');
+}
+
+static bool go_on(struct work *w) {
+    struct ranking *r = (struct ranking *)w;
+    struct engine *e = w->api->service->engine;
+    const struct queue_range range = {.after = kept(&r->at)};
+    r->looks = r->in_doubt = 0;
+    engine_queues_in(e, &range, see, r);
+    for (unsigned i = 0; i < r->in_doubt; i++) {
+        struct queue_view q;
+        if (engine_queue(e, kept(&r->doubtful[i]), &q) == OK)
+            rank(r, kept(&r->doubtful[i]), trouble_of(e, w->now, &q));
+    }
+    if (r->looks == LOOKS)
+        return false;
+    write(r);
+    return true;
+}
+
+static void release(struct work *w) {
+    free(((struct ranking *)w)->first);
+    free(w);
+}
+
+void ranking_begin(struct call *c, const struct ranking_query *query) {
+    (void)call_engine(c);
+    struct ranking *r = mem_alloc(sizeof *r);
+    r->by = query->by;
+    r->limit = query->limit;
+    r->has_no_policy = query->has_no_policy;
+    keep(&r->part, query->part);
+    keep(&r->after, query->after);
+    r->first = mem_alloc(query->limit * sizeof *r->first);
+    r->work.step = go_on;
+    r->work.release = release;
+    work_begin(c, &r->work);
+}

@@ -1,0 +1,474 @@
+/* How messages fail and die. What a failure means is decided in this order: permanent, the queue's
+ * rules, the breaker (a failure while it is not closed costs no attempt), the limits. A death is one
+ * frame: the cause group when it is new or has something new to say, the message, and where its
+ * queue names a target, the move there. */
+#include "engine/dead_letters/error_report.h"
+#include "engine/dead_letters/letter_source.h"
+#include "engine/guard.h"
+#include "engine/routing/unrouted.h"
+
+#include "model/fingerprint/fingerprint.h"
+#include "model/metadata/told.h"
+
+#include <string.h>
+
+static bool is_discarded(const struct queue *q, enum reason reason) {
+    return q->effective.discards_evicted &&
+           (reason == REASON_EXPIRED || reason == REASON_MAX_LENGTH);
+}
+
+static void emit_discard(struct engine *e, const struct slot *s, enum reason reason) {
+    struct record_gone gone = {
+        .queue = queue_at(&e->st, s->queue)->number,
+        .cause = reason == REASON_EXPIRED ? GONE_EXPIRED : GONE_MAX_LENGTH,
+        .ids = e->ids,
+    };
+    gone_add(e, &gone, s);
+    gone_end(e, &gone);
+}
+
+/* What makes of an image that of a dead message. */
+static void set_dead(const struct engine *e, struct message_image *m, int64_t now,
+                     enum reason reason) {
+    m->state = STATE_DEAD;
+    m->reason = reason;
+    m->is_retry = m->is_alone = m->in_company = false;
+    m->next_at = 0;
+    m->has_letter = true;
+    m->letter.died_at = now;
+    m->letter.dead_seq = e->st.next_dead_seq;
+    m->letter.job_part = JOB_PART_NONE;
+}
+
+/* Its time is over in a queue that lets go of its messages that way: nobody ever worked on one of
+ * them. It was delayed, and goes on as was meant. */
+static bool is_delay_over(const struct queue *q, enum reason reason, const struct target *t) {
+    return reason == REASON_EXPIRED && t->by_exchange && t->count > 0 && !queue_is_worked_on(q);
+}
+
+static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, int64_t now,
+                       const struct failure_facts *reported) {
+    const struct slot *s = slot_at(&e->st, slot);
+    const struct failure_facts grouped = error_group_by(e, s, *reported), *facts = &grouped;
+    struct queue *q = queue_at(&e->st, s->queue);
+    struct target target;
+    target_begin(&target);
+    target_find(e, q, s, now, facts->reason, &target);
+    if (is_delay_over(q, facts->reason, &target)) {
+        log_frame_begin(e->log, target.bytes);
+        target_append(e, slot, now, facts, NULL, &target);
+        log_frame_end(e->log);
+        target_release(&target);
+        return;
+    }
+    if (target.is_unroutable && q->effective.dead_topic.waits_for_route) {
+        target_release(&target);
+        if (wait_for_route(e, s, now, facts->reason, r))
+            emit_state(e, r);
+        return;
+    }
+    end_note(q, false, r->image.deliveries);
+    bool waits_for_room = target.is_deferred || (target.count == 0 && target.one);
+    if (target.count == 0 && !waits_for_room && is_discarded(q, facts->reason)) {
+        target_release(&target);
+        emit_discard(e, s, facts->reason);
+        return;
+    }
+    set_dead(e, &r->image, now, facts->reason);
+    r->image.is_unroutable = target.is_unroutable;
+    r->image.next_at = target.is_deferred ? now : 0;
+    struct group_choice choice;
+    group_choose(e, now, q, facts, r->event.worker_version, target_keeps_letter(e, q, now, &target),
+                 &choice);
+    r->image.letter.group = choice.group;
+    r->image.letter.version = choice.version;
+    log_frame_begin(e->log, choice.bytes + state_bytes(r) + target.bytes);
+    group_append(e, &choice);
+    append_state(e, r);
+    if (target.count)
+        target_append(e, slot, now, facts, r, &target);
+    log_frame_end(e->log);
+    target_release(&target);
+}
+
+void arrival_plan(struct engine *e, int64_t now, const struct queue *q, struct record_message *m,
+                  size_t room, struct arrival *ret) {
+    const struct failure_facts facts = {.queue = span_of(q->name, q->name_bytes),
+                                        .reason = REASON_MAX_LENGTH};
+    set_dead(e, &m->image, now, facts.reason);
+    m->image.is_ordered = false;
+    struct target *t = &ret->target;
+    target_begin(t);
+    t->message = *m;
+    target_find(e, q, NULL, now, facts.reason, t);
+    if (t->count && t->bytes > room) {
+        t->count = 0;
+        t->is_unroutable = t->by_exchange;
+    }
+    m->image.is_unroutable = t->is_unroutable;
+    m->image.next_at = t->is_deferred ? now : 0;
+    group_choose(e, now, q, &facts, (struct span){0}, target_keeps_letter(e, q, now, t),
+                 &ret->choice);
+    m->image.letter.group = ret->choice.group;
+    m->image.letter.version = ret->choice.version;
+    ret->bytes = ret->choice.bytes + message_bytes(m) + (t->count ? t->bytes : 0);
+}
+
+void arrival_append(struct engine *e, int64_t now, const struct record_message *m,
+                    struct arrival *a) {
+    const struct failure_facts facts = {.reason = REASON_MAX_LENGTH};
+    group_append(e, &a->choice);
+    append_message(e, m);
+    if (a->target.count)
+        target_append(e, slot_find(&e->st, m->id), now, &facts, NULL, &a->target);
+    target_release(&a->target);
+}
+
+static struct failure_facts facts_of(const struct engine *e, const struct slot *s,
+                                     const struct record_event *ev, enum reason reason) {
+    return (struct failure_facts){
+        .queue = letter_owner(e, s),
+        .reason = reason,
+        .fingerprint = ev->fingerprint,
+        .error_class = ev->error_class,
+        .error = ev->error,
+        .detail = ev->detail,
+    };
+}
+
+/* Replaces the texts of a generic failure with the known error, if there is one. */
+static bool use_specific_error(struct engine *e, const struct slot *s, bool is_fatal,
+                               struct record_event *ev) {
+    struct record_event known;
+    if (!error_find_specific(e, s, is_fatal, &known))
+        return false;
+    ev->error_class = known.error_class;
+    ev->error = known.error;
+    ev->detail = known.detail;
+    ev->fingerprint = known.fingerprint;
+    return true;
+}
+
+static void die_of_failure(struct engine *e, struct record_state *r, uint32_t slot, int64_t now,
+                           enum reason reason) {
+    struct record_event claim =
+        read_claim(e, slot_extra(&e->st, slot_at(&e->st, slot))->history, &e->cause);
+    r->event.worker = claim.worker;
+    r->event.worker_version = claim.worker_version;
+    struct failure_facts facts = facts_of(e, slot_at(&e->st, slot), &r->event, reason);
+    emit_death(e, r, slot, now, &facts);
+}
+
+static void back(struct engine *e, struct record_state *r, int64_t now, int64_t delay_ms) {
+    r->image.state = STATE_PENDING;
+    r->image.next_at = now + delay_ms;
+    r->image.is_retry = true;
+    r->image.in_company = false;
+    emit_state(e, r);
+}
+
+/* What the queue makes of a failure. */
+struct verdict_of_failure {
+    enum { RETRIES, DIES, FREE } what; /* FREE: it costs no attempt */
+    enum reason reason;
+    uint8_t max_retries;
+    const struct backoff *backoff;
+    int64_t delay_ms; /* -1 = the backoff */
+    bool is_seen;     /* by the breaker: bad data, and what a rule releases, tell of no outage */
+};
+
+/* True if a message that fails after so many deliveries may not be delivered again. */
+static bool is_last_delivery(const struct queue *q, uint32_t tries) {
+    return (q->effective.base.deliveries_max && tries >= q->effective.base.deliveries_max) ||
+           (q->effective.failures_are_returns && tries > q->effective.returns_max);
+}
+
+static struct verdict_of_failure judge(struct engine *e, struct queue *q, const struct slot *s,
+                                       int64_t now, const struct failure *f, struct rule *rule) {
+    struct verdict_of_failure v = {.what = RETRIES,
+                                   .max_retries = (uint8_t)s->max_retries,
+                                   .backoff = &q->effective.base.backoff,
+                                   .delay_ms = f->delay_ms};
+    bool has_rule = !f->permanent && rules_find(q->rules, f->error_class, f->error, rule);
+    if (f->permanent || (has_rule && rule->action == RULE_DEAD)) {
+        v.what = DIES;
+        v.reason = REASON_PERMANENT;
+        return v;
+    }
+    int64_t free_ms = q->breaker == BREAKER_HALF_OPEN ? 0 : -1; /* a probe gets no backoff */
+    if (has_rule && rule->action == RULE_PAUSE)
+        breaker_open(e, q, now, f->error_class);
+    if (has_rule && (rule->action == RULE_RELEASE || rule->action == RULE_PAUSE)) {
+        v.what = FREE;
+        v.is_seen = rule->action == RULE_PAUSE;
+        v.delay_ms = v.is_seen ? free_ms : rule->delay_ms;
+        return v;
+    }
+    if (has_rule && rule->max_retries)
+        v.max_retries = rule->max_retries;
+    if (has_rule && rule->has_backoff)
+        v.backoff = &rule->backoff;
+    /* During an outage, a worker that hangs cannot report the class that the breaker filters on. */
+    v.is_seen = breaker_sees(q, f->error_class) ||
+                (q->breaker != BREAKER_CLOSED && f->event == EVENT_LEASE_EXPIRED);
+    if (q->breaker != BREAKER_CLOSED && v.is_seen) {
+        v.what = FREE;
+        v.delay_ms = 0;
+    }
+    return v;
+}
+
+/* n: of how many failures the backoff is; none counted yet is as one. */
+static int64_t delay_of(struct engine *e, const struct verdict_of_failure *v, unsigned n) {
+    return v->delay_ms >= 0 ? v->delay_ms
+                            : backoff_delay_ms(v->backoff, n ? n : 1, rng_u64(&e->rng));
+}
+
+/* Near its limit after a lease that ran out, a message goes alone the next time: when one of a claim
+ * of many killed the worker, the others must not die with it. */
+static bool goes_alone(const struct queue *q, const struct record_state *r,
+                       const struct verdict_of_failure *v, uint32_t tries) {
+    bool near_retries = r->image.retry_count + 1 >= v->max_retries;
+    return near_retries || is_last_delivery(q, tries + 1);
+}
+
+/* max_retries cannot exceed LIMIT_POLICY_RETRIES. At that value it yields to a higher max_deliveries: the failure count
+ * stops short of the last two attempts, which are treated specially. */
+static void saturate_retries(const struct queue *q, uint8_t max_retries, struct message_image *m) {
+    if (max_retries == LIMIT_POLICY_RETRIES && q->effective.base.deliveries_max > max_retries &&
+        m->retry_count > max_retries - 3)
+        m->retry_count = LIMIT_POLICY_RETRIES - 3;
+}
+
+static void count_failure(struct engine *e, struct slot *s, int64_t now, const struct failure *f) {
+    uint32_t i = slot_find(&e->st, s->id);
+    struct queue *q = queue_at(&e->st, s->queue);
+    struct rule rule;
+    struct verdict_of_failure v = judge(e, q, s, now, f, &rule);
+    bool was_in_company = slot_extra(&e->st, s)->in_company;
+    bool was_closed = q->breaker == BREAKER_CLOSED;
+    duration_note(q, now - (int64_t)s->updated_at);
+
+    struct record_state r = change_of(e, s, now, f->event);
+    r.event.error_class = f->error_class;
+    r.event.error = f->error;
+    r.event.detail = f->detail;
+    r.event.fingerprint = f->fingerprint;
+    r.image.is_alone = r.image.is_alone && v.what == FREE && !was_closed;
+    if (!r.image.first_failed_at)
+        r.image.first_failed_at = now;
+    uint32_t tries = tries_of(&e->st, s);
+    bool is_expiry = f->event == EVENT_LEASE_EXPIRED;
+    if (v.what == RETRIES) {
+        saturate_retries(q, v.max_retries, &r.image);
+        bool is_spent = is_last_delivery(q, tries_of(&e->st, s)),
+             is_spared = is_expiry && was_in_company;
+        bool is_last = r.image.retry_count + 1 >= v.max_retries || is_spent;
+        if (is_last && is_spared && !is_spent) {
+            /* It gets one more chance, alone. */
+            if (r.image.retry_count + 2 <= v.max_retries)
+                r.image.retry_count++;
+            r.image.is_alone = true;
+        } else {
+            r.image.retry_count++;
+            if (r.image.retry_count >= v.max_retries && !is_spared) {
+                v.what = DIES;
+                v.reason = is_expiry ? REASON_LEASE_EXPIRED : REASON_MAX_RETRIES;
+            } else if (is_last) {
+                v.what = DIES;
+                v.reason = REASON_DELIVERY_LIMIT;
+            } else {
+                r.image.is_alone = is_expiry && goes_alone(q, &r, &v, tries);
+            }
+        }
+    } else if (v.what == DIES) {
+        r.image.retry_count++;
+    } else {
+        breaker_exempt_delivery(q, &r);
+    }
+    /* What is free of cost waits as after a first failure. */
+    unsigned failures = v.what == FREE || r.image.retry_count == 0 ? 1 : r.image.retry_count;
+    if (v.what == DIES && f->is_generic)
+        (void)use_specific_error(e, s, true, &r.event);
+    if (v.what == DIES)
+        die_of_failure(e, &r, i, now, v.reason);
+    else
+        back(e, &r, now, delay_of(e, &v, failures));
+    if (v.what == RETRIES)
+        failing_note(&e->st, q, s->id, r.image.first_failed_at);
+    if (v.is_seen && (was_closed || q->breaker == BREAKER_HALF_OPEN))
+        breaker_note(e, q, now, false, f->error_class);
+    else
+        breaker_probe_back(e, q);
+}
+
+void fail_message(struct engine *e, struct slot *s, int64_t now, const struct failure *reported) {
+    struct failure f = *reported;
+    struct record_event attached;
+    f.is_generic |= f.event == EVENT_LEASE_EXPIRED;
+    if (f.is_generic && error_find_specific(e, s, false, &attached)) {
+        f.error_class = attached.error_class;
+        f.error = attached.error;
+        f.detail = attached.detail;
+        f.fingerprint = attached.fingerprint;
+        f.is_generic = false;
+    }
+    count_failure(e, s, now, &f);
+}
+
+/* -- facts that a message's headers tell --------------------------------------------------------- */
+
+static struct span keep_fact(struct engine *e, struct span text, size_t most) {
+    text = span_cut_utf8(text, most);
+    size_t at = e->facts.n;
+    buf_add_span(&e->facts, text);
+    return span_of(e->facts.p + at, text.n);
+}
+
+/* What its consumer said when it published it anew; only the texts of `ret` are set. */
+static void read_facts(struct engine *e, const struct slot *s, struct record_event *ret) {
+    struct record_message m;
+    read_message_head(e, s, &e->message, &m);
+    if (!told_may_hold(m.headers))
+        return;
+    struct json_error error;
+    struct json *headers = json_parse(m.headers, &error);
+    const struct told_failure told = told_read(headers);
+    buf_clear(&e->facts);
+    (void)buf_reserve(&e->facts, LIMIT_ERROR_CLASS + LIMIT_ERROR + LIMIT_DETAIL); /* stays put */
+    ret->error_class = keep_fact(e, told.error_class, LIMIT_ERROR_CLASS);
+    ret->error = keep_fact(e, told.error, LIMIT_ERROR);
+    ret->detail = keep_fact(e, told.detail, LIMIT_DETAIL);
+    json_free(headers);
+}
+
+/* Its last failure says more of the cause than that time, or deliveries, ran out. */
+static struct record_event read_failure(struct engine *e, const struct slot *s) {
+    struct record_event failure = {0};
+    uint64_t error = slot_extra(&e->st, s)->error;
+    size_t bytes;
+    if (error)
+        read_event(e, error, &e->cause, &failure, &bytes);
+    else
+        read_facts(e, s, &failure);
+    return failure;
+}
+
+struct failure_facts letter_facts(struct engine *e, const struct slot *s,
+                                  struct record_event *ret_failure) {
+    *ret_failure = read_failure(e, s);
+    struct failure_facts facts =
+        facts_of(e, s, ret_failure, (enum reason)slot_extra(&e->st, s)->reason);
+    if (facts.reason == REASON_REJECTED && span_equal_str(facts.error, "rejected"))
+        facts.error.n = 0; /* a placeholder that is not part of the cause */
+    return facts;
+}
+
+static void die_unclaimed(struct engine *e, struct slot *s, int64_t now, enum event event,
+                          enum reason reason) {
+    uint32_t i = slot_find(&e->st, s->id);
+    struct record_state r = change_of(e, s, now, event);
+    struct record_event failure = read_failure(e, s);
+    struct failure_facts facts = facts_of(e, s, &failure, reason);
+    emit_death(e, &r, i, now, &facts);
+}
+
+void expire_message(struct engine *e, struct slot *s, int64_t now) {
+    const struct extra *x = slot_extra(&e->st, s);
+    die_unclaimed(e, s, now, EVENT_EXPIRED,
+                  is_unrouted(s, x) ? (enum reason)x->reason : REASON_EXPIRED);
+}
+
+void die_of_deliveries(struct engine *e, struct slot *s, int64_t now) {
+    die_unclaimed(e, s, now, EVENT_EXPIRED, REASON_DELIVERY_LIMIT);
+}
+
+void die_of_length(struct engine *e, struct slot *s, int64_t now) {
+    die_unclaimed(e, s, now, EVENT_EXPIRED, REASON_MAX_LENGTH);
+}
+
+/* -- given back --------------------------------------------------------------------------------- */
+
+static bool tells_error(const struct settle *item) {
+    return item->error.n > 0 || item->error_class.n > 0 || item->detail.n > 0 ||
+           item->fingerprint.n > 0;
+}
+
+/* A change of a message in processing; with the error when there is one to tell. */
+static struct record_state change_by_receiver(struct engine *e, const struct slot *s, int64_t now,
+                                              enum event event, const struct settle *item) {
+    struct record_state r = change_of(e, s, now, event);
+    r.event.error_class = span_cut_utf8(item->error_class, LIMIT_ERROR_CLASS);
+    r.event.error = span_cut_utf8(item->error, LIMIT_ERROR);
+    r.event.detail = span_cut_utf8(item->detail, LIMIT_DETAIL);
+    r.event.fingerprint = span_cut_utf8(item->fingerprint, LIMIT_FINGERPRINT);
+    if (event == EVENT_FAILED && !r.image.first_failed_at)
+        r.image.first_failed_at = now;
+    r.image.in_company = false;
+    return r;
+}
+
+void reject_message(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
+    uint32_t i = slot_find(&e->st, s->id);
+    struct queue *q = queue_at(&e->st, s->queue);
+    duration_note(q, now - (int64_t)s->updated_at);
+    struct record_state r = change_by_receiver(e, s, now, EVENT_FAILED, item);
+    bool has_error = use_specific_error(e, s, !tells_error(item), &r.event) || tells_error(item);
+    struct record_event failure = has_error ? r.event : read_failure(e, s);
+    struct failure_facts facts = facts_of(e, s, &failure, REASON_REJECTED);
+    if (!has_error) {
+        r.event.error_class = failure.error_class;
+        r.event.error = failure.error.n ? failure.error : span_str("rejected");
+    }
+    if (r.image.retry_count < UINT8_MAX)
+        r.image.retry_count++;
+    emit_death(e, &r, i, now, &facts);
+    breaker_probe_back(e, q);
+}
+
+/* So many more tries, and it is over the limit of its queue's settings: 0 = it is. */
+static int64_t tries_left(const struct engine *e, const struct queue *q, const struct slot *s) {
+    int64_t limit = q->effective.returns_max;
+    int64_t left = limit < 0 ? INT64_MAX : limit + 1 - (int64_t)tries_of(&e->st, s);
+    return left > 0 ? left : 0;
+}
+
+/* Back in its queue. What may be poison has its last try alone, so that no other dies of it. */
+static void come_back(const struct queue *q, const struct slot *s, enum tried tried, int64_t left,
+                      uint32_t tries, struct record_state *r) {
+    r->image.state = STATE_PENDING;
+    r->image.next_at = 0;
+    if (tried == WAS_BUFFERED && s->untried < UINT16_MAX)
+        r->image.untried++;
+    if (tried == MAY_BE_POISON)
+        r->image.is_alone = left <= 1 || (q->effective.base.deliveries_max &&
+                                          tries + 1 >= q->effective.base.deliveries_max);
+}
+
+void return_message(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
+    uint32_t i = slot_find(&e->st, s->id);
+    struct queue *q = queue_at(&e->st, s->queue);
+    struct record_event attached;
+    bool is_failure = tells_error(item) || error_find_specific(e, s, false, &attached);
+    struct record_state r =
+        change_by_receiver(e, s, now, is_failure ? EVENT_FAILED : EVENT_RELEASED, item);
+    int64_t left = tries_left(e, q, s);
+    enum tried tried = q->breaker == BREAKER_CLOSED ? item->tried : WAS_BUFFERED; /* exempt */
+    bool is_fatal = left == 0 && tried == WAS_TRIED;
+    if (is_failure)
+        (void)use_specific_error(e, s, is_fatal, &r.event);
+    if (is_fatal) {
+        struct record_event failure = is_failure ? r.event : read_failure(e, s);
+        struct failure_facts facts = facts_of(e, s, &failure, REASON_DELIVERY_LIMIT);
+        if (!is_failure)
+            r.event.event = EVENT_EXPIRED;
+        emit_death(e, &r, i, now, &facts);
+    } else {
+        come_back(q, s, tried, left, tries_of(&e->st, s), &r);
+        emit_state(e, &r);
+    }
+    if (q->breaker == BREAKER_HALF_OPEN && item->tried != WAS_BUFFERED)
+        breaker_open(e, q, now, item->error_class.n ? item->error_class : span_str("requeued"));
+    else
+        breaker_probe_back(e, q);
+}

@@ -1,0 +1,72 @@
+#include "engine/dead_letters/deferred_moves.h"
+
+#include "engine/dead_letters/error_report.h"
+#include "engine/routing/unrouted.h"
+#include "engine/storage/space.h"
+
+#define STEP_LETTERS 1000
+#define STEP_MOVES 50 /* each is read from disk */
+#define STEP_BYTES (256 * 1024)
+#define RETRY_MS 100
+
+static void emit_move(struct engine *e, uint32_t slot, int64_t now,
+                      const struct record_event *error, const struct failure_facts *facts,
+                      struct target *t) {
+    const struct record_state death = {.event = *error};
+    log_frame_begin(e->log, t->bytes);
+    target_append(e, slot, now, facts, error->event != EVENT_NONE ? &death : NULL, t);
+    log_frame_end(e->log);
+}
+
+/* The target was removed in the meantime: the outcome is that of a death without a route. */
+static void cancel_move(struct engine *e, const struct slot *s, int64_t now, bool is_unroutable) {
+    struct record_state r = change_of(e, s, now, EVENT_NONE);
+    r.image.next_at = 0;
+    r.image.is_unroutable = is_unroutable;
+    if (is_unroutable && queue_at(&e->st, s->queue)->effective.dead_topic.waits_for_route)
+        (void)wait_for_route(e, s, now, r.image.reason, &r);
+    emit_state(e, &r);
+}
+
+/* Returns false if the letter must wait longer. */
+static bool try_move(struct engine *e, const struct queue *q, uint32_t slot, int64_t now) {
+    const struct slot *s = slot_at(&e->st, slot);
+    bool is_selected_by_job = change_of(e, s, now, EVENT_NONE).job_was == JOB_PART_REMAINING;
+    if (is_selected_by_job || is_disk_behind(e) ||
+        !space_allows_deferred_move(e, slot_record_bytes(s)))
+        return false;
+    struct record_event error;
+    const struct failure_facts facts = error_group_by(e, s, letter_facts(e, s, &error));
+    struct target t;
+    target_begin(&t);
+    t.is_resumed = true;
+    target_find(e, q, s, now, facts.reason, &t);
+    bool must_wait = t.is_deferred || t.is_full;
+    if (t.count > 0)
+        emit_move(e, slot, now, &error, &facts, &t);
+    else if (!must_wait)
+        cancel_move(e, s, now, t.is_unroutable);
+    target_release(&t);
+    return !must_wait;
+}
+
+void deferred_moves_resume(struct engine *e, struct queue *q, int64_t now) {
+    struct engine_state *st = &e->st;
+    const uint64_t end = log_end(e->log) + STEP_BYTES;
+    q->deferred_resume_at = now + 1; /* other timers that are due go first */
+    for (unsigned seen = 0, moves = 0;
+         seen < STEP_LETTERS && moves < STEP_MOVES && log_end(e->log) < end; seen++) {
+        uint32_t i = set_after(st, q, SET_DEAD, 0, q->deferred_from - 1);
+        q->deferred_from = i ? slot_arrival(st, slot_at(st, i)) : 0;
+        if (!i)
+            break;
+        bool is_deferred = slot_has_deferred_move(st, slot_at(st, i));
+        if (is_deferred && !try_move(e, q, i, now)) {
+            q->deferred_resume_at = now + RETRY_MS;
+            break;
+        }
+        moves += is_deferred;
+        q->deferred_from++;
+    }
+    queue_plan_upkeep(st, q);
+}

@@ -1,0 +1,72 @@
+#include "engine/dead_letters/envelopes.h"
+
+#include "model/metadata/properties.h"
+
+#include <assert.h>
+#include <string.h>
+
+static void pack_anew(struct engine *e, const struct envelope *v, struct record_message *m) {
+    /* One may have been packed there before, and v point into it. */
+    struct buf packed;
+    buf_init(&packed, SIZE_MAX);
+    envelope_pack(&packed, v);
+    buf_clear(&e->onward);
+    buf_add_span(&e->onward, buf_span(&packed));
+    buf_release(&packed);
+    m->envelope = buf_span(&e->onward);
+}
+
+void change_headers(struct engine *e, struct record_message *m, struct span headers) {
+    struct envelope v;
+    enum err err = envelope_unpack(m->envelope, &v);
+    assert(err == OK);
+    if (v.properties.n > 0 && !span_equal(m->headers, headers)) {
+        struct buf properties;
+        buf_init(&properties, SIZE_MAX);
+        properties_change_headers(v.properties, m->headers, headers, &properties);
+        v.properties = buf_span(&properties);
+        pack_anew(e, &v, m);
+        buf_release(&properties);
+    }
+    m->headers = headers;
+}
+
+void change_payload(struct engine *e, struct record_message *m, struct span payload) {
+    struct envelope v;
+    enum err err = envelope_unpack(m->envelope, &v);
+    assert(err == OK);
+    if (v.flags & ENVELOPE_NULL_PAYLOAD) {
+        v.flags ^= ENVELOPE_NULL_PAYLOAD;
+        pack_anew(e, &v, m);
+    }
+    m->payload = payload;
+}
+
+bool forget_deaths(struct engine *e, struct record_message *m) {
+    struct envelope v;
+    enum err err = envelope_unpack(m->envelope, &v);
+    assert(err == OK);
+    if (v.death_count == 0)
+        return false;
+    v.death_count = 0;
+    pack_anew(e, &v, m);
+    return true;
+}
+
+void restore_publishing(struct engine *e, struct record_message *m) {
+    struct envelope v;
+    enum err err = envelope_unpack(m->envelope, &v);
+    assert(err == OK);
+    uint8_t i = 0;
+    while (i < v.death_count && !v.deaths[i].is_first)
+        i++;
+    if (i == v.death_count)
+        return;
+    const struct death *first = &v.deaths[i];
+    v.exchange = first->exchange;
+    v.key_count = first->key_count;
+    v.bcc_count = 0;
+    v.expiration = first->expiration;
+    memcpy(v.keys, first->keys, sizeof v.keys);
+    pack_anew(e, &v, m);
+}

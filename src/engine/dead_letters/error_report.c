@@ -1,0 +1,108 @@
+#include "engine/dead_letters/error_report.h"
+
+#include "engine/masking.h"
+#include "model/fingerprint/group_by.h"
+#include "model/policy/policy_extensions.h"
+
+bool error_is_attached(const struct record_event *line) {
+    return line->event == EVENT_FAILED && line->next_at == 0;
+}
+
+static bool is_letter_in_flight(const struct engine *e, const struct slot *s) {
+    const struct letter *l = slot_letter(&e->st, s);
+    return l && l->group && l->dead_seq;
+}
+
+bool error_find_specific(struct engine *e, const struct slot *s, bool is_fatal,
+                         struct record_event *ret) {
+    const struct extra *x = slot_extra(&e->st, s);
+    bool keeps_error = is_fatal && is_letter_in_flight(e, s);
+    if (!x->error || (x->error != x->history && !keeps_error))
+        return false;
+    size_t bytes;
+    read_event(e, x->error, &e->facts, ret, &bytes);
+    return keeps_error || error_is_attached(ret);
+}
+
+static enum err check_receipt(struct engine *e, const struct slot *s, const struct settle *report) {
+    if (s->state != STATE_PROCESSING || s->deliveries != report->lease ||
+        (report->generation != e->st.identity.generation && !delivery_predates_fork(e, s)))
+        return ERR_STALE_LEASE;
+    return is_letter_in_flight(e, s) ? ERR_WRONG_STATE : OK;
+}
+
+enum err engine_attach_error(struct engine *e, int64_t now, struct span queue,
+                             const struct settle *report) {
+    uint32_t i;
+    enum err err = find_message(e, queue, report->id, &i);
+    if (err != OK)
+        return err;
+    const struct slot *s = slot_at(&e->st, i);
+    if ((err = check_receipt(e, s, report)) != OK)
+        return err;
+    struct record_history line = {
+        .id = s->id,
+        .is_error = true,
+        .event = {.event = EVENT_FAILED,
+                  .attempt = report->lease,
+                  .at = now,
+                  .previous = slot_extra(&e->st, s)->history,
+                  .error_class = span_cut_utf8(report->error_class, LIMIT_ERROR_CLASS),
+                  .error = span_cut_utf8(report->error, LIMIT_ERROR),
+                  .detail = span_cut_utf8(report->detail, LIMIT_DETAIL),
+                  .fingerprint = span_cut_utf8(report->fingerprint, LIMIT_FINGERPRINT)},
+    };
+    struct record_event replaced;
+    if (error_find_specific(e, s, false, &replaced))
+        line.event.previous = replaced.previous;
+    size_t bytes = state_bytes(&(struct record_state){.event = line.event});
+    if (!log_has_room(e->log, LOG_USE_OPTIONAL, bytes))
+        return ERR_DISK_FULL;
+    uint64_t position;
+    log_frame_begin(e->log, bytes);
+    append_history(e, &line, &position);
+    log_frame_end(e->log);
+    story_note(e, s);
+    return OK;
+}
+
+/* Returns the owner's `group_by` field, or an empty span if none applies to this failure. */
+static struct span grouping_field(const struct engine *e, const struct failure_facts *facts) {
+    const struct queue *owner = queue_by_name(&e->st, facts->queue);
+    const struct json *setting = owner ? policy_extension(owner->extensions, "group_by") : NULL;
+    if (!json_is(setting, JSON_STRING) || facts->fingerprint.n > 0 ||
+        facts->reason == REASON_EXPIRED || facts->reason == REASON_MAX_LENGTH)
+        return (struct span){0};
+    return json_string(setting);
+}
+
+struct failure_facts error_group_by_content(struct engine *e, struct message_view *m,
+                                            struct failure_facts facts) {
+    struct span field = grouping_field(e, &facts);
+    if (field.n == 0)
+        return facts;
+    if (!group_by_needs_payload(field) || m->payload.n > LIMIT_PAYLOAD_AT_ONCE)
+        m->payload = span_str("{}");
+    engine_mask(e, m); /* the value appears in the cause's title */
+    if (!group_by_fingerprint(field, m->headers, m->payload, &e->grouping))
+        return facts;
+    return (struct failure_facts){
+        .queue = facts.queue, .reason = facts.reason, .fingerprint = buf_span(&e->grouping)};
+}
+
+struct failure_facts error_group_by(struct engine *e, const struct slot *s,
+                                    struct failure_facts facts) {
+    struct span field = grouping_field(e, &facts);
+    if (field.n == 0)
+        return facts;
+    const struct queue *q = queue_at(&e->st, s->queue);
+    struct record_message stored;
+    read_message_but(e, s, group_by_needs_payload(field) ? LIMIT_PAYLOAD_AT_ONCE : 0, &e->message,
+                     &stored);
+    struct message_view m = {.queue = span_of(q->name, q->name_bytes),
+                             .origin = stored.origin,
+                             .source = slot_source(&e->st, s),
+                             .headers = stored.headers,
+                             .payload = stored.payload};
+    return error_group_by_content(e, &m, facts);
+}

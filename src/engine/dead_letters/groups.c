@@ -1,0 +1,475 @@
+/* Cause groups: where a death belongs, and what people see and say of them. */
+#include "engine/storage/space.h"
+
+#include "base/mem.h"
+#include "model/fingerprint/fingerprint.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+/* -- where a death belongs ------------------------------------------------------------------- */
+
+/* The one that has been quiet for longest, of those that say nothing to anybody; 0 = none. */
+static uint32_t find_forgettable(struct engine *e) {
+    if (e->emptied_seen == e->st.emptied_groups)
+        return 0; /* none became empty since there was none */
+    const struct group *quietest = NULL;
+    for (uint32_t i = 1; i <= e->st.group_count; i++) {
+        const struct group *g = e->st.groups[i];
+        if (!g || !group_is_empty(g) || g->image.owner.n || g->image.note.n ||
+            g->image.state == GROUP_ACKNOWLEDGED || !cause_is_empty(&e->st, g->image.key))
+            continue;
+        if (!quietest || g->image.last_seen < quietest->image.last_seen)
+            quietest = g;
+    }
+    if (!quietest)
+        e->emptied_seen = e->st.emptied_groups;
+    return quietest ? quietest->number : 0;
+}
+
+/* The place of a worker version in the group's table; a new one is added to the image. */
+static uint8_t version_place(struct record_group *image, struct span version, bool *ret_is_new) {
+    *ret_is_new = false;
+    if (version.n == 0)
+        return VERSION_NONE;
+    for (uint8_t i = 0; i < image->version_count; i++)
+        if (span_equal(image->versions[i].name, version))
+            return i;
+    if (image->version_count == GROUP_VERSIONS_STORED)
+        return VERSION_NONE;
+    image->versions[image->version_count] = (struct group_version){.name = version};
+    *ret_is_new = true;
+    return image->version_count++;
+}
+
+static void begin_group(struct engine *e, int64_t now, const struct queue *q,
+                        const struct failure_facts *facts, uint64_t key, struct group_choice *c) {
+    fingerprint_title(facts, &e->title);
+    c->image = (struct record_group){
+        .group = e->st.next_group,
+        .queue = q->number,
+        .key = key,
+        .reason = facts->reason,
+        .is_explicit = facts->fingerprint.n > 0,
+        .state_at = now,
+        .title = buf_span(&e->title),
+        .error_class = facts->error_class,
+    };
+    if (!span_equal(facts->queue, span_of(q->name, q->name_bytes)))
+        c->image.source = facts->queue;
+    c->is_written = true;
+}
+
+/* Another letter came to a group that was done with. */
+static bool reopen(const struct engine *e, int64_t now, struct record_group *image) {
+    if (image->state != GROUP_RESOLVED && !cause_is_empty(&e->st, image->key))
+        return false;
+    if (image->total == 0)
+        return false;
+    image->state = GROUP_OPEN;
+    image->state_at = now;
+    image->regressed_at = now;
+    image->quiet_ms = now > image->last_seen ? now - image->last_seen : 0;
+    return true;
+}
+
+/* An upgraded group (letter_upgrade.h) has a key that was derived from the name of its dead-letter
+ * queue. That queue's own letters then take the next key. */
+static struct group *find_group(const struct engine *e, const struct queue *q, struct span owner,
+                                uint64_t *key) {
+    struct group *g;
+    while ((g = group_by_key(&e->st, *key, q->place)) && !span_equal(group_owner(&e->st, g), owner))
+        ++*key;
+    return g;
+}
+
+static void finish_choice(struct group_choice *ret, struct span worker_version) {
+    bool is_new_version;
+    ret->version = version_place(&ret->image, worker_version, &is_new_version);
+    ret->is_written |= is_new_version;
+    ret->group = ret->image.group;
+    if (ret->forgotten)
+        ret->bytes += log_record_bytes(STATE_RECORD_BYTES, 0);
+    if (ret->is_written)
+        ret->bytes += group_bytes(&ret->image);
+}
+
+void group_choose(struct engine *e, int64_t now, const struct queue *q,
+                  const struct failure_facts *facts, struct span worker_version, bool stays,
+                  struct group_choice *ret) {
+    /* Where causes that do not fit any more go. */
+    const struct failure_facts other = {
+        .queue = facts->queue, .reason = facts->reason, .fingerprint = span_str("(other causes)")};
+    uint64_t key = fingerprint_v1(facts);
+    struct group *g = find_group(e, q, facts->queue, &key);
+    if (!g && !cause_primary(&e->st, key)) { /* those that are there keep their letters */
+        key = fingerprint_v2(facts);
+        g = find_group(e, q, facts->queue, &key);
+    }
+    *ret = (struct group_choice){0};
+    bool has_room = space_allows_diagnostics(e, 0);
+    if (!g && (e->st.live_groups >= LIMIT_GROUPS || !has_room)) {
+        ret->forgotten = has_room ? find_forgettable(e) : 0;
+        if (!ret->forgotten) {
+            facts = &other;
+            key = fingerprint_v1(facts);
+            g = find_group(e, q, facts->queue, &key);
+        }
+    }
+    if (g) {
+        ret->image = g->image;
+        ret->image.group = g->number;
+        ret->is_written = stays && reopen(e, now, &ret->image);
+    } else {
+        begin_group(e, now, q, facts, key, ret);
+    }
+    finish_choice(ret, worker_version);
+}
+
+void group_inherit(struct engine *e, int64_t now, const struct queue *to, const struct letter *l,
+                   struct group_choice *ret) {
+    const struct group *from = group_at(&e->st, l->group);
+    const struct record_group *cause = &from->image;
+    const struct failure_facts facts = {.queue = group_owner(&e->st, from),
+                                        .reason = cause->reason,
+                                        .error_class = cause->error_class};
+    struct span version =
+        l->version < cause->version_count ? cause->versions[l->version].name : (struct span){0};
+    uint64_t key = cause->key;
+    const struct group *g = find_group(e, to, facts.queue, &key);
+    *ret = (struct group_choice){0};
+    if (g) {
+        ret->image = g->image;
+        ret->image.group = g->number;
+    } else if (e->st.live_groups < LIMIT_GROUPS) {
+        begin_group(e, now, to, &facts, key, ret);
+        ret->image.title = cause->title;
+        ret->image.is_explicit = cause->is_explicit;
+    } else {
+        group_choose(e, now, to, &facts, version, false, ret);
+        return;
+    }
+    finish_choice(ret, version);
+}
+
+void group_append(struct engine *e, const struct group_choice *c) {
+    if (c->forgotten) {
+        uint8_t meta[RECORD_META_MAX];
+        append_bare(e, RECORD_GROUP_GONE, meta, record_group_gone_put(meta, c->forgotten));
+        apply_group_gone(&e->st, c->forgotten);
+    }
+    if (c->is_written)
+        append_group(e, &c->image);
+}
+
+/* -- what people see ------------------------------------------------------------------------- */
+
+/* Of two letters (0 = none), the one that died first, or last. */
+static uint32_t either(const struct engine_state *st, uint32_t a, uint32_t b, bool is_first) {
+    if (!a || !b)
+        return a ? a : b;
+    const struct letter *x = letter_at(st, a), *y = letter_at(st, b);
+    bool x_is_first =
+        x->died_at != y->died_at ? x->died_at < y->died_at : x->dead_seq < y->dead_seq;
+    return x_is_first == is_first ? a : b;
+}
+
+/* The id of the cause's oldest or newest letter; 0 = none. */
+static uint64_t end_of_cause(const struct engine_state *st, uint64_t key, const struct queue *scope,
+                             bool is_first) {
+    uint32_t end = 0;
+    for (const struct group *g = NULL; (g = cause_next_in(st, key, scope, g));) {
+        const struct letter_set *sets[] = {&g->dead, &g->moved};
+        for (size_t i = 0; i < 2; i++)
+            end = either(st, end, is_first ? letters_first(st, sets[i]) : letters_last(st, sets[i]),
+                         is_first);
+    }
+    return end ? slot_at(st, letter_at(st, end)->slot)->id : 0;
+}
+
+static void add_counts(const struct group *g, struct group_view *v) {
+    v->count += g->count;
+    v->open += g->open;
+    for (unsigned i = 0; i < g->image.version_count; i++)
+        for (size_t k = 0; k < v->version_count && g->version_count[i]; k++)
+            if (span_equal(v->versions[k].name, g->image.versions[i].name))
+                v->versions[k].count += g->version_count[i];
+}
+
+/* The fields that filters use. `g` is the cause's primary group; only letters in `scope` count. */
+static struct group_view brief_of(const struct engine *e, const struct group *g,
+                                  const struct queue *scope) {
+    const struct record_group *r = &g->image;
+    const struct queue *q = scope || r->source.n == 0 ? scope : queue_by_name(&e->st, r->source);
+    if (!q)
+        q = queue_at(&e->st, g->queue);
+    struct group_view v = {
+        .key = r->key,
+        .queue = span_of(q->name, q->name_bytes),
+        .title = r->title,
+        .error_class = r->error_class,
+        .reason = r->reason,
+        .is_explicit = r->is_explicit,
+        .source = group_owner(&e->st, g),
+        .total = r->total,
+        .first_seen = r->first_seen,
+        .last_seen = r->last_seen,
+        .state_at = r->state_at,
+        .regressed_at = r->regressed_at,
+        .quiet_ms = r->quiet_ms,
+        .owner = r->owner,
+        .note = r->note,
+        .version_count = r->version_count,
+    };
+    for (unsigned i = 0; i < r->version_count; i++) {
+        v.versions[i].name = r->versions[i].name;
+        v.versions[i].total = r->versions[i].total;
+    }
+    const struct group *largest = NULL;
+    for (const struct group *part = NULL; (part = cause_next_in(&e->st, r->key, scope, part));) {
+        add_counts(part, &v);
+        if (part->image.source.n > 0 && (!largest || part->count > largest->count))
+            largest = part;
+    }
+    if (largest) {
+        q = queue_at(&e->st, largest->queue);
+        v.stored_in = span_of(q->name, q->name_bytes);
+    }
+    v.state = v.count + v.open == 0 ? GROUP_RESOLVED : r->state;
+    return v;
+}
+
+/* A ring of counts, up to the one that is under way. */
+static void read_ring(const uint32_t *ring, int64_t size, int64_t newest, int64_t now,
+                      uint32_t *ret) {
+    for (int64_t i = 0; i < size; i++) {
+        int64_t at = now - size + 1 + i;
+        ret[i] = at >= 0 && at <= newest && at > newest - size ? ring[at % size] : 0;
+    }
+}
+
+static struct group_view view_of(const struct engine *e, const struct group *g,
+                                 const struct queue *scope, int64_t now) {
+    struct group_view v = brief_of(e, g, scope);
+    v.newest = end_of_cause(&e->st, v.key, scope, false);
+    v.oldest = end_of_cause(&e->st, v.key, scope, true);
+    group_window(g, now, &v.hour, &v.day);
+    const struct record_group *r = &g->image;
+    read_ring(r->minutes, GROUP_MINUTES, r->minute_at, now / 60000, v.minutes);
+    read_ring(r->hours, GROUP_HOURS, r->hour_at, now / 3600000, v.hours);
+    return v;
+}
+
+static enum verdict known(bool is_so) {
+    return is_so ? VERDICT_YES : VERDICT_NO;
+}
+
+struct candidate {
+    const struct engine_state *st;
+    const struct group_view *view;
+};
+
+/* A cause matches its source and each queue that stores a part of it. */
+static bool matches_queue(const struct candidate *c, const struct filter_term *t) {
+    for (const struct group *g = NULL; (g = cause_next_in(c->st, c->view->key, NULL, g));) {
+        const struct queue *q = queue_at(c->st, g->queue);
+        if (term_matches_text(t, span_of(q->name, q->name_bytes)))
+            return true;
+    }
+    return term_matches_text(t, c->view->source);
+}
+
+static enum verdict ask_group(void *ctx, const struct filter_term *t) {
+    const struct candidate *candidate = ctx;
+    const struct group_view *v = candidate->view;
+    char key[GROUP_KEY_SIZE];
+    switch (t->word) {
+    case WORD_QUEUE:
+        return known(matches_queue(candidate, t));
+    case WORD_REASON:
+        return known(term_matches_text(t, span_str(reason_name(v->reason))));
+    case WORD_ERROR:
+        return known(term_matches_text(t, v->error_class));
+    case WORD_GROUP:
+        group_key_write(v->key, key);
+        return known(term_matches_text(t, span_str(key)));
+    case WORD_MESSAGE:
+        return known(term_matches_text(t, v->title));
+    case WORD_VERSION:
+        for (size_t i = 0; i < v->version_count; i++)
+            if (term_matches_text(t, v->versions[i].name))
+                return VERDICT_YES;
+        return VERDICT_NO;
+    case WORD_STATE:
+        return known(term_matches_text(t, span_str(group_state_name(v->state))));
+    case WORD_OWNER:
+        return known(term_matches_text(t, v->owner));
+    case WORD_COUNT:
+        return known(term_matches_number(t, (int64_t)v->count));
+    case WORD_SEEN:
+        return known(term_matches_number(t, v->last_seen));
+    case WORD_AGE:
+    case WORD_DIED:
+    case WORD_REDRIVES:
+    case WORD_DELIVERIES:
+    case WORD_ID:
+    case WORD_PRIORITY:
+    case WORD_SIZE:
+    case WORD_EXPIRES:
+    case WORD_FIRST:
+    case WORD_JOB:
+    case WORD_EDITED:
+    case WORD_ENQUEUED:
+    case WORD_KEY:
+    case WORD_WORKER:
+    case WORD_TRACE:
+    case WORD_PUBLISH_ID:
+    case WORD_MESSAGE_ID:
+    case WORD_CORRELATION_ID:
+    case WORD_CONTENT_TYPE:
+    case WORD_HEADER:
+    case WORD_PAYLOAD:
+        break;
+    }
+    assert(false && "the parser lets no other word through");
+    return VERDICT_NO;
+}
+
+static int order_down(int64_t a, int64_t b) {
+    return a > b ? -1 : a < b;
+}
+
+/* One that is listed; its value is what it is sorted by, unless that is the title. */
+struct listed {
+    const struct group *group;
+    int64_t value;
+};
+
+static int64_t value_in(enum group_order order, const struct group *g, uint64_t count,
+                        int64_t now) {
+    uint64_t hour, day;
+    switch (order) {
+    case GROUPS_BY_LAST_SEEN:
+        return g->image.last_seen;
+    case GROUPS_BY_COUNT:
+        return (int64_t)count;
+    case GROUPS_BY_FIRST_SEEN:
+        return g->image.first_seen;
+    case GROUPS_BY_HOUR:
+        group_window(g, now, &hour, &day);
+        return (int64_t)hour;
+    case GROUPS_BY_TITLE:
+        break;
+    }
+    return 0;
+}
+
+/* By what they are sorted for; then the newest first, so that pages are stable. */
+static int compare(const void *pa, const void *pb, void *order) {
+    const struct listed *a = pa, *b = pb;
+    int c = *(enum group_order *)order == GROUPS_BY_TITLE
+                ? span_compare(a->group->image.title, b->group->image.title)
+                : order_down(a->value, b->value);
+    return c ? c : order_down(a->group->number, b->group->number);
+}
+
+void engine_groups(struct engine *e, int64_t now, const struct group_query *query,
+                   void (*f)(void *ctx, const struct group_view *g), void *ctx,
+                   uint64_t *ret_total) {
+    assert(query->limit > 0);
+    const struct queue *only = query->queue.n ? queue_by_name(&e->st, query->queue) : NULL;
+    *ret_total = 0;
+    if (query->queue.n && !only)
+        return;
+    struct listed *found = mem_alloc((e->st.live_groups + 1) * sizeof *found);
+    size_t n = 0;
+    for (const struct group *part = NULL; (part = group_next_in(&e->st, only, part));) {
+        if (part != cause_next_in(&e->st, part->image.key, only, NULL))
+            continue; /* each cause once */
+        const struct group *g = cause_primary(&e->st, part->image.key);
+        struct group_view v = brief_of(e, g, only);
+        if (!group_is_permitted(&e->st, g, query->permitted) &&
+            !(v.stored_in.n > 0 && queue_patterns_match(query->permitted, v.stored_in)))
+            continue;
+        if (!query->with_empty && v.count + v.open == 0)
+            continue;
+        if (query->filter &&
+            filter_eval(query->filter, ask_group, &(struct candidate){&e->st, &v}) != VERDICT_YES)
+            continue;
+        found[n++] = (struct listed){g, value_in(query->order, g, v.count, now)};
+    }
+    enum group_order order = query->order;
+    qsort_r(found, n, sizeof *found, compare, &order);
+    for (size_t i = query->offset; i < n && i - query->offset < query->limit; i++) {
+        struct group_view v = view_of(e, found[i].group, only, now);
+        f(ctx, &v);
+    }
+    free(found);
+    *ret_total = n;
+}
+
+void engine_stored_groups(struct engine *e, int64_t now,
+                          void (*f)(void *ctx, const struct group_view *g), void *ctx) {
+    for (const struct group *g = NULL; (g = group_next_in(&e->st, NULL, g));) {
+        const struct group_view v = view_of(e, g, queue_at(&e->st, g->queue), now);
+        f(ctx, &v);
+    }
+}
+
+enum err engine_group(struct engine *e, int64_t now, uint64_t key, struct group_view *ret) {
+    const struct group *g = cause_primary(&e->st, key);
+    if (!g)
+        return ERR_NO_GROUP;
+    *ret = view_of(e, g, NULL, now);
+    return OK;
+}
+
+/* -- what people say ------------------------------------------------------------------------- */
+
+static void say_change(struct engine *e, const struct group_change *c) {
+    buf_clear(&e->result);
+    if (c->has_state)
+        buf_printf(&e->result, "state %s", group_state_name(c->state));
+    if (c->has_owner) {
+        buf_add_str(&e->result, e->result.n ? ", owner " : "owner ");
+        buf_add_span(&e->result, c->owner.n ? c->owner : span_str("nobody"));
+    }
+    if (c->has_note)
+        buf_add_str(&e->result, e->result.n ? ", note" : "note");
+}
+
+enum err engine_group_change(struct engine *e, int64_t now, uint64_t key,
+                             const struct group_change *change, const struct act *act) {
+    const struct group *g = cause_primary(&e->st, key);
+    if (!g)
+        return ERR_NO_GROUP;
+    struct record_group image = g->image;
+    image.group = g->number;
+    if (change->has_state) {
+        image.state = change->state;
+        image.state_at = now;
+    }
+    if (change->has_owner)
+        image.owner = change->owner;
+    if (change->has_note)
+        image.note = change->note;
+    struct act who = act_cut(act);
+    const struct queue *q = queue_at(&e->st, g->queue);
+    say_change(e, change);
+    const struct audit_entry entry = {.at = now,
+                                      .action = AUDIT_GROUP,
+                                      .count = brief_of(e, g, NULL).count,
+                                      .target = key,
+                                      .queue = span_of(q->name, q->name_bytes),
+                                      .actor = who.actor,
+                                      .reason = who.reason,
+                                      .result = buf_span(&e->result)};
+    size_t bytes = group_bytes(&image) + audit_bytes(&entry);
+    if (!log_has_room(e->log, LOG_USE_OPTIONAL, bytes))
+        return ERR_DISK_FULL;
+    log_frame_begin(e->log, bytes);
+    append_group(e, &image);
+    append_audit(e, &entry);
+    log_frame_end(e->log);
+    return OK;
+}

@@ -1,0 +1,288 @@
+/* Letters from elsewhere land as dead, with their story, all of a batch or none. */
+#include "engine/dead_letters/envelopes.h"
+#include "engine/dead_letters/error_report.h"
+#include "engine/engine_int.h"
+#include "engine/storage/memory.h"
+
+#include "model/fingerprint/fingerprint.h"
+#include "model/metadata/metadata.h"
+#include "model/scope.h"
+
+#include <assert.h>
+
+/* -- what is there already ------------------------------------------------------------------- */
+
+/* One that must keep its id. */
+static enum imported look(struct engine *e, const struct queue *q, const struct letter_new *items,
+                          size_t at) {
+    for (size_t i = 0; i < at; i++)
+        if (items[i].id == items[at].id)
+            return items[i].created_at == items[at].created_at ? IMPORT_KNOWN : IMPORT_ID_TAKEN;
+    uint32_t slot = slot_find(&e->st, items[at].id);
+    if (!slot)
+        return IMPORT_NEW;
+    const struct slot *s = slot_at(&e->st, slot);
+    struct record_message m;
+    read_message_head(e, s, &e->message, &m);
+    bool is_same = q && s->queue == q->place && m.created_at == items[at].created_at;
+    return is_same ? IMPORT_KNOWN : IMPORT_ID_TAKEN;
+}
+
+/* True when the message of this id is the letter. Servers count from 1, so that two messages of
+ * one id and one millisecond do occur. */
+static bool is_letter(struct engine *e, uint64_t id, const struct letter_new *l) {
+    uint32_t slot = slot_find(&e->st, id);
+    struct record_message m;
+    if (!slot || queue_at(&e->st, slot_at(&e->st, slot)->queue)->dropping)
+        return false;
+    read_message(e, slot_at(&e->st, slot), &e->message, &m);
+    return m.created_at == l->created_at && (m.is_emptied || (span_equal(m.payload, l->payload) &&
+                                                              span_equal(m.headers, l->headers)));
+}
+
+/* The id that it had when it was accepted. */
+static uint64_t first_id(const struct letter_new *l) {
+    return l->origin_id ? l->origin_id : l->id;
+}
+
+static bool is_same_letter(const struct letter_new *a, const struct letter_new *b) {
+    return first_id(a) == first_id(b) && a->created_at == b->created_at &&
+           span_equal(a->payload, b->payload) && span_equal(a->headers, b->headers);
+}
+
+/* One that may get another id. It is known wherever it is, and by whatever id. */
+static enum imported look_everywhere(struct engine *e, const struct letter_new *items, size_t at) {
+    const struct letter_new *l = &items[at];
+    if (is_letter(e, l->id, l) || is_letter(e, first_id(l), l))
+        return IMPORT_KNOWN;
+    uint32_t next = 0;
+    uint64_t id;
+    while ((id = renumbered_next(&e->st.renumbered, first_id(l), l->created_at, &next)) != 0)
+        if (is_letter(e, id, l))
+            return IMPORT_KNOWN;
+    bool is_taken = slot_find(&e->st, l->id) != 0;
+    for (size_t i = 0; i < at; i++) {
+        if (is_same_letter(&items[i], l))
+            return IMPORT_KNOWN;
+        is_taken |= items[i].id == l->id;
+    }
+    return is_taken ? IMPORT_RENUMBERED : IMPORT_NEW;
+}
+
+/* -- one letter ------------------------------------------------------------------------------ */
+
+static bool is_failure(const struct letter_attempt *a) {
+    return a->event == EVENT_FAILED || a->event == EVENT_LEASE_EXPIRED;
+}
+
+/* Returns the failure that caused the dead-lettering, or NULL. Receives from a dead-letter queue add
+ * later failures, so the newest one applies only if none has the letter's error. */
+static const struct letter_attempt *fatal_failure(const struct letter_new *l) {
+    const struct letter_attempt *newest = NULL;
+    for (size_t i = l->attempt_count; i > 0; i--) {
+        const struct letter_attempt *a = &l->attempts[i - 1];
+        if (is_failure(a) && l->error.n > 0 && span_equal(a->error, l->error) &&
+            span_equal(a->error_class, l->error_class))
+            return a;
+        if (is_failure(a) && !newest)
+            newest = a;
+        if (a->event == EVENT_REPLAYED || a->event == EVENT_REDRIVEN)
+            break;
+    }
+    return newest;
+}
+
+static struct record_message message_of(const struct engine *e, const struct queue *q,
+                                        const struct letter_new *l, uint64_t id,
+                                        const struct group_choice *choice) {
+    return (struct record_message){
+        .id = id,
+        .publish_id = log_allows_format(e->log, 3) ? l->publish_id : 0,
+        .origin_id = id == l->id ? l->origin_id : first_id(l),
+        .queue = q->number,
+        .how = MESSAGE_IMPORTED,
+        .image = {.state = STATE_DEAD,
+                  .reason = l->reason,
+                  .retry_count = l->retry_count,
+                  .max_retries = l->max_retries,
+                  .priority = l->priority,
+                  .deliveries = l->deliveries,
+                  .updated_at = l->died_at,
+                  .expires_at = l->ttl_ms ? l->created_at + l->ttl_ms : 0,
+                  .first_failed_at = l->first_failed_at,
+                  .has_letter = true,
+                  .letter = {.died_at = l->died_at,
+                             .dead_seq = e->st.next_dead_seq,
+                             .edited_to = l->edited_to,
+                             .group = choice->group,
+                             .version = choice->version,
+                             .redrive_count = l->redrive_count < REDRIVE_COUNT_MOST
+                                                  ? (uint16_t)l->redrive_count
+                                                  : REDRIVE_COUNT_MOST}},
+        .created_at = l->created_at,
+        .ttl_ms = l->ttl_ms,
+        .parent_id = l->parent_id,
+        .origin = l->origin,
+        .headers = l->headers,
+        .key = l->key,
+        .payload = l->payload,
+        .envelope = l->envelope,
+    };
+}
+
+static struct record_history history_of(uint64_t id, const struct letter_attempt *a, bool is_error,
+                                        uint64_t previous) {
+    assert(a);
+    return (struct record_history){.id = id,
+                                   .is_error = is_error,
+                                   .event = {.event = a->event,
+                                             .attempt = a->attempt,
+                                             .at = a->at,
+                                             .next_at = a->next_at,
+                                             .previous = previous,
+                                             .worker = a->worker,
+                                             .worker_version = a->worker_version,
+                                             .error_class = a->error_class,
+                                             .error = a->error,
+                                             .detail = a->detail,
+                                             .fingerprint = a->fingerprint}};
+}
+
+static size_t lines_bytes(const struct letter_new *l) {
+    size_t bytes = 0;
+    for (size_t i = 0; i < l->attempt_count; i++) {
+        const struct letter_attempt *a = &l->attempts[i];
+        bytes += log_record_bytes(STATE_RECORD_BYTES, a->worker.n + a->worker_version.n +
+                                                          a->error_class.n + a->error.n +
+                                                          a->detail.n + a->fingerprint.n);
+    }
+    return bytes;
+}
+
+/* True if a dead-letter exchange last took the message out of this queue. A redrive in place will not
+ * undo that routing, so the import does. */
+static bool was_routed_from(const struct queue *q, struct span envelope) {
+    struct envelope v;
+    struct span vhost, name;
+    scope_split(span_of(q->name, q->name_bytes), &vhost, &name);
+    return envelope_unpack(envelope, &v) == OK && v.death_count > 0 &&
+           span_equal(v.deaths[0].queue, name);
+}
+
+/* A redrive must follow the order of the original ids, not of the failures or of new ids. With ORDER_PARK
+ * a position would park the key, so the letter gets one only when it is resent. */
+static void restore_position(const struct queue *q, const struct letter_new *l,
+                             struct record_message *m) {
+    if (q->effective.base.order != ORDER_PARK && m->key.n > 0)
+        take_place(&m->image, q, first_id(l), m->key);
+}
+
+static void append_letter(struct engine *e, int64_t now, const struct queue *q,
+                          const struct letter_new *l, uint64_t id) {
+    const struct letter_attempt *failure = fatal_failure(l);
+    struct failure_facts facts = {.queue = span_of(q->name, q->name_bytes), .reason = l->reason};
+    struct span version = {0};
+    if (failure) {
+        facts.error_class = failure->error_class;
+        facts.error = failure->error;
+        facts.detail = failure->detail;
+        facts.fingerprint = failure->fingerprint;
+        version = failure->worker_version;
+    }
+    struct message_view content = {
+        .queue = facts.queue, .origin = l->origin, .headers = l->headers, .payload = l->payload};
+    facts = error_group_by_content(e, &content, facts);
+    struct group_choice choice;
+    group_choose(e, now, q, &facts, version, true, &choice);
+    group_append(e, &choice);
+    struct record_message m = message_of(e, q, l, id, &choice);
+    if (was_routed_from(q, m.envelope))
+        restore_publishing(e, &m);
+    restore_position(q, l, &m);
+    append_message(e, &m);
+    uint64_t previous = 0;
+    for (size_t i = 0; i < l->attempt_count; i++) {
+        const struct letter_attempt *a = &l->attempts[i];
+        struct record_history line = history_of(id, a, a == failure, previous);
+        append_history(e, &line, &previous);
+    }
+}
+
+/* -- a batch --------------------------------------------------------------------------------- */
+
+static bool lands(enum imported result) {
+    return result == IMPORT_NEW || result == IMPORT_RENUMBERED;
+}
+
+static size_t bytes_of(const struct letter_new *items, size_t n, const enum imported *results) {
+    size_t bytes = 0;
+    for (size_t i = 0; i < n; i++) {
+        const struct letter_new *l = &items[i];
+        size_t envelope_max = 2 * l->envelope.n; /* restore_publishing repeats a part of it */
+        if (lands(results[i]))
+            bytes += log_record_bytes(STATE_RECORD_BYTES, l->origin.n + l->headers.n + l->key.n +
+                                                              l->payload.n + envelope_max) +
+                     lines_bytes(l) + log_record_bytes(GROUP_ROOM, 0);
+    }
+    return bytes;
+}
+
+/* New ids are above all that the others of the batch keep. */
+static void append_letters(struct engine *e, int64_t now, const struct queue *q,
+                           const struct letter_new *items, size_t n, const enum imported *results) {
+    uint64_t next = e->st.next_id;
+    for (size_t i = 0; i < n; i++)
+        if (results[i] == IMPORT_NEW && items[i].id >= next)
+            next = items[i].id + 1;
+    for (size_t i = 0; i < n; i++)
+        if (lands(results[i]))
+            append_letter(e, now, q, &items[i],
+                          results[i] == IMPORT_RENUMBERED ? next++ : items[i].id);
+}
+
+enum err engine_import(struct engine *e, int64_t now, struct span queue,
+                       const struct letter_new *items, size_t n, bool dry_run,
+                       const struct act *act, enum imported *ret_results) {
+    assert(n > 0 && n <= LIMIT_BATCH);
+    struct queue *q = queue_by_name(&e->st, queue);
+    uint64_t count = 0;
+    bool is_taken = false;
+    for (size_t i = 0; i < n; i++) {
+        assert(items[i].id > 0 && items[i].id <= LIMIT_IMPORT_ID);
+        assert(items[i].attempt_count <= LIMIT_IMPORT_ATTEMPTS);
+        if (!log_allows_format(e->log, 3) &&
+            metadata_needs_format_3(items[i].envelope, items[i].key))
+            return ERR_OLD_NODE;
+        ret_results[i] =
+            items[i].may_be_renumbered ? look_everywhere(e, items, i) : look(e, q, items, i);
+        count += lands(ret_results[i]);
+        is_taken |= ret_results[i] == IMPORT_ID_TAKEN;
+    }
+    if (is_taken)
+        return ERR_INVALID;
+    struct act who = act_cut(act);
+    const struct audit_entry entry = {.at = now,
+                                      .action = AUDIT_IMPORT,
+                                      .count = count,
+                                      .queue = queue,
+                                      .actor = who.actor,
+                                      .reason = who.reason,
+                                      .result = span_str("landed as dead letters")};
+    size_t bytes = bytes_of(items, n, ret_results) + audit_bytes(&entry);
+    if (bytes > log_frame_bytes_max(e->log))
+        return ERR_TOO_LARGE;
+    if (!log_has_room(e->log, LOG_USE_ACCEPT, bytes))
+        return ERR_DISK_FULL;
+    if (count > 0 && engine_memory_is_full(e))
+        return ERR_MEMORY_FULL;
+    if (dry_run || count == 0)
+        return OK;
+    enum err err = need_queue(e, now, queue, LOG_USE_ACCEPT, &q);
+    if (err != OK)
+        return err;
+    log_frame_begin(e->log, bytes);
+    append_letters(e, now, q, items, n, ret_results);
+    append_audit(e, &entry);
+    log_frame_end(e->log);
+    return OK;
+}

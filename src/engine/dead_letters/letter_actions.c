@@ -1,0 +1,420 @@
+/* What people do with one dead letter. Each is one frame: the change, and who did it and why. */
+#include "engine/dead_letters/envelopes.h"
+#include "engine/dead_letters/letter_source.h"
+#include "engine/dead_letters/vacate.h"
+#include "engine/guard.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+/* A story's line says who did it. */
+static void sign(struct record_event *ev, const struct act *who) {
+    ev->worker = who->actor;
+}
+
+/* -- where to -------------------------------------------------------------------------------- */
+
+bool find_home(struct engine *e, const struct slot *s, struct queue **ret) {
+    struct record_message m;
+    read_message_head(e, s, &e->message, &m);
+    struct queue *own = queue_at(&e->st, s->queue);
+    struct queue *home = m.origin.n > 0 ? queue_by_name(&e->st, m.origin) : own;
+    *ret = home == own ? NULL : home;
+    return home != NULL;
+}
+
+bool find_way(struct engine *e, const struct slot *s, struct queue *via, struct queue **ret) {
+    *ret = via && via->place != s->queue ? via : NULL;
+    return *ret || !letter_is_moved(e, s) || (find_home(e, s, ret) && *ret);
+}
+
+/* In another queue its settings hold, too. */
+static void take_settings(struct record_message *m, const struct queue *to, int64_t now) {
+    set_ttl(m, to, now, m->ttl_ms ? m->ttl_ms : -1);
+    m->image.expires_at = expiry_of_sent(to, now, m->ttl_ms);
+    m->image.priority = priority_of_letter(to, m->image.priority);
+}
+
+void copy_to(struct engine *e, const struct slot *s, struct record_message *copy,
+             const struct queue *to, int64_t now) {
+    restore_publishing(e, copy);
+    copy->queue = to->number;
+    take_place(&copy->image, to, copy->id, copy->key); /* not in the line of the other queue */
+    source_restore(e, s, to, copy);
+    take_settings(copy, to, now);
+}
+
+/* -- sending again --------------------------------------------------------------------------- */
+
+int64_t expiry_of_sent(const struct queue *q, int64_t now, int64_t ttl_ms) {
+    return ttl_ms && !queue_is_worked_on(q) ? now + ttl_ms : 0;
+}
+
+void send_again(struct engine *e, const struct slot *s, int64_t now, struct record_state *r) {
+    struct record_message m = {0};
+    struct queue *q = queue_at(&e->st, s->queue);
+    /* One that came in dead has never stood in line. */
+    bool wants_place = q->effective.base.order != ORDER_NONE && !r->image.is_ordered;
+    /* One that was sent again before may have waited for a worker without an end. */
+    if (r->image.expires_at || r->image.letter.redrive_count > 0 || wants_place)
+        read_message_head(e, s, &e->message, &m);
+    if (wants_place)
+        take_place(&r->image, q, m.id, m.key);
+    r->image.state = STATE_PENDING;
+    r->image.reason = REASON_NONE;
+    r->image.retry_count = 0;
+    r->image.is_retry = false;
+    r->image.next_at = 0;
+    r->image.crowd = CROWD_NONE; /* as of one that was dead */
+    /* A job's letters wait behind all others; one that a person replays has its old place. */
+    if (r->event.event == EVENT_REPLAYED)
+        r->image.expires_at = m.ttl_ms ? now + m.ttl_ms : 0;
+    else
+        r->image.expires_at = expiry_of_sent(q, now, m.ttl_ms);
+    r->image.letter.dead_seq = 0;
+    r->image.letter.deliveries_before = r->image.deliveries;
+    r->image.untried = 0;
+    if (r->image.letter.redrive_count < REDRIVE_COUNT_MOST)
+        r->image.letter.redrive_count++;
+    redrive_note(q, r->image.letter.redrive_count);
+}
+
+static enum err may_send_again(const struct engine *e, struct span queue, const struct slot *s) {
+    const struct letter *l = slot_letter(&e->st, s);
+    if (l->edited_to)
+        return ERR_EDITED;
+    if (l->redrive_count >= queue_by_name(&e->st, queue)->effective.base.redrive_limit)
+        return ERR_REDRIVE_LIMIT;
+    return OK;
+}
+
+enum err engine_replay(struct engine *e, int64_t now, struct span queue, uint64_t id, bool force,
+                       bool clear_deaths, const struct act *act) {
+    uint32_t i;
+    struct queue *to = NULL;
+    enum err err = find_letter(e, queue, id, &i);
+    struct slot *s = err == OK ? slot_at(&e->st, i) : NULL;
+    if (err == OK && !force)
+        err = may_send_again(e, queue, s);
+    if (err == OK && !find_way(e, s, queue_by_name(&e->st, queue), &to))
+        err = ERR_NO_HOME;
+    if (err != OK)
+        return err;
+    if (!queue_bring_back(e, to ? to : queue_at(&e->st, s->queue)))
+        return ERR_DISK_FULL;
+    struct act who = act_cut(act);
+    struct record_state r = change_of(e, s, now, EVENT_REPLAYED);
+    sign(&r.event, &who);
+    send_again(e, s, now, &r);
+    r.image.letter.job_part = JOB_PART_NONE;
+    struct audit_entry entry = letter_entry(e, queue, s, now, AUDIT_REPLAY, &who,
+                                            force ? "sent again, forced" : "sent again");
+    struct renewal renewal;
+    renewal_plan(e, s, to, clear_deaths, audit_bytes(&entry), &r, &renewal);
+    if (!log_has_room(e->log, LOG_USE_OPTIONAL, renewal.bytes))
+        err = ERR_DISK_FULL;
+    if (err == OK) {
+        log_frame_begin(e->log, renewal.bytes);
+        renewal_append(e, s, &renewal, &r);
+        append_state(e, &r);
+        append_audit(e, &entry);
+        log_frame_end(e->log);
+    }
+    renewal_release(&renewal);
+    (void)relieve(e, now);
+    return err;
+}
+
+/* It leaves its queue with the change. */
+static void plan_move(struct engine *e, const struct slot *s, const struct queue *to,
+                      struct record_message *m, struct record_state *r) {
+    const struct queue *from = queue_at(&e->st, s->queue);
+    struct span home = m->origin, name = span_of(to->name, to->name_bytes);
+    m->how = MESSAGE_MOVED;
+    m->moved_from = from->number;
+    m->queue = r->queue = to->number;
+    r->image.letter.group = 0; /* in the record of the move, a group would count a death */
+    r->image.letter.version = VERSION_NONE;
+    m->image = r->image;
+    take_place(&m->image, to, m->id, m->key); /* it stood in a line of the other queue */
+    source_restore(e, s, to, m);
+    take_settings(m, to, r->image.updated_at);
+    r->image = m->image;
+    /* Back in its source, it stays open in its cause until the outcome is known. */
+    uint64_t key = group_at(&e->st, slot_letter(&e->st, s)->group)->image.key;
+    const struct group *g = group_by_key(&e->st, key, to->place);
+    if (g && g->image.source.n == 0)
+        r->image.letter.group = g->number;
+    if (home.n == 0 && s->state == STATE_DEAD) /* else it only lay there, and begins in the other */
+        m->origin = span_of(from->name, from->name_bytes);
+    else if (span_equal(home, name))
+        m->origin = (struct span){0}; /* home again */
+    buf_clear(&e->result);
+    buf_add_str(&e->result, "from ");
+    buf_add(&e->result, from->name, from->name_bytes);
+    buf_add_str(&e->result, " to ");
+    buf_add_span(&e->result, name);
+    r->event.error = buf_span(&e->result);
+}
+
+void renewal_plan(struct engine *e, const struct slot *s, const struct queue *to, bool clear_deaths,
+                  size_t beside, struct record_state *r, struct renewal *ret) {
+    *ret = (struct renewal){0};
+    struct record_message *m = &ret->message;
+    if (to || clear_deaths)
+        read_message(e, s, &e->message, m);
+    if (to)
+        restore_publishing(e, m);
+    bool has_forgotten = clear_deaths && forget_deaths(e, m);
+    ret->is_needed = to || has_forgotten;
+    if (!ret->is_needed) {
+        ret->bytes = state_bytes(r) + beside;
+        return;
+    }
+    if (to) {
+        plan_move(e, s, to, m, r);
+    } else {
+        m->how = MESSAGE_CARRIED;
+        m->queue = queue_at(&e->st, s->queue)->number;
+        m->image = slot_image(&e->st, s);
+        m->idempotency_until = slot_extra(&e->st, s)->idempotency_until;
+    }
+    carry_plan(e, s, m, &ret->carry);
+    ret->bytes = ret->carry.bytes + state_bytes(r) + beside;
+    if (ret->bytes > log_frame_bytes_max(e->log)) {
+        ret->carry.count = 0; /* its story makes way */
+        ret->bytes = message_bytes(m) + state_bytes(r) + beside;
+    }
+}
+
+void renewal_append(struct engine *e, const struct slot *s, struct renewal *n,
+                    struct record_state *r) {
+    if (!n->is_needed)
+        return;
+    carry_append(e, &n->message, &n->carry);
+    r->event.previous = slot_extra(&e->st, s)->history;
+}
+
+void renewal_release(struct renewal *n) {
+    if (n->is_needed)
+        carry_release(&n->carry);
+}
+
+/* -- an edited copy -------------------------------------------------------------------------- */
+
+enum err engine_edit(struct engine *e, int64_t now, struct span queue, uint64_t id,
+                     const struct edit *edit, const struct act *act, uint64_t *ret_id) {
+    uint32_t i;
+    enum err err = find_letter(e, queue, id, &i);
+    if (err != OK)
+        return err;
+    const struct slot *s = slot_at(&e->st, i);
+    struct queue *to;
+    if (!edit->force && (err = may_send_again(e, queue, s)) != OK)
+        return err;
+    if (!find_way(e, s, queue_by_name(&e->st, queue), &to))
+        return ERR_NO_HOME;
+    if (!queue_bring_back(e, to ? to : queue_at(&e->st, s->queue)))
+        return ERR_DISK_FULL;
+    struct record_message copy;
+    read_message(e, s, &e->message, &copy);
+    copy_of(e, s, now, &copy);
+    if (edit->has_payload)
+        change_payload(e, &copy, edit->payload);
+    if (edit->has_headers)
+        change_headers(e, &copy, edit->headers);
+    if (to)
+        copy_to(e, s, &copy, to, now);
+    else
+        copy.source = (struct source_image){0};
+
+    const struct queue *q = queue_at(&e->st, s->queue);
+    struct act who = act_cut(act);
+    struct record_state r = change_of(e, s, now, EVENT_EDITED);
+    sign(&r.event, &who);
+    char number[24];
+    snprintf(number, sizeof number, "%llu", (unsigned long long)copy.id);
+    r.event.error = span_str(number);
+    letter_supersede(&r.image, copy.id);
+    buf_clear(&e->result);
+    buf_printf(&e->result, "copy %s", number);
+    struct audit_entry entry = letter_entry(e, queue, s, now, AUDIT_EDIT, &who, "");
+    entry.result = buf_span(&e->result);
+
+    size_t bytes = message_bytes(&copy) + state_bytes(&r) + audit_bytes(&entry);
+    if (bytes > log_frame_bytes_max(e->log))
+        return ERR_TOO_LARGE;
+    if (!queue_fits(to ? to : q, 1, copy.payload.n))
+        return ERR_QUEUE_FULL;
+    if (!log_has_room(e->log, LOG_USE_ACCEPT, bytes))
+        return ERR_DISK_FULL;
+    log_frame_begin(e->log, bytes);
+    append_message(e, &copy);
+    append_state(e, &r);
+    append_audit(e, &entry);
+    log_frame_end(e->log);
+    *ret_id = copy.id;
+    (void)relieve(e, now);
+    return OK;
+}
+
+void copy_of(struct engine *e, const struct slot *s, int64_t now, struct record_message *m) {
+    const struct letter *l = slot_letter(&e->st, s);
+    const struct line_place *p = s->by_hand ? NULL : slot_line_place(&e->st, s);
+    const struct queue *q = queue_at(&e->st, s->queue);
+    m->parent_id = m->id;
+    m->origin_id = m->publish_id = 0;
+    m->trail = (struct span){0};
+    m->id = e->st.next_id;
+    m->queue = q->number;
+    m->how = MESSAGE_COPIED;
+    m->created_at = now;
+    m->idempotency_until = 0;
+    m->origin = (struct span){0};
+    m->image = (struct message_image){
+        .state = STATE_PENDING,
+        .max_retries = (uint8_t)s->max_retries,
+        .priority = (uint8_t)s->priority,
+        .updated_at = now,
+        .expires_at = m->ttl_ms ? now + m->ttl_ms : 0,
+        .is_ordered = p != NULL,
+        .order_key = p ? p->key : 0,
+        .order_rank = p ? p->rank : 0,
+        .has_letter = true,
+        .letter = {.redrive_count = l->redrive_count < REDRIVE_COUNT_MOST
+                                        ? (uint16_t)(l->redrive_count + 1)
+                                        : l->redrive_count,
+                   .version = VERSION_NONE},
+    };
+    if (!p)
+        take_place(&m->image, q, m->id, m->key);
+}
+
+/* -- ending it ------------------------------------------------------------------------------- */
+
+void discard_change(struct record_state *r, int64_t now, enum discard_reason why,
+                    struct span text) {
+    r->image.is_retry |= r->image.state == STATE_PENDING; /* then undoing it makes it that again */
+    r->image.is_alone = false;
+    r->image.state = STATE_DISCARDED;
+    r->image.next_at = now + LIMIT_UNDISCARD_MS;
+    r->image.letter.job_part = JOB_PART_NONE;
+    r->event.error_class = span_str(discard_reason_name(why));
+    r->event.error = text;
+}
+
+enum err engine_discard(struct engine *e, int64_t now, struct span queue, uint64_t id,
+                        enum discard_reason why, const struct act *act) {
+    uint32_t i;
+    enum err err = find_letter(e, queue, id, &i);
+    if (err != OK)
+        return err;
+    const struct slot *s = slot_at(&e->st, i);
+    struct act who = act_cut(act);
+    struct record_state r = change_of(e, s, now, EVENT_DISCARDED);
+    sign(&r.event, &who);
+    discard_change(&r, now, why, who.reason);
+    struct audit_entry entry =
+        letter_entry(e, queue, s, now, AUDIT_DISCARD, &who, discard_reason_name(why));
+    return emit_state_audited(e, LOG_USE_SETTLE, &r, &entry);
+}
+
+static struct record_state undiscarded(struct engine *e, const struct slot *s, int64_t now,
+                                       const struct act *who) {
+    struct record_state r = change_of(e, s, now, EVENT_UNDISCARDED);
+    sign(&r.event, who);
+    bool was_moved = r.image.is_retry && !r.image.letter.edited_to;
+    r.image.state = was_moved ? STATE_PENDING : STATE_DEAD;
+    r.image.is_retry = r.image.is_retry && !was_moved;
+    r.image.next_at = 0;
+    if (was_moved)
+        r.image.expires_at = 0; /* its time there may be over */
+    r.image.letter.dead_seq = e->st.next_dead_seq;
+    return r;
+}
+
+enum err engine_undiscard(struct engine *e, int64_t now, struct span queue, uint64_t id,
+                          const struct act *act) {
+    uint32_t i;
+    enum err err = find_owned(e, queue, id, &i);
+    if (err != OK)
+        return err;
+    const struct slot *s = slot_at(&e->st, i);
+    if (s->state != STATE_DISCARDED)
+        return ERR_WRONG_STATE;
+    struct act who = act_cut(act);
+    struct record_state r = undiscarded(e, s, now, &who);
+    struct audit_entry entry =
+        letter_entry(e, queue, s, now, AUDIT_UNDISCARD, &who,
+                     r.image.state == STATE_PENDING ? "pending again" : "dead again");
+    return emit_state_audited(e, LOG_USE_OPTIONAL, &r, &entry);
+}
+
+/* -- taking back what a job did --------------------------------------------------------------- */
+
+#define UNDONE_A_FRAME 500
+
+/* The next discarded letter of the job within so many looks; 0 = none, or the next call looks further. */
+static uint32_t next_discarded(struct engine *e, const struct job *j, struct undo *u,
+                               uint32_t *looks) {
+    struct engine_state *st = &e->st;
+    for (; u->queue <= st->queue_count; u->queue++, u->arrival = 0) {
+        const struct queue *q = queue_at(st, u->queue);
+        uint32_t i;
+        while (q && !q->dropping && *looks > 0 &&
+               (i = set_after(st, q, SET_DISCARDED, 0, u->arrival))) {
+            const struct slot *s = slot_at(st, i);
+            const struct letter *l = slot_letter(st, s);
+            u->arrival = slot_arrival(st, s);
+            --*looks;
+            if (l && l->job == j->number)
+                return i;
+        }
+        if (*looks == 0)
+            return 0;
+        --*looks;
+    }
+    u->is_done = true;
+    return 0;
+}
+
+enum err engine_undo_discards(struct engine *e, int64_t now, const struct act *act,
+                              struct undo *u) {
+    const struct job *j = job_by_number(&e->st, u->job);
+    if (!j)
+        return ERR_NO_JOB;
+    if (j->image.kind != JOB_DISCARD || !job_has_ended(j))
+        return ERR_WRONG_STATE;
+    if (u->is_dry_run) {
+        for (uint32_t looks = LIMIT_JOB_LOOKS; next_discarded(e, j, u, &looks);)
+            u->undone++;
+        return OK;
+    }
+    struct act who = act_cut(act);
+    char result[48];
+    snprintf(result, sizeof result, "of discard %" PRIu32, u->job);
+    struct audit_entry entry = {.at = now,
+                                .action = AUDIT_UNDISCARD,
+                                .queue = j->image.queue_name,
+                                .actor = who.actor,
+                                .reason = who.reason,
+                                .result = span_str(result)};
+    size_t one = log_record_bytes(STATE_RECORD_BYTES, who.actor.n + who.reason.n);
+    size_t bytes = UNDONE_A_FRAME * one + audit_bytes(&entry);
+    if (!log_has_room(e->log, LOG_USE_OPTIONAL, bytes))
+        return ERR_DISK_FULL;
+    uint32_t looks = LIMIT_JOB_LOOKS, i = next_discarded(e, j, u, &looks);
+    if (!i)
+        return OK;
+    log_frame_begin(e->log, bytes);
+    for (; i; i = entry.count < UNDONE_A_FRAME ? next_discarded(e, j, u, &looks) : 0) {
+        struct record_state r = undiscarded(e, slot_at(&e->st, i), now, &who);
+        append_state(e, &r);
+        entry.count++;
+    }
+    append_audit(e, &entry);
+    log_frame_end(e->log);
+    u->undone += entry.count;
+    return OK;
+}

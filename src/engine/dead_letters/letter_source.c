@@ -1,0 +1,77 @@
+#include "engine/dead_letters/letter_source.h"
+
+static struct span stored_in(const struct engine *e, const struct slot *s) {
+    const struct queue *q = queue_at(&e->st, s->queue);
+    return span_of(q->name, q->name_bytes);
+}
+
+struct span letter_owner(const struct engine *e, const struct slot *s) {
+    struct span source = slot_source(&e->st, s);
+    return source.n > 0 ? source : stored_in(e, s);
+}
+
+bool letter_is_moved(const struct engine *e, const struct slot *s) {
+    return s->state != STATE_DEAD || slot_extra(&e->st, s)->is_retry;
+}
+
+enum err find_owned(const struct engine *e, struct span queue, uint64_t id, uint32_t *ret_slot) {
+    enum err err = find_message(e, queue, id, ret_slot);
+    uint32_t i = err == ERR_NO_MESSAGE ? slot_find(&e->st, id) : 0;
+    const struct slot *s = i ? slot_at(&e->st, i) : NULL;
+    if (!s || queue_at(&e->st, s->queue)->dropping || !span_equal(slot_source(&e->st, s), queue))
+        return err;
+    *ret_slot = i;
+    return OK;
+}
+
+struct audit_entry letter_entry(const struct engine *e, struct span queue, const struct slot *s,
+                                int64_t now, enum audit_action action, const struct act *who,
+                                const char *result) {
+    struct audit_entry entry =
+        entry_about(queue_by_name(&e->st, queue), now, action, s->id, who, result);
+    struct span source = slot_source(&e->st, s);
+    entry.scope = span_equal(source, queue) ? stored_in(e, s) : source;
+    return entry;
+}
+
+void letter_supersede(struct message_image *image, uint64_t copy_id) {
+    image->letter.edited_to = copy_id;
+    image->letter.job_part = JOB_PART_NONE;
+    if (image->state == STATE_DEAD)
+        return;
+    image->state = STATE_DEAD;
+    image->is_retry = true; /* for letter_is_moved */
+    image->is_alone = false;
+    image->next_at = 0;
+}
+
+void source_save(const struct queue *q, struct record_message *m) {
+    m->source = (struct source_image){
+        .queue = q->number,
+        .ttl_ms = m->ttl_ms,
+        .order_key = m->image.order_key,
+        .order_rank = m->image.order_rank,
+        .max_retries = m->image.max_retries,
+        .priority = m->image.priority,
+    };
+}
+
+void source_restore(const struct engine *e, const struct slot *s, const struct queue *to,
+                    struct record_message *m) {
+    const struct source_image saved = m->source;
+    m->source = (struct source_image){0};
+    if (!letter_is_moved(e, s) && slot_source(&e->st, s).n == 0)
+        return;
+    if (!saved.queue) { /* moved in an older record format */
+        m->ttl_ms = to->effective.base.ttl_ms;
+        m->image.max_retries = to->effective.base.max_retries;
+        return;
+    }
+    m->ttl_ms = saved.ttl_ms;
+    m->image.max_retries = saved.max_retries;
+    m->image.priority = saved.priority;
+    if (m->image.is_ordered && saved.order_rank && saved.queue == to->number) {
+        m->image.order_key = saved.order_key;
+        m->image.order_rank = saved.order_rank;
+    }
+}

@@ -1,0 +1,323 @@
+/* Dead-letter targets: a message that dies moves on to the queue that its own names, in the frame of
+ * its death; without a valid target it stays dead where it died. */
+#include "engine/dead_letters/letter_source.h"
+#include "engine/storage/memory.h"
+#include "engine/storage/space.h"
+
+#include <assert.h>
+#include <string.h>
+
+/* The target for this death; NULL when it stays. */
+static struct queue *find(struct engine *e, const struct queue *q, enum reason reason,
+                          struct span trail) {
+    if (q->effective.texts.target.n == 0 || !(q->effective.base.target_reasons & 1U << reason))
+        return NULL;
+    struct queue *to = queue_in_use(&e->st, q->effective.texts.target);
+    if (!to || to == q || !policy_admits(&to->effective.texts, span_of(q->name, q->name_bytes)))
+        return NULL;
+    /* It would come back to where it died of the same, and nobody rejected it since. */
+    return trail_has(trail, to->number, reason) ? NULL : to;
+}
+
+/* Whoever waits there, and was not offered yet what came last, comes before the limit of its length. */
+static bool takes_letters(const struct queue *q, size_t payload_bytes) {
+    return intake_of(q, 1, payload_bytes) == INTAKE_TAKES ||
+           (q->on_woken_list && queue_fits(q, 1, payload_bytes));
+}
+
+/* Without those that are full and refuse what comes: there a letter would be one too many. */
+static bool leave_full_out(struct target *t, size_t payload_bytes, struct queue **routes) {
+    size_t n = 0;
+    for (size_t i = 0; i < t->count; i++)
+        if (takes_letters(routes[i], payload_bytes))
+            routes[n++] = routes[i];
+    t->count = n;
+    return n > 0;
+}
+
+/* Beside a copy's message: its cause, and how it died. */
+#define COPY_ROOM (GROUP_ROOM + LOG_STATE_ROOM + LIMIT_ERROR)
+
+#define SHORT_BACKLOG 100
+
+static bool has_short_backlogs(const struct target *t) {
+    for (size_t i = 0; i < t->count; i++) {
+        const struct queue *q = t->queues[i];
+        if (q->count[STATE_PENDING] + q->count[STATE_PROCESSING] >= SHORT_BACKLOG)
+            return false;
+    }
+    return true;
+}
+
+/* Targets with a short backlog are served past the usual limits. Otherwise the letters that fill the memory or
+ * the disk could never reach the consumers that free it. */
+static bool has_room_to_move(const struct engine *e, const struct target *t, size_t copy_bytes) {
+    if (t->count > 1 && engine_memory_is_full(e) && !has_short_backlogs(t))
+        return false;
+    return space_allows_move(e, t->bytes, copy_bytes) ||
+           (t->is_resumed && has_short_backlogs(t) && space_allows_deferred_move(e, t->bytes));
+}
+
+void target_begin(struct target *t) {
+    *t = (struct target){0};
+    buf_init(&t->carry.lines, SIZE_MAX);
+}
+
+/* The queue's own policy has one. */
+static bool find_by_policy(struct engine *e, const struct queue *q, enum reason reason,
+                           struct target *t) {
+    struct record_message *m = &t->message;
+    t->one = find(e, q, reason, m->trail);
+    if (!t->one)
+        return false;
+    if (!trail_add(m->trail, q->number, reason, t->trail, &m->trail.n)) {
+        t->one = NULL;
+        return false;
+    }
+    m->trail.p = t->trail;
+    t->queues = &t->one;
+    t->count = 1;
+    return true;
+}
+
+void target_find(struct engine *e, const struct queue *q, const struct slot *s, int64_t now,
+                 enum reason reason, struct target *t) {
+    bool has_exchange = q->effective.dead_topic.is_set;
+    if (!has_exchange && q->effective.texts.target.n == 0)
+        return;
+    struct record_message *m = &t->message;
+    if (s)
+        read_message(e, s, &e->message, m);
+    t->priority = s ? (uint8_t)s->priority : m->image.priority;
+    bool goes =
+        has_exchange ? dead_letter_find(e, q, now, reason, t) : find_by_policy(e, q, reason, t);
+    if (!goes)
+        return;
+    if (!leave_full_out(t, m->payload.n, has_exchange ? e->routed.queues : &t->one)) {
+        t->is_full = true;
+        t->is_unroutable = has_exchange;
+        return;
+    }
+    const struct queue *to = t->queues[0];
+    size_t copies = (t->count - 1) * (message_bytes(m) + LIMIT_QUEUE_NAME + COPY_ROOM);
+    m->how = MESSAGE_MOVED;
+    m->moved_from = q->number;
+    m->queue = to->number;
+    struct span home = m->origin;
+    if (home.n == 0)
+        m->origin = span_of(q->name, q->name_bytes);
+    else if (span_equal(home, span_of(to->name, to->name_bytes)))
+        m->origin = (struct span){0};
+    if (s)
+        carry_plan(e, s, m, &t->carry);
+    else
+        t->carry.bytes = message_bytes(m);
+    /* How it died, for what has a story, and where it went. */
+    size_t around = copies + LOG_STATE_ROOM + 2 * LIMIT_QUEUE_NAME;
+    if (s && !t->is_resumed)
+        around += LOG_STATE_ROOM + LIMIT_ERROR + LIMIT_DETAIL;
+    t->bytes = t->carry.bytes + around;
+    size_t most = log_frame_bytes_max(e->log) - 2 * LOG_DEATH_ROOM - LIMIT_DETAIL;
+    if (t->bytes > most && has_exchange) { /* its story makes way */
+        t->carry.count = 0;
+        t->bytes = message_bytes(m) + around;
+    }
+    if (t->bytes <= most && has_room_to_move(e, t, copies)) {
+        t->bytes += log_record_bytes(GROUP_ROOM, 0); /* its cause there may be new */
+        return;
+    }
+    t->is_deferred = t->bytes <= most && !e->is_lossless;
+    t->is_unroutable = has_exchange && !t->is_deferred;
+    t->count = t->bytes = 0; /* it does not fit: it stays */
+}
+
+/* A line of the story: how it died. */
+static void append_line(struct engine *e, const struct slot *s, int64_t now,
+                        const struct record_state *death) {
+    uint64_t position = slot_extra(&e->st, s)->history;
+    struct record_history line = {
+        .id = s->id, .is_error = death->event.event != EVENT_EXPIRED, .event = death->event};
+    line.event.at = now;
+    line.event.next_at = 0;
+    line.event.previous = position;
+    line.event.attempt = (uint32_t)s->deliveries;
+    if (s->deliveries == 0)
+        line.event.detail = (struct span){0}; /* a copy: the original has it */
+    append_history(e, &line, &position);
+}
+
+/* It goes on by itself when its time there is over. */
+static bool is_to_wait(const struct queue *q, const struct record_message *m) {
+    bool leads_on =
+        q->effective.dead_topic.is_set || (q->effective.texts.target.n > 0 &&
+                                           q->effective.base.target_reasons & 1U << REASON_EXPIRED);
+    return m->image.expires_at && leads_on;
+}
+
+/* Whether the message, as it comes to the queue, is a letter there: not while it is on its way, to wait
+ * there or back where it was before (docs/decisions/0030-moved-letters.md). */
+static bool is_final_stop(const struct queue *from, const struct queue *to,
+                          const struct record_message *m) {
+    return from != to && m->origin.n > 0 && !is_to_wait(to, m) &&
+           !trail_leads_back(m->trail, from->number, to->number);
+}
+
+static bool stays_letter(const struct queue *from, const struct queue *to,
+                         const struct record_message *m) {
+    bool has_died =
+        m->image.letter.died_at && m->image.reason != REASON_NONE; /* else it was sent again */
+    return has_died && is_final_stop(from, to, m);
+}
+
+bool target_keeps_letter(const struct engine *e, const struct queue *q, int64_t now,
+                         const struct target *t) {
+    if (t->count == 0)
+        return true;
+    struct record_message m = t->message;
+    set_ttl(&m, t->queues[0], now, -1);
+    return log_allows_format(e->log, SOURCE_FORMAT) && is_final_stop(q, t->queues[0], &m);
+}
+
+static struct span version_of(const struct record_state *death) {
+    return death ? death->event.worker_version : (struct span){0};
+}
+
+/* Adds the letter to a group of `to`. Without a source, that queue also owns it. */
+static void join_group(struct engine *e, int64_t now, const struct queue *to, struct span source,
+                       const struct failure_facts *facts, struct span worker_version,
+                       struct message_image *m) {
+    struct failure_facts there = *facts;
+    there.queue = source.n > 0 ? source : span_of(to->name, to->name_bytes);
+    there.reason = m->reason;
+    struct group_choice choice;
+    group_choose(e, now, to, &there, worker_version, source.n == 0, &choice);
+    group_append(e, &choice);
+    m->letter.group = choice.group;
+    m->letter.version = choice.version;
+    if (!m->letter.dead_seq)
+        m->letter.dead_seq = e->st.next_dead_seq;
+}
+
+/* A deferred move keeps the cause: the failure report may have been shortened or dropped since. */
+static void keep_cause(struct engine *e, int64_t now, const struct queue *to, const struct slot *s,
+                       struct message_image *m) {
+    struct group_choice choice;
+    group_inherit(e, now, to, slot_letter(&e->st, s), &choice);
+    group_append(e, &choice);
+    m->letter.group = choice.group;
+    m->letter.version = choice.version;
+}
+
+/* The others that it goes to get copies, which are letters of their own. */
+static void append_copies(struct engine *e, int64_t now, const struct queue *from,
+                          const struct failure_facts *facts, const struct record_state *death,
+                          const struct target *t) {
+    const struct message_image *original = &t->message.image;
+    for (size_t i = 1; i < t->count; i++) {
+        const struct queue *q = t->queues[i];
+        struct record_message copy = t->message;
+        copy.id = e->st.next_id;
+        copy.queue = q->number;
+        copy.how = MESSAGE_ACCEPTED;
+        copy.moved_from = 0;
+        copy.created_at = now;
+        copy.idempotency_until = 0;
+        copy.parent_id = 0;
+        copy.origin_id = 0;
+        copy.source.order_rank = 0;
+        copy.origin = span_of(from->name, from->name_bytes);
+        copy.image = (struct message_image){.state = STATE_PENDING,
+                                            .max_retries = q->effective.base.max_retries,
+                                            .priority = priority_of_letter(q, t->priority),
+                                            .updated_at = now,
+                                            .reason = original->reason,
+                                            .has_letter = original->reason != REASON_NONE};
+        copy.image.letter =
+            (struct letter_image){.died_at = original->letter.died_at, .version = VERSION_NONE};
+        set_ttl(&copy, q, now, -1);
+        take_place(&copy.image, q, copy.id, copy.key);
+        take_crowd(e, q, &copy);
+        if (stays_letter(from, q, &copy))
+            join_group(e, now, q, (struct span){0}, facts, version_of(death), &copy.image);
+        append_message(e, &copy);
+        if (death)
+            append_line(e, slot_at(&e->st, slot_find(&e->st, copy.id)), now, death);
+    }
+}
+
+/* Returns the name of the queue that owns the moving message; empty if the log cannot store it. */
+static struct span take_source(const struct engine *e, const struct slot *s,
+                               struct record_message *m) {
+    struct span source = slot_source(&e->st, s);
+    if (source.n > 0 || !log_allows_format(e->log, SOURCE_FORMAT))
+        return source;
+    if (s->state != STATE_DEAD)
+        return m->origin; /* it leaves a delay queue */
+    source_save(queue_at(&e->st, s->queue), m);
+    return letter_owner(e, s);
+}
+
+void target_append(struct engine *e, uint32_t slot, int64_t now, const struct failure_facts *facts,
+                   const struct record_state *death, struct target *t) {
+    const struct slot *s = slot_at(&e->st, slot);
+    const struct queue *from = queue_at(&e->st, s->queue), *to = t->queues[0];
+    buf_clear(&e->result);
+    buf_add_str(&e->result, "from ");
+    buf_add(&e->result, from->name, from->name_bytes);
+    buf_add_str(&e->result, " to ");
+    buf_add(&e->result, to->name, to->name_bytes);
+
+    struct record_message *m = &t->message;
+    m->image = slot_image(&e->st, s);
+    struct span source = take_source(e, s, m);
+    append_copies(e, now, from, facts, death, t);
+    if (t->by_exchange) /* it goes behind what is in the queue already, as what is published does */
+        m->image.arrival = e->st.next_id;
+    m->image.priority = priority_of_letter(to, t->priority);
+    m->image.state = STATE_PENDING;
+    m->image.next_at = 0;
+    m->image.is_retry = m->image.is_alone = m->image.in_company = false;
+    m->image.is_unroutable = false;
+    m->image.retry_count = 0;
+    m->image.max_retries = to->effective.base.max_retries;
+    set_ttl(m, to, now, -1); /* what was asked for was for where it came from */
+    take_place(&m->image, to, m->id, m->key);
+    take_crowd(e, to, m);
+    if (!m->image.has_letter) { /* it never died: what it was handed out for is remembered there */
+        m->image.has_letter = m->image.deliveries > 0;
+        m->image.letter.version = VERSION_NONE;
+    }
+    m->image.letter.group = 0;
+    if (!stays_letter(from, to, m))
+        m->image.letter.dead_seq = 0;
+    else if (t->is_resumed && source.n > 0)
+        keep_cause(e, now, to, s, &m->image);
+    else
+        join_group(e, now, to, source, facts, version_of(death), &m->image);
+    if (!m->image.letter.group || span_equal(source, span_of(to->name, to->name_bytes)))
+        m->source.order_rank = 0;
+    m->image.letter.deliveries_before = m->image.deliveries;
+    m->image.untried = 0;
+    carry_append(e, m, &t->carry);
+    if (death && !t->is_resumed)
+        append_line(e, s, now, death);
+    struct record_state r = change_of(e, s, now, EVENT_DEAD_LETTERED);
+    r.image.letter.job_part = JOB_PART_NONE;
+    r.event.error = buf_span(&e->result);
+    append_state(e, &r);
+}
+
+void target_release(struct target *t) {
+    carry_release(&t->carry);
+}
+
+bool target_makes_cycle(const struct engine *e, struct span queue, struct span target) {
+    /* Follows the chain of targets: a queue has at most one. */
+    for (uint32_t steps = 0; target.n > 0; steps++) {
+        if (span_equal(target, queue) || steps > e->st.live_queues)
+            return true;
+        const struct queue *q = queue_by_name(&e->st, target);
+        target = q ? q->effective.texts.target : (struct span){0};
+    }
+    return false;
+}

@@ -1,0 +1,297 @@
+/* Messages that wait: taken back, one or many, let go before their time, or made letters for a redrive
+ * that takes them, too. What is taken back ends as if somebody had killed and discarded it in one act: no
+ * death is counted, and undiscarding makes it a dead letter, which does nothing until it is sent again. */
+#include "engine/dead_letters/letter_source.h"
+#include "engine/jobs/jobs.h"
+#include "engine/storage/space.h"
+
+#include "model/fingerprint/fingerprint.h"
+
+#include <assert.h>
+
+#define FRAME_MESSAGES 100
+
+/* Where it would be if it had died of this: with others of the same failure, or of none. */
+static void choose_group(struct engine *e, int64_t now, const struct slot *s,
+                         struct group_choice *ret) {
+    const struct queue *q = queue_at(&e->st, s->queue);
+    uint64_t error = slot_extra(&e->st, s)->error;
+    struct record_event failure = {0};
+    size_t bytes;
+    if (error)
+        read_event(e, error, &e->cause, &failure, &bytes);
+    const struct failure_facts facts = {.queue = letter_owner(e, s),
+                                        .reason = REASON_MANUAL,
+                                        .fingerprint = failure.fingerprint,
+                                        .error_class = failure.error_class,
+                                        .error = failure.error,
+                                        .detail = failure.detail};
+    group_choose(e, now, q, &facts, (struct span){0}, false, ret);
+    if (ret->is_written && !ret->image.first_seen) /* no death says when it was seen */
+        ret->image.first_seen = ret->image.last_seen = now;
+}
+
+static struct record_state letter_of(const struct engine *e, const struct slot *s, int64_t now,
+                                     enum event event, uint32_t group) {
+    struct record_state r = change_of(e, s, now, event);
+    r.image.reason = REASON_MANUAL;
+    r.image.has_letter = true;
+    r.image.letter.died_at = now;
+    r.image.letter.dead_seq = e->st.next_dead_seq;
+    r.image.letter.group = group;
+    r.image.letter.version = VERSION_NONE;
+    return r;
+}
+
+/* `job`: that takes it, or 0. */
+static struct record_state change_by(const struct engine *e, const struct slot *s, int64_t now,
+                                     uint32_t group, uint32_t job, enum discard_reason why,
+                                     const struct act *who) {
+    struct record_state r = letter_of(e, s, now, EVENT_DISCARDED, group);
+    if (job && r.job_was == JOB_PART_NONE) /* else it is counted in the one that had sent it */
+        r.image.letter.job = job;
+    discard_change(&r, now, why, who->reason);
+    r.image.is_retry = false;
+    r.event.worker = who->actor;
+    return r;
+}
+
+/* -- one ------------------------------------------------------------------------------------- */
+
+enum err engine_cancel(struct engine *e, int64_t now, struct span queue, uint64_t id,
+                       enum discard_reason why, const struct act *act) {
+    uint32_t i;
+    enum err err = find_message_in(e, queue, id, STATE_PENDING, &i);
+    if (err != OK)
+        return err;
+    const struct slot *s = slot_at(&e->st, i);
+    const struct queue *q = queue_at(&e->st, s->queue);
+    const struct act who = act_cut(act);
+    const struct audit_entry entry =
+        entry_about(q, now, AUDIT_CANCEL, id, &who, discard_reason_name(why));
+    struct group_choice choice;
+    choose_group(e, now, s, &choice);
+    const struct record_state r = change_by(e, s, now, choice.group, 0, why, &who);
+    size_t bytes = choice.bytes + state_bytes(&r) + audit_bytes(&entry);
+    if (!log_has_room(e->log, LOG_USE_SETTLE, bytes))
+        return ERR_DISK_FULL;
+    log_frame_begin(e->log, bytes);
+    group_append(e, &choice);
+    append_state(e, &r);
+    append_audit(e, &entry);
+    log_frame_end(e->log);
+    return OK;
+}
+
+enum err engine_hurry(struct engine *e, int64_t now, struct span queue, uint64_t id,
+                      const struct act *act) {
+    uint32_t i;
+    enum err err = find_message_in(e, queue, id, STATE_PENDING, &i);
+    if (err != OK)
+        return err;
+    const struct slot *s = slot_at(&e->st, i);
+    if (is_unrouted(s, slot_extra(&e->st, s)))
+        return ERR_WRONG_STATE; /* it died, and waits for a route: it is no worker's */
+    if (!s->aside)
+        return OK; /* its time has come already */
+    const struct act who = act_cut(act);
+    const struct audit_entry entry =
+        entry_about(queue_at(&e->st, s->queue), now, AUDIT_HURRY, id, &who, "due now");
+    struct record_state r = change_of(e, s, now, EVENT_NONE);
+    r.image.next_at = now; /* not 0: it has waited, and no length limit may take it */
+    r.image.is_retry = false;
+    err = emit_state_audited(e, LOG_USE_OPTIONAL, &r, &entry);
+    if (err == OK)
+        (void)relieve(e, now);
+    return err;
+}
+
+/* -- many ------------------------------------------------------------------------------------ */
+
+/* A walk over what waits in a queue, in order of arrival. */
+struct waiting_walk {
+    struct walk walk;
+    const struct queue *queue;
+    uint64_t after, fence; /* arrivals */
+    int64_t shown_at;      /* the plan */
+    bool is_for_plain;     /* what is no letter, and no job has sent */
+    bool is_confirmed;     /* a plan's count was confirmed: exclude the messages in flight then */
+    bool is_over;
+};
+
+/* Messages keep their position when they are redriven or return from a worker, so the fence does not
+ * show that they were missing from the plan. Their attempt history does. */
+static bool was_absent_from_plan(struct engine *e, struct waiting_walk *w, const struct slot *s) {
+    const struct letter *l = slot_letter(&e->st, s);
+    bool may_have_returned = w->is_confirmed || (l && l->redrive_count > 0);
+    if (!may_have_returned || (int64_t)s->updated_at <= w->shown_at)
+        return false;
+    struct record_event line = {0};
+    size_t bytes;
+    for (uint64_t at = slot_extra(&e->st, s)->history; at; at = line.previous) {
+        read_event(e, at, &e->cause, &line, &bytes);
+        w->walk.reads++;
+        w->walk.read_bytes += bytes;
+        if (line.at <= w->shown_at)
+            return w->is_confirmed && line.event == EVENT_CLAIMED;
+        if (line.event == EVENT_REPLAYED || line.event == EVENT_REDRIVEN)
+            return true;
+    }
+    return false;
+}
+
+static bool is_plain(const struct engine *e, const struct slot *s) {
+    const struct letter *l = slot_letter(&e->st, s);
+    return !slot_is_letter(s, l) && !(l && l->job_part == JOB_PART_OPEN) &&
+           !is_unrouted(s, slot_extra(&e->st, s));
+}
+
+static bool is_meant(struct engine *e, struct waiting_walk *w, const struct slot *s) {
+    if (w->is_for_plain)
+        return is_plain(e, s);
+    return !was_absent_from_plan(e, w, s) && waiting_matches(e, &w->walk, s);
+}
+
+/* The next that match, at most `most` of them, into ret_ids. */
+static uint32_t next_waiting(struct engine *e, struct waiting_walk *w, uint64_t *ret_ids,
+                             uint32_t most) {
+    struct walk *k = &w->walk;
+    uint64_t ids[FRAME_MESSAGES] = {0};
+    uint32_t n = 0;
+    while (n < most && k->looked_at < k->looked_most && k->reads < k->reads_most &&
+           k->read_bytes < LIMIT_WALK_BYTES) {
+        size_t found = list_waiting(e, w->queue, w->after, ids, most - n);
+        w->is_over = found == 0;
+        for (size_t i = 0; i < found && !w->is_over && k->reads < k->reads_most &&
+                           k->read_bytes < LIMIT_WALK_BYTES;
+             i++) {
+            const struct slot *s = slot_at(&e->st, slot_find(&e->st, ids[i]));
+            uint64_t arrival = slot_arrival(&e->st, s);
+            w->is_over = arrival > w->fence;
+            if (w->is_over)
+                break;
+            k->looked_at++;
+            w->after = arrival;
+            if (is_meant(e, w, s))
+                ret_ids[n++] = ids[i];
+        }
+        if (w->is_over)
+            break;
+    }
+    return n;
+}
+
+static struct waiting_walk walk_of(const struct engine *e, const struct record_job *r,
+                                   const struct filter *filter) {
+    const struct queue *q = queue_by_number(&e->st, r->queue);
+    return (struct waiting_walk){.walk = {.query = {.filter = filter}},
+                                 .queue = q,
+                                 .after = r->cursor_seq,
+                                 .fence = r->fence,
+                                 .shown_at = r->ages_from,
+                                 .is_for_plain = r->takes_plain,
+                                 .is_over = !q || q->dropping};
+}
+
+uint64_t waiting_fence(const struct engine *e) {
+    return e->st.next_id - 1;
+}
+
+bool plan_waiting(struct engine *e, struct job_plan *p) {
+    struct record_job *r = &p->image;
+    struct waiting_walk w = walk_of(e, r, p->filter);
+    /* All that waits now: it needs no looking at, but for the examples. */
+    bool is_all = !p->filter && r->fence == waiting_fence(e) && r->ages_from >= r->created_at;
+    if (r->ages_from >= r->created_at)
+        w.shown_at = INT64_MAX; /* it shows what is there */
+    w.walk = p->walk;
+    walk_begin_step(&w.walk);
+    if (is_all)
+        w.walk.looked_most = JOB_EXAMPLES;
+    uint64_t ids[FRAME_MESSAGES] = {0};
+    while (!w.is_over) {
+        uint64_t looked = w.walk.looked_at;
+        uint32_t n = next_waiting(e, &w, ids, FRAME_MESSAGES);
+        for (uint32_t i = 0; i < n && p->found.n < JOB_EXAMPLES; i++)
+            p->found.ids[p->found.n++] = ids[i];
+        r->counts.selected += n;
+        if (w.walk.looked_at == looked && !w.is_over)
+            break; /* the work of a step is used up */
+    }
+    if (is_all)
+        r->counts.selected = w.queue ? w.queue->count[STATE_PENDING] : 0;
+    r->counts.remaining = r->counts.selected;
+    r->cursor_seq = w.after;
+    p->walk = w.walk;
+    return w.is_over || is_all;
+}
+
+/* One frame: how far the job has come, and the messages that it changed on the way, all of one cause. */
+static void change_some(struct engine *e, struct record_job *r, const uint64_t *ids, uint32_t n,
+                        int64_t now) {
+    struct group_choice choice = {0};
+    char actor[24];
+    const struct act who = {.actor = job_actor(r->job, actor), .reason = r->reason};
+    if (n > 0)
+        choose_group(e, now, slot_at(&e->st, slot_find(&e->st, ids[0])), &choice);
+    bool takes_back = r->kind == JOB_CANCEL;
+    r->counts.selected += takes_back ? n : 0; /* else selection counts them */
+    r->counts.discarded += takes_back ? n : 0;
+    size_t one = log_record_bytes(STATE_RECORD_BYTES, sizeof actor + 32 + r->reason.n);
+    log_frame_begin(e->log, choice.bytes + n * one + job_bytes(r));
+    group_append(e, &choice);
+    for (uint32_t i = 0; i < n; i++) {
+        const struct slot *s = slot_at(&e->st, slot_find(&e->st, ids[i]));
+        const struct record_state change =
+            takes_back ? change_by(e, s, now, choice.group, r->job, r->why, &who)
+                       : letter_of(e, s, now, EVENT_NONE, choice.group);
+        append_state(e, &change);
+    }
+    append_job(e, r);
+    log_frame_end(e->log);
+}
+
+/* How many of the first have one cause: none of them ever failed, or it is one that did. */
+static uint32_t alike(const struct engine *e, const uint64_t *ids, uint32_t n) {
+    uint32_t i = 0;
+    for (; i < n; i++) {
+        const struct slot *s = slot_at(&e->st, slot_find(&e->st, ids[i]));
+        if (slot_extra(&e->st, s)->error || slot_source(&e->st, s).n > 0)
+            break;
+    }
+    return i || !n ? i : 1;
+}
+
+/* All that waited are letters: those up to here are selected. */
+static void begin_selection(const struct engine *e, struct record_job *r) {
+    r->takes_plain = false;
+    r->fence = engine_fence(e);
+    r->cursor_seq = 0;
+}
+
+uint32_t change_waiting(struct engine *e, struct job *j, int64_t now) {
+    struct record_job r = job_image(j);
+    struct waiting_walk w = walk_of(e, &r, job_filter(j));
+    w.walk.looked_most = LIMIT_JOB_LETTERS;
+    w.walk.reads_most = LIMIT_JOB_READS;
+    w.is_confirmed = j->has_count_max;
+    uint64_t ids[FRAME_MESSAGES] = {0};
+    uint32_t max = space_step_size(e, FRAME_MESSAGES, job_bytes(&r));
+    uint32_t n = w.is_over ? 0 : next_waiting(e, &w, ids, max);
+    if (w.is_confirmed && r.counts.selected + n >= j->count_max) {
+        n = (uint32_t)(j->count_max - r.counts.selected);
+        w.is_over = true;
+    }
+    for (uint32_t i = 0, run; i < n; i += run) {
+        run = alike(e, ids + i, n - i);
+        change_some(e, &r, ids + i, run, now);
+        r = job_image(j); /* its texts have moved */
+    }
+    r.cursor_seq = w.after;
+    r.unjudged += w.walk.unjudged;
+    r.selecting = !w.is_over || r.takes_plain;
+    if (w.is_over && r.takes_plain)
+        begin_selection(e, &r);
+    change_some(e, &r, NULL, 0, now);
+    return (uint32_t)w.walk.looked_at + 1;
+}

@@ -1,0 +1,85 @@
+/* What a job would do, without making it: found out in steps, between which others are served. */
+#include "engine/jobs/jobs.h"
+
+#include "base/mem.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+static bool plan_letter(void *ctx, const struct slot *s, const struct letter *l) {
+    struct job_plan *p = ctx;
+    if (selection_add(&p->selection, s, l) && p->found.n < JOB_EXAMPLES)
+        p->found.ids[p->found.n++] = s->id;
+    return true;
+}
+
+/* Their groups may go before the next step. */
+static void keep_versions(struct job_plan *p) {
+    for (; p->versions_kept < p->image.version_count; p->versions_kept++) {
+        struct span *name = &p->image.versions[p->versions_kept].name;
+        uint8_t *copy = p->versions[p->versions_kept];
+        assert(name->n <= sizeof p->versions[0]);
+        if (name->n > 0)
+            memcpy(copy, name->p, name->n);
+        name->p = copy;
+    }
+}
+
+/* True when all were looked at. */
+static bool plan_letters(struct engine *e, struct job_plan *p) {
+    struct record_job *r = &p->image;
+    struct walk *w = &p->walk;
+    struct letter_place next = {0};
+    w->only = r->queue ? queue_by_number(&e->st, r->queue) : NULL;
+    bool is_nothing = r->fence == 0 || (r->queue && (!w->only || w->only->dropping));
+    p->selection.engine = e;
+    walk_begin_step(w);
+    bool is_complete = is_nothing || letters_walk(e, w, plan_letter, p, &next);
+    keep_versions(p);
+    w->query.has_after = true;
+    w->query.after = next;
+    return is_complete;
+}
+
+enum err engine_job_plan_begin(struct engine *e, int64_t now, const struct job_new *job,
+                               struct job_plan **ret) {
+    struct record_job r;
+    enum err err = job_image_of_new(e, now, job, &r);
+    if (err != OK)
+        return err;
+    struct job_plan *p = mem_alloc(sizeof *p);
+    p->image = r;
+    p->image.job = 0; /* a job that starts between two steps gets the next number */
+    p->selection.job = &p->image;
+    struct filter_error error;
+    if (job->filter.n > 0)
+        p->filter = filter_parse(job->filter, job_filter_scope(r.kind), r.ages_from, &error);
+    assert(p->filter || job->filter.n == 0);
+    p->walk.query =
+        (struct letter_query){.filter = p->filter, .oldest_first = true, .fence = r.fence};
+    *ret = p;
+    return OK;
+}
+
+bool engine_job_plan_step(struct engine *e, int64_t now, struct job_plan *p,
+                          struct job_outlook *ret) {
+    struct record_job *r = &p->image;
+    bool is_complete = r->kind == JOB_CANCEL ? plan_waiting(e, p) : plan_letters(e, p);
+    *ret = p->found;
+    ret->looked_at = p->walk.looked_at;
+    ret->job.counts = r->counts;
+    if (!is_complete)
+        return false;
+    r->selecting = false;
+    r->unjudged = p->walk.unjudged;
+    settle_sample(r);
+    ret->job = view_of_job(e, now, r);
+    return true;
+}
+
+void engine_job_plan_end(struct job_plan *p) {
+    if (p)
+        filter_free(p->filter);
+    free(p);
+}

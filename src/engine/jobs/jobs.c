@@ -1,0 +1,415 @@
+/* Jobs over many dead letters: making, showing, changing them. What they do is in redrive.c, what one would do in
+ * job_plan.c. */
+#include "engine/jobs/jobs.h"
+
+#include "engine/storage/space.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+/* -- who says so ----------------------------------------------------------------------------- */
+
+struct audit_entry job_entry(const struct record_job *r, int64_t now, enum audit_action action,
+                             const struct act *who) {
+    return (struct audit_entry){.at = now,
+                                .action = action,
+                                .count = r->counts.selected,
+                                .target = r->job,
+                                .queue = r->queue_name,
+                                .actor = who->actor,
+                                .scope = r->filter,
+                                .reason = who->reason};
+}
+
+void emit_job(struct engine *e, const struct record_job *r, const struct audit_entry *entry) {
+    log_frame_begin(e->log, job_bytes(r) + audit_bytes(entry));
+    append_audit(e, entry); /* first: its spans may point into what the job's image replaces */
+    append_job(e, r);
+    log_frame_end(e->log);
+}
+
+struct record_job job_image(const struct job *j) {
+    struct record_job r = j->image;
+    r.job = j->number;
+    return r;
+}
+
+struct span job_actor(uint32_t number, char text[static 24]) {
+    snprintf(text, 24, "job %" PRIu32, number);
+    return span_str(text);
+}
+
+enum filter_scope job_filter_scope(enum job_kind kind) {
+    return kind == JOB_CANCEL ? FILTER_WAITING : FILTER_LETTERS;
+}
+
+const struct filter *job_filter(struct job *j) {
+    if (!j->filter && j->image.filter.n > 0) {
+        j->filter =
+            filter_parse_kept(j->image.filter, job_filter_scope(j->image.kind), j->image.ages_from);
+        assert(j->filter); /* it was parsed before the job was made */
+    }
+    return j->filter;
+}
+
+/* -- showing --------------------------------------------------------------------------------- */
+
+static bool is_claiming(const struct queue *q, int64_t now, struct span version) {
+    for (int i = 0; q->claimers && i < CLAIMERS; i++) {
+        const struct claimer *c = &q->claimers[i];
+        if (c->at && now - c->at <= LIMIT_WORKER_SEEN_MS &&
+            span_equal(span_of(c->version, c->bytes), version))
+            return true;
+    }
+    return false;
+}
+
+/* The queue that gets the letters; NULL for a discard, when it is gone, or when it is not one. */
+static const struct queue *receiver(const struct engine *e, const struct record_job *r) {
+    return r->kind == JOB_REDRIVE && !r->home ? queue_by_number(&e->st, r->to ? r->to : r->queue)
+                                              : NULL;
+}
+
+static void view_warnings(const struct engine *e, int64_t now, struct job_view *v,
+                          const struct record_job *r) {
+    struct job_warnings *w = &v->warnings;
+    w->redriven_before = r->redriven_before;
+    w->at_limit = r->at_limit;
+    const struct queue *q = receiver(e, r);
+    v->version_count = r->version_count;
+    for (unsigned i = 0; i < r->version_count; i++) {
+        v->versions[i] =
+            (struct job_version){.name = r->versions[i].name, .count = r->versions[i].total};
+        v->versions[i].is_claiming = q && is_claiming(q, now, r->versions[i].name);
+        w->old_version_claims |= v->versions[i].is_claiming;
+    }
+    if (!q || job_state_is_over(r->state))
+        return;
+    w->is_paused = q->paused_at != 0;
+    bool was_seen = q->claimed_at && now - q->claimed_at <= LIMIT_WORKER_SEEN_MS;
+    struct span name = span_of(q->name, q->name_bytes);
+    bool is_at_work = q->watchers > 0 || q->count[STATE_PROCESSING] > 0;
+    w->has_no_worker = !was_seen && !is_at_work && engine_queue_use(e, name) != USE_DELAY;
+}
+
+struct job_view view_of_job(const struct engine *e, int64_t now, const struct record_job *r) {
+    struct job_view v = {
+        .number = r->job,
+        .kind = r->kind,
+        .state = r->state,
+        .is_selecting = r->selecting,
+        .queue = r->queue_name,
+        .to = r->to_name,
+        .filter = r->filter,
+        .name = r->name,
+        .actor = r->actor,
+        .reason = r->reason,
+        .patch = r->patch,
+        .stop_reason = r->stop_reason,
+        .why = r->why,
+        .fence = r->fence,
+        .ages_from = r->ages_from,
+        .unjudged = r->unjudged,
+        .rate_milli = r->rate_milli,
+        .sample = r->sample,
+        .stop_if_ppm = r->stop_if_ppm,
+        .force = r->force,
+        .clear_deaths = r->clear_deaths,
+        .home = r->home,
+        .hold = r->hold,
+        .counts = r->counts,
+        .sent = r->sent,
+        .new_since_is_complete = true,
+        .created_at = r->created_at,
+        .changed_at = r->changed_at,
+        .ended_at = r->ended_at,
+    };
+    if (r->sample == SAMPLE_BY_DEFAULT)
+        v.sample = LIMIT_SAMPLE; /* as far as one can tell now */
+    view_warnings(e, now, &v, r);
+    return v;
+}
+
+struct newcomers {
+    const struct job *job;
+    uint64_t count;
+    bool is_over;
+};
+
+static bool count_newcomer(void *ctx, const struct slot *s, const struct letter *l) {
+    (void)s;
+    struct newcomers *n = ctx;
+    /* The fence may be older than the job. */
+    n->is_over = l->died_at < n->job->image.created_at && l->dead_seq <= n->job->image.fence;
+    n->count += l->dead_seq > n->job->image.fence && l->job != n->job->number;
+    return !n->is_over;
+}
+
+/* The newest deaths come first: those since the job was made are looked at. */
+static void view_newcomers(struct engine *e, struct job *j, struct job_view *v) {
+    if (j->image.kind == JOB_CANCEL || j->image.fence == engine_fence(e))
+        return;
+    struct walk w = {.query = {.filter = job_filter(j)},
+                     .looked_most = LIMIT_JOB_LOOKS,
+                     .reads_most = LIMIT_JOB_READS};
+    w.only = queue_by_number(&e->st, j->image.queue);
+    if (j->image.queue && (!w.only || w.only->dropping))
+        return;
+    struct newcomers n = {.job = j};
+    struct letter_place next;
+    bool is_last = letters_walk(e, &w, count_newcomer, &n, &next);
+    v->new_since = n.count;
+    v->new_since_is_complete = is_last || n.is_over;
+}
+
+/* Of a job that is at work: with what holds it up. */
+static struct job_view view_job(const struct engine *e, int64_t now, const struct job *j) {
+    struct record_job image = job_image(j);
+    struct job_view v = view_of_job(e, now, &image);
+    const struct queue *full = j->full ? queue_by_number(&e->st, j->full) : NULL;
+    if (full && !job_has_ended(j))
+        v.warnings.full = span_of(full->name, full->name_bytes);
+    return v;
+}
+
+enum err engine_job(struct engine *e, int64_t now, uint32_t number, struct job_view *ret) {
+    struct job *j = job_by_number(&e->st, number);
+    if (!j)
+        return ERR_NO_JOB;
+    *ret = view_job(e, now, j);
+    view_newcomers(e, j, ret);
+    return OK;
+}
+
+void engine_jobs(struct engine *e, int64_t now, int kind, uint32_t before,
+                 bool (*f)(void *ctx, const struct job_view *job), void *ctx) {
+    for (uint32_t i = e->st.job_count; i > 0; i--) {
+        const struct job *j = e->st.jobs[i - 1];
+        if ((before && j->number >= before) || (kind && (int)j->image.kind != kind))
+            continue;
+        struct job_view v = view_job(e, now, j);
+        if (!f(ctx, &v))
+            return;
+    }
+}
+
+/* -- making ---------------------------------------------------------------------------------- */
+
+/* A dead-letter queue: none died in it, and without another word each goes where it came from. */
+static bool has_only_moved(const struct engine *e, const struct queue *q) {
+    return q->moved_letters > 0 && queue_letter_count(&e->st, q) == q->moved_letters;
+}
+
+/* What was sent to the queue itself. */
+static void add_plain(const struct engine *e, const struct queue *q, struct record_job *r) {
+    uint64_t n = q->count[STATE_PENDING] - q->moved_letters;
+    if (r->to && n > 0) {
+        r->takes_plain = true;
+        r->fence = waiting_fence(e);
+    } else if (!r->to) {
+        r->counts.selected = r->counts.skipped[SKIP_NO_ORIGIN] = n;
+    }
+}
+
+enum err job_image_of_new(const struct engine *e, int64_t now, const struct job_new *job,
+                          struct record_job *ret) {
+    const struct queue *q = NULL, *to = NULL;
+    if (job->queue.n > 0 && !(q = queue_by_name(&e->st, job->queue)))
+        return ERR_NO_QUEUE;
+    if (job->to.n > 0 && !(to = queue_by_name(&e->st, job->to)))
+        return ERR_NO_QUEUE;
+    bool samples = job->kind == JOB_REDRIVE && job->sample > 0;
+    struct act who = act_cut(&job->act);
+    uint64_t fence = job->kind == JOB_CANCEL ? waiting_fence(e) : engine_fence(e);
+    *ret = (struct record_job){
+        .job = e->st.next_job,
+        .kind = job->kind,
+        .state = samples ? JOB_SAMPLING : JOB_RUNNING,
+        .selecting = true,
+        .sample_passed = !samples,
+        .force = job->force,
+        .clear_deaths = job->clear_deaths,
+        .home = job->home || (job->kind == JOB_REDRIVE && q && !to && has_only_moved(e, q)),
+        .hold = samples && job->hold,
+        .only_in_use = job->only_in_use,
+        .queue = q ? q->number : 0,
+        .to = to && to != q ? to->number : 0,
+        .fence = job->has_fence && job->fence < fence ? job->fence : fence,
+        .ages_from = job->ages_from ? job->ages_from : now,
+        .rate_milli = job->rate_milli,
+        .sample = samples ? job->sample : 0,
+        .stop_if_ppm = job->kind == JOB_REDRIVE ? job->stop_if_ppm : STOP_NEVER,
+        .why = job->why,
+        .created_at = now,
+        .changed_at = now,
+        .cursor_died_at = INT64_MIN,
+        .queue_name = job->queue,
+        .to_name = to && to != q ? job->to : (struct span){0},
+        .filter = job->filter,
+        .name = job->name,
+        .actor = who.actor,
+        .reason = who.reason,
+        .patch = job->patch,
+        .idempotency_key = job->idempotency_key,
+    };
+    if (job->with_plain && q)
+        add_plain(e, q, ret);
+    return OK;
+}
+
+enum err engine_job_find(struct engine *e, int64_t now, enum job_kind kind, struct span key,
+                         uint32_t *ret_number) {
+    for (uint32_t i = e->st.job_count; i > 0; i--) {
+        const struct record_job *r = &e->st.jobs[i - 1]->image;
+        if (r->created_at < now - LIMIT_JOB_KEY_MS)
+            break;
+        if (r->kind == kind && key.n > 0 && span_equal(r->idempotency_key, key)) {
+            *ret_number = e->st.jobs[i - 1]->number;
+            return OK;
+        }
+    }
+    return ERR_NO_JOB;
+}
+
+static void forget_oldest(struct engine *e) {
+    for (uint32_t i = 0; i < e->st.job_count; i++) {
+        const struct job *j = e->st.jobs[i];
+        if (!job_has_ended(j) || j->image.counts.open > 0)
+            continue;
+        uint8_t meta[RECORD_META_MAX];
+        size_t n = record_job_gone_put(meta, j->number);
+        log_frame_begin(e->log, log_record_bytes(n, 0));
+        append_bare(e, RECORD_JOB_GONE, meta, n);
+        log_frame_end(e->log);
+        apply_job_gone(&e->st, j->number);
+        return;
+    }
+}
+
+enum log_use job_log_use(const struct record_job *r) {
+    if (r->kind != JOB_REDRIVE)
+        return r->kind == JOB_PURGE ? LOG_USE_REMOVE : LOG_USE_SETTLE;
+    /* Copies add live data, and so does the origin of a message that moves to another queue. */
+    return r->patch.n > 0 || r->to ? LOG_USE_OPTIONAL : LOG_USE_CLAIM;
+}
+
+/* A job and its audit entries stay in the log, so it may start from the reserve only if its queue has
+ * candidates, and from the deliveries' part only if it removes them all. */
+static enum log_use start_use(const struct engine *e, const struct record_job *r) {
+    const struct queue *q = queue_by_number(&e->st, r->queue);
+    bool removes_all = q && r->kind != JOB_REDRIVE && r->filter.n == 0;
+    if (!removes_all && !space_allows_job(e))
+        return LOG_USE_OPTIONAL;
+    if (!q)
+        return job_log_use(r);
+    uint64_t count =
+        r->kind == JOB_CANCEL ? q->count[STATE_PENDING] : queue_letter_count(&e->st, q);
+    return count > 0 ? job_log_use(r) : LOG_USE_OPTIONAL;
+}
+
+/* An older node that took over the job could not parse these filter words. */
+static bool filter_needs_format_3(const struct record_job *r) {
+    struct filter *f = r->filter.n > 0
+                           ? filter_parse_kept(r->filter, job_filter_scope(r->kind), r->ages_from)
+                           : NULL;
+    bool is_new = f && (filter_has(f, WORD_PUBLISH_ID) || filter_has(f, WORD_MESSAGE_ID) ||
+                        filter_has(f, WORD_CORRELATION_ID) || filter_has(f, WORD_CONTENT_TYPE));
+    filter_free(f);
+    return is_new;
+}
+
+enum err engine_job_start(struct engine *e, int64_t now, const struct job_new *job,
+                          uint32_t *ret_number) {
+    struct record_job r;
+    enum err err = job_image_of_new(e, now, job, &r);
+    if (err != OK)
+        return err;
+    if (!log_allows_format(e->log, 3) && filter_needs_format_3(&r))
+        return ERR_OLD_NODE;
+    if (e->st.jobs_active >= LIMIT_JOBS_ACTIVE)
+        return ERR_TOO_MANY_JOBS;
+    const struct act who = {.actor = r.actor, .reason = r.reason};
+    struct audit_entry entry = job_entry(&r, now, AUDIT_JOB_CREATED, &who);
+    entry.result = span_str(job_kind_name(r.kind));
+    if (!log_has_room(e->log, start_use(e, &r), job_bytes(&r) + audit_bytes(&entry)))
+        return ERR_DISK_FULL;
+    if (e->st.job_count >= LIMIT_JOBS_KEPT)
+        forget_oldest(e);
+    emit_job(e, &r, &entry);
+    struct job *j = job_by_number(&e->st, r.job);
+    j->is_loaded = true;
+    j->has_count_max = job->has_count_max;
+    j->count_max = job->count_max;
+    j->due_ns = now * 1000000;
+    uint32_t done;
+    if (!job_due(e, j, now, &done))
+        job_wake(&e->st, j); /* the disk is full: engine_tick tries again */
+    *ret_number = r.job;
+    return OK;
+}
+
+/* -- changing -------------------------------------------------------------------------------- */
+
+static void say_change(struct engine *e, const struct job_change *c) {
+    buf_clear(&e->result);
+    if (c->has_state)
+        buf_add_str(&e->result, c->state == JOB_RUNNING ? "resumed" : job_state_name(c->state));
+    if (c->has_rate && c->rate_milli)
+        buf_printf(&e->result, "%srate %.10g/s", e->result.n ? ", " : "",
+                   (double)c->rate_milli / 1000);
+    else if (c->has_rate)
+        buf_printf(&e->result, "%sno rate", e->result.n ? ", " : "");
+    if (c->has_stop_if && c->stop_if_ppm != STOP_NEVER)
+        buf_printf(&e->result, "%sstop_if %.10g", e->result.n ? ", " : "",
+                   (double)c->stop_if_ppm / 1000000);
+    else if (c->has_stop_if)
+        buf_printf(&e->result, "%sno stop_if", e->result.n ? ", " : "");
+}
+
+static void change_state(struct record_job *r, int64_t now, enum job_state state) {
+    if (state == JOB_PAUSED && r->state != JOB_STOPPED) {
+        r->state = JOB_PAUSED;
+    } else if (state == JOB_CANCELLED) {
+        r->state = JOB_CANCELLED;
+        r->ended_at = now;
+    } else if (state == JOB_RUNNING && (r->state == JOB_PAUSED || r->state == JOB_STOPPED)) {
+        if (r->state == JOB_STOPPED) {
+            /* Whoever resumes has seen the sample. */
+            r->sample_passed = true;
+            r->succeeded_before = r->counts.succeeded;
+            r->died_before = r->counts.died_again;
+            r->stop_reason = (struct span){0};
+        }
+        r->state = r->sample_passed ? JOB_RUNNING : JOB_SAMPLING;
+    }
+}
+
+enum err engine_job_change(struct engine *e, int64_t now, uint32_t number,
+                           const struct job_change *change, const struct act *act) {
+    struct job *j = job_by_number(&e->st, number);
+    if (!j)
+        return ERR_NO_JOB;
+    if (job_has_ended(j))
+        return change->has_state && change->state == j->image.state ? OK : ERR_WRONG_STATE;
+    struct record_job r = job_image(j);
+    if (change->has_state)
+        change_state(&r, now, change->state);
+    if (change->has_rate)
+        r.rate_milli = change->rate_milli;
+    if (change->has_stop_if)
+        r.stop_if_ppm = change->stop_if_ppm;
+    r.changed_at = now;
+    struct act who = act_cut(act);
+    say_change(e, change);
+    struct audit_entry entry = job_entry(&r, now, AUDIT_JOB_CHANGED, &who);
+    entry.result = buf_span(&e->result);
+    enum log_use use = r.state == JOB_CANCELLED    ? LOG_USE_SETTLE
+                       : r.state != j->image.state ? job_log_use(&r)
+                                                   : LOG_USE_OPTIONAL;
+    if (!log_has_room(e->log, use, job_bytes(&r) + audit_bytes(&entry)))
+        return ERR_DISK_FULL;
+    emit_job(e, &r, &entry);
+    j->due_ns = now * 1000000;
+    return OK;
+}

@@ -1,0 +1,128 @@
+#include "engine/routing/topics.h"
+
+#include "base/mem.h"
+#include "engine/engine_int.h"
+
+#include <stdlib.h>
+
+/* A removal must succeed on a full disk, so it may go without its entry. */
+static void audit(struct engine *e, int64_t now, enum audit_action action, struct span topic,
+                  struct span queue, const struct act *act) {
+    struct act who = act_cut(act);
+    const struct audit_entry entry = {.at = now,
+                                      .action = action,
+                                      .queue = queue,
+                                      .scope = topic,
+                                      .actor = who.actor,
+                                      .reason = who.reason};
+    if (!log_has_room(e->log, LOG_USE_REMOVE, audit_bytes(&entry)))
+        return;
+    log_frame_begin(e->log, audit_bytes(&entry));
+    append_audit(e, &entry);
+    log_frame_end(e->log);
+}
+
+enum err engine_topic_create(struct engine *e, int64_t now, const struct exchange_new *topic,
+                             const struct act *act) {
+    enum err err = engine_exchange_declare(e, now, topic);
+    if (err == OK)
+        audit(e, now, AUDIT_TOPIC_CREATED, topic->name, (struct span){0}, act);
+    return err;
+}
+
+enum err engine_topic_delete(struct engine *e, int64_t now, struct span topic, bool if_unused,
+                             const struct act *act) {
+    enum err err = exchange_by_name(&e->st, topic)
+                       ? engine_exchange_delete(e, now, topic, if_unused)
+                       : ERR_NO_EXCHANGE;
+    if (err == OK)
+        audit(e, now, AUDIT_TOPIC_DELETED, topic, (struct span){0}, act);
+    return err;
+}
+
+static int compare_bindings(const void *a, const void *b) {
+    uint64_t x = (*(const struct binding *const *)a)->number,
+             y = (*(const struct binding *const *)b)->number;
+    return x < y ? -1 : x > y;
+}
+
+void engine_topic_bindings(const struct engine *e, struct span topic, uint64_t after,
+                           bool (*f)(void *ctx, uint64_t number, const struct binding_new *b),
+                           void *ctx) {
+    const struct exchange *x = exchange_by_name(&e->st, topic);
+    if (!x || x->from == 0)
+        return;
+    const struct binding **found = mem_alloc(x->from * sizeof *found);
+    size_t n = 0;
+    for (uint32_t i = x->first; i; i = binding_at(&e->st, i)->next)
+        if (binding_at(&e->st, i)->number > after)
+            found[n++] = binding_at(&e->st, i);
+    qsort(found, n, sizeof *found, compare_bindings);
+    for (size_t i = 0; i < n; i++) {
+        const struct binding_new view = binding_view(&e->st, found[i]);
+        if (!f(ctx, found[i]->number, &view))
+            break;
+    }
+    free(found);
+}
+
+/* The first binding from the exchange to the queue at or after index `i` of a destination chain; 0 = none. */
+static uint32_t next_binding(const struct engine_state *st, uint32_t i, uint32_t exchange,
+                             const struct queue *q) {
+    for (; i; i = binding_at(st, i)->next_by_destination) {
+        const struct binding *b = binding_at(st, i);
+        if (b->source == exchange && !b->to_exchange && b->destination == q->number)
+            break;
+    }
+    return i;
+}
+
+static uint32_t first_binding(const struct engine_state *st, uint32_t exchange,
+                              const struct queue *q) {
+    return q ? next_binding(st, binding_to(st, q->number, false), exchange, q) : 0;
+}
+
+static bool is_wanted(const struct subscription *s, const struct binding_new *b) {
+    for (size_t i = 0; i < s->key_count; i++)
+        if (span_equal(s->keys[i], b->key))
+            return arguments_equal(s->arguments, b->arguments);
+    return false;
+}
+
+static enum err unbind_unwanted(struct engine *e, int64_t now, const struct subscription *s,
+                                uint32_t exchange, const struct queue *q) {
+    enum err err = OK;
+    for (uint32_t i = first_binding(&e->st, exchange, q); err == OK && i;) {
+        const struct binding *b = binding_at(&e->st, i);
+        const struct binding_new view = binding_view(&e->st, b);
+        i = next_binding(&e->st, b->next_by_destination, exchange, q);
+        if (!is_wanted(s, &view))
+            err = engine_unbind(e, now, &view);
+    }
+    return err;
+}
+
+enum err engine_subscribe(struct engine *e, int64_t now, const struct subscription *s,
+                          const struct act *act, bool *ret_existed) {
+    const struct exchange *x = exchange_by_name(&e->st, s->topic);
+    if (!x)
+        return ERR_NO_EXCHANGE;
+    struct queue *q = queue_in_use(&e->st, s->queue);
+    bool existed = first_binding(&e->st, x->place, q) != 0;
+    enum err err = s->key_count > 0 ? need_queue(e, now, s->queue, LOG_USE_ACCEPT, &q) : OK;
+    uint64_t end = log_end(e->log);
+    for (size_t i = 0; err == OK && i < s->key_count; i++)
+        err = engine_bind(e, now,
+                          &(struct binding_new){.source = s->topic,
+                                                .destination = s->queue,
+                                                .key = s->keys[i],
+                                                .arguments = s->arguments});
+    if (err == OK)
+        err = unbind_unwanted(e, now, s, x->place, q);
+    if (log_end(e->log) != end)
+        audit(e, now, s->key_count > 0 ? AUDIT_SUBSCRIBED : AUDIT_UNSUBSCRIBED, s->topic, s->queue,
+              act);
+    if (err == OK)
+        *ret_existed = existed;
+    return err;
+}

@@ -1,0 +1,110 @@
+#include "engine/storage/memory.h"
+
+#include "engine/engine_int.h"
+
+#include <assert.h>
+
+enum {
+    /* A message is charged for all that it can grow to, so that failing the whole backlog cannot exceed
+     * the limit. */
+    MESSAGE_BYTES = 256,
+    KEY_BYTES = 64,
+    TOPIC_KEY_BYTES = 96,
+    KEY_HOLD_BYTES = sizeof(struct key_hold) + sizeof(struct line_place),
+    QUEUE_BYTES = 2048,
+    ROUTE_BYTES = 256, /* an exchange or a binding */
+
+    /* Eviction thresholds. A discarded message goes last, because its discard can still be undone. */
+    SUCCEEDED_PERCENT = 70,
+    DISCARDED_PERCENT = 90,
+    STEP_MESSAGES = 4 * LIMIT_TICK_MESSAGES,
+    QUEUE_VISIT_COST = 16, /* in messages */
+};
+
+static_assert(sizeof(struct slot) + sizeof(struct extra) + sizeof(struct letter) +
+                      sizeof(struct line_place) + sizeof(struct timer_entry) <=
+                  MESSAGE_BYTES,
+              "the charge covers a message in any state");
+
+static uint64_t used_bytes(const struct engine_state *st) {
+    uint64_t keys = (uint64_t)st->by_key.count + st->lines_by_key.count + st->crowds_by_key.count;
+    uint64_t routes = (uint64_t)st->topology.live_exchanges + st->topology.live_bindings;
+    return st->messages * MESSAGE_BYTES + keys * KEY_BYTES +
+           (uint64_t)st->key_holds.count * KEY_HOLD_BYTES +
+           (uint64_t)st->topology.keys.by_hash.count * TOPIC_KEY_BYTES +
+           (uint64_t)st->live_queues * QUEUE_BYTES + routes * ROUTE_BYTES;
+}
+
+struct engine_memory engine_memory(const struct engine *e) {
+    return (struct engine_memory){.used_bytes = used_bytes(&e->st),
+                                  .capacity_bytes = e->memory.capacity_bytes,
+                                  .evicted = e->memory.evicted};
+}
+
+uint64_t engine_memory_key_bytes(const struct engine *e) {
+    const struct engine_state *st = &e->st;
+    uint64_t keys = st->by_key.count, succeeded = 0;
+    for (uint32_t i = st->oldest_queue; i; i = queue_at(st, i)->newer)
+        succeeded += queue_at(st, i)->count[STATE_SUCCEEDED];
+    return (succeeded < keys ? succeeded : keys) * MESSAGE_BYTES + keys * KEY_BYTES +
+           (uint64_t)st->topology.keys.by_hash.count * TOPIC_KEY_BYTES;
+}
+
+bool engine_memory_is_full(const struct engine *e) {
+    return e->memory.capacity_bytes > 0 && used_bytes(&e->st) >= e->memory.capacity_bytes;
+}
+
+void engine_limit_memory(struct engine *e, uint64_t capacity_bytes) {
+    e->memory.capacity_bytes = capacity_bytes;
+    e->memory.sweep_position = 0;
+}
+
+static bool is_above(const struct engine *e, unsigned percent) {
+    return e->memory.capacity_bytes > 0 &&
+           used_bytes(&e->st) > e->memory.capacity_bytes / 100 * percent;
+}
+
+/* Removes one batch of the set's oldest messages, and returns their number. */
+static uint32_t evict_batch(struct engine *e, const struct queue *q, enum set set,
+                            enum gone_cause cause) {
+    const struct engine_state *st = &e->st;
+    uint32_t n = 0;
+    for (uint32_t i = set_first(st, q, set); i && n < LIMIT_TICK_MESSAGES;) {
+        const struct slot *s = slot_at(st, i);
+        e->ids[n++] = s->id;
+        i = set_after(st, q, set, slot_line(s), slot_arrival(st, s));
+    }
+    if (n > 0)
+        emit_gone(e, &(struct record_gone){
+                         .queue = q->number, .cause = cause, .count = n, .ids = e->ids});
+    e->memory.evicted += n;
+    return n;
+}
+
+static uint32_t evict_from(struct engine *e, const struct queue *q) {
+    uint32_t n = evict_batch(e, q, SET_SUCCEEDED, GONE_KEPT_LONG_ENOUGH);
+    if (n == 0 && is_above(e, DISCARDED_PERCENT))
+        n = evict_batch(e, q, SET_DISCARDED, GONE_DISCARDED);
+    return n;
+}
+
+/* Visits the queues in turn, and rests after a whole round during which the log has not changed. */
+bool engine_evict(struct engine *e) {
+    struct memory_limit *m = &e->memory;
+    for (uint32_t work = 0; work < STEP_MESSAGES; work += QUEUE_VISIT_COST) {
+        if (!is_above(e, SUCCEEDED_PERCENT))
+            return false;
+        if (m->sweep_position != log_end(e->log)) {
+            m->sweep_position = log_end(e->log);
+            m->sweep_left = e->st.queue_count;
+        }
+        if (m->sweep_left == 0 ||
+            !log_has_room(e->log, LOG_USE_SETTLE, RECORD_GONE_META_MAX + LOG_STATE_ROOM))
+            return false;
+        m->sweep_left--;
+        m->sweep_queue = m->sweep_queue % e->st.queue_count + 1;
+        const struct queue *q = queue_at(&e->st, m->sweep_queue);
+        work += q != NULL ? evict_from(e, q) : 0;
+    }
+    return true;
+}

@@ -1,0 +1,105 @@
+/* The effective policy of a queue: all settings that the engine's operations read, in protocol-neutral
+ * terms. It is compiled from the queue's own policy (which includes SQS attributes), its declaration and
+ * the matching pattern policy whenever one of them changes. Spans are borrowed from them. Any thread. */
+#pragma once
+
+#include "model/policy/policy.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define UNLIMITED UINT64_MAX
+
+/* The fate of a new message that would exceed a ready_limit. */
+enum ready_overflow {
+    READY_DROP_OLDEST,           /* accepted; the oldest ready message dies */
+    READY_REJECT,                /* refused */
+    READY_REJECT_AND_DEAD_LETTER /* refused, and published to the dead-letter topic */
+};
+
+/* A length limit that counts only messages that are ready for delivery. */
+struct ready_limit {
+    uint64_t messages, bytes; /* or UNLIMITED */
+    enum ready_overflow overflow;
+    bool drops_returned; /* READY_DROP_OLDEST also drops messages that a consumer returned */
+};
+
+enum priority_levels {
+    PRIORITY_AS_SENT,
+    PRIORITY_CAPPED,    /* at priority_max */
+    PRIORITY_TWO_LEVELS /* 0 and PRIORITY_HIGH; the lower level gets one delivery in three */
+};
+#define PRIORITY_HIGH 5
+
+/* The topic that receives the queue's dead letters. It takes precedence over a target queue. */
+struct dead_topic {
+    bool is_set, has_key;
+    bool waits_for_route; /* an unroutable dead letter waits until a route exists */
+    struct span name;     /* within the queue's vhost; empty is the default topic */
+    struct span key;      /* replaces the message's routing key */
+};
+
+enum policy_origin {
+    POLICY_FROM_DEFAULT,
+    POLICY_FROM_QUEUE,
+    POLICY_FROM_SQS,
+    POLICY_FROM_AMQP,
+    POLICY_FROM_PATTERN
+};
+
+enum compiled_setting {
+    COMPILED_TTL,
+    COMPILED_READY_MESSAGES,
+    COMPILED_READY_BYTES,
+    COMPILED_OVERFLOW,
+    COMPILED_RETURNS,
+    COMPILED_PRIORITY,
+    COMPILED_DEAD_TOPIC,
+    COMPILED_DEAD_KEY,
+    COMPILED_DEAD_WAIT,
+    COMPILED_DISCARDS,
+    COMPILED_IDLE_EXPIRY,
+    COMPILED_TRANSIENT,
+    COMPILED_COUNT
+};
+
+struct effective_policy {
+    /* The queue's own policy, as stored. The other members constrain it further. */
+    struct policy base;
+    struct policy_texts texts;
+
+    struct ready_limit ready;
+    int64_t ttl_max_ms;     /* upper bound on the TTL of every message; -1 = none */
+    int64_t returns_max;    /* how often consumers may return a message; -1 = unlimited */
+    int64_t idle_expiry_ms; /* the queue is deleted when unused for this long; -1 = never */
+    enum priority_levels priority_levels;
+    uint8_t priority_max;
+    bool ignores_priority_hints; /* see effective_priority */
+    bool failures_are_returns;   /* returns_max also limits failures and expired leases */
+    bool discards_evicted;       /* expired and dropped messages leave no dead letter */
+    bool is_transient;           /* the queue is deleted when the server starts */
+    struct dead_topic dead_topic;
+    /* Only for model/policy/policy_report.h: */
+    uint8_t origins[COMPILED_COUNT]; /* enum policy_origin */
+    uint16_t implied;                /* a bit for each setting that follows from the queue's type */
+    struct span pattern;             /* the name of the matching pattern policy */
+};
+
+/* Resets everything except the queue's own policy. */
+void effective_policy_reset(struct effective_policy *p);
+
+/* The level at which a message is queued. `is_hint`: the priority comes from another queue, or from a
+ * protocol whose queues opt in to priorities. */
+static inline uint8_t effective_priority(const struct effective_policy *p, uint8_t priority,
+                                         bool is_hint) {
+    if (p->priority_levels == PRIORITY_AS_SENT)
+        return is_hint && p->ignores_priority_hints ? 0 : priority;
+    if (p->priority_levels == PRIORITY_TWO_LEVELS)
+        return priority >= PRIORITY_HIGH ? PRIORITY_HIGH : 0;
+    return priority < p->priority_max ? priority : p->priority_max;
+}
+
+static inline bool ready_limit_allows(const struct ready_limit *l, uint64_t messages,
+                                      uint64_t bytes) {
+    return messages <= l->messages && bytes <= l->bytes;
+}

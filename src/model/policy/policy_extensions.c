@@ -1,0 +1,53 @@
+#include "model/policy/policy_extensions.h"
+
+#include "base/limits.h"
+#include "model/fingerprint/group_by.h"
+#include "model/mask.h"
+
+#include <assert.h>
+
+#define DUMP_BYTES_MAX (2 * 1024 * 1024)
+
+static const struct extension {
+    const char *name;
+    /* Never called with null. It must reject values that could approach DUMP_BYTES_MAX. */
+    void (*check)(const struct json *value, struct field_errors *errors);
+} extensions[] = {
+    {"mask", mask_check},
+    {"group_by", group_by_check},
+    {NULL, NULL},
+};
+static_assert(sizeof extensions / sizeof *extensions <= POLICY_EXTENSIONS_MAX + 1, "the names fit");
+
+void policy_extension_names(const char *ret[static POLICY_EXTENSIONS_MAX + 1]) {
+    for (size_t i = 0; i < sizeof extensions / sizeof *extensions; i++)
+        ret[i] = extensions[i].name;
+}
+
+void policy_extensions_read(const struct fields *policy, struct buf *out) {
+    struct buf text;
+    buf_init(&text, DUMP_BYTES_MAX);
+    for (const struct extension *x = extensions; x->name; x++) {
+        const struct json *v = json_get(policy->object, x->name);
+        if (v == NULL || json_is(v, JSON_NULL))
+            continue;
+        x->check(v, policy->errors);
+        if (policy->errors->count > 0)
+            continue;
+        buf_printf(&text, "%c\"%s\":", text.n ? ',' : '{', x->name);
+        json_dump(v, &text);
+        if (text.n >= LIMIT_POLICY_TEXT)
+            field_error_add(policy->errors, policy->prefix, x->name, "too_long",
+                            "must be less than %d bytes as JSON", LIMIT_POLICY_TEXT);
+    }
+    if (text.n > 0 && policy->errors->count == 0) {
+        buf_add_span(out, buf_span(&text));
+        buf_add_byte(out, '}');
+    }
+    buf_release(&text);
+}
+
+void policy_extensions_write(struct span stored, struct json_writer *w) {
+    if (stored.n > 2) /* the members without their braces */
+        json_put_raw(w, span_of(stored.p + 1, stored.n - 2));
+}

@@ -1,0 +1,189 @@
+#include "model/policy/policy_report.h"
+
+#include "model/policy/alert.h"
+#include "model/policy/sqs_settings.h"
+#include "model/rabbitmq/rabbitmq_policy.h"
+
+#include <string.h>
+
+static const struct {
+    const char *name, *phrase;
+} origins[] = {
+    [POLICY_FROM_DEFAULT] = {"default", NULL},
+    [POLICY_FROM_QUEUE] = {"queue", NULL},
+    [POLICY_FROM_SQS] = {"sqs", "SQS"},
+    [POLICY_FROM_AMQP] = {"amqp", "AMQP"},
+    [POLICY_FROM_PATTERN] = {"pattern", "the pattern policy"},
+};
+
+const char *policy_origin_name(enum policy_origin origin) {
+    return origins[origin].name;
+}
+
+struct attempt_limit attempt_limit_of(const struct policy *p) {
+    if (p->deliveries_max > 0 &&
+        (p->deliveries_max < p->max_retries || p->max_retries == LIMIT_POLICY_RETRIES))
+        return (struct attempt_limit){"max_deliveries", p->deliveries_max};
+    return (struct attempt_limit){"max_retries", p->max_retries};
+}
+
+bool policy_ttl_is_capped(const struct policy *p, const struct effective_policy *e) {
+    return e->ttl_max_ms >= 0 && (p->ttl_ms == 0 || e->ttl_max_ms < p->ttl_ms);
+}
+
+struct report {
+    const struct policy_sources *from;
+    void (*f)(void *ctx, const struct reported_setting *s);
+    void *ctx;
+    struct json *own, *defaults;
+    bool is_sqs;
+    struct buf value; /* of the next setting */
+};
+
+static struct json *policy_tree(const struct policy *p, struct policy_texts texts) {
+    struct buf text, alerts;
+    struct json_writer w;
+    buf_init(&text, SIZE_MAX);
+    buf_init(&alerts, SIZE_MAX);
+    alerts_mask(texts.alerts, &alerts);
+    texts.alerts = buf_span(&alerts);
+    json_writer_init(&w, &text);
+    policy_to_json(p, &texts, &w);
+    struct json *tree = json_parse(buf_span(&text), &(struct json_error){0});
+    buf_release(&text);
+    buf_release(&alerts);
+    return tree;
+}
+
+static void emit(struct report *r, struct reported_setting s) {
+    s.value = buf_span(&r->value);
+    r->f(r->ctx, &s);
+    buf_clear(&r->value);
+}
+
+/* Reports a field of the queue's own policy as `name`. */
+static void report_field(struct report *r, const char *name, const char *field) {
+    const struct json *v = json_get(r->own, field), *fallback = json_get(r->defaults, field);
+    struct reported_setting s = {.name = name};
+    if (fallback == NULL || !argument_is_same(v, fallback)) {
+        const char *attribute = r->is_sqs ? sqs_attribute_of(field, r->from->policy) : NULL;
+        s.origin = attribute ? POLICY_FROM_SQS : POLICY_FROM_QUEUE;
+        s.source = span_str(attribute ? attribute : field);
+    }
+    json_dump(v, &r->value);
+    emit(r, s);
+}
+
+/* Reports r->value with the origin of a compiled setting. */
+static void report_compiled(struct report *r, const char *name, enum compiled_setting setting) {
+    const struct effective_policy *e = r->from->effective;
+    const struct json *own = json_get(r->own, name);
+    struct reported_setting s = {.name = name,
+                                 .origin = (enum policy_origin)e->origins[setting],
+                                 .overrides = own != NULL && !json_is(own, JSON_NULL)};
+    if (s.origin == POLICY_FROM_PATTERN)
+        s.source = e->pattern;
+    else if (s.origin == POLICY_FROM_AMQP)
+        s.source = span_str(rabbitmq_argument_of(setting, e));
+    emit(r, s);
+}
+
+/* A negative number is null. */
+static void report_number(struct report *r, const char *name, enum compiled_setting setting,
+                          int64_t n, int64_t unit) {
+    struct json_writer w;
+    json_writer_init(&w, &r->value);
+    if (n < 0)
+        json_put_null(&w);
+    else if (n % unit == 0)
+        json_put_i64(&w, n / unit);
+    else
+        json_put_double(&w, (double)n / (double)unit);
+    report_compiled(r, name, setting);
+}
+
+static void report_text(struct report *r, const char *name, enum compiled_setting setting,
+                        bool is_set, struct span text) {
+    struct json_writer w;
+    json_writer_init(&w, &r->value);
+    if (is_set)
+        json_put_string(&w, text);
+    else
+        json_put_null(&w);
+    report_compiled(r, name, setting);
+}
+
+static void report_flag(struct report *r, const char *name, enum compiled_setting setting,
+                        bool value) {
+    buf_add_str(&r->value, value ? "true" : "false");
+    report_compiled(r, name, setting);
+}
+
+static void report_all_compiled(struct report *r) {
+    static const char *const overflows[] = {[READY_DROP_OLDEST] = "drop_oldest",
+                                            [READY_REJECT] = "reject",
+                                            [READY_REJECT_AND_DEAD_LETTER] =
+                                                "reject_and_dead_letter"};
+    const struct effective_policy *e = r->from->effective;
+    const struct dead_topic *topic = &e->dead_topic;
+    int levels = e->priority_levels == PRIORITY_CAPPED       ? e->priority_max + 1
+                 : e->priority_levels == PRIORITY_TWO_LEVELS ? 2
+                                                             : -1;
+    report_number(r, "max_ttl_seconds", COMPILED_TTL, e->ttl_max_ms, 1000);
+    report_number(r, "max_ready_messages", COMPILED_READY_MESSAGES, (int64_t)e->ready.messages, 1);
+    report_number(r, "max_ready_bytes", COMPILED_READY_BYTES, (int64_t)e->ready.bytes, 1);
+    report_text(r, "ready_overflow", COMPILED_OVERFLOW, true,
+                span_str(overflows[e->ready.overflow]));
+    report_number(r, "max_returns", COMPILED_RETURNS, e->returns_max, 1);
+    report_number(r, "priority_levels", COMPILED_PRIORITY, levels, 1);
+    report_text(r, "dead_topic", COMPILED_DEAD_TOPIC, topic->is_set, topic->name);
+    report_text(r, "dead_routing_key", COMPILED_DEAD_KEY, topic->has_key, topic->key);
+    report_flag(r, "wait_for_dead_route", COMPILED_DEAD_WAIT, topic->waits_for_route);
+    report_flag(r, "discard_evicted", COMPILED_DISCARDS, e->discards_evicted);
+    report_number(r, "idle_expiry_seconds", COMPILED_IDLE_EXPIRY, e->idle_expiry_ms, 1000);
+    report_flag(r, "transient", COMPILED_TRANSIENT, e->is_transient);
+}
+
+void policy_report(const struct policy_sources *from,
+                   void (*f)(void *ctx, const struct reported_setting *s), void *ctx) {
+    const struct effective_policy *e = from->effective;
+    const struct policy defaults = policy_default();
+    static const struct policy_texts no_texts;
+    struct report r = {.from = from,
+                       .f = f,
+                       .ctx = ctx,
+                       .own = policy_tree(from->policy, *from->texts),
+                       .defaults = policy_tree(&defaults, no_texts),
+                       .is_sqs = protocol_settings_has(from->protocols, &sqs_schema)};
+    buf_init(&r.value, SIZE_MAX);
+    report_field(&r, "max_attempts", attempt_limit_of(from->policy).name);
+    for (size_t i = 0; i < json_count(r.own); i++) {
+        const char *name = (const char *)json_name_at(r.own, i).p;
+        if (strcmp(name, "ttl_seconds") == 0 && policy_ttl_is_capped(from->policy, e))
+            report_number(&r, name, COMPILED_TTL, e->ttl_max_ms, 1000);
+        else if (strcmp(name, "dead_target") == 0 && e->dead_topic.is_set && from->texts->target.n)
+            report_text(&r, name, COMPILED_DEAD_TOPIC, false, span_of(NULL, 0));
+        else
+            report_field(&r, name, name);
+    }
+    report_all_compiled(&r);
+    buf_release(&r.value);
+    json_free(r.own);
+    json_free(r.defaults);
+}
+
+struct description {
+    const char *name;
+    struct buf *out;
+};
+
+static void describe(void *ctx, const struct reported_setting *s) {
+    const struct description *d = ctx;
+    if (strcmp(s->name, d->name) == 0 && origins[s->origin].phrase != NULL)
+        buf_printf(d->out, " (from %s %.*s)", origins[s->origin].phrase, (int)s->source.n,
+                   (const char *)s->source.p);
+}
+
+void policy_describe_origin(const struct policy_sources *from, const char *name, struct buf *out) {
+    policy_report(from, describe, &(struct description){name, out});
+}

@@ -1,0 +1,37 @@
+/* The effective policy as people see it: each value with its origin. Any thread. */
+#pragma once
+
+#include "model/policy/effective_policy.h"
+#include "model/policy/policy.h"
+
+struct policy_sources {
+    const struct policy *policy;
+    const struct policy_texts *texts;
+    const struct effective_policy *effective;
+    struct span protocols; /* model/policy/protocol_settings.h */
+};
+
+struct reported_setting {
+    const char *name;
+    struct span value; /* JSON; alert secrets are masked */
+    enum policy_origin origin;
+    struct span source; /* the name of the policy field, attribute, argument or pattern policy */
+    bool overrides;     /* the queue's own policy sets a value that does not apply */
+};
+
+const char *policy_origin_name(enum policy_origin origin);
+/* Calls f for every setting. The spans live for the call. */
+void policy_report(const struct policy_sources *from,
+                   void (*f)(void *ctx, const struct reported_setting *s), void *ctx);
+/* Appends a phrase such as " (from SQS RedrivePolicy)", unless the setting comes from the
+ * queue's own policy or the defaults. */
+void policy_describe_origin(const struct policy_sources *from, const char *name, struct buf *out);
+
+/* The policy field that ends a failing message first. */
+struct attempt_limit {
+    const char *name;
+    unsigned count;
+};
+struct attempt_limit attempt_limit_of(const struct policy *p);
+
+bool policy_ttl_is_capped(const struct policy *p, const struct effective_policy *e);
