@@ -209,6 +209,19 @@ void out_cell_payload(struct out *o, const struct json *message) {
     buf_release(&text);
 }
 
+void out_cell_queue(struct out *o, struct span queue, struct span stored_in) {
+    struct buf text;
+    buf_init(&text, TEXT_BYTES_MAX);
+    buf_add_span(&text, queue);
+    if (stored_in.n > 0 && !span_equal(stored_in, queue)) {
+        buf_add_str(&text, " (in ");
+        buf_add_span(&text, stored_in);
+        buf_add_byte(&text, ')');
+    }
+    out_cell(o, buf_span(&text));
+    buf_release(&text);
+}
+
 void out_cell_error(struct out *o, const struct json *message) {
     out_cell_pair(o, message, "error_class", ": ", "last_error", "");
 }

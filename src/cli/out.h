@@ -70,6 +70,8 @@ void out_cell_member(struct out *o, const struct json *v, const char *name);
 /* Two members as one text, FIRST before SECOND after, as far as they are strings. */
 void out_cell_pair(struct out *o, const struct json *v, const char *first, const char *before,
                    const char *second, const char *after);
+/* "orders", or "orders (in orders.dead)" if `stored_in` names another queue. */
+void out_cell_queue(struct out *o, struct span queue, struct span stored_in);
 void out_cell_payload(struct out *o, const struct json *message);
 void out_cell_error(struct out *o, const struct json *message); /* class and text */
 

@@ -26,9 +26,14 @@ static void add_expiry(struct out *o, const struct json *letter) {
     buf_release(&text);
 }
 
+static void add_queue(struct out *o, const struct json *letter) {
+    struct span source = reply_text(letter, "source_queue"), queue = reply_text(letter, "queue");
+    out_cell_queue(o, source.n > 0 ? source : queue, queue);
+}
+
 static const struct column columns[] = {
     {.title = "ID", .member = "id", .is_right = true},
-    {.title = "QUEUE", .member = "queue", .is_name = true},
+    {.title = "QUEUE", .cell = add_queue, .is_name = true},
     {.title = "REASON", .member = "reason", .spare = 3},
     {.title = "ATTEMPTS", .member = "deliveries", .is_right = true, .spare = 2},
     {.title = "REDRIVES", .member = "death.redrive_count", .is_right = true, .spare = 5},

@@ -26,19 +26,8 @@ static void add_state(struct out *o, const struct json *group) {
     buf_release(&text);
 }
 
-/* "orders", or "orders (in orders.dead)" */
 static void add_queue(struct out *o, const struct json *group) {
-    struct span queue = reply_text(group, "queue"), stored_in = reply_text(group, "stored_in");
-    struct buf text;
-    buf_init(&text, TEXT_BYTES_MAX);
-    buf_add_span(&text, queue);
-    if (stored_in.n > 0 && !span_equal(stored_in, queue)) {
-        buf_add_str(&text, " (in ");
-        buf_add_span(&text, stored_in);
-        buf_add_byte(&text, ')');
-    }
-    out_cell(o, buf_span(&text));
-    buf_release(&text);
+    out_cell_queue(o, reply_text(group, "queue"), reply_text(group, "stored_in"));
 }
 
 static void add_versions(struct out *o, const struct json *group) {
