@@ -192,6 +192,47 @@ def test_receiving_a_letter_does_not_change_its_error(world, make, dlq):
         assert [(m["id"], m["status"]) for m in orders.letters('error:Timeout message:"no answer"')] == [(dead, status)]
 
 
+@only_moved
+@pytest.mark.parametrize("failure", ["error", "reject"])
+@pytest.mark.parametrize("inspection", ["lease", "requeue"])
+def test_a_letter_keeps_its_cause_at_the_delivery_limit_of_the_dlq(world, make, dlq, failure, inspection):
+    orders = make()
+    with connect(world) as amqp:
+        channel = amqp.channel()
+        channel.queue_declare("dlq", durable=True, arguments={"x-queue-type": "quorum", "x-delivery-limit": 1})
+
+        def reject(queue, requeue):
+            channel.basic_reject(channel.basic_get(queue)[0].delivery_tag, requeue)
+            channel.basic_qos()  # waits for the server
+
+        if failure == "error":
+            kill(orders)
+        else:
+            orders.enqueue()
+            reject("orders", False)
+        (before,) = orders.letters()
+        for _ in range(2):
+            if inspection == "requeue":
+                reject("dlq", True)
+            else:
+                assert dlq.claim(lease_seconds=1)
+                world.wait(2)
+    (after,) = orders.letters()
+    assert (after["status"], after["reason"], after["death"]["group"]) == ("dead", before["reason"], before["death"]["group"])
+
+
+def test_the_cli_finds_a_topics_copy_under_its_source(world, make, place):
+    world.client.put("/topics/events")
+    for name in ("billing", "orders"):
+        queue = make(name)
+        world.client.put(f"/topics/events/subscriptions/{name}")
+    published = world.client.post("/topics/events/messages", {"payload": "x"}).json["id"]
+    copy = queue.fail(queue.claim(), permanent=True)["id"]
+    server = ("--server", f"http://127.0.0.1:{world.server.port}")
+    assert json.loads(run("show", "orders", published, "--message-id", *server).stdout)["message"]["id"] == copy != published
+    assert ("orders  " if place == "in_place" else "orders (in dlq)") in run("dead", "-o", "table", *server).stdout
+
+
 @pytest.mark.parametrize("field", ["header.type", "payload.order.type"])
 def test_group_by(world, make, field):
     orders = make(group_by=field)

@@ -318,8 +318,9 @@ static struct doing *take_death(struct broker_run *r, const struct broker_messag
     return d;
 }
 
-void broker_die(struct broker_run *r, struct broker_message *x, enum reason reason,
-                bool has_failed) {
+/* `is_exhausted`: it ran out of deliveries, and the last consumer reported no error. */
+static void dead_letter(struct broker_run *r, struct broker_message *x, enum reason reason,
+                        bool has_failed, bool is_exhausted) {
     static struct ways w;
     if (!broker_frame(r))
         return;
@@ -345,11 +346,18 @@ void broker_die(struct broker_run *r, struct broker_message *x, enum reason reas
         move_on(r, x, reason, &w);
         return;
     }
+    if (is_exhausted && w.n == 0 && x->has_source && x->has_moved)
+        reason = x->reason;
     q->deaths_by[reason]++;
     q->failures += has_failed;
     rest(r, x, reason);
     if (w.n > 0)
         move_on(r, x, reason, &w);
+}
+
+void broker_die(struct broker_run *r, struct broker_message *x, enum reason reason,
+                bool has_failed) {
+    dead_letter(r, x, reason, has_failed, reason == REASON_DELIVERY_LIMIT);
 }
 
 void broker_arrive_dead(struct broker_run *r, struct broker_message *x) {
@@ -393,7 +401,8 @@ static int64_t deliveries_allowed(struct broker *b, const struct broker_queue *q
                : limit + 1 - (x->deliveries - x->deliveries_before - x->untried);
 }
 
-void broker_fail(struct broker_run *r, struct broker_message *x, bool is_lease, bool permanent) {
+void broker_fail(struct broker_run *r, struct broker_message *x, bool is_lease, bool permanent,
+                 bool has_error) {
     struct broker_queue *q = broker_queue_of(r->b, x->queue);
     bool is_last = x->retry_count + 1 >= x->max_retries;
     if (broker_is_at_end(r))
@@ -413,9 +422,9 @@ void broker_fail(struct broker_run *r, struct broker_message *x, bool is_lease, 
     if (permanent) {
         broker_die(r, x, REASON_PERMANENT, true);
     } else if (is_last && !is_spared) {
-        broker_die(r, x, is_lease ? REASON_LEASE_EXPIRED : REASON_MAX_RETRIES, true);
+        dead_letter(r, x, is_lease ? REASON_LEASE_EXPIRED : REASON_MAX_RETRIES, true, !has_error);
     } else if (left <= 0) {
-        broker_die(r, x, REASON_DELIVERY_LIMIT, true);
+        dead_letter(r, x, REASON_DELIVERY_LIMIT, true, !has_error);
     } else {
         x->is_alone = is_lease && (x->retry_count + 1 >= x->max_retries || left == 1);
         back(r, x, q);

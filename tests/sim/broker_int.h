@@ -58,7 +58,8 @@ void broker_arrive_dead(struct broker_run *r, struct broker_message *x);
 /* There is a queue that it would go to if it died of that now, and that takes whatever comes. */
 bool broker_has_way(struct broker_run *r, const struct broker_message *x);
 /* Failed by a worker, or by a lease that ended. */
-void broker_fail(struct broker_run *r, struct broker_message *x, bool is_lease, bool permanent);
+void broker_fail(struct broker_run *r, struct broker_message *x, bool is_lease, bool permanent,
+                 bool has_error);
 bool broker_is_over(struct broker *b, struct broker_queue *q); /* and loses its head for it */
 int broker_overflow(struct broker *b, const struct broker_queue *q);
 /* The one that would die of its length. */

@@ -308,7 +308,7 @@ static void settle_as(struct broker_run *r, struct broker_queue *q, struct broke
         return;
     switch (item->action) {
     case SETTLE_FAIL:
-        broker_fail(r, x, false, item->permanent);
+        broker_fail(r, x, false, item->permanent, item->tells);
         return;
     case SETTLE_RETURN:
         give_back(r, x, item->tells, item->tried);
@@ -430,7 +430,7 @@ static void lease_ends(struct broker_run *r, struct doing *d, struct broker_mess
         return;
     }
     d->is_taken = !d->is_death; /* else it is by its death */
-    broker_fail(r, x, true, false);
+    broker_fail(r, x, true, false, false);
 }
 
 static void expires(struct broker_run *r, struct doing *d, struct broker_message *x) {

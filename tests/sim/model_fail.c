@@ -179,6 +179,12 @@ static void go_back(struct run *r, struct model_message *x, enum event event,
     x->is_retry = true;
 }
 
+/* A letter that runs out of deliveries in its dead-letter queue, and stays there, keeps its reason. */
+static enum reason stored_reason(const struct model_message *x, enum reason reason, int to) {
+    bool is_exhausted = reason != REASON_PERMANENT && reason != REASON_EXPIRED;
+    return is_exhausted && to < 0 && x->source && x->dead_seq ? x->reason : reason;
+}
+
 /* It says who had it. */
 static void die_of(struct run *r, struct model_message *x, enum reason reason, int to) {
     x->is_alone = false;
@@ -242,7 +248,7 @@ void fail(struct run *r, struct model_message *x, enum event event, uint32_t tag
     bool is_before_crash = was_before_crash(r->op, x);
     if (reason != REASON_NONE) {
         to = target_with_room(r, x, reason);
-        die_of(r, x, reason, to);
+        die_of(r, x, is_generic ? stored_reason(x, reason, to) : reason, to);
     } else {
         go_back(r, x, event, &v);
     }
@@ -260,7 +266,7 @@ void fail(struct run *r, struct model_message *x, enum event event, uint32_t tag
 
 void die_waiting(struct run *r, struct model_message *x, enum reason reason) {
     int to = target_with_room(r, x, reason);
-    die(r, x, reason, 0, to < 0);
+    die(r, x, stored_reason(x, reason, to), 0, to < 0);
     tell(r->m, x, r->op->now, (struct model_line){.event = EVENT_EXPIRED});
     touch(x, r->op->now);
     if (to >= 0)

@@ -46,10 +46,22 @@ static bool is_delay_over(const struct queue *q, enum reason reason, const struc
     return reason == REASON_EXPIRED && t->by_exchange && t->count > 0 && !queue_is_worked_on(q);
 }
 
+/* The facts with the reason for which the message became a dead letter. */
+static struct failure_facts with_stored_reason(const struct engine *e, const struct slot *s,
+                                               struct failure_facts facts) {
+    facts.reason = (enum reason)slot_extra(&e->st, s)->reason;
+    if (facts.reason == REASON_REJECTED && span_equal_str(facts.error, "rejected"))
+        facts.error.n = 0; /* a placeholder that is not part of the cause */
+    return facts;
+}
+
+/* `is_exhausted`: the message ran out of deliveries, and the last consumer reported no error. Inspecting a
+ * dead-letter queue has that effect, so a letter that stays there keeps its reason and cause. */
 static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, int64_t now,
-                       const struct failure_facts *reported) {
+                       const struct failure_facts *reported, bool is_exhausted) {
     const struct slot *s = slot_at(&e->st, slot);
-    const struct failure_facts grouped = error_group_by(e, s, *reported), *facts = &grouped;
+    struct failure_facts grouped = error_group_by(e, s, *reported);
+    const struct failure_facts *facts = &grouped;
     struct queue *q = queue_at(&e->st, s->queue);
     struct target target;
     target_begin(&target);
@@ -74,6 +86,9 @@ static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, 
         emit_discard(e, s, facts->reason);
         return;
     }
+    if (is_exhausted && target.count == 0 && !target.is_deferred && slot_source(&e->st, s).n > 0 &&
+        r->image.letter.dead_seq)
+        grouped = error_group_by(e, s, with_stored_reason(e, s, *reported));
     set_dead(e, &r->image, now, facts->reason);
     r->image.is_unroutable = target.is_unroutable;
     r->image.next_at = target.is_deferred ? now : 0;
@@ -150,13 +165,13 @@ static bool use_specific_error(struct engine *e, const struct slot *s, bool is_f
 }
 
 static void die_of_failure(struct engine *e, struct record_state *r, uint32_t slot, int64_t now,
-                           enum reason reason) {
+                           enum reason reason, bool is_generic) {
     struct record_event claim =
         read_claim(e, slot_extra(&e->st, slot_at(&e->st, slot))->history, &e->cause);
     r->event.worker = claim.worker;
     r->event.worker_version = claim.worker_version;
     struct failure_facts facts = facts_of(e, slot_at(&e->st, slot), &r->event, reason);
-    emit_death(e, r, slot, now, &facts);
+    emit_death(e, r, slot, now, &facts, is_generic && reason != REASON_PERMANENT);
 }
 
 static void back(struct engine *e, struct record_state *r, int64_t now, int64_t delay_ms) {
@@ -291,7 +306,7 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
     if (v.what == DIES && f->is_generic)
         (void)use_specific_error(e, s, true, &r.event);
     if (v.what == DIES)
-        die_of_failure(e, &r, i, now, v.reason);
+        die_of_failure(e, &r, i, now, v.reason, f->is_generic);
     else
         back(e, &r, now, delay_of(e, &v, failures));
     if (v.what == RETRIES)
@@ -357,11 +372,7 @@ static struct record_event read_failure(struct engine *e, const struct slot *s) 
 struct failure_facts letter_facts(struct engine *e, const struct slot *s,
                                   struct record_event *ret_failure) {
     *ret_failure = read_failure(e, s);
-    struct failure_facts facts =
-        facts_of(e, s, ret_failure, (enum reason)slot_extra(&e->st, s)->reason);
-    if (facts.reason == REASON_REJECTED && span_equal_str(facts.error, "rejected"))
-        facts.error.n = 0; /* a placeholder that is not part of the cause */
-    return facts;
+    return with_stored_reason(e, s, facts_of(e, s, ret_failure, REASON_NONE));
 }
 
 static void die_unclaimed(struct engine *e, struct slot *s, int64_t now, enum event event,
@@ -370,7 +381,7 @@ static void die_unclaimed(struct engine *e, struct slot *s, int64_t now, enum ev
     struct record_state r = change_of(e, s, now, event);
     struct record_event failure = read_failure(e, s);
     struct failure_facts facts = facts_of(e, s, &failure, reason);
-    emit_death(e, &r, i, now, &facts);
+    emit_death(e, &r, i, now, &facts, reason == REASON_DELIVERY_LIMIT);
 }
 
 void expire_message(struct engine *e, struct slot *s, int64_t now) {
@@ -422,7 +433,7 @@ void reject_message(struct engine *e, struct slot *s, int64_t now, const struct 
     }
     if (r.image.retry_count < UINT8_MAX)
         r.image.retry_count++;
-    emit_death(e, &r, i, now, &facts);
+    emit_death(e, &r, i, now, &facts, false);
     breaker_probe_back(e, q);
 }
 
@@ -462,7 +473,7 @@ void return_message(struct engine *e, struct slot *s, int64_t now, const struct 
         struct failure_facts facts = facts_of(e, s, &failure, REASON_DELIVERY_LIMIT);
         if (!is_failure)
             r.event.event = EVENT_EXPIRED;
-        emit_death(e, &r, i, now, &facts);
+        emit_death(e, &r, i, now, &facts, true);
     } else {
         come_back(q, s, tried, left, tries_of(&e->st, s), &r);
         emit_state(e, &r);
