@@ -78,7 +78,9 @@ static struct span worker_of(struct amqp *a, const struct session *s) {
     if (s->name != NULL && s->name[0] != 0)
         return span_cut_utf8(span_str(s->name), LIMIT_WORKER);
     buf_clear(&a->scratch);
-    buf_printf(&a->scratch, "%s@%s", s->user, conn_peer(s->conn));
+    buf_add_str(&a->scratch, s->user);
+    buf_add_byte(&a->scratch, '@');
+    buf_add_str(&a->scratch, conn_peer(s->conn));
     return span_cut_utf8(buf_span(&a->scratch), LIMIT_WORKER);
 }
 

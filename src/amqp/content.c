@@ -79,13 +79,16 @@ static void find_keys(struct content_head *c) {
 }
 
 enum err content_head_read(struct span payload, struct content_head *ret) {
-    *ret = (struct content_head){0};
-    if (payload.n < HEAD_BYTES + FLAGS_BYTES)
+    if (payload.n < HEAD_BYTES + FLAGS_BYTES) {
+        *ret = (struct content_head){0};
         return ERR_INVALID;
+    }
     uint16_t class_id = be_get16(payload.p);
     enum err e = OK;
     if (class_id == CONTENT_CLASS) /* else its properties are another class's */
         e = content_read_properties(span_of(payload.p + HEAD_BYTES, payload.n - HEAD_BYTES), ret);
+    else
+        *ret = (struct content_head){0};
     ret->class_id = class_id;
     ret->body_bytes = be_get64(payload.p + 4);
     if (e == OK)

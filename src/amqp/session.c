@@ -194,7 +194,7 @@ static void tell_blocked(struct session *s) {
 }
 
 /* True when nothing is read now; S3. */
-static bool must_wait(struct session *s) {
+static inline bool must_wait(struct session *s) {
     if (is_blocked(s)) {
         tell_blocked(s);
         s->is_paused = true;

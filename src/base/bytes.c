@@ -151,13 +151,6 @@ void buf_enlarge(struct buf *b, size_t n) {
     b->cap = cap;
 }
 
-void buf_add(struct buf *b, const void *p, size_t n) {
-    if (n == 0)
-        return;
-    memcpy(buf_reserve(b, n), p, n);
-    b->n += n;
-}
-
 void buf_add_u64(struct buf *b, uint64_t v) {
     char digits[DECIMAL_DIGITS_MAX];
     size_t start = sizeof digits;

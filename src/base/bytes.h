@@ -55,12 +55,17 @@ void buf_enlarge(struct buf *b, size_t n); /* for buf_reserve */
 
 /* Room for n more bytes at the end; the caller fills them and adds to b->n. */
 static inline uint8_t *buf_reserve(struct buf *b, size_t n) {
-    if (b->cap - b->n < n || b->p == NULL)
+    if (n > 0 ? b->cap - b->n < n : b->p == NULL) /* never returns NULL, even for n = 0 */
         buf_enlarge(b, n);
     return b->p + b->n;
 }
 
-void buf_add(struct buf *b, const void *p, size_t n);
+static inline void buf_add(struct buf *b, const void *p, size_t n) {
+    if (n == 0)
+        return;
+    memcpy(buf_reserve(b, n), p, n);
+    b->n += n;
+}
 
 static inline void buf_add_span(struct buf *b, struct span s) {
     buf_add(b, s.p, s.n);

@@ -154,8 +154,8 @@ enum intake {
 };
 enum intake intake_of(const struct queue *q, uint64_t messages, uint64_t bytes);
 /* The message to be appended. */
-struct record_message message_for(const struct engine *e, const struct queue *q, int64_t now,
-                                  const struct message_new *m);
+void message_for(const struct engine *e, const struct queue *q, int64_t now,
+                 const struct message_new *m, struct record_message *ret);
 /* For so long in that queue: its settings' time to live, when ttl_ms (-1 = none) is not less. */
 void set_ttl(struct record_message *m, const struct queue *q, int64_t now, int64_t ttl_ms);
 /* The priority level of a message that arrives from another queue. */

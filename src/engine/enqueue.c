@@ -61,12 +61,12 @@ enum intake intake_of(const struct queue *q, uint64_t messages, uint64_t bytes) 
     return limit->overflow == READY_REJECT ? INTAKE_REFUSES : INTAKE_REFUSES_DEAD;
 }
 
-struct record_message message_for(const struct engine *e, const struct queue *q, int64_t now,
-                                  const struct message_new *m) {
+void message_for(const struct engine *e, const struct queue *q, int64_t now,
+                 const struct message_new *m, struct record_message *ret) {
     const struct policy *p = &q->effective.base;
     int64_t delay_ms = m->delay_ms < 0 ? p->delay_ms : m->delay_ms;
     int64_t ttl_ms = m->ttl_ms < 0 ? p->ttl_ms : m->ttl_ms; /* 0 = none */
-    struct record_message r = {
+    *ret = (struct record_message){
         .id = e->st.next_id,
         .queue = q->number,
         .image = {.state = STATE_PENDING,
@@ -80,13 +80,12 @@ struct record_message message_for(const struct engine *e, const struct queue *q,
         .envelope = m->envelope,
         .payload = m->payload,
     };
-    set_ttl(&r, q, now,
+    set_ttl(ret, q, now,
             smaller_ttl(m->ttl_max_ms > 0 ? m->ttl_max_ms : -1, ttl_ms > 0 ? ttl_ms : -1));
-    if (r.image.expires_at && r.image.expires_at <= r.image.next_at)
-        r.image.expires_at += delay_ms; /* else nobody could ever take it */
-    take_place(&r.image, q, r.id, r.key);
-    take_crowd(e, q, &r);
-    return r;
+    if (ret->image.expires_at && ret->image.expires_at <= ret->image.next_at)
+        ret->image.expires_at += delay_ms; /* else nobody could ever take it */
+    take_place(&ret->image, q, ret->id, ret->key);
+    take_crowd(e, q, ret);
 }
 
 struct small_limit engine_small_limit(const struct engine *e, struct span queue, uint64_t messages,

@@ -375,8 +375,8 @@ int64_t queue_oldest_ready_at(const struct engine *e, const struct queue *q) {
     return oldest;
 }
 
-static struct queue_view brief_of(const struct queue *q) {
-    struct queue_view v = {
+static void view_brief(const struct queue *q, struct queue_view *v) {
+    *v = (struct queue_view){
         .name = span_of(q->name, q->name_bytes),
         .created_at = q->created_at,
         .deleted_at = q->deleted_at,
@@ -411,21 +411,21 @@ static struct queue_view brief_of(const struct queue *q) {
         .durations = q->guard ? q->guard->durations : NULL,
         .waiting = q->watchers,
     };
-    memcpy(v.count, q->count, sizeof v.count);
-    v.count[STATE_PENDING] -=
+    memcpy(v->count, q->count, sizeof v->count);
+    v->count[STATE_PENDING] -=
         q->parked; /* they stand behind a dead head, or a person parked them */
-    v.count[STATE_PARKED] += q->parked;
-    memcpy(v.deaths_by, q->deaths_by, sizeof v.deaths_by);
-    memcpy(v.dead_by, q->dead_by, sizeof v.dead_by);
+    v->count[STATE_PARKED] += q->parked;
+    memcpy(v->deaths_by, q->deaths_by, sizeof v->deaths_by);
+    memcpy(v->dead_by, q->dead_by, sizeof v->dead_by);
     for (int i = 0; i < REASON_COUNT; i++)
-        v.deaths += q->deaths_by[i];
+        v->deaths += q->deaths_by[i];
     if (q->deleted_at)
-        view_deleted(q, &v);
-    return v;
+        view_deleted(q, v);
 }
 
 static struct queue_view view_of(const struct engine *e, const struct queue *q) {
-    struct queue_view v = brief_of(q);
+    struct queue_view v;
+    view_brief(q, &v);
     v.oldest_ready_at = q->deleted_at ? 0 : queue_oldest_ready_at(e, q);
     view_groups(e, q, &v);
     v.failing_since = failing_since(&e->st, q);
@@ -456,7 +456,7 @@ enum err engine_queue_brief(struct engine *e, struct span queue, struct queue_vi
     const struct queue *q = queue_seen(e, queue);
     if (!q)
         return ERR_NO_QUEUE;
-    *ret = brief_of(q);
+    view_brief(q, ret);
     return OK;
 }
 
@@ -491,7 +491,8 @@ void engine_queues_in(struct engine *e, const struct queue_range *range,
         if (place.name.n < range->prefix.n ||
             (range->prefix.n > 0 && memcmp(place.name.p, range->prefix.p, range->prefix.n) != 0))
             return;
-        struct queue_view v = brief_of(q);
+        struct queue_view v;
+        view_brief(q, &v);
         v.dead_letters = queue_letter_count(&e->st, q);
         if (queue_is_seen(q) && !f(ctx, &v))
             return;
@@ -515,7 +516,8 @@ void engine_breakers_turned(const struct engine *e, uint64_t *seen,
         const struct queue *q = queue_by_number(&e->st, e->turned[n % BREAKERS_TURNED]);
         if (!q || q->dropping || !q->name || turns_again(e, n))
             continue;
-        struct queue_view v = brief_of(q);
+        struct queue_view v;
+        view_brief(q, &v);
         f(ctx, &v);
     }
     *seen = e->turned_count;

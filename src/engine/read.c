@@ -90,7 +90,7 @@ void view_slot(struct engine *e, const struct slot *s, size_t payload_most,
          is_alive = s->state == STATE_PENDING || s->state == STATE_PROCESSING;
     struct record_message m;
     read_message_but(e, s, payload_most, &e->message, &m);
-    struct message_view v = {
+    *ret = (struct message_view){
         .id = s->id,
         .queue = span_of(q->name, q->name_bytes),
         .state = state_of(e, s),
@@ -121,18 +121,17 @@ void view_slot(struct engine *e, const struct slot *s, size_t payload_most,
         .is_held = s->held,
     };
     if (s->state == STATE_PENDING && x->is_retry)
-        v.retry_after = x->next_at;
+        ret->retry_after = x->next_at;
     else if (s->state == STATE_PENDING && s->aside)
-        v.available_at = x->next_at;
+        ret->available_at = x->next_at;
     else if (s->state == STATE_PROCESSING)
-        v.lease_expires_at = x->next_at;
+        ret->lease_expires_at = x->next_at;
     const struct letter *l = slot_letter(&e->st, s);
     if (l)
-        view_letter(e, s, l, &v);
-    view_error(e, x, &v);
-    if (s->state != STATE_PROCESSING || v.has_error) /* nobody gave it up yet */
-        view_holder(e, x, &v);
-    *ret = v;
+        view_letter(e, s, l, ret);
+    view_error(e, x, ret);
+    if (s->state != STATE_PROCESSING || ret->has_error) /* nobody gave it up yet */
+        view_holder(e, x, ret);
 }
 
 void engine_message_holder(struct engine *e, struct message_view *m) {

@@ -173,48 +173,47 @@ static void image_put(struct out *o, const struct message_image *m) {
         letter_put(o, &m->letter);
 }
 
-static struct message_image image_get(struct in *in) {
-    struct message_image m = {0};
+/* `*m` must be zeroed: absent fields are not written. */
+static void image_get(struct in *in, struct message_image *m) {
     unsigned state = get_up_to(in, CROWD_MOST << 4 | STATE_DISCARDED);
     if ((state & 15) > STATE_DISCARDED)
         in->bad = true;
     else
-        m.state = state & 15;
-    m.crowd = state >> 4;
-    m.reason = get_up_to(in, REASON_MANUAL);
-    m.retry_count = get8(in);
-    m.max_retries = get8(in);
-    m.priority = get8(in);
+        m->state = state & 15;
+    m->crowd = state >> 4;
+    m->reason = get_up_to(in, REASON_MANUAL);
+    m->retry_count = get8(in);
+    m->max_retries = get8(in);
+    m->priority = get8(in);
     unsigned has = get_up_to(in, HAS_ALL);
-    m.is_retry = (has & HAS_RETRY) != 0 && m.state != STATE_PROCESSING;
-    m.is_excused = (has & HAS_RETRY) != 0 && m.state == STATE_PROCESSING;
-    m.has_letter = (has & HAS_LETTER) != 0;
-    m.is_ordered = (has & HAS_ORDER) != 0;
-    m.is_alone = (has & IS_ALONE) != 0;
-    m.in_company = (has & IN_COMPANY) != 0;
-    m.is_unroutable = (has & IS_UNROUTABLE) != 0;
-    m.deliveries = get32(in);
-    m.updated_at = get_time(in);
-    m.next_at = get_time(in);
-    m.expires_at = get_time(in);
+    m->is_retry = (has & HAS_RETRY) != 0 && m->state != STATE_PROCESSING;
+    m->is_excused = (has & HAS_RETRY) != 0 && m->state == STATE_PROCESSING;
+    m->has_letter = (has & HAS_LETTER) != 0;
+    m->is_ordered = (has & HAS_ORDER) != 0;
+    m->is_alone = (has & IS_ALONE) != 0;
+    m->in_company = (has & IN_COMPANY) != 0;
+    m->is_unroutable = (has & IS_UNROUTABLE) != 0;
+    m->deliveries = get32(in);
+    m->updated_at = get_time(in);
+    m->next_at = get_time(in);
+    m->expires_at = get_time(in);
     if (has & HAS_FAILED)
-        m.first_failed_at = get_time(in);
-    if (m.is_ordered && m.crowd)
+        m->first_failed_at = get_time(in);
+    if (m->is_ordered && m->crowd)
         in->bad = true;
-    if (m.is_ordered) {
-        m.order_key = get64(in);
-        m.order_rank = get64(in);
+    if (m->is_ordered) {
+        m->order_key = get64(in);
+        m->order_rank = get64(in);
     }
     if (has & HAS_ARRIVAL)
-        m.arrival = get64(in);
-    if (m.arrival > LIMIT_ID)
+        m->arrival = get64(in);
+    if (m->arrival > LIMIT_ID)
         in->bad = true;
-    if (m.has_letter)
-        m.letter = letter_get(in);
+    if (m->has_letter)
+        m->letter = letter_get(in);
     /* What died has a cause. */
-    if ((m.state == STATE_DEAD || m.state == STATE_DISCARDED) && m.letter.group == 0)
+    if ((m->state == STATE_DEAD || m->state == STATE_DISCARDED) && m->letter.group == 0)
         in->bad = true;
-    return m;
 }
 
 /* At the end of a record, where there is any. */
@@ -547,42 +546,41 @@ size_t record_message_put(uint8_t meta[static RECORD_META_MAX], const struct rec
 
 enum err record_message_get(struct span meta, struct span data, struct record_message *ret) {
     struct in in = {.left = meta};
-    struct record_message r = {0};
-    r.id = get64(&in);
-    r.queue = get64(&in);
-    r.how = get_up_to(&in, MESSAGE_COPIED);
-    if (r.how == MESSAGE_MOVED)
-        r.moved_from = get64(&in);
-    r.image = image_get(&in);
-    r.created_at = get_time(&in);
-    r.ttl_ms = get_time(&in);
-    r.idempotency_until = get_time(&in);
-    if (r.idempotency_until) {
-        r.idempotency_hash.lo = get64(&in);
-        r.idempotency_hash.hi = get64(&in);
+    *ret = (struct record_message){0};
+    ret->id = get64(&in);
+    ret->queue = get64(&in);
+    ret->how = get_up_to(&in, MESSAGE_COPIED);
+    if (ret->how == MESSAGE_MOVED)
+        ret->moved_from = get64(&in);
+    image_get(&in, &ret->image);
+    ret->created_at = get_time(&in);
+    ret->ttl_ms = get_time(&in);
+    ret->idempotency_until = get_time(&in);
+    if (ret->idempotency_until) {
+        ret->idempotency_hash.lo = get64(&in);
+        ret->idempotency_hash.hi = get64(&in);
     }
-    r.parent_id = get64(&in);
+    ret->parent_id = get64(&in);
     size_t trail = get8(&in), origin = get8(&in), headers = get32(&in), key = get8(&in);
     size_t envelope = get32(&in), payload = get32(&in);
-    r.crowd_key = r.image.crowd ? get64(&in) : 0;
+    ret->crowd_key = ret->image.crowd ? get64(&in) : 0;
     bool has_more = in.left.n > 0;
     unsigned more = has_more ? get8(&in) : 0;
-    r.is_emptied = (more & MESSAGE_IS_EMPTIED) != 0;
-    r.origin_id = more & MESSAGE_HAS_ORIGIN_ID ? get64(&in) : 0;
-    r.image.untried = more & MESSAGE_HAS_UNTRIED ? get16(&in) : 0;
-    r.publish_id = more & MESSAGE_HAS_PUBLISH_ID ? get64(&in) : 0;
+    ret->is_emptied = (more & MESSAGE_IS_EMPTIED) != 0;
+    ret->origin_id = more & MESSAGE_HAS_ORIGIN_ID ? get64(&in) : 0;
+    ret->image.untried = more & MESSAGE_HAS_UNTRIED ? get16(&in) : 0;
+    ret->publish_id = more & MESSAGE_HAS_PUBLISH_ID ? get64(&in) : 0;
     if (more & MESSAGE_HAS_SOURCE)
-        source_get(&in, &r.source);
+        source_get(&in, &ret->source);
     if (more > MESSAGE_MORE_MOST || (has_more && more == 0))
         in.bad = true;
-    r.trail = get_data(&in, &data, trail);
-    r.origin = get_data(&in, &data, origin);
-    r.headers = get_data(&in, &data, headers);
-    r.key = get_data(&in, &data, key);
-    r.envelope = get_data(&in, &data, envelope);
-    r.payload = get_data(&in, &data, payload);
-    *ret = r;
-    return r.id == 0 || r.id > LIMIT_ID ? ERR_CORRUPT : done(&in, data);
+    ret->trail = get_data(&in, &data, trail);
+    ret->origin = get_data(&in, &data, origin);
+    ret->headers = get_data(&in, &data, headers);
+    ret->key = get_data(&in, &data, key);
+    ret->envelope = get_data(&in, &data, envelope);
+    ret->payload = get_data(&in, &data, payload);
+    return ret->id == 0 || ret->id > LIMIT_ID ? ERR_CORRUPT : done(&in, data);
 }
 
 void record_message_spans(const struct record_message *r, struct span ret[static MESSAGE_SPANS]) {
@@ -611,7 +609,7 @@ enum err record_state_get(struct span meta, struct span data, struct record_stat
     struct record_state r = {0};
     r.id = get64(&in);
     r.queue = get64(&in);
-    r.image = image_get(&in);
+    image_get(&in, &r.image);
     if (r.image.has_letter)
         r.job_was = get_up_to(&in, JOB_PART_OPEN);
     r.event = event_get(&in, &data);

@@ -204,8 +204,8 @@ static size_t plan_rest(struct batch *b, const struct publish_rest *rest) {
     return at;
 }
 
-static struct record_message base_record(const struct batch *b, const struct copy *c) {
-    return message_for(b->engine, c->queue, b->now, &b->request->messages[c->message]);
+static void base_record(const struct batch *b, const struct copy *c, struct record_message *ret) {
+    message_for(b->engine, c->queue, b->now, &b->request->messages[c->message], ret);
 }
 
 /* Adds the fields that depend on the destination. Works in place, because the record is large. */
@@ -257,7 +257,8 @@ static void reserve_deaths(struct batch *b) {
         if (c->queue->tried > 0) /* one cause group for each queue */
             b->bytes += log_record_bytes(GROUP_ROOM, 0);
         c->queue->tried = 0;
-        struct record_message r = base_record(b, c);
+        struct record_message r;
+        base_record(b, c, &r);
         complete_record(b, c, &r);
         struct arrival a;
         arrival_plan(b->engine, b->now, c->queue, &r, SIZE_MAX, &a);
@@ -320,7 +321,8 @@ static void count_copy(const struct batch *b, const struct copy *c, uint64_t id)
 
 /* Appends to the open frame. Of a batch that overflows a queue, only the excess dies. */
 static void write_copy(const struct batch *b, const struct copy *c) {
-    struct record_message r = base_record(b, c);
+    struct record_message r;
+    base_record(b, c, &r);
     complete_record(b, c, &r);
     count_copy(b, c, r.id);
     if (c->intake == INTAKE_TAKES ||
@@ -351,7 +353,8 @@ static void write_atomic(const struct batch *b) {
 /* A frame of its own for a copy that dies on arrival. */
 static void write_overflow(const struct batch *b, const struct copy *c) {
     struct engine *e = b->engine;
-    struct record_message r = base_record(b, c);
+    struct record_message r;
+    base_record(b, c, &r);
     complete_record(b, c, &r);
     struct arrival a;
     size_t room = log_frame_bytes_max(e->log) - 2 * LOG_DEATH_ROOM - c->bytes;

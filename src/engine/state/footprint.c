@@ -12,8 +12,8 @@ bool slot_is_scattered(const struct engine_state *st, const struct slot *s) {
 }
 
 /* `sign` is 1 or -1, modulo 2^64. */
-static void count(struct footprint *f, const struct engine_state *st, const struct slot *s,
-                  uint64_t sign) {
+static inline void count(struct footprint *f, const struct engine_state *st, const struct slot *s,
+                         uint64_t sign) {
     const struct extra *x = slot_extra(st, s);
     uint64_t history = x->history_bytes, bytes = slot_record_bytes(s) + history;
     uint64_t kib_squared = (bytes / 1024) * (bytes / 1024);
