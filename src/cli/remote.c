@@ -421,7 +421,7 @@ void remote_explain_problem(const struct json *problem, struct buf *out) {
 static const char *advice(long status) {
     switch (status) {
     case 401:
-        return "; give the token with --token-file, or in NIXIE_TOKEN";
+        return "; pass a valid token with --token-file, or in NIXIE_TOKEN";
     case 413:
         return "; check the server's --payload-max and --body-max, and the queue's limits";
     case 429:
