@@ -131,6 +131,8 @@ enum err engine_backlog_update(struct engine *e, int64_t now, struct span queue,
             return ERR_DISK_FULL;
         emit_queue(e, &r);
         q->backlog_update = (struct backlog_update){0};
+        schedule_resume(e, q, now + RESUME_DELAY_MS);
+        return OK; /* not done: the record has replaced the texts that the caller borrowed */
     }
     schedule_resume(e, q, now + RESUME_DELAY_MS);
     return update_some(e, q, policy, u);

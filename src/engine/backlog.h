@@ -8,7 +8,7 @@
 
 /* One bounded step of giving the values of `policy` to the unfinished messages that have those of the queue's current
  * policy. Messages with values of their own keep them. Once it is done, call engine_queue_put before any other
- * operation. ERR_DISK_FULL.
+ * operation. Every step except the last may invalidate views of the queue. ERR_DISK_FULL.
  *
  * If the caller stops early, engine_tick completes the update and stores the two values in the policy, also after a
  * restart. That needs record format 3; without it, repeating the update completes it. */

@@ -124,7 +124,7 @@ def test_the_history_file(old):
 
 
 def test_the_release_reads_the_records_of_newer_sqs_operations(program, tmp_path):
-    """Its nodes replicate them during a rolling upgrade. There is no dead-letter queue: a single server moves letters in format 3."""
+    """Its nodes replicate them during a rolling upgrade. Moves and backlog updates are left out: a single server writes them in format 3."""
     with Server(tmp_path / "data") as server:
         client, sqs = Plain(server, now=at(0)), Raw(server, "json")
         client.ask("PUT", "/queues/orders", {"max_retries": 1})
@@ -135,6 +135,6 @@ def test_the_release_reads_the_records_of_newer_sqs_operations(program, tmp_path
         client.now = at(120)
         assert client.ask("GET", "/queues/orders")["counts"]["dead"] == 1
         sqs("DeleteMessage", QueueUrl="orders", ReceiptHandle=late)
-        sqs("SetQueueAttributes", QueueUrl="orders", Attributes={"MessageRetentionPeriod": "86400"})
         sqs("PurgeQueue", QueueUrl="orders")
+        sqs("SetQueueAttributes", QueueUrl="orders", Attributes={"MessageRetentionPeriod": "86400"})
     subprocess.run([program, "log", "check", server.data], env=environment(), check=True)
