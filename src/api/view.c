@@ -380,8 +380,13 @@ void view_queue(const struct queue_view *q, const struct queue_more *more, struc
     view_time(w, "created_at", q->created_at);
     if (q->deleted_at != 0)
         view_time(w, "deleted_at", q->deleted_at);
-    if (!more->has_no_policy)
+    if (more->has_no_policy) {
+        char etag[ETAG_BYTES];
+        queue_etag(q, more->amqp, etag);
+        view_str(w, "etag", etag);
+    } else {
         view_queue_settings(q, more->amqp, w);
+    }
     put_counts(w, q);
     put_letters(w, q);
     json_name(w, "deaths_by_hour");

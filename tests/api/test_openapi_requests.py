@@ -14,6 +14,7 @@ FOREIGN = {"/definitions", "/dead"}
 def where(client, queue):
     """The path of an operation, with something behind it that the operation can act upon."""
     queue.put()
+    assert client.call("PUT", "/topics/k", {}).status in (200, 201)
     letter = queue.dead("x")
     others = {path: client.post(path, {"queue": queue.name, "filter": f"id:{queue.dead(path)['id']}", **more}).json["id"]
               for path, more in (("/redrives", {}), ("/discards", {"why": "test"}))}
@@ -110,6 +111,8 @@ def test_members(client, where):
     for method, template, op in operations(api):
         if "requestBody" not in op or template in FOREIGN:
             continue
+        if (method, template) == ("patch", "/queues/{queue}"):  # a merge patch has an open schema, and takes the members of PUT
+            op = api["paths"][template]["put"]
         found = list(objects(api, op["requestBody"]["content"]["application/json"]["schema"]))
         assert found, (method, template)
         for described, fixed, wrap in found:

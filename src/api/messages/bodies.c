@@ -169,9 +169,11 @@ static void read_item(struct enqueue_body *b, size_t i, const struct fields *f,
     m->ttl_ms = read_seconds(f, "ttl_seconds", 1, LIMIT_DELAY_SECONDS);
     metadata_read(&b->contents[i], f, m->priority, &b->bytes);
     m->idempotency_key = read_idempotency_key(f, header_key);
-    if (b->is_for_topic)
-        m->routing_key = field_string(f, "routing_key", LIMIT_KEY);
-    fields_known(f, b->is_for_topic ? names : names + 1);
+    m->routing_key = field_string(f, "routing_key", LIMIT_KEY);
+    if (m->routing_key.n > 0 && !b->is_for_topic)
+        field_error_add(f->errors, f->prefix, "routing_key", "not_allowed",
+                        "applies only to topics");
+    fields_known(f, names);
 }
 
 /* `bytes` moved while it grew: the spans into it are set when it is complete. */

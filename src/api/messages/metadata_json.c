@@ -117,7 +117,7 @@ static void read_item(const struct fields *f, bool has_name, unsigned depth, str
     buf_release(&name);
 }
 
-/* Stops at the first error, or when `out` exceeds LIMIT_HEADERS. */
+/* Stops at the first invalid item, or when `out` exceeds LIMIT_HEADERS. */
 static void read_items(const struct fields *f, const char *name, bool has_names, unsigned depth,
                        struct buf *out) {
     const struct json *items = json_get(f->object, name);
@@ -125,9 +125,13 @@ static void read_items(const struct fields *f, const char *name, bool has_names,
         reject(f, name, "wrong_type", "must be an array of objects");
         return;
     }
-    if (depth >= PROPERTIES_DEPTH_MAX)
+    if (depth >= PROPERTIES_DEPTH_MAX) {
         reject(f, name, "out_of_range", "is nested too deeply");
-    for (size_t i = 0; i < json_count(items) && f->errors->count == 0 && out->n <= LIMIT_HEADERS;
+        return;
+    }
+    size_t earlier_errors = f->errors->count;
+    for (size_t i = 0;
+         i < json_count(items) && f->errors->count == earlier_errors && out->n <= LIMIT_HEADERS;
          i++) {
         char prefix[PREFIX_SIZE];
         snprintf(prefix, sizeof prefix, "%.44s%.11s[%zu].", f->prefix, name, i);
