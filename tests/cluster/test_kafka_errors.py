@@ -186,7 +186,7 @@ def check(tmp_path, content):
 @pytest.mark.parametrize(("content", "cause"), [
     (b'sasl.jaas.config=PlainLoginModule required password="hunter2";', "JAAS"),
     (b"ssl.truststore.location=store.jks", "TrustStore"),
-    (b"security.protocol=SSL\nssl.ca.location=/nonexistent", "ssl.ca.location"),
+    (b"security.protocol=SSL\nssl.ca.location=/dev/null/ca.pem", "ssl.ca.location"),
     (b"security.protocol=SASL_SSL\nsasl.mechanism=PLAIN", "sasl.username"),
     (b"# comment\racks=1\r", "acks"),
     (b"sasl.password: hunter2", "name=value"),

@@ -224,6 +224,7 @@ def test_rolling_upgrade_from_5a42c74(site):
         machine.follow("Initialize the topic" if machine is a else "Add or replace a node")
         wait_until(lambda m=machine: m.ask("/queues/before"), "the node serves")
     site.add_load(a, b, c)
+    wait_until(lambda: all((m.data / "replica").exists() for m in (a, b, c)), "every node has written its first checkpoint")
 
     b.follow("Upgrade")
     site.check(a, b, c)  # a new standby relays to an old leader
