@@ -142,7 +142,7 @@ def test_the_limit_survives_a_restart_and_changes_on_reload(server, client, tmp_
 def test_the_default_follows_the_system_limit(server, client, tmp_path):
     with open(f"/proc/{server.process.pid}/statm") as f:
         if int(f.read().split()[5]) * resource.getpagesize() > 300e6:
-            pytest.skip("a sanitizer's address space does not fit the limit")
+            pytest.skip("memory of a sanitizer does not fit the address space limit")
     resource.prlimit(server.process.pid, resource.RLIMIT_DATA, (500_000_000, 500_000_000))
     (tmp_path / "conf").write_text("")
     reload(server)
