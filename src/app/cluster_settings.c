@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "base/encoding.h"
+#include "base/mem.h"
 #include "replica/kafka.h"
 
 #include <errno.h>
@@ -68,8 +69,8 @@ static bool check_properties(char *text, size_t n, struct trouble *t) {
 
 bool cluster_properties(const char *path, char **ret, struct trouble *t) {
     FILE *f = fopen(path, "re");
-    char *text = calloc(1, PROPERTIES_BYTES_MAX + 1);
-    size_t n = f != NULL && text != NULL ? fread(text, 1, PROPERTIES_BYTES_MAX + 1, f) : 0;
+    char *text = mem_alloc(PROPERTIES_BYTES_MAX + 1);
+    size_t n = f != NULL ? fread(text, 1, PROPERTIES_BYTES_MAX + 1, f) : 0;
     bool ok = f != NULL && !ferror(f);
     if (!ok)
         (void)trouble_say(t, "%s", strerror(errno));

@@ -178,7 +178,7 @@ struct failure {
     int64_t delay_ms; /* -1 = the backoff */
     struct span error_class, error, detail, fingerprint;
 };
-void fail_message(struct engine *e, struct slot *s, int64_t now, const struct failure *f);
+void fail_message(struct engine *e, struct slot *s, int64_t now, const struct failure *reported);
 
 /* A pending message whose time to live is over, or that was delivered too often: dead. */
 void expire_message(struct engine *e, struct slot *s, int64_t now);

@@ -173,7 +173,7 @@ int files_resume(const struct log_config *c) {
         e = remove_synced(c, OBSOLETE_MARKER);
     if (e == 0)
         e = list(c, &l);
-    if (e < 0 || l.intent[0] == '\0')
+    if (e != 0 || l.intent[0] == '\0')
         return e;
     if (strcmp(l.intent, INTENT_DISCARD) != 0)
         return move_segments(c, l.intent);

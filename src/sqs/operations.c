@@ -10,9 +10,9 @@ void get_caller_identity(struct call *c) {
     struct span user = call_user(c);
     struct buf *arn = &c->sqs->texts;
     buf_clear(arn);
-    buf_printf(arn, "arn:aws:iam::%s:%s", account, user.p != NULL ? "user/" : "root");
+    buf_printf(arn, "arn:aws:iam::%s:%s", account, user.n > 0 ? "user/" : "root");
     buf_add_span(arn, user);
-    answer_text(&c->out, "UserId", user.p != NULL ? user : span_str(account));
+    answer_text(&c->out, "UserId", user.n > 0 ? user : span_str(account));
     answer_str(&c->out, "Account", account);
     answer_text(&c->out, "Arn", buf_span(arn));
 }

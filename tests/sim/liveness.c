@@ -168,7 +168,8 @@ static void settle(struct server *s, struct span queue, const uint64_t *ids, siz
 
 static void consume(struct server *s, struct span queue) {
     uint64_t ids[BATCH];
-    settle(s, queue, ids, claim(s, queue, BATCH, ids), (struct settle){.action = SETTLE_SUCCEED});
+    size_t n = claim(s, queue, BATCH, ids);
+    settle(s, queue, ids, n, (struct settle){.action = SETTLE_SUCCEED});
 }
 
 static void fail_backlog(struct server *s, bool permanent) {

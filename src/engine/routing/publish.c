@@ -149,8 +149,8 @@ static enum err plan_message(struct batch *b, struct exchange *x, uint32_t messa
         b->bytes += topic_key_bytes();
     }
     struct envelope unpacked;
-    const struct envelope *v = p->envelope ? p->envelope : &unpacked;
     struct copy c = p->envelope ? plain_copy(m, message) : address(b, message, &unpacked);
+    const struct envelope *v = p->envelope ? p->envelope : &unpacked;
     /* A copy that dies on arrival is written twice. */
     if (p->is_partial &&
         2 * c.bytes + LOG_DEATH_ROOM + LOG_STATE_ROOM > log_frame_bytes_max(e->log))

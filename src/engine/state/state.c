@@ -246,7 +246,9 @@ void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t
     st->topology.has_new_routes |= may_open_routes(q, r);
     bool orders_anew = q->effective.base.order != r->policy.order;
     q->effective.base = r->policy;
-    q->backlog_change = r->deleted_at ? (struct backlog_change){0} : r->backlog_change;
+    q->backlog_change = r->backlog_change;
+    if (r->deleted_at)
+        q->backlog_change = (struct backlog_change){0};
     q->ledger = r->ledger;
     q->deliveries = r->deliveries;
     q->failures = r->failures;
