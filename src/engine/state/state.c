@@ -227,6 +227,16 @@ static bool may_open_routes(const struct queue *q, const struct record_queue *r)
            q->effective.base.bytes_max != r->policy.bytes_max;
 }
 
+static void take_totals(struct queue *q, const struct record_queue *r) {
+    q->ledger = r->ledger;
+    q->deliveries = r->deliveries;
+    q->failures = r->failures;
+    memcpy(q->deaths_by, r->deaths_by, sizeof q->deaths_by);
+    q->redriven = r->redriven;
+    q->redriven_succeeded = r->redriven_succeeded;
+    q->redriven_died = r->redriven_died;
+}
+
 void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t position,
                  size_t bytes) {
     struct queue *q = queue_of_record(st, r->queue);
@@ -249,13 +259,7 @@ void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t
     q->backlog_change = r->backlog_change;
     if (r->deleted_at)
         q->backlog_change = (struct backlog_change){0};
-    q->ledger = r->ledger;
-    q->deliveries = r->deliveries;
-    q->failures = r->failures;
-    memcpy(q->deaths_by, r->deaths_by, sizeof q->deaths_by);
-    q->redriven = r->redriven;
-    q->redriven_succeeded = r->redriven_succeeded;
-    q->redriven_died = r->redriven_died;
+    take_totals(q, r);
     bool lets_more = q->breaker != r->breaker && r->breaker != BREAKER_OPEN;
     q->breaker = r->breaker;
     q->breaker_at = r->breaker_at;
