@@ -82,7 +82,7 @@ def test_what_it_held_is_gone_when_it_is_used_again(broker, channel, queue, use)
 
 
 @pytest.mark.parametrize("act, declared", [
-    (delete, {}), (delete_when_empty, {}), (end_its_consumer, {"auto_delete": True}), (wait, {"arguments": {"x-expires": 100}}),
+    (delete, {}), (delete_when_empty, {}), (end_its_consumer, {"auto_delete": True}), (wait, {"arguments": {"x-expires": 2000}}),
     (close, {"exclusive": True})], ids=lambda x: getattr(x, "__name__", ""))
 def test_dead_letters_stay(broker, connect, act, declared):
     name = f"left-{act.__name__}"
