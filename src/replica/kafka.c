@@ -322,19 +322,6 @@ static void free_kafka(void *self) {
     free(k);
 }
 
-struct kafka_place kafka_place_copy(const struct kafka_place *place) {
-    return (struct kafka_place){.brokers = strdup(place->brokers),
-                                .topic = strdup(place->topic),
-                                .properties =
-                                    place->properties != NULL ? strdup(place->properties) : NULL};
-}
-
-void kafka_place_release(struct kafka_place *place) {
-    free(place->brokers);
-    free(place->topic);
-    free(place->properties);
-}
-
 static const struct carrier_calls calls = {.send = send_record,
                                            .read_from = read_from,
                                            .next = next,

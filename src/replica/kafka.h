@@ -11,9 +11,6 @@ struct kafka_place {
     char *properties;
 };
 
-struct kafka_place kafka_place_copy(const struct kafka_place *place);
-void kafka_place_release(struct kafka_place *place); /* a copy */
-
 /* wake: any thread; there is something to read. calls NULL: `trouble` says why not. */
 struct carrier kafka_new(const struct kafka_place *place, void (*wake)(void *ctx), void *ctx,
                          char trouble[static KAFKA_TROUBLE]);
