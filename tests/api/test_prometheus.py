@@ -44,6 +44,8 @@ class Prometheus:
             ["prometheus", f"--config.file={folder}/prometheus.yml", f"--storage.tsdb.path={folder}/tsdb", "--web.listen-address=127.0.0.1:0"],
             stdout=self.log, stderr=self.log, env=environment())
         self.port = until(lambda: listening_port(self.process.pid), lambda: (folder / "prometheus.log").read_text())
+        # It listens first, and answers 503 until its database is open.
+        until(lambda: "Server is ready" in (folder / "prometheus.log").read_text(), lambda: (folder / "prometheus.log").read_text())
 
     def get(self, path, **query):
         url = f"http://127.0.0.1:{self.port}/api/v1/{path}?{urllib.parse.urlencode(query)}"
@@ -83,6 +85,7 @@ def test_it_is_silent_until_there_is_trouble(watched):
     queue.succeed(queue.claim())
     assert client.get("/queues/none").status == 404
     until(lambda: (prometheus.value("count_over_time(up[1m])") or 0) >= 4, "it is not scraped")
+    until(lambda: all(r["health"] != "unknown" for r in prometheus.get("rules")["groups"][0]["rules"]), "the rules are not evaluated")
     rules = prometheus.get("rules")["groups"][0]["rules"]
     assert len(rules) >= 20 and all(r["health"] == "ok" for r in rules), rules
     assert prometheus.value("up") == 1 and prometheus.value("nixie_log_sync_seconds_count") > 0
