@@ -22,6 +22,8 @@
 # Debian's, whatever else is on the PATH.
 MESON = /usr/bin/meson
 NINJA = ninja $(NINJA_FLAGS)
+# Builds that only tests run: half the compile time, and stack traces still have line numbers.
+FOR_TESTS = -Doptimization=1 -Ddebug=false -Dc_args=-g1
 
 PREFIX ?= /usr/local
 FUZZ_SECONDS ?= 60
@@ -100,17 +102,17 @@ build/build.ninja:
 	@$(MESON) setup -Db_lto=true build
 
 build-asan/build.ninja:
-	@$(MESON) setup -Db_sanitize=address,undefined build-asan
+	@$(MESON) setup $(FOR_TESTS) -Db_sanitize=address,undefined build-asan
 
 build-without-amqp/build.ninja:
-	@$(MESON) setup -Damqp=false build-without-amqp
+	@$(MESON) setup $(FOR_TESTS) -Damqp=false build-without-amqp
 
 build-tsan/build.ninja:
-	@$(MESON) setup -Db_sanitize=thread build-tsan
+	@$(MESON) setup $(FOR_TESTS) -Db_sanitize=thread build-tsan
 
 # b_lundef: the sanitizer's symbols come with the program that clang links.
 build-fuzz/build.ninja:
-	@CC=clang $(MESON) setup -Dfuzz=true -Db_sanitize=address,undefined -Db_lundef=false build-fuzz
+	@CC=clang $(MESON) setup $(FOR_TESTS) -Dfuzz=true -Db_sanitize=address,undefined -Db_lundef=false build-fuzz
 
 format: needs-lint
 	@git ls-files --cached --others --exclude-standard '*.[ch]' | xargs -r ls 2>/dev/null | xargs -r clang-format -i
