@@ -23,11 +23,11 @@ import time
 
 VERSION = "4.3.2"
 
-POM = f"""<project xmlns="http://maven.apache.org/POM/4.0.0">
+POM = """<project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>test</groupId><artifactId>kafka</artifactId><version>1</version><packaging>pom</packaging>
   <dependencies>
-    <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka_2.13</artifactId><version>{VERSION}</version></dependency>
+    <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka_2.13</artifactId><version>{version}</version></dependency>
     <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-simple</artifactId><version>1.7.36</version></dependency>
   </dependencies>
 </project>
@@ -76,17 +76,17 @@ def free_ports(count):
     raise RuntimeError("no free ports")
 
 
-def install(cache):
+def install(cache, version=VERSION):
     """Kafka's jars and what speeds up a start; returns their directory inside the cache."""
     cache = pathlib.Path(cache).resolve()
-    home = cache / f"kafka-{VERSION}"
+    home = cache / f"kafka-{version}"
     cache.mkdir(parents=True, exist_ok=True)
     with open(cache / "lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (home / "complete").exists():
             shutil.rmtree(home, ignore_errors=True)
             home.mkdir()
-            (home / "pom.xml").write_text(POM)
+            (home / "pom.xml").write_text(POM.format(version=version))
             fetched = subprocess.run(["mvn", "--batch-mode", "--quiet", "--file", home / "pom.xml",
                                       "dependency:copy-dependencies", f"-DoutputDirectory={home / 'jars'}"])
             if fetched.returncode != 0:
@@ -103,7 +103,7 @@ def _train(home):
         shutil.rmtree(broker.data)
         subprocess.run([*JAVA, "-cp", classpath(home), "kafka.tools.StorageTool", "format", "--cluster-id", CLUSTER_ID,
                         "--config", broker.properties], check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        shutil.copy(broker.data / "bootstrap.checkpoint", home)
+        _copy_checkpoint(broker.data, home)
         broker.start("ArchiveClassesAtExit")
         try:
             broker.wait_ready({1})
@@ -111,6 +111,14 @@ def _train(home):
             broker.process.wait(60)
         finally:
             broker.kill()
+
+
+def _copy_checkpoint(source, target):
+    """Copies the initial metadata, which is at the top of the data directory before Kafka 4.4 and in a subdirectory since."""
+    for file in source.glob("**/*.checkpoint"):
+        copy = target / file.relative_to(source)
+        copy.parent.mkdir(exist_ok=True)
+        shutil.copy(file, copy)
 
 
 def classpath(home):
@@ -147,8 +155,7 @@ class Broker:
             **SETTINGS, **settings}.items()))
         # What `kafka-storage format` writes, without a second Java process.
         (self.data / "meta.properties").write_text(f"version=1\ncluster.id={CLUSTER_ID}\nnode.id={number}\n")
-        if (home / "bootstrap.checkpoint").exists():
-            shutil.copy(home / "bootstrap.checkpoint", self.data)
+        _copy_checkpoint(home, self.data)
 
     def start(self, archive="SharedArchiveFile"):
         """Starts the process, without waiting until it is ready."""
@@ -216,15 +223,19 @@ class Broker:
                         reply.skip(4 * reply.take(">i"))
             return living, leader
 
-    @contextlib.contextmanager
     def ask(self, api, version, body, timeout=5):
-        """One request in Kafka's protocol; yields the Reply."""
-        request = struct.pack(">hhi", api, version, 0) + _text("test") + body
-        with socket.create_connection((self.host, self.port), timeout) as s, s.makefile("rb") as stream:
-            s.sendall(struct.pack(">i", len(request)) + request)
-            reply = Reply(stream)
-            reply.take(">q")  # length and correlation
-            yield reply
+        return ask((self.host, self.port), api, version, body, timeout)
+
+
+@contextlib.contextmanager
+def ask(address, api, version, body, timeout):
+    """One request in Kafka's protocol; yields the Reply."""
+    request = struct.pack(">hhi", api, version, 0) + _text("test") + body
+    with socket.create_connection(address, timeout) as s, s.makefile("rb") as stream:
+        s.sendall(struct.pack(">i", len(request)) + request)
+        reply = Reply(stream)
+        reply.take(">q")  # length and correlation
+        yield reply
 
 
 def _text(s):
@@ -251,9 +262,9 @@ class Reply:
 class Kafka:
     """A cluster of so many brokers, numbered from 1, with its data in a directory of its own."""
 
-    def __init__(self, directory, cache, brokers=3, settings=None, java=(), host="127.0.0.1"):
+    def __init__(self, directory, cache, brokers=3, settings=None, java=(), host="127.0.0.1", version=VERSION):
         """java: options of the virtual machine that go before those which make starts fast; host: where clients find the brokers."""
-        home = install(cache)
+        home = install(cache, version)
         free = free_ports(2 * brokers)
         ports = {n: (free[2 * n - 2], free[2 * n - 1]) for n in range(1, brokers + 1)}
         self.brokers = {n: Broker(home, pathlib.Path(directory), n, ports, settings or {}, java, host) for n in ports}

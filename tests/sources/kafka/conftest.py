@@ -1,0 +1,20 @@
+"""Kafka brokers for the tests of Kafka sources. lib/kafka_client.py explains how to reuse a running broker."""
+import pytest
+
+from lib.kafka_client import KafkaClient, shared_broker, single_broker
+
+
+@pytest.fixture(scope="session")
+def kafka():
+    """A client of the session's broker. Tests use unique topic and group names, and never stop it."""
+    with shared_broker() as client:
+        yield client
+
+
+@pytest.fixture(scope="module")
+def private_kafka(tmp_path_factory):
+    """A client of a broker that tests may disrupt: `.broker` has kill(), pause() and resume(), and `.cluster.start()` restarts it."""
+    with single_broker(tmp_path_factory.mktemp("kafka")) as cluster:
+        client = KafkaClient(cluster.bootstrap)
+        client.cluster, client.broker = cluster, cluster.brokers[1]
+        yield client
