@@ -47,7 +47,7 @@ def test_given_back_it_is_a_letter_again(broker, channel, queue):
 
 def test_a_retry_through_a_queue_to_wait_in_makes_none(broker, channel, queue):
     work, wait = f"{queue}.work", f"{queue}.wait"
-    for name, to, more in ((work, wait, {}), (wait, work, {"x-message-ttl": 300})):
+    for name, to, more in ((work, wait, {}), (wait, work, {"x-message-ttl": 1500})):
         channel.queue_declare(name, durable=True, arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": to, **more})
     channel.basic_publish("", work, "job")
     for _ in range(3):

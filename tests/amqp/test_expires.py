@@ -29,7 +29,7 @@ def is_gone_soon(broker, queue):
 
 
 def test_a_policy_reaches_a_queue_at_once(broker, queue, policy):
-    policy(200)
+    policy(2000)
     assert is_there(broker, queue)
     assert is_gone_soon(broker, queue)
 
@@ -43,18 +43,18 @@ def test_it_reaches_a_queue_that_only_http_knows(broker, policy, channel, queue)
 
 def test_a_shorter_time_and_a_longer_one(broker, queue, policy):
     policy(100000)
-    policy(150)
+    policy(2000)
     policy(100000)
-    time.sleep(0.4)
+    time.sleep(2.3)
     assert is_there(broker, queue)
     policy(150)
     assert is_gone_soon(broker, queue)
 
 
 def test_a_policy_that_is_taken_away_expires_nothing(broker, queue, policy):
-    policy(300)
+    policy(2000)
     policy(None)
-    time.sleep(0.6)
+    time.sleep(2.3)
     assert is_there(broker, queue)
 
 
@@ -68,11 +68,11 @@ def test_a_consumer_is_a_use_and_its_end(broker, channel, queue, policy):
 
 
 def test_claims_over_http_are_uses(broker, queue, policy):
-    policy(1000)
-    for _ in range(6):
+    policy(2000)
+    for _ in range(10):
         time.sleep(0.25)
         assert broker.request("POST", f"/queues/{queue}/claim", {})["message"] is None
-    broker.request("POST", f"/queues/{queue}/claim", {"wait_seconds": 2})
+    broker.request("POST", f"/queues/{queue}/claim", {"wait_seconds": 3})
     assert is_there(broker, queue)
     assert is_gone_soon(broker, queue)
 

@@ -624,9 +624,9 @@ def test_49_purge_and_delete_move_nothing(amqp, pair):
 
 
 def test_50_queue_that_expires_moves_nothing(amqp, name):
-    pair = Pair(amqp, name, expires=200)
+    pair = Pair(amqp, name, expires=2000)
     pair.publish("1")
-    time.sleep(0.6)
+    time.sleep(3.5)
     with pytest.raises(pika.exceptions.ChannelClosedByBroker) as closed:
         amqp.count(pair.source)
     assert closed.value.reply_code == 404
@@ -662,10 +662,10 @@ def test_53_ring_without_a_rejection_is_cut_at_its_first_return(broker, amqp, na
 
 
 def test_54_unacked_messages_do_not_expire(amqp, name):
-    pair = Pair(amqp, name, message_ttl=150)
+    pair = Pair(amqp, name, message_ttl=2000)
     pair.publish("1")
     message, = pair.take()
-    time.sleep(0.4)
+    time.sleep(2.3)
     pair.nothing_moved()
     amqp.nack(message, requeue=True)
     pair.moved("1")
@@ -673,7 +673,7 @@ def test_54_unacked_messages_do_not_expire(amqp, name):
 
 def test_55_time_to_live_starts_anew_in_the_target(amqp, name):
     last = amqp.queue(name("last"))
-    target = amqp.queue(name("target"), dead_letter_exchange="", dead_letter_routing_key=last, message_ttl=400)
+    target = amqp.queue(name("target"), dead_letter_exchange="", dead_letter_routing_key=last, message_ttl=2000)
     source = amqp.queue(name("source"), dead_letter_exchange="", dead_letter_routing_key=target)
     amqp.publish(source, "1", expiration="100")
     amqp.await_count(target, 1)

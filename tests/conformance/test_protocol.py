@@ -126,11 +126,11 @@ def test_auto_delete_goes_with_its_last_consumer(connect, amqp, name):
 
 
 def test_queue_expires_when_unused(amqp, name):
-    queue = amqp.queue(name("q"), expires=300)
-    for _ in range(3):
+    queue = amqp.queue(name("q"), expires=2000)
+    for _ in range(12):
         time.sleep(0.2)
         amqp.get(queue)  # is use
-    time.sleep(0.7)
+    time.sleep(3.5)
     with pytest.raises(pika.exceptions.ChannelClosedByBroker, match="404"):
         amqp.open_channel().queue_declare(queue, passive=True)
 
@@ -479,7 +479,7 @@ def test_big_headers(amqp, name):
 
 def test_expiration(amqp, name):
     queue = amqp.queue(name("q"))
-    amqp.publish(queue, "1", expiration="100")
+    amqp.publish(queue, "1", expiration="2000")
     amqp.publish(queue, "2")
     assert amqp.count(queue) == 2
     until(lambda: amqp.count(queue) == 1)
