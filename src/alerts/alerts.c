@@ -1,10 +1,10 @@
 #include "alerts/alerts.h"
 
-#include "alerts/address.h"
 #include "alerts/post.h"
 #include "alerts/watch.h"
 #include "base/logging.h"
 #include "base/mem.h"
+#include "outbound/url.h"
 #include "service/service.h"
 
 #include <assert.h>
@@ -16,7 +16,7 @@
 
 struct alerts {
     struct service *service;
-    bool private_is_fine;
+    struct address_rules rules;
     struct alerts_post *post;
     struct watch **watches; /* of the queues with alerts, in no order */
     size_t count, cap;
@@ -62,8 +62,8 @@ static bool add_if_alerted(void *ctx, const struct queue_view *q) {
 struct alerts *alerts_new(struct service *service, bool private_is_fine) {
     struct alerts *a = mem_alloc(sizeof *a);
     a->service = service;
-    a->private_is_fine = private_is_fine;
-    a->post = alerts_post_new(service, private_is_fine);
+    a->rules.level = private_is_fine ? ADDRESSES_ANY : ADDRESSES_NOT_PRIVATE;
+    a->post = alerts_post_new(service, &a->rules);
     buf_init(&a->body, ALERT_BODY_MAX);
     enum err e = engine_queues(service->engine, span_of(NULL, 0), add_if_alerted, a);
     assert(e == OK);
@@ -71,8 +71,8 @@ struct alerts *alerts_new(struct service *service, bool private_is_fine) {
 }
 
 void alerts_allow_private(struct alerts *a, bool is_fine) {
-    a->private_is_fine = is_fine;
-    alerts_post_allow_private(a->post, is_fine);
+    a->rules.level = is_fine ? ADDRESSES_ANY : ADDRESSES_NOT_PRIVATE;
+    alerts_post_set_rules(a->post, &a->rules);
 }
 
 void alerts_free(struct alerts *a) {
@@ -143,17 +143,12 @@ void alerts_turn(struct alerts *a, int64_t now) {
     if (looks && now > 0 && !a->service->draining) {
         a->look_at = now + LOOK_MS;
         look_around(a, now);
-        alerts_post_look(a->post);
     }
-    alerts_post_turn(a->post, now);
+    alerts_post_turn(a->post);
 }
 
 void alerts_drain(struct alerts *a) {
-    alerts_post_break(a->post);
-}
-
-bool alerts_is_quiet(const struct alerts *a) {
-    return !alerts_post_is_busy(a->post);
+    alerts_post_cancel(a->post);
 }
 
 /* -- for the front end ----------------------------------------------------------------------- */
@@ -166,10 +161,11 @@ void alerts_check_urls(const struct alerts *a, struct span text, struct field_er
     for (size_t i = 0; i < n; i++) {
         char field[48];
         snprintf(field, sizeof field, "alerts[%zu].url", i);
-        enum alert_url url = alert_url_check(alerts[i].url);
-        if (url == ALERT_URL_BROKEN)
+        struct url_origin origin;
+        if (!url_origin_parse(alerts[i].url, &origin))
             field_error_add(errors, "", field, "out_of_range", "must be a URL with a host");
-        else if (url == ALERT_URL_PRIVATE && !a->private_is_fine)
+        else if (origin.is_literal &&
+                 address_check(&a->rules, &origin.address, origin.is_tls) != ADDRESS_ALLOWED)
             field_error_add(errors, "", field, "not_allowed",
                             "must not be a private address, unless the server is started with "
                             "--alerts-private");

@@ -3,8 +3,8 @@
  *
  * Every two seconds some of the queues with alerts in their policy are looked at (all of them, when
  * there are few). An alert whose condition holds, and that was not told within its repeat time,
- * becomes a message in the queue ALERTS_QUEUE; what is in there is sent one after the other, by
- * another thread, with the retries and the dead letters of any queue.
+ * becomes a message in the queue ALERTS_QUEUE. The dispatcher delivers that queue,
+ * with the retries and the dead letters of any queue.
  *
  * What was told when, and who was snoozed until when, is in memory only: after a restart what still
  * holds is told again, and what is news is what happens from then on. */
@@ -25,13 +25,10 @@ struct alerts *alerts_new(struct service *service, bool private_is_fine);
 void alerts_allow_private(struct alerts *a, bool is_fine);
 void alerts_free(struct alerts *a); /* breaks off what is being sent; NULL is fine */
 
-/* Looks, sends and settles what is due; cheap when nothing is. Once a turn of the loop, before what
- * was appended goes to the log thread. */
+/* Raises the alerts that are due and collects finished calls. Call before each dispatcher_turn. */
 void alerts_turn(struct alerts *a, int64_t now);
 /* The server drains: nothing more is begun, and what is being sent is given back. */
 void alerts_drain(struct alerts *a);
-/* Nothing is being sent. */
-bool alerts_is_quiet(const struct alerts *a);
 
 /* -- for the front end; NULL is fine: a server without alerts --------------------------------- */
 

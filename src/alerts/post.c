@@ -1,63 +1,46 @@
 #include "alerts/post.h"
 
 #include "alerts/alerts.h"
-#include "alerts/sender.h"
+#include "alerts/sign.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "engine/messages.h"
 #include "engine/queues.h"
-#include "net/loop.h"
-#include "service/courier.h"
+#include "outbound/webhook_client.h"
+#include "service/dispatcher.h"
 #include "service/service.h"
 
-#include <assert.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define LEASE_MS 60000 /* longer than any call */
+#define CALL_TIMEOUT_MS 10000
 #define BACKOFF_BASE_MS 5000
 #define BACKOFF_CAP_MS 900000
 #define RETRIES 10 /* together some 80 minutes */
 #define HEADERS_BYTES_MAX (16 * 1024)
+#define WINDOW 4096
+/* Further alerts for a slow receiver are deferred, so that they do not fill the window. */
+#define RECEIVER_BACKLOG_MAX 128
+#define DEFER_MS 30000
+
+/* A URL with claimed alerts. The first is being sent. */
+struct receiver {
+    struct webhook_call call; /* first */
+    LIST_ENTRY(receiver) link;
+    struct alerts_post *post;
+    char *url;
+    struct dispatch *backlog[RECEIVER_BACKLOG_MAX];
+    unsigned first, count;
+};
 
 struct alerts_post {
     struct service *service;
-    struct alert_sender *sender;
-    struct courier courier;
+    struct webhook_client *client;
+    struct dispatch_target *target;
+    LIST_HEAD(, receiver) receivers;
 };
-
-static void wake_loop(void *ctx) {
-    struct alerts_post *p = ctx;
-    loop_wake(p->service->loop);
-}
-
-static void carry(void *ctx, int64_t now, const struct message_view *m);
-
-struct alerts_post *alerts_post_new(struct service *service, bool private_is_fine) {
-    struct alerts_post *p = mem_alloc(sizeof *p);
-    const struct errand errand = {.queue = span_str(ALERTS_QUEUE),
-                                  .worker = span_str("nixie"),
-                                  .lease_ms = LEASE_MS,
-                                  .bytes_max = ALERT_BODY_MAX + HEADERS_BYTES_MAX,
-                                  .carry = carry,
-                                  .ctx = p};
-    p->service = service;
-    p->sender = alert_sender_new(private_is_fine, wake_loop, p);
-    courier_init(&p->courier, service, &errand);
-    return p;
-}
-
-void alerts_post_allow_private(struct alerts_post *p, bool is_fine) {
-    alert_sender_allow_private(p->sender, is_fine);
-}
-
-void alerts_post_free(struct alerts_post *p) {
-    if (p == NULL)
-        return;
-    alert_sender_free(p->sender);
-    free(p);
-}
 
 /* -- in -------------------------------------------------------------------------------------- */
 
@@ -103,16 +86,19 @@ enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
     err = engine_enqueue(e, now, span_str(ALERTS_QUEUE), &item, 1, &ignored);
     buf_release(&headers);
     if (err == OK)
-        courier_look(&p->courier);
+        dispatch_wake(p->target);
     return err;
 }
 
 /* -- out ------------------------------------------------------------------------------------- */
 
-static void fail(struct alerts_post *p, int64_t now, const char *class, const char *text,
-                 bool permanent) {
-    log_warn("alert %" PRIu64 " was not delivered: %s: %s", p->courier.id, class, text);
-    courier_settle(&p->courier, now, permanent ? CARRY_REFUSED : CARRY_FAILED, class, text);
+static void fail(struct dispatch *d, enum dispatch_result result, const char *error_class,
+                 const char *error) {
+    log_warn("alert %" PRIu64 " was not delivered: %s: %s", dispatch_message_id(d), error_class,
+             error);
+    const struct dispatch_outcome outcome = {
+        .result = result, .error_class = span_str(error_class), .error = span_str(error)};
+    dispatch_complete(d, &outcome);
 }
 
 static struct span text_member(const struct json *v, const char *name) {
@@ -138,56 +124,156 @@ static bool find_alert(struct engine *e, const struct json *headers, struct aler
     return i < n;
 }
 
-static void carry(void *ctx, int64_t now, const struct message_view *m) {
-    struct alerts_post *p = ctx;
-    struct engine *e = p->service->engine;
+/* Reads a message and its alert. If the alert is withdrawn, rejects the message and returns false. */
+static bool read_alert(struct engine *e, struct dispatch *d, struct alert *ret_alert,
+                       struct span *ret_body) {
+    struct message_view m;
+    struct json_error ignored;
+    bool is_valid = engine_message(e, span_str(ALERTS_QUEUE), dispatch_message_id(d), &m) == OK &&
+                    m.payload.n <= ALERT_BODY_MAX;
+    struct json *headers = is_valid ? json_parse(m.headers, &ignored) : NULL;
+    is_valid = is_valid && find_alert(e, headers, ret_alert);
+    json_free(headers);
+    if (is_valid)
+        *ret_body = m.payload;
+    else
+        fail(d, DISPATCH_REJECTED, "Withdrawn", "the queue's policy has no such alert any more");
+    return is_valid;
+}
+
+static void on_call_done(struct webhook_call *call);
+
+/* Returns false if it completed the dispatch instead. */
+static bool start_call(struct receiver *r, struct dispatch *d) {
+    struct service *s = r->post->service;
+    struct alert alert;
+    struct span body;
+    struct url_origin origin;
+    if (s->draining || s->is_outbound_off) {
+        dispatch_complete(d, &(struct dispatch_outcome){.result = DISPATCH_RELEASED});
+        return false;
+    }
+    if (!read_alert(s->engine, d, &alert, &body))
+        return false;
+    if (!url_origin_parse(alert.url, &origin)) {
+        fail(d, DISPATCH_REJECTED, "Transfer", "the URL is invalid");
+        return false;
+    }
+    struct webhook_call *call = &r->call;
+    webhook_call_init(call, alert.url, &origin);
+    call->timeout_ms = CALL_TIMEOUT_MS;
+    call->done = on_call_done;
+    buf_add_span(&call->body, body);
+    char text[ALERT_SIGNATURE_SIZE];
+    snprintf(text, sizeof text, "%" PRIu64, dispatch_message_id(d));
+    webhook_call_add_header(call, span_str("Content-Type"), span_str("application/json"));
+    webhook_call_add_header(call, span_str("Nixie-Message"), span_str(text));
+    if (alert.secret_bytes > 0) {
+        int64_t wall_seconds = (service_now(s) - s->clock.ahead_ms) / 1000;
+        alert_sign(span_of(alert.secret, alert.secret_bytes), wall_seconds, body, text);
+        webhook_call_add_header(call, span_str("Nixie-Signature"), span_str(text));
+    }
+    webhook_client_add(r->post->client, call);
+    return true;
+}
+
+static void remove_first(struct receiver *r) {
+    r->first = (r->first + 1) % RECEIVER_BACKLOG_MAX;
+    r->count--;
+}
+
+/* Starts the receiver's next call, or frees the receiver. */
+static void advance(struct receiver *r) {
+    for (; r->count > 0; remove_first(r)) {
+        if (start_call(r, r->backlog[r->first]))
+            return;
+    }
+    LIST_REMOVE(r, link);
+    free(r->url);
+    free(r);
+}
+
+static void on_call_done(struct webhook_call *call) {
+    struct receiver *r = (struct receiver *)call;
+    const struct webhook_result *result = &call->result;
+    struct dispatch *d = r->backlog[r->first];
+    if (result->is_cancelled)
+        dispatch_complete(d, &(struct dispatch_outcome){.result = DISPATCH_RELEASED});
+    else if (result->refusal != ADDRESS_ALLOWED)
+        fail(d, DISPATCH_REJECTED, result->error_class,
+             "the address is private: only a server with --alerts-private calls it");
+    else if (result->error_class[0] != '\0')
+        fail(d, DISPATCH_FAILED, result->error_class, result->error);
+    else
+        dispatch_complete(d, &(struct dispatch_outcome){.result = DISPATCH_SUCCEEDED});
+    webhook_call_release(call);
+    remove_first(r);
+    advance(r);
+}
+
+static struct receiver *need_receiver(struct alerts_post *p, struct span url) {
+    for (struct receiver *r = LIST_FIRST(&p->receivers); r != NULL; r = LIST_NEXT(r, link)) {
+        if (span_equal_str(url, r->url))
+            return r;
+    }
+    struct receiver *r = mem_alloc(sizeof *r);
+    r->post = p;
+    r->url = mem_alloc(url.n + 1);
+    if (url.n > 0)
+        memcpy(r->url, url.p, url.n);
+    LIST_INSERT_HEAD(&p->receivers, r, link);
+    return r;
+}
+
+static void send_alert(void *ctx, int64_t now, struct dispatch *d, const struct message_view *m) {
+    (void)now;
     struct json_error ignored;
     struct json *headers = json_parse(m->headers, &ignored);
-    struct alert *alert = mem_alloc(sizeof *alert);
-    if (m->payload.n > ALERT_BODY_MAX || !find_alert(e, headers, alert)) {
-        fail(p, now, "Withdrawn", "the queue's policy has no such alert any more", true);
-    } else {
-        /* Asked again: finding the alert ended what the first answer was valid for. */
-        struct message_view again;
-        enum err err = engine_message(e, span_str(ALERTS_QUEUE), p->courier.id, &again);
-        assert(err == OK);
-        const struct alert_call call = {.url = alert->url,
-                                        .body = again.payload,
-                                        .secret = span_of(alert->secret, alert->secret_bytes),
-                                        /* by the clock that its receiver has, too */
-                                        .seconds = (now - p->service->clock.ahead_ms) / 1000,
-                                        .message = p->courier.id};
-        alert_sender_push(p->sender, &call);
-    }
-    free(alert);
+    struct receiver *r = need_receiver(ctx, text_member(headers, "url"));
     json_free(headers);
-}
-
-static void collect(struct alerts_post *p, int64_t now) {
-    struct alert_outcome o;
-    if (!alert_sender_collect(p->sender, &o))
+    if (r->count == RECEIVER_BACKLOG_MAX) {
+        dispatch_complete(
+            d, &(struct dispatch_outcome){.result = DISPATCH_RELEASED, .delay_ms = DEFER_MS});
         return;
-    if (o.is_good || o.is_broken_off)
-        courier_settle(&p->courier, now, o.is_good ? CARRIED : CARRY_BROKEN_OFF, NULL, NULL);
-    else
-        fail(p, now, o.error_class, o.error, o.is_refused);
+    }
+    r->backlog[(r->first + r->count++) % RECEIVER_BACKLOG_MAX] = d;
+    if (r->count == 1)
+        advance(r);
 }
 
-void alerts_post_look(struct alerts_post *p) {
-    courier_look(&p->courier);
+static void flush_alerts(void *ctx) {
+    webhook_client_flush(((struct alerts_post *)ctx)->client);
 }
 
-void alerts_post_turn(struct alerts_post *p, int64_t now) {
-    if (p->courier.stage == COURIER_OUT)
-        collect(p, now);
-    courier_turn(&p->courier, now);
+struct alerts_post *alerts_post_new(struct service *service, const struct address_rules *rules) {
+    struct alerts_post *p = mem_alloc(sizeof *p);
+    const struct dispatch_config config = {.queue = span_str(ALERTS_QUEUE),
+                                           .protocol = "push",
+                                           .window = {WINDOW, SIZE_MAX},
+                                           .send = send_alert,
+                                           .flush = flush_alerts,
+                                           .ctx = p};
+    p->service = service;
+    p->client = webhook_client_new(service->loop);
+    p->target = dispatch_open(service->dispatcher, &config);
+    alerts_post_set_rules(p, rules);
+    return p;
 }
 
-bool alerts_post_is_busy(const struct alerts_post *p) {
-    return p->courier.stage != COURIER_IDLE;
+void alerts_post_set_rules(struct alerts_post *p, const struct address_rules *rules) {
+    webhook_client_configure(p->client, rules, NULL);
 }
 
-void alerts_post_break(struct alerts_post *p) {
-    if (p->courier.stage == COURIER_OUT)
-        alert_sender_break(p->sender);
+void alerts_post_free(struct alerts_post *p) {
+    webhook_client_free(p->client);
+    dispatch_close(p->target);
+    free(p);
+}
+
+void alerts_post_turn(struct alerts_post *p) {
+    webhook_client_poll(p->client);
+}
+
+void alerts_post_cancel(struct alerts_post *p) {
+    webhook_client_stop(p->client);
 }

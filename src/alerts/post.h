@@ -1,4 +1,4 @@
-/* The way out of an alert: into the queue ALERTS_QUEUE, from there to its receiver, one at a time.
+/* Stores alerts in the queue ALERTS_QUEUE and delivers them: in order for each URL, and concurrently across URLs.
  * Internal to alerts.c. Loop thread.
  *
  * A message there has the JSON that is sent as its payload, and the headers url, kind and queue. It
@@ -10,21 +10,19 @@
 
 #define ALERT_BODY_MAX (64 * 1024) /* what is sent, at most */
 
+struct address_rules;
 struct service;
 struct alerts_post;
 
-struct alerts_post *alerts_post_new(struct service *service, bool private_is_fine);
-void alerts_post_allow_private(struct alerts_post *p, bool is_fine);
-void alerts_post_free(struct alerts_post *p); /* NULL is fine */
+struct alerts_post *alerts_post_new(struct service *service, const struct address_rules *rules);
+void alerts_post_set_rules(struct alerts_post *p, const struct address_rules *rules);
+void alerts_post_free(struct alerts_post *p);
 
 /* Enqueues; makes the queue when it is missing. */
 enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
                          const struct alert *alert, struct span body) MUST_CHECK;
 
-/* There may be something to send (again). */
-void alerts_post_look(struct alerts_post *p);
-/* Goes on with what is being sent, begins the next; costs nothing when there is none. */
-void alerts_post_turn(struct alerts_post *p, int64_t now);
-bool alerts_post_is_busy(const struct alerts_post *p);
-/* Breaks off what is being sent: it is given back without counting. */
-void alerts_post_break(struct alerts_post *p);
+/* Reports finished calls to the dispatcher. */
+void alerts_post_turn(struct alerts_post *p);
+/* Cancels the calls in progress and releases their alerts. */
+void alerts_post_cancel(struct alerts_post *p);

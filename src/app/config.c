@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 enum {
     SET_DATA,
@@ -24,6 +25,8 @@ enum {
     SET_TLS_KEY,
     SET_INSECURE,
     SET_ALERTS_PRIVATE,
+    SET_OUTBOUND,
+    SET_SECRETS_DIR,
     SET_LOG_LEVEL,
     SET_LOG_FORMAT,
     SET_PAYLOAD_MAX,
@@ -95,6 +98,17 @@ static const struct setting own_rows[] = {
      .id = SET_ALERTS_PRIVATE,
      .traits = SETTING_LIVE,
      .help = "allow webhooks to private, loopback and link-local addresses"},
+    {.name = "outbound",
+     .value = "on|off",
+     .id = SET_OUTBOUND,
+     .traits = SETTING_LIVE,
+     .otherwise = "on",
+     .help = "off: send no alerts or webhooks and connect to no sources"},
+    {.name = "secrets-dir",
+     .value = "DIR",
+     .id = SET_SECRETS_DIR,
+     .traits = SETTING_LIVE,
+     .help = "directory with one file for each named secret"},
     {.name = "log-level",
      .value = "LEVEL",
      .id = SET_LOG_LEVEL,
@@ -270,6 +284,14 @@ static bool set_log_format(struct config *c, const char *text, struct trouble *t
     return format >= 0 || trouble_say(t, "must be text or json");
 }
 
+static bool set_secrets_dir(struct config *c, const char *path, struct trouble *t) {
+    struct stat st;
+    c->secrets_dir = path;
+    if (stat(path, &st) != 0)
+        return trouble_say(t, "%s", strerror(errno));
+    return S_ISDIR(st.st_mode) || trouble_say(t, "must be a directory");
+}
+
 static bool set_own(struct config *c, int id, const char *text, struct trouble *t) {
     switch (id) {
     case SET_DATA:
@@ -293,6 +315,10 @@ static bool set_own(struct config *c, int id, const char *text, struct trouble *
         return value_switch(text, &c->insecure, t);
     case SET_ALERTS_PRIVATE:
         return value_switch(text, &c->alerts_private, t);
+    case SET_OUTBOUND:
+        return value_switch(text, &c->outbound, t);
+    case SET_SECRETS_DIR:
+        return set_secrets_dir(c, text, t);
     case SET_TEST_CLOCK:
         return value_switch(text, &c->test_clock, t);
     case SET_CHECK:
@@ -402,6 +428,7 @@ static bool fill(struct config *c, struct fronts *fronts, struct trouble *t) {
     *c = (struct config){
         .data = "./data",
         .token_name = "token",
+        .outbound = true,
         .log_level = LOG_LEVEL_INFO,
         .succeeded_percent = 10,
         .memory_bytes_max = (int64_t)(system_memory_limit() / 100 * LIMIT_MEMORY_PERCENT),

@@ -18,7 +18,8 @@ struct config {
     char *token; /* NULL: none */
     const char *token_name;
     const char *tls_cert, *tls_key;
-    bool insecure, alerts_private, test_clock, is_check;
+    const char *secrets_dir;
+    bool insecure, alerts_private, outbound, test_clock, is_check;
     enum log_level log_level;
     enum log_format log_format;
     struct service_limits limits;

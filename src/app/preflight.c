@@ -172,6 +172,8 @@ bool preflight_certificate(const struct config *c, const struct tls_context *tls
 }
 
 void preflight_warn(const struct config *c) {
+    if (!c->outbound)
+        log_warn("outbound is off: no alerts or webhooks are sent, and sources do not run");
     uint64_t available = system_memory_limit();
     if ((uint64_t)c->memory_bytes_max >= available)
         log_warn("memory-max is not below the %" PRIu64

@@ -22,6 +22,7 @@
 #include "base/clock.h"
 #include "base/limits.h"
 #include "base/notify.h"
+#include "base/secrets.h"
 #include "engine/queues.h"
 #include "engine/routing/topology.h"
 #include "engine/storage/memory.h"
@@ -32,6 +33,7 @@
 #include "replica/files.h"
 #include "service/cluster.h"
 #include "service/commits.h"
+#include "service/dispatcher.h"
 #include "service/failures.h"
 
 #include <errno.h>
@@ -39,6 +41,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/random.h>
 #include <unistd.h>
 
@@ -145,11 +148,12 @@ static void on_serving_turn(struct serve *v) {
     serve(&v->service);
     int64_t fronts_due = fronts_turn(&v->fronts, now);
     subscribers_wake(&v->service.subscribers); /* what they gave back or sent on */
-    if (fronts_are_busy(&v->fronts))
-        loop_again(v->service.loop);
-    due = due < fronts_due ? due : fronts_due;
-    plan_due(v, now, due < v->trim_at ? due : v->trim_at);
     alerts_turn(v->service.alerts, now);
+    /* engine_begin releases all claims without a lease, so the dispatcher waits for it. */
+    int64_t dispatch_due = v->has_begun ? dispatcher_turn(v->service.dispatcher, now) : TIME_NEVER;
+    if (fronts_are_busy(&v->fronts) || dispatch_due <= now)
+        loop_again(v->service.loop);
+    plan_due(v, now, MIN(MIN(due, fronts_due), MIN(dispatch_due, v->trim_at)));
     history_turn(v->service.history, now);
     if (engine_upgrade_letters(v->service.engine))
         loop_again(v->service.loop);
@@ -243,7 +247,7 @@ static void on_drain(struct loop_timer *t) {
     bool late = loop_now(v->service.loop) >= v->drain_until;
     bool quiet =
         fronts_inflight(&v->fronts) == 0 && fronts_connections(&v->fronts) == 0 &&
-        (!v->is_serving || (alerts_is_quiet(v->service.alerts) &&
+        (!v->is_serving || (dispatcher_is_idle(v->service.dispatcher) &&
                             history_is_over(v->service.history, service_now(&v->service))));
     if (!v->is_serving && (quiet || late)) {
         loop_stop(v->service.loop);
@@ -300,6 +304,8 @@ static void take_over(struct serve *v) {
     log_level_set(c->log_level);
     log_format_set(c->log_format);
     preflight_warn(c);
+    secrets_set_directory(c->secrets_dir);
+    v->service.is_outbound_off = !c->outbound;
     v->service.certificate_expires_at = tls_context_validity(v->tls).not_after;
     v->service.data = c->data;
     v->service.data_bytes_max = c->data_bytes_max;
@@ -475,6 +481,7 @@ static bool begin_serving(struct serve *v) {
     engine_keep_succeeded(v->service.engine, v->config->succeeded_percent);
     resources_limit_memory(&v->service, v->config->memory_bytes_max);
     begin_engine(v, service_now(&v->service));
+    v->service.dispatcher = dispatcher_new(&v->service);
     v->service.alerts = alerts_new(&v->service, v->config->alerts_private);
     v->service.history = history_new(&v->service);
     v->is_serving = true;
@@ -593,6 +600,7 @@ static void release(struct serve *v) {
     v->service.draining = true; /* for signals that arrive meanwhile */
     fronts_stop(&v->fronts);
     alerts_free(v->service.alerts);
+    dispatcher_free(v->service.dispatcher);
     commits_release(&v->commits);
     if (v->is_handing_over && !v->has_failed)
         v->has_failed = !cluster_prepare_restart(v->cluster);

@@ -58,6 +58,10 @@ static uint64_t hash_alerts_private(const struct config *c) {
     return c->alerts_private;
 }
 
+static uint64_t hash_outbound(const struct config *c) {
+    return c->outbound;
+}
+
 /* Tags are matched by position, also between versions: only append. */
 static const struct {
     const char *name;
@@ -77,6 +81,7 @@ static const struct {
     {"sqs-url", NULL},
     {"sqs-account", NULL},
     {"sqs-region", NULL},
+    {"outbound", hash_outbound},
 };
 #define SHARED_COUNT (sizeof shared / sizeof shared[0])
 static_assert(SHARED_COUNT <= SHARED_SETTINGS_MAX &&

@@ -20,6 +20,7 @@ core_sources += files(
   'percent.c',
   'number.c',
   'rng.c',
+  'secrets.c',
   'setting.c',
   'settings_file.c',
   'system_memory.c',

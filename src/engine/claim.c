@@ -290,3 +290,8 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
     (void)relieve(e, now); /* what died on the way may have filled another queue */
     return OK;
 }
+
+struct claim_info engine_claim_info(const struct engine *e, uint64_t id) {
+    const struct slot *s = slot_at(&e->st, slot_find(&e->st, id));
+    return (struct claim_info){.lease = s->deliveries, .payload_bytes = s->payload_bytes};
+}

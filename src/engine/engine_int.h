@@ -176,6 +176,7 @@ struct failure {
     bool is_generic;  /* as in struct settle; implied by an expired lease */
     bool permanent;
     int64_t delay_ms; /* -1 = the backoff */
+    int64_t delay_min_ms;
     struct span error_class, error, detail, fingerprint;
 };
 void fail_message(struct engine *e, struct slot *s, int64_t now, const struct failure *reported);

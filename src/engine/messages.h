@@ -50,6 +50,12 @@ struct claim {
 enum err engine_claim(struct engine *e, int64_t now, struct span queue, const struct claim *claim,
                       uint64_t *ret_ids, size_t *ret_n) MUST_CHECK;
 
+struct claim_info {
+    uint32_t lease, payload_bytes;
+};
+/* Describes a message that engine_claim has just returned, without reading the log. */
+struct claim_info engine_claim_info(const struct engine *e, uint64_t id);
+
 /* Has `told` called whenever a message that was claimed with a `holder` changes: EVENT_CLAIMED, EVENT_NONE (its
  * lease was extended), or what ended the claim. `until`: the end of its lease, 0 = it has none. Verbs are
  * not to be called from there. */
@@ -88,6 +94,7 @@ struct settle {
     bool is_late;
     bool is_stopping; /* extend: its worker is being stopped: the end of this lease counts not */
     bool is_generic;  /* fail: the front end supplied the texts, so a known error replaces them */
+    bool is_delay_minimum; /* fail: the backoff applies if it is longer than delay_ms */
     struct span error, error_class, detail, fingerprint; /* fail; cut to their limits */
 };
 

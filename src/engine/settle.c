@@ -58,7 +58,8 @@ static void fail(struct engine *e, struct slot *s, int64_t now, const struct set
         .is_generic =
             item->is_generic ||
             item->error.n + item->error_class.n + item->detail.n + item->fingerprint.n == 0,
-        .delay_ms = item->delay_ms,
+        .delay_ms = item->is_delay_minimum ? -1 : item->delay_ms,
+        .delay_min_ms = item->is_delay_minimum ? item->delay_ms : 0,
         .error_class = span_cut_utf8(item->error_class, LIMIT_ERROR_CLASS),
         .error = span_cut_utf8(item->error, LIMIT_ERROR),
         .detail = span_cut_utf8(item->detail, LIMIT_DETAIL),

@@ -1,7 +1,7 @@
 core_sources += files(
   'barrier.c',
   'commits.c',
-  'courier.c',
+  'dispatcher.c',
   'failures.c',
   'identity.c',
   'long_poll.c',

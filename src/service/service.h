@@ -20,6 +20,7 @@
 
 struct alerts;        /* alerts/alerts.h */
 struct cluster_calls; /* service/cluster.h */
+struct dispatcher;    /* service/dispatcher.h */
 struct engine;        /* engine/engine.h */
 struct failures;      /* service/failures.h */
 struct history;       /* history/history.h */
@@ -47,6 +48,13 @@ struct gauge {
 #define FRONT_GAUGES 4
 #define SERVICE_GAUGES 32
 
+struct service_listener {
+    const char *protocol; /* "http", "amqp" or "amqps" */
+    uint16_t port;
+    bool is_tls;
+};
+#define SERVICE_LISTENERS 16
+
 struct service {
     struct engine *engine;
     struct log *log;
@@ -54,7 +62,12 @@ struct service {
     struct subscribers subscribers;
     struct workers workers;
     struct loop *loop;
-    struct alerts *alerts; /* NULL: none are told */
+    struct dispatcher *dispatcher;
+    struct sources *sources;
+    struct push *push;
+    const struct connection_directory *connections; /* service/connections.h; NULL without AMQP */
+    struct service_listener listeners[SERVICE_LISTENERS]; /* unused entries have port 0 */
+    struct alerts *alerts;                                /* NULL: none are told */
     struct history *history;
     struct http_server *http;            /* of Nixie's own API: others may share its port */
     struct failures *failures;           /* for the log */
@@ -72,6 +85,7 @@ struct service {
     struct span desk_url; /* where browsers find this server; empty: nobody said */
     bool test_clock;
     bool draining;
+    bool is_outbound_off;             /* no alerts, pushes or connections to sources */
     void (*serve)(struct service *s); /* service_serve */
     /* Those of all front ends; returns how many. */
     unsigned (*gauges)(const struct service *s, struct gauge gauges[SERVICE_GAUGES]);

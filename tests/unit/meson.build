@@ -1,5 +1,6 @@
 # One program a module: NAME here is test_NAME.c; the last line each prints is "N passed, N failed".
 unit_tests = [
+  'address_rules',
   'alert',
   'alert_address',
   'alert_sign',
@@ -16,7 +17,7 @@ unit_tests = [
   'clean',
   'clock',
   'commits',
-  'courier',
+  'dispatcher',
   'dead',
   'dead_letter',
   'doctor',
@@ -83,7 +84,9 @@ unit_tests = [
   'rng',
   'route',
   'rules',
+  'resolver',
   'runs',
+  'secrets',
   'salvage',
   'scope',
   'sets',
@@ -110,7 +113,7 @@ unit_tests = [
 ]
 
 # Those that need a disk which fails.
-unit_on_disk = ['backlog', 'space', 'late_settling', 'park', 'workers', 'fair', 'courier', 'subscribers', 'happened', 'clean', 'lists', 'dead_letter', 'moved_letters', 'due', 'job_steps', 'rate', 'tries', 'vacate', 'keys', 'commits', 'topology', 'publish', 'letters', 'letters_walk', 'log', 'log_damage', 'log_grow', 'log_part', 'log_removed', 'log_small', 'runs', 'log_shared']
+unit_on_disk = ['backlog', 'space', 'late_settling', 'park', 'workers', 'fair', 'dispatcher', 'subscribers', 'happened', 'clean', 'lists', 'dead_letter', 'moved_letters', 'due', 'job_steps', 'rate', 'tries', 'vacate', 'keys', 'commits', 'topology', 'publish', 'letters', 'letters_walk', 'log', 'log_damage', 'log_grow', 'log_part', 'log_removed', 'log_small', 'runs', 'log_shared']
 
 foreach name : unit_tests
   if name.startswith('amqp_') and not get_option('amqp')

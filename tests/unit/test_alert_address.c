@@ -1,13 +1,31 @@
 /* Which addresses a webhook may not go to: at the edges of each range, and however they are written. */
 #include "check.h"
 
-#include "alerts/address.h"
+#include "outbound/url.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <stdbool.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+
+static const struct address_rules rules = {.level = ADDRESSES_NOT_PRIVATE};
+
+static bool alert_address_is_private(const struct sockaddr *address) {
+    struct ip_address a;
+    return !ip_address_of(address, &a) || address_check(&rules, &a, false) != ADDRESS_ALLOWED;
+}
+
+enum alert_url { ALERT_URL_GOOD, ALERT_URL_PRIVATE, ALERT_URL_BROKEN };
+
+static enum alert_url alert_url_check(const char *url) {
+    struct url_origin o;
+    if (!url_origin_parse(url, &o))
+        return ALERT_URL_BROKEN;
+    bool is_refused =
+        o.is_literal && address_check(&rules, &o.address, o.is_tls) != ADDRESS_ALLOWED;
+    return is_refused ? ALERT_URL_PRIVATE : ALERT_URL_GOOD;
+}
 
 static bool is_private(const char *text) {
     struct sockaddr_in v4 = {.sin_family = AF_INET};

@@ -234,9 +234,11 @@ static struct verdict_of_failure judge(struct engine *e, struct queue *q, const 
 }
 
 /* n: of how many failures the backoff is; none counted yet is as one. */
-static int64_t delay_of(struct engine *e, const struct verdict_of_failure *v, unsigned n) {
-    return v->delay_ms >= 0 ? v->delay_ms
-                            : backoff_delay_ms(v->backoff, n ? n : 1, rng_u64(&e->rng));
+static int64_t delay_of(struct engine *e, const struct verdict_of_failure *v, unsigned n,
+                        int64_t min_ms) {
+    int64_t ms =
+        v->delay_ms >= 0 ? v->delay_ms : backoff_delay_ms(v->backoff, n ? n : 1, rng_u64(&e->rng));
+    return ms > min_ms ? ms : min_ms;
 }
 
 /* Near its limit after a lease that ran out, a message goes alone the next time: when one of a claim
@@ -308,7 +310,7 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
     if (v.what == DIES)
         die_of_failure(e, &r, i, now, v.reason, f->is_generic);
     else
-        back(e, &r, now, delay_of(e, &v, failures));
+        back(e, &r, now, delay_of(e, &v, failures, f->delay_min_ms));
     if (v.what == RETRIES)
         failing_note(&e->st, q, s->id, r.image.first_failed_at);
     if (v.is_seen && (was_closed || q->breaker == BREAKER_HALF_OPEN))

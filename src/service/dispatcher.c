@@ -1,0 +1,464 @@
+/* D1 A dispatch is in exactly one list of its target: claimed, sent or completed. The first two fill the window.
+ * D2 Only dispatcher_turn writes to the log, so a target can be closed after leadership is lost.
+ * D3 A target is in the active list while it may have work. The others cost nothing. */
+#include "service/dispatcher.h"
+
+#include "base/mem.h"
+#include "engine/dead_letters/letters.h"
+#include "engine/messages.h"
+#include "engine/queues.h"
+#include "service/service.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <sys/param.h>
+#include <sys/queue.h>
+
+#define WORKER_NAME "nixie"
+#define RESCAN_MS 1000
+/* The work for one target in one loop iteration. */
+#define STEP_MESSAGES 2000U
+#define STEP_BYTES (4 * 1024 * 1024)
+
+enum { TEXT_CLASS, TEXT_ERROR, TEXT_DETAIL, TEXT_FINGERPRINT, TEXT_COUNT };
+
+struct failure_texts {
+    struct span texts[TEXT_COUNT];
+    char *memory;
+};
+
+struct dispatch {
+    TAILQ_ENTRY(dispatch) link;
+    struct dispatch_target *target;
+    uint64_t id;
+    uint64_t position; /* of the end of its claim in the log */
+    struct claim_info claim;
+    struct log_part *payload;
+    enum dispatch_result result;
+    int64_t delay_ms;
+    struct failure_texts *failure;
+};
+TAILQ_HEAD(dispatch_list, dispatch);
+
+struct dispatch_target {
+    struct subscriber subscriber; /* first */
+    TAILQ_ENTRY(dispatch_target) link, active_link;
+    struct dispatcher *all;
+    struct dispatch_config config;
+    char *name;
+    struct dispatch_list claimed, sent, completed;
+    struct dispatch_window used;
+    int64_t held_until;
+    uint32_t worker;
+    bool is_active, is_closed, may_have_messages;
+};
+TAILQ_HEAD(target_list, dispatch_target);
+
+struct dispatcher {
+    struct service *service;
+    struct target_list targets, active;
+    struct barrier_waiter commit;
+    uint64_t unsettled;
+    int64_t rescan_at;
+    bool has_worked; /* in this turn, which may have set timers or woken other queues */
+    uint64_t ids[DISPATCH_SELECT_MAX];
+    struct settle settles[LIMIT_BATCH];
+    enum err results[LIMIT_BATCH];
+};
+
+static const struct dispatch_outcome released = {.result = DISPATCH_RELEASED};
+
+static bool is_stopped(const struct service *s) {
+    return s->draining || s->is_outbound_off;
+}
+
+static void activate(struct dispatch_target *t) {
+    if (!t->is_active)
+        TAILQ_INSERT_TAIL(&t->all->active, t, active_link);
+    t->is_active = true;
+}
+
+/* -- watching the queue ----------------------------------------------------------------------- */
+
+static bool on_messages(struct subscriber *s, bool is_shared) {
+    (void)is_shared;
+    dispatch_wake((struct dispatch_target *)s);
+    return false;
+}
+
+static void unsubscribe(struct dispatch_target *t) {
+    if (t->subscriber.at == NULL)
+        return;
+    subscribers_remove(&t->all->service->subscribers, &t->subscriber);
+    workers_leave(&t->all->service->workers, t->worker);
+}
+
+/* Follows the name, because the queue may be deleted and created again. Returns false if there is nothing to claim from. */
+static bool subscribe(struct dispatch_target *t, int64_t now, struct queue_view *ret) {
+    struct service *s = t->all->service;
+    struct span name = t->config.queue;
+    if (t->is_closed || is_stopped(s) || engine_queue_brief(s->engine, name, ret) != OK ||
+        ret->deleted_at != 0) {
+        unsubscribe(t);
+        return false;
+    }
+    if (t->subscriber.at != NULL &&
+        subscriber_queue(&t->subscriber) == engine_watched(s->engine, name))
+        return true;
+    unsubscribe(t);
+    if (subscribers_add(&s->subscribers, now, name, &t->subscriber) != OK)
+        return false;
+    const struct worker_who who = {
+        .protocol = t->config.protocol, .queue = name, .name = span_str(WORKER_NAME)};
+    t->worker = workers_join(&s->workers, now, &who);
+    return true;
+}
+
+/* -- claiming --------------------------------------------------------------------------------- */
+
+static size_t remaining(size_t max, size_t used) {
+    return max > used ? max - used : 0;
+}
+
+/* A target never holds more of a pool than it leaves free, so hanging destinations cannot exhaust it. */
+static size_t pool_share(size_t max, size_t used, size_t own) {
+    return (remaining(remaining(max, used), own) + 1) / 2;
+}
+
+static struct dispatch_window free_window(const struct dispatch_target *t) {
+    const struct dispatch_pool *p = t->config.pool;
+    size_t messages = remaining(t->config.window.messages, t->used.messages);
+    size_t bytes = remaining(t->config.window.bytes, t->used.bytes);
+    if (p != NULL) {
+        messages = MIN(messages, pool_share(p->max.messages, p->used.messages, t->used.messages));
+        bytes = MIN(bytes, pool_share(p->max.bytes, p->used.bytes, t->used.bytes));
+    }
+    return (struct dispatch_window){bytes > 0 ? (uint32_t)messages : 0, bytes};
+}
+
+static void window_add(struct dispatch_window *w, const struct dispatch *d) {
+    w->messages++;
+    w->bytes += d->claim.payload_bytes;
+}
+
+static void window_remove(struct dispatch_window *w, const struct dispatch *d) {
+    w->messages--;
+    w->bytes -= d->claim.payload_bytes;
+}
+
+static void add_claimed(struct dispatch_target *t, uint64_t id, struct claim_info claim) {
+    const struct service *s = t->all->service;
+    struct dispatch *d = mem_alloc(sizeof *d);
+    d->target = t;
+    d->id = id;
+    d->position = service_position(s);
+    d->claim = claim;
+    TAILQ_INSERT_TAIL(&t->claimed, d, link);
+    window_add(&t->used, d);
+    if (t->config.pool != NULL)
+        window_add(&t->config.pool->used, d);
+    t->all->unsettled++;
+}
+
+/* Returns true if it claimed a message. */
+static bool claim_step(struct dispatch_target *t, int64_t now) {
+    struct dispatcher *all = t->all;
+    struct queue_view q;
+    t->may_have_messages = t->may_have_messages && subscribe(t, now, &q);
+    if (!t->may_have_messages || now < t->held_until || !TAILQ_EMPTY(&t->completed))
+        return false;
+    size_t batch = t->config.is_serial_per_key && q.policy->order == ORDER_BATCH ? 1 : LIMIT_BATCH;
+    size_t total = 0;
+    for (struct dispatch_window room;
+         t->may_have_messages && total < STEP_MESSAGES && (room = free_window(t)).messages > 0;) {
+        const struct claim claim = {.count = MIN(batch, room.messages),
+                                    .lease_ms = CLAIM_HELD,
+                                    .bytes_max = room.bytes,
+                                    .worker = span_str(WORKER_NAME),
+                                    .holder = t->worker};
+        size_t n = 0;
+        if (engine_claim(all->service->engine, now, t->config.queue, &claim, all->ids, &n) != OK)
+            break; /* the disk is full: the target stays active */
+        for (size_t i = 0; i < n; i++)
+            add_claimed(t, all->ids[i], engine_claim_info(all->service->engine, all->ids[i]));
+        total += n;
+        t->may_have_messages = n > 0;
+        all->has_worked = true;
+    }
+    return total > 0;
+}
+
+static bool select_step(struct dispatch_target *t, int64_t now) {
+    struct dispatcher *all = t->all;
+    t->may_have_messages = !t->is_closed;
+    if (t->is_closed || t->used.messages > 0 || now < t->held_until || is_stopped(all->service))
+        return false;
+    struct dispatch_window room = free_window(t);
+    room.messages = MIN(room.messages, DISPATCH_SELECT_MAX);
+    size_t n = room.messages > 0 ? t->config.select(t->config.ctx, now, room, all->ids) : 0;
+    for (size_t i = 0; i < n; i++)
+        add_claimed(t, all->ids[i], (struct claim_info){0});
+    all->has_worked |= n > 0;
+    return n > 0;
+}
+
+/* -- sending ---------------------------------------------------------------------------------- */
+
+/* Returns false if the claim has ended, for example because an operator settled the message. */
+static bool read_claimed(struct dispatch *d, struct message_view *ret) {
+    const struct dispatch_config *c = &d->target->config;
+    struct engine *e = d->target->all->service->engine;
+    if (c->select != NULL)
+        return engine_letter(e, d->id, ret) == OK;
+    enum err err = c->streams_payloads
+                       ? engine_message_in_parts(e, c->queue, d->id, ret, &d->payload)
+                       : engine_message(e, c->queue, d->id, ret);
+    return err == OK && ret->state == STATE_PROCESSING && ret->deliveries == d->claim.lease;
+}
+
+static void send_step(struct dispatch_target *t, int64_t now) {
+    const struct service *s = t->all->service;
+    struct dispatch_window step = {0};
+    for (struct dispatch *d; step.messages < STEP_MESSAGES && step.bytes < STEP_BYTES &&
+                             (d = TAILQ_FIRST(&t->claimed)) != NULL &&
+                             service_is_committed(s, d->position);) {
+        TAILQ_REMOVE(&t->claimed, d, link);
+        TAILQ_INSERT_TAIL(&t->sent, d, link);
+        window_add(&step, d);
+        bool may_send = !is_stopped(s) && now >= t->held_until && t->config.window.messages > 0;
+        struct message_view m;
+        if (may_send && read_claimed(d, &m))
+            t->config.send(t->config.ctx, now, d, &m);
+        else
+            dispatch_complete(d, &released);
+        t->all->has_worked = true;
+    }
+    bool is_whole = t->config.select == NULL || TAILQ_EMPTY(&t->claimed);
+    if (step.messages > 0 && is_whole && t->config.flush != NULL)
+        t->config.flush(t->config.ctx);
+}
+
+uint64_t dispatch_message_id(const struct dispatch *d) {
+    return d->id;
+}
+
+struct log_part *dispatch_take_payload(struct dispatch *d) {
+    struct log_part *payload = d->payload;
+    d->payload = NULL;
+    return payload;
+}
+
+/* -- settling --------------------------------------------------------------------------------- */
+
+void dispatch_complete(struct dispatch *d, const struct dispatch_outcome *outcome) {
+    struct dispatch_target *t = d->target;
+    d->result = outcome->result;
+    d->delay_ms = outcome->delay_ms;
+    if (d->result == DISPATCH_FAILED || d->result == DISPATCH_REJECTED) {
+        d->failure = mem_alloc(sizeof *d->failure);
+        *d->failure = (struct failure_texts){
+            .texts = {outcome->error_class, outcome->error, outcome->detail, outcome->fingerprint}};
+        d->failure->memory = spans_keep(d->failure->texts, TEXT_COUNT);
+    }
+    TAILQ_REMOVE(&t->sent, d, link);
+    TAILQ_INSERT_TAIL(&t->completed, d, link);
+    window_remove(&t->used, d);
+    if (t->config.pool != NULL)
+        window_remove(&t->config.pool->used, d);
+    dispatch_wake(t);
+}
+
+static struct settle settle_of(const struct dispatch *d) {
+    struct settle s = {
+        .action = SETTLE_SUCCEED, .id = d->id, .lease = d->claim.lease, .delay_ms = d->delay_ms};
+    if (d->result == DISPATCH_RELEASED) {
+        s.action = d->delay_ms > 0 ? SETTLE_RELEASE : SETTLE_RETURN;
+        s.tried = WAS_BUFFERED;
+    } else if (d->failure != NULL) {
+        s.action = SETTLE_FAIL;
+        s.permanent = d->result == DISPATCH_REJECTED;
+        s.is_delay_minimum = true;
+        s.error_class = d->failure->texts[TEXT_CLASS];
+        s.error = d->failure->texts[TEXT_ERROR];
+        s.detail = d->failure->texts[TEXT_DETAIL];
+        s.fingerprint = d->failure->texts[TEXT_FINGERPRINT];
+    }
+    return s;
+}
+
+static void free_completed(struct dispatch_target *t, size_t count) {
+    for (struct dispatch *d = TAILQ_FIRST(&t->completed), *next; d != NULL && count-- > 0;
+         d = next) {
+        next = TAILQ_NEXT(d, link);
+        TAILQ_REMOVE(&t->completed, d, link);
+        log_part_free(d->payload);
+        if (d->failure != NULL)
+            free(d->failure->memory);
+        free(d->failure);
+        free(d);
+        t->all->unsettled--;
+    }
+}
+
+/* An error for one message, or a missing queue, means that the claim has already ended. */
+static void settle_step(struct dispatch_target *t, int64_t now) {
+    struct dispatcher *all = t->all;
+    if (t->config.select != NULL)
+        free_completed(t, SIZE_MAX);
+    for (size_t total = 0, n; total < STEP_MESSAGES && !TAILQ_EMPTY(&t->completed); total += n) {
+        n = 0;
+        for (const struct dispatch *d = TAILQ_FIRST(&t->completed); d != NULL && n < LIMIT_BATCH;
+             d = TAILQ_NEXT(d, link))
+            all->settles[n++] = settle_of(d);
+        while (engine_settle(all->service->engine, now, t->config.queue, all->settles, n,
+                             all->results) == ERR_DISK_FULL) {
+            n /= 2;
+            if (n == 0)
+                return;
+        }
+        free_completed(t, n);
+        all->has_worked = true;
+    }
+}
+
+/* -- targets ---------------------------------------------------------------------------------- */
+
+struct dispatch_target *dispatch_open(struct dispatcher *all,
+                                      const struct dispatch_config *config) {
+    struct dispatch_target *t = mem_alloc(sizeof *t);
+    t->subscriber = (struct subscriber){.take = on_messages, .is_group = true};
+    t->all = all;
+    t->config = *config;
+    t->name = spans_keep(&t->config.queue, 1);
+    TAILQ_INIT(&t->claimed);
+    TAILQ_INIT(&t->sent);
+    TAILQ_INIT(&t->completed);
+    TAILQ_INSERT_TAIL(&all->targets, t, link);
+    dispatch_wake(t);
+    return t;
+}
+
+void dispatch_close(struct dispatch_target *t) {
+    if (t == NULL)
+        return;
+    TAILQ_CONCAT(&t->sent, &t->claimed, link);
+    while (!TAILQ_EMPTY(&t->sent))
+        dispatch_complete(TAILQ_FIRST(&t->sent), &released);
+    t->is_closed = true;
+    dispatch_wake(t);
+}
+
+static void target_free(struct dispatch_target *t) {
+    assert(t->is_closed);
+    unsubscribe(t);
+    free_completed(t, SIZE_MAX);
+    TAILQ_REMOVE(&t->all->targets, t, link);
+    free(t->name);
+    free(t);
+}
+
+void dispatch_set_window(struct dispatch_target *t, struct dispatch_window window) {
+    if (window.messages > t->config.window.messages || window.bytes > t->config.window.bytes)
+        dispatch_wake(t);
+    t->config.window = window;
+}
+
+void dispatch_hold(struct dispatch_target *t, int64_t until) {
+    t->held_until = until;
+}
+
+void dispatch_wake(struct dispatch_target *t) {
+    t->may_have_messages = true;
+    activate(t);
+}
+
+uint32_t dispatch_in_flight(const struct dispatch_target *t) {
+    return t->used.messages;
+}
+
+/* -- the dispatcher --------------------------------------------------------------------------- */
+
+/* Waiting at the barrier makes the log commit at once. The turn that follows sends the messages. */
+static void on_commit(struct barrier_waiter *w) {
+    (void)w;
+}
+
+struct dispatcher *dispatcher_new(struct service *s) {
+    struct dispatcher *all = mem_alloc(sizeof *all);
+    all->service = s;
+    all->commit.done = on_commit;
+    TAILQ_INIT(&all->targets);
+    TAILQ_INIT(&all->active);
+    return all;
+}
+
+void dispatcher_free(struct dispatcher *all) {
+    if (all == NULL)
+        return;
+    barrier_cancel(&all->service->barrier, &all->commit);
+    for (struct dispatch_target *t = TAILQ_FIRST(&all->targets), *next; t != NULL; t = next) {
+        next = TAILQ_NEXT(t, link);
+        target_free(t);
+    }
+    free(all);
+}
+
+/* Looks for the queues that did not exist. */
+static void rescan(struct dispatcher *all, int64_t now) {
+    all->rescan_at = now + RESCAN_MS;
+    for (struct dispatch_target *t = TAILQ_FIRST(&all->targets); t; t = TAILQ_NEXT(t, link)) {
+        if (t->subscriber.at == NULL)
+            dispatch_wake(t);
+    }
+}
+
+static bool has_work(const struct dispatch_target *t) {
+    return !TAILQ_EMPTY(&t->claimed) || !TAILQ_EMPTY(&t->completed) ||
+           (t->may_have_messages && t->used.messages < t->config.window.messages);
+}
+
+/* A target that claims moves to the end of the active list, so the targets of a full pool take turns. */
+static void claim_all(struct dispatcher *all, int64_t now) {
+    struct target_list served = TAILQ_HEAD_INITIALIZER(served);
+    for (struct dispatch_target *t = TAILQ_FIRST(&all->active), *next; t != NULL; t = next) {
+        next = TAILQ_NEXT(t, active_link);
+        if (t->config.select != NULL ? select_step(t, now) : claim_step(t, now)) {
+            TAILQ_REMOVE(&all->active, t, active_link);
+            TAILQ_INSERT_TAIL(&served, t, active_link);
+        } else if (!has_work(t)) {
+            TAILQ_REMOVE(&all->active, t, active_link);
+            t->is_active = false;
+            if (t->is_closed)
+                target_free(t);
+        }
+    }
+    TAILQ_CONCAT(&all->active, &served, active_link);
+}
+
+int64_t dispatcher_turn(struct dispatcher *all, int64_t now) {
+    struct service *s = all->service;
+    if (now >= all->rescan_at || s->test_clock)
+        rescan(all, now);
+    if (TAILQ_EMPTY(&all->active))
+        return TIME_NEVER;
+    all->has_worked = false;
+    struct dispatch_target *t;
+    for (t = TAILQ_FIRST(&all->active); t != NULL; t = TAILQ_NEXT(t, active_link)) {
+        send_step(t, now);
+        settle_step(t, now);
+    }
+    claim_all(all, now);
+    int64_t due = all->has_worked ? now : TIME_NEVER;
+    for (t = TAILQ_FIRST(&all->active); t != NULL; t = TAILQ_NEXT(t, active_link)) {
+        const struct dispatch *last = TAILQ_LAST(&t->claimed, dispatch_list);
+        if (last != NULL && all->commit.link == NULL && !service_is_committed(s, last->position))
+            service_wait(s, &all->commit);
+        if (t->held_until > now)
+            due = MIN(due, t->held_until);
+    }
+    return due;
+}
+
+bool dispatcher_is_idle(const struct dispatcher *all) {
+    return all->unsettled == 0;
+}
