@@ -25,6 +25,7 @@ PROTOCOL = VERBS | {"base", "model", "net", "service/barrier.h", "service/failur
 MAY_INCLUDE = {
     "base": set(),
     "model": {"base"},
+    "wire": {"base", "model"},
     "log": {"base", "model"},
     "engine": {"base", "model", "log/log.h", "log/log_part.h", "log/record.h"},
     "engine/state": {"base", "model", "log/log.h", "log/record.h"},
@@ -40,8 +41,8 @@ MAY_INCLUDE = {
     "http": {"base", "net"},
     "api": PROTOCOL | {"alerts/alerts.h", "engine/upkeep.h", "history/history.h", "http", "log/log_copy.h", "service/cluster.h",
                        "service/session.h", "engine/storage/lineage.h"},
-    "amqp": PROTOCOL,
-    "sqs": PROTOCOL | {"http"},
+    "amqp": PROTOCOL | {"wire/amqp"},
+    "sqs": PROTOCOL | {"http", "wire/sqs"},
     "desk": {"base", "http", "service/front.h"},
     "cli": {"base", "model"},
     "cli/backup": {"base", "model", "backup", "cli", "log/format.h"},
@@ -50,10 +51,10 @@ MAY_INCLUDE = {
 # Headers of other projects, by their beginning, and the files of src/ that may know them.
 FOREIGN = {
     "uv.h": "net/",
-    "openssl/hmac.h": ("alerts/sign.c", "net/crypto.c", "service/session.c", "sqs/sign.c"),
+    "openssl/hmac.h": ("alerts/sign.c", "net/crypto.c", "service/session.c", "wire/sqs/sign.c"),
     "openssl/evp.h": ("net/crypto.c", "service/identity.c", "service/principal.c"),
-    "openssl/md5.h": "sqs/md5.c",
-    "openssl/crypto.h": ("net/crypto.c", "service/identity.c", "service/principal.c", "service/session.c", "sqs/sign.c"),
+    "openssl/md5.h": "wire/sqs/md5.c",
+    "openssl/crypto.h": ("net/crypto.c", "service/identity.c", "service/principal.c", "service/session.c", "wire/sqs/sign.c"),
     "openssl/": ("net/crypto.c", "net/tls.c"),
     "llhttp.h": "http/",
     "xxhash.h": "base/hash.c",
@@ -61,8 +62,8 @@ FOREIGN = {
     "curses.h": "cli/commands/top.c",
     "pcre2.h": "model/expression.c",
     "yaml.h": "cli/shared/yaml.c",
-    "amqp.h": "amqp/",
-    "amqp_framing.h": "amqp/",
+    "amqp.h": ("amqp/", "wire/amqp/"),
+    "amqp_framing.h": ("amqp/", "wire/amqp/"),
     "librdkafka/": "replica/kafka",
 }
 STANDARD = set("""

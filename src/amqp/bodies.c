@@ -1,7 +1,7 @@
 /* Large payloads on their way to a client: read from the log frame by frame as the connection drains,
  * so that none is in memory whole, however many clients get it. */
-#include "amqp/content.h"
 #include "amqp/front.h"
+#include "wire/amqp/content.h"
 
 #include "base/mem.h"
 

@@ -1,5 +1,5 @@
 /* Writing the header frame of a delivery, and its body. */
-#include "amqp/content.h"
+#include "amqp/content_write.h"
 #include "base/be.h"
 #include "service/receipt.h"
 
@@ -258,16 +258,4 @@ void content_write(struct buf *out, uint16_t channel, const struct content_out *
             buf_add_span(out, w.own.values[p]);
     }
     frame_end(out, mark);
-}
-
-void content_write_body(struct buf *out, uint16_t channel, struct span payload,
-                        uint32_t frame_max) {
-    size_t most = frame_max - FRAME_OVERHEAD;
-    while (payload.n > 0) {
-        size_t n = payload.n < most ? payload.n : most;
-        size_t mark = frame_begin(out, FRAME_BODY, channel);
-        buf_add(out, payload.p, n);
-        frame_end(out, mark);
-        payload = span_of(payload.p + n, payload.n - n);
-    }
 }

@@ -19,13 +19,13 @@
 #pragma once
 
 #include "amqp/amqp.h"
-#include "amqp/frame.h"
-#include "amqp/method.h"
 #include "engine/messages.h"
 #include "engine/routing/topology.h"
 #include "service/credit.h"
 #include "service/identity.h"
 #include "service/settler.h"
+#include "wire/amqp/frame.h"
+#include "wire/amqp/method.h"
 
 #include "base/hash_table.h"
 #include "base/limits.h"
@@ -332,7 +332,7 @@ void purges_release(struct amqp *a);
 /* -- publishing (publish.c) -------------------------------------------------------------------- */
 
 /* One publishing, whole. Spans are borrowed. */
-struct content_head; /* amqp/content.h */
+struct content_head; /* wire/amqp/content.h */
 struct publication {
     struct span exchange, key; /* as the client gave them */
     bool mandatory;

@@ -1,5 +1,5 @@
 /* Messages as they go to clients: deliver, get-ok, return. */
-#include "amqp/content.h"
+#include "amqp/content_write.h"
 #include "amqp/front.h"
 #include "base/be.h"
 

@@ -3,9 +3,9 @@
  * Confirms of a channel are merged: acks (or nacks) of publishings that follow one another become one
  * frame with `multiple`, written at the end of the turn, and sent when all of them are on disk. A
  * basic.return is written at once, so that it is before its confirm. */
-#include "amqp/content.h"
 #include "amqp/front.h"
 #include "amqp/publish_options.h"
+#include "wire/amqp/content.h"
 
 #include "base/mem.h"
 #include "model/metadata/value.h"

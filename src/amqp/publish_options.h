@@ -2,7 +2,7 @@
  * thread. */
 #pragma once
 
-#include "amqp/content.h"
+#include "wire/amqp/content.h"
 
 /* Sets the options in `m`, whose spans then borrow from the content. Returns NULL, or a static
  * description of the first invalid header. */

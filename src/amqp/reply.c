@@ -2,8 +2,8 @@
  * their reply_to, and gets each answer as a delivery, without a queue and without the disk. The name
  * that the other side sees is "amq.rabbitmq.reply-to." and a secret; a publishing by that key to the
  * default exchange goes to the channel, or nowhere when it is gone. */
-#include "amqp/content.h"
 #include "amqp/front.h"
+#include "wire/amqp/content.h"
 
 #include "base/mem.h"
 

@@ -2,8 +2,8 @@
  * acknowledgements; each is as durable as it would be alone, and commit-ok comes when all are on disk.
  * A crash in the middle may leave some done: AMQP promises no more. What can't be done is found before
  * anything is: each publishing is tried when it comes, and all of them together at the commit. */
-#include "amqp/content.h"
 #include "amqp/front.h"
+#include "wire/amqp/content.h"
 
 #include "base/mem.h"
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/json.h"
+#include "wire/sqs/text.h"
 
 #define ANSWER_DEPTH 8
 
@@ -44,5 +45,3 @@ void answer_entry_close(struct answer *a);
 
 /* Appends text as XML has it: markup and carriage returns are escaped. */
 void xml_escape(struct span text, struct buf *out);
-/* True when all of it is UTF-8 of characters that XML 1.0 can hold: what a message of SQS may consist of. */
-bool text_is_plain(struct span text);

@@ -12,7 +12,6 @@ core_sources += files(
   'front.c',
   'handle.c',
   'handler.c',
-  'md5.c',
   'move_tasks.c',
   'operations.c',
   'permissions.c',
@@ -23,7 +22,6 @@ core_sources += files(
   'send.c',
   'settings.c',
   'settle.c',
-  'sign.c',
   'signature.c',
   'tags.c',
 )

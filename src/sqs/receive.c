@@ -4,11 +4,11 @@
 #include "sqs/bindings.h"
 #include "sqs/fifo.h"
 #include "sqs/handle.h"
-#include "sqs/md5.h"
 #include "sqs/operations.h"
 #include "sqs/profile.h"
 #include "sqs/settings.h"
-#include "sqs/sign.h"
+#include "wire/sqs/md5.h"
+#include "wire/sqs/sign.h"
 
 #include "base/mem.h"
 #include "net/loop.h"

@@ -3,10 +3,10 @@
 #include "sqs/batch.h"
 #include "sqs/fifo.h"
 #include "sqs/handle.h"
-#include "sqs/md5.h"
 #include "sqs/operations.h"
 #include "sqs/profile.h"
-#include "sqs/sign.h"
+#include "wire/sqs/md5.h"
+#include "wire/sqs/sign.h"
 
 #include <stdio.h>
 

@@ -4,7 +4,7 @@
 
 #include "service/front.h"
 #include "service/identity.h"
-#include "sqs/sign.h"
+#include "wire/sqs/sign.h"
 
 #define SQS_KEYS_MAX 1024
 #define SQS_KEY_ID_MAX 128

@@ -1,8 +1,8 @@
 /* A stream of frames as a server reads it, and the methods in them: nothing is read beyond the input, a
  * frame that is whole stays so whatever follows, what is refused is refused for a reason, and a method
  * that is read can be written and read again as the same. */
-#include "amqp/method.h"
 #include "base/be.h"
+#include "wire/amqp/method.h"
 
 #include <assert.h>
 

@@ -1,7 +1,7 @@
 /* Field tables: what the walk takes librabbitmq takes, too, and writes again as it was; its JSON is
  * JSON, and a table again. Input that begins with a brace is JSON the other way round. */
-#include "amqp/method.h"
-#include "amqp/table.h"
+#include "wire/amqp/method.h"
+#include "wire/amqp/table.h"
 
 #include <assert.h>
 

@@ -1,5 +1,5 @@
 /* Header frames of AMQP: reading a publisher's, the property list that is kept, writing a delivery's. */
-#include "amqp/content.h"
+#include "amqp/content_write.h"
 #include "base/be.h"
 #include "unit/check.h"
 

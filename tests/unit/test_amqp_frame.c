@@ -1,7 +1,7 @@
 /* Frames, methods and reply codes of AMQP. */
-#include "amqp/method.h"
 #include "base/be.h"
 #include "unit/check.h"
+#include "wire/amqp/method.h"
 
 static struct span bytes(const char *p, size_t n) {
     return span_of(p, n);

@@ -1,7 +1,7 @@
 /* Field tables of AMQP: the walk, JSON both ways. */
-#include "amqp/method.h"
 #include "base/be.h"
 #include "unit/check.h"
+#include "wire/amqp/method.h"
 
 #include <math.h>
 

@@ -3,8 +3,8 @@
 
 #include "http/request.h"
 #include "signature_vectors.h"
-#include "sqs/sign.h"
 #include "sqs/signature.h"
+#include "wire/sqs/sign.h"
 
 #include "base/clock.h"
 

@@ -1,5 +1,7 @@
 #include "model/metadata/told.h"
 
+#include "base/glob.h"
+
 #include <string.h>
 
 /* The first row of which something is there counts. */
@@ -68,4 +70,17 @@ struct told_failure told_read(const struct json *headers) {
     if (f.error_class.n + f.error.n + f.detail.n == 0 && json_get(headers, celery_mark) != NULL)
         f.error_class = text_of(headers, celery_task);
     return f;
+}
+
+bool told_is_failure_header(struct span name) {
+    static const char *const patterns[] = {"x-error",
+                                           "x-error-class",
+                                           "x-error-detail",
+                                           "MT-Fault-*",
+                                           "NServiceBus.ExceptionInfo.*",
+                                           "x-exception-*"};
+    for (size_t i = 0; i < sizeof patterns / sizeof patterns[0]; i++)
+        if (glob_match(span_str(patterns[i]), name))
+            return true;
+    return false;
 }

@@ -13,3 +13,5 @@ bool told_is_failure(struct span headers);
 /* The same, or of a task of Celery: else they need not be parsed. */
 bool told_may_hold(struct span headers);
 struct told_failure told_read(const struct json *headers);
+/* True for a header that describes a failure, and is therefore stale once the message is redriven. */
+bool told_is_failure_header(struct span name);

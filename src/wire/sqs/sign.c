@@ -1,4 +1,4 @@
-#include "sqs/sign.h"
+#include "wire/sqs/sign.h"
 
 #include "base/be.h"
 #include "base/number.h"

@@ -1,7 +1,7 @@
 /* Field tables as JSON, and back. */
-#include "amqp/method.h"
-#include "amqp/table.h"
 #include "model/metadata/value.h"
+#include "wire/amqp/method.h"
+#include "wire/amqp/table.h"
 
 #include <assert.h>
 

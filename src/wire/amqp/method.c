@@ -1,4 +1,4 @@
-#include "amqp/method.h"
+#include "wire/amqp/method.h"
 
 #include "base/be.h"
 #include "base/logging.h"
@@ -108,12 +108,26 @@ static const struct layout {
     {AMQP_TX_SELECT_METHOD, ""},
     {AMQP_TX_COMMIT_METHOD, ""},
     {AMQP_TX_ROLLBACK_METHOD, ""},
+    {0},
 };
 
-static const struct layout *layout_of(uint32_t id) {
-    for (size_t i = 0; i < sizeof layouts / sizeof layouts[0]; i++)
-        if (layouts[i].id == id)
-            return &layouts[i];
+/* The methods that the RabbitMQ connector expects from a server. */
+static const struct layout server_layouts[] = {
+    {AMQP_BASIC_DELIVER_METHOD, "k81kk"},    {AMQP_BASIC_ACK_METHOD, "81"},
+    {AMQP_BASIC_NACK_METHOD, "81"},          {AMQP_BASIC_RETURN_METHOD, "2kkk"},
+    {AMQP_BASIC_QOS_OK_METHOD, ""},          {AMQP_BASIC_CONSUME_OK_METHOD, "k"},
+    {AMQP_BASIC_CANCEL_METHOD, "k1"},        {AMQP_BASIC_CANCEL_OK_METHOD, "k"},
+    {AMQP_QUEUE_DECLARE_OK_METHOD, "k44"},   {AMQP_CONFIRM_SELECT_OK_METHOD, ""},
+    {AMQP_CHANNEL_OPEN_OK_METHOD, "S"},      {AMQP_CHANNEL_CLOSE_METHOD, "2k22"},
+    {AMQP_CONNECTION_START_METHOD, "11TSS"}, {AMQP_CONNECTION_TUNE_METHOD, "242"},
+    {AMQP_CONNECTION_OPEN_OK_METHOD, "k"},   {AMQP_CONNECTION_CLOSE_METHOD, "2k22"},
+    {AMQP_CONNECTION_CLOSE_OK_METHOD, ""},   {0},
+};
+
+static const struct layout *layout_of(const struct layout *table, uint32_t id) {
+    for (; table->id != 0; table++)
+        if (table->id == id)
+            return table;
     return NULL;
 }
 
@@ -156,12 +170,13 @@ static enum err check(const struct layout *layout, struct span in, struct span *
     return in.n == 0 ? OK : ERR_INVALID;
 }
 
-enum err method_read(struct method_pool *p, struct span payload, struct method *ret) {
+static enum err decode(const struct layout *known, struct method_pool *p, struct span payload,
+                       struct method *ret) {
     *ret = (struct method){0};
     if (payload.n < 4)
         return ERR_INVALID;
     ret->id = be_get32(payload.p);
-    const struct layout *layout = layout_of(ret->id);
+    const struct layout *layout = layout_of(known, ret->id);
     if (layout == NULL)
         return ERR_NO_MESSAGE;
     struct span in = span_of(payload.p + 4, payload.n - 4), table = {0};
@@ -179,6 +194,14 @@ enum err method_read(struct method_pool *p, struct span payload, struct method *
     return amqp_decode_method(ret->id, &p->pool, method_bytes(in), &ret->decoded) == 0
                ? OK
                : ERR_INVALID;
+}
+
+enum err method_read(struct method_pool *p, struct span payload, struct method *ret) {
+    return decode(layouts, p, payload, ret);
+}
+
+enum err method_read_from_server(struct method_pool *p, struct span payload, struct method *ret) {
+    return decode(server_layouts, p, payload, ret);
 }
 
 /* -- writing --------------------------------------------------------------------------------- */

@@ -1,9 +1,9 @@
 /* Methods of AMQP 0-9-1 as librabbitmq's structs (amqp_framing.h), read and written by its codec.
- * Memory of what is read comes from a pool and lives until method_pool_clear. Loop thread. */
+ * Memory of what is read comes from a pool and lives until method_pool_clear. A pool belongs to one thread. */
 #pragma once
 
-#include "amqp/frame.h"
-#include "amqp/table.h"
+#include "wire/amqp/frame.h"
+#include "wire/amqp/table.h"
 
 #include <amqp.h>
 #include <amqp_framing.h>
@@ -32,6 +32,9 @@ struct method {
  * are checked, and their letters are those of table_normalise. Strings point into the payload, or
  * into the pool. */
 enum err method_read(struct method_pool *p, struct span payload, struct method *ret) MUST_CHECK;
+/* The same for a method that a server sends. Short strings may contain any bytes. */
+enum err method_read_from_server(struct method_pool *p, struct span payload,
+                                 struct method *ret) MUST_CHECK;
 
 /* Appends a method frame. Short strings of more than 255 bytes are a broken invariant. */
 void method_write(struct buf *out, uint16_t channel, uint32_t id, void *decoded);

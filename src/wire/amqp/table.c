@@ -1,8 +1,8 @@
-#include "amqp/table.h"
+#include "wire/amqp/table.h"
 
-#include "amqp/method.h"
 #include "base/be.h"
 #include "model/metadata/properties.h"
+#include "wire/amqp/method.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "amqp/frame.h"
+#include "wire/amqp/frame.h"
 
 #include "base/be.h"
 

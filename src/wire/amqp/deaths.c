@@ -1,5 +1,5 @@
 /* Deaths that a publisher's headers tell of, for vhosts that take them for their own. */
-#include "amqp/content.h"
+#include "wire/amqp/content.h"
 
 #include "base/be.h"
 

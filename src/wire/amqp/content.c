@@ -1,5 +1,5 @@
 /* Reading the header frame of a publishing. */
-#include "amqp/content.h"
+#include "wire/amqp/content.h"
 
 #include "base/be.h"
 
@@ -173,4 +173,16 @@ void content_properties(const struct content_head *c, struct buf *out) {
         return;
     out->n = before;
     add_properties(c, false, out);
+}
+
+void content_write_body(struct buf *out, uint16_t channel, struct span payload,
+                        uint32_t frame_max) {
+    size_t most = frame_max - FRAME_OVERHEAD;
+    while (payload.n > 0) {
+        size_t n = payload.n < most ? payload.n : most;
+        size_t mark = frame_begin(out, FRAME_BODY, channel);
+        buf_add(out, payload.p, n);
+        frame_end(out, mark);
+        payload = span_of(payload.p + n, payload.n - n);
+    }
 }

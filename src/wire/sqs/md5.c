@@ -2,7 +2,7 @@
  * hashing itself, and refuse MD5 on machines in FIPS mode. Here it protects nothing. */
 #define OPENSSL_SUPPRESS_DEPRECATED
 
-#include "sqs/md5.h"
+#include "wire/sqs/md5.h"
 
 #include "base/be.h"
 #include "base/mem.h"

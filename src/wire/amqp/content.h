@@ -1,9 +1,9 @@
-/* Content: the header frame of a message, read from a publisher and written to a consumer. Pure; any
+/* Content: the header frame and the body frames of a message, as they are on the wire. Pure; any
  * thread. Source: AMQP 0-9-1, 4.2.6; RabbitMQ for CC, BCC, x-death. */
 #pragma once
 
-#include "amqp/method.h"
 #include "model/metadata/envelope.h"
+#include "wire/amqp/method.h"
 
 /* Properties (model/metadata/properties.h has their flags) by their place in the list; the flag of the first is bit
  * 15. */
@@ -84,26 +84,5 @@ void content_headers_without_deaths(const struct content_head *c, struct buf *ou
 
 /* -- writing --------------------------------------------------------------------------------- */
 
-struct content_out {
-    uint64_t body_bytes;
-    const struct envelope *envelope; /* NULL: the message came by another way */
-    /* a JSON object as text: instead of the envelope's headers when that is NULL, or when
-     * `replaces_headers` (it has no properties of its own); else not looked at */
-    struct span headers;
-    bool replaces_headers;
-    uint8_t priority; /* without envelope; 0 = none */
-    /* of redelivered messages of quorum queues; 0 = left out */
-    uint32_t delivery_count, acquired_count;
-    bool has_id; /* x-nixie-id, x-nixie-lease */
-    uint64_t id;
-    uint64_t publish_id; /* x-nixie-publish-id, with has_id; 0 = none */
-    uint32_t lease, generation;
-};
-
-/* Appends the header frame of a delivery. Never more than frame_max (at least FRAME_MAX_LEAST), which
- * has room for all properties but the headers. Of these it takes what fits, one after the other: the
- * message's own, then the deaths, the newest first; our counts and ids always. */
-void content_write(struct buf *out, uint16_t channel, const struct content_out *c,
-                   uint32_t frame_max);
 /* Appends the body frames; none for an empty payload. */
 void content_write_body(struct buf *out, uint16_t channel, struct span payload, uint32_t frame_max);

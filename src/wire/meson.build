@@ -1,0 +1,17 @@
+core_sources += files(
+  'sqs/attributes.c',
+  'sqs/md5.c',
+  'sqs/sign.c',
+  'sqs/text.c',
+)
+
+if get_option('amqp')
+  core_sources += files(
+    'amqp/content.c',
+    'amqp/deaths.c',
+    'amqp/frame.c',
+    'amqp/method.c',
+    'amqp/table.c',
+    'amqp/table_json.c',
+  )
+endif
