@@ -81,7 +81,7 @@ endif
 #       'clock.c',
 #     )
 core_sources = []
-foreach folder : ['base', 'model', 'wire', 'log', 'engine', 'net', 'service', 'replica', 'backup', 'outbound', 'alerts', 'history', 'http', 'api', 'amqp', 'sqs', 'desk', 'app', 'cli']
+foreach folder : ['base', 'model', 'wire', 'log', 'engine', 'net', 'service', 'replica', 'backup', 'outbound', 'sources', 'alerts', 'history', 'http', 'api', 'amqp', 'sqs', 'desk', 'app', 'cli']
   subdir('src' / folder)
 endforeach
 
@@ -90,7 +90,7 @@ core_sources += vcs_tag(input: 'src/base/commit.c.in', output: 'commit.c', fallb
   command: ['git', '--git-dir=' + meson.project_source_root() / '.git', 'rev-parse', '--short', 'HEAD'])
 
 src_include = include_directories('src')
-core_dependencies = [threads, libm, libuv, openssl, libcurl, pcre2, yaml, ncurses, librabbitmq, rdkafka, xxhash, llhttp]
+core_dependencies = [threads, libm, libuv, openssl, libcurl, pcre2, yaml, ncurses, librabbitmq, rdkafka, xxhash, llhttp] + sources_deps
 
 # Symbols are hidden, so that ours and a shared library's of the same name never meet.
 nixie_core = static_library('nixie_core', core_sources,

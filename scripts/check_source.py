@@ -18,7 +18,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 VERBS = {"engine/backlog.h", "engine/dead_letters/late_success.h", "engine/masking.h", "engine/tokens.h",
          "engine/happened.h", "engine/dead_letters/letters.h", "engine/messages.h", "engine/queues.h", "engine/routing/topology.h",
          "engine/routing/topics.h", "engine/routing/topology_walk.h",
-         "engine/storage/memory.h", "engine/routing/vhosts.h"}
+         "engine/sources/sources.h", "engine/storage/memory.h", "engine/routing/vhosts.h"}
 PROTOCOL = VERBS | {"base", "model", "net", "service/barrier.h", "service/failures.h", "service/front.h", "service/identity.h", "service/receipt.h",
                     "service/credit.h", "service/long_poll.h", "service/settler.h", "service/unsettled.h",
                     "service/service.h", "service/setting.h", "service/settings.h", "service/subscribers.h", "service/principal.h"}
@@ -35,12 +35,13 @@ MAY_INCLUDE = {
     "backup": {"base", "model", "log", "engine/storage/lineage.h", "engine/queues.h", "engine/upkeep.h"},
     "outbound": {"base", "net/loop.h"},
     "alerts": {"base", "model", "net", "outbound", "service/dispatcher.h", "service/service.h"} | VERBS,
+    "sources": PROTOCOL | {"service/dispatcher.h", "wire"},
     "history": {"base", "model", "net", "service/service.h"} | VERBS,
     "app": {"base", "model", "log", "engine", "net", "service", "replica", "alerts", "history", "http", "api", "amqp", "sqs", "desk", "cli",
-            "backup"},
+            "backup", "sources"},
     "http": {"base", "net"},
     "api": PROTOCOL | {"alerts/alerts.h", "engine/upkeep.h", "history/history.h", "http", "log/log_copy.h", "service/cluster.h",
-                       "service/session.h", "engine/storage/lineage.h"},
+                       "service/session.h", "engine/storage/lineage.h", "sources"},
     "amqp": PROTOCOL | {"wire/amqp"},
     "sqs": PROTOCOL | {"http", "wire/sqs"},
     "desk": {"base", "http", "service/front.h"},
@@ -58,13 +59,13 @@ FOREIGN = {
     "openssl/": ("net/crypto.c", "net/tls.c"),
     "llhttp.h": "http/",
     "xxhash.h": "base/hash.c",
-    "curl/": ("cli/", "outbound/"),
+    "curl/": ("sources/", "cli/", "outbound/"),
     "curses.h": "cli/commands/top.c",
     "pcre2.h": "model/expression.c",
     "yaml.h": "cli/shared/yaml.c",
     "amqp.h": ("amqp/", "wire/amqp/"),
     "amqp_framing.h": ("amqp/", "wire/amqp/"),
-    "librdkafka/": "replica/kafka",
+    "librdkafka/": ("replica/kafka", "sources/kafka/"),
 }
 STANDARD = set("""
     assert.h complex.h ctype.h errno.h fenv.h float.h inttypes.h iso646.h limits.h locale.h math.h

@@ -10,6 +10,8 @@ core_sources += files(
   'problem.c',
   'reading.c',
   'route.c',
+  'sources/origin_json.c',
+  'sources/sources.c',
   'view.c',
   'work.c',
   'admin/audit.c',

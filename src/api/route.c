@@ -2,6 +2,7 @@
 
 #include "api/admin/backup.h"
 #include "api/front.h"
+#include "api/sources/sources.h"
 #include "api/topology/topics.h"
 
 #include <string.h>
@@ -119,6 +120,17 @@ static const struct route routes[] = {
     {METHOD_GET, "/backup", handle_backup, ACCESS_WORK, ACTION_ADMINISTER, ON_SERVER},
     {METHOD_POST, "/backup", handle_backup_record, ACCESS_WORK, ACTION_ADMINISTER, ON_SERVER},
     {METHOD_GET, "/backup/segments/{key}", handle_backup_segment, ACCESS_WORK, ACTION_ADMINISTER,
+     ON_SERVER},
+    {METHOD_GET, "/sources", handle_sources, ACCESS_WORK, ACTION_ADMINISTER, ON_SERVER},
+    {METHOD_GET, "/sources/{queue}", handle_source, ACCESS_WORK, ACTION_ADMINISTER, ON_SERVER},
+    {METHOD_PUT, "/sources/{queue}", handle_source_put, ACCESS_WORK, ACTION_ADMINISTER, ON_SERVER},
+    {METHOD_DELETE, "/sources/{queue}", handle_source_delete, ACCESS_WORK, ACTION_ADMINISTER,
+     ON_SERVER},
+    {METHOD_POST, "/sources/{queue}/pause", handle_source_pause, ACCESS_WORK, ACTION_ADMINISTER,
+     ON_SERVER},
+    {METHOD_POST, "/sources/{queue}/resume", handle_source_resume, ACCESS_WORK, ACTION_ADMINISTER,
+     ON_SERVER},
+    {METHOD_POST, "/sources/{queue}/skip", handle_source_skip, ACCESS_WORK, ACTION_ADMINISTER,
      ON_SERVER},
     {METHOD_POST, "/tokens", handle_token_create, ACCESS_WORK, ACTION_ADMINISTER, ON_SERVER},
     {METHOD_GET, "/tokens", handle_tokens, ACCESS_WORK, ACTION_ADMINISTER, ON_SERVER},

@@ -5,6 +5,7 @@
 
 #include "api/messages/metadata_json.h"
 #include "api/queues/queue_document.h"
+#include "api/sources/origin_json.h"
 #include "base/clock.h"
 #include "model/fingerprint/fingerprint.h"
 #include "model/metadata/trace.h"
@@ -236,6 +237,8 @@ static void put_rare(struct json_writer *w, const struct message_view *m, unsign
         json_put_raw(w, m->headers);
     }
     metadata_view(m, w);
+    if (m->provenance.n > 0)
+        origin_view(m->provenance, (flags & VIEW_EXACT) != 0, w);
     uint8_t priority = is_moved_export(m, flags) ? m->source_priority : m->priority;
     int64_t ttl_ms = is_moved_export(m, flags) ? m->source_ttl_ms : m->ttl_ms;
     if (priority != 0)
@@ -275,13 +278,13 @@ void view_message_members(const struct message_view *m, unsigned flags, int64_t 
         put_payload(w, m);
     if (m->is_masked)
         view_flag(w, "masked", true);
-    view_str(w, "status", state_name(m->state));
+    view_str(w, "status", message_status_name(m));
     view_number(w, "retry_count", m->retry_count);
     view_number(w, "max_retries",
                 is_moved_export(m, flags) ? m->source_max_retries : m->max_retries);
     put_time_or_null_as(w, "retry_after", m->retry_after, flags);
     json_name(w, "last_error");
-    if (m->has_error)
+    if (m->has_error && (m->error.n > 0 || m->provenance.n == 0))
         json_put_string(w, m->error);
     else
         json_put_null(w);

@@ -7,6 +7,7 @@
 #include "engine/park.h"
 #include "engine/routing/topic_keys.h"
 #include "engine/routing/unrouted.h"
+#include "engine/sources/sources_int.h"
 #include "engine/storage/space.h"
 #include "engine/upkeep.h"
 
@@ -73,7 +74,7 @@ static bool message_due(struct engine *e, uint32_t i, int64_t now) {
         slot_end_aside(&e->st, i);
         return true;
     case SET_PROCESSING:
-        if (lease_ends_at(e, s) > now) {
+        if (!x->is_outbound && lease_ends_at(e, s) > now) {
             timers_set(&e->st.timers, i, lease_ends_at(e, s));
             return true;
         }
@@ -85,6 +86,7 @@ static bool message_due(struct engine *e, uint32_t i, int64_t now) {
     case SET_DEAD:
     case SET_SUCCEEDED:
     case SET_PARKED:
+    case SET_UNSENT:
     case SET_COUNT:
         assert(false && "nothing there has a time");
     }
@@ -94,6 +96,8 @@ static bool message_due(struct engine *e, uint32_t i, int64_t now) {
         timers_set(&e->st.timers, i, now + FULL_DISK_PAUSE_MS);
     } else if (s->state == STATE_PENDING) {
         expire_message(e, s, now);
+    } else if (slot_is_outbound(&e->st, s)) {
+        outbound_due(e, i, now);
     } else if (s->state == STATE_PROCESSING && x->is_excused) {
         release_message(e, s, now, 0);
     } else if (s->state == STATE_PROCESSING) {

@@ -24,6 +24,7 @@ struct engine *engine_new(uint64_t seed) {
     buf_init(&e->onward, SIZE_MAX);
     buf_init(&e->facts, SIZE_MAX);
     buf_init(&e->grouping, SIZE_MAX);
+    buf_init(&e->provenance, SIZE_MAX);
     buf_init(&e->scoped, SIZE_MAX);
     e->emptied_seen = e->clean_frames_seen = UINT64_MAX;
     e->succeeded_percent = 100;
@@ -48,6 +49,7 @@ void engine_free(struct engine *e) {
     buf_release(&e->onward);
     buf_release(&e->facts);
     buf_release(&e->grouping);
+    buf_release(&e->provenance);
     free(e->copies);
     buf_release(&e->scoped);
     buf_release(&e->masked_payload);

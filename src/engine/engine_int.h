@@ -27,6 +27,7 @@ struct engine {
     struct buf masked_payload, masked_headers; /* of engine_mask */
     struct buf scoped;                         /* a name */
     struct buf grouping;                       /* the fingerprint of a death, by group_by */
+    struct buf provenance;                     /* of a letter from a source */
     struct letter_upgrade upgrade;
     struct routes published, routed;
     struct copy *copies; /* of the current publish */

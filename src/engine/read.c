@@ -62,6 +62,7 @@ static void view_letter(const struct engine *e, const struct slot *s, const stru
     v->deliveries_before = l->deliveries_before;
     v->job_part = (enum job_part)l->job_part;
     v->edited_to = l->edited_to;
+    v->is_outbound = x->is_outbound;
     v->is_letter = slot_is_letter(s, l);
     v->source = slot_source(&e->st, s);
     if (!v->is_letter && s->state != STATE_DISCARDED)
@@ -116,6 +117,7 @@ void view_slot(struct engine *e, const struct slot *s, size_t payload_most,
         .publish_id = m.publish_id,
         .origin = m.origin,
         .envelope = m.envelope,
+        .provenance = m.provenance,
         .is_unroutable = waits || (x->is_unroutable && s->state == STATE_DEAD),
         .discard_reason = why,
         .is_held = s->held,
@@ -251,6 +253,7 @@ enum err engine_history(struct engine *e, struct span queue, uint64_t id,
     for (size_t n = places.n / sizeof *place; n > 0; n--) {
         read_event(e, place[n - 1].at, &e->story, &ev, &bytes);
         struct history_entry entry = entry_of(&ev);
+        entry.is_unconfirmed = ev.event == EVENT_SUCCEEDED && slot_extra(&e->st, s)->is_outbound;
         f(ctx, &entry);
     }
     if (places.n == 0 && s->state == STATE_SUCCEEDED) {
@@ -313,7 +316,7 @@ static bool set_wanted(enum set set, int state) {
         [SET_PROCESSING] = STATE_PROCESSING, [SET_SUCCEEDED] = STATE_SUCCEEDED,
         [SET_KEPT] = STATE_SUCCEEDED,        [SET_DEAD] = STATE_DEAD,
         [SET_PARKED] = STATE_PARKED,         [SET_DISCARDED] = STATE_DISCARDED,
-        [SET_HELD] = STATE_PENDING,
+        [SET_HELD] = STATE_PENDING,          [SET_UNSENT] = STATE_PROCESSING,
     };
     return (state < 0 && set != SET_DISCARDED) || (set == SET_HELD && state == STATE_PARKED) ||
            state == state_of[set];

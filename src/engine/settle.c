@@ -86,6 +86,8 @@ static enum err settle_one(struct engine *e, int64_t now, struct queue *q,
         return s->queue == q->place ? ERR_STALE_LEASE : ERR_NO_MESSAGE;
     if (!s || s->queue != q->place)
         return ERR_NO_MESSAGE;
+    if (s->extra && extra_at(&e->st, s->extra)->is_outbound)
+        return ERR_WRONG_STATE;
     bool is_late = item->is_late && item->lease <= s->deliveries;
     bool waits = s->state == STATE_PENDING && !is_unrouted(s, slot_extra(&e->st, s));
     if (is_late && item->action == SETTLE_SUCCEED && (s->state == STATE_PROCESSING || waits)) {

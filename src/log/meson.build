@@ -18,6 +18,7 @@ core_sources += files(
   'log_thread.c',
   'record.c',
   'record_run.c',
+  'record_source.c',
   'record_token.c',
   'record_topology.c',
   'record_trail.c',

@@ -120,13 +120,14 @@ enum {
     HAS_ALL = 255
 };
 
+#define JOB_PARTS (JOB_PART_OPEN + 1U)
 static void letter_put(struct out *o, const struct letter_image *l) {
     put_time(o, l->died_at);
     put64(o, l->dead_seq);
     put64(o, l->edited_to);
     put32(o, l->group);
     put32(o, l->job);
-    put8(o, l->job_part);
+    put8(o, l->job_part + (l->is_outbound ? JOB_PARTS : 0));
     put32(o, l->deliveries_before);
     put16(o, l->redrive_count);
     put8(o, l->version);
@@ -139,7 +140,9 @@ static struct letter_image letter_get(struct in *in) {
     l.edited_to = get64(in);
     l.group = get32(in);
     l.job = get32(in);
-    l.job_part = get_up_to(in, JOB_PART_OPEN);
+    unsigned part = get_up_to(in, 2 * JOB_PARTS - 1);
+    l.job_part = part % JOB_PARTS;
+    l.is_outbound = part >= JOB_PARTS;
     l.deliveries_before = get32(in);
     l.redrive_count = get16(in);
     l.version = get8(in);
@@ -482,7 +485,8 @@ enum {
     MESSAGE_HAS_UNTRIED = 4,
     MESSAGE_HAS_PUBLISH_ID = 8,
     MESSAGE_HAS_SOURCE = 16,
-    MESSAGE_MORE_MOST = 31
+    MESSAGE_HAS_PROVENANCE = 32,
+    MESSAGE_MORE_MOST = 63
 };
 
 static void source_put(struct out *o, const struct source_image *m) {
@@ -528,10 +532,12 @@ size_t record_message_put(uint8_t meta[static RECORD_META_MAX], const struct rec
     put32(&o, r->payload.n);
     if (r->image.crowd)
         put64(&o, r->crowd_key);
-    unsigned more =
-        (r->is_emptied ? MESSAGE_IS_EMPTIED : 0U) | (r->origin_id ? MESSAGE_HAS_ORIGIN_ID : 0U) |
-        (r->image.untried ? MESSAGE_HAS_UNTRIED : 0U) |
-        (r->publish_id ? MESSAGE_HAS_PUBLISH_ID : 0U) | (r->source.queue ? MESSAGE_HAS_SOURCE : 0U);
+    unsigned more = (r->is_emptied ? MESSAGE_IS_EMPTIED : 0U) |
+                    (r->origin_id ? MESSAGE_HAS_ORIGIN_ID : 0U) |
+                    (r->image.untried ? MESSAGE_HAS_UNTRIED : 0U) |
+                    (r->publish_id ? MESSAGE_HAS_PUBLISH_ID : 0U) |
+                    (r->source.queue ? MESSAGE_HAS_SOURCE : 0U) |
+                    (r->provenance.n ? MESSAGE_HAS_PROVENANCE : 0U);
     if (more)
         put8(&o, more);
     if (r->origin_id)
@@ -541,6 +547,8 @@ size_t record_message_put(uint8_t meta[static RECORD_META_MAX], const struct rec
         put64(&o, r->publish_id);
     if (r->source.queue)
         source_put(&o, &r->source);
+    if (r->provenance.n)
+        put32(&o, r->provenance.n);
     return o.n;
 }
 
@@ -572,6 +580,8 @@ enum err record_message_get(struct span meta, struct span data, struct record_me
     ret->publish_id = more & MESSAGE_HAS_PUBLISH_ID ? get64(&in) : 0;
     if (more & MESSAGE_HAS_SOURCE)
         source_get(&in, &ret->source);
+    if (more & MESSAGE_HAS_PROVENANCE)
+        ret->provenance = get_data(&in, &data, get32(&in));
     if (more > MESSAGE_MORE_MOST || (has_more && more == 0))
         in.bad = true;
     ret->trail = get_data(&in, &data, trail);
@@ -584,12 +594,13 @@ enum err record_message_get(struct span meta, struct span data, struct record_me
 }
 
 void record_message_spans(const struct record_message *r, struct span ret[static MESSAGE_SPANS]) {
-    ret[0] = r->trail;
-    ret[1] = r->origin;
-    ret[2] = r->headers;
-    ret[3] = r->key;
-    ret[4] = r->envelope;
-    ret[5] = r->payload;
+    ret[0] = r->provenance;
+    ret[1] = r->trail;
+    ret[2] = r->origin;
+    ret[3] = r->headers;
+    ret[4] = r->key;
+    ret[5] = r->envelope;
+    ret[6] = r->payload;
 }
 
 size_t record_state_put(uint8_t meta[static RECORD_META_MAX], const struct record_state *r) {

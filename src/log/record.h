@@ -44,6 +44,7 @@ enum record_type {
     RECORD_TOKEN_GONE = 27,         /* format 3: its revocation */
     RECORD_TOPIC_KEY = 29,          /* format 3: an idempotency key of a topic */
     RECORD_TOPIC_KEYS_EXPIRED = 30, /* format 3: removes the keys that expire by a given time */
+    RECORD_SOURCE = 33,             /* format 3: the definition or a position of a source */
 };
 
 #define RECORD_META_MAX 2048 /* of all but RECORD_GONE and RECORD_JOB_LETTERS */
@@ -118,7 +119,8 @@ struct letter_image {
     enum job_part job_part;
     uint32_t deliveries_before; /* it had when it was last sent again */
     uint16_t redrive_count;
-    uint8_t version; /* of the worker that failed it last: its place in the group's table */
+    uint8_t version;  /* of the worker that failed it last: its place in the group's table */
+    bool is_outbound; /* format 3: redriven to a broker, and not dead since */
 };
 #define VERSION_NONE 255 /* none was given, or the table is full */
 #define REDRIVE_COUNT_MOST UINT16_MAX
@@ -205,7 +207,8 @@ struct record_message {
     struct span trail;   /* where it was dead-lettered before: struct trail_entry (record.c) */
     struct span origin;  /* name of the queue it was accepted in, when that is another */
     struct span headers, key;
-    struct span envelope; /* packed (model/metadata/envelope.h), or empty */
+    struct span envelope;   /* packed (model/metadata/envelope.h), or empty */
+    struct span provenance; /* format 3: a packed source_origin (model/source_record.h), or empty */
     struct span payload;
     /* succeeded, and kept for its idempotency key alone: texts and payload made way */
     bool is_emptied;
@@ -373,6 +376,8 @@ struct record_job {
      * fence are arrivals */
     bool takes_plain;
     bool only_in_use; /* none goes to a deleted queue that is there for its own letters */
+    /* Format 3: it sends letters to a broker. If `to` is 0, `to_name` is the topic for them. */
+    bool is_outbound;
 };
 
 /* Marks them; the job's image in the same frame counts them. */
@@ -390,7 +395,7 @@ struct record_job_skip {
 
 /* Writing: fills `meta` and returns its bytes; the data spans to append, in this order, are the
  * caller's: record_*_spans; of state and history those of its event. Others: none. */
-#define MESSAGE_SPANS 6
+#define MESSAGE_SPANS 7
 #define GROUP_SPANS (5 + GROUP_VERSIONS_STORED)
 #define JOB_SPANS (9 + GROUP_VERSIONS_STORED)
 #define AUDIT_SPANS 5
@@ -484,6 +489,24 @@ enum err record_pattern_get(struct span meta, struct span data,
 enum err record_parked_key_get(struct span meta, struct span data,
                                struct record_parked_key *ret) MUST_CHECK;
 enum err record_number_get(struct span meta, uint64_t *ret) MUST_CHECK;
+
+/* Stored by number: append only. */
+enum source_entry_kind {
+    SOURCE_ENTRY_DEFINITION = 0, /* removing it removes all entries of the source */
+    SOURCE_ENTRY_PAUSED = 1,
+    SOURCE_ENTRY_WRITE_BACK = 2, /* the last dead letter that was written back */
+    SOURCE_ENTRY_POSITION = 3,
+};
+
+/* Its data is the name, then the value. An empty value removes the entry. */
+struct record_source {
+    enum source_entry_kind kind;
+    struct span source, name, value;
+};
+#define RECORD_SOURCE_META_BYTES 8 /* without the source's name */
+size_t record_source_put(uint8_t meta[static RECORD_META_MAX], const struct record_source *r);
+enum err record_source_get(struct span meta, struct span data,
+                           struct record_source *ret) MUST_CHECK;
 
 size_t record_token_put(uint8_t meta[static RECORD_META_MAX], const struct token *t);
 enum err record_token_get(struct span meta, struct token *ret) MUST_CHECK;

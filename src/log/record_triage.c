@@ -201,9 +201,11 @@ size_t record_job_put(uint8_t meta[static RECORD_META_MAX], const struct record_
     versions_put(&o, r->version_count, r->versions);
     put_time(&o, r->ages_from);
     put64(&o, r->unjudged);
-    put8(&o, (uint8_t)(r->home | r->hold << 1 | r->takes_plain << 2 | r->only_in_use << 3));
+    put8(&o, (uint8_t)(r->home | r->hold << 1 | r->takes_plain << 2 | r->only_in_use << 3 |
+                       r->is_outbound << 4));
     for (int i = SKIPS_FIRST; i < SKIP_COUNT; i++)
-        put64(&o, r->counts.skipped[i]);
+        if (i < SKIP_UNSENDABLE || r->counts.skipped[i] > 0)
+            put64(&o, r->counts.skipped[i]);
     assert(o.n <= RECORD_META_MAX);
     return o.n;
 }
@@ -251,19 +253,16 @@ enum err record_job_get(struct span meta, struct span data, struct record_job *r
     if (in.left.n > 0) {
         r.ages_from = get_time(&in);
         r.unjudged = get64(&in);
-        unsigned flags = get_up_to(&in, 15);
+        unsigned flags = get_up_to(&in, 31);
         r.home = flags & 1;
         r.hold = flags & 2;
         r.takes_plain = flags & 4;
         r.only_in_use = flags & 8;
+        r.is_outbound = flags & 16;
         r.counts.skipped[SKIP_HOMELESS] = get64(&in);
     }
-    if (in.left.n > 0)
-        r.counts.skipped[SKIP_TOO_LARGE] = get64(&in);
-    if (in.left.n > 0)
-        r.counts.skipped[SKIP_TAKEN] = get64(&in);
-    if (in.left.n > 0)
-        r.counts.skipped[SKIP_NO_ORIGIN] = get64(&in);
+    for (int i = SKIP_TOO_LARGE; i < SKIP_COUNT && in.left.n > 0; i++)
+        r.counts.skipped[i] = get64(&in);
     r.queue_name = get_data(&in, &data, n[0]);
     r.to_name = get_data(&in, &data, n[1]);
     r.filter = get_data(&in, &data, n[2]);

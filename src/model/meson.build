@@ -11,6 +11,7 @@ core_sources += files(
   'message.c',
   'patch.c',
   'scope.c',
+  'source_record.c',
   'topic.c',
   'triage.c',
   'doctor/doctor.c',

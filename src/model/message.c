@@ -60,6 +60,12 @@ const char *state_name(enum state s) {
     return state_names[s];
 }
 
+const char *message_status_name(const struct message_view *m) {
+    if (!m->is_outbound)
+        return state_name(m->state);
+    return m->state == STATE_SUCCEEDED ? "not_returned" : m->lease_expires_at ? "sent" : "sending";
+}
+
 int state_parse(struct span name) {
     return parse(name, state_names, 0, STATE_COUNT);
 }

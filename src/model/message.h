@@ -129,6 +129,7 @@ struct history_entry {
      * copy's id; redriven to another queue: error is where from and where to */
     struct span error_class, error, detail;
     struct span fingerprint; /* the worker's own */
+    bool is_unconfirmed;     /* succeeded: it was sent to a broker and has not returned */
 };
 
 /* A place in the order of deaths: (died_at, dead_seq). */
@@ -186,10 +187,15 @@ struct message_view {
     struct span envelope; /* packed (model/metadata/envelope.h), or empty */
     /* its queue's dead-letter exchange led nowhere: it is dead, or pending until there is a way */
     bool is_unroutable;
-    bool is_letter;     /* dead, or moved to another queue since, and pending there */
-    struct span source; /* the queue where it failed, if another queue stores it */
-    bool is_held;       /* pending: waits behind the head of its key */
+    bool is_letter;         /* dead, or moved to another queue since, and pending there */
+    struct span source;     /* the queue where it failed, if another queue stores it */
+    bool is_held;           /* pending: waits behind the head of its key */
+    bool is_outbound;       /* redriven to a broker (engine/sources/outbound.c) */
+    struct span provenance; /* a packed source_origin (model/source_record.h), or empty */
 };
+
+/* The name of its state, or for an outbound letter "sending", "sent" or "not_returned". */
+const char *message_status_name(const struct message_view *m);
 
 /* Whether JSON holds a payload as text: it is UTF-8, and no longer so than in base64. */
 bool payload_is_text(struct span payload);

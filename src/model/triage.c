@@ -50,7 +50,7 @@ const char *job_skip_name(enum job_skip s) {
         [SKIP_EDITED] = "edited",           [SKIP_REPLAYED] = "replayed",
         [SKIP_UNPATCHABLE] = "unpatchable", [SKIP_HOMELESS] = "homeless",
         [SKIP_TOO_LARGE] = "too_large",     [SKIP_TAKEN] = "taken",
-        [SKIP_NO_ORIGIN] = "no_origin"};
+        [SKIP_NO_ORIGIN] = "no_origin",     [SKIP_UNSENDABLE] = "unsendable"};
     assert((unsigned)s < SKIP_COUNT);
     return names[s];
 }
@@ -100,6 +100,7 @@ static const char *const audit_actions[AUDIT_ACTION_COUNT] = {
     [AUDIT_TOPIC_DELETED] = "topic_deleted",
     [AUDIT_SUBSCRIBED] = "subscribed",
     [AUDIT_UNSUBSCRIBED] = "unsubscribed",
+    [AUDIT_SOURCE] = "source",
 };
 
 const char *audit_action_name(enum audit_action a) {

@@ -61,8 +61,9 @@ enum job_skip {
     SKIP_TOO_LARGE = 6,     /* its queue never has room for it */
     SKIP_TAKEN = 7,         /* it lay in a dead-letter queue, and a worker took it first */
     SKIP_NO_ORIGIN = 8,     /* it was to go home, and was sent to where it lies */
+    SKIP_UNSENDABLE = 9,    /* format 3: its source cannot or may not send it */
 };
-#define SKIP_COUNT 9
+#define SKIP_COUNT 10
 const char *job_skip_name(enum job_skip s);
 
 /* selected = succeeded + died_again + open + discarded + skipped[..] + remaining, at every instant */
@@ -122,8 +123,9 @@ enum audit_action {
     AUDIT_TOPIC_DELETED = 29,
     AUDIT_SUBSCRIBED = 30,
     AUDIT_UNSUBSCRIBED = 31,
+    AUDIT_SOURCE = 32, /* the result says what was done */
 };
-#define AUDIT_ACTION_COUNT 32
+#define AUDIT_ACTION_COUNT 33
 const char *audit_action_name(enum audit_action a); /* "replay", "job_created" */
 int audit_action_parse(struct span name);           /* -1 when it is none */
 

@@ -28,6 +28,7 @@ fuzz_targets = [
   'servers',
   'session',
   'settings_file',
+  'source',
   'sqs_attributes',
   'sqs_export',
   'sqs_form',

@@ -30,7 +30,7 @@ def encode(name):
 
 TIME = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\Z")
 STATUSES = ("pending", "processing", "parked", "succeeded", "dead", "discarded")
-REASONS = ("max_retries", "permanent", "expired", "lease_expired", "delivery_limit", "max_length", "manual", "rejected")
+REASONS = ("max_retries", "permanent", "expired", "lease_expired", "delivery_limit", "max_length", "manual", "rejected", "unroutable")
 PROPERTIES = {"cc", "content_type", "content_encoding", "correlation_id", "reply_to", "message_id", "type", "user_id", "app_id",
               "cluster_id", "delivery_mode", "priority", "timestamp", "expiration"}
 DECIDERS = {"permanent": "receiver", "rejected": "receiver", "manual": "operator"}  # all else: system
@@ -39,7 +39,7 @@ CODES = ("required", "wrong_type", "out_of_range", "too_long", "not_allowed", "u
          "bad_filter", "bad_regex")
 ALWAYS = {"id", "queue", "payload", "status", "retry_count", "max_retries", "retry_after", "last_error", "created_at",
           "updated_at", "properties"}
-SOMETIMES = {"header_list", "key_base64", "payload_null",
+SOMETIMES = {"header_list", "key_base64", "payload_null", "source", "source_base64",
              "unroutable", "masked", "payload_base64", "payload_gone", "headers", "key", "priority", "available_at", "expires_at", "deliveries", "lease",
              "lease_expires_at", "attempt", "worker", "worker_version", "error_class", "detail", "reason", "died_at", "redrive_count", "generation",
              "parent_id", "edited_to", "origin_id", "publish_id", "origin_queue", "source_queue", "job", "death", "discarded"}
@@ -49,7 +49,7 @@ DEATH = {"dead_seq", "by", "died_at", "first_failed_at", "last_failed_at", "firs
 DEATH_SOMETIMES = {"group", "worker", "worker_version", "trace_id", "unroutable"}
 LINE = {"attempt", "event", "at"}
 LINE_SOMETIMES = {"worker", "worker_version", "actor", "error_class", "error", "detail", "fingerprint", "duration_ms", "next_at"}
-WORK = ("claimed", "failed", "lease_expired", "released", "expired", "succeeded", "dead_lettered")
+WORK = ("claimed", "failed", "lease_expired", "released", "expired", "succeeded", "dead_lettered", "not_returned")
 ACTS = ("replayed", "edited", "discarded", "undiscarded", "redriven", "patched")
 GROUP = {"key", "queue", "title", "error_class", "reason", "count", "open", "total", "last_hour", "last_day", "deaths_by_minute", "deaths_by_hour", "first_seen",
          "last_seen", "versions", "state", "state_at", "owner", "note", "regressed_at", "quiet_seconds", "newest_id", "oldest_id"}
@@ -115,7 +115,7 @@ def check_message(m, is_letter=False):
     assert ALWAYS <= set(m), f"missing {ALWAYS - set(m)}: {m}"
     assert set(m) <= ALWAYS | SOMETIMES, f"undocumented {set(m) - ALWAYS - SOMETIMES}: {m}"
     assert is_whole(m["id"]) and 0 < m["id"] < 2**53, m
-    assert m["status"] in STATUSES, m
+    assert m["status"] in STATUSES or ("source" in m and m["status"] in ("sending", "sent", "not_returned")), m
     assert is_whole(m["retry_count"]) and is_whole(m["max_retries"]) and m["retry_count"] >= 0, m
     check_times(m, ("created_at", "updated_at", "retry_after", "available_at", "expires_at", "lease_expires_at", "died_at"))
     assert m["created_at"] and m["updated_at"], m
@@ -252,7 +252,7 @@ def check_group(g):
 
 def check_job(j):
     """Every letter it selected is accounted for."""
-    assert j["selected"] == sum(j[k] for k in TERMS), j
+    assert j["selected"] == sum(j[k] for k in TERMS) + j.get("not_returned", 0), j
     assert j["skipped"] == sum(j["skipped_by"].values()), j
     assert j["kind"] in ("redrive", "discard", "purge", "cancel"), j
 

@@ -3,11 +3,13 @@
 #include "api/dead_letters/job_view.h"
 #include "api/kept.h"
 #include "api/parts.h"
+#include "api/sources/sources.h"
 #include "api/view.h"
 #include "api/work.h"
 
 #include "base/mem.h"
 #include "engine/masking.h"
+#include "sources/request.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -21,6 +23,8 @@ struct planning {
     size_t actor_bytes;
     uint8_t actor[LIMIT_ACTOR];
     struct job_plan *plan;
+    struct job_outlook outlook;
+    struct source_request *request; /* for the broker's notes */
 };
 
 static void put_parts(const struct planning *p, const char *name, struct message_view m,
@@ -79,14 +83,34 @@ static void put_examples(struct planning *p, const struct job_outlook *outlook,
     json_end(w, ']');
 }
 
+/* False while the broker is being asked. */
+static bool add_broker_notes(struct planning *p) {
+    struct service *s = p->work.api->service;
+    struct job_outlook *o = &p->outlook;
+    struct source_definition *d = o->target_count > 0 && !p->request
+                                      ? source_definition_load(s->engine, kept(&p->queue))
+                                      : NULL;
+    if (d)
+        p->request = source_request_plan(s, d, o->targets, o->target_count);
+    struct source_reply reply = {0};
+    if (p->request && !source_request_poll(p->request, &reply))
+        return false;
+    o->job.warnings.notes = reply.notes;
+    o->job.warnings.broker_error = reply.error;
+    return true;
+}
+
 static bool go_on(struct work *work) {
     struct planning *p = (struct planning *)work;
-    struct job_outlook outlook;
-    if (!engine_job_plan_step(work->api->service->engine, work->now, p->plan, &outlook)) {
-        work->looked_at = outlook.looked_at;
-        work->matched = outlook.job.counts.selected;
+    if (!p->request &&
+        !engine_job_plan_step(work->api->service->engine, work->now, p->plan, &p->outlook)) {
+        work->looked_at = p->outlook.looked_at;
+        work->matched = p->outlook.job.counts.selected;
         return false;
     }
+    if (!add_broker_notes(p))
+        return false;
+    const struct job_outlook outlook = p->outlook;
     assert(job_counts_hold(&outlook.job.counts));
     struct json_writer w;
     json_writer_init(&w, work->reply.body);
@@ -102,6 +126,7 @@ static bool go_on(struct work *work) {
 
 static void release(struct work *work) {
     struct planning *p = (struct planning *)work;
+    source_request_release(p->request);
     engine_job_plan_end(p->plan);
     job_body_release(&p->body);
     json_free(p->json);

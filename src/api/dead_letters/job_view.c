@@ -9,9 +9,13 @@
 
 enum { WARNING_SIZE = 640 };
 
-static void put_counts(const struct job_counts *counts, struct json_writer *w) {
+static void put_counts(const struct job_counts *counts, bool is_outbound, struct json_writer *w) {
     view_number(w, "selected", counts->selected);
-    view_number(w, "succeeded", counts->succeeded);
+    view_number(w, "succeeded", is_outbound ? 0 : counts->succeeded);
+    if (is_outbound) {
+        view_flag(w, "outbound", true);
+        view_number(w, "not_returned", counts->succeeded);
+    }
     view_number(w, "died_again", counts->died_again);
     view_number(w, "open", counts->open);
     view_number(w, "discarded", counts->discarded);
@@ -30,6 +34,7 @@ static void put_counts(const struct job_counts *counts, struct json_writer *w) {
 static void put_settings(const struct job_view *j, struct json_writer *w) {
     view_text_or_null(w, "queue", j->queue);
     view_text_or_null(w, "to", j->to);
+    view_text_if_any(w, "topic", j->topic);
     view_text_or_null(w, "filter", j->filter);
     view_text_or_null(w, "name", j->name);
     view_text_or_null(w, "actor", j->actor);
@@ -97,6 +102,15 @@ static void put_warnings(const struct job_view *j, const char *some, struct json
                         " of these letters, still claim from %.*s",
                         (int)v->name.n, (const char *)v->name.p, some, v->count, n, p);
     }
+    if (warnings->notes.n > 0)
+        json_put_raw(w, warnings->notes);
+    if (warnings->broker_error)
+        put_warning(w, "broker", "the destination could not be checked: %s",
+                    warnings->broker_error);
+    if (warnings->refusal)
+        put_warning(w, "unsendable",
+                    "%" PRIu64 " of these letters cannot be sent, the first because %s",
+                    j->counts.skipped[SKIP_UNSENDABLE], warnings->refusal);
     if (warnings->is_paused)
         put_warning(w, "paused", "%.*s is paused: messages will wait until it is resumed", n, p);
     if (warnings->has_no_worker)
@@ -145,7 +159,7 @@ void view_job(const struct job_view *j, enum job_shown shown, struct json_writer
         view_str(w, "state", job_state_name(j->state));
     view_flag(w, "selecting", j->is_selecting);
     put_settings(j, w);
-    put_counts(&j->counts, w);
+    put_counts(&j->counts, j->is_outbound, w);
     view_number(w, "sent", j->sent);
     if (shown != SHOWN_LISTED) {
         view_number(w, "new_since", j->new_since);

@@ -197,10 +197,10 @@ static void read_job(struct job_body *b, const struct fields *f, enum filter_sco
 
 void redrive_body_read(struct job_body *b, const struct json *v, int64_t now,
                        struct field_errors *errors) {
-    static const char *const names[] = {"queue",  "filter",       "all",          "to",    "rate",
-                                        "sample", "stop_if",      "patch",        "force", "name",
-                                        "reason", "dry_run",      "clear_deaths", "home",  "hold",
-                                        "fence",  "ages_from_ms", "max_count",    NULL};
+    static const char *const names[] = {"queue",  "filter",  "all",          "to",        "rate",
+                                        "sample", "stop_if", "patch",        "force",     "name",
+                                        "reason", "dry_run", "clear_deaths", "home",      "hold",
+                                        "topic",  "fence",   "ages_from_ms", "max_count", NULL};
     if (!check_object(v, false, errors))
         return;
     const struct fields f = fields_of(v, errors);
@@ -216,6 +216,10 @@ void redrive_body_read(struct job_body *b, const struct json *v, int64_t now,
     job->home = field_bool(&f, "home", false);
     if (job->home && json_get(v, "to") != NULL)
         field_error_add(errors, "", "home", "conflict", "must not be given together with to");
+    job->topic = read_name(&f, "topic", LIMIT_QUEUE_NAME);
+    if (job->topic.n > 0 && (job->to.n > 0 || job->home))
+        field_error_add(errors, "", "topic", "conflict",
+                        "must not be given together with to or home");
     job->hold = field_bool(&f, "hold", false);
     job->rate_milli = read_rate(&f);
     job->sample = read_sample(&f);

@@ -5,6 +5,7 @@
 #include "api/parameters.h"
 #include "engine/masking.h"
 #include "engine/queues.h"
+#include "engine/sources/sources.h"
 #include "model/mask.h"
 
 #include <inttypes.h>
@@ -56,11 +57,15 @@ static void refuse(struct call *c, enum err e, const struct verb *verb) {
     struct message_view m;
     struct problem p = problem_of(e);
     bool is_told = e == ERR_WRONG_STATE || e == ERR_REDRIVE_LIMIT || e == ERR_EDITED;
-    if (!is_told || engine_message_in_parts(call_engine(c), c->queue, c->id, &m, NULL) != OK)
+    const char *refusal =
+        e == ERR_NO_HOME ? engine_outbound_refusal(call_engine(c), c->id, false) : NULL;
+    if (refusal)
+        reply_problem(&c->reply, 409, "cannot be sent", "%s", refusal);
+    else if (!is_told || engine_message_in_parts(call_engine(c), c->queue, c->id, &m, NULL) != OK)
         reply_error(&c->reply, e);
     else if (e == ERR_WRONG_STATE)
         reply_problem(&c->reply, p.status, p.title, "message %" PRIu64 " is %s: %s", m.id,
-                      state_name(m.state), verb->needs);
+                      message_status_name(&m), verb->needs);
     else if (e == ERR_EDITED)
         reply_problem(&c->reply, p.status, p.title,
                       "an edited copy was sent in its place: message %" PRIu64 "; %s", m.edited_to,

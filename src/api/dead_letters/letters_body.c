@@ -179,7 +179,9 @@ static void read_envelope(struct letters_body *b, size_t i, const struct fields 
     struct properties p;
     bool is_good = base64_decode(text, &b->bytes) == OK;
     struct span packed = span_of(b->bytes.p + b->envelopes_at[i], b->bytes.n - b->envelopes_at[i]);
-    is_good = is_good && packed.n <= ENVELOPE_BYTES_MAX + LIMIT_PROPERTIES &&
+    is_good = is_good &&
+              (packed.n <= ENVELOPE_BYTES_MAX + LIMIT_PROPERTIES ||
+               json_get(f->object, "source_base64")) &&
               envelope_unpack(packed, &v) == OK && properties_read(v.properties, &p) &&
               properties_headers_check(p.headers);
     if (!is_good)
@@ -188,7 +190,22 @@ static void read_envelope(struct letters_body *b, size_t i, const struct fields 
     b->items[i].envelope.n = packed.n;
 }
 
+/* Its bytes follow those of the envelope. */
+static void read_provenance(struct letters_body *b, size_t i, const struct fields *f) {
+    struct span text = field_string(f, "source_base64", SIZE_MAX);
+    size_t start = b->bytes.n;
+    struct source_origin origin;
+    if (text.n > 0 &&
+        (base64_decode(text, &b->bytes) != OK ||
+         !source_origin_unpack(span_of(b->bytes.p + start, b->bytes.n - start), &origin)))
+        field_error_add(f->errors, f->prefix, "source_base64", "bad_encoding",
+                        "must have the format returned by exact=yes");
+    b->items[i].provenance.n = b->bytes.n - start;
+}
+
 static const char *const letter_members[] = {"id",
+                                             "source",
+                                             "source_base64",
                                              "queue",
                                              "payload",
                                              "payload_base64",
@@ -324,6 +341,7 @@ static void read_letter(struct letters_body *b, size_t i, const struct fields *f
     };
     metadata_read_key(&b->contents[i], f, &b->bytes);
     read_envelope(b, i, f);
+    read_provenance(b, i, f);
     b->attempts_at[i] = b->attempt_count;
     read_story(b, m, f, &death);
     m->attempt_count = b->attempt_count - b->attempts_at[i];
@@ -364,6 +382,8 @@ static void place(struct letters_body *b) {
         b->items[i].key = b->contents[i].key;
         if (b->items[i].envelope.n > 0)
             b->items[i].envelope.p = b->bytes.p + b->envelopes_at[i];
+        if (b->items[i].provenance.n > 0)
+            b->items[i].provenance.p = b->bytes.p + b->envelopes_at[i] + b->items[i].envelope.n;
         if (b->items[i].attempt_count > 0)
             b->items[i].attempts = b->attempts + b->attempts_at[i];
     }

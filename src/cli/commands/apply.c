@@ -1,10 +1,12 @@
 /* nixie apply: makes the queues of a file what it says, and only where they differ. */
 #include "cli/ask.h"
 #include "cli/commands/commands.h"
+#include "cli/input.h"
 #include "cli/options.h"
 #include "cli/out.h"
 #include "cli/remote.h"
 #include "cli/shared/policy_file.h"
+#include "cli/shared/sources.h"
 #include "cli/text.h"
 
 #include "base/mem.h"
@@ -12,6 +14,7 @@
 #include "model/policy/policy_extensions.h"
 #include "model/policy/protocol_settings.h"
 #include "model/rabbitmq/exchange.h"
+#include "model/source_record.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,6 +31,7 @@ struct apply {
     char (*etags)[ETAG_MAX]; /* of each entry as it was shown; empty: none */
     bool was_confirmed;      /* a person reviewed the differences */
     size_t created, changed;
+    size_t sources_changed;
     struct out out;
     const char *reason;
 };
@@ -172,7 +176,9 @@ static void print_page(const struct json *item) {
     const struct json *members = json_get(item, "members");
     struct buf line;
     buf_init(&line, TEXT_BYTES_MAX);
-    buf_add_span(&line, reply_text(item, "queue"));
+    bool is_source = json_get(item, "source") != NULL;
+    buf_add_str(&line, is_source ? "source " : "");
+    buf_add_span(&line, reply_text(item, is_source ? "source" : "queue"));
     buf_add_str(&line, span_equal_str(reply_text(item, "action"), "create") ? ": new" : ":");
     out_line(buf_span(&line));
     for (size_t i = 0; i < json_count(members); i++) {
@@ -189,6 +195,15 @@ static void print_page(const struct json *item) {
         out_line(buf_span(&line));
     }
     buf_release(&line);
+}
+
+static void print_item(struct apply *a, const struct buf *text) {
+    struct json *item = json_parse(buf_span(text), &(struct json_error){0});
+    if (a->cli->format == FORMAT_TABLE)
+        print_page(item);
+    else
+        out_item(&a->out, item);
+    json_free(item);
 }
 
 /* The policy as the server would show it: without the secrets of alerts. */
@@ -244,7 +259,6 @@ static enum stand show(struct apply *a, const struct policy_entry *e, const stru
     struct json *wanted = policy_json(&e->policy, &e->texts);
     struct buf text;
     struct json_writer w;
-    struct json_error error;
     buf_init(&text, TEXT_BYTES_MAX);
     json_writer_init(&w, &text);
     json_begin(&w, '{');
@@ -267,18 +281,37 @@ static enum stand show(struct apply *a, const struct policy_entry *e, const stru
     json_end(&w, ']');
     json_end(&w, '}');
     enum stand stand = present == NULL ? STAND_NEW : c.differences == 0 ? STAND_SAME : STAND_OTHER;
-    if (stand != STAND_SAME) {
-        struct json *item = json_parse(buf_span(&text), &error);
-        if (a->cli->format == FORMAT_TABLE)
-            print_page(item);
-        else
-            out_item(&a->out, item);
-        json_free(item);
-    }
+    if (stand != STAND_SAME)
+        print_item(a, &text);
     buf_release(&text);
     json_free(wanted);
     json_free(fallback);
     return stand;
+}
+
+/* `present` is NULL for a new source. */
+static void show_source(struct apply *a, const char *name, const struct json *given,
+                        const struct json *present) {
+    struct json *wanted = source_definition_of(given);
+    struct buf text;
+    struct json_writer w;
+    buf_init(&text, TEXT_BYTES_MAX);
+    json_writer_init(&w, &text);
+    json_begin(&w, '{');
+    body_put_text(&w, "source", name);
+    body_put_text(&w, "action", present != NULL ? "change" : "create");
+    json_name(&w, "members");
+    json_begin(&w, '[');
+    struct comparison c = {.old = present, .new = wanted, .is_new = present == NULL, .w = &w};
+    for (const char *const *member = source_members; *member != NULL; member++)
+        (void)compare_member(&c, *member, json_get(wanted, *member));
+    json_end(&w, ']');
+    json_end(&w, '}');
+    if (c.differences > 0)
+        print_item(a, &text);
+    a->sources_changed += c.differences > 0;
+    buf_release(&text);
+    json_free(wanted);
 }
 
 /* -- asking the server ----------------------------------------------------------------------- */
@@ -314,6 +347,23 @@ static bool would_change(struct apply *a, const struct policy_entry *e) {
     return does;
 }
 
+static int compare_sources(struct apply *a) {
+    struct remote *r = a->remote;
+    for (size_t i = 0; i < json_count(a->file.sources); i++) {
+        const char *name = (const char *)json_name_at(a->file.sources, i).p;
+        const struct json *given = json_member_at(a->file.sources, i);
+        int code = input_check_queue(a->cli, name);
+        if (code >= 0 || (code = source_put(r, name, given, true, NULL)) >= 0)
+            return code;
+        remote_begin_source(r, name);
+        remote_run(r, "GET", 0);
+        if (r->status != 404 && (code = remote_check(r, name)) >= 0)
+            return code;
+        show_source(a, name, given, r->status == 404 ? NULL : r->reply);
+    }
+    return -1;
+}
+
 static int compare_all(struct apply *a) {
     struct remote *r = a->remote;
     for (size_t i = 0; i < a->file.count; i++) {
@@ -332,7 +382,7 @@ static int compare_all(struct apply *a) {
         a->created += a->stands[i] == STAND_NEW;
         a->changed += a->stands[i] == STAND_OTHER;
     }
-    return -1;
+    return compare_sources(a);
 }
 
 /* -- doing it -------------------------------------------------------------------------------- */
@@ -370,6 +420,12 @@ static int put_all(struct apply *a) {
     int failed = pass(a, true, &n);
     code = code < 0 ? failed : code;
     done += n;
+    /* Sources come last, so that their first records meet the new policies. */
+    for (size_t i = 0; code < 0 && a->sources_changed > 0 && i < json_count(a->file.sources); i++) {
+        code = source_put(a->remote, (const char *)json_name_at(a->file.sources, i).p,
+                          json_member_at(a->file.sources, i), false, a->reason);
+        done += code < 0;
+    }
     if (code < 0)
         return CLI_DONE;
     return done > 0 ? CLI_PARTLY : code;
@@ -377,8 +433,8 @@ static int put_all(struct apply *a) {
 
 static int ask(const struct apply *a) {
     char question[128];
-    (void)snprintf(question, sizeof question, "Create %zu queues, change %zu?", a->created,
-                   a->changed);
+    (void)snprintf(question, sizeof question, "Create %zu queues, change %zu%s?", a->created,
+                   a->changed, a->sources_changed > 0 ? ", and apply the sources" : "");
     return ask_yes(a->cli, question);
 }
 
@@ -389,7 +445,10 @@ static int run(struct apply *a, bool is_sure, bool is_dry_run) {
         return code;
     cli_note(a->cli, "%zu to create, %zu to change, %zu unchanged", a->created, a->changed,
              a->file.count - a->created - a->changed);
-    if (a->created + a->changed == 0 || is_dry_run)
+    if (a->file.sources != NULL)
+        cli_note(a->cli, "sources: %zu to create or change, %zu unchanged", a->sources_changed,
+                 json_count(a->file.sources) - a->sources_changed);
+    if (a->created + a->changed + a->sources_changed == 0 || is_dry_run)
         return CLI_DONE;
     a->was_confirmed = !is_sure;
     code = is_sure ? -1 : ask(a);
@@ -435,9 +494,10 @@ const struct command apply_command = {
     .summary = "Create or update queues from a policy file",
     .usage = "FILE|- [options]",
     .help =
-        "The file is YAML. Its top-level key, queues, maps queue names to policies. Omitted settings are\n"
+        "The file is YAML. The top-level key queues maps queue names to policies. Omitted settings are\n"
         "reset to their defaults; queues that are not listed are unaffected. The command shows the\n"
-        "differences and asks for confirmation before applying them.\n",
+        "differences and asks for confirmation before applying them. The key sources maps source names to\n"
+        "definitions; it needs the admin role, and connections are not tested.\n",
     .examples =
         "  nixie apply queues.yaml\n"
         "  nixie apply queues.yaml --dry-run\n"

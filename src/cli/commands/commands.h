@@ -63,6 +63,8 @@
     X(doctor)                                                                                      \
     X(balance)                                                                                     \
     X(audit)                                                                                       \
+    TASK("Connect other brokers")                                                                  \
+    X(source)                                                                                      \
     TASK("Control access")                                                                         \
     X(token)                                                                                       \
     TASK("Manage AMQP topology")                                                                   \

@@ -5,6 +5,7 @@
 #include "cli/out.h"
 #include "cli/remote.h"
 #include "cli/shared/queue_walk.h"
+#include "cli/shared/sources.h"
 #include "cli/shared/yaml.h"
 #include "cli/text.h"
 
@@ -43,6 +44,8 @@ static int dump_policies(struct remote *r, char **queues) {
     int code = queue_walk_named(r, queues, print, &d);
     if (code < 0 && d.queues == 0)
         (void)puts("queues: {}");
+    if (code < 0)
+        code = sources_dump(r, queues);
     if (code < 0 && d.has_amqp)
         cli_note(
             r->cli,
@@ -111,7 +114,7 @@ const struct command dump_command = {
     .usage = "[QUEUE... | --rabbitmq] [options]",
     .help =
         "Policies are written as YAML regardless of --output. Alert secrets are masked as ***, which tells\n"
-        "nixie apply to keep the existing secret.\n",
+        "nixie apply to keep the existing secret. Sources are included for the admin role.\n",
     .examples = "  nixie dump > queues.yaml\n"
                 "  nixie dump emails\n"
                 "  nixie dump --rabbitmq > definitions.json\n",

@@ -15,7 +15,7 @@
 enum { PAGE = 100 };
 
 static void add_good(struct out *o, const struct json *job) {
-    out_cell_member(o, job, job_is_redrive(job) ? "succeeded" : "discarded");
+    out_cell_member(o, job, job_done_member(job));
 }
 
 /* One that stopped by itself waits for somebody. */

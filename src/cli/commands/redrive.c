@@ -10,7 +10,7 @@
 
 /* What the options say. */
 static struct {
-    const char *to, *rate, *stop_if;
+    const char *to, *topic, *rate, *stop_if;
     int64_t sample;
     bool force, clear_deaths, home, hold;
     struct patch_args patch_args;
@@ -20,6 +20,7 @@ static struct {
 /* For struct bulk. */
 static void write_redrive(struct json_writer *w) {
     body_put_text(w, "to", given.to);
+    body_put_text(w, "topic", given.topic);
     body_put_number(w, "sample", given.sample);
     job_put_rate(w, given.rate);
     job_put_stop_if(w, given.stop_if);
@@ -74,6 +75,12 @@ static const struct option_spec options[] = {
      .text = &given.to,
      .help =
          "destination queue (default: the same queue; for a dead-letter queue, as with --home)"},
+    {.name = "topic",
+     .value = "TOPIC",
+     .text = &given.topic,
+     .max = LIMIT_QUEUE_NAME,
+     .is_whole = true,
+     .help = "for a source's dead letters: the broker's topic (default: where each failed)"},
     {.name = "home",
      .flag = &given.home,
      .help = "send each message to its original queue; useful with a shared dead-letter queue"},

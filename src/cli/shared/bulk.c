@@ -166,6 +166,7 @@ static void show(const struct bulk *b, const struct cli *cli, const struct json 
                (unsigned long long)job_number(plan, "fence"),
                b->is_waiting ? "arrives" : "is dead-lettered");
     add_text_row(plan, "to", &text);
+    add_text_row(plan, "topic", &text);
     add_text_row(plan, "why", &text);
     if (job_is_redrive(plan)) {
         add_rate_row(plan, &text);

@@ -21,6 +21,12 @@ bool job_is_redrive(const struct json *job) {
     return span_equal_str(reply_text(job, "kind"), job_kind_name(JOB_REDRIVE));
 }
 
+const char *job_done_member(const struct json *job) {
+    return !job_is_redrive(job)        ? "discarded"
+           : json_get(job, "outbound") ? "not_returned"
+                                       : "succeeded";
+}
+
 bool job_is_over(const struct json *job) {
     int state = job_state(job);
     return state == JOB_STOPPED || state == JOB_CANCELLED || state == JOB_DONE;
@@ -53,7 +59,8 @@ void job_add_counts(const struct json *job, struct buf *out) {
     buf_add_str(out, " selected");
     if (job_is_redrive(job)) {
         add_count(job_number(job, "sent"), "sent", out);
-        add_count(job_number(job, "succeeded"), "ok", out);
+        add_count(job_number(job, job_done_member(job)),
+                  json_get(job, "outbound") ? "not returned" : "ok", out);
         add_count(job_number(job, "died_again"), "died", out);
         add_rare(job_number(job, "open"), "open", out);
         add_rare(job_number(job, "discarded"), "discarded", out);
@@ -75,6 +82,7 @@ static const char *skip_words(const char *name) {
         [SKIP_HOMELESS] = "whose source queue was deleted",
         [SKIP_TOO_LARGE] = "too large for their queue",
         [SKIP_TAKEN] = "already claimed by a worker",
+        [SKIP_UNSENDABLE] = "that cannot be sent to the broker",
         [SKIP_NO_ORIGIN] = "without a source queue",
     };
     for (int i = 0; i < SKIP_COUNT; i++) {
@@ -114,9 +122,7 @@ int job_exit_code(const struct json *job) {
         return CLI_PARTLY;
     if (selected == 0)
         return CLI_NOT_FOUND;
-    return job_number(job, job_is_redrive(job) ? "succeeded" : "discarded") == selected
-               ? CLI_DONE
-               : CLI_PARTLY;
+    return job_number(job, job_done_member(job)) == selected ? CLI_DONE : CLI_PARTLY;
 }
 
 static void add_escaped(const struct json *job, const char *name, const char *before,
@@ -142,8 +148,11 @@ static void add_rows(const struct json *job, struct buf *out) {
         const char *name, *words;
         bool is_always; /* else only when it is not 0 */
     } rows[] = {
-        {"selected", "selected", true},      {"succeeded", "succeeded", false},
-        {"died_again", "died again", false}, {"open", "sent, and not finished yet", false},
+        {"selected", "selected", true},
+        {"succeeded", "succeeded", false},
+        {"not_returned", "sent and not returned", false},
+        {"died_again", "died again", false},
+        {"open", "sent, and not finished yet", false},
         {"discarded", "discarded", false},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
@@ -173,6 +182,7 @@ void job_print_counts(const struct json *job) {
     buf_printf(&text, " %llu", (unsigned long long)job_number(job, "id"));
     add_escaped(job, "queue", " of ", &text);
     add_escaped(job, "to", " to ", &text);
+    add_escaped(job, "topic", " to ", &text);
     add_escaped(job, "state", ": ", &text);
     add_escaped(job, "stop_reason", ", ", &text);
     buf_add_byte(&text, '\n');

@@ -11,6 +11,7 @@ uint64_t job_number(const struct json *job, const char *name);
 int job_state(const struct json *job); /* enum job_state; -1: none that is known */
 /* A redrive sends letters again; all other kinds discard them. */
 bool job_is_redrive(const struct json *job);
+const char *job_done_member(const struct json *job); /* the count of its good outcomes */
 /* Nothing more happens to it, unless somebody resumes what stopped. */
 bool job_is_over(const struct json *job);
 

@@ -67,11 +67,15 @@ static bool read_queue(void *ctx, const char *name, const struct json *v) {
 
 static bool check_top(void *ctx, const char *name, const struct json *v) {
     struct reading *r = ctx;
-    (void)v;
+
     size_t node = yaml_member(&r->file->yaml, 0, span_str(name));
-    if (strcmp(name, "queues") != 0)
+    if (strcmp(name, "sources") == 0 && json_is(v, JSON_OBJECT))
+        r->file->sources = v;
+    else if (strcmp(name, "sources") == 0)
+        say(r, r->file->yaml.nodes[node].line, NULL, name, "must map source names to definitions");
+    else if (strcmp(name, "queues") != 0)
         say(r, r->file->yaml.nodes[node].line, NULL, name,
-            "is not known: the only top-level key is queues");
+            "is not known: the only top-level keys are queues and sources");
     return true;
 }
 
@@ -80,6 +84,8 @@ static void read_all(struct reading *r) {
     if (json_is(root, JSON_OBJECT))
         (void)json_each(root, check_top, r);
     r->queues = yaml_member(&r->file->yaml, 0, span_str("queues"));
+    if (queues == NULL && r->file->sources != NULL)
+        return;
     if (!json_is(queues, JSON_OBJECT)) {
         say(r, r->file->yaml.nodes[r->queues].line, NULL, "queues",
             json_is(queues, JSON_ARRAY)

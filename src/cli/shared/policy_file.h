@@ -29,6 +29,7 @@ struct policy_file {
     struct yaml yaml;
     struct policy_entry *entries; /* in the order of the file */
     size_t count;
+    const struct json *sources; /* an object of definitions, which the server validates; or NULL */
 };
 
 /* Reads a file ("-": standard input) and checks all of it. -1, or the exit code and each mistake

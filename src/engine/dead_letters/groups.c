@@ -327,6 +327,10 @@ static enum verdict ask_group(void *ctx, const struct filter_term *t) {
     case WORD_MESSAGE_ID:
     case WORD_CORRELATION_ID:
     case WORD_CONTENT_TYPE:
+    case WORD_TOPIC:
+    case WORD_PARTITION:
+    case WORD_OFFSET:
+    case WORD_CONSUMER:
     case WORD_HEADER:
     case WORD_PAYLOAD:
         break;

@@ -127,6 +127,7 @@ static struct record_message message_of(const struct engine *e, const struct que
         .key = l->key,
         .payload = l->payload,
         .envelope = l->envelope,
+        .provenance = l->provenance,
     };
 }
 
@@ -221,7 +222,8 @@ static size_t bytes_of(const struct letter_new *items, size_t n, const enum impo
         size_t envelope_max = 2 * l->envelope.n; /* restore_publishing repeats a part of it */
         if (lands(results[i]))
             bytes += log_record_bytes(STATE_RECORD_BYTES, l->origin.n + l->headers.n + l->key.n +
-                                                              l->payload.n + envelope_max) +
+                                                              l->provenance.n + l->payload.n +
+                                                              envelope_max) +
                      lines_bytes(l) + log_record_bytes(GROUP_ROOM, 0);
     }
     return bytes;
@@ -251,7 +253,7 @@ enum err engine_import(struct engine *e, int64_t now, struct span queue,
         assert(items[i].id > 0 && items[i].id <= LIMIT_IMPORT_ID);
         assert(items[i].attempt_count <= LIMIT_IMPORT_ATTEMPTS);
         if (!log_allows_format(e->log, 3) &&
-            metadata_needs_format_3(items[i].envelope, items[i].key))
+            (items[i].provenance.n > 0 || metadata_needs_format_3(items[i].envelope, items[i].key)))
             return ERR_OLD_NODE;
         ret_results[i] =
             items[i].may_be_renumbered ? look_everywhere(e, items, i) : look(e, q, items, i);

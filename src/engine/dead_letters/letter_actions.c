@@ -3,6 +3,7 @@
 #include "engine/dead_letters/letter_source.h"
 #include "engine/dead_letters/vacate.h"
 #include "engine/guard.h"
+#include "engine/sources/sources_int.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -31,6 +32,8 @@ bool find_way(struct engine *e, const struct slot *s, struct queue *via, struct 
 
 /* In another queue its settings hold, too. */
 static void take_settings(struct record_message *m, const struct queue *to, int64_t now) {
+    m->image.state = STATE_PENDING; /* for its workers, even if a source collected it */
+    m->image.letter.is_outbound = false;
     set_ttl(m, to, now, m->ttl_ms ? m->ttl_ms : -1);
     m->image.expires_at = expiry_of_sent(to, now, m->ttl_ms);
     m->image.priority = priority_of_letter(to, m->image.priority);
@@ -78,6 +81,7 @@ void send_again(struct engine *e, const struct slot *s, int64_t now, struct reco
     if (r->image.letter.redrive_count < REDRIVE_COUNT_MOST)
         r->image.letter.redrive_count++;
     redrive_note(q, r->image.letter.redrive_count);
+    outbound_divert(e, s, &r->image);
 }
 
 static enum err may_send_again(const struct engine *e, struct span queue, const struct slot *s) {
@@ -97,7 +101,8 @@ enum err engine_replay(struct engine *e, int64_t now, struct span queue, uint64_
     struct slot *s = err == OK ? slot_at(&e->st, i) : NULL;
     if (err == OK && !force)
         err = may_send_again(e, queue, s);
-    if (err == OK && !find_way(e, s, queue_by_name(&e->st, queue), &to))
+    if (err == OK && (engine_outbound_refusal(e, id, false) ||
+                      !find_way(e, s, queue_by_name(&e->st, queue), &to)))
         err = ERR_NO_HOME;
     if (err != OK)
         return err;
@@ -213,7 +218,8 @@ enum err engine_edit(struct engine *e, int64_t now, struct span queue, uint64_t 
     struct queue *to;
     if (!edit->force && (err = may_send_again(e, queue, s)) != OK)
         return err;
-    if (!find_way(e, s, queue_by_name(&e->st, queue), &to))
+    if (engine_outbound_refusal(e, id, edit->has_payload) ||
+        !find_way(e, s, queue_by_name(&e->st, queue), &to))
         return ERR_NO_HOME;
     if (!queue_bring_back(e, to ? to : queue_at(&e->st, s->queue)))
         return ERR_DISK_FULL;
@@ -289,6 +295,7 @@ void copy_of(struct engine *e, const struct slot *s, int64_t now, struct record_
     };
     if (!p)
         take_place(&m->image, q, m->id, m->key);
+    outbound_divert(e, s, &m->image);
 }
 
 /* -- ending it ------------------------------------------------------------------------------- */

@@ -158,6 +158,17 @@ static bool property_matches(const struct filter_term *t, const struct message_v
     return value.p != NULL && term_matches_text(t, value);
 }
 
+/* An unknown value matches nothing. */
+static bool origin_matches(const struct filter_term *t, const struct message_view *v) {
+    struct source_origin o;
+    if (!source_origin_unpack(v->provenance, &o))
+        return false;
+    struct span text = t->word == WORD_TOPIC ? o.topic : o.consumer;
+    int64_t number = t->word == WORD_PARTITION ? o.partition : o.offset;
+    return t->is_numeric ? number >= 0 && term_matches_number(t, number)
+                         : text.n > 0 && term_matches_text(t, text);
+}
+
 static enum verdict ask_disk(struct look *k, const struct filter_term *t) {
     const struct message_view *v = k->view;
     const struct json *root;
@@ -183,6 +194,11 @@ static enum verdict ask_disk(struct look *k, const struct filter_term *t) {
         return known(property_matches(t, v, STANDARD_CORRELATION_ID));
     case WORD_CONTENT_TYPE:
         return known(property_matches(t, v, STANDARD_CONTENT_TYPE));
+    case WORD_TOPIC:
+    case WORD_PARTITION:
+    case WORD_OFFSET:
+    case WORD_CONSUMER:
+        return known(origin_matches(t, v));
     case WORD_HEADER:
         root = parsed(v->headers, &k->headers, &k->headers_parsed);
         if (v->is_masked && mask_is_placeholder(header_of(root, t->name)))

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "model/filter/filter.h"
+#include "model/source_record.h"
 #include "model/triage.h"
 
 #include <stdbool.h>
@@ -73,6 +74,7 @@ struct letter_new {
     bool may_be_renumbered; /* when its id is taken */
     struct span origin;
     struct span envelope;                  /* packed and good, or empty */
+    struct span provenance;                /* the same */
     const struct letter_attempt *attempts; /* oldest first, at most LIMIT_IMPORT_ATTEMPTS */
     size_t attempt_count;
 };
@@ -232,9 +234,10 @@ struct job_new {
     bool has_count_max;
     uint64_t count_max;
     /* redrive: */
-    struct span to; /* another queue; empty: each letter's own */
-    bool home;      /* each to the queue that it came to first; not with `to` */
-    bool hold;      /* it stops behind its sample */
+    struct span to;    /* another queue; empty: each letter's own */
+    struct span topic; /* of the source's broker; empty: where each letter failed */
+    bool home;         /* each to the queue that it came to first; not with `to` */
+    bool hold;         /* it stops behind its sample */
     /* Also what was sent to the queue itself and is no letter. It becomes one and goes `to` the other queue;
      * without that, it has no origin to go to and is skipped. */
     bool with_plain;
@@ -250,7 +253,11 @@ struct job_new {
 
 /* What a redrive is warned of. */
 struct job_warnings {
-    bool is_paused; /* the queue that gets the letters is paused */
+    const char *refusal; /* a plan: why the first unsendable letter is skipped, or NULL */
+    struct span
+        notes; /* a plan: comma-separated JSON warnings from the broker, set by the caller */
+    const char *broker_error; /* the same: why it could not be asked, or NULL */
+    bool is_paused;           /* the queue that gets the letters is paused */
     bool
         has_no_worker; /* nobody asked it for work in the last LIMIT_WORKER_SEEN_MS, nobody waits */
     /* versions[i].is_claiming: workers of a version that failed these letters still claim there */
@@ -272,6 +279,8 @@ struct job_view {
     enum job_state state;
     bool is_selecting; /* `selected` still grows */
     struct span queue, to, filter, name, actor, reason, patch;
+    struct span topic;
+    bool is_outbound;        /* it sends to a broker, so `succeeded` only means not returned */
     struct span stop_reason; /* stopped: why */
     enum discard_reason why;
     uint64_t fence;
@@ -293,9 +302,13 @@ struct job_view {
 
 /* What a job would do, without making it. */
 #define JOB_EXAMPLES 3
+#define JOB_TARGETS 32
 struct job_outlook {
     struct job_view job; /* its counts.selected, skipped, remaining; warnings, versions, fence */
     uint64_t looked_at;
+    const struct source_origin
+        *targets; /* the first JOB_TARGETS topics and consumers of an outbound job */
+    size_t target_count;
     size_t n; /* examples */
     uint64_t
         ids[JOB_EXAMPLES]; /* the first that would go, oldest first; one may have gone meanwhile */

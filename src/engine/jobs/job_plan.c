@@ -7,10 +7,30 @@
 #include <stdlib.h>
 #include <string.h>
 
+static void note_target(struct job_plan *p, const struct outbound_route *route) {
+    size_t count = p->found.target_count;
+    for (size_t i = 0; i < count; i++)
+        if (span_equal(p->targets[i].topic, route->topic) &&
+            span_equal(p->targets[i].consumer, route->consumer))
+            return;
+    if (count == JOB_TARGETS)
+        return;
+    struct span texts[] = {route->topic, route->consumer};
+    p->target_texts[count] = spans_keep(texts, 2);
+    p->targets[p->found.target_count++] =
+        (struct source_origin){.topic = texts[0], .consumer = texts[1]};
+}
+
 static bool plan_letter(void *ctx, const struct slot *s, const struct letter *l) {
     struct job_plan *p = ctx;
     if (selection_add(&p->selection, s, l) && p->found.n < JOB_EXAMPLES)
         p->found.ids[p->found.n++] = s->id;
+    const struct outbound_route *route = &p->selection.route;
+    p->walk.reads += route->is_outbound;
+    if (route->is_outbound && !route->refusal)
+        note_target(p, route);
+    if (p->refusal == NULL)
+        p->refusal = route->refusal;
     return true;
 }
 
@@ -75,11 +95,16 @@ bool engine_job_plan_step(struct engine *e, int64_t now, struct job_plan *p,
     r->unjudged = p->walk.unjudged;
     settle_sample(r);
     ret->job = view_of_job(e, now, r);
+    ret->job.warnings.refusal = p->refusal;
+    ret->targets = p->targets;
     return true;
 }
 
 void engine_job_plan_end(struct job_plan *p) {
-    if (p)
-        filter_free(p->filter);
+    if (p == NULL)
+        return;
+    for (size_t i = 0; i < p->found.target_count; i++)
+        free(p->target_texts[i]);
+    filter_free(p->filter);
     free(p);
 }

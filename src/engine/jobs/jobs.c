@@ -90,7 +90,8 @@ static void view_warnings(const struct engine *e, int64_t now, struct job_view *
     bool was_seen = q->claimed_at && now - q->claimed_at <= LIMIT_WORKER_SEEN_MS;
     struct span name = span_of(q->name, q->name_bytes);
     bool is_at_work = q->watchers > 0 || q->count[STATE_PROCESSING] > 0;
-    w->has_no_worker = !was_seen && !is_at_work && engine_queue_use(e, name) != USE_DELAY;
+    w->has_no_worker =
+        !r->is_outbound && !was_seen && !is_at_work && engine_queue_use(e, name) != USE_DELAY;
 }
 
 struct job_view view_of_job(const struct engine *e, int64_t now, const struct record_job *r) {
@@ -100,7 +101,9 @@ struct job_view view_of_job(const struct engine *e, int64_t now, const struct re
         .state = r->state,
         .is_selecting = r->selecting,
         .queue = r->queue_name,
-        .to = r->to_name,
+        .to = r->to ? r->to_name : (struct span){0},
+        .topic = r->to ? (struct span){0} : r->to_name,
+        .is_outbound = r->is_outbound,
         .filter = r->filter,
         .name = r->name,
         .actor = r->actor,
@@ -245,7 +248,7 @@ enum err job_image_of_new(const struct engine *e, int64_t now, const struct job_
         .changed_at = now,
         .cursor_died_at = INT64_MIN,
         .queue_name = job->queue,
-        .to_name = to && to != q ? job->to : (struct span){0},
+        .to_name = to && to != q ? job->to : job->topic,
         .filter = job->filter,
         .name = job->name,
         .actor = who.actor,
@@ -315,6 +318,8 @@ static bool filter_needs_format_3(const struct record_job *r) {
                            : NULL;
     bool is_new = f && (filter_has(f, WORD_PUBLISH_ID) || filter_has(f, WORD_MESSAGE_ID) ||
                         filter_has(f, WORD_CORRELATION_ID) || filter_has(f, WORD_CONTENT_TYPE));
+    for (enum filter_word word = WORD_TOPIC; f && word <= WORD_CONSUMER; word++)
+        is_new |= filter_has(f, word);
     filter_free(f);
     return is_new;
 }
@@ -325,7 +330,7 @@ enum err engine_job_start(struct engine *e, int64_t now, const struct job_new *j
     enum err err = job_image_of_new(e, now, job, &r);
     if (err != OK)
         return err;
-    if (!log_allows_format(e->log, 3) && filter_needs_format_3(&r))
+    if (!log_allows_format(e->log, 3) && (job->topic.n > 0 || filter_needs_format_3(&r)))
         return ERR_OLD_NODE;
     if (e->st.jobs_active >= LIMIT_JOBS_ACTIVE)
         return ERR_TOO_MANY_JOBS;

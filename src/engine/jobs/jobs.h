@@ -2,7 +2,7 @@
  * would do. */
 #pragma once
 
-#include "engine/engine_int.h"
+#include "engine/sources/sources_int.h"
 
 /* A job's image as it stands. */
 struct record_job job_image(const struct job *j);
@@ -24,6 +24,7 @@ void emit_job(struct engine *e, const struct record_job *r, const struct audit_e
 struct selection {
     struct engine *engine;
     struct record_job *job;
+    struct outbound_route route; /* of the last letter */
 };
 bool selection_add(struct selection *sel, const struct slot *s, const struct letter *l);
 /* A plan between its steps. */
@@ -33,6 +34,9 @@ struct job_plan {
     struct filter *filter;      /* owned; NULL = all */
     struct walk walk;           /* over letters, or for its work over what waits */
     struct job_outlook found;
+    const char *refusal;
+    struct source_origin targets[JOB_TARGETS];
+    char *target_texts[JOB_TARGETS];
     unsigned versions_kept;
     uint8_t versions[GROUP_VERSIONS_STORED][LIMIT_WORKER];
 };

@@ -52,6 +52,7 @@ bool selection_add(struct selection *sel, const struct slot *s, const struct let
     struct engine_state *st = &sel->engine->st;
     struct record_job *r = sel->job;
     r->counts.selected++;
+    sel->route = (struct outbound_route){0};
     const struct queue *q = r->queue ? queue_by_number(st, r->queue) : queue_at(st, s->queue);
     bool at_limit = l->redrive_count >= q->effective.base.redrive_limit;
     if (is_taken(sel->engine, l, r->job)) {
@@ -67,6 +68,13 @@ bool selection_add(struct selection *sel, const struct slot *s, const struct let
         }
         if (at_limit && !r->force) {
             r->counts.skipped[SKIP_REDRIVE_LIMIT]++;
+            return false;
+        }
+        if (!r->to)
+            sel->route = outbound_route(sel->engine, s, r->to_name, false);
+        r->is_outbound |= sel->route.is_outbound;
+        if (sel->route.refusal) {
+            r->counts.skipped[SKIP_UNSENDABLE]++;
             return false;
         }
         const struct record_group *g = &group_at(st, l->group)->image;
@@ -462,6 +470,8 @@ static uint32_t redrive_some(struct engine *e, struct job *j, struct queue *to, 
 static bool has_room_for_next(struct engine *e, struct job *j) {
     if (j->image.kind != JOB_REDRIVE)
         return log_has_room(e->log, job_log_use(&j->image), LOG_DEATH_ROOM);
+    if (outbound_is_congested(e, &j->image))
+        return false;
     uint32_t i = next_letter(e, j);
     const struct slot *s = i ? slot_at(&e->st, i) : NULL;
     size_t bytes = s ? slot_record_bytes(s) + slot_extra(&e->st, s)->history_bytes : 0;
@@ -517,9 +527,9 @@ static void finish(struct engine *e, struct job *j, int64_t now) {
     const struct job_counts *c = &j->image.counts;
     char result[160];
     snprintf(result, sizeof result,
-             "%" PRIu64 " succeeded, %" PRIu64 " died again, %" PRIu64 " discarded, %" PRIu64
-             " skipped",
-             c->succeeded, c->died_again, c->discarded, job_skipped(c));
+             "%" PRIu64 " %s, %" PRIu64 " died again, %" PRIu64 " discarded, %" PRIu64 " skipped",
+             c->succeeded, j->image.is_outbound ? "not returned" : "succeeded", c->died_again,
+             c->discarded, job_skipped(c));
     change_state(e, j, now, JOB_DONE, AUDIT_JOB_DONE, result);
 }
 
@@ -594,6 +604,10 @@ static uint32_t send_now(struct engine *e, struct job *j, int64_t now) {
         snprintf(result, sizeof result, "the target queue %.*s is gone", (int)r->to_name.n,
                  (const char *)r->to_name.p);
         change_state(e, j, now, JOB_STOPPED, AUDIT_JOB_CHANGED, result);
+        return 1;
+    }
+    if (r->is_outbound && !source_definition(e, r->queue_name)) {
+        change_state(e, j, now, JOB_STOPPED, AUDIT_JOB_CHANGED, "the queue's source was removed");
         return 1;
     }
     uint64_t remained = r->counts.remaining;

@@ -5,8 +5,10 @@
 /* One record removes the keys that expire within this interval, which bounds both the number of records
  * and the work for each. */
 #define SWEEP_MS 250
+/* After a start, brokers repeat the records that were not acknowledged, however long the server was down. */
+#define REDELIVERY_MS (15 * 60 * 1000)
 
-static void append(struct engine *e, const struct record_topic_key *r) {
+void append_key(struct engine *e, const struct record_topic_key *r) {
     uint8_t meta[RECORD_META_MAX];
     size_t n = record_topic_key_put(meta, r);
     apply_topic_key(&e->st, r,
@@ -15,9 +17,9 @@ static void append(struct engine *e, const struct record_topic_key *r) {
 
 void append_topic_key(struct engine *e, int64_t now, const struct exchange *topic, struct span key,
                       uint64_t id) {
-    append(e, &(struct record_topic_key){.hash = key_hash(topic->number, key),
-                                         .id = id,
-                                         .until = now + topic->idempotency_window_ms});
+    append_key(e, &(struct record_topic_key){.hash = key_hash(topic->number, key),
+                                             .id = id,
+                                             .until = now + topic->idempotency_window_ms});
 }
 
 enum err topic_key_relocate(struct engine *e, const struct log_record *r) {
@@ -27,7 +29,7 @@ enum err topic_key_relocate(struct engine *e, const struct log_record *r) {
         err == OK ? topic_key_by_hash(&e->st.topology.keys, image.hash) : NULL;
     if (k && k->position == r->position) {
         log_frame_begin(e->log, topic_key_bytes());
-        append(e, &image);
+        append_key(e, &image);
         log_frame_end(e->log);
     }
     return err;
@@ -38,6 +40,8 @@ int64_t topic_keys_expire(struct engine *e, int64_t now) {
     if (!first)
         return TIME_NEVER;
     int64_t cutoff = first->at + SWEEP_MS;
+    if (e->st.sources.count > 0 && now < e->back_at + REDELIVERY_MS)
+        return e->back_at + REDELIVERY_MS;
     if (cutoff > now)
         return cutoff;
     uint8_t meta[RECORD_META_MAX];

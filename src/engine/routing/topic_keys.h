@@ -3,6 +3,8 @@
 
 #include "engine/engine_int.h"
 
+void append_key(struct engine *e, const struct record_topic_key *r);
+
 /* Takes topic_key_bytes() of the open frame. */
 void append_topic_key(struct engine *e, int64_t now, const struct exchange *topic, struct span key,
                       uint64_t id);

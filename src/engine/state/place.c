@@ -11,7 +11,7 @@ enum set slot_set(const struct slot *s) {
     case STATE_PENDING:
         return s->held ? SET_HELD : s->aside ? SET_WAITING : SET_READY;
     case STATE_PROCESSING:
-        return SET_PROCESSING;
+        return s->aside ? SET_UNSENT : SET_PROCESSING;
     case STATE_SUCCEEDED:
         return s->aside ? SET_KEPT : SET_SUCCEEDED;
     case STATE_DEAD:
@@ -42,6 +42,7 @@ static int64_t timer_at(const struct slot *s, const struct extra *x) {
     case SET_DEAD:
     case SET_SUCCEEDED:
     case SET_PARKED:
+    case SET_UNSENT:
     case SET_COUNT:
         break;
     }
@@ -71,6 +72,7 @@ static void enter_group(struct engine_state *st, struct queue *q, const struct s
     if (!l)
         return;
     struct group *g = l->group ? group_at(st, l->group) : NULL;
+    q->unsent += slot_set(s) == SET_UNSENT;
     if (slot_is_letter(s, l)) {
         assert(g);
         g->count++;
@@ -99,6 +101,7 @@ static void leave_group(struct engine_state *st, struct queue *q, const struct s
     if (!l)
         return;
     struct group *g = l->group ? group_at(st, l->group) : NULL;
+    q->unsent -= slot_set(s) == SET_UNSENT;
     if (slot_is_letter(s, l)) {
         assert(g);
         g->count--;
@@ -187,6 +190,8 @@ void slot_attach_again(struct engine_state *st, uint32_t i, bool was_on_time) {
     s->aside = !was_on_time && ((s->state == STATE_PENDING && x->next_at > updated_at) ||
                                 (s->state == STATE_SUCCEEDED && x->idempotency_until > updated_at));
     const struct letter *l = slot_letter(st, s);
+    if (l && x->is_outbound && s->state == STATE_PROCESSING)
+        s->aside = x->next_at == 0;
     s->behind = l && l->job_part == JOB_PART_OPEN;
     s->again = x->retry_count > 0;
     s->returned = s->deliveries > (l ? l->deliveries_before : 0);

@@ -159,6 +159,7 @@ static struct letter_image letter_image(const struct engine_state *st, const str
         .deliveries_before = l->deliveries_before,
         .redrive_count = l->redrive_count,
         .version = l->version,
+        .is_outbound = slot_extra(st, slot_at(st, l->slot))->is_outbound,
     };
 }
 

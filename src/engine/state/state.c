@@ -131,6 +131,7 @@ void state_release(struct engine_state *st) {
     crowds_release(st);
     audit_release(st);
     token_table_release(&st->tokens);
+    source_table_release(&st->sources);
     renumbered_release(&st->renumbered);
     free(st->keys);
     hash_index_release(&st->by_id);
@@ -341,6 +342,7 @@ static void take_letter(struct engine_state *st, uint32_t i, const struct letter
     l->deliveries_before = m->deliveries_before;
     l->redrive_count = m->redrive_count;
     l->version = m->version;
+    extra_at(st, slot_at(st, i)->extra)->is_outbound = m->is_outbound;
     note_dead_seq(st, m);
 }
 
@@ -672,6 +674,8 @@ enum err apply_record(struct engine_state *st, const struct log_record *r) {
     case RECORD_TOKEN:
     case RECORD_TOKEN_GONE:
         return apply_token_record(st, r);
+    case RECORD_SOURCE:
+        return apply_source_record(st, r);
     case RECORD_CLEANED:
         if ((e = record_cleaned_get(r->meta, &number)) == OK)
             apply_cleaned(st);

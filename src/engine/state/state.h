@@ -42,6 +42,7 @@
 #include "engine/state/renumbered.h"
 #include "engine/state/seen.h"
 #include "engine/state/send_order.h"
+#include "engine/state/source_table.h"
 #include "engine/state/token_table.h"
 #include "engine/state/topology_table.h"
 #include "log/log.h"
@@ -52,7 +53,7 @@
 struct slot {
     uint64_t id : 53;
     uint64_t state : 3;
-    /* pending: waits for its time; succeeded: kept for its idempotency key */
+    /* pending: waits for its time; succeeded: kept for its idempotency key; processing: unsent */
     uint64_t aside : 1;
     /* ready: redriven by a job that still counts on it: goes behind all others, but for its share */
     uint64_t behind : 1;
@@ -97,6 +98,7 @@ struct extra {
     bool in_company : 1;
     bool is_excused : 1;
     bool is_unroutable : 1;
+    bool is_outbound : 1;
 };
 
 /* A message of an ordered queue in the line of its key: while it is pending or in processing, and,
@@ -172,7 +174,8 @@ enum set {
     SET_DEAD,
     SET_PARKED,
     SET_DISCARDED,
-    SET_HELD, /* pending, behind the head of its key */
+    SET_HELD,   /* pending, behind the head of its key */
+    SET_UNSENT, /* outbound, and not yet confirmed by the broker */
     SET_COUNT,
 };
 
@@ -296,6 +299,7 @@ struct queue {
     struct guard *guard;            /* what was seen lately; not durable; NULL = nothing */
     uint64_t dead_by[REASON_COUNT]; /* now */
     uint64_t moved_letters;         /* pending: they died in another queue */
+    uint64_t unsent;                /* the size of SET_UNSENT */
     uint32_t first_group;           /* place */
     struct claimer *claimers;       /* CLAIMERS, or NULL */
     int64_t claimed_at;             /* since the start */
@@ -334,6 +338,7 @@ struct engine_state {
     struct log_identity identity;
     bool is_identity_stored; /* false when an earlier release wrote the newest engine record */
     struct token_table tokens;
+    struct source_table sources;
 
     struct slot **slot_pages;
     uint32_t slot_count, free_slot;

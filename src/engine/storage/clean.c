@@ -3,6 +3,7 @@
  * when that is carried, and an image is never younger than its changes. */
 #include "engine/park.h"
 #include "engine/routing/topic_keys.h"
+#include "engine/sources/sources_int.h"
 #include "engine/storage/space.h"
 #include "engine/tokens.h"
 #include "engine/upkeep.h"
@@ -45,7 +46,8 @@ static enum err carry_message(struct engine *e, const struct slot *s) {
     read_message(e, s, &e->message, &m);
     if (is_evicted) { /* only its idempotency key is still needed */
         m.is_emptied = true;
-        m.trail = m.origin = m.headers = m.key = m.envelope = m.payload = (struct span){0};
+        m.provenance = m.trail = m.origin = m.headers = m.key = m.envelope = m.payload =
+            (struct span){0};
     }
     m.how = MESSAGE_CARRIED;
     m.queue = queue_at(&e->st, s->queue)->number;
@@ -210,6 +212,8 @@ static enum err carry_if_live(struct engine *e, const struct log_record *r) {
             image = queue_image(q);
             emit_queue(e, &image);
         }
+    } else if (r->type == RECORD_SOURCE) {
+        err = source_relocate(e, r);
     } else if (r->type == RECORD_TOKEN) {
         err = token_relocate(e, r);
     } else if (r->type == RECORD_ENGINE && e->st.engine_position == r->position) {

@@ -364,6 +364,8 @@ bool salvage_write(struct salvage *v, struct engine *to, int64_t now) {
     write_messages(v, to);
     for (uint32_t i = 0; i < st->job_count; i++)
         write_job(v, to, st->jobs[i]);
+    for (size_t i = 0; i < st->sources.count; i++)
+        copy_record(v, to, st->sources.items[i].position);
     write_tokens(v, to);
     write_audit(v, to, now);
     return !v->has_failed;

@@ -48,6 +48,10 @@ enum filter_word {
     WORD_MESSAGE_ID,     /* text: the standard property, or a whole SQS MessageId */
     WORD_CORRELATION_ID, /* text */
     WORD_CONTENT_TYPE,   /* text */
+    WORD_TOPIC,          /* text: this and the next three are members of `source` */
+    WORD_PARTITION,      /* number */
+    WORD_OFFSET,         /* number */
+    WORD_CONSUMER,       /* text */
     WORD_HEADER,         /* header.NAME: value of a header */
     WORD_PAYLOAD,        /* payload.PATH: value in a JSON payload */
     /* of cause groups only */

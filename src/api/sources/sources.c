@@ -1,0 +1,308 @@
+#include "api/sources/sources.h"
+
+#include "api/parameters.h"
+#include "api/view.h"
+#include "api/work.h"
+#include "base/mem.h"
+#include "engine/sources/sources.h"
+#include "sources/request.h"
+#include "sources/session.h"
+#include "sources/sources.h"
+
+#include <stdlib.h>
+
+/* -- reading --------------------------------------------------------------------------------- */
+
+struct source_definition *source_definition_load(const struct engine *e, struct span name) {
+    struct source_view v;
+    struct field_errors errors = {0};
+    return engine_source(e, name, &v) ? source_definition_new(name, v.definition, &errors) : NULL;
+}
+
+static void put_definition(struct json_writer *w, const struct source_view *v) {
+    const struct json *url = json_get(v->definition, "url");
+    const struct connector *connector =
+        json_is(url, JSON_STRING) ? connector_find((const char *)json_string(url).p) : NULL;
+    view_text(w, "name", v->name);
+    view_str(w, "kind", connector ? connector->name : "unknown");
+    json_put_raw(w, span_of(v->text.p + 1, v->text.n - 2)); /* the members, without the braces */
+    view_flag(w, "removes_records", connector && connector->removes_records);
+}
+
+static void put_source(struct json_writer *w, const struct service *service,
+                       const struct source_view *v) {
+    struct source_status s = {.state = SOURCE_FAILING,
+                              .lag = -1,
+                              .error = "this server cannot run the source; see its log",
+                              .stalls = span_str("[]")};
+    (void)sources_status(service->sources, v->name, &s);
+    put_definition(w, v);
+    view_flag(w, "paused", v->is_paused);
+    json_name(w, "status");
+    json_begin(w, '{');
+    view_str(w, "state", source_state_name(s.state));
+    json_name(w, "lag");
+    if (s.lag >= 0)
+        json_put_i64(w, s.lag);
+    else
+        json_put_null(w);
+    view_text_or_null(w, "error", span_str(s.error));
+    view_text_or_null(w, "warning", span_str(s.warning));
+    view_time_or_null(w, "failing_since", s.failing_since);
+    view_number(w, "collected", s.totals.collected);
+    view_number(w, "consumed", s.totals.consumed);
+    view_number(w, "sent", s.totals.sent);
+    view_number(w, "unsent", s.unsent);
+    view_number(w, "lost", s.totals.lost);
+    view_number(w, "errors", s.totals.errors);
+    json_name(w, "stalls");
+    json_put_raw(w, s.stalls);
+    json_end(w, '}');
+}
+
+/* False when the reply is set. */
+static bool find_source(struct call *c, struct source_view *ret) {
+    if (engine_source(call_engine(c), c->queue, ret))
+        return true;
+    reply_problem(&c->reply, 404, "no such source", "there is no source of that name");
+    return false;
+}
+
+void handle_source(struct call *c) {
+    struct source_view v;
+    if (!find_source(c, &v))
+        return;
+    struct json_writer w;
+    json_writer_init(&w, c->reply.body);
+    json_begin(&w, '{');
+    put_source(&w, c->service, &v);
+    json_end(&w, '}');
+}
+
+void handle_sources(struct call *c) {
+    struct json_writer w;
+    json_writer_init(&w, c->reply.body);
+    json_begin(&w, '{');
+    json_name(&w, "sources");
+    json_begin(&w, '[');
+    size_t count = 0;
+    for (struct source_view v; engine_source_at(call_engine(c), count, &v); count++) {
+        json_begin(&w, '{');
+        put_source(&w, c->service, &v);
+        json_end(&w, '}');
+    }
+    json_end(&w, ']');
+    view_number(&w, "count", count);
+    json_end(&w, '}');
+}
+
+/* -- pausing and removing ---------------------------------------------------------------------- */
+
+/* For a change to an existing source. False when the reply is set. */
+static bool begin_change(struct call *c, struct act *ret) {
+    static const char *const names[] = {"reason", NULL};
+    struct span reason;
+    query_read(c->request->query, names, &reason, &c->api->scratch, &c->api->errors);
+    ret->reason = parameter_text(reason, "reason", LIMIT_AUDIT_REASON, &c->api->errors);
+    struct source_view v;
+    return call_actor(c, &ret->actor) && call_is_valid(c) && find_source(c, &v);
+}
+
+static void set_paused(struct call *c, bool is_paused) {
+    struct act act;
+    if (!begin_change(c, &act))
+        return;
+    enum err e = engine_source_pause(call_engine(c), c->now, c->queue, is_paused, &act);
+    sources_refresh(c->service->sources);
+    if (e == OK)
+        handle_source(c);
+    else
+        reply_error(&c->reply, e);
+}
+
+void handle_source_pause(struct call *c) {
+    set_paused(c, true);
+}
+
+void handle_source_resume(struct call *c) {
+    set_paused(c, false);
+}
+
+void handle_source_delete(struct call *c) {
+    struct act act;
+    if (!begin_change(c, &act))
+        return;
+    enum err e = engine_source_remove(call_engine(c), c->now, c->queue, &act);
+    sources_refresh(c->service->sources);
+    if (e == OK)
+        c->reply.status = 204;
+    else
+        reply_error(&c->reply, e);
+}
+
+/* -- requests that wait for the broker --------------------------------------------------------- */
+
+struct broker_work {
+    struct work work; /* first */
+    struct source_request *request;
+    struct source_definition *definition; /* to be stored */
+    bool is_dry_run, replaces;
+    struct act act;
+    char *texts;
+};
+
+static void release(struct work *work) {
+    struct broker_work *b = (struct broker_work *)work;
+    source_request_release(b->request);
+    source_definition_free(b->definition);
+    free(b->texts);
+    free(b);
+}
+
+static void put_list(struct json_writer *w, const char *name, struct span items) {
+    json_name(w, name);
+    json_begin(w, '[');
+    json_put_raw(w, items);
+    json_end(w, ']');
+}
+
+/* False when the reply is set. */
+static bool store(struct broker_work *b) {
+    struct service *s = b->work.api->service;
+    const struct source_definition *d = b->definition;
+    const struct source_put put = {.name = span_str(d->name),
+                                   .definition = buf_span(&d->text),
+                                   .is_live = d->config.live.count > 0,
+                                   .writes_back = d->config.dlt != NULL};
+    struct source_definition *old = source_definition_load(s->engine, put.name);
+    bool is_other_kind = old && old->connector != d->connector;
+    bool is_kept = old && !b->replaces && !span_equal(buf_span(&old->text), put.definition);
+    b->work.reply.status = old || b->is_dry_run ? 200 : 201;
+    source_definition_free(old);
+    if (is_other_kind || is_kept) {
+        reply_problem(&b->work.reply, 409, "source exists", "%s",
+                      is_other_kind ? "a source of that name reads another kind of broker"
+                                    : "it has a different definition; use replace to change it");
+        return false;
+    }
+    if (s->draining) {
+        reply_problem(&b->work.reply, 503, "draining", "the server is shutting down");
+        return false;
+    }
+    enum err e = b->is_dry_run ? OK : engine_source_put(s->engine, service_now(s), &put, &b->act);
+    sources_refresh(s->sources);
+    if (e == ERR_TOO_LARGE)
+        reply_problem(&b->work.reply, 409, "too many sources", "the limit is %d", SOURCES_MAX);
+    else if (e != OK)
+        reply_error(&b->work.reply, e);
+    return e == OK;
+}
+
+static bool put_step(struct work *work) {
+    struct broker_work *b = (struct broker_work *)work;
+    struct source_reply found = {0};
+    if (b->request && !source_request_poll(b->request, &found))
+        return false;
+    if (found.error) {
+        reply_problem(&work->reply, found.is_refused ? 409 : 424, "connection test failed", "%s",
+                      found.error);
+        return true;
+    }
+    if (!store(b))
+        return true;
+    const struct source_definition *d = b->definition;
+    struct source_view v = {
+        .name = span_str(d->name), .text = buf_span(&d->text), .definition = d->json};
+    struct json_writer w;
+    json_writer_init(&w, work->reply.body);
+    json_begin(&w, '{');
+    if (!b->is_dry_run && engine_source(work->api->service->engine, v.name, &v))
+        put_source(&w, work->api->service, &v);
+    else
+        put_definition(&w, &v);
+    view_flag(&w, "dry_run", b->is_dry_run);
+    if (b->request) {
+        put_list(&w, "topics", found.topics);
+        put_list(&w, "notes", found.notes);
+    }
+    json_end(&w, '}');
+    return true;
+}
+
+/* NULL when the reply is set. */
+static struct source_definition *read_definition(struct call *c) {
+    struct json *json;
+    if (!call_body(c, true, &json))
+        return NULL;
+    struct source_definition *d = source_definition_new(c->queue, json, &c->api->errors);
+    json_free(json);
+    if (d == NULL) {
+        reply_fields(&c->reply, &c->api->errors);
+        return NULL;
+    }
+    struct source_session session;
+    source_session_init(&session, c->service, d);
+    if (d->connector->check(&session.context))
+        return d;
+    source_text_copy(session.context.error, session.error);
+    field_error_add(&c->api->errors, "", "source", "out_of_range", "is invalid: %s", session.error);
+    reply_fields(&c->reply, &c->api->errors);
+    source_definition_free(d);
+    return NULL;
+}
+
+void handle_source_put(struct call *c) {
+    static const char *const names[] = {"dry_run", "probe", "reason", "replace", NULL};
+    struct field_errors *errors = &c->api->errors;
+    struct span values[4], texts[2];
+    query_read(c->request->query, names, values, &c->api->scratch, errors);
+    bool is_dry_run = parameter_flag(values[0], "dry_run", errors);
+    bool probes = values[1].p == NULL || parameter_flag(values[1], "probe", errors);
+    bool replaces = values[3].p == NULL || parameter_flag(values[3], "replace", errors);
+    texts[1] = parameter_text(values[2], "reason", LIMIT_AUDIT_REASON, errors);
+    struct source_definition *d =
+        call_actor(c, &texts[0]) && call_is_valid(c) ? read_definition(c) : NULL;
+    if (d == NULL)
+        return;
+    struct broker_work *b = mem_alloc(sizeof *b);
+    *b = (struct broker_work){.work = {.step = put_step, .release = release},
+                              .definition = d,
+                              .is_dry_run = is_dry_run,
+                              .replaces = replaces,
+                              .texts = spans_keep(texts, 2)};
+    b->act = (struct act){texts[0], texts[1]};
+    if (probes)
+        b->request =
+            source_request_probe(c->service, source_definition_new(c->queue, d->json, errors));
+    c->is_stateful = true;
+    work_begin(c, &b->work);
+}
+
+static bool skip_step(struct work *work) {
+    struct source_reply reply;
+    if (!source_request_poll(((struct broker_work *)work)->request, &reply))
+        return false;
+    if (reply.error)
+        reply_problem(&work->reply, 409, "cannot skip", "%s", reply.error);
+    else
+        buf_add_span(work->reply.body, reply.object);
+    return true;
+}
+
+void handle_source_skip(struct call *c) {
+    struct act act;
+    struct json *body;
+    if (!begin_change(c, &act) || !call_body(c, true, &body))
+        return;
+    struct source_definition *d = source_definition_load(call_engine(c), c->queue);
+    if (d == NULL || d->connector->skip == NULL) {
+        reply_problem(&c->reply, 409, "cannot skip", "this kind of source has no consumer offsets");
+        source_definition_free(d);
+        json_free(body);
+        return;
+    }
+    struct broker_work *b = mem_alloc(sizeof *b);
+    b->work = (struct work){.step = skip_step, .release = release};
+    b->request = source_request_skip(c->service, d, body, &act);
+    work_begin(c, &b->work);
+}

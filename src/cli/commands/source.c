@@ -1,0 +1,273 @@
+/* nixie source: attaches queues to other brokers. */
+#include "cli/commands/commands.h"
+#include "cli/input.h"
+#include "cli/options.h"
+#include "cli/out.h"
+#include "cli/shared/sources.h"
+#include "cli/text.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+enum { PROBE_WAIT_S = 30, TEXT_MAX = 4096 };
+
+static struct {
+    struct option_list dead, allow, live, watch, options;
+    const char *group, *dlt, *reason;
+    int64_t backlog, observe_s;
+    bool is_dry_run, replaces, is_sure;
+} given = {.backlog = OPTION_NOT_GIVEN, .observe_s = OPTION_NOT_GIVEN};
+
+static const struct option_spec options[] = {
+    {.name = "dead",
+     .value = "PATTERN",
+     .list = &given.dead,
+     .help = "dead-letter topics or queues to collect; * is a wildcard; repeatable"},
+    {.name = "allow",
+     .value = "PATTERN",
+     .list = &given.allow,
+     .help = "topics that Nixie may read originals from and redrive to; repeatable"},
+    {.name = "live",
+     .value = "TOPIC",
+     .list = &given.live,
+     .help = "consume TOPIC as messages for workers; repeatable"},
+    {.name = "group",
+     .value = "GROUP",
+     .text = &given.group,
+     .max = TEXT_MAX,
+     .help = "consumer group or subscription"},
+    {.name = "dlt",
+     .value = "TOPIC",
+     .text = &given.dlt,
+     .max = TEXT_MAX,
+     .help = "with --live: also write dead letters to this Kafka topic"},
+    {.name = "watch",
+     .value = "GROUP",
+     .list = &given.watch,
+     .help = "report stalled partitions of this Kafka consumer group; repeatable"},
+    {.name = "backlog",
+     .value = "N",
+     .number = &given.backlog,
+     .min = 1,
+     .max = INT32_MAX,
+     .help = "with --live: stop reading at N unfinished messages (default 10000)"},
+    {.name = "observe",
+     .value = "DURATION",
+     .seconds = &given.observe_s,
+     .min = 1,
+     .max = INT32_MAX,
+     .help = "time after which a redriven record counts as not returned (default 30s)"},
+    {.name = "option",
+     .value = "NAME=VALUE",
+     .list = &given.options,
+     .help = "a setting for this kind of broker, such as credentials; repeatable"},
+    {.name = "replace",
+     .flag = &given.replaces,
+     .help = "replace an existing source, and keep its positions"},
+    {.name = "dry-run", .flag = &given.is_dry_run, .help = "show the findings, and change nothing"},
+    OPTION_YES(&given.is_sure),
+    OPTION_REASON(&given.reason),
+    OPTION_END,
+};
+
+/* -- add ------------------------------------------------------------------------------------- */
+
+static bool put_names(struct json_writer *w, const char *name, const struct option_list *list) {
+    json_name(w, name);
+    json_begin(w, '[');
+    for (size_t i = 0; i < list->n; i++) {
+        if (!span_is_utf8(span_str(list->items[i])))
+            return false;
+        json_put_str(w, list->items[i]);
+    }
+    json_end(w, ']');
+    return true;
+}
+
+static bool put_options(struct json_writer *w) {
+    json_name(w, "options");
+    json_begin(w, '{');
+    for (size_t i = 0; i < given.options.n; i++) {
+        const char *option = given.options.items[i], *equals = strchr(option, '=');
+        if (equals == NULL || !span_is_utf8(span_str(option)))
+            return false;
+        json_put_string(w,
+                        span_of(option, (size_t)(equals - option))); /* json_name does not escape */
+        buf_add_byte(w->out, ':');
+        w->after_name = true;
+        json_put_str(w, equals + 1);
+    }
+    json_end(w, '}');
+    return true;
+}
+
+static int write_definition(struct remote *r, const char *url) {
+    struct json_writer w;
+    json_writer_init(&w, &r->body);
+    json_begin(&w, '{');
+    body_put_text(&w, "url", url);
+    body_put_text(&w, "group", given.group);
+    body_put_text(&w, "dlt", given.dlt);
+    body_put_number(&w, "backlog", given.backlog);
+    body_put_number(&w, "observe_seconds", given.observe_s);
+    if (!put_names(&w, "dead", &given.dead) || !put_names(&w, "allow", &given.allow) ||
+        !put_names(&w, "live", &given.live) || !put_names(&w, "watch", &given.watch))
+        return cli_usage_error(r->cli, "names and patterns must be UTF-8");
+    if (!put_options(&w))
+        return cli_usage_error(r->cli, "--option must have the form NAME=VALUE");
+    json_end(&w, '}');
+    return -1;
+}
+
+static bool is_true(const struct json *object, const char *name) {
+    return json_is(json_get(object, name), JSON_BOOL) && json_bool(json_get(object, name));
+}
+
+static void print_findings(const struct json *reply) {
+    const struct json *topics = json_get(reply, "topics"), *notes = json_get(reply, "notes");
+    out_fact("connected", reply_text(reply, "url"));
+    struct buf line;
+    buf_init(&line, TEXT_BYTES_MAX);
+    for (size_t i = 0; json_is(topics, JSON_ARRAY) && i < json_count(topics); i++) {
+        const struct json *topic = json_at(topics, i);
+        int64_t records = reply_number(topic, "records", -1);
+        buf_clear(&line);
+        buf_add_span(&line, reply_text(topic, "name"));
+        if (records >= 0)
+            buf_printf(&line, " (%" PRId64 " record%s)", records, records == 1 ? "" : "s");
+        out_fact(is_true(topic, "live") ? "consumes" : "collects", buf_span(&line));
+    }
+    buf_release(&line);
+    for (size_t i = 0; json_is(notes, JSON_ARRAY) && i < json_count(notes); i++) {
+        const struct json *note = json_at(notes, i);
+        out_fact(span_equal_str(reply_text(note, "code"), "broker") ? "warning" : "note",
+                 reply_text(note, "message"));
+    }
+    out_line(span_str(
+        is_true(reply, "removes_records")
+            ? "Collecting removes messages from the broker: Nixie then holds the only copy."
+            : "Collecting does not remove records from the broker."));
+}
+
+static int add_source(struct remote *r, const char *name, const char *url) {
+    if (url == NULL)
+        return cli_usage_error(r->cli, "add needs the broker's URL, such as kafka://host:9092");
+    int code = input_check_text(r->cli, "the URL", url, TEXT_MAX);
+    if (code >= 0)
+        return code;
+    remote_begin_source(r, name);
+    remote_query(r, "dry_run", given.is_dry_run ? "true" : NULL);
+    remote_query(r, "replace", given.replaces || given.is_dry_run ? NULL : "false");
+    remote_query(r, "reason", given.reason);
+    if ((code = write_definition(r, url)) >= 0)
+        return code;
+    remote_run(r, "PUT", PROBE_WAIT_S);
+    if ((code = remote_check(r, name)) >= 0)
+        return code;
+    if (r->cli->format == FORMAT_TABLE)
+        print_findings(r->reply);
+    else
+        out_document(r->cli, r->reply);
+    code = out_check(r->cli, CLI_DONE);
+    if (given.is_dry_run)
+        cli_note(r->cli, "dry run: nothing was changed");
+    else
+        cli_note(r->cli, "the source fills the queue %s; see nixie groups %s", name, name);
+    return code;
+}
+
+/* -- the other actions ------------------------------------------------------------------------- */
+
+static int list_sources(struct remote *r) {
+    static const struct column columns[] = {
+        {.title = "NAME", .member = "name", .is_name = true},
+        {.title = "KIND", .member = "kind"},
+        {.title = "STATE", .member = "status.state"},
+        {.title = "LAG", .member = "status.lag", .is_right = true},
+        {.title = "COLLECTED", .member = "status.collected", .is_right = true},
+        {.title = "CONSUMED", .member = "status.consumed", .is_right = true, .spare = 2},
+        {.title = "SENT", .member = "status.sent", .is_right = true, .spare = 1},
+        {.title = "ERROR", .member = "status.error", .width_max = 200},
+    };
+    remote_begin(r);
+    buf_add_str(&r->path, "/sources");
+    int code = remote_call(r, "GET", NULL);
+    if (code >= 0)
+        return code;
+    struct out o;
+    out_begin(&o, r->cli, true, OUT_COLUMNS(columns));
+    (void)out_items(&o, json_get(r->reply, "sources"));
+    return out_finish(&o, CLI_DONE);
+}
+
+static const struct action {
+    const char *name, *method, *suffix;
+    const char *result; /* NULL: prints the source */
+} actions[] = {
+    {"show", "GET", "", NULL},
+    {"pause", "POST", "/pause", "paused"},
+    {"resume", "POST", "/resume", "resumed"},
+    {"remove", "DELETE", "", "removed; its queue and dead letters remain"},
+};
+
+static int act(struct remote *r, const struct action *action, const char *name) {
+    remote_begin_source(r, name);
+    buf_add_str(&r->path, action->suffix);
+    remote_query(r, "reason", given.reason);
+    int code = remote_call(r, action->method, name);
+    if (code >= 0)
+        return code;
+    if (action->result != NULL)
+        cli_note(r->cli, "%s %s", name, action->result);
+    bool prints = r->reply != NULL && (action->result == NULL || r->cli->format != FORMAT_TABLE);
+    return prints ? out_only(r->cli, r->reply) : CLI_DONE;
+}
+
+static bool has_add_options(void) {
+    return given.dead.n + given.allow.n + given.live.n + given.watch.n + given.options.n > 0 ||
+           given.group || given.dlt || given.backlog != OPTION_NOT_GIVEN ||
+           given.observe_s != OPTION_NOT_GIVEN || given.replaces || given.is_dry_run;
+}
+
+static int run(struct cli *cli, char **args) {
+    const char *verb = args[0], *name = args[1];
+    bool is_add = strcmp(verb, "add") == 0, is_list = strcmp(verb, "list") == 0;
+    const struct action *action = NULL;
+    for (size_t i = 0; i < sizeof actions / sizeof actions[0]; i++)
+        if (strcmp(verb, actions[i].name) == 0)
+            action = &actions[i];
+    if (!is_add && !is_list && action == NULL)
+        return cli_usage_error(cli, "%s: must be add, list, show, pause, resume or remove", verb);
+    if (!is_add && has_add_options())
+        return cli_usage_error(cli, "%s takes none of the options of add", verb);
+    if (is_list)
+        return name == NULL ? list_sources(cli->remote)
+                            : cli_usage_error(cli, "list takes no name");
+    if (name == NULL)
+        return cli_usage_error(cli, "%s needs the name of a source", verb);
+    int code = input_check_queue(cli, name);
+    if (code >= 0)
+        return code;
+    if (action == NULL)
+        return add_source(cli->remote, name, args[2]);
+    return args[2] == NULL ? act(cli->remote, action, name)
+                           : cli_usage_error(cli, "%s: one argument too many", args[2]);
+}
+
+const struct command source_command = {
+    .name = "source",
+    .summary = "Collect dead letters from Kafka, Pulsar, RabbitMQ or SQS",
+    .usage = "add|list|show|pause|resume|remove [NAME] [URL] [options]",
+    .help =
+        "A source fills the queue of its name from another broker, and nixie redrive sends the collected\n"
+        "dead letters back. add first tests the connection and reports its findings. A paused source\n"
+        "neither reads nor sends. remove keeps the queue. All actions need the admin role.\n",
+    .examples =
+        "  nixie source add orders kafka://b1:9092,b2:9092 --dead 'orders*-dlt' --allow 'orders*'\n"
+        "  nixie source add emails kafka://b1:9092 --live emails --group mailer\n"
+        "  nixie source list\n",
+    .args_min = 1,
+    .args_max = 3,
+    .options = options,
+    .run = run,
+};

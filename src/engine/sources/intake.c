@@ -1,0 +1,352 @@
+/* Stores a batch of a source. A frame's size must be known before it begins, so each item is planned first.
+ * Identities share the table of the topics' idempotency keys, which expire and outlive their messages. */
+#include "engine/dead_letters/error_report.h"
+#include "engine/routing/topic_keys.h"
+#include "engine/sources/sources_int.h"
+#include "engine/storage/memory.h"
+
+#include "base/mem.h"
+
+#include <stdlib.h>
+
+#define BATCH_BYTES ((size_t)1024 * 1024)
+#define LETTER_IDENTITY_MS (24 * 3600 * 1000)
+#define LIVE_IDENTITY_MS (10 * 60 * 1000)
+/* Keep the hashes of a queue apart from those of the exchange with the same number. */
+#define IDENTITY_SALT (UINT64_C(1) << 63)
+#define SENT_ID_SALT (UINT64_C(1) << 62)
+#define CAUSE_CACHE 64
+
+struct plan {
+    struct plan *same_cause; /* the first item of the frame with this cause */
+    uint64_t cause_key;
+    uint32_t group; /* once it is chosen */
+    struct redrive_mark mark;
+    uint32_t returned; /* the slot of the outbound letter that the item is the second death of */
+};
+
+struct frame {
+    struct engine *engine;
+    int64_t now;
+    struct span name;
+    const struct queue *queue;
+    struct plan *causes[CAUSE_CACHE];
+};
+
+static uint64_t min_u64(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
+}
+
+struct source_limits engine_source_limits(const struct engine *e) {
+    size_t frame = log_frame_bytes_max(e->log);
+    return (struct source_limits){.batch_items = min_u64(LIMIT_BATCH, frame / 5 / LOG_DEATH_ROOM),
+                                  .batch_bytes = min_u64(BATCH_BYTES, frame / 10),
+                                  .item_bytes = min_u64(LIMIT_PAYLOAD_MOST, frame / 2)};
+}
+
+static uint64_t room_below(uint64_t max, uint64_t used) {
+    return max > used ? max - used : 0;
+}
+
+uint64_t engine_source_room(const struct engine *e, struct span name, uint64_t backlog) {
+    const struct queue *q = queue_by_name(&e->st, name);
+    if (q == NULL)
+        return backlog;
+    if (!queue_fits(q, 1, 1) || q->ready_bytes >= q->effective.ready.bytes)
+        return 0;
+    if (q->effective.base.messages_max)
+        backlog = min_u64(backlog, q->effective.base.messages_max);
+    return min_u64(room_below(backlog, queue_undead(q)),
+                   room_below(q->effective.ready.messages, q->ready));
+}
+
+/* -- identities ------------------------------------------------------------------------------ */
+
+void append_sent_id(struct engine *e, int64_t now, const struct slot *s, struct span sent_id) {
+    struct hash128 hash = key_hash(queue_at(&e->st, s->queue)->number | SENT_ID_SALT, sent_id);
+    append_key(e, &(struct record_topic_key){hash, s->id, now + LETTER_IDENTITY_MS});
+}
+
+/* The id of the message that was remembered under this text, or 0. */
+static uint64_t recall(const struct frame *f, uint64_t salt, struct span text) {
+    const struct topic_key *key = text.n > 0
+                                      ? topic_key_by_hash(&f->engine->st.topology.keys,
+                                                          key_hash(f->queue->number | salt, text))
+                                      : NULL;
+    return key ? key->image.id : 0;
+}
+
+static void remember(const struct frame *f, const struct source_item *item, uint64_t id) {
+    bool is_live = item->reason == REASON_NONE;
+    if (item->identity.n > 0 && !(is_live && item->is_identity_weak))
+        append_key(f->engine, &(struct record_topic_key){
+                                  key_hash(f->queue->number | IDENTITY_SALT, item->identity), id,
+                                  f->now + (is_live ? LIVE_IDENTITY_MS : LETTER_IDENTITY_MS)});
+}
+
+/* -- planning -------------------------------------------------------------------------------- */
+
+static struct failure_facts facts_of(const struct frame *f, const struct source_item *item) {
+    return (struct failure_facts){.queue = f->name,
+                                  .reason = item->reason,
+                                  .fingerprint = item->fingerprint,
+                                  .error_class = item->error_class,
+                                  .error = item->error,
+                                  .detail = item->detail};
+}
+
+/* The item's fingerprint is only a fallback, so the queue's group_by takes precedence. */
+static struct failure_facts cause_of(const struct frame *f, const struct source_item *item) {
+    struct failure_facts facts = facts_of(f, item);
+    if (f->queue->extensions == NULL)
+        return facts;
+    struct message_view content = {
+        .queue = f->name, .headers = item->headers, .payload = item->payload};
+    facts.fingerprint.n = 0;
+    facts = error_group_by_content(f->engine, &content, facts);
+    return facts.fingerprint.n > 0 ? facts : facts_of(f, item);
+}
+
+/* Returns the bytes for rewriting the history of a letter that has returned. */
+static size_t plan_link(const struct frame *f, const struct source_item *item, struct plan *p) {
+    struct engine *e = f->engine;
+    p->mark = item->mark;
+    uint64_t id = p->mark.id ? p->mark.id : recall(f, SENT_ID_SALT, item->sent_id);
+    uint32_t i = id ? slot_find(&e->st, id) : 0;
+    const struct slot *s = i ? slot_at(&e->st, i) : NULL;
+    const struct letter *l = s && s->queue == f->queue->place ? slot_letter(&e->st, s) : NULL;
+    p->mark.id = 0; /* the count applies even if the first letter is gone */
+    if (l == NULL)
+        return 0;
+    struct record_message m;
+    read_message_but(e, s, 0, &e->message, &m);
+    if (item->mark.id == 0)
+        p->mark.redrive_count = l->redrive_count;
+    else if (item->mark.created_at != m.created_at)
+        return 0;
+    p->mark.id = id;
+    if (!slot_is_outbound(&e->st, s) || l->redrive_count != p->mark.redrive_count)
+        return 0;
+    p->returned = i;
+    struct carry carry;
+    carry_plan(e, s, &(struct record_message){.id = id, .image = slot_image(&e->st, s)}, &carry);
+    size_t bytes = carry.bytes;
+    carry_release(&carry);
+    return bytes;
+}
+
+/* Returns an upper bound of the item's records. */
+static size_t plan_item(struct frame *f, const struct source_item *item, struct plan *p) {
+    *p = (struct plan){.same_cause = p};
+    size_t bytes =
+        topic_key_bytes() +
+        log_record_bytes(STATE_RECORD_BYTES, item->key.n + item->payload.n + item->headers.n +
+                                                 item->envelope.n + item->provenance.n);
+    if (item->reason == REASON_NONE)
+        return bytes;
+    bytes += log_record_bytes(STATE_RECORD_BYTES, item->error_class.n + item->error.n +
+                                                      item->detail.n + item->fingerprint.n);
+    const struct failure_facts cause = cause_of(f, item);
+    p->cause_key = fingerprint_v1(&cause);
+    struct plan **cached = &f->causes[p->cause_key % CAUSE_CACHE];
+    if (*cached && (*cached)->cause_key == p->cause_key) {
+        p->same_cause = *cached;
+    } else {
+        *cached = p;
+        bytes += LOG_DEATH_ROOM;
+    }
+    size_t history = plan_link(f, item, p);
+    if (bytes + history + LOG_DEATH_ROOM <= log_frame_bytes_max(f->engine->log))
+        return bytes + history;
+    p->returned = 0;
+    return bytes;
+}
+
+/* -- writing --------------------------------------------------------------------------------- */
+
+static uint32_t append_cause(const struct frame *f, const struct source_item *item,
+                             const struct plan *p) {
+    if (p->same_cause->group == 0) {
+        const struct failure_facts cause = cause_of(f, item);
+        struct group_choice choice;
+        group_choose(f->engine, f->now, f->queue, &cause, (struct span){0}, true, &choice);
+        group_append(f->engine, &choice);
+        p->same_cause->group = choice.group;
+    }
+    return p->same_cause->group;
+}
+
+static void set_content(struct record_message *m, const struct source_item *item) {
+    m->key = item->key;
+    m->payload = item->payload;
+    m->headers = item->headers;
+    m->envelope = item->envelope;
+    m->provenance = item->provenance;
+}
+
+static uint64_t append_live(const struct frame *f, const struct source_item *item) {
+    int64_t delay_ms = -1;
+    if (item->available_at > f->now)
+        delay_ms = (int64_t)min_u64((uint64_t)(item->available_at - f->now),
+                                    LIMIT_DELAY_SECONDS * UINT64_C(1000));
+    struct record_message m;
+    message_for(f->engine, f->queue, f->now,
+                &(struct message_new){.key = item->key, .delay_ms = delay_ms, .ttl_ms = -1}, &m);
+    set_content(&m, item);
+    append_message(f->engine, &m);
+    return m.id;
+}
+
+/* Retention counts from the death, and must not remove an old record as soon as it is collected. */
+static int64_t time_of_death(const struct frame *f, const struct source_item *item) {
+    int64_t keep_ms = f->queue->effective.base.keep_dead_ms;
+    bool is_usable = item->died_at > 0 && item->died_at <= f->now &&
+                     (keep_ms == 0 || f->now - item->died_at < keep_ms / 2);
+    return is_usable ? item->died_at : f->now;
+}
+
+static uint64_t append_letter(const struct frame *f, const struct source_item *item,
+                              const struct plan *p) {
+    struct engine *e = f->engine;
+    int64_t died_at = time_of_death(f, item);
+    uint32_t group = append_cause(f, item, p);
+    struct record_message m = {.id = e->st.next_id,
+                               .queue = f->queue->number,
+                               .created_at = died_at,
+                               .parent_id = p->mark.id,
+                               .image = {.state = STATE_DEAD,
+                                         .reason = item->reason,
+                                         .retry_count = item->attempts,
+                                         .max_retries = f->queue->effective.base.max_retries,
+                                         .deliveries = item->attempts,
+                                         .updated_at = f->now,
+                                         .first_failed_at = died_at,
+                                         .has_letter = true,
+                                         .letter = {.died_at = died_at,
+                                                    .dead_seq = e->st.next_dead_seq,
+                                                    .group = group,
+                                                    .redrive_count = p->mark.redrive_count,
+                                                    .version = VERSION_NONE}}};
+    set_content(&m, item);
+    append_message(e, &m);
+    const struct record_history line = {.id = m.id,
+                                        .is_error = true,
+                                        .event = {.event = EVENT_FAILED,
+                                                  .attempt = item->attempts,
+                                                  .at = died_at,
+                                                  .error_class = item->error_class,
+                                                  .error = item->error,
+                                                  .detail = item->detail,
+                                                  .fingerprint = item->fingerprint}};
+    uint64_t position;
+    append_history(e, &line, &position);
+    return m.id;
+}
+
+/* The letter takes the returned record's content. That may differ from what was sent, because applications
+ * copy headers to the records that they produce, and it is the one that still has to be processed. */
+static uint64_t append_second_death(const struct frame *f, const struct source_item *item,
+                                    const struct plan *p) {
+    struct engine *e = f->engine;
+    const struct slot *s = slot_at(&e->st, p->returned);
+    if (!item->is_incomplete) {
+        struct record_message m;
+        read_message_but(e, s, 0, &e->message, &m);
+        m.how = MESSAGE_CARRIED;
+        m.image = slot_image(&e->st, s);
+        set_content(&m, item);
+        struct carry carry;
+        carry_plan(e, s, &m, &carry);
+        carry_append(e, &m, &carry);
+        carry_release(&carry);
+    }
+    const struct failure_facts facts = facts_of(f, item);
+    struct record_state r = outbound_death(e, s, f->now, &facts);
+    r.image.retry_count = item->attempts;
+    r.image.letter.group = append_cause(f, item, p);
+    append_state(e, &r);
+    return r.id;
+}
+
+/* False for a duplicate, which is dropped. */
+static bool append_item(const struct frame *f, struct source_item item, const struct plan *p) {
+    struct engine *e = f->engine;
+    struct source_origin origin;
+    bool is_known = recall(f, IDENTITY_SALT, item.identity) != 0;
+    if (is_known && !item.is_identity_weak)
+        return false;
+    if (is_known && item.is_redelivered && source_origin_unpack(item.provenance, &origin)) {
+        origin.is_possible_duplicate = true;
+        buf_clear(&e->provenance);
+        source_origin_pack(&origin, &e->provenance);
+        item.provenance = buf_span(&e->provenance);
+    }
+    if (item.reason == REASON_NONE)
+        remember(f, &item, append_live(f, &item));
+    else if (p->returned && slot_is_outbound(&e->st, slot_at(&e->st, p->returned)))
+        remember(f, &item, append_second_death(f, &item, p));
+    else
+        remember(f, &item, append_letter(f, &item, p));
+    return true;
+}
+
+static struct record_source position_record(const struct frame *f, const struct source_intake *in,
+                                            size_t step) {
+    const struct source_position *p = &in->positions[step - in->count];
+    return (struct record_source){SOURCE_ENTRY_POSITION, f->name, p->name, p->value};
+}
+
+/* Writes as many of the remaining items, and then positions, as fit one frame. */
+static enum err write_frame(struct frame f, struct source_intake *in, struct plan *plans) {
+    struct engine *e = f.engine;
+    const struct act actor = in->skipped_by ? act_cut(in->skipped_by) : (struct act){0};
+    const struct audit_entry entry = entry_about(f.queue, f.now, AUDIT_SOURCE, 0, &actor,
+                                                 "stored skipped records as dead letters");
+    size_t bytes = audit_bytes(&entry), end = in->done;
+    for (; end < in->count + in->position_count; end++) {
+        size_t next;
+        if (end < in->count) {
+            next = plan_item(&f, &in->items[end], &plans[end]);
+        } else {
+            const struct record_source r = position_record(&f, in, end);
+            next = source_bytes(&r);
+        }
+        if (end > in->done && bytes + next > log_frame_bytes_max(e->log))
+            break;
+        bytes += next;
+    }
+    if (!log_has_room(e->log, LOG_USE_ACCEPT, bytes))
+        return ERR_DISK_FULL;
+    log_frame_begin(e->log, bytes);
+    if (in->skipped_by)
+        append_audit(e, &entry);
+    for (; in->done < end && in->done < in->count; in->done++) {
+        const struct source_item *item = &in->items[in->done];
+        if (append_item(&f, *item, &plans[in->done]))
+            ++*(item->reason == REASON_NONE ? &in->consumed : &in->collected);
+    }
+    for (; in->done < end; in->done++) {
+        const struct record_source r = position_record(&f, in, in->done);
+        append_source(e, &r);
+    }
+    log_frame_end(e->log);
+    return OK;
+}
+
+enum err engine_source_store(struct engine *e, int64_t now, struct span name,
+                             struct source_intake *intake) {
+    if (source_definition(e, name) == NULL)
+        return ERR_NO_QUEUE;
+    if (intake->count > 0 && engine_memory_is_full(e))
+        return ERR_MEMORY_FULL;
+    if (!log_has_room(e->log, LOG_USE_ACCEPT, LOG_STATE_ROOM))
+        return ERR_DISK_FULL;
+    struct queue *q;
+    enum err err = need_queue(e, now, name, LOG_USE_ACCEPT, &q);
+    struct plan *plans = mem_alloc((intake->count + 1) * sizeof *plans);
+    while (err == OK && intake->done < intake->count + intake->position_count)
+        err = write_frame((struct frame){.engine = e, .now = now, .name = name, .queue = q}, intake,
+                          plans);
+    free(plans);
+    return err;
+}

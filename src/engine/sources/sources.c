@@ -1,0 +1,175 @@
+#include "engine/sources/sources_int.h"
+
+#include "base/le.h"
+
+enum { CURSOR_BYTES = 16 };
+
+struct source_entry *source_definition(const struct engine *e, struct span name) {
+    return source_entry_at(&e->st.sources, SOURCE_ENTRY_DEFINITION, name, 0);
+}
+
+size_t source_bytes(const struct record_source *r) {
+    return log_record_bytes(RECORD_SOURCE_META_BYTES + r->source.n, r->name.n + r->value.n);
+}
+
+void append_source(struct engine *e, const struct record_source *r) {
+    uint8_t meta[RECORD_META_MAX];
+    size_t n = record_source_put(meta, r);
+    const struct span data[] = {r->name, r->value};
+    apply_source(&e->st, r, log_record_append(e->log, RECORD_SOURCE, span_of(meta, n), data, 2),
+                 source_bytes(r));
+}
+
+/* One frame. `entry` may be NULL. */
+static enum err emit(struct engine *e, enum log_use use, const struct record_source *records,
+                     size_t count, const struct audit_entry *entry) {
+    size_t bytes = entry ? audit_bytes(entry) : 0;
+    for (size_t i = 0; i < count; i++)
+        bytes += source_bytes(&records[i]);
+    if (!log_has_room(e->log, use, bytes))
+        return ERR_DISK_FULL;
+    log_frame_begin(e->log, bytes);
+    if (entry)
+        append_audit(e, entry);
+    for (size_t i = 0; i < count; i++)
+        append_source(e, &records[i]);
+    log_frame_end(e->log);
+    return OK;
+}
+
+enum err source_relocate(struct engine *e, const struct log_record *r) {
+    struct record_source image;
+    enum err err = record_source_get(r->meta, r->data, &image);
+    const struct source_entry *entry = err == OK ? source_entry_find(&e->st.sources, &image) : NULL;
+    return entry && entry->position == r->position ? emit(e, LOG_USE_CLEAN, &image, 1, NULL) : err;
+}
+
+/* -- reading --------------------------------------------------------------------------------- */
+
+static bool view(const struct engine *e, const struct source_entry *entry,
+                 struct source_view *ret) {
+    if (entry == NULL || entry->image.kind != SOURCE_ENTRY_DEFINITION)
+        return false;
+    *ret = (struct source_view){.name = entry->image.source,
+                                .text = entry->image.value,
+                                .definition = entry->definition,
+                                .is_paused = source_entry_at(&e->st.sources, SOURCE_ENTRY_PAUSED,
+                                                             entry->image.source, 0) != NULL};
+    return true;
+}
+
+bool engine_source(const struct engine *e, struct span name, struct source_view *ret) {
+    return view(e, source_definition(e, name), ret);
+}
+
+bool engine_source_at(const struct engine *e, size_t index, struct source_view *ret) {
+    return index < e->st.sources.count && view(e, &e->st.sources.items[index], ret);
+}
+
+bool engine_source_position(const struct engine *e, struct span name, size_t index,
+                            struct source_position *ret) {
+    const struct source_entry *entry =
+        source_entry_at(&e->st.sources, SOURCE_ENTRY_POSITION, name, index);
+    if (entry)
+        *ret = (struct source_position){entry->image.name, entry->image.value};
+    return entry != NULL;
+}
+
+/* -- the write-back cursor --------------------------------------------------------------------- */
+
+static struct record_source cursor_record(struct span name, struct letter_place cursor,
+                                          uint8_t value[static CURSOR_BYTES]) {
+    le_put64(value, (uint64_t)cursor.died_at);
+    le_put64(value + 8, cursor.dead_seq);
+    return (struct record_source){
+        .kind = SOURCE_ENTRY_WRITE_BACK, .source = name, .value = span_of(value, CURSOR_BYTES)};
+}
+
+struct letter_place engine_write_back_cursor(const struct engine *e, struct span name) {
+    const struct source_entry *entry =
+        source_entry_at(&e->st.sources, SOURCE_ENTRY_WRITE_BACK, name, 0);
+    if (entry == NULL || entry->image.value.n != CURSOR_BYTES)
+        return (struct letter_place){0};
+    const uint8_t *value = entry->image.value.p;
+    return (struct letter_place){(int64_t)le_get64(value), le_get64(value + 8)};
+}
+
+enum err engine_write_back_advance(struct engine *e, struct span name, struct letter_place cursor) {
+    uint8_t value[CURSOR_BYTES];
+    const struct record_source r = cursor_record(name, cursor, value);
+    return source_entry_find(&e->st.sources, &r) ? emit(e, LOG_USE_SETTLE, &r, 1, NULL) : OK;
+}
+
+/* -- changing -------------------------------------------------------------------------------- */
+
+static struct audit_entry audit_entry_of(int64_t now, struct span name, const struct act *act,
+                                         const char *result) {
+    const struct act cut = act_cut(act);
+    return (struct audit_entry){.at = now,
+                                .action = AUDIT_SOURCE,
+                                .queue = name,
+                                .actor = cut.actor,
+                                .reason = cut.reason,
+                                .result = span_str(result)};
+}
+
+static enum err create_queue(struct engine *e, int64_t now, const struct source_put *put) {
+    bool is_new = queue_by_name(&e->st, put->name) == NULL;
+    struct queue *q;
+    enum err err = need_queue(e, now, put->name, LOG_USE_ACCEPT, &q);
+    if (err == OK && is_new && put->is_live) {
+        struct record_queue image = queue_image(q);
+        image.policy.order = ORDER_BLOCK;
+        emit_queue(e, &image);
+    }
+    return err;
+}
+
+enum err engine_source_put(struct engine *e, int64_t now, const struct source_put *put,
+                           const struct act *act) {
+    if (!log_allows_format(e->log, 3))
+        return ERR_OLD_NODE;
+    const struct source_entry *old = source_definition(e, put->name);
+    struct source_view last;
+    if (old == NULL && engine_source_at(e, SOURCES_MAX - 1, &last))
+        return ERR_TOO_LARGE;
+    enum err err = create_queue(e, now, put);
+    if (err != OK || (old && span_equal(old->image.value, put->definition)))
+        return err;
+    uint8_t value[CURSOR_BYTES];
+    struct record_source records[] = {
+        {.kind = SOURCE_ENTRY_DEFINITION, .source = put->name, .value = put->definition},
+        cursor_record(put->name, (struct letter_place){now, engine_fence(e)}, value)};
+    bool wrote_back = source_entry_find(&e->st.sources, &records[1]) != NULL;
+    if (!put->writes_back)
+        records[1].value.n = 0;
+    struct audit_entry entry = audit_entry_of(now, put->name, act, old ? "changed" : "added");
+    return emit(e, LOG_USE_OPTIONAL, records, wrote_back == put->writes_back ? 1 : 2, &entry);
+}
+
+enum err engine_source_pause(struct engine *e, int64_t now, struct span name, bool is_paused,
+                             const struct act *act) {
+    const struct record_source r = {
+        .kind = SOURCE_ENTRY_PAUSED, .source = name, .value = span_str(is_paused ? "1" : "")};
+    if ((source_entry_find(&e->st.sources, &r) != NULL) == is_paused)
+        return OK;
+    const struct audit_entry entry =
+        audit_entry_of(now, name, act, is_paused ? "paused" : "resumed");
+    return emit(e, LOG_USE_SETTLE, &r, 1, &entry);
+}
+
+enum err engine_source_remove(struct engine *e, int64_t now, struct span name,
+                              const struct act *act) {
+    const struct queue *q = queue_by_name(&e->st, name);
+    for (uint32_t i; q && (i = set_first(&e->st, q, SET_UNSENT));) {
+        enum err err = outbound_refuse(
+            e, slot_at(&e->st, i), now,
+            span_str("the source was removed before the broker confirmed the record"));
+        if (err != OK)
+            return err;
+    }
+    const struct audit_entry entry = audit_entry_of(now, name, act, "removed");
+    return emit(e, LOG_USE_REMOVE,
+                &(struct record_source){.kind = SOURCE_ENTRY_DEFINITION, .source = name}, 1,
+                &entry);
+}

@@ -1,0 +1,116 @@
+/* The operations of sources: definitions, storing records with their positions, and letters that are sent
+ * to a broker. A source fills the queue of its name. engine.h says what holds for all operations. */
+#pragma once
+
+#include "model/source_record.h"
+#include "model/triage.h"
+
+struct engine;
+
+#define SOURCES_MAX 100
+
+/* -- definitions (sources.c) ------------------------------------------------------------------- */
+
+/* Valid until the next write. */
+struct source_view {
+    struct span name;
+    struct span text;              /* of the definition */
+    const struct json *definition; /* the engine reads only `allow` */
+    bool is_paused;
+};
+
+bool engine_source(const struct engine *e, struct span name, struct source_view *ret);
+bool engine_source_at(const struct engine *e, size_t index, struct source_view *ret); /* by name */
+bool engine_source_position(const struct engine *e, struct span name, size_t index,
+                            struct source_position *ret);
+
+struct source_put {
+    struct span name, definition;
+    bool is_live;     /* a queue that has to be created is ordered by key */
+    bool writes_back; /* letters that die from now on are written back */
+};
+/* Creates or replaces a source; its positions stay. ERR_TOO_LARGE at SOURCES_MAX, ERR_OLD_NODE,
+ * ERR_TOO_MANY_QUEUES, ERR_DISK_FULL. */
+enum err engine_source_put(struct engine *e, int64_t now, const struct source_put *put,
+                           const struct act *act) MUST_CHECK;
+/* For these two, the source must exist. ERR_DISK_FULL. */
+enum err engine_source_pause(struct engine *e, int64_t now, struct span name, bool is_paused,
+                             const struct act *act) MUST_CHECK;
+/* Keeps the queue. Unsent letters become dead again. */
+enum err engine_source_remove(struct engine *e, int64_t now, struct span name,
+                              const struct act *act) MUST_CHECK;
+
+/* -- storing (intake.c) ------------------------------------------------------------------------ */
+
+struct source_item {
+    struct span key, payload, headers, envelope, provenance;
+    struct span error_class, error, detail, fingerprint; /* UTF-8, within their limits */
+    struct span identity, sent_id;                       /* as in sources/connector.h */
+    enum reason reason;                                  /* REASON_NONE: a message for workers */
+    int64_t died_at, available_at;                       /* 0: unknown */
+    uint8_t attempts;                                    /* 1..LIMIT_POLICY_RETRIES */
+    bool is_identity_weak, is_redelivered, is_incomplete;
+    struct redrive_mark mark;
+};
+
+struct source_intake {
+    const struct source_item *items;
+    size_t count;
+    const struct source_position *positions;
+    size_t position_count;
+    const struct act *skipped_by; /* for the audit entry of `source skip`, or NULL */
+    /* Progress, initially 0: items processed, and those stored as letters and as messages. */
+    size_t done, collected, consumed;
+};
+
+/* A batch within these limits fits one frame, also with a last item of the largest size. */
+struct source_limits {
+    size_t batch_items, batch_bytes;
+    size_t item_bytes; /* without the error texts */
+};
+struct source_limits engine_source_limits(const struct engine *e);
+
+/* How many more live records the queue takes, if it may hold `backlog` unfinished messages. */
+uint64_t engine_source_room(const struct engine *e, struct span name, uint64_t backlog);
+/* Writes the items and the positions as one frame. A batch that exceeds a frame takes several, with the
+ * positions last. After ERR_DISK_FULL, ERR_MEMORY_FULL or ERR_TOO_MANY_QUEUES, the call can be repeated.
+ * ERR_NO_QUEUE if the source is gone. */
+enum err engine_source_store(struct engine *e, int64_t now, struct span name,
+                             struct source_intake *intake) MUST_CHECK;
+
+/* -- sending (outbound.c) ---------------------------------------------------------------------- */
+
+struct outbound_selection {
+    uint64_t *ids;
+    size_t count, count_max, bytes_max; /* one message may exceed bytes_max */
+};
+
+/* Selects the oldest unsent letters, and changes nothing. */
+void engine_outbound_select(const struct engine *e, struct span name, struct outbound_selection *s);
+/* False while the disk has no room to record outcomes. */
+bool engine_outbound_has_room(const struct engine *e);
+uint64_t engine_outbound_count(const struct engine *e, struct span name);
+/* The topic that the letter's job names; empty if it names none. */
+struct span engine_outbound_topic(const struct engine *e, const struct message_view *m);
+/* Why a dead letter cannot be redriven, or NULL. The text is static. */
+const char *engine_outbound_refusal(struct engine *e, uint64_t id, bool has_new_payload);
+
+struct outbound_result {
+    struct redrive_mark mark;
+    bool is_refused;
+    struct span text;   /* refused: the error; sent: the broker's id, or empty */
+    int64_t observe_ms; /* until a sent letter counts as not returned */
+};
+/* Ignores a letter that no longer awaits this result. ERR_DISK_FULL. */
+enum err engine_outbound_settle(struct engine *e, int64_t now,
+                                const struct outbound_result *result) MUST_CHECK;
+/* Sets whether a second death would be collected promptly. Sent letters stay open while it would not. */
+void engine_source_set_current(struct engine *e, struct span name, bool is_current);
+
+/* Selects the queue's letters after *cursor, and advances it. */
+void engine_write_back_select(struct engine *e, int64_t now, struct span name,
+                              struct letter_place *cursor, struct outbound_selection *s);
+/* The place up to which letters were written back. */
+struct letter_place engine_write_back_cursor(const struct engine *e, struct span name);
+enum err engine_write_back_advance(struct engine *e, struct span name,
+                                   struct letter_place cursor) MUST_CHECK;

@@ -1,0 +1,45 @@
+/* The parts of sources that other operations use. Internal to src/engine/. */
+#pragma once
+
+#include "engine/engine_int.h"
+#include "engine/sources/sources.h"
+
+/* -- entries (sources.c) ----------------------------------------------------------------------- */
+
+struct source_entry *source_definition(const struct engine *e, struct span name); /* or NULL */
+size_t source_bytes(const struct record_source *r);
+void append_source(struct engine *e, const struct record_source *r);
+/* For compaction: writes the record again if it is current. */
+enum err source_relocate(struct engine *e, const struct log_record *r) MUST_CHECK;
+
+/* -- remembered identities (intake.c) ---------------------------------------------------------- */
+
+/* Appends, in topic_key_bytes(), the id that the broker gave to a sent letter. */
+void append_sent_id(struct engine *e, int64_t now, const struct slot *s, struct span sent_id);
+
+/* -- outbound letters (outbound.c) ------------------------------------------------------------- */
+
+static inline bool slot_is_outbound(const struct engine_state *st, const struct slot *s) {
+    return s->state == STATE_PROCESSING && slot_extra(st, s)->is_outbound;
+}
+
+/* Where a redrive within the letter's own queue leads. The spans are valid until the next call. */
+struct outbound_route {
+    bool is_outbound;    /* to the broker, not to workers */
+    const char *refusal; /* static, or NULL */
+    struct span topic, consumer;
+};
+/* `topic`: the operator's choice, or empty. */
+struct outbound_route outbound_route(struct engine *e, const struct slot *s, struct span topic,
+                                     bool has_new_payload);
+/* Makes the pending image of a redriven letter, or of its copy, outbound if its route is. */
+void outbound_divert(struct engine *e, const struct slot *s, struct message_image *image);
+/* True while a job has to wait for the broker to confirm its earlier letters. */
+bool outbound_is_congested(const struct engine *e, const struct record_job *job);
+/* The change that makes an outbound letter dead again, without its cause group. */
+struct record_state outbound_death(const struct engine *e, const struct slot *s, int64_t now,
+                                   const struct failure_facts *facts);
+enum err outbound_refuse(struct engine *e, const struct slot *s, int64_t now,
+                         struct span error) MUST_CHECK;
+/* The timer of a sent letter has fired. The caller has checked the room. */
+void outbound_due(struct engine *e, uint32_t slot, int64_t now);

@@ -1,0 +1,33 @@
+/* The definitions and positions of sources, sorted by kind, source and name. Internal to src/engine/. */
+#pragma once
+
+#include "log/log.h"
+#include "log/record.h"
+
+struct engine_state;
+
+struct source_entry {
+    struct record_source image; /* its spans point into texts */
+    char *texts;
+    uint64_t position;
+    size_t record_bytes;
+    struct json *definition; /* the parsed value of a definition */
+    bool is_current;         /* engine_source_set_current; not durable */
+};
+
+struct source_table {
+    struct source_entry *items;
+    size_t count;
+};
+
+void source_table_release(struct source_table *table);
+/* The entry with the key's kind, source and name, or NULL. Entries move when the table changes. */
+struct source_entry *source_entry_find(const struct source_table *table,
+                                       const struct record_source *key);
+/* One of a source's entries of that kind, or NULL past the last. */
+struct source_entry *source_entry_at(const struct source_table *table, enum source_entry_kind kind,
+                                     struct span source, size_t index);
+
+void apply_source(struct engine_state *st, const struct record_source *r, uint64_t position,
+                  size_t bytes);
+enum err apply_source_record(struct engine_state *st, const struct log_record *r) MUST_CHECK;

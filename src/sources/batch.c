@@ -1,0 +1,202 @@
+/* The buffers move while they grow, so a span has only its length until the batch is sealed. */
+#include "sources/batch.h"
+
+#include "base/limits.h"
+#include "model/metadata/value.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <sys/param.h>
+
+#define PREFIX_BYTES ((size_t)32 * 1024) /* kept of a value that cannot be stored whole */
+
+void source_batch_init(struct source_batch *batch, struct source_limits limits,
+                       size_t payload_bytes_max) {
+    const struct buf empty = {.max = SIZE_MAX};
+    *batch = (struct source_batch){.limits = limits, .payload_bytes_max = payload_bytes_max};
+    batch->items = batch->item_bytes = batch->positions = batch->position_bytes = batch->receipt =
+        empty;
+}
+
+void source_batch_release(struct source_batch *batch) {
+    buf_release(&batch->items);
+    buf_release(&batch->item_bytes);
+    buf_release(&batch->positions);
+    buf_release(&batch->position_bytes);
+    buf_release(&batch->receipt);
+}
+
+void source_batch_clear(struct source_batch *batch) {
+    if (batch->item_bytes.cap > 2 * batch->limits.batch_bytes)
+        buf_release(&batch->item_bytes);
+    batch->items.n = batch->item_bytes.n = batch->positions.n = batch->position_bytes.n = 0;
+    batch->receipt.n = batch->live_count = 0;
+}
+
+bool source_batch_is_full(const struct source_batch *batch) {
+    return batch->items.n >= batch->limits.batch_items * sizeof(struct source_item) ||
+           batch->item_bytes.n >= batch->limits.batch_bytes;
+}
+
+struct buf *source_batch_receipt(struct source_batch *batch) {
+    return &batch->receipt;
+}
+
+bool source_batch_commit(struct source_batch *batch) {
+    return batch->commit(batch);
+}
+
+static struct span add_bytes(struct buf *out, struct span bytes) {
+    buf_add_span(out, bytes);
+    return span_of(NULL, bytes.n);
+}
+
+static struct span add_text(struct buf *out, struct span text, size_t max) {
+    size_t start = out->n;
+    source_text_add(text, max, out);
+    return span_of(NULL, out->n - start);
+}
+
+void source_batch_set_position(struct source_batch *batch, struct source_position position) {
+    assert(position.name.n <= SOURCE_IDENTITY_MAX && position.value.n <= SOURCE_IDENTITY_MAX);
+    position.name = add_bytes(&batch->position_bytes, position.name);
+    position.value = add_bytes(&batch->position_bytes, position.value);
+    buf_add(&batch->positions, &position, sizeof position);
+}
+
+/* -- records --------------------------------------------------------------------------------- */
+
+static void add_content(struct buf *out, const struct source_record *r, struct source_item *item) {
+    struct metadata metadata = r->envelope.n > 0 ? metadata_unpack(r->envelope) : r->metadata;
+    metadata.flags = (r->value.p == NULL ? ENVELOPE_NULL_PAYLOAD : 0) |
+                     (r->key.p != NULL && r->key.n == 0 ? ENVELOPE_EMPTY_KEY : 0);
+    item->key = add_bytes(out, r->key);
+    item->payload = add_bytes(out, r->value);
+
+    size_t start = out->n;
+    if (metadata.headers.n > 0 && metadata.headers.n <= LIMIT_HEADERS_OF_AMQP)
+        headers_to_json(metadata.headers, NULL, out);
+    if (out->n - start > LIMIT_HEADERS_OF_AMQP)
+        out->n = start; /* only the JSON view is dropped */
+    item->headers.n = out->n - start;
+
+    start = out->n;
+    if (r->envelope.n > 0)
+        buf_add_span(out, r->envelope);
+    else
+        metadata_pack(&metadata, 0, out);
+    item->envelope.n = out->n - start;
+
+    start = out->n;
+    source_origin_pack(&r->origin, out);
+    item->provenance.n = out->n - start;
+}
+
+static void add_failure(struct buf *out, const struct source_record *r, struct source_item *item) {
+    item->reason = r->reason != REASON_NONE ? r->reason : REASON_MAX_RETRIES;
+    item->died_at = r->died_at;
+    item->attempts = (uint8_t)MIN(MAX(r->origin.attempts, 1), LIMIT_POLICY_RETRIES);
+    item->mark = redrive_mark_parse(r->redrive_mark);
+    item->error_class = add_text(out, r->error_class, LIMIT_ERROR_CLASS);
+    item->error = add_text(out, r->error, LIMIT_ERROR);
+
+    size_t start = out->n, half = LIMIT_DETAIL / 2 - 4;
+    if (r->detail.n <= LIMIT_DETAIL) {
+        source_text_add(r->detail, LIMIT_DETAIL, out);
+    } else { /* the root cause is at the end of a stack trace */
+        source_text_add(r->detail, half, out);
+        buf_add_str(out, "\n...\n");
+        source_text_add(span_of(r->detail.p + r->detail.n - half, half), half, out);
+    }
+    item->detail.n = out->n - start;
+    if (r->error_class.n + r->error.n + r->detail.n > 0)
+        return;
+
+    /* Without an error, letters are grouped by where they failed. */
+    start = out->n;
+    buf_printf(out, "%s in ", r->reason != REASON_NONE ? reason_name(r->reason) : "unknown error");
+    source_text_add(r->origin.topic.n > 0 ? r->origin.topic : r->origin.read_from,
+                    LIMIT_FINGERPRINT / 2, out);
+    buf_add_str(out, r->origin.consumer.n > 0 ? ", consumer " : "");
+    source_text_add(r->origin.consumer, LIMIT_FINGERPRINT / 3, out);
+    item->fingerprint.n = out->n - start;
+}
+
+static void truncate_record(struct source_record *r, const char *note) {
+    r->key.n = MIN(r->key.n, LIMIT_KEY);
+    r->value.n = MIN(r->value.n, PREFIX_BYTES);
+    if (r->envelope.n + r->metadata.headers.n > PREFIX_BYTES / 16)
+        r->envelope = r->metadata.headers = (struct span){0};
+    r->origin.is_incomplete = true;
+    r->origin.note = span_str(note);
+}
+
+bool source_batch_add(struct source_batch *batch, const struct source_record *record) {
+    struct buf *out = &batch->item_bytes;
+    struct source_record r = *record;
+    r.origin.is_live |= !r.is_dead;
+    struct source_item item = {.available_at = r.available_at,
+                               .is_identity_weak = r.is_identity_weak,
+                               .is_redelivered = r.is_redelivered};
+    size_t start = out->n, header_bytes = r.envelope.n > 0 ? r.envelope.n : r.metadata.headers.n;
+    size_t bytes = r.key.n + r.value.n + header_bytes;
+    if (bytes <= batch->limits.item_bytes)
+        add_content(out, &r, &item);
+    bool is_cut = MAX(bytes, out->n - start) > batch->limits.item_bytes;
+    bool is_too_large =
+        is_cut || r.value.n > batch->payload_bytes_max || header_bytes > LIMIT_PROPERTIES;
+    char text[128];
+    if (is_too_large)
+        snprintf(text, sizeof text, "The record has %zu bytes, %s.", bytes,
+                 is_cut ? "and only its beginning could be stored"
+                        : "which exceeds the payload or header limit");
+    if (is_cut) {
+        out->n = start;
+        truncate_record(&r, text);
+        add_content(out, &r, &item);
+    }
+    if (is_too_large && !r.is_dead) {
+        r.is_dead = true;
+        r.reason = REASON_PERMANENT;
+        r.error_class = span_str("RecordTooLarge");
+        r.error = span_str(text);
+    }
+    if (r.is_dead)
+        add_failure(out, &r, &item);
+    item.is_incomplete = r.origin.is_incomplete;
+    item.identity = add_bytes(out, r.identity);
+    item.sent_id = add_bytes(out, r.sent_id);
+    buf_add(&batch->items, &item, sizeof item);
+    batch->live_count += !r.is_dead;
+    return !is_cut;
+}
+
+static const uint8_t *place(const uint8_t *at, struct span *const *spans, size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        spans[i]->p = at;
+        at += spans[i]->n;
+    }
+    return at;
+}
+
+bool source_batch_seal(struct source_batch *batch) {
+    struct source_item *items = (void *)batch->items.p;
+    struct source_position *positions = (void *)batch->positions.p;
+    batch->intake =
+        (struct source_intake){.items = items,
+                               .count = batch->items.n / sizeof *items,
+                               .positions = positions,
+                               .position_count = batch->positions.n / sizeof *positions};
+    const uint8_t *at = batch->item_bytes.p;
+    for (size_t i = 0; i < batch->intake.count; i++) {
+        struct source_item *t = &items[i];
+        struct span *const spans[] = {&t->key,         &t->payload,     &t->headers, &t->envelope,
+                                      &t->provenance,  &t->error_class, &t->error,   &t->detail,
+                                      &t->fingerprint, &t->identity,    &t->sent_id};
+        at = place(at, spans, sizeof spans / sizeof spans[0]);
+    }
+    at = batch->position_bytes.p;
+    for (size_t i = 0; i < batch->intake.position_count; i++)
+        at = place(at, (struct span *const[]){&positions[i].name, &positions[i].value}, 2);
+    return batch->items.n + batch->positions.n + batch->receipt.n > 0;
+}

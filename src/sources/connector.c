@@ -1,0 +1,44 @@
+/* A connector's access to its configuration. */
+#include "sources/connector.h"
+
+#include "base/secrets.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+bool source_names_match(struct source_names patterns, struct span name) {
+    for (size_t i = 0; i < patterns.count; i++)
+        if (source_pattern_matches(span_str(patterns.items[i]), name))
+            return true;
+    return false;
+}
+
+const char *source_option(const struct source_config *config, const char *name) {
+    const struct json *value = json_get(config->options, name);
+    return value ? (const char *)json_string(value).p : NULL;
+}
+
+bool source_secret(struct source_context *context, const char *option, struct buf *out) {
+    const char *name = source_option(context->config, option);
+    if (name == NULL)
+        return true;
+    struct secret_error error;
+    char *value = secret_read(span_str(name), &error);
+    if (value == NULL)
+        return source_fail(context, "%s: %s", option, error.text);
+    bool fits = strlen(value) < out->max - out->n;
+    if (fits)
+        buf_add_str(out, value);
+    secret_free(value);
+    return fits || source_fail(context, "%s: the secret %s is too long", option, name);
+}
+
+bool source_fail(struct source_context *context, const char *format, ...) {
+    char text[SOURCE_TEXT_MAX] = ""; /* an argument may be the previous error */
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    memcpy(context->error, text, sizeof text);
+    return false;
+}

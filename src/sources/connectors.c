@@ -1,0 +1,15 @@
+#include "sources/connector.h"
+
+static const struct connector *const connectors[] = {
+    NULL,
+};
+
+const struct connector *connector_find(const char *url) {
+    const char *end = strstr(url, "://");
+    for (const struct connector *const *c = connectors; end && *c; c++)
+        for (size_t i = 0; i < sizeof(*c)->schemes / sizeof(*c)->schemes[0] && (*c)->schemes[i];
+             i++)
+            if (span_equal_str(span_of(url, (size_t)(end - url)), (*c)->schemes[i]))
+                return *c;
+    return NULL;
+}

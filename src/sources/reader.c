@@ -1,0 +1,309 @@
+/* Reads a source. Batches pass through a ring, so that receiving, storing and syncing overlap:
+ *
+ *   received (reader thread) -> stored (loop) -> durable (loop) -> acknowledged (reader thread)
+ *
+ * R1 acknowledged <= durable <= stored <= received <= acknowledged + RING_BATCHES.
+ * R2 A connection begins with an empty ring and from durable positions. The broker repeats the batches that
+ *    the previous one did not store.
+ * R3 A paused or full source stays connected, because some brokers count a reconnection as a failed delivery. */
+#include "sources/runner.h"
+
+#include "base/mem.h"
+#include "engine/storage/memory.h"
+#include "net/loop.h"
+#include "sources/batch.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+#include <time.h>
+
+/* Beyond the window the demand is 0. The rest of the ring is for records that a connector already holds. */
+enum { RING_BATCHES = 8, WINDOW_BATCHES = 6, WINDOW_BYTES = 8 * 1024 * 1024 };
+enum { IDLE_WAIT_MS = 100, BUSY_WAIT_MS = 5, WINDOW_WAIT_MS = 500, PROGRESS_US = 1000000 };
+/* A reader with a smaller lag is current once it has made this many progress reports. */
+enum { CURRENT_LAG = 1000, CURRENT_REPORTS = 3 };
+
+/* Written by the loop. */
+struct control {
+    uint64_t durable;
+    uint64_t live_max; /* of all live records of this connection */
+    bool is_open, should_exit;
+};
+
+/* Written by the reader thread. */
+struct activity {
+    uint64_t received, acknowledged, reports;
+    struct source_progress progress;
+};
+
+struct source_reader {
+    struct source_session session; /* first */
+    struct runner *runner;
+    struct source_batch ring[RING_BATCHES];
+
+    pthread_mutex_t lock;
+    pthread_cond_t changed;
+    struct control control;
+    struct activity activity;
+
+    uint64_t live_received; /* reader thread */
+
+    uint64_t stored, live_stored, ends[RING_BATCHES];
+    uint64_t reports_seen, open_reports;
+};
+
+/* -- the reader thread ------------------------------------------------------------------------- */
+
+/* Waits up to wait_ms unless there is a batch to acknowledge. */
+static struct control read_control(struct source_reader *r, int wait_ms) {
+    struct timespec until;
+    clock_gettime(CLOCK_REALTIME, &until);
+    int64_t ns = until.tv_nsec + wait_ms * INT64_C(1000000);
+    until = (struct timespec){until.tv_sec + ns / 1000000000, ns % 1000000000};
+    pthread_mutex_lock(&r->lock);
+    if (wait_ms > 0 && r->control.durable == r->activity.acknowledged && !r->control.should_exit)
+        pthread_cond_timedwait(&r->changed, &r->lock, &until);
+    struct control control = r->control;
+    pthread_mutex_unlock(&r->lock);
+    return control;
+}
+
+static void advance(struct source_reader *r, uint64_t *counter) {
+    pthread_mutex_lock(&r->lock);
+    ++*counter;
+    pthread_mutex_unlock(&r->lock);
+}
+
+static bool acknowledge(struct source_reader *r, uint64_t durable) {
+    while (r->activity.acknowledged < durable) {
+        struct source_batch *batch = &r->ring[r->activity.acknowledged % RING_BATCHES];
+        if (batch->receipt.n > 0 && !r->session.definition->connector->acknowledge(
+                                        r->session.handle, buf_span(&batch->receipt)))
+            return false;
+        source_batch_clear(batch);
+        advance(r, &r->activity.acknowledged);
+    }
+    return true;
+}
+
+static bool is_window_full(const struct source_reader *r) {
+    size_t bytes = 0;
+    for (size_t i = 0; i < RING_BATCHES; i++)
+        bytes += r->ring[i].item_bytes.n;
+    return r->activity.received - r->activity.acknowledged >= WINDOW_BATCHES ||
+           bytes >= WINDOW_BYTES;
+}
+
+static bool receive(struct source_reader *r, const struct control *control) {
+    uint64_t pending = r->activity.received - r->activity.acknowledged;
+    if (pending == RING_BATCHES)
+        return true;
+    struct source_batch *batch = &r->ring[r->activity.received % RING_BATCHES];
+    struct source_demand demand = {0};
+    if (control->is_open && !is_window_full(r)) {
+        demand.dead = batch->limits.batch_items;
+        demand.live = MIN(demand.dead, MAX(control->live_max, r->live_received) - r->live_received);
+    }
+    if (!r->session.definition->connector->receive(
+            r->session.handle, demand, pending > 0 ? BUSY_WAIT_MS : IDLE_WAIT_MS, batch))
+        return false;
+    if (source_batch_seal(batch)) {
+        r->live_received += batch->live_count;
+        advance(r, &r->activity.received);
+        loop_wake(r->session.service->loop);
+    }
+    return true;
+}
+
+static void report_progress(struct source_reader *r) {
+    struct source_progress progress = {.lag = -1};
+    r->session.definition->connector->progress(r->session.handle, &progress);
+    pthread_mutex_lock(&r->lock);
+    progress.lost += r->activity.progress.lost;
+    r->activity.progress = progress;
+    r->activity.reports++;
+    pthread_mutex_unlock(&r->lock);
+}
+
+static bool read_until_stopped(struct source_reader *r) {
+    struct source_session *s = &r->session;
+    int64_t report_at = 0;
+    bool was_empty = false, has_new_secret = false;
+    while (!source_is_stopping(&s->context)) {
+        struct control control = read_control(r, is_window_full(r) ? WINDOW_WAIT_MS : was_empty);
+        if (!acknowledge(r, control.durable))
+            return false;
+        uint64_t received = r->activity.received;
+        if (control.should_exit || (has_new_secret && received == r->activity.acknowledged))
+            break;
+        control.is_open &= !has_new_secret;
+        if (!receive(r, &control))
+            return false;
+        was_empty = r->activity.received == received;
+        if (clock_monotonic_us() >= report_at) {
+            report_progress(r);
+            has_new_secret = source_secrets_version(s->definition) != s->secrets_version;
+            report_at = clock_monotonic_us() + PROGRESS_US;
+        }
+    }
+    return true;
+}
+
+/* The first batch of the ring brings the stored positions. */
+static bool run(struct source_session *s) {
+    struct source_reader *r = (struct source_reader *)s;
+    const struct connector *connector = s->definition->connector;
+    s->secrets_version = source_secrets_version(s->definition);
+    s->handle = connector->reader_open(&s->context, r->ring[0].intake.positions,
+                                       r->ring[0].intake.position_count);
+    source_batch_clear(&r->ring[0]);
+    bool is_ok = s->handle != NULL && read_until_stopped(r);
+    source_session_disconnect(s, connector->reader_close);
+    return is_ok;
+}
+
+/* -- the loop ---------------------------------------------------------------------------------- */
+
+static void start(struct source_reader *r) {
+    for (size_t i = 0; i < RING_BATCHES; i++)
+        source_batch_clear(&r->ring[i]);
+    struct source_position position;
+    for (size_t i = 0;
+         engine_source_position(r->runner->service->engine, r->runner->name, i, &position); i++)
+        source_batch_set_position(&r->ring[0], position);
+    (void)source_batch_seal(&r->ring[0]);
+    r->control = (struct control){0};
+    r->activity = (struct activity){0};
+    r->live_received = r->stored = r->live_stored = r->reports_seen = r->open_reports = 0;
+    source_session_start(&r->session, run);
+}
+
+/* A record without a mark may be the second death of a letter whose new id is not recorded yet. */
+static bool awaits_sent_ids(const struct runner *runner, const struct source_intake *in) {
+    for (size_t i = 0; i < in->count && source_sender_is_settling(runner->sender); i++)
+        if (in->items[i].sent_id.n > 0 && in->items[i].mark.id == 0 &&
+            in->items[i].reason != REASON_NONE)
+            return true;
+    return false;
+}
+
+/* False if there is no room. */
+static bool store_next(struct source_reader *r) {
+    struct runner *runner = r->runner;
+    struct service *service = runner->service;
+    struct source_batch *batch = &r->ring[r->stored % RING_BATCHES];
+    if (service_is_behind(service) || awaits_sent_ids(runner, &batch->intake))
+        return true;
+    enum err e =
+        engine_source_store(service->engine, service_now(service), runner->name, &batch->intake);
+    if (e != OK)
+        return false;
+    runner->totals.collected += batch->intake.collected;
+    runner->totals.consumed += batch->intake.consumed;
+    r->live_stored += batch->live_count;
+    runner->stored_end = r->ends[r->stored++ % RING_BATCHES] = service_position(service);
+    loop_again(service->loop);
+    return true;
+}
+
+/* Returns the number of batches received. */
+static uint64_t read_activity(struct source_reader *r) {
+    struct runner *runner = r->runner;
+    pthread_mutex_lock(&r->lock);
+    uint64_t received = r->activity.received;
+    if (r->activity.reports > r->reports_seen) {
+        r->reports_seen = r->activity.reports;
+        r->open_reports++;
+        runner->progress.lag = r->activity.progress.lag;
+        source_text_copy(r->activity.progress.warning, runner->progress.warning);
+        runner->totals.lost += r->activity.progress.lost;
+        r->activity.progress.lost = 0;
+    }
+    pthread_mutex_unlock(&r->lock);
+    return received;
+}
+
+static void write_control(struct source_reader *r, bool has_room) {
+    struct runner *runner = r->runner;
+    const struct source_definition *d = runner->definition;
+    struct control next = r->control;
+    while (next.durable < r->stored &&
+           service_is_committed(runner->service, r->ends[next.durable % RING_BATCHES]))
+        next.durable++;
+    uint64_t room = engine_source_room(runner->service->engine, runner->name, d->backlog);
+    runner->is_full = !has_room || (room == 0 && d->config.live.count > 0);
+    next.live_max = r->live_stored + room;
+    next.is_open = has_room && !runner->is_paused && !runner->is_closing;
+    next.should_exit = runner->is_closing && next.durable == r->stored;
+    pthread_mutex_lock(&r->lock);
+    if (next.durable > r->control.durable || next.should_exit)
+        pthread_cond_signal(&r->changed);
+    r->control = next;
+    pthread_mutex_unlock(&r->lock);
+}
+
+static bool is_current(const struct source_reader *r) {
+    const struct source_progress *p = &r->runner->progress;
+    if (r->open_reports < CURRENT_REPORTS)
+        return false;
+    /* The lag of a live topic says nothing about the dead-letter topics. */
+    return p->lag < 0 ? p->warning[0] == '\0'
+                      : p->lag < CURRENT_LAG || r->runner->definition->config.live.count > 0;
+}
+
+void source_reader_turn(struct source_reader *r) {
+    struct runner *runner = r->runner;
+    struct service *service = runner->service;
+    struct source_session *s = &r->session;
+    const struct source_config *config = &runner->definition->config;
+    bool has_ended = source_session_reap(s),
+         is_needed = config->dead.count + config->live.count > 0;
+    uint64_t received = read_activity(r);
+    if (has_ended && !s->is_ok)
+        source_session_fail(s, s->context.error);
+    bool has_room = service_has_room(service) && !engine_memory_is_full(service->engine);
+    if (s->is_busy && r->stored < received && !runner->is_closing && !runner->is_paused)
+        has_room &= store_next(r);
+    if (is_needed && source_session_is_ready(s) && has_room && !runner->is_closing &&
+        !runner->is_paused && service_is_committed(service, runner->stored_end))
+        start(r);
+    write_control(r, has_room);
+    if (!s->is_busy || !r->control.is_open)
+        r->open_reports = 0;
+    if (!s->is_busy)
+        runner->progress.lag = -1;
+    else if (r->reports_seen > 1)
+        source_session_recover(s);
+    runner->is_connected = !is_needed || (s->is_busy && r->reports_seen > 0);
+    runner->is_current = config->dead.count == 0 || is_current(r);
+}
+
+bool source_reader_is_settling(struct source_reader *r) {
+    pthread_mutex_lock(&r->lock);
+    bool is_settling = r->session.is_busy && r->activity.acknowledged < r->stored;
+    pthread_mutex_unlock(&r->lock);
+    return is_settling;
+}
+
+void source_reader_new(struct runner *runner) {
+    struct source_reader *r = mem_alloc(sizeof *r);
+    struct service *service = runner->service;
+    source_session_init(&r->session, service, runner->definition);
+    r->runner = runner;
+    for (size_t i = 0; i < RING_BATCHES; i++)
+        source_batch_init(&r->ring[i], engine_source_limits(service->engine),
+                          service->limits.payload_bytes_most);
+    pthread_mutex_init(&r->lock, NULL);
+    pthread_cond_init(&r->changed, NULL);
+    runner->reader = r;
+    runner->sessions[PART_READER] = &r->session;
+}
+
+void source_reader_free(struct source_reader *r) {
+    source_session_join(&r->session);
+    for (size_t i = 0; i < RING_BATCHES; i++)
+        source_batch_release(&r->ring[i]);
+    pthread_mutex_destroy(&r->lock);
+    pthread_cond_destroy(&r->changed);
+    free(r);
+}

@@ -1,0 +1,269 @@
+#include "sources/request.h"
+
+#include "base/mem.h"
+#include "net/loop.h"
+#include "sources/batch.h"
+#include "sources/session.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+enum { RUNNING_MAX = 32, REPORT_BYTES_MAX = 256 * 1024 };
+enum { PROBE_MS = 25000, PLAN_MS = 20000, SKIP_MS = 120000, COMMIT_POLL_NS = 2000000 };
+
+struct source_report {
+    struct buf topics, notes;
+};
+
+enum commit_stage { COMMIT_IDLE, COMMIT_REQUESTED, COMMIT_STORED, COMMIT_FAILED };
+
+struct source_request {
+    struct source_session session; /* first */
+    struct source_request *next;
+    struct source_definition *definition;
+    int64_t deadline;
+    bool is_released, is_refused;
+    struct source_report report;
+
+    struct buf targets; /* plan: struct source_origin */
+    char *texts;        /* of the targets, or of the act */
+
+    struct json *body; /* skip */
+    struct act act;
+    struct buf object;
+    struct source_batch batch; /* the loop's while the stage is COMMIT_REQUESTED */
+    _Atomic enum commit_stage stage;
+    enum err commit_error;
+    uint64_t commit_end;
+};
+
+/* -- the request's thread ---------------------------------------------------------------------- */
+
+/* Opens an object with one text member. False if the list is full. */
+static bool begin_item(struct buf *list, const char *name, struct span text,
+                       struct json_writer *w) {
+    if (list->n > REPORT_BYTES_MAX)
+        return false;
+    uint8_t bytes[2 * SOURCE_TEXT_MAX];
+    struct buf utf8 = {.p = bytes, .cap = sizeof bytes, .max = sizeof bytes};
+    source_text_add(text, sizeof bytes, &utf8);
+    buf_add_str(list, list->n > 0 ? "," : "");
+    json_writer_init(w, list);
+    json_begin(w, '{');
+    json_name(w, name);
+    json_put_string(w, buf_span(&utf8));
+    return true;
+}
+
+void source_report_topic(struct source_report *report, struct span name, bool is_live,
+                         int64_t records) {
+    struct json_writer w;
+    if (!begin_item(&report->topics, "name", name, &w))
+        return;
+    json_name(&w, "live");
+    json_put_bool(&w, is_live);
+    json_name(&w, "records");
+    if (records >= 0)
+        json_put_i64(&w, records);
+    else
+        json_put_null(&w);
+    json_end(&w, '}');
+}
+
+void source_report_note(struct source_report *report, bool is_warning, const char *format, ...) {
+    char text[2 * SOURCE_TEXT_MAX];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    struct json_writer w;
+    if (!begin_item(&report->notes, "message", span_str(text), &w))
+        return;
+    json_name(&w, "code");
+    json_put_str(&w, is_warning ? "broker" : "broker_note");
+    json_end(&w, '}');
+}
+
+static bool run_probe(struct source_session *s) {
+    struct source_report *report = &((struct source_request *)s)->report;
+    const struct source_config *config = &s->definition->config;
+    if (config->dead.count > 0 && config->allow.count == 0)
+        source_report_note(report, true,
+                           "Without `allow`, no letter can be redriven to the broker.");
+    return s->definition->connector->probe(&s->context, report);
+}
+
+static bool run_plan(struct source_session *s) {
+    struct source_request *r = (struct source_request *)s;
+    const struct connector *connector = s->definition->connector;
+    return connector->plan == NULL ||
+           connector->plan(&s->context, (const void *)r->targets.p,
+                           r->targets.n / sizeof(struct source_origin), &r->report);
+}
+
+static bool commit_batch(struct source_batch *batch) {
+    struct source_request *r = (void *)((char *)batch - offsetof(struct source_request, batch));
+    struct source_context *context = &r->session.context;
+    (void)source_batch_seal(batch);
+    batch->intake.skipped_by = &r->act;
+    atomic_store(&r->stage, COMMIT_REQUESTED);
+    loop_wake(r->session.service->loop);
+    for (enum commit_stage stage; (stage = atomic_load(&r->stage)) != COMMIT_IDLE;) {
+        if (stage == COMMIT_FAILED)
+            return source_fail(context, "cannot store the records: %s", err_text(r->commit_error));
+        if (source_is_stopping(context))
+            return source_fail(context, "interrupted before the records were durable");
+        nanosleep(&(struct timespec){.tv_nsec = COMMIT_POLL_NS}, NULL);
+    }
+    source_batch_clear(batch);
+    return true;
+}
+
+static bool run_skip(struct source_session *s) {
+    struct source_request *r = (struct source_request *)s;
+    struct json_writer w;
+    json_writer_init(&w, &r->object);
+    json_begin(&w, '{');
+    if (!s->definition->connector->skip(&s->context, r->body, &r->batch, &w))
+        return false;
+    json_end(&w, '}');
+    return true;
+}
+
+/* -- the loop ---------------------------------------------------------------------------------- */
+
+static struct source_request *request_new(struct service *s, struct source_definition *d,
+                                          int64_t timeout_ms) {
+    struct source_request *r = mem_alloc(sizeof *r);
+    source_session_init(&r->session, s, d);
+    r->definition = d;
+    r->deadline = loop_now(s->loop) + timeout_ms;
+    r->report.topics = r->report.notes = r->targets = r->object = (struct buf){.max = SIZE_MAX};
+    source_batch_init(&r->batch, engine_source_limits(s->engine), s->limits.payload_bytes_most);
+    r->batch.commit = commit_batch;
+    return r;
+}
+
+static struct source_request *start(struct source_request *r,
+                                    bool (*run)(struct source_session *)) {
+    const struct service *s = r->session.service;
+    struct source_requests *list = sources_requests(s->sources);
+    r->next = list->first;
+    list->first = r;
+    r->is_refused = s->is_outbound_off || list->running >= RUNNING_MAX;
+    if (r->is_refused) {
+        (void)source_fail(&r->session.context, "%s",
+                          s->is_outbound_off ? "the server's setting `outbound` is off"
+                                             : "too many requests to brokers are in progress");
+    } else {
+        list->running++;
+        source_session_start(&r->session, run);
+    }
+    return r;
+}
+
+struct source_request *source_request_probe(struct service *s, struct source_definition *d) {
+    return start(request_new(s, d, PROBE_MS), run_probe);
+}
+
+struct source_request *source_request_plan(struct service *s, struct source_definition *d,
+                                           const struct source_origin *targets, size_t count) {
+    struct source_request *r = request_new(s, d, PLAN_MS);
+    struct span *texts = mem_alloc((2 * count + 1) * sizeof *texts);
+    for (size_t i = 0; i < count; i++) {
+        texts[2 * i] = targets[i].topic;
+        texts[2 * i + 1] = targets[i].consumer;
+    }
+    r->texts = spans_keep(texts, 2 * count);
+    for (size_t i = 0; i < count; i++) {
+        struct source_origin target = SOURCE_ORIGIN_UNKNOWN;
+        target.topic = texts[2 * i];
+        target.consumer = texts[2 * i + 1];
+        buf_add(&r->targets, &target, sizeof target);
+    }
+    free(texts);
+    return start(r, run_plan);
+}
+
+struct source_request *source_request_skip(struct service *s, struct source_definition *d,
+                                           struct json *body, const struct act *act) {
+    struct source_request *r = request_new(s, d, SKIP_MS);
+    struct span texts[] = {act->actor, act->reason};
+    r->texts = spans_keep(texts, 2);
+    r->act = (struct act){texts[0], texts[1]};
+    r->body = body;
+    return start(r, run_skip);
+}
+
+bool source_request_poll(struct source_request *r, struct source_reply *ret) {
+    struct source_session *s = &r->session;
+    if (s->is_busy) {
+        *ret = (struct source_reply){.error = "the broker did not answer in time"};
+        return loop_now(s->service->loop) >= r->deadline;
+    }
+    source_text_copy(s->context.error, s->error);
+    *ret = (struct source_reply){.error = s->is_ok ? NULL : s->error,
+                                 .is_refused = r->is_refused,
+                                 .topics = buf_span(&r->report.topics),
+                                 .notes = buf_span(&r->report.notes),
+                                 .object = buf_span(&r->object)};
+    return true;
+}
+
+void source_request_release(struct source_request *r) {
+    if (r == NULL)
+        return;
+    r->is_released = true;
+    atomic_store(&r->session.is_stopping, true);
+}
+
+static void request_free(struct source_request *r) {
+    source_session_join(&r->session);
+    source_definition_free(r->definition);
+    source_batch_release(&r->batch);
+    buf_release(&r->report.topics);
+    buf_release(&r->report.notes);
+    buf_release(&r->targets);
+    buf_release(&r->object);
+    json_free(r->body);
+    free(r->texts);
+    free(r);
+}
+
+static void serve_commit(struct source_request *r) {
+    struct service *s = r->session.service;
+    if (atomic_load(&r->stage) == COMMIT_REQUESTED) {
+        r->commit_error = engine_source_store(s->engine, service_now(s),
+                                              span_str(r->definition->name), &r->batch.intake);
+        r->commit_end = service_position(s);
+        atomic_store(&r->stage, r->commit_error == OK ? COMMIT_STORED : COMMIT_FAILED);
+    }
+    if (atomic_load(&r->stage) == COMMIT_STORED && service_is_committed(s, r->commit_end))
+        atomic_store(&r->stage, COMMIT_IDLE);
+}
+
+void source_requests_turn(struct source_requests *list) {
+    for (struct source_request **link = &list->first, *r; (r = *link) != NULL;) {
+        struct source_session *s = &r->session;
+        if (s->service->draining || s->service->is_outbound_off)
+            atomic_store(&s->is_stopping, true);
+        if (!atomic_load(&s->is_stopping))
+            serve_commit(r);
+        list->running -= source_session_reap(s);
+        if (r->is_released && !s->is_busy) {
+            *link = r->next;
+            request_free(r);
+        } else {
+            link = &r->next;
+        }
+    }
+}
+
+void source_requests_release(struct source_requests *list) {
+    for (struct source_request *r; (r = list->first) != NULL;) {
+        list->first = r->next;
+        request_free(r);
+    }
+}

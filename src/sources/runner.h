@@ -1,0 +1,48 @@
+/* The parts of a running source: its reader, sender and watcher. Internal to src/sources/. Loop thread. */
+#pragma once
+
+#include "sources/session.h"
+#include "sources/sources.h"
+
+struct source_reader;
+struct source_sender;
+struct source_watcher;
+
+enum source_part { PART_READER, PART_SENDER, PART_WATCHER, PART_COUNT };
+
+struct runner {
+    struct service *service;
+    struct source_definition *definition;
+    struct span name;
+    bool is_paused;
+    bool is_closing; /* nothing new begins, and the parts close their handles */
+    struct source_reader *reader;
+    struct source_sender *sender;
+    struct source_watcher *watcher;
+    struct source_session *sessions[PART_COUNT];
+
+    /* Set by the parts. */
+    struct source_totals totals;
+    struct source_progress progress;
+    bool is_connected, is_full;
+    bool is_current; /* a new dead letter would be collected promptly */
+    struct buf stalls;
+    uint64_t stored_end; /* the log position after the last batch */
+};
+
+/* Each _new sets the part's members of the runner. Each _free blocks until the part's thread has ended. */
+void source_reader_new(struct runner *r);
+void source_reader_turn(struct source_reader *reader);
+/* True while a stored batch has yet to be acknowledged. */
+bool source_reader_is_settling(struct source_reader *reader);
+void source_reader_free(struct source_reader *reader);
+
+void source_sender_new(struct runner *r);
+void source_sender_turn(struct source_sender *sender);
+/* True from the start of a send until its outcomes are recorded. */
+bool source_sender_is_settling(const struct source_sender *sender);
+void source_sender_free(struct source_sender *sender);
+
+void source_watcher_new(struct runner *r);
+void source_watcher_turn(struct source_watcher *watcher);
+void source_watcher_free(struct source_watcher *watcher);

@@ -1,0 +1,314 @@
+/* The dispatcher's destination for a source: it sends redriven letters, and writes dead letters back to `dlt`.
+ * One batch is in flight at a time, so that no later batch overtakes a record that has to be sent again. */
+#include "sources/runner.h"
+
+#include "base/logging.h"
+#include "base/mem.h"
+#include "engine/dead_letters/letters.h"
+#include "engine/sources/sources.h"
+#include "model/metadata/header_table.h"
+#include "net/loop.h"
+#include "service/dispatcher.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum { WINDOW_MESSAGES = 2000, WINDOW_BYTES = 4 * 1024 * 1024, IDLE_CLOSE_MS = 10000 };
+
+struct outgoing {
+    struct dispatch *dispatch;
+    struct redrive_mark mark;
+    struct letter_place place;
+    char *memory; /* of the delivery's spans */
+};
+
+struct source_sender {
+    struct source_session session; /* first */
+    struct runner *runner;
+    struct dispatch_target *target;
+    struct buf mark, headers;
+    int64_t active_at;       /* on the loop's clock */
+    int64_t uncertain_until; /* letters that were due by then may have been sent already */
+
+    /* The batch. The arrays are allocated on first use. */
+    struct source_delivery *deliveries;
+    struct outgoing *outgoing;
+    size_t count, settled;
+    bool is_write_back, is_sending;
+
+    struct letter_place cursor; /* after the selected write-backs */
+    uint64_t fence_seen;        /* engine_fence when nothing was left to write back */
+};
+
+static const struct dispatch_outcome completed = {.result = DISPATCH_SUCCEEDED};
+
+/* -- the sender thread ------------------------------------------------------------------------- */
+
+static bool disconnect(struct source_session *session) {
+    source_session_disconnect(session, session->definition->connector->writer_close);
+    return true;
+}
+
+static bool send_batch(struct source_session *session) {
+    struct source_sender *s = (struct source_sender *)session;
+    const struct connector *connector = session->definition->connector;
+    if (source_session_connect(session, connector->writer_open, connector->writer_close) &&
+        connector->send(session->handle, s->deliveries, s->count))
+        return true;
+    (void)disconnect(session);
+    return false;
+}
+
+/* -- filling a batch --------------------------------------------------------------------------- */
+
+static void select_write_backs(struct source_sender *s, int64_t now,
+                               struct outbound_selection *selection) {
+    struct engine *e = s->runner->service->engine;
+    if (s->runner->definition->config.dlt == NULL || s->fence_seen == engine_fence(e))
+        return;
+    s->cursor = engine_write_back_cursor(e, s->runner->name);
+    engine_write_back_select(e, now, s->runner->name, &s->cursor, selection);
+    if (selection->count == 0)
+        s->fence_seen = engine_fence(e);
+}
+
+/* The two kinds take turns. */
+static size_t on_select(void *ctx, int64_t now, struct dispatch_window room, uint64_t *ids) {
+    struct source_sender *s = ctx;
+    const struct runner *r = s->runner;
+    if (r->is_paused || r->is_closing || !source_session_is_ready(&s->session) ||
+        !engine_outbound_has_room(r->service->engine))
+        return 0;
+    struct outbound_selection selection = {
+        .ids = ids, .count_max = room.messages, .bytes_max = room.bytes};
+    for (int turn = 0; turn < 2 && selection.count == 0; turn++) {
+        s->is_write_back = !s->is_write_back;
+        if (s->is_write_back)
+            select_write_backs(s, now, &selection);
+        else
+            engine_outbound_select(r->service->engine, r->name, &selection);
+    }
+    if (selection.count == 0)
+        source_session_recover(&s->session);
+    return selection.count;
+}
+
+/* An edit can add JSON headers to a message without a header list. */
+static struct span headers_from_json(struct source_sender *s, const struct message_view *m) {
+    struct json_error error;
+    struct json *object = m->headers.n > 0 && metadata_unpack(m->envelope).headers.p == NULL
+                              ? json_parse(m->headers, &error)
+                              : NULL;
+    if (object == NULL)
+        return (struct span){0};
+    buf_clear(&s->headers);
+    table_wire_from_json(object, &s->headers);
+    json_free(object);
+    return span_of(s->headers.p + 4, s->headers.n - 4);
+}
+
+/* Copies the message into the next delivery. */
+static void add_delivery(struct source_sender *s, const struct message_view *m, struct span topic,
+                         struct outgoing out) {
+    enum { KEY, VALUE, ENVELOPE, HEADERS, ORIGIN, TOPIC, MARK, CLASS, ERROR, DETAIL, PARTS };
+    buf_clear(&s->mark);
+    redrive_mark_write(out.mark, &s->mark);
+    struct span parts[PARTS] = {
+        m->key,        m->payload, m->envelope,        headers_from_json(s, m),
+        m->provenance, topic,      buf_span(&s->mark), m->error_class,
+        m->error,      m->detail};
+    out.memory = spans_keep(parts, PARTS);
+    if (s->deliveries == NULL) {
+        s->deliveries = mem_alloc(WINDOW_MESSAGES * sizeof *s->deliveries);
+        s->outgoing = mem_alloc(WINDOW_MESSAGES * sizeof *s->outgoing);
+    }
+    s->outgoing[s->count] = out;
+    struct source_delivery *d = &s->deliveries[s->count++];
+    *d = (struct source_delivery){.record = {.key = parts[KEY],
+                                             .value = parts[VALUE],
+                                             .metadata = metadata_unpack(parts[ENVELOPE]),
+                                             .envelope = parts[ENVELOPE],
+                                             .reason = m->reason,
+                                             .died_at = m->died_at,
+                                             .error_class = parts[CLASS],
+                                             .error = parts[ERROR],
+                                             .detail = parts[DETAIL]},
+                                  .topic = parts[TOPIC],
+                                  .mark = parts[MARK],
+                                  .is_write_back = s->is_write_back,
+                                  .may_be_repeat = m->updated_at <= s->uncertain_until};
+    struct source_record *record = &d->record;
+    (void)source_origin_unpack(parts[ORIGIN], &record->origin);
+    if (s->is_write_back)
+        record->origin.attempts =
+            m->deliveries - (m->state == STATE_DEAD ? m->deliveries_before : 0);
+    if (parts[HEADERS].n > 0)
+        record->metadata.headers = parts[HEADERS];
+    if (m->key.n == 0)
+        record->key = span_str(record->metadata.flags & ENVELOPE_EMPTY_KEY ? "" : NULL);
+    if (m->payload.n == 0)
+        record->value = span_str(record->metadata.flags & ENVELOPE_NULL_PAYLOAD ? NULL : "");
+}
+
+static void on_send(void *ctx, int64_t now, struct dispatch *dispatch,
+                    const struct message_view *m) {
+    struct source_sender *s = ctx;
+    struct engine *e = s->runner->service->engine;
+    const struct source_config *config = &s->runner->definition->config;
+    const struct outgoing out = {.dispatch = dispatch,
+                                 .mark = {m->id, (uint16_t)m->redrive_count, m->created_at},
+                                 .place = {m->died_at, m->dead_seq}};
+    struct source_origin origin;
+    bool is_due = !s->runner->is_closing && source_origin_unpack(m->provenance, &origin) &&
+                  (s->is_write_back ? origin.is_live && !origin.is_incomplete && m->dead_seq > 0
+                                    : m->is_outbound && m->state == STATE_PROCESSING);
+    if (!is_due) {
+        dispatch_complete(dispatch, &completed);
+        return;
+    }
+    struct span topic = s->is_write_back ? span_str(config->dlt) : engine_outbound_topic(e, m);
+    if (topic.n == 0)
+        topic = origin.topic;
+    if (s->is_write_back || (topic.n > 0 && source_names_match(config->allow, topic))) {
+        add_delivery(s, m, topic, out);
+        return;
+    }
+    const struct outbound_result refusal = {.mark = out.mark,
+                                            .is_refused = true,
+                                            .text =
+                                                span_str("the source no longer allows the topic")};
+    if (engine_outbound_settle(e, now, &refusal) != OK)
+        source_session_fail(&s->session, err_text(ERR_DISK_FULL));
+    dispatch_complete(dispatch, &completed);
+}
+
+static void on_flush(void *ctx) {
+    struct source_sender *s = ctx;
+    const struct runner *r = s->runner;
+    if (r->is_closing) /* letters may have been passed over */
+        s->cursor = engine_write_back_cursor(r->service->engine, r->name);
+    s->is_sending = s->count > 0;
+    if (s->is_sending)
+        source_session_start(&s->session, send_batch);
+    else if (s->is_write_back &&
+             engine_write_back_advance(r->service->engine, r->name, s->cursor) != OK)
+        source_session_fail(&s->session, err_text(ERR_DISK_FULL));
+}
+
+/* -- recording the outcomes -------------------------------------------------------------------- */
+
+/* A refused write-back is given up only if the topic accepted a later record, which shows that the record is at
+ * fault. Moves the cursor back to the first that has to be sent again. */
+static void review_write_backs(struct source_sender *s) {
+    size_t end = s->count;
+    while (end > 0 && s->deliveries[end - 1].outcome != SOURCE_SENT)
+        s->deliveries[--end].outcome = SOURCE_RETRY;
+    for (size_t i = 0; i < s->count; i++) {
+        const struct outgoing *out = &s->outgoing[i];
+        if (s->deliveries[i].outcome == SOURCE_RETRY) {
+            s->cursor = (struct letter_place){out->place.died_at, out->place.dead_seq - 1};
+            return;
+        }
+        if (s->deliveries[i].outcome == SOURCE_REFUSED) {
+            s->session.errors++;
+            log_warn("source %s: dead letter %" PRIu64 " was not written back: %s",
+                     s->runner->definition->name, out->mark.id, s->deliveries[i].result);
+        }
+    }
+}
+
+static void review_batch(struct source_sender *s) {
+    if (s->is_write_back)
+        review_write_backs(s);
+    const char *error = s->session.is_ok ? NULL : s->session.context.error;
+    for (size_t i = 0; i < s->count; i++) {
+        s->runner->totals.sent += s->deliveries[i].outcome == SOURCE_SENT;
+        if (error == NULL && s->deliveries[i].outcome == SOURCE_RETRY)
+            error = s->deliveries[i].result;
+    }
+    if (error == NULL) {
+        source_session_recover(&s->session);
+        return;
+    }
+    s->uncertain_until = service_now(s->runner->service);
+    source_session_fail(&s->session, error);
+}
+
+/* False while the disk is full. */
+static bool record_outcomes(struct source_sender *s) {
+    const struct runner *r = s->runner;
+    if (s->is_write_back)
+        return engine_write_back_advance(r->service->engine, r->name, s->cursor) == OK;
+    for (; s->settled < s->count; s->settled++) {
+        const struct source_delivery *d = &s->deliveries[s->settled];
+        char text[SOURCE_TEXT_MAX];
+        source_text_copy(d->result, text);
+        const struct outbound_result result = {.mark = s->outgoing[s->settled].mark,
+                                               .is_refused = d->outcome == SOURCE_REFUSED,
+                                               .text = span_str(text),
+                                               .observe_ms = r->definition->observe_ms};
+        if (d->outcome != SOURCE_RETRY &&
+            engine_outbound_settle(r->service->engine, service_now(r->service), &result) != OK)
+            return false;
+    }
+    return true;
+}
+
+static void end_batch(struct source_sender *s) {
+    for (size_t i = 0; i < s->count; i++) {
+        dispatch_complete(s->outgoing[i].dispatch, &completed);
+        free(s->outgoing[i].memory);
+    }
+    s->count = s->settled = 0;
+    s->is_sending = false;
+    s->active_at = loop_now(s->runner->service->loop);
+}
+
+void source_sender_turn(struct source_sender *s) {
+    if (source_session_reap(&s->session) && s->is_sending)
+        review_batch(s);
+    if (s->session.is_busy)
+        return;
+    if (s->is_sending && record_outcomes(s))
+        end_batch(s);
+    bool is_unneeded =
+        s->runner->is_closing || loop_now(s->runner->service->loop) >= s->active_at + IDLE_CLOSE_MS;
+    if (s->session.handle != NULL && is_unneeded && dispatch_in_flight(s->target) == 0)
+        source_session_start(&s->session, disconnect);
+}
+
+bool source_sender_is_settling(const struct source_sender *s) {
+    return s->is_sending;
+}
+
+void source_sender_new(struct runner *runner) {
+    struct source_sender *s = mem_alloc(sizeof *s);
+    source_session_init(&s->session, runner->service, runner->definition);
+    s->runner = runner;
+    s->uncertain_until = service_now(runner->service);
+    buf_init(&s->mark, SIZE_MAX);
+    buf_init(&s->headers, SIZE_MAX);
+    s->target =
+        dispatch_open(runner->service->dispatcher,
+                      &(struct dispatch_config){.queue = runner->name,
+                                                .protocol = runner->definition->connector->name,
+                                                .window = {WINDOW_MESSAGES, WINDOW_BYTES},
+                                                .select = on_select,
+                                                .send = on_send,
+                                                .flush = on_flush,
+                                                .ctx = s});
+    runner->sender = s;
+    runner->sessions[PART_SENDER] = &s->session;
+}
+
+void source_sender_free(struct source_sender *s) {
+    source_session_join(&s->session);
+    (void)disconnect(&s->session);
+    end_batch(s);
+    dispatch_close(s->target);
+    buf_release(&s->mark);
+    buf_release(&s->headers);
+    free(s->deliveries);
+    free(s->outgoing);
+    free(s);
+}

@@ -1,0 +1,271 @@
+/* Keeps one runner for each stored source. A runner whose definition has changed closes first, and its successor
+ * starts only then, so that two never read the same source. The loop does not wait for a thread until shutdown. */
+#include "sources/runner.h"
+
+#include "base/logging.h"
+#include "base/mem.h"
+#include "engine/sources/sources.h"
+#include "net/loop.h"
+#include "service/front.h"
+#include "sources/request.h"
+
+#include <stdlib.h>
+
+#define TICK_MS 100
+#define CLOSE_GRACE_MS 5000 /* for outstanding acknowledgements and confirmations */
+
+struct source {
+    struct runner runner;
+    struct source *next;
+    int64_t interrupt_at; /* closing */
+};
+
+struct sources {
+    struct service *service;
+    struct source *first;
+    struct source_requests requests;
+    struct loop_timer tick;
+    int64_t tick_at;
+    struct barrier_waiter commit;
+    bool is_disabled;
+};
+
+/* -- runners --------------------------------------------------------------------------------- */
+
+static struct source *find(const struct sources *all, struct span name) {
+    struct source *s = all->first;
+    while (s != NULL && !span_equal(s->runner.name, name))
+        s = s->next;
+    return s;
+}
+
+static void source_start(struct sources *all, const struct source_view *v) {
+    struct field_errors errors = {0};
+    struct source_definition *d = source_definition_new(v->name, v->definition, &errors);
+    if (d == NULL) {
+        log_error("source %.*s cannot run on this server: %s %s", (int)v->name.n,
+                  (const char *)v->name.p, errors.items[0].field, errors.items[0].message);
+        return;
+    }
+    struct source *s = mem_alloc(sizeof *s);
+    s->runner = (struct runner){.service = all->service,
+                                .definition = d,
+                                .name = span_str(d->name),
+                                .is_paused = v->is_paused || all->is_disabled,
+                                .progress.lag = -1,
+                                .stalls.max = SIZE_MAX,
+                                .stored_end = service_position(all->service)};
+    source_reader_new(&s->runner);
+    source_sender_new(&s->runner);
+    source_watcher_new(&s->runner);
+    s->next = all->first;
+    all->first = s;
+}
+
+static void source_close(struct source *s) {
+    if (!s->runner.is_closing)
+        s->interrupt_at = loop_now(s->runner.service->loop) + CLOSE_GRACE_MS;
+    s->runner.is_closing = true;
+}
+
+static void source_interrupt(struct source *s) {
+    for (size_t i = 0; i < PART_COUNT; i++)
+        atomic_store(&s->runner.sessions[i]->is_stopping, true);
+}
+
+static void source_free(struct source *s) {
+    source_reader_free(s->runner.reader);
+    source_sender_free(s->runner.sender);
+    source_watcher_free(s->runner.watcher);
+    source_definition_free(s->runner.definition);
+    buf_release(&s->runner.stalls);
+    free(s);
+}
+
+void sources_refresh(struct sources *all) {
+    const struct service *service = all->service;
+    bool closes_all = service->draining || (service->is_outbound_off && !all->is_disabled);
+    all->is_disabled = service->is_outbound_off;
+    struct source_view v;
+    for (struct source *s = all->first; s != NULL; s = s->next) {
+        if (closes_all || !engine_source(service->engine, s->runner.name, &v) ||
+            !span_equal(v.text, buf_span(&s->runner.definition->text)))
+            source_close(s);
+        else
+            s->runner.is_paused = v.is_paused || all->is_disabled;
+    }
+    for (size_t i = 0; !service->draining && engine_source_at(service->engine, i, &v); i++)
+        if (find(all, v.name) == NULL)
+            source_start(all, &v);
+    loop_again(service->loop);
+}
+
+/* Returns true once the source has closed. */
+static bool source_turn(struct sources *all, struct source *s) {
+    struct runner *r = &s->runner;
+    source_sender_turn(r->sender);
+    source_reader_turn(r->reader);
+    source_watcher_turn(r->watcher);
+    engine_source_set_current(r->service->engine, r->name, r->is_current);
+    if (all->commit.link == NULL && !service_is_committed(r->service, r->stored_end))
+        service_wait(r->service, &all->commit);
+    if (!r->is_closing)
+        return false;
+    if (loop_now(r->service->loop) >= s->interrupt_at ||
+        !(source_reader_is_settling(r->reader) || source_sender_is_settling(r->sender)))
+        source_interrupt(s);
+    for (size_t i = 0; i < PART_COUNT; i++)
+        if (r->sessions[i]->is_busy || r->sessions[i]->handle != NULL)
+            return false;
+    return true;
+}
+
+/* -- status ---------------------------------------------------------------------------------- */
+
+const char *source_state_name(enum source_state state) {
+    static const char *const names[] = {"starting", "running", "paused",
+                                        "full",     "failing", "disabled"};
+    return names[state];
+}
+
+static struct source_status status_of(const struct sources *all, const struct runner *r,
+                                      bool is_paused) {
+    struct source_status status = {.name = r->definition->name,
+                                   .kind = r->definition->connector->name,
+                                   .removes_records = r->definition->connector->removes_records,
+                                   .lag = r->progress.lag,
+                                   .unsent = engine_outbound_count(r->service->engine, r->name),
+                                   .error = "",
+                                   .warning = r->progress.warning,
+                                   .totals = r->totals,
+                                   .stalls =
+                                       r->stalls.n > 0 ? buf_span(&r->stalls) : span_str("[]")};
+    for (size_t i = 0; i < PART_COUNT; i++) {
+        status.totals.errors += r->sessions[i]->errors;
+        if (status.error[0] == '\0' && !r->is_closing && !r->is_paused) {
+            status.error = r->sessions[i]->error;
+            status.failing_since = r->sessions[i]->failing_since;
+        }
+    }
+    if (all->is_disabled || is_paused)
+        status.state = all->is_disabled ? SOURCE_DISABLED : SOURCE_PAUSED;
+    else if (status.error[0] != '\0')
+        status.state = SOURCE_FAILING;
+    else if (r->is_full && !r->is_closing)
+        status.state = SOURCE_FULL;
+    else
+        status.state = r->is_connected && !r->is_closing ? SOURCE_RUNNING : SOURCE_STARTING;
+    return status;
+}
+
+bool sources_status(const struct sources *all, struct span name, struct source_status *ret) {
+    const struct source *s = all ? find(all, name) : NULL;
+    struct source_view v;
+    if (s == NULL || !engine_source(all->service->engine, name, &v))
+        return false;
+    *ret = status_of(all, &s->runner, v.is_paused);
+    return true;
+}
+
+bool sources_status_at(const struct sources *all, size_t index, struct source_status *ret) {
+    struct source_view v;
+    for (const struct source *s = all ? all->first : NULL; s != NULL; s = s->next) {
+        if (engine_source(all->service->engine, s->runner.name, &v) && index-- == 0) {
+            *ret = status_of(all, &s->runner, v.is_paused);
+            return true;
+        }
+    }
+    return false;
+}
+
+struct source_requests *sources_requests(struct sources *all) {
+    return &all->requests;
+}
+
+/* -- the server's hooks ------------------------------------------------------------------------ */
+
+/* These two only cause a loop iteration. */
+static void on_tick(struct loop_timer *t) {
+    (void)t;
+}
+
+static void on_commit(struct barrier_waiter *w) {
+    (void)w;
+}
+
+static void *on_start(struct service *service, const void *settings) {
+    (void)settings;
+    struct sources *all = mem_alloc(sizeof *all);
+    all->service = service;
+    all->commit.done = on_commit;
+    loop_timer_init(service->loop, &all->tick, on_tick);
+    service->sources = all;
+    sources_refresh(all);
+    return all;
+}
+
+static void on_work(void *self) {
+    struct sources *all = self;
+    source_requests_turn(&all->requests);
+    bool has_closed = false;
+    for (struct source **link = &all->first, *s; (s = *link) != NULL;) {
+        if (source_turn(all, s)) {
+            *link = s->next;
+            source_free(s);
+            has_closed = true;
+        } else {
+            link = &s->next;
+        }
+    }
+    if (has_closed)
+        sources_refresh(all);
+    if (all->first != NULL && loop_now(all->service->loop) >= all->tick_at) {
+        all->tick_at = loop_now(all->service->loop) + TICK_MS;
+        loop_timer_start(&all->tick, TICK_MS);
+    }
+}
+
+static void on_reload(void *self, const void *settings) {
+    (void)settings;
+    sources_refresh(self);
+}
+
+static void on_drain(void *self) {
+    sources_refresh(self);
+}
+
+static unsigned count_inflight(const void *self) {
+    unsigned count = 0;
+    for (const struct source *s = ((const struct sources *)self)->first; s != NULL; s = s->next)
+        count += source_reader_is_settling(s->runner.reader) ||
+                 source_sender_is_settling(s->runner.sender);
+    return count;
+}
+
+static void on_free(void *self) {
+    struct sources *all = self;
+    for (struct source *s = all->first; s != NULL; s = s->next)
+        source_interrupt(s);
+    for (struct source *s; (s = all->first) != NULL;) {
+        all->first = s->next;
+        source_free(s);
+    }
+    source_requests_release(&all->requests);
+    barrier_cancel(&all->service->barrier, &all->commit);
+    loop_timer_close(&all->tick);
+    all->service->sources = NULL;
+    free(all);
+}
+
+static const struct setting no_settings[] = {{0}};
+
+const struct front sources_front = {
+    .name = "sources",
+    .rows = no_settings,
+    .start = on_start,
+    .reload = on_reload,
+    .work = on_work,
+    .drain = on_drain,
+    .inflight = count_inflight,
+    .free = on_free,
+};

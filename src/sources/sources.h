@@ -1,0 +1,44 @@
+/* Runs the sources that the engine stores (docs/sources.md). Loop thread, on the leader only. */
+#pragma once
+
+#include "base/bytes.h"
+
+struct front;
+struct sources; /* service->sources */
+
+extern const struct front sources_front;
+
+enum source_state {
+    SOURCE_STARTING,
+    SOURCE_RUNNING,
+    SOURCE_PAUSED,
+    SOURCE_FULL, /* the disk, the memory or the backlog is at its limit */
+    SOURCE_FAILING,
+    SOURCE_DISABLED, /* outbound work is off */
+};
+const char *source_state_name(enum source_state state);
+
+/* Since this server began to lead. */
+struct source_totals {
+    uint64_t collected, consumed; /* dead letters; live records */
+    uint64_t sent, lost, errors;
+};
+
+/* Valid until the next loop iteration. */
+struct source_status {
+    const char *name, *kind;
+    enum source_state state;
+    bool removes_records;
+    int64_t lag;                 /* -1: unknown */
+    uint64_t unsent;             /* redriven, and not yet confirmed by the broker */
+    const char *error, *warning; /* UTF-8; empty if there is none */
+    int64_t failing_since;       /* 0: not failing */
+    struct source_totals totals;
+    struct span stalls; /* a JSON array, as the connector's watch() wrote it */
+};
+
+/* False past the last source. `all` may be NULL. */
+bool sources_status_at(const struct sources *all, size_t index, struct source_status *ret);
+bool sources_status(const struct sources *all, struct span name, struct source_status *ret);
+/* Call after a source was stored or removed. */
+void sources_refresh(struct sources *all);

@@ -1,0 +1,306 @@
+/* Sources in the engine: batches, identities, outbound letters, and seeded runs on a disk that loses power. */
+#include "engine_rig.h"
+
+#include "base/le.h"
+#include "base/rng.h"
+#include "engine/routing/topology.h"
+#include "sources/batch.h"
+
+#define NAME span_str("orders")
+enum { OBSERVE_MS = 1000, PAYLOAD_MAX = 100000 };
+
+static const struct act act = {.actor = {(const uint8_t *)"admin", 5}};
+static const uint8_t zeros[RIG_SEGMENT_BYTES];
+static struct rig rig;
+static struct source_batch batch;
+
+static void put_source(void) {
+    const struct source_put put = {.name = NAME,
+                                   .definition = span_str("{\"allow\":[\"orders*\"]}")};
+    CHECK(engine_source_put(rig.engine, rig.now, &put, &act) == OK);
+}
+
+static void begin(void) {
+    rig_begin(&rig);
+    put_source();
+    rig_commit(&rig);
+    source_batch_init(&batch, engine_source_limits(rig.engine), PAYLOAD_MAX);
+}
+
+static void end(void) {
+    rig_restart(&rig);
+    rig_end(&rig);
+    source_batch_release(&batch);
+}
+
+static struct source_record letter(const char *value) {
+    struct source_record r = {
+        .value = span_str(value), .origin = SOURCE_ORIGIN_UNKNOWN, .is_dead = true};
+    r.origin.topic = NAME;
+    return r;
+}
+
+static void store_batch(void) {
+    (void)source_batch_seal(&batch);
+    CHECK(engine_source_store(rig.engine, rig.now, NAME, &batch.intake) == OK);
+    source_batch_clear(&batch);
+}
+
+static void store(struct source_record r) {
+    source_batch_add(&batch, &r);
+    store_batch();
+    rig_commit(&rig);
+}
+
+static struct message_view view(uint64_t id) {
+    struct message_view m = {0};
+    CHECK(engine_letter(rig.engine, id, &m) == OK);
+    return m;
+}
+
+static bool has_status(uint64_t id, const char *status) {
+    const struct message_view m = view(id);
+    return strcmp(message_status_name(&m), status) == 0;
+}
+
+static struct source_origin origin(uint64_t id) {
+    struct source_origin o = {0};
+    CHECK(source_origin_unpack(view(id).provenance, &o));
+    return o;
+}
+
+static uint64_t accepted(void) {
+    struct queue_view q;
+    CHECK(engine_queue_brief(rig.engine, NAME, &q) == OK);
+    return q.ledger.accepted;
+}
+
+static struct redrive_mark mark_of(uint64_t id) {
+    const struct message_view m = view(id);
+    return (struct redrive_mark){id, (uint16_t)m.redrive_count, m.created_at};
+}
+
+static void settle(uint64_t id, bool is_refused, const char *text) {
+    const struct outbound_result result = {mark_of(id), is_refused, span_str(text), OBSERVE_MS};
+    CHECK(engine_outbound_settle(rig.engine, rig.now, &result) == OK);
+}
+
+static void add_marked(struct source_record r, struct redrive_mark mark) {
+    struct buf text = {.max = SIZE_MAX};
+    redrive_mark_write(mark, &text);
+    r.redrive_mark = buf_span(&text);
+    source_batch_add(&batch, &r);
+    buf_release(&text);
+}
+
+static void pass(int64_t ms) {
+    rig.now += ms;
+    while (engine_tick(rig.engine, rig.now) <= rig.now)
+        continue;
+}
+
+static void an_identity_outlives_its_letter_and_a_long_downtime(void) {
+    begin();
+    struct source_record r = letter("a");
+    r.identity = span_str("id-1");
+    source_batch_add(&batch, &r);
+    store(r);
+    rig_discard(&rig, "orders", 1);
+    rig_restart(&rig);
+    rig.now += 7 * LIMIT_UNDISCARD_MS;
+    engine_came_back(rig.engine, rig.now, 0);
+    pass(1000);
+    store(r);
+    CHECK_EQ(accepted(), 1);
+    pass(LIMIT_UNDISCARD_MS);
+    store(r);
+    CHECK_EQ(accepted(), 2);
+    end();
+}
+
+static void a_weak_identity_only_marks_a_redelivery(void) {
+    begin();
+    struct source_record r = letter("a");
+    r.identity = span_str("hash");
+    r.is_identity_weak = true;
+    store(r);
+    store(r);
+    r.is_redelivered = true;
+    store(r);
+    CHECK(!origin(2).is_possible_duplicate && origin(3).is_possible_duplicate);
+    end();
+}
+
+static void oversized_records_become_dead_letters(void) {
+    begin();
+    struct source_record r = {.value = span_of(zeros, PAYLOAD_MAX + 1),
+                              .origin = SOURCE_ORIGIN_UNKNOWN};
+    CHECK(source_batch_add(&batch, &r));
+    r.value.n = sizeof zeros;
+    CHECK(!source_batch_add(&batch, &r));
+    r.value.n = PAYLOAD_MAX;
+    store(r);
+    CHECK(span_equal_str(view(1).error_class, "RecordTooLarge") &&
+          view(1).payload.n == PAYLOAD_MAX + 1);
+    CHECK(has_status(2, "dead") && origin(2).is_incomplete && has_status(3, "pending"));
+    CHECK(engine_replay(rig.engine, rig.now, NAME, 2, true, false, &act) == ERR_NO_HOME);
+    end();
+}
+
+static void a_batch_over_the_frame_size_is_stored_whole(void) {
+    begin();
+    struct source_record r = letter(NULL);
+    r.value = span_of(zeros, 3000);
+    r.error = span_str("bad \xff byte");
+    for (int i = 0; i < 400; i++)
+        source_batch_add(&batch, &r);
+    store_batch();
+    CHECK_EQ(accepted(), 400);
+    CHECK(span_equal_str(view(400).error, "bad ? byte"));
+    end();
+}
+
+static void a_sent_letter_stays_open_until_its_source_is_current(void) {
+    begin();
+    store(letter("a"));
+    rig_replay(&rig, "orders", 1);
+    rig_restart(&rig);
+    while (engine_begin(rig.engine, rig.now))
+        continue;
+    CHECK(has_status(1, "sending"));
+    settle(1, false, "");
+    pass(10 * OBSERVE_MS);
+    CHECK(has_status(1, "sent"));
+    engine_source_set_current(rig.engine, NAME, true);
+    pass(10 * OBSERVE_MS);
+    CHECK(has_status(1, "not_returned"));
+    add_marked(letter("late"), mark_of(1));
+    store_batch();
+    CHECK(view(2).parent_id == 1 && view(2).redrive_count == 1);
+    end();
+}
+
+static void only_the_first_matching_return_is_the_same_letter(void) {
+    begin();
+    store(letter("a"));
+    rig_replay(&rig, "orders", 1);
+    struct redrive_mark foreign = mark_of(1);
+    foreign.created_at++;
+    add_marked(letter("another server's"), foreign);
+    add_marked(letter("first"), mark_of(1));
+    add_marked(letter("second"), mark_of(1));
+    store_batch();
+    settle(1, false, ""); /* the confirmation arrives after the return */
+    CHECK(has_status(1, "dead") && span_equal_str(view(1).payload, "first"));
+    CHECK(view(2).parent_id == 0 && view(3).parent_id == 1);
+
+    rig_replay(&rig, "orders", 1);
+    settle(1, false, "broker-id");
+    rig_restart(&rig);
+    struct source_record r = letter("unmarked");
+    r.sent_id = span_str("broker-id");
+    store(r);
+    CHECK(has_status(1, "dead") && view(1).redrive_count == 2 && accepted() == 3);
+    end();
+}
+
+/* -- seeded runs --------------------------------------------------------------------------------- */
+
+/* The position counts the records that became new messages. */
+static uint64_t stored_offset(void) {
+    struct source_position p;
+    return engine_source_position(rig.engine, NAME, 0, &p) ? le_get64(p.value.p) : 0;
+}
+
+static void collect_some(struct rng *rng) {
+    static const char *const classes[] = {"Timeout", "Invalid", ""};
+    uint64_t offset = stored_offset();
+    for (uint64_t n = rng_below(rng, 8); n > 0; n--) {
+        struct source_record r = letter(NULL);
+        r.value = span_of(zeros, rng_below(rng, 20000));
+        r.error_class = span_str(classes[rng_below(rng, 3)]);
+        r.origin.offset = (int64_t)offset++;
+        source_batch_add(&batch, &r);
+    }
+    uint8_t value[8];
+    le_put64(value, offset);
+    source_batch_set_position(&batch, (struct source_position){span_str("p0"), span_of(value, 8)});
+    store_batch();
+}
+
+static void send_some(struct rng *rng) {
+    uint32_t number;
+    const struct job_new job = {
+        .kind = JOB_REDRIVE, .queue = NAME, .act = act, .stop_if_ppm = STOP_NEVER, .force = true};
+    CHECK(engine_job_start(rig.engine, rig.now, &job, &number) == OK);
+    uint64_t ids[8];
+    struct outbound_selection selection = {.ids = ids, .count_max = 8, .bytes_max = SIZE_MAX};
+    engine_outbound_select(rig.engine, NAME, &selection);
+    for (size_t i = 0; i < selection.count; i++) {
+        uint64_t fate = rng_below(rng, 6);
+        settle(ids[i], fate == 0, "text");
+        if (fate == 1)
+            add_marked(letter("again"), mark_of(ids[i]));
+    }
+    store_batch();
+}
+
+static void lose_power(struct rng *rng) {
+    crash_io_die_in(rig.disk, 1 + (unsigned)rng_below(rng, 3));
+    while (log_batch_take(rig.log) && log_batch_write(rig.log) == OK)
+        log_batch_done(rig.log);
+    rig_close(&rig);
+    crash_io_restart(rig.disk, true);
+    rig_open(&rig);
+}
+
+static void positions_match_messages_after_power_loss_and_compaction(void) {
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        struct rng rng;
+        rng_seed(&rng, seed);
+        begin();
+        uint64_t durable = 0, first_segment = log_oldest(rig.log);
+        for (int step = 0; step < 200; step++) {
+            engine_keep_succeeded(rig.engine, 0);
+            engine_source_set_current(rig.engine, NAME, true);
+            collect_some(&rng);
+            send_some(&rng);
+            pass(OBSERVE_MS / 2);
+            (void)engine_clean(rig.engine);
+            uint64_t fate = rng_below(&rng, 12);
+            if (fate == 0)
+                lose_power(&rng);
+            else if (fate == 1)
+                rig_restart(&rig);
+            rig_commit(&rig);
+            CHECK(stored_offset() >= durable);
+            durable = stored_offset();
+            CHECK_EQ(accepted(), durable);
+        }
+        CHECK(log_oldest(rig.log) > first_segment);
+        CHECK(engine_source_remove(rig.engine, rig.now, NAME, &act) == OK);
+        put_source();
+        CHECK(stored_offset() == 0 && engine_outbound_count(rig.engine, NAME) == 0);
+        end();
+    }
+}
+
+static void an_old_node_prevents_sources(void) {
+    rig_begin(&rig);
+    log_limit_format(rig.log, 2);
+    const struct source_put put = {.name = NAME, .definition = span_str("{}")};
+    CHECK(engine_source_put(rig.engine, rig.now, &put, &act) == ERR_OLD_NODE);
+    rig_end(&rig);
+}
+
+int main(void) {
+    RUN(an_identity_outlives_its_letter_and_a_long_downtime);
+    RUN(a_weak_identity_only_marks_a_redelivery);
+    RUN(oversized_records_become_dead_letters);
+    RUN(a_batch_over_the_frame_size_is_stored_whole);
+    RUN(a_sent_letter_stays_open_until_its_source_is_current);
+    RUN(only_the_first_matching_return_is_the_same_letter);
+    RUN(positions_match_messages_after_power_loss_and_compaction);
+    RUN(an_old_node_prevents_sources);
+    return check_done();
+}
