@@ -1,6 +1,8 @@
 #include "sources/connector.h"
+#include "sources/kafka/kafka.h"
 
 static const struct connector *const connectors[] = {
+    &kafka_connector,
     NULL,
 };
 

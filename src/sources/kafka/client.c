@@ -1,0 +1,372 @@
+#include "sources/kafka/client.h"
+
+#include "base/clock.h"
+#include "base/logging.h"
+#include "base/mem.h"
+#include "base/number.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define SCRAM_FIXED_VERSION 0x02060100
+#define QUEUE_BACKOFF_VERSION 0x02020000
+#define DEFAULT_BATCH_BYTES_MAX 1048588
+#define SECRET_BUFFER_MAX (4u << 20)
+#define ATTEMPTS_MAX 5 /* of 1 to 5 seconds: KAFKA_REQUEST_MS in total */
+#define WAKE_INTERVAL_RECORDS 256
+
+/* -- configuration --------------------------------------------------------------------------- */
+
+static const struct kafka_property defaults[] = {
+    {"client.id", "nixie"},
+    {"allow.auto.create.topics", "false"},
+    {"socket.nagle.disable", "true"},
+    {"socket.keepalive.enable", "true"},
+    {"socket.max.fails", "5"}, /* a short attempt that times out must not close the connection */
+    {"reconnect.backoff.max.ms", "1000"},
+    {"receive.message.max.bytes",
+     "268435456"}, /* a smaller limit would stop a partition at a large record */
+    {"log.connection.close", "false"},
+    {"ssl.endpoint.identification.algorithm", "https"},
+    {NULL, NULL},
+};
+
+static const char *brokers_of(const struct source_config *config) {
+    return config->url + strcspn(config->url, ":") + strlen("://");
+}
+
+bool kafka_source_uses_tls(const struct source_config *config) {
+    return strncmp(config->url, "kafka+ssl:", strlen("kafka+ssl:")) == 0;
+}
+
+static bool brokers_are_valid(const char *list) {
+    do {
+        bool is_ipv6 = *list == '[';
+        list += is_ipv6;
+        size_t n = strspn(
+            list, is_ipv6 ? "0123456789abcdefABCDEF:."
+                          : "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ.-_");
+        if (n == 0 || (is_ipv6 && list[n] != ']'))
+            return false;
+        list += n + is_ipv6;
+        if (*list == ':') {
+            uint64_t port = 0;
+            n = strcspn(++list, ",");
+            if (!number_parse(span_of(list, n), UINT16_MAX, &port) || port == 0)
+                return false;
+            list += n;
+        }
+    } while (*list++ == ',');
+    return list[-1] == '\0';
+}
+
+bool kafka_source_check_connection(struct source_context *context) {
+    const struct source_config *config = context->config;
+    const char *mechanism = source_option(config, "sasl-mechanism");
+    bool has_user = source_option(config, "user") != NULL,
+         has_cert = source_option(config, "tls-cert") != NULL;
+    if (!brokers_are_valid(brokers_of(config)))
+        return source_fail(context, "the URL must have the form kafka://HOST:PORT[,HOST:PORT...]");
+    if (!kafka_source_uses_tls(config) && (has_cert || source_option(config, "tls-ca") != NULL))
+        return source_fail(context, "the TLS options need a kafka+ssl:// URL");
+    if (has_cert != (source_option(config, "tls-key") != NULL))
+        return source_fail(context, "the options tls-cert and tls-key must be set together");
+    if (has_user != (source_option(config, "password") != NULL) || (mechanism != NULL && !has_user))
+        return source_fail(context, "SASL needs the options user and password");
+    return true;
+}
+
+/* Does nothing if `value` is NULL. librdkafka's error text is not used, because it quotes the value. */
+static bool set(struct source_context *context, rd_kafka_conf_t *conf, const char *name,
+                const char *value) {
+    char unused[8];
+    return value == NULL ||
+           rd_kafka_conf_set(conf, name, value, unused, sizeof unused) == RD_KAFKA_CONF_OK ||
+           source_fail(context, "librdkafka %s rejects the value of %s", rd_kafka_version_str(),
+                       name);
+}
+
+static bool set_all(struct source_context *context, rd_kafka_conf_t *conf,
+                    const struct kafka_property *properties) {
+    for (const struct kafka_property *p = properties; p != NULL && p->name != NULL; p++)
+        if (!set(context, conf, p->name, p->value))
+            return false;
+    return true;
+}
+
+static bool set_secret(struct source_context *context, rd_kafka_conf_t *conf, const char *name,
+                       const char *option) {
+    if (source_option(context->config, option) == NULL)
+        return true;
+    struct buf secret;
+    buf_init(&secret, SECRET_BUFFER_MAX);
+    bool ok = source_secret(context, option, &secret);
+    buf_add_byte(&secret, '\0');
+    ok = ok && set(context, conf, name, (const char *)secret.p);
+    explicit_bzero(secret.p, secret.n);
+    buf_release(&secret);
+    return ok;
+}
+
+static void on_log(const rd_kafka_t *rk, int level, const char *facility, const char *text) {
+    (void)level;
+    log_debug("kafka: %s: %s: %s", rd_kafka_name(rk), facility, text);
+}
+
+rd_kafka_conf_t *kafka_source_conf(struct source_context *context,
+                                   const struct kafka_property *properties) {
+    static const char *const protocols[2][2] = {{"plaintext", "ssl"},
+                                                {"sasl_plaintext", "sasl_ssl"}};
+    const struct source_config *config = context->config;
+    const char *user = source_option(config, "user");
+    const struct kafka_property connection[] = {
+        {"bootstrap.servers", brokers_of(config)},
+        {"security.protocol", protocols[user != NULL][kafka_source_uses_tls(config)]},
+        {"sasl.username", user},
+        {"sasl.mechanisms", user != NULL ? "PLAIN" : NULL},
+        {"sasl.mechanisms", source_option(config, "sasl-mechanism")},
+        {"fetch.queue.backoff.ms", rd_kafka_version() >= QUEUE_BACKOFF_VERSION ? "2" : NULL},
+        {NULL, NULL},
+    };
+    rd_kafka_conf_t *conf = rd_kafka_conf_new();
+    rd_kafka_conf_set_log_cb(conf, on_log);
+    if (set_all(context, conf, defaults) && set_all(context, conf, connection) &&
+        set_all(context, conf, properties) &&
+        set_secret(context, conf, "sasl.password", "password") &&
+        set_secret(context, conf, "ssl.ca.pem", "tls-ca") &&
+        set_secret(context, conf, "ssl.certificate.pem", "tls-cert") &&
+        set_secret(context, conf, "ssl.key.pem", "tls-key"))
+        return conf;
+    rd_kafka_conf_destroy(conf);
+    return NULL;
+}
+
+/* -- the handle ------------------------------------------------------------------------------ */
+
+static void on_error(rd_kafka_t *rk, int error, const char *reason, void *opaque) {
+    (void)rk;
+    struct kafka_client *client = opaque;
+    if (error == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) {
+        client->is_down = true;
+    } else if (!client->is_denied) {
+        const char *mechanism = source_option(client->context->config, "sasl-mechanism");
+        bool is_old_scram = error == RD_KAFKA_RESP_ERR__AUTHENTICATION && mechanism != NULL &&
+                            strcmp(mechanism, "PLAIN") != 0 &&
+                            rd_kafka_version() < SCRAM_FIXED_VERSION;
+        client->is_denied =
+            error == RD_KAFKA_RESP_ERR__AUTHENTICATION || error == RD_KAFKA_RESP_ERR__SSL;
+        snprintf(
+            client->connection_error, sizeof client->connection_error, "%s%s",
+            is_old_scram
+                ? "SCRAM with Kafka 4 needs librdkafka 2.6.1 or newer, even if the password is correct: "
+                : "",
+            reason);
+    }
+}
+
+bool kafka_client_open(struct kafka_client *client, struct source_context *context,
+                       rd_kafka_type_t type, rd_kafka_conf_t *conf) {
+    *client = (struct kafka_client){.context = context};
+    if (conf == NULL)
+        return false;
+    char error[SOURCE_TEXT_MAX];
+    rd_kafka_conf_set_opaque(conf, client);
+    rd_kafka_conf_set_error_cb(conf, on_error);
+    client->rk = rd_kafka_new(type, conf, error, sizeof error);
+    if (client->rk != NULL)
+        return true;
+    rd_kafka_conf_destroy(conf);
+    return source_fail(context, "cannot create a Kafka client: %s", error);
+}
+
+void kafka_client_close(struct kafka_client *client) {
+    if (client->rk != NULL)
+        rd_kafka_destroy_flags(client->rk, RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE);
+    client->rk = NULL;
+}
+
+/* -- requests -------------------------------------------------------------------------------- */
+
+static bool is_transient(rd_kafka_resp_err_t error) {
+    return error < 0 /* raised by the client */ ||
+           error == RD_KAFKA_RESP_ERR_NOT_LEADER_FOR_PARTITION ||
+           error == RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE ||
+           error == RD_KAFKA_RESP_ERR_NOT_COORDINATOR ||
+           error == RD_KAFKA_RESP_ERR_COORDINATOR_LOAD_IN_PROGRESS;
+}
+
+bool kafka_client_fail(struct kafka_client *client, const char *action, rd_kafka_resp_err_t error) {
+    rd_kafka_poll(client->rk, 0);
+    bool has_cause = error < 0 && client->connection_error[0] != '\0';
+    return source_fail(client->context, "cannot %s: %s", action,
+                       has_cause ? client->connection_error : rd_kafka_err2str(error));
+}
+
+/* librdkafka's blocking calls cannot be interrupted, so a request is a series of attempts with growing timeouts. */
+static bool should_retry(struct kafka_client *client, rd_kafka_resp_err_t error, int attempt) {
+    rd_kafka_poll(client->rk, 0);
+    bool is_unreachable = client->is_denied || (client->is_down && attempt > 1);
+    client->is_down = false;
+    if (!error) {
+        client->is_denied = false;
+        client->connection_error[0] = '\0';
+    }
+    return is_transient(error) && attempt < ATTEMPTS_MAX && !is_unreachable &&
+           !source_is_stopping(client->context);
+}
+
+const rd_kafka_metadata_t *kafka_client_metadata(struct kafka_client *client,
+                                                 rd_kafka_topic_t *topic) {
+    const rd_kafka_metadata_t *metadata = NULL;
+    rd_kafka_resp_err_t error;
+    int attempt = 0;
+    do
+        error = rd_kafka_metadata(client->rk, topic == NULL, topic, &metadata, ++attempt * 1000);
+    while (should_retry(client, error, attempt));
+    if (!error && topic != NULL && metadata->topic_cnt != 1) {
+        rd_kafka_metadata_destroy(metadata);
+        error = RD_KAFKA_RESP_ERR__BAD_MSG;
+    }
+    if (!error)
+        return metadata;
+    kafka_client_fail(client, "connect to Kafka", error);
+    return NULL;
+}
+
+bool kafka_client_offsets(struct kafka_client *client, int64_t which,
+                          rd_kafka_topic_partition_list_t *partitions) {
+    if (partitions->cnt == 0)
+        return true;
+    bool is_group = which == RD_KAFKA_OFFSET_STORED;
+    rd_kafka_resp_err_t error;
+    int attempt = 0;
+    do {
+        for (int i = 0; i < partitions->cnt; i++) {
+            partitions->elems[i].offset = which;
+            partitions->elems[i].err = RD_KAFKA_RESP_ERR_NO_ERROR;
+        }
+        error = (is_group ? rd_kafka_committed : rd_kafka_offsets_for_times)(client->rk, partitions,
+                                                                             ++attempt * 1000);
+        for (int i = 0; !error && i < partitions->cnt; i++) {
+            error = partitions->elems[i].err;
+            if (!error && !is_group && partitions->elems[i].offset < 0)
+                error = RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE;
+        }
+    } while (should_retry(client, error, attempt));
+    return !error ||
+           kafka_client_fail(
+               client, is_group ? "read the group's offsets" : "read partition offsets", error);
+}
+
+bool kafka_client_watermarks(struct kafka_client *client, const char *topic, int32_t partition,
+                             int64_t *ret_low, int64_t *ret_high) {
+    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(1);
+    rd_kafka_topic_partition_list_add(list, topic, partition);
+    bool ok = kafka_client_offsets(client, RD_KAFKA_OFFSET_BEGINNING, list);
+    int64_t low = list->elems[0].offset;
+    ok = ok && kafka_client_offsets(client, RD_KAFKA_OFFSET_END, list);
+    if (ok) {
+        *ret_low = low;
+        *ret_high = list->elems[0].offset;
+    }
+    rd_kafka_topic_partition_list_destroy(list);
+    return ok;
+}
+
+rd_kafka_event_t *kafka_client_await(struct kafka_client *client, rd_kafka_queue_t *queue,
+                                     const char *action) {
+    int64_t deadline = clock_awake_ms() + KAFKA_REQUEST_MS;
+    while (!source_is_stopping(client->context) && clock_awake_ms() < deadline) {
+        rd_kafka_event_t *event = rd_kafka_queue_poll(queue, 100);
+        if (event != NULL)
+            return event;
+    }
+    kafka_client_fail(client, action, RD_KAFKA_RESP_ERR__TIMED_OUT);
+    return NULL;
+}
+
+static struct kafka_topic_settings parse_topic_settings(rd_kafka_event_t *event) {
+    struct kafka_topic_settings settings = {.batch_bytes_max = DEFAULT_BATCH_BYTES_MAX};
+    if (rd_kafka_event_error(event))
+        return settings;
+    size_t count = 0;
+    const rd_kafka_ConfigResource_t **resources =
+        rd_kafka_DescribeConfigs_result_resources(event, &count);
+    if (count != 1 || rd_kafka_ConfigResource_error(resources[0]))
+        return settings;
+    const rd_kafka_ConfigEntry_t **entries = rd_kafka_ConfigResource_configs(resources[0], &count);
+    for (size_t i = 0; i < count; i++) {
+        const char *name = rd_kafka_ConfigEntry_name(entries[i]),
+                   *value = rd_kafka_ConfigEntry_value(entries[i]);
+        uint64_t bytes;
+        if (strcmp(name, "cleanup.policy") == 0 && value != NULL)
+            settings.is_compacted = strstr(value, "compact") != NULL;
+        else if (strcmp(name, "max.message.bytes") == 0 &&
+                 number_parse(span_str(value), INT32_MAX, &bytes))
+            settings.batch_bytes_max = bytes;
+    }
+    settings.is_known = true;
+    return settings;
+}
+
+bool kafka_client_topic_settings(struct kafka_client *client, const char *topic,
+                                 struct kafka_topic_settings *ret_settings) {
+    rd_kafka_queue_t *queue = rd_kafka_queue_new(client->rk);
+    rd_kafka_ConfigResource_t *resource =
+        rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, topic);
+    rd_kafka_DescribeConfigs(client->rk, &resource, 1, NULL, queue);
+    rd_kafka_ConfigResource_destroy(resource);
+    rd_kafka_event_t *event = kafka_client_await(client, queue, "read a topic's settings");
+    bool ok = event != NULL;
+    if (ok)
+        *ret_settings = parse_topic_settings(event);
+    rd_kafka_event_destroy(event);
+    rd_kafka_queue_destroy(queue);
+    return ok;
+}
+
+/* -- consuming ------------------------------------------------------------------------------- */
+
+static char *copy_property(rd_kafka_t *rk, const char *name) {
+    size_t size = 0;
+    (void)rd_kafka_conf_get(rd_kafka_conf(rk), name, NULL, &size);
+    char *value = mem_alloc(++size);
+    (void)rd_kafka_conf_get(rd_kafka_conf(rk), name, value, &size);
+    return value;
+}
+
+/* Before librdkafka 2.2, a broker thread that finds the fetch queue full sleeps for a second, which limits a consumer
+ * to one queue of records per second. Setting the same credentials again wakes the threads and has no other effect. */
+static void wake_broker_threads(struct kafka_client *client) {
+    client->consumed = 0;
+    if (rd_kafka_version() >= QUEUE_BACKOFF_VERSION)
+        return;
+    char *user = copy_property(client->rk, "sasl.username"),
+         *password = copy_property(client->rk, "sasl.password");
+    rd_kafka_error_destroy(rd_kafka_sasl_set_credentials(client->rk, user, password));
+    explicit_bzero(password, strlen(password));
+    free(password);
+    free(user);
+}
+
+rd_kafka_message_t *kafka_client_consume(struct kafka_client *client, rd_kafka_queue_t *queue,
+                                         int wait_ms) {
+    rd_kafka_message_t *message = rd_kafka_consume_queue(queue, 0);
+    if (client->consumed >= (message != NULL ? WAKE_INTERVAL_RECORDS : 1))
+        wake_broker_threads(client);
+    if (message == NULL && wait_ms > 0)
+        message = rd_kafka_consume_queue(queue, wait_ms);
+    client->consumed += message != NULL;
+    return message;
+}
+
+bool kafka_error_is_corruption(rd_kafka_resp_err_t error) {
+    return error == RD_KAFKA_RESP_ERR__BAD_MSG || error == RD_KAFKA_RESP_ERR__BAD_COMPRESSION ||
+           error == RD_KAFKA_RESP_ERR__NOT_IMPLEMENTED;
+}
+
+bool kafka_error_is_missing_topic(rd_kafka_resp_err_t error) {
+    return error == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART ||
+           error == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION ||
+           error == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED;
+}

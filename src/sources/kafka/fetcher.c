@@ -1,0 +1,179 @@
+#include "sources/kafka/fetcher.h"
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "sources/kafka/record.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define CURSORS_MAX 16
+#define SKIP_RECORDS_MAX 1000 /* over a longer distance, a new fetch is cheaper than reading on */
+#define MISSING_CACHE_MS 100
+
+static const struct kafka_property properties[] = {
+    /* The failed consumer may have read a record of an open or aborted transaction. */
+    {"isolation.level", "read_uncommitted"},
+    {"auto.offset.reset", "error"},
+    {"auto.commit.enable", "false"},
+    {"enable.partition.eof", "true"},
+    {"check.crcs", "true"},
+    {"fetch.wait.max.ms",
+     "5"}, /* a cursor at the end of its partition delays the others this long */
+    {"fetch.error.backoff.ms", "50"},
+    {"fetch.max.bytes", "1048576"},
+    {"max.partition.fetch.bytes", "262144"},
+    {"queued.max.messages.kbytes", "256"},
+    {"queued.min.messages", "256"},
+    {NULL, NULL},
+};
+
+struct cursor {
+    rd_kafka_topic_t *topic; /* NULL: unused */
+    int32_t partition;
+    int64_t low, high;           /* the readable offsets, as of checked_at */
+    rd_kafka_queue_t *queue;     /* NULL: not fetching */
+    int64_t requested;           /* the latest offset */
+    rd_kafka_message_t *current; /* the first record at or after it, or NULL */
+    int64_t checked_at, used_at;
+};
+
+struct kafka_fetcher {
+    struct kafka_client client;
+    struct cursor cursors[CURSORS_MAX];
+};
+
+static void cursor_drop_record(struct cursor *c) {
+    if (c->current != NULL)
+        rd_kafka_message_destroy(c->current);
+    c->current = NULL;
+}
+
+static void cursor_stop(struct cursor *c) {
+    cursor_drop_record(c);
+    if (c->queue == NULL)
+        return;
+    (void)rd_kafka_consume_stop(c->topic, c->partition);
+    rd_kafka_queue_destroy(c->queue);
+    c->queue = NULL;
+}
+
+static void cursor_release(struct cursor *c) {
+    cursor_stop(c);
+    if (c->topic != NULL)
+        rd_kafka_topic_destroy(c->topic);
+    *c = (struct cursor){0};
+}
+
+struct kafka_fetcher *kafka_fetcher_new(struct source_context *context) {
+    struct kafka_fetcher *fetcher = mem_alloc(sizeof *fetcher);
+    fetcher->client.context = context;
+    return fetcher;
+}
+
+void kafka_fetcher_free(struct kafka_fetcher *fetcher) {
+    kafka_fetcher_expire(fetcher, 0);
+    kafka_client_close(&fetcher->client);
+    free(fetcher);
+}
+
+void kafka_fetcher_expire(struct kafka_fetcher *fetcher, int64_t idle_ms) {
+    if (fetcher->client.rk == NULL)
+        return;
+    int64_t now = clock_awake_ms();
+    for (size_t i = 0; i < CURSORS_MAX; i++)
+        if (now - fetcher->cursors[i].used_at >= idle_ms)
+            cursor_release(&fetcher->cursors[i]);
+    rd_kafka_poll(fetcher->client.rk, 0);
+}
+
+/* Replaces the least recently used cursor if the partition has none. */
+static struct cursor *find_cursor(struct kafka_fetcher *fetcher, struct span topic,
+                                  int32_t partition) {
+    struct cursor *oldest = fetcher->cursors;
+    for (struct cursor *c = fetcher->cursors; c < fetcher->cursors + CURSORS_MAX; c++) {
+        if (c->topic != NULL && c->partition == partition &&
+            span_equal_str(topic, rd_kafka_topic_name(c->topic)))
+            return c;
+        if (c->used_at < oldest->used_at)
+            oldest = c;
+    }
+    char name[KAFKA_TOPIC_BYTES_MAX + 1];
+    snprintf(name, sizeof name, "%.*s", (int)topic.n, topic.p);
+    cursor_release(oldest);
+    oldest->topic = rd_kafka_topic_new(fetcher->client.rk, name, NULL);
+    oldest->partition = partition;
+    return oldest;
+}
+
+static bool cursor_check_range(struct kafka_client *client, struct cursor *c) {
+    const rd_kafka_metadata_t *metadata = kafka_client_metadata(client, c->topic);
+    if (metadata == NULL)
+        return false;
+    rd_kafka_resp_err_t error = metadata->topics[0].err;
+    bool is_missing = error ? kafka_error_is_missing_topic(error)
+                            : c->partition >= metadata->topics[0].partition_cnt;
+    rd_kafka_metadata_destroy(metadata);
+    c->checked_at = clock_awake_ms();
+    c->low = c->high = -1;
+    return is_missing || kafka_client_watermarks(client, rd_kafka_topic_name(c->topic),
+                                                 c->partition, &c->low, &c->high);
+}
+
+/* Reads until `current` is at or after the offset, or until it is certain that no such record can be read. */
+static bool cursor_advance(struct kafka_client *client, struct cursor *c, int64_t offset) {
+    while (c->current == NULL || c->current->offset < offset) {
+        cursor_drop_record(c);
+        c->current = kafka_client_consume(client, c->queue, 100);
+        if (c->current != NULL && !c->current->err)
+            continue;
+        rd_kafka_resp_err_t error =
+            c->current != NULL ? c->current->err : RD_KAFKA_RESP_ERR__TIMED_OUT;
+        bool is_past = c->current != NULL && error == RD_KAFKA_RESP_ERR__PARTITION_EOF &&
+                       c->current->offset > offset;
+        cursor_drop_record(c);
+        if (is_past || error == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET ||
+            error == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ||
+            kafka_error_is_corruption(error)) {
+            cursor_stop(c);
+            break;
+        }
+        if (source_is_stopping(client->context) || clock_awake_ms() - c->used_at > KAFKA_REQUEST_MS)
+            return kafka_client_fail(client, "fetch an original record", error);
+    }
+    return true;
+}
+
+static bool cursor_seek(struct kafka_client *client, struct cursor *c, int64_t offset) {
+    if (c->queue != NULL && offset >= c->requested && offset - c->requested <= SKIP_RECORDS_MAX) {
+        if (!cursor_advance(client, c, offset))
+            return false;
+        if (c->current != NULL) /* otherwise, the error may concern an earlier record */
+            return true;
+    }
+    cursor_stop(c);
+    c->queue = rd_kafka_queue_new(client->rk);
+    if (rd_kafka_consume_start_queue(c->topic, c->partition, offset, c->queue) != 0)
+        return kafka_client_fail(client, "fetch an original record", rd_kafka_last_error());
+    return cursor_advance(client, c, offset);
+}
+
+bool kafka_fetcher_get(struct kafka_fetcher *fetcher, struct span topic, int32_t partition,
+                       int64_t offset, const rd_kafka_message_t **ret_message) {
+    struct kafka_client *client = &fetcher->client;
+    if (client->rk == NULL && !kafka_client_open(client, client->context, RD_KAFKA_CONSUMER,
+                                                 kafka_source_conf(client->context, properties)))
+        return false;
+    struct cursor *c = find_cursor(fetcher, topic, partition);
+    c->used_at = clock_awake_ms();
+    bool is_known_missing = c->high < 0 && c->used_at - c->checked_at < MISSING_CACHE_MS;
+    if (offset >= c->high && !is_known_missing && !cursor_check_range(client, c))
+        return false;
+    if (offset >= c->low && offset < c->high) {
+        if (!cursor_seek(client, c, offset))
+            return false;
+        c->requested = offset;
+    }
+    *ret_message = c->current != NULL && c->current->offset == offset ? c->current : NULL;
+    return true;
+}

@@ -1,0 +1,17 @@
+/* Reads single records by position. Ascending offsets are served from prefetched data. The fetcher connects on first
+ * use, and does not check the source's `allow` patterns. One thread at a time. */
+#pragma once
+
+#include "sources/kafka/client.h"
+
+struct kafka_fetcher;
+
+struct kafka_fetcher *kafka_fetcher_new(struct source_context *context);
+void kafka_fetcher_free(struct kafka_fetcher *fetcher);
+
+/* `topic` must be a valid name. The message is NULL if no record can be read at exactly this offset; it is valid
+ * until the next call. Returns false after source_fail() if the brokers do not answer. */
+bool kafka_fetcher_get(struct kafka_fetcher *fetcher, struct span topic, int32_t partition,
+                       int64_t offset, const rd_kafka_message_t **ret_message);
+/* Stops prefetching from partitions that were not used for `idle_ms`. Call it regularly. */
+void kafka_fetcher_expire(struct kafka_fetcher *fetcher, int64_t idle_ms);

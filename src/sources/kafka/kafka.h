@@ -1,0 +1,6 @@
+/* The connector for Apache Kafka (docs/source-kafka.md). */
+#pragma once
+
+#include "sources/connector.h"
+
+extern const struct connector kafka_connector;

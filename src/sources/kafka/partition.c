@@ -1,0 +1,152 @@
+#include "sources/kafka/partition.h"
+
+#include "base/clock.h"
+#include "base/hash.h"
+#include "base/le.h"
+#include "base/logging.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+/* librdkafka hides fetch errors for a deleted topic, but pauses for 500 ms after each. */
+#define IDLE_SILENCE_MS 450
+/* With a backlog, silence is normal while other partitions are served. */
+#define BACKLOG_SILENCE_MS 5000
+
+void kafka_partition_init(struct kafka_partition *p, struct kafka_consumer *consumer,
+                          rd_kafka_topic_t *topic, int32_t id, struct span position) {
+    *p = (struct kafka_partition){.consumer = consumer,
+                                  .topic = topic,
+                                  .id = id,
+                                  .next = -1,
+                                  .anchor = -1,
+                                  .durable = -1,
+                                  .corrupt_batch = -1};
+    if (position.n != KAFKA_POSITION_BYTES)
+        return;
+    p->next = p->durable = (int64_t)le_get64(position.p);
+    p->anchor = (int64_t)le_get64(position.p + 8);
+    p->anchor_hash = le_get64(position.p + 16);
+}
+
+void kafka_partition_encode(const struct kafka_partition *p,
+                            uint8_t out[static KAFKA_POSITION_BYTES]) {
+    le_put64(out, (uint64_t)p->next);
+    le_put64(out + 8, (uint64_t)p->anchor);
+    le_put64(out + 16, p->anchor_hash);
+}
+
+static uint64_t record_hash(const rd_kafka_message_t *message) {
+    uint64_t hash = hash64(span_of(message->key, message->key_len),
+                           (uint64_t)rd_kafka_message_timestamp(message, NULL));
+    return hash64(span_of(message->payload, message->len), hash);
+}
+
+void kafka_partition_stop(struct kafka_partition *p) {
+    if (p->is_fetching)
+        (void)rd_kafka_consume_stop(p->topic, p->id);
+    p->is_fetching = p->is_verifying = p->is_at_end = p->has_advanced = false;
+}
+
+/* librdkafka discards the records that it has prefetched. */
+static bool fetch_from(struct kafka_partition *p, int64_t offset) {
+    kafka_partition_stop(p);
+    p->is_fetching = rd_kafka_consume_start_queue(p->topic, p->id, offset, p->consumer->queue) == 0;
+    p->is_verifying = offset < p->next;
+    return p->is_fetching ||
+           kafka_client_fail(&p->consumer->client, "read a partition", rd_kafka_last_error());
+}
+
+bool kafka_partition_start(struct kafka_partition *p) {
+    p->corrupt_batch = -1;
+    return fetch_from(p, p->anchor >= 0 ? p->anchor : p->next);
+}
+
+static void move_to(struct kafka_partition *p, int64_t next) {
+    p->next = next;
+    p->is_dirty = true;
+}
+
+static void notify(const struct kafka_partition *p, const char *problem, int64_t low) {
+    struct kafka_consumer *consumer = p->consumer;
+    snprintf(consumer->notice, sizeof consumer->notice,
+             "topic %s, partition %" PRId32 ": %s; continuing at offset %" PRId64
+             " instead of %" PRId64,
+             rd_kafka_topic_name(p->topic), p->id, problem, low, p->next);
+    consumer->notice_at = clock_awake_ms();
+    log_warn("source %s: %s", consumer->client.context->config->name, consumer->notice);
+}
+
+/* Continues after the position turned out to be outside the log, or the anchor to be `is_replaced`. */
+static bool recover(struct kafka_partition *p, bool is_replaced) {
+    int64_t low;
+    if (!kafka_client_watermarks(&p->consumer->client, rd_kafka_topic_name(p->topic), p->id, &low,
+                                 &p->end))
+        return false;
+    if (is_replaced || p->end < p->next) {
+        notify(p, "the topic was recreated or truncated", low);
+        p->anchor = -1;
+    } else if (low > p->next) {
+        notify(p, "Kafka deleted records before they were read", low);
+        p->consumer->lost += (uint64_t)(low - p->next);
+    } else { /* only the anchor has expired, or the error is over */
+        return p->anchor >= low ? kafka_partition_start(p) : fetch_from(p, p->next);
+    }
+    move_to(p, low);
+    return fetch_from(p, low);
+}
+
+/* `message` is the first record or end-of-partition event at or after the anchor. */
+static bool verify_anchor(struct kafka_partition *p, const rd_kafka_message_t *message) {
+    p->is_verifying = false;
+    if (message->offset <= p->anchor)
+        return (!message->err && record_hash(message) == p->anchor_hash) ||
+               recover(p, !message->err);
+    /* Only compaction removes a record from the middle of a log. */
+    struct kafka_topic_settings settings;
+    if (!kafka_client_topic_settings(&p->consumer->client, rd_kafka_topic_name(p->topic),
+                                     &settings))
+        return false;
+    return settings.is_known && !settings.is_compacted ? recover(p, true) : fetch_from(p, p->next);
+}
+
+static bool is_after_interruption(const struct kafka_partition *p, int64_t now) {
+    int64_t silence_ms = now - p->active_at;
+    return p->anchor >= 0 && (p->is_at_end ? silence_ms > IDLE_SILENCE_MS
+                                           : p->has_advanced && silence_ms > BACKLOG_SILENCE_MS);
+}
+
+bool kafka_partition_accept(struct kafka_partition *p, const rd_kafka_message_t *message,
+                            int64_t now, bool *ret_is_delivered) {
+    *ret_is_delivered = false;
+    if (!p->is_fetching)
+        return true;
+    if (message->err == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET)
+        return recover(p, false);
+    if (kafka_error_is_corruption(message->err) && message->offset >= 0) {
+        *ret_is_delivered = p->corrupt_batch == message->offset;
+        p->corrupt_batch = message->offset;
+        if (*ret_is_delivered)
+            move_to(p, (message->offset > p->next ? message->offset : p->next) + 1);
+        return fetch_from(p, p->next);
+    }
+    bool is_end = message->err == RD_KAFKA_RESP_ERR__PARTITION_EOF;
+    p->error = is_end ? RD_KAFKA_RESP_ERR_NO_ERROR : message->err;
+    if (p->error)
+        return true;
+    if (is_after_interruption(p, now))
+        return kafka_partition_start(p);
+    p->active_at = now;
+    if (p->is_verifying)
+        return verify_anchor(p, message);
+    p->is_at_end = is_end;
+    if (is_end && message->offset > p->next) { /* transaction markers and aborted records */
+        move_to(p, message->offset);
+    } else if (!is_end && message->offset >= p->next) {
+        move_to(p, message->offset + 1);
+        p->anchor = message->offset;
+        p->anchor_hash = record_hash(message);
+        p->has_advanced = *ret_is_delivered = true;
+    }
+    return true;
+}

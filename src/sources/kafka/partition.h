@@ -1,0 +1,53 @@
+/* Reads one partition from a stored position, without skipping or repeating a record. One thread at a time.
+ *
+ * 1. Every record before `next` has been delivered, or counted as lost.
+ * 2. A topic that is deleted and created again reuses its offsets, and librdkafka 2.0 has no topic ids. The position
+ *    therefore includes an anchor: the offset and hash of the last delivered record. After any interruption the
+ *    anchor is read again. If it has changed, the partition is read from its beginning.
+ * 3. A record batch that cannot be decoded twice in a row is delivered as one error per offset. */
+#pragma once
+
+#include "sources/kafka/client.h"
+
+#define KAFKA_POSITION_BYTES 24
+
+/* Shared by all partitions of a subscription. */
+struct kafka_consumer {
+    struct kafka_client client;
+    rd_kafka_queue_t *queue;
+    uint64_t lost;
+    char notice[SOURCE_TEXT_MAX]; /* the latest loss or reset */
+    int64_t notice_at;
+};
+
+struct kafka_partition {
+    struct kafka_consumer *consumer;
+    rd_kafka_topic_t *topic;
+    int32_t id;
+    int64_t next, anchor; /* -1: none */
+    uint64_t anchor_hash;
+    int64_t durable; /* the `next` that is stored in the log, and may be committed; -1: none */
+    int64_t end;
+    int64_t corrupt_batch; /* its first offset, or -1 */
+    int64_t active_at;
+    rd_kafka_resp_err_t error; /* current */
+    bool is_fetching, is_verifying, is_at_end;
+    bool has_advanced; /* since fetching started */
+    bool is_dirty;     /* the position must be stored */
+    bool is_available; /* it has a leader in the latest metadata */
+};
+
+/* `position` is empty or a result of kafka_partition_encode(). */
+void kafka_partition_init(struct kafka_partition *p, struct kafka_consumer *consumer,
+                          rd_kafka_topic_t *topic, int32_t id, struct span position);
+void kafka_partition_encode(const struct kafka_partition *p,
+                            uint8_t out[static KAFKA_POSITION_BYTES]);
+
+/* Starts or restarts fetching. `next` must be set. */
+bool kafka_partition_start(struct kafka_partition *p);
+void kafka_partition_stop(struct kafka_partition *p);
+
+/* Handles a record or error of this partition. If it is delivered, its offset is `next` - 1. Returns false after
+ * source_fail(). */
+bool kafka_partition_accept(struct kafka_partition *p, const rd_kafka_message_t *message,
+                            int64_t now, bool *ret_is_delivered);

@@ -1,0 +1,384 @@
+#include "sources/kafka/subscription.h"
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "sources/kafka/partition.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define COMMIT_INTERVAL_MS 200
+#define NOTICE_MS 3600000
+#define PARTITIONS_MAX 10000
+
+/* The opaque of its handle. */
+struct topic {
+    struct topic *next;
+    rd_kafka_topic_t *handle;
+    struct kafka_partition **partitions; /* by id */
+    int32_t partition_count;
+};
+
+struct kafka_subscription {
+    struct kafka_consumer consumer;
+    enum kafka_topic_use use;
+    char group[SOURCE_TEXT_MAX];
+    struct span *stored; /* the name and value of each position at the start */
+    size_t stored_count;
+    char *stored_bytes;
+    int64_t default_start;
+    struct topic *topics;
+    struct kafka_partition **partitions; /* of all topics; never removed */
+    size_t partition_count;
+    int64_t refresh_at, commit_at;
+    rd_kafka_queue_t *commit_results;
+    bool needs_commit, is_committing;
+    rd_kafka_resp_err_t commit_error;
+};
+
+struct receipt_entry {
+    struct kafka_partition *partition;
+    int64_t offset;
+};
+
+static struct span position_name(const rd_kafka_topic_t *topic, int32_t id,
+                                 char out[static SOURCE_IDENTITY_MAX]) {
+    snprintf(out, SOURCE_IDENTITY_MAX, "%s/%" PRId32, rd_kafka_topic_name(topic), id);
+    return span_str(out);
+}
+
+static rd_kafka_topic_partition_t *list_add(rd_kafka_topic_partition_list_t *list,
+                                            const struct kafka_partition *p) {
+    return rd_kafka_topic_partition_list_add(list, rd_kafka_topic_name(p->topic), p->id);
+}
+
+/* -- committing ------------------------------------------------------------------------------ */
+
+static void start_commit(struct kafka_subscription *s) {
+    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(0);
+    for (size_t i = 0; i < s->partition_count; i++)
+        if (s->partitions[i]->is_available && s->partitions[i]->durable >= 0)
+            list_add(list, s->partitions[i])->offset = s->partitions[i]->durable;
+    s->is_committing = list->cnt > 0 && !rd_kafka_commit_queue(s->consumer.client.rk, list,
+                                                               s->commit_results, NULL, NULL);
+    s->needs_commit = false;
+    s->commit_at = clock_awake_ms() + COMMIT_INTERVAL_MS;
+    rd_kafka_topic_partition_list_destroy(list);
+}
+
+/* Kafka rejects a commit from outside a group that has members, whichever protocol they use. */
+static bool finish_commit(struct kafka_subscription *s, rd_kafka_event_t *result) {
+    s->commit_error = rd_kafka_event_error(result);
+    s->is_committing = false;
+    rd_kafka_event_destroy(result);
+    if (s->use == KAFKA_TOPIC_LIVE && s->commit_error == RD_KAFKA_RESP_ERR_UNKNOWN_MEMBER_ID)
+        return source_fail(s->consumer.client.context,
+                           "the group %s has active members; stop them or choose another group",
+                           s->group);
+    return true;
+}
+
+static bool check_group_is_empty(struct kafka_subscription *s) {
+    start_commit(s);
+    if (!s->is_committing)
+        return true;
+    rd_kafka_event_t *result =
+        kafka_client_await(&s->consumer.client, s->commit_results, "commit offsets");
+    return result != NULL && finish_commit(s, result) &&
+           (!s->commit_error ||
+            kafka_client_fail(&s->consumer.client, "commit offsets", s->commit_error));
+}
+
+/* -- discovery ------------------------------------------------------------------------------- */
+
+static struct topic *find_or_add_topic(struct kafka_subscription *s, const char *name) {
+    for (struct topic *t = s->topics; t != NULL; t = t->next)
+        if (strcmp(rd_kafka_topic_name(t->handle), name) == 0)
+            return t;
+    struct topic *t = mem_alloc(sizeof *t);
+    rd_kafka_topic_conf_t *conf = rd_kafka_default_topic_conf_dup(s->consumer.client.rk);
+    rd_kafka_topic_conf_set_opaque(conf, t);
+    t->handle = rd_kafka_topic_new(s->consumer.client.rk, name, conf);
+    t->next = s->topics;
+    s->topics = t;
+    return t;
+}
+
+static void add_partition(struct kafka_subscription *s, struct topic *t) {
+    char text[SOURCE_IDENTITY_MAX];
+    struct span name = position_name(t->handle, t->partition_count, text), position = {0};
+    for (size_t i = 0; i < s->stored_count && position.n == 0; i++)
+        if (span_equal(s->stored[2 * i], name))
+            position = s->stored[2 * i + 1];
+    if (position.n > 0) /* not the first start, so a partition without a position is new */
+        s->default_start = RD_KAFKA_OFFSET_BEGINNING;
+    struct kafka_partition *p = mem_alloc(sizeof *p);
+    kafka_partition_init(p, &s->consumer, t->handle, t->partition_count, position);
+    t->partitions = mem_grow(t->partitions,
+                             ((size_t)t->partition_count + 1) * sizeof(struct kafka_partition *));
+    t->partitions[t->partition_count++] = p;
+    s->partitions =
+        mem_grow(s->partitions, (s->partition_count + 1) * sizeof(struct kafka_partition *));
+    s->partitions[s->partition_count++] = p;
+}
+
+static bool update_topic(struct kafka_subscription *s, const rd_kafka_metadata_topic_t *metadata) {
+    struct topic *t = find_or_add_topic(s, metadata->topic);
+    while (t->partition_count < metadata->partition_cnt) {
+        if (s->partition_count == PARTITIONS_MAX)
+            return source_fail(s->consumer.client.context,
+                               "the topics have more than %d partitions", PARTITIONS_MAX);
+        add_partition(s, t);
+    }
+    for (int i = 0; i < metadata->partition_cnt; i++) {
+        int32_t id = metadata->partitions[i].id;
+        if (id < 0 || id >= t->partition_count)
+            continue;
+        t->partitions[id]->is_available = metadata->partitions[i].leader >= 0;
+        if (!t->partitions[id]->is_available)
+            t->partitions[id]->error = RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE;
+    }
+    return true;
+}
+
+static bool update_topics(struct kafka_subscription *s) {
+    const rd_kafka_metadata_t *metadata = kafka_client_metadata(&s->consumer.client, NULL);
+    if (metadata == NULL)
+        return false;
+    for (size_t i = 0; i < s->partition_count; i++) {
+        struct kafka_partition *p = s->partitions[i];
+        if (!p->is_available) /* a deleted topic is no error */
+            p->error = RD_KAFKA_RESP_ERR_NO_ERROR;
+        p->is_available = false;
+    }
+    bool ok = true;
+    for (int i = 0; ok && i < metadata->topic_cnt; i++)
+        if (kafka_topic_use_of(s->consumer.client.context->config, metadata->topics[i].topic) ==
+            s->use)
+            ok = update_topic(s, &metadata->topics[i]);
+    rd_kafka_metadata_destroy(metadata);
+    return ok;
+}
+
+/* Gives the partitions without a position the offset `which` (see kafka_client_offsets). */
+static bool set_start_offsets(struct kafka_subscription *s, int64_t which) {
+    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(0);
+    for (size_t i = 0; i < s->partition_count; i++)
+        if (s->partitions[i]->is_available && s->partitions[i]->next < 0)
+            list_add(list, s->partitions[i])->opaque = s->partitions[i];
+    bool ok = kafka_client_offsets(&s->consumer.client, which, list);
+    for (int i = 0; ok && i < list->cnt; i++) {
+        struct kafka_partition *p = list->elems[i].opaque;
+        if (p != NULL && list->elems[i].offset >= 0) {
+            p->next = p->durable = list->elems[i].offset;
+            p->is_dirty = true;
+        }
+    }
+    rd_kafka_topic_partition_list_destroy(list);
+    return ok;
+}
+
+/* Fetch replies carry the end offsets too, but a full queue stops fetching. */
+static bool update_end_offsets(struct kafka_subscription *s) {
+    if (rd_kafka_queue_length(s->consumer.queue) == 0)
+        return true;
+    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(0);
+    for (size_t i = 0; i < s->partition_count; i++)
+        if (s->partitions[i]->is_available)
+            list_add(list, s->partitions[i])->opaque = s->partitions[i];
+    bool ok = kafka_client_offsets(&s->consumer.client, RD_KAFKA_OFFSET_END, list);
+    for (int i = 0; ok && i < list->cnt; i++)
+        ((struct kafka_partition *)list->elems[i].opaque)->end = list->elems[i].offset;
+    rd_kafka_topic_partition_list_destroy(list);
+    return ok;
+}
+
+static bool refresh(struct kafka_subscription *s) {
+    const struct source_config *config = s->consumer.client.context->config;
+    bool resumes_group = s->use == KAFKA_TOPIC_LIVE || config->group != NULL;
+    if (!update_topics(s) || (resumes_group && !set_start_offsets(s, RD_KAFKA_OFFSET_STORED)) ||
+        !set_start_offsets(s, s->default_start) || !update_end_offsets(s))
+        return false;
+    s->default_start = RD_KAFKA_OFFSET_BEGINNING;
+    for (size_t i = 0; i < s->partition_count; i++) {
+        struct kafka_partition *p = s->partitions[i];
+        if (!p->is_available)
+            kafka_partition_stop(p);
+        else if ((!p->is_fetching || p->error) && !kafka_partition_start(p))
+            return false;
+    }
+    s->needs_commit = true; /* Kafka expires the offsets of a group without members */
+    s->refresh_at = clock_awake_ms() + kafka_options_refresh_ms(config);
+    return true;
+}
+
+/* -- interface ------------------------------------------------------------------------------- */
+
+static bool connect_consumer(struct kafka_subscription *s, struct source_context *context) {
+    const struct kafka_property properties[] = {
+        {"group.id", s->group},
+        {"enable.auto.commit", "false"},
+        {"auto.commit.enable", "false"},
+        {"enable.auto.offset.store", "false"},
+        {"auto.offset.reset", "error"},
+        {"isolation.level", "read_committed"},
+        {"enable.partition.eof", "true"},
+        {"check.crcs", "true"},
+        {"fetch.wait.max.ms", "100"}, /* other requests wait behind a fetch */
+        {"fetch.max.bytes", "1048576"},
+        {"queued.max.messages.kbytes", "4096"},
+        /* The byte limit counts only values, but most of a dead letter can be headers. */
+        {"queued.min.messages", "500"},
+        {NULL, NULL},
+    };
+    if (!kafka_client_open(&s->consumer.client, context, RD_KAFKA_CONSUMER,
+                           kafka_source_conf(context, properties)))
+        return false;
+    s->consumer.queue = rd_kafka_queue_new(s->consumer.client.rk);
+    s->commit_results = rd_kafka_queue_new(s->consumer.client.rk);
+    return true;
+}
+
+struct kafka_subscription *kafka_subscription_open(struct source_context *context,
+                                                   enum kafka_topic_use use,
+                                                   const struct source_position *positions,
+                                                   size_t count) {
+    const struct source_config *config = context->config;
+    struct kafka_subscription *s = mem_alloc(sizeof *s);
+    s->use = use;
+    if (config->group != NULL)
+        snprintf(s->group, sizeof s->group, "%s", config->group);
+    else
+        snprintf(s->group, sizeof s->group, "nixie.%s", config->name);
+    bool starts_at_end = use == KAFKA_TOPIC_LIVE && kafka_option_is(config, "start", "latest");
+    s->default_start = starts_at_end ? RD_KAFKA_OFFSET_END : RD_KAFKA_OFFSET_BEGINNING;
+    s->stored = mem_alloc((2 * count + 1) * sizeof *s->stored);
+    for (size_t i = 0; i < count; i++) {
+        s->stored[2 * i] = positions[i].name;
+        s->stored[2 * i + 1] = positions[i].value;
+    }
+    s->stored_count = count;
+    s->stored_bytes = spans_keep(s->stored, 2 * count);
+    if (connect_consumer(s, context) && refresh(s) &&
+        (use != KAFKA_TOPIC_LIVE || check_group_is_empty(s)))
+        return s;
+    kafka_subscription_close(s);
+    return NULL;
+}
+
+void kafka_subscription_close(struct kafka_subscription *s) {
+    if (s == NULL)
+        return;
+    if (s->needs_commit && !s->is_committing)
+        start_commit(s);
+    if (s->is_committing)
+        rd_kafka_event_destroy(rd_kafka_queue_poll(s->commit_results, COMMIT_INTERVAL_MS));
+    for (size_t i = 0; i < s->partition_count; i++) {
+        kafka_partition_stop(s->partitions[i]);
+        free(s->partitions[i]);
+    }
+    if (s->consumer.queue != NULL) {
+        rd_kafka_queue_destroy(s->consumer.queue);
+        rd_kafka_queue_destroy(s->commit_results);
+    }
+    while (s->topics != NULL) {
+        struct topic *t = s->topics;
+        s->topics = t->next;
+        rd_kafka_topic_destroy(t->handle);
+        free(t->partitions);
+        free(t);
+    }
+    kafka_client_close(&s->consumer.client);
+    free(s->partitions);
+    free(s->stored);
+    free(s->stored_bytes);
+    free(s);
+}
+
+bool kafka_subscription_maintain(struct kafka_subscription *s) {
+    int64_t now = clock_awake_ms();
+    rd_kafka_event_t *result = s->is_committing ? rd_kafka_queue_poll(s->commit_results, 0) : NULL;
+    if ((result != NULL && !finish_commit(s, result)) || (now >= s->refresh_at && !refresh(s)))
+        return false;
+    if (s->needs_commit && !s->is_committing && now >= s->commit_at)
+        start_commit(s);
+    return true;
+}
+
+bool kafka_subscription_next(struct kafka_subscription *s, int wait_ms,
+                             rd_kafka_message_t **ret_message) {
+    rd_kafka_message_t *message;
+    for (;
+         (message = kafka_client_consume(&s->consumer.client, s->consumer.queue, wait_ms)) != NULL;
+         wait_ms = 0) {
+        const struct topic *t = message->rkt != NULL ? rd_kafka_topic_opaque(message->rkt) : NULL;
+        bool ok = true, is_delivered = false;
+        if (t != NULL && message->partition >= 0 && message->partition < t->partition_count)
+            ok = kafka_partition_accept(t->partitions[message->partition], message,
+                                        clock_awake_ms(), &is_delivered);
+        if (ok && is_delivered) {
+            message->offset = t->partitions[message->partition]->next - 1;
+            break;
+        }
+        rd_kafka_message_destroy(message);
+        if (!ok)
+            return false;
+    }
+    *ret_message = message;
+    return true;
+}
+
+void kafka_subscription_save(struct kafka_subscription *s, struct source_batch *batch) {
+    for (size_t i = 0; i < s->partition_count; i++) {
+        struct kafka_partition *p = s->partitions[i];
+        if (!p->is_dirty)
+            continue;
+        char name[SOURCE_IDENTITY_MAX];
+        uint8_t value[KAFKA_POSITION_BYTES];
+        kafka_partition_encode(p, value);
+        source_batch_set_position(batch,
+                                  (struct source_position){position_name(p->topic, p->id, name),
+                                                           span_of(value, sizeof value)});
+        buf_add(source_batch_receipt(batch), &(struct receipt_entry){p, p->next},
+                sizeof(struct receipt_entry));
+        p->is_dirty = false;
+    }
+}
+
+void kafka_subscription_acknowledge(struct kafka_subscription *s, struct span receipt) {
+    struct receipt_entry entry;
+    for (size_t at = 0; at < receipt.n; at += sizeof entry) {
+        memcpy(&entry, receipt.p + at, sizeof entry);
+        if (entry.partition->consumer == &s->consumer) {
+            entry.partition->durable = entry.offset;
+            s->needs_commit = true;
+        }
+    }
+}
+
+void kafka_subscription_progress(struct kafka_subscription *s, struct source_progress *progress) {
+    char *warning = progress->warning;
+    if (s->partition_count == 0 && s->use == KAFKA_TOPIC_LIVE)
+        snprintf(warning, SOURCE_TEXT_MAX, "no live topic exists");
+    if (s->commit_error)
+        snprintf(warning, SOURCE_TEXT_MAX, "cannot commit offsets for the group %.255s: %s",
+                 s->group, rd_kafka_err2str(s->commit_error));
+    if (s->consumer.notice[0] != '\0' && clock_awake_ms() - s->consumer.notice_at < NOTICE_MS)
+        memcpy(warning, s->consumer.notice, SOURCE_TEXT_MAX);
+    for (size_t i = 0; i < s->partition_count; i++) {
+        const struct kafka_partition *p = s->partitions[i];
+        const char *topic = rd_kafka_topic_name(p->topic);
+        int64_t low, end = 0;
+        (void)rd_kafka_get_watermark_offsets(s->consumer.client.rk, topic, p->id, &low, &end);
+        if (end < p->end)
+            end = p->end;
+        if (p->is_fetching && end > p->next)
+            progress->lag += end - p->next;
+        if (p->error)
+            snprintf(warning, SOURCE_TEXT_MAX, "cannot read topic %s, partition %" PRId32 ": %s",
+                     topic, p->id, rd_kafka_err2str(p->error));
+    }
+    progress->lost += s->consumer.lost;
+    s->consumer.lost = 0;
+}

@@ -1,0 +1,9 @@
+/* The writing side of the Kafka connector: redrives and written-back dead letters. sources/connector.h describes the
+ * functions. */
+#pragma once
+
+#include "sources/connector.h"
+
+void *kafka_writer_open(struct source_context *context);
+bool kafka_writer_send(void *handle, struct source_delivery *deliveries, size_t count);
+void kafka_writer_close(void *handle);
