@@ -1,8 +1,12 @@
 #include "sources/connector.h"
 #include "sources/kafka/kafka.h"
+#include "sources/rabbitmq/rabbitmq.h"
+#include "sources/sqs/sqs.h"
 
 static const struct connector *const connectors[] = {
     &kafka_connector,
+    &rabbitmq_connector,
+    &sqs_connector,
     NULL,
 };
 

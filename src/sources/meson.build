@@ -22,7 +22,29 @@ sources_files = files(
   'sender.c',
   'session.c',
   'sources.c',
+  'sqs/client.c',
+  'sqs/message.c',
+  'sqs/queues.c',
+  'sqs/reader.c',
+  'sqs/sqs.c',
+  'sqs/writer.c',
+  'stream.c',
+  'transport.c',
   'watcher.c',
 )
+
+if get_option('amqp')
+  sources_files += files(
+    'rabbitmq/client.c',
+    'rabbitmq/message.c',
+    'rabbitmq/queues.c',
+    'rabbitmq/rabbitmq.c',
+    'rabbitmq/reader.c',
+    'rabbitmq/subscription.c',
+    'rabbitmq/writer.c',
+  )
+else
+  sources_files += files('rabbitmq/absent.c')
+endif
 
 core_sources += sources_files

@@ -3,6 +3,7 @@ fuzz_targets = [
   'amqp_content',
   'amqp_frame',
   'amqp_session',
+  'amqp_source',
   'amqp_table',
   'body',
   'damaged_log',
@@ -34,6 +35,7 @@ fuzz_targets = [
   'sqs_form',
   'sqs_handle',
   'sqs_signature',
+  'sqs_source',
   'time',
   'topology_body',
 ]

@@ -1,0 +1,273 @@
+#include "sources/rabbitmq/client.h"
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "sources/stream.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    INSPECTION_CHANNEL = 1,
+    HEARTBEAT_SECONDS = 60,
+    HEARTBEAT_INTERVAL_MS = 5000,
+    CLOSE_WAIT_MS = 500,
+    /* RabbitMQ exceeds the negotiated frame size when x-death enlarges a message's headers. */
+    FRAME_BYTES_MAX = 16 * 1024 * 1024,
+};
+
+/* -- configuration --------------------------------------------------------------------------- */
+
+bool rabbit_url_parse(struct source_context *context, struct rabbit_url *ret) {
+    char *copy = mem_strdup(context->config->url);
+    struct amqp_connection_info info;
+    amqp_default_connection_info(&info);
+    bool ok = amqp_parse_url(copy, &info) == AMQP_STATUS_OK &&
+              strlen(info.host) <= RABBIT_NAME_MAX && strpbrk(info.host, ",/@?# ") == NULL &&
+              strlen(info.user) <= RABBIT_NAME_MAX && strlen(info.vhost) <= RABBIT_NAME_MAX;
+    if (ok) {
+        snprintf(ret->address, sizeof ret->address,
+                 strchr(info.host, ':') != NULL ? "[%s]:%d" : "%s:%d", info.host, info.port);
+        snprintf(ret->user, sizeof ret->user, "%s", info.user);
+        snprintf(ret->vhost, sizeof ret->vhost, "%s", info.vhost[0] != '\0' ? info.vhost : "/");
+        ret->uses_tls = info.ssl;
+    } else {
+        source_fail(context, "the URL must be amqp[s]://[USER@]HOST[:PORT][/VHOST]");
+    }
+    free(copy);
+    return ok;
+}
+
+bool rabbit_password(struct source_context *context, struct buf *out) {
+    if (source_option(context->config, "password") == NULL)
+        buf_add_str(out, "guest");
+    return source_secret(context, "password", out);
+}
+
+/* -- frames ---------------------------------------------------------------------------------- */
+
+bool rabbit_flush(struct rabbit_client *c) {
+    const int64_t now = clock_awake_ms();
+    if (c->has_heartbeats && c->is_open && now - c->written_at >= HEARTBEAT_INTERVAL_MS)
+        frame_end(&c->out, frame_begin(&c->out, FRAME_HEARTBEAT, 0));
+    if (c->out.n == 0)
+        return true;
+    c->written_at = now;
+    bool ok = source_stream_write(c->stream, buf_span(&c->out));
+    c->is_open = c->is_open && ok;
+    buf_release(&c->out);
+    return ok;
+}
+
+static bool read_frame(struct rabbit_client *c, int wait_ms, struct frame *ret) {
+    for (;; wait_ms = 0) {
+        const char *error;
+        enum frame_result result = frame_read(span_of(c->in.p + c->in_used, c->in.n - c->in_used),
+                                              FRAME_BYTES_MAX, ret, &error);
+        if (result == FRAME_BAD)
+            return source_fail(c->context,
+                               "the reply is not AMQP 0-9-1 (%s); check the scheme and the port",
+                               error);
+        if (result == FRAME_WHOLE) {
+            c->in_used += ret->bytes;
+            return true;
+        }
+        buf_consume(&c->in, c->in_used);
+        c->in_used = 0;
+        size_t before = c->in.n;
+        if (!source_stream_read(c->stream, wait_ms, &c->in))
+            return false;
+        if (c->in.n == before)
+            break;
+        c->silent_since = 0;
+    }
+    if (c->silent_since == 0)
+        c->silent_since = clock_awake_ms();
+    return clock_awake_ms() - c->silent_since < 2 * HEARTBEAT_SECONDS * 1000 ||
+           source_fail(c->context, "the broker has stopped sending heartbeats");
+}
+
+static bool fail_with_reason(struct rabbit_client *c, uint16_t code, amqp_bytes_t text) {
+    return source_fail(c->context, "%u %.*s", code, (int)text.len,
+                       text.len > 0 ? (const char *)text.bytes : "");
+}
+
+bool rabbit_read(struct rabbit_client *c, int wait_ms, struct rabbit_event *ret) {
+    *ret = (struct rabbit_event){0};
+    if (!read_frame(c, wait_ms, &ret->frame))
+        return false;
+    if (ret->frame.type != FRAME_METHOD)
+        return true;
+    method_pool_clear(c->pool);
+    if (method_read_from_server(c->pool, ret->frame.payload, &ret->method) != OK)
+        return source_fail(c->context, "the broker sent an invalid method %u.%u",
+                           METHOD_CLASS(ret->method.id), METHOD_NUMBER(ret->method.id));
+    if (ret->method.id == AMQP_CONNECTION_CLOSE_METHOD) {
+        const amqp_connection_close_t *close = ret->method.decoded;
+        c->is_open = false;
+        return fail_with_reason(c, close->reply_code, close->reply_text);
+    }
+    if (ret->method.id == AMQP_CHANNEL_CLOSE_METHOD) {
+        const amqp_channel_close_t *close = ret->method.decoded;
+        fail_with_reason(c, close->reply_code, close->reply_text);
+        method_write(&c->out, ret->frame.channel, AMQP_CHANNEL_CLOSE_OK_METHOD,
+                     &(amqp_channel_close_ok_t){0});
+    }
+    return true;
+}
+
+bool rabbit_await(struct rabbit_client *c, struct rabbit_event *ret) {
+    const int64_t deadline = clock_awake_ms() + RABBIT_TIMEOUT_MS;
+    while (rabbit_flush(c) && rabbit_read(c, 1000, ret)) {
+        if (ret->frame.type != 0 && ret->frame.type != FRAME_HEARTBEAT)
+            return true;
+        if (clock_awake_ms() >= deadline || source_is_stopping(c->context))
+            return source_fail(c->context, "the broker did not reply within %d seconds",
+                               RABBIT_TIMEOUT_MS / 1000);
+    }
+    return false;
+}
+
+static bool check_method(struct rabbit_client *c, const struct rabbit_event *e, uint32_t id) {
+    if (e->method.id != id && e->method.id != AMQP_CHANNEL_CLOSE_METHOD)
+        source_fail(c->context, "expected %s from the broker", amqp_method_name(id));
+    return e->method.id == id;
+}
+
+/* Returns the method's arguments. */
+static const void *expect(struct rabbit_client *c, uint32_t id) {
+    struct rabbit_event e;
+    return rabbit_await(c, &e) && check_method(c, &e, id) ? e.method.decoded : NULL;
+}
+
+bool rabbit_call(struct rabbit_client *c, uint16_t channel, uint32_t id, void *arguments) {
+    method_write(&c->out, channel, id, arguments);
+    return expect(c, id + 1) != NULL; /* every "-ok" follows its request in the numbering */
+}
+
+/* -- the connection -------------------------------------------------------------------------- */
+
+static amqp_table_t client_properties(struct rabbit_client *c) {
+    struct buf text;
+    struct json_writer w;
+    buf_init(&text, SIZE_MAX);
+    json_writer_init(&w, &text);
+    json_begin(&w, '{');
+    json_name(&w, "product");
+    json_put_str(&w, "Nixie");
+    json_name(&w, "connection_name");
+    json_put_str(&w, c->context->config->name);
+    json_name(&w, "capabilities");
+    json_put_raw(
+        &w, span_str("{\"consumer_cancel_notify\":true,\"authentication_failure_close\":true}"));
+    json_end(&w, '}');
+    struct json_error error;
+    struct json *json = json_parse(buf_span(&text), &error);
+    assert(json != NULL);
+    const amqp_table_t table = table_from_json(c->pool, json);
+    json_free(json);
+    buf_release(&text);
+    return table;
+}
+
+static bool authenticate(struct rabbit_client *c) {
+    struct buf response;
+    buf_init(&response, SIZE_MAX);
+    buf_add_byte(&response, '\0');
+    buf_add(&response, c->url.user, strlen(c->url.user) + 1);
+    bool ok = rabbit_password(c->context, &response);
+    if (ok)
+        method_write(&c->out, 0, AMQP_CONNECTION_START_OK_METHOD,
+                     &(amqp_connection_start_ok_t){.client_properties = client_properties(c),
+                                                   .mechanism = method_str("PLAIN"),
+                                                   .response = method_bytes(buf_span(&response)),
+                                                   .locale = method_str("en_US")});
+    buf_release(&response);
+    return ok;
+}
+
+static bool handshake(struct rabbit_client *c) {
+    buf_add(&c->out, "AMQP\0\0\x09\x01", 8);
+    if (expect(c, AMQP_CONNECTION_START_METHOD) == NULL || !authenticate(c))
+        return false;
+    const amqp_connection_tune_t *tune = expect(c, AMQP_CONNECTION_TUNE_METHOD);
+    if (tune == NULL)
+        return false;
+    c->channel_max = tune->channel_max != 0 ? tune->channel_max : UINT16_MAX;
+    c->frame_max = tune->frame_max >= FRAME_MAX_LEAST ? tune->frame_max : FRAME_MAX_MOST;
+    method_write(
+        &c->out, 0, AMQP_CONNECTION_TUNE_OK_METHOD,
+        &(amqp_connection_tune_ok_t){.channel_max = c->channel_max,
+                                     .frame_max = c->frame_max,
+                                     .heartbeat = c->has_heartbeats ? HEARTBEAT_SECONDS : 0});
+    c->is_open = rabbit_call(c, 0, AMQP_CONNECTION_OPEN_METHOD,
+                             &(amqp_connection_open_t){.virtual_host = method_str(c->url.vhost)});
+    return c->is_open;
+}
+
+struct rabbit_client *rabbit_connect(struct source_context *context, bool has_heartbeats) {
+    struct rabbit_client *c = mem_alloc(sizeof *c);
+    c->context = context;
+    c->has_heartbeats = has_heartbeats;
+    c->pool = method_pool_new();
+    buf_init(&c->out, SIZE_MAX);
+    buf_init(&c->in, SIZE_MAX);
+    (void)buf_reserve(&c->in, FRAME_MAX_FIRST);
+    if (rabbit_url_parse(context, &c->url))
+        c->stream = source_stream_open(context, c->url.address, c->url.uses_tls);
+    if (c->stream != NULL && handshake(c))
+        return c;
+    rabbit_close(c);
+    return NULL;
+}
+
+/* Without the closing handshake, the broker may discard the last acknowledgements. */
+static void close_gracefully(struct rabbit_client *c) {
+    const struct source_context saved = *c->context;
+    const int64_t deadline = clock_awake_ms() + CLOSE_WAIT_MS;
+    struct rabbit_event e = {0};
+    method_write(&c->out, 0, AMQP_CONNECTION_CLOSE_METHOD,
+                 &(amqp_connection_close_t){.reply_code = CODE_OK});
+    bool ok = rabbit_flush(c);
+    while (ok && e.method.id != AMQP_CONNECTION_CLOSE_OK_METHOD && clock_awake_ms() < deadline)
+        ok = rabbit_read(c, CLOSE_WAIT_MS, &e);
+    memcpy(c->context->error, saved.error, sizeof saved.error);
+}
+
+void rabbit_close(struct rabbit_client *c) {
+    if (c == NULL)
+        return;
+    if (c->is_open)
+        close_gracefully(c);
+    source_stream_close(c->stream);
+    method_pool_free(c->pool);
+    buf_release(&c->in);
+    buf_release(&c->out);
+    free(c);
+}
+
+bool rabbit_inspect_queue(struct rabbit_client *c, struct span name,
+                          struct rabbit_queue_state *ret) {
+    struct rabbit_event e;
+    if (!c->can_inspect &&
+        !rabbit_call(c, INSPECTION_CHANNEL, AMQP_CHANNEL_OPEN_METHOD, &(amqp_channel_open_t){0}))
+        return false;
+    method_write(&c->out, INSPECTION_CHANNEL, AMQP_QUEUE_DECLARE_METHOD,
+                 &(amqp_queue_declare_t){.queue = method_bytes(name), .passive = true});
+    if (!rabbit_await(c, &e))
+        return false;
+    c->can_inspect = e.method.id != AMQP_CHANNEL_CLOSE_METHOD;
+    if (!c->can_inspect) {
+        const amqp_channel_close_t *close = e.method.decoded;
+        *ret = (struct rabbit_queue_state){.is_missing = close->reply_code == CODE_NOT_FOUND,
+                                           .messages = -1};
+        return rabbit_flush(c);
+    }
+    if (!check_method(c, &e, AMQP_QUEUE_DECLARE_OK_METHOD))
+        return false;
+    const amqp_queue_declare_ok_t *queue = e.method.decoded;
+    *ret = (struct rabbit_queue_state){.messages = queue->message_count,
+                                       .consumers = queue->consumer_count};
+    return true;
+}

@@ -1,0 +1,65 @@
+/* An AMQP 0-9-1 client connection (docs/decisions/0062-rabbitmq-connector.md). A call that returns false
+ * or NULL has called source_fail(). One thread at a time. */
+#pragma once
+
+#include "sources/connector.h"
+#include "wire/amqp/method.h"
+
+#define RABBIT_NAME_MAX 255
+#define RABBIT_TIMEOUT_MS 60000
+#define RABBIT_FIRST_CHANNEL 2 /* for callers; rabbit_inspect_queue uses channel 1 */
+
+struct rabbit_url {
+    char address[272], user[RABBIT_NAME_MAX + 1], vhost[RABBIT_NAME_MAX + 1];
+    bool uses_tls;
+};
+
+bool rabbit_url_parse(struct source_context *context, struct rabbit_url *ret);
+/* Appends the secret, or RabbitMQ's default password if the option is not set. */
+bool rabbit_password(struct source_context *context, struct buf *out);
+
+struct rabbit_client {
+    struct source_context *context;
+    struct rabbit_url url;
+    uint32_t frame_max;
+    uint16_t channel_max;
+    struct buf out; /* frames for the next flush */
+
+    /* Private. */
+    struct source_stream *stream;
+    struct method_pool *pool;
+    struct buf in;
+    size_t in_used;
+    int64_t written_at, silent_since; /* silent_since is 0 unless the last read timed out */
+    bool has_heartbeats, is_open, can_inspect;
+};
+
+/* With heartbeats, the caller must flush at least every few seconds. */
+struct rabbit_client *rabbit_connect(struct source_context *context, bool has_heartbeats);
+void rabbit_close(struct rabbit_client *c); /* accepts NULL */
+
+/* Valid until the next read. */
+struct rabbit_event {
+    struct frame frame;   /* type 0: nothing has arrived */
+    struct method method; /* id 0 unless it is a method frame */
+};
+
+/* Writes `out`, or a heartbeat if one is due. */
+bool rabbit_flush(struct rabbit_client *c);
+/* Waits up to about wait_ms for a frame. A channel.close is answered, and its reason is left in the
+ * context's error text. */
+bool rabbit_read(struct rabbit_client *c, int wait_ms, struct rabbit_event *ret);
+/* Flushes, and waits for a frame other than a heartbeat. */
+bool rabbit_await(struct rabbit_client *c, struct rabbit_event *ret);
+/* Sends a method and waits for its reply, on a connection without other traffic. */
+bool rabbit_call(struct rabbit_client *c, uint16_t channel, uint32_t id, void *arguments);
+
+struct rabbit_queue_state {
+    bool is_missing;
+    int64_t messages; /* ready for delivery; -1 if the queue is missing or not accessible */
+    uint32_t consumers;
+};
+
+/* A passive declaration, on a connection without other traffic. The name has 1 to RABBIT_NAME_MAX bytes. */
+bool rabbit_inspect_queue(struct rabbit_client *c, struct span name,
+                          struct rabbit_queue_state *ret);

@@ -1,0 +1,236 @@
+/* Deliveries arrive on one connection, which is not read while there is no demand, so Nixie buffers one
+ * message at a time. A second connection counts the queues. Closing the first returns the unacknowledged
+ * messages, which counts towards their delivery limit, so other problems are only warnings. */
+#include "sources/rabbitmq/reader.h"
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "sources/rabbitmq/subscription.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    DISCOVERY_MS = 10000,
+    RETRY_MS = 5000,
+    COUNT_MS = 1000,
+    COUNTS_MAX = 10,
+    FRAMES_MAX = 16384
+};
+
+struct entry {
+    struct rabbit_subscription subscription;
+    int64_t ready;    /* -1: not counted */
+    int64_t retry_at; /* after an error */
+    char error
+        [SOURCE_TEXT_MAX]; /* why the broker closed the channel; empty once it is consumed again */
+    bool is_listed, is_in_batch;
+};
+
+struct reader {
+    struct source_context *context;
+    struct rabbit_client *consumer, *inspector;
+    struct rabbit_queues queues;
+    struct entry entries[RABBIT_QUEUES_MAX]; /* by channel */
+    size_t count, next_counted;
+    int64_t discovery_at, count_at;
+    char discovery_error[SOURCE_TEXT_MAX];
+};
+
+/* -- queues ---------------------------------------------------------------------------------- */
+
+/* The queue's entry, or one that is unused, or NULL. */
+static struct entry *find_entry(struct reader *r, const char *name) {
+    struct entry *unused = NULL;
+    for (struct entry *e = r->entries; e < r->entries + r->count; e++) {
+        const struct rabbit_subscription *s = &e->subscription;
+        if (strcmp(s->queue.name, name) == 0)
+            return e;
+        if (!e->is_listed && (s->phase == RABBIT_CLOSED || s->phase == RABBIT_IDLE))
+            unused = e;
+    }
+    size_t channel = RABBIT_FIRST_CHANNEL + r->count;
+    if (unused != NULL || r->count == RABBIT_QUEUES_MAX || channel > r->consumer->channel_max)
+        return unused;
+    struct entry *e = &r->entries[r->count++];
+    /* The extra byte shows the runner that a body is too large. */
+    rabbit_subscription_init(&e->subscription, (uint16_t)channel, r->context->value_bytes_max + 1);
+    e->ready = -1;
+    return e;
+}
+
+static bool discover(struct reader *r) {
+    bool ok = rabbit_queues_discover(r->inspector, &r->queues);
+    for (struct entry *e = r->entries; e < r->entries + r->count; e++)
+        e->is_listed = rabbit_queues_contain(&r->queues, e->subscription.queue.name);
+    for (size_t i = 0; ok && i < r->queues.count; i++) {
+        struct entry *e = find_entry(r, r->queues.items[i].name);
+        if (e == NULL) {
+            ok = source_fail(r->context, "no channel is left for the queue %s",
+                             r->queues.items[i].name);
+            break;
+        }
+        e->subscription.queue = r->queues.items[i];
+        e->is_listed = true;
+    }
+    snprintf(r->discovery_error, sizeof r->discovery_error, "%s", ok ? "" : r->context->error);
+    r->discovery_at = clock_awake_ms() + DISCOVERY_MS;
+    return ok;
+}
+
+static void suspend(const struct reader *r, struct entry *e) {
+    memcpy(e->error, r->context->error, sizeof e->error);
+    e->retry_at = clock_awake_ms() + RETRY_MS;
+}
+
+static bool count_queues(struct reader *r) {
+    for (size_t i = 0; i < r->count && i < COUNTS_MAX; i++) {
+        struct entry *e = &r->entries[r->next_counted++ % r->count];
+        struct rabbit_queue_state state;
+        if (!e->is_listed || e->error[0] != '\0')
+            continue;
+        if (!rabbit_inspect_queue(r->inspector, span_str(e->subscription.queue.name), &state))
+            return false;
+        e->ready = state.is_missing ? 0 : state.messages;
+        if (state.is_missing)
+            suspend(r, e);
+    }
+    r->count_at = clock_awake_ms() + COUNT_MS;
+    return true;
+}
+
+/* -- deliveries ------------------------------------------------------------------------------ */
+
+static size_t demand_for(struct source_demand demand, const struct entry *e) {
+    return e->subscription.queue.is_live ? demand.live : demand.dead;
+}
+
+static bool adjust_consumers(struct reader *r, struct source_demand demand) {
+    const int64_t now = clock_awake_ms();
+    for (struct entry *e = r->entries; e < r->entries + r->count; e++)
+        rabbit_subscription_adjust(&e->subscription,
+                                   e->is_listed && now >= e->retry_at ? demand_for(demand, e) : 0,
+                                   &r->consumer->out);
+    return rabbit_flush(r->consumer);
+}
+
+static void write_receipt(struct entry *e, bool is_truncated, struct source_batch *batch) {
+    const struct rabbit_subscription *s = &e->subscription;
+    const struct rabbit_receipt receipt = {s->delivered, s->generation, s->channel, is_truncated};
+    buf_add(source_batch_receipt(batch), &receipt, sizeof receipt);
+    e->is_in_batch = false;
+}
+
+static bool handle_frame(struct reader *r, const struct rabbit_event *event,
+                         struct source_demand *demand, struct source_batch *batch) {
+    size_t index = (size_t)event->frame.channel - RABBIT_FIRST_CHANNEL;
+    struct rabbit_delivery delivery;
+    enum rabbit_step step =
+        index < r->count
+            ? rabbit_subscription_feed(&r->entries[index].subscription, event, &delivery)
+            : RABBIT_PROTOCOL_ERROR;
+    if (step == RABBIT_PROTOCOL_ERROR)
+        return source_fail(r->context, "the broker sent an unexpected frame");
+    struct entry *e = &r->entries[index];
+    if (step == RABBIT_DELIVERY) {
+        struct rabbit_message m;
+        rabbit_message_init(&m, &delivery);
+        e->is_in_batch = true;
+        if (!source_batch_add(batch, &m.record))
+            write_receipt(e, true, batch);
+        rabbit_message_release(&m);
+        rabbit_subscription_clear(&e->subscription);
+        if (delivery.is_live && demand->live > 0)
+            demand->live--;
+    } else if (event->method.id == AMQP_CHANNEL_CLOSE_METHOD) {
+        suspend(r, e);
+        e->is_in_batch = false;
+    } else if (event->method.id == AMQP_BASIC_CONSUME_OK_METHOD) {
+        e->error[0] = '\0';
+    }
+    return true;
+}
+
+/* -- the interface --------------------------------------------------------------------------- */
+
+void *rabbit_reader_open(struct source_context *context, const struct source_position *positions,
+                         size_t count) {
+    (void)positions, (void)count;
+    struct reader *r = mem_alloc(sizeof *r);
+    r->context = context;
+    r->inspector = rabbit_connect(context, false);
+    r->consumer = r->inspector != NULL ? rabbit_connect(context, true) : NULL;
+    if (r->consumer != NULL && discover(r))
+        return r;
+    rabbit_reader_close(r);
+    return NULL;
+}
+
+bool rabbit_reader_receive(void *reader, struct source_demand demand, int wait_ms,
+                           struct source_batch *batch) {
+    struct reader *r = reader;
+    if (clock_awake_ms() >= r->discovery_at)
+        (void)discover(r);
+    if ((clock_awake_ms() >= r->count_at && !count_queues(r)) || !adjust_consumers(r, demand))
+        return false;
+    if (demand.dead == 0 && demand.live == 0)
+        (void)poll(NULL, 0, wait_ms);
+    for (int n = 0;
+         n < FRAMES_MAX && (demand.dead > 0 || demand.live > 0) && !source_batch_is_full(batch);
+         n++) {
+        struct rabbit_event event;
+        if (!rabbit_read(r->consumer, n == 0 ? wait_ms : 0, &event))
+            return false;
+        if (event.frame.type == 0)
+            break;
+        if (event.frame.type != FRAME_HEARTBEAT && !handle_frame(r, &event, &demand, batch))
+            return false;
+    }
+    for (struct entry *e = r->entries; e < r->entries + r->count; e++)
+        if (e->is_in_batch)
+            write_receipt(e, false, batch);
+    return adjust_consumers(r, demand);
+}
+
+bool rabbit_reader_acknowledge(void *reader, struct span receipt) {
+    struct reader *r = reader;
+    for (size_t at = 0; at < receipt.n; at += sizeof(struct rabbit_receipt)) {
+        struct rabbit_receipt one;
+        memcpy(&one, receipt.p + at, sizeof one);
+        rabbit_subscription_acknowledge(
+            &r->entries[one.channel - RABBIT_FIRST_CHANNEL].subscription, &one, &r->consumer->out);
+    }
+    return rabbit_flush(r->consumer);
+}
+
+void rabbit_reader_progress(void *reader, struct source_progress *ret) {
+    const struct reader *r = reader;
+    const char *error = r->discovery_error;
+    *ret = (struct source_progress){0};
+    for (const struct entry *e = r->entries; e < r->entries + r->count; e++) {
+        if (!e->is_listed)
+            continue;
+        const uint64_t unacknowledged = e->subscription.delivered - e->subscription.acknowledged;
+        ret->lag =
+            e->ready < 0 || ret->lag < 0 ? -1 : ret->lag + e->ready + (uint32_t)unacknowledged;
+        if (e->error[0] != '\0')
+            error = e->error;
+        else if (e->subscription.holds_truncated)
+            error =
+                "a message is too large to store whole and remains in the broker; raise segment-bytes";
+    }
+    if (error[0] == '\0' && r->queues.unmatched != NULL)
+        snprintf(ret->warning, sizeof ret->warning, "no queue matches %s", r->queues.unmatched);
+    else
+        snprintf(ret->warning, sizeof ret->warning, "%s", error);
+}
+
+void rabbit_reader_close(void *reader) {
+    struct reader *r = reader;
+    rabbit_close(r->consumer);
+    rabbit_close(r->inspector);
+    for (size_t i = 0; i < r->count; i++)
+        rabbit_subscription_release(&r->entries[i].subscription);
+    free(r);
+}

@@ -1,0 +1,222 @@
+#include "sources/sqs/message.h"
+
+#include "base/glob.h"
+#include "model/arn.h"
+#include "model/metadata/header_table.h"
+#include "model/metadata/told.h"
+#include "model/metadata/value.h"
+#include "sources/sqs/members.h"
+#include "wire/sqs/attributes.h"
+#include "wire/sqs/md5.h"
+#include "wire/sqs/text.h"
+
+/* -- reading --------------------------------------------------------------------------------- */
+
+static bool read_attributes(const struct json *all, struct attributes *a) {
+    if (json_count(all) == 0)
+        return true;
+    if (!json_is(all, JSON_OBJECT))
+        return false;
+    attributes_reserve(a, all);
+    for (size_t i = 0; i < json_count(all); i++) {
+        const struct json *v = json_member_at(all, i);
+        struct span name = json_name_at(all, i), type = sqs_text(v, "DataType");
+        bool is_binary = attribute_type_is(type, "Binary");
+        struct span value = sqs_text(v, is_binary ? "BinaryValue" : "StringValue");
+        if (name.n > HEADER_NAME_MAX || type.n == 0 || value.p == NULL ||
+            (is_binary && !attributes_decode(a, value, &value)))
+            return false;
+        attributes_add(a, name, type, value);
+    }
+    attributes_sort(a);
+    return true;
+}
+
+static bool read_metadata(struct sqs_message *m, const struct json *element) {
+    struct attributes a;
+    attributes_init(&a);
+    a.trace = sqs_text(json_get(element, "Attributes"), "AWSTraceHeader");
+    bool ok = read_attributes(json_get(element, "MessageAttributes"), &a);
+    if (ok) {
+        attributes_put_headers(&a, &m->raw);
+        attributes_put_envelope(&a, &m->envelope);
+        m->record.metadata = metadata_unpack(buf_span(&m->envelope));
+    }
+    attributes_release(&a);
+    if (m->raw.n == 0)
+        return ok;
+    struct json_error error;
+    m->headers = json_parse(buf_span(&m->raw), &error);
+    if (m->headers == NULL) /* an attribute has a reserved name */
+        return false;
+    table_wire_from_json(m->headers, &m->table);
+    m->record.metadata.headers = span_of(m->table.p + 4, m->table.n - 4);
+    return true;
+}
+
+static bool is_body_intact(const struct json *element) {
+    struct span body = sqs_text(element, "Body"), expected = sqs_text(element, "MD5OfBody");
+    char actual[MD5_TEXT];
+    if (body.p == NULL)
+        return false;
+    md5_of(body, actual);
+    return expected.n == 0 || span_equal_str(expected, actual);
+}
+
+static struct span attribute_text(const struct json *element, const char *name) {
+    return sqs_text(json_get(json_get(element, "MessageAttributes"), name), "StringValue");
+}
+
+static void read_failure(struct sqs_message *m, const struct json *element) {
+    struct source_record *r = &m->record;
+    const struct told_failure failure = told_read(m->headers);
+    r->error_class = failure.error_class;
+    r->error = failure.error;
+    r->detail = failure.detail;
+    r->redrive_mark = attribute_text(element, SOURCE_REDRIVE_HEADER);
+    r->sent_id = r->identity;
+    struct span queue;
+    if (queue_of_arn(sqs_text(json_get(element, "Attributes"), "DeadLetterQueueSourceArn"),
+                     &queue)) {
+        r->origin.topic = queue;
+        r->origin.dialect = span_str("sqs");
+        r->reason = REASON_DELIVERY_LIMIT;
+    } else if (attribute_text(element, "ERROR_CODE").n > 0) {
+        r->origin.dialect = span_str("eventbridge");
+        r->origin.consumer = attribute_text(element, "TARGET_ARN");
+        r->error_class = attribute_text(element, "ERROR_CODE");
+        r->error = attribute_text(element, "ERROR_MESSAGE");
+    } else if (attribute_text(element, "ErrorCode").n > 0) {
+        r->origin.dialect = span_str("sns-lambda");
+        r->error_class = attribute_text(element, "ErrorCode");
+        r->error = attribute_text(element, "ErrorMessage");
+    }
+}
+
+static void keep_unreadable(struct sqs_message *m, const struct json *element, const char *error) {
+    struct source_record *r = &m->record;
+    buf_clear(&m->raw);
+    json_dump_exact(element, &m->raw);
+    r->value = buf_span(&m->raw);
+    r->is_dead = r->origin.is_incomplete = true;
+    r->reason = REASON_PERMANENT;
+    r->error_class = span_str("UnreadableRecord");
+    r->error = span_str(error);
+    r->origin.note = span_str("The payload is the message as ReceiveMessage returned it.");
+}
+
+void sqs_message_init(struct sqs_message *m, const struct json *element, const char *queue,
+                      bool is_live) {
+    const struct json *system = json_get(element, "Attributes");
+    *m = (struct sqs_message){.record = {.key = sqs_text(system, "MessageGroupId"),
+                                         .value = sqs_text(element, "Body"),
+                                         .origin = SOURCE_ORIGIN_UNKNOWN,
+                                         .is_dead = !is_live}};
+    buf_init(&m->table, SIZE_MAX);
+    buf_init(&m->envelope, SIZE_MAX);
+    buf_init(&m->raw, SIZE_MAX);
+    struct source_record *r = &m->record;
+    if (sqs_text(element, "MessageId").n <= SOURCE_IDENTITY_MAX)
+        r->identity = r->origin.message_id = sqs_text(element, "MessageId");
+    r->origin.timestamp = sqs_number(system, "SentTimestamp");
+    bool has_metadata = read_metadata(m, element);
+    if (is_live) {
+        r->origin.topic = span_str(queue);
+    } else {
+        r->origin.read_from = span_str(queue);
+        read_failure(m, element);
+    }
+    r->origin.needs_target = r->origin.topic.n == 0;
+    if (!has_metadata)
+        keep_unreadable(m, element, "a message attribute cannot be stored as a header");
+    else if (!is_body_intact(element))
+        keep_unreadable(m, element, "the body is missing or does not match its MD5");
+}
+
+void sqs_message_release(struct sqs_message *m) {
+    json_free(m->headers);
+    buf_release(&m->table);
+    buf_release(&m->envelope);
+    buf_release(&m->raw);
+}
+
+/* -- writing --------------------------------------------------------------------------------- */
+
+bool sqs_name_is_fifo(struct span queue) {
+    return glob_match(span_str("*.fifo"), queue);
+}
+
+const char *sqs_message_refusal(const struct source_record *record) {
+    if (record->value.n == 0)
+        return "SQS does not accept an empty body";
+    if (!text_is_plain(record->value) || !text_is_plain(record->key))
+        return "the payload or key contains characters that SQS does not accept";
+    return NULL;
+}
+
+static void put_attribute(struct json_writer *w, const struct attribute *a) {
+    attribute_put_name(w, a->name);
+    json_begin(w, '{');
+    sqs_put_text(w, "DataType", a->type);
+    if (attribute_type_is(a->type, "Binary")) {
+        json_name(w, "BinaryValue");
+        json_put_base64(w, a->value);
+    } else {
+        sqs_put_text(w, "StringValue", a->value);
+    }
+    json_end(w, '}');
+}
+
+static bool put_attributes(struct json_writer *w, const struct attributes *a, struct span mark) {
+    size_t count = 0;
+    json_name(w, "MessageAttributes");
+    json_begin(w, '{');
+    for (size_t i = 0; i < a->n; i++) {
+        if (span_equal_str(a->items[i].name, SOURCE_REDRIVE_HEADER) ||
+            told_is_failure_header(a->items[i].name))
+            continue;
+        put_attribute(w, &a->items[i]);
+        count++;
+    }
+    bool has_mark = mark.n > 0 && count < ATTRIBUTES_MAX;
+    if (has_mark)
+        put_attribute(
+            w, &(struct attribute){span_str(SOURCE_REDRIVE_HEADER), span_str("String"), mark});
+    json_end(w, '}');
+    if (a->trace.n > 0) {
+        json_name(w, "MessageSystemAttributes");
+        json_begin(w, '{');
+        put_attribute(
+            w, &(struct attribute){span_str("AWSTraceHeader"), span_str("String"), a->trace});
+        json_end(w, '}');
+    }
+    return has_mark;
+}
+
+bool sqs_message_write(const struct source_delivery *d, bool wants_mark, struct json_writer *w) {
+    const struct source_record *r = &d->record;
+    sqs_put_text(w, "MessageBody", r->value);
+    if (r->key.n > 0 || sqs_name_is_fifo(d->topic))
+        sqs_put_text(w, "MessageGroupId", r->key.n > 0 ? r->key : span_str(SOURCE_REDRIVE_HEADER));
+    /* With its first deduplication id, or with none, SQS would confirm the message and drop it. */
+    if (sqs_name_is_fifo(d->topic))
+        sqs_put_text(w, "MessageDeduplicationId", d->mark);
+
+    struct buf headers, envelope;
+    buf_init(&headers, SIZE_MAX);
+    buf_init(&envelope, SIZE_MAX);
+    headers_to_json(r->metadata.headers, NULL, &headers);
+    metadata_pack(&r->metadata, 0, &envelope);
+    struct json_error error;
+    struct json *names = json_parse(span_str("[\"All\"]"), &error);
+    struct attributes a;
+    attributes_of_message(
+        &(struct message_view){.headers = buf_span(&headers), .envelope = buf_span(&envelope)},
+        names, &a);
+    bool has_mark = put_attributes(w, &a, wants_mark ? d->mark : (struct span){0});
+    attributes_release(&a);
+    json_free(names);
+    buf_release(&envelope);
+    buf_release(&headers);
+    return has_mark;
+}

@@ -1,0 +1,6 @@
+/* The connector for Amazon SQS (docs/source-sqs.md). */
+#pragma once
+
+#include "sources/connector.h"
+
+extern const struct connector sqs_connector;
