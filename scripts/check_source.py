@@ -46,6 +46,7 @@ MAY_INCLUDE = {
     "sqs": PROTOCOL | {"http", "wire/sqs"},
     "desk": {"base", "http", "service/front.h"},
     "cli": {"base", "model"},
+    "cli/guard": {"base", "cli", "sources/kafka/group.h", "sources/kafka/trial_topic.h"},
     "cli/backup": {"base", "model", "backup", "cli", "log/format.h"},
 }
 
