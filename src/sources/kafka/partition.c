@@ -36,6 +36,15 @@ void kafka_partition_encode(const struct kafka_partition *p,
     le_put64(out + 16, p->anchor_hash);
 }
 
+int64_t kafka_partition_lag(const struct kafka_partition *p) {
+    int64_t low, end = 0;
+    (void)rd_kafka_get_watermark_offsets(p->consumer->client.rk, rd_kafka_topic_name(p->topic),
+                                         p->id, &low, &end);
+    if (end < p->end)
+        end = p->end;
+    return p->is_fetching && end > p->next ? end - p->next : 0;
+}
+
 static uint64_t record_hash(const rd_kafka_message_t *message) {
     uint64_t hash = hash64(span_of(message->key, message->key_len),
                            (uint64_t)rd_kafka_message_timestamp(message, NULL));

@@ -42,6 +42,8 @@ void kafka_partition_init(struct kafka_partition *p, struct kafka_consumer *cons
                           rd_kafka_topic_t *topic, int32_t id, struct span position);
 void kafka_partition_encode(const struct kafka_partition *p,
                             uint8_t out[static KAFKA_POSITION_BYTES]);
+/* From the latest replies, without a request. */
+int64_t kafka_partition_lag(const struct kafka_partition *p);
 
 /* Starts or restarts fetching. `next` must be set. */
 bool kafka_partition_start(struct kafka_partition *p);

@@ -71,6 +71,7 @@ static void start_commit(struct kafka_subscription *s) {
 static bool finish_commit(struct kafka_subscription *s, rd_kafka_event_t *result) {
     s->commit_error = rd_kafka_event_error(result);
     s->is_committing = false;
+    s->needs_commit |= s->commit_error == RD_KAFKA_RESP_ERR__WAIT_COORD;
     rd_kafka_event_destroy(result);
     if (s->use == KAFKA_TOPIC_LIVE && s->commit_error == RD_KAFKA_RESP_ERR_UNKNOWN_MEMBER_ID)
         return source_fail(s->consumer.client.context,
@@ -80,14 +81,17 @@ static bool finish_commit(struct kafka_subscription *s, rd_kafka_event_t *result
 }
 
 static bool check_group_is_empty(struct kafka_subscription *s) {
-    start_commit(s);
-    if (!s->is_committing)
-        return true;
-    rd_kafka_event_t *result =
-        kafka_client_await(&s->consumer.client, s->commit_results, "commit offsets");
-    return result != NULL && finish_commit(s, result) &&
-           (!s->commit_error ||
-            kafka_client_fail(&s->consumer.client, "commit offsets", s->commit_error));
+    struct kafka_client *client = &s->consumer.client;
+    int64_t deadline = clock_awake_ms() + KAFKA_REQUEST_MS;
+    do {
+        start_commit(s);
+        if (!s->is_committing)
+            return true;
+        rd_kafka_event_t *result = kafka_client_await(client, s->commit_results, "commit offsets");
+        if (result == NULL || !finish_commit(s, result))
+            return false;
+    } while (s->commit_error == RD_KAFKA_RESP_ERR__WAIT_COORD && clock_awake_ms() < deadline);
+    return !s->commit_error || kafka_client_fail(client, "commit offsets", s->commit_error);
 }
 
 /* -- discovery ------------------------------------------------------------------------------- */
@@ -218,6 +222,9 @@ static bool refresh(struct kafka_subscription *s) {
 static bool connect_consumer(struct kafka_subscription *s, struct source_context *context) {
     const struct kafka_property properties[] = {
         {"group.id", s->group},
+        /* Closing waits this long for a commit without a coordinator, or without a reply. */
+        {"session.timeout.ms", "200"},
+        {"socket.timeout.ms", "10000"},
         {"enable.auto.commit", "false"},
         {"auto.commit.enable", "false"},
         {"enable.auto.offset.store", "false"},
@@ -270,7 +277,7 @@ struct kafka_subscription *kafka_subscription_open(struct source_context *contex
 void kafka_subscription_close(struct kafka_subscription *s) {
     if (s == NULL)
         return;
-    if (s->needs_commit && !s->is_committing)
+    if (s->needs_commit)
         start_commit(s);
     if (s->is_committing)
         rd_kafka_event_destroy(rd_kafka_queue_poll(s->commit_results, COMMIT_INTERVAL_MS));
@@ -343,6 +350,8 @@ void kafka_subscription_save(struct kafka_subscription *s, struct source_batch *
         buf_add(source_batch_receipt(batch), &(struct receipt_entry){p, p->next},
                 sizeof(struct receipt_entry));
         p->is_dirty = false;
+        /* The end-of-partition event comes only with the next fetch. */
+        p->is_at_end |= p->has_advanced && kafka_partition_lag(p) == 0;
     }
 }
 
@@ -361,23 +370,17 @@ void kafka_subscription_progress(struct kafka_subscription *s, struct source_pro
     char *warning = progress->warning;
     if (s->partition_count == 0 && s->use == KAFKA_TOPIC_LIVE)
         snprintf(warning, SOURCE_TEXT_MAX, "no live topic exists");
-    if (s->commit_error)
+    if (s->commit_error && s->commit_error != RD_KAFKA_RESP_ERR__WAIT_COORD)
         snprintf(warning, SOURCE_TEXT_MAX, "cannot commit offsets for the group %.255s: %s",
                  s->group, rd_kafka_err2str(s->commit_error));
     if (s->consumer.notice[0] != '\0' && clock_awake_ms() - s->consumer.notice_at < NOTICE_MS)
         memcpy(warning, s->consumer.notice, SOURCE_TEXT_MAX);
     for (size_t i = 0; i < s->partition_count; i++) {
         const struct kafka_partition *p = s->partitions[i];
-        const char *topic = rd_kafka_topic_name(p->topic);
-        int64_t low, end = 0;
-        (void)rd_kafka_get_watermark_offsets(s->consumer.client.rk, topic, p->id, &low, &end);
-        if (end < p->end)
-            end = p->end;
-        if (p->is_fetching && end > p->next)
-            progress->lag += end - p->next;
+        progress->lag += kafka_partition_lag(p);
         if (p->error)
             snprintf(warning, SOURCE_TEXT_MAX, "cannot read topic %s, partition %" PRId32 ": %s",
-                     topic, p->id, rd_kafka_err2str(p->error));
+                     rd_kafka_topic_name(p->topic), p->id, rd_kafka_err2str(p->error));
     }
     progress->lost += s->consumer.lost;
     s->consumer.lost = 0;
