@@ -149,7 +149,7 @@ static void add_own_headers(struct work *w) {
     struct span rest = table.n > 4 ? span_of(table.p + 4, table.n - 4) : (struct span){0};
     struct table_item item;
     while (table_next(&rest, &item))
-        if (!is_ours(c, item.key) && w->out->n + item.whole.n <= most)
+        if (item.key.n <= UINT8_MAX && !is_ours(c, item.key) && w->out->n + item.whole.n <= most)
             buf_add_span(w->out, item.whole);
     buf_release(&made);
 }

@@ -251,8 +251,9 @@ static void put_rare(struct json_writer *w, const struct message_view *m, unsign
         view_time_as(w, "expires_at", m->expires_at, flags);
     if ((flags & VIEW_EXACT) != 0 && ttl_ms != 0)
         put_exact(w, "ttl", ttl_ms);
-    /* Even if empty, this member lets an import accept the larger headers of other protocols. */
-    if ((flags & VIEW_EXACT) != 0 && (m->envelope.n > 0 || m->headers.n > LIMIT_HEADERS)) {
+    /* Even if empty, this member lets an import accept the larger headers and keys of other protocols. */
+    if ((flags & VIEW_EXACT) != 0 &&
+        (m->envelope.n > 0 || m->headers.n > LIMIT_HEADERS || m->key.n > LIMIT_KEY)) {
         json_name(w, "envelope_base64");
         json_put_base64(w, m->envelope);
     }

@@ -279,6 +279,9 @@ enum err record_message_get(struct span meta, struct span data, struct record_me
     ret->trail = get_data(&in, &data, trail);
     ret->origin = get_data(&in, &data, origin);
     ret->headers = get_data(&in, &data, headers);
+    /* Only the low byte of the key's length is stored; the size of the data determines the rest. */
+    if (data.n > key + envelope + payload)
+        key += (data.n - key - envelope - payload) & ~(size_t)UINT8_MAX;
     ret->key = get_data(&in, &data, key);
     ret->envelope = get_data(&in, &data, envelope);
     ret->payload = get_data(&in, &data, payload);

@@ -106,6 +106,33 @@ def test_null_empty_and_binary_keys_and_payloads_stay_distinct(c, fields):
     assert {k: v for k, v in m.items() if k.startswith(("key", "payload", "header"))} == {"payload": "", **fields}
 
 
+@pytest.mark.parametrize("key", [b"k" * 256, b"\xff" * 40_001], ids=["text", "binary"])
+def test_long_keys_and_header_names_are_preserved(c, key):
+    headers = [{"name": name, "type": "string", "value": "v"} for name in ("n" * 256, "", {"base64": b64(b"\xff" * 9000)}, "n" * 256)]
+    enqueue(c, key_base64=b64(key), header_list=headers)
+    migrate(c)
+    c.node.restart()
+    m = c.consume().receipt
+    assert (m.get("key_base64") or b64(m["key"].encode()), m["header_list"]) == (b64(key), headers)
+
+
+def test_long_keys_order_by_all_their_bytes(c):
+    c.configure(order="block")
+    for payload in ("a1", "a2", "b1"):
+        enqueue(c, payload=payload, key_base64=b64(bytes(999) + payload[0].encode()))
+    assert (c.receive().body, c.drain()) == ("a1", ["b1"])
+
+
+@pytest.mark.parametrize("consumer", [Amqp, Sqs])
+def test_a_long_header_name_is_masked_and_omitted_where_it_does_not_fit(c, consumer):
+    c.configure(mask=["header.n*"])
+    m = enqueue(c, header_list=[{"name": "n" * 300, "value": "secret"}, {"name": "a", "value": "b"}], properties={"message_id": "m"})
+    assert c.node.call("GET", f"/messages/{m['id']}")["header_list"][0] == {"name": "n" * 300, "type": "string", "value": "[masked]"}
+    c.consumer = consumer
+    delivery = c.consume()
+    assert (delivery.properties, delivery.headers) == ({"message_id": "m"}, {"a": "b"})
+
+
 def test_a_binary_key_orders_messages_across_protocols(c):
     c.configure(order="block")
     enqueue(c, payload="first", key_base64=b64(b"\xff"))
@@ -166,7 +193,8 @@ def test_the_deepest_list_can_be_imported(c):
     ({"header_list": {}}, "header_list"), ({"header_list": [1]}, "header_list"), ({"header_list": [], "headers": {}}, "header_list"),
     ({"header_list": [{"name": "a", "value": "x" * 65536}]}, "header_list"),
     ({"header_list": [{"name": "a", "value": ""}] * 1025}, "header_list"),
-    ({"header_list": [{"name": "a" * 256, "value": ""}]}, "header_list[0].name"), ({"header_list": [{"value": ""}]}, "header_list[0].name"),
+    ({"header_list": [{"name": "a", "type": "table", "value": [{"name": "a" * 256, "value": ""}]}]}, "header_list[0].value[0].name"),
+    ({"header_list": [{"value": ""}]}, "header_list[0].name"),
     ({"header_list": [{"name": "a", "type": "money", "value": ""}]}, "header_list[0].type"),
     *(({"header_list": [{"name": "a", **item}]}, "header_list[0].value") for item in [
         {}, nested(32), {"type": "int32", "value": 2**31}, {"type": "float", "value": 1e39}, {"type": "null", "value": 0},
@@ -174,7 +202,7 @@ def test_the_deepest_list_can_be_imported(c):
         *({"type": "decimal", "value": v} for v in (1.5, "", "-", "1.", ".5", "1.2.3", "1e3", "21474836.48", "0." + "0" * 256))]),
     ({"properties": []}, "properties"), ({"properties": {"message_id": "x" * 256}}, "properties.message_id"),
     ({"properties": {"user_id": "admin"}}, "properties.user_id"),
-    ({"key": "a", "key_base64": ""}, "key_base64"), ({"key_base64": "A"}, "key_base64"), ({"key_base64": b64(bytes(256))}, "key_base64"),
+    ({"key": "a", "key_base64": ""}, "key_base64"), ({"key_base64": "A"}, "key_base64"), ({"key_base64": b64(bytes(49153))}, "key_base64"),
     ({"payload": "x", "payload_null": True}, "payload_null")])
 def test_invalid_metadata_is_refused(c, fields, wrong):
     assert enqueue(c, expect=422, **fields)["errors"][0]["field"].startswith(wrong)

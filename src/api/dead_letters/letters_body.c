@@ -311,8 +311,9 @@ static void read_letter(struct letters_body *b, size_t i, const struct fields *f
     if (death.object != NULL && !json_is(death.object, JSON_OBJECT))
         field_error_add(f->errors, f->prefix, "death", "wrong_type", "must be an object");
 
-    bool is_of_amqp = json_get(f->object, "envelope_base64") != NULL;
-    content_read(&b->contents[i], f, is_of_amqp ? LIMIT_HEADERS_OF_AMQP : LIMIT_HEADERS, &b->bytes);
+    /* The metadata of a message from another protocol is limited only by the size of a log frame. */
+    bool has_envelope = json_get(f->object, "envelope_base64") != NULL;
+    content_read(&b->contents[i], f, has_envelope ? SIZE_MAX : LIMIT_HEADERS, &b->bytes);
     check_required(f, "id");
     check_required(f, "max_retries");
     check_status(f);
@@ -339,7 +340,7 @@ static void read_letter(struct letters_body *b, size_t i, const struct fields *f
         .may_be_renumbered = b->new_ids,
         .origin = read_origin(b, f),
     };
-    metadata_read_key(&b->contents[i], f, &b->bytes);
+    metadata_read_key(&b->contents[i], f, has_envelope, &b->bytes);
     read_envelope(b, i, f);
     read_provenance(b, i, f);
     b->attempts_at[i] = b->attempt_count;

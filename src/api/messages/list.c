@@ -70,7 +70,7 @@ static bool write_message(struct listing *l, struct span queue, uint64_t id) {
     struct message_view m;
     enum err e = parts_message(l->work.api, queue, id, 0, &m);
     assert(e == OK); /* it was found a moment ago */
-    l->bytes += m.payload.n + m.headers.n + m.envelope.n;
+    l->bytes += m.payload.n + m.headers.n + m.envelope.n + m.key.n;
     if (l->count > 0 && l->bytes > LIMIT_REPLY)
         return false;
     engine_message_holder(l->work.api->service->engine, &m);

@@ -8,7 +8,7 @@
 #include <math.h>
 #include <stdio.h>
 
-enum { PREFIX_SIZE = 80 };
+enum { PREFIX_SIZE = 80, KEY_BASE64_MAX = 64 * 1024 };
 
 /* Indexed by enum value_type. */
 static const char *const type_names[] = {"null",   "boolean", "int32",     "int64",  "float",
@@ -105,9 +105,9 @@ static void read_item(const struct fields *f, bool has_name, unsigned depth, str
     struct typed_header h = {.value = read_value(f, depth, &value)};
     if (has_name)
         h.name = read_bytes(f, "name", &name);
-    if (h.name.n > HEADER_NAME_MAX)
+    if (depth > 0 && h.name.n > NESTED_NAME_MAX)
         field_error_add(f->errors, f->prefix, "name", "too_long", "must be at most %d bytes",
-                        HEADER_NAME_MAX);
+                        NESTED_NAME_MAX);
     else if (has_name)
         typed_header_encode(&h, out);
     else
@@ -187,9 +187,10 @@ static void read_properties(const struct fields *f, struct metadata *m) {
     fields_known(&inner, names);
 }
 
-void metadata_read_key(struct content *c, const struct fields *f, struct buf *bytes) {
-    c->key = field_string(f, "key", LIMIT_KEY);
-    struct span encoded = field_string(f, "key_base64", LIMIT_KEY / 3 * 4);
+void metadata_read_key(struct content *c, const struct fields *f, bool is_unlimited,
+                       struct buf *bytes) {
+    c->key = field_string(f, "key", is_unlimited ? SIZE_MAX : LIMIT_KEY);
+    struct span encoded = field_string(f, "key_base64", is_unlimited ? SIZE_MAX : KEY_BASE64_MAX);
     if (encoded.p == NULL)
         return;
     size_t at = bytes->n;
@@ -206,7 +207,7 @@ void metadata_read(struct content *c, const struct fields *f, uint8_t priority, 
     struct buf list;
     buf_init(&list, SIZE_MAX);
     read_properties(f, &m);
-    metadata_read_key(c, f, bytes);
+    metadata_read_key(c, f, false, bytes);
     if (c->key_at != 0 && c->key.n == 0)
         m.flags |= ENVELOPE_EMPTY_KEY;
     if (c->is_payload_null)

@@ -7,7 +7,8 @@
 /* Reads those members of a new message into `c`, after content_read and with the same buffer. */
 void metadata_read(struct content *c, const struct fields *f, uint8_t priority, struct buf *bytes);
 /* Reads only the key: an imported message brings the rest in its envelope. */
-void metadata_read_key(struct content *c, const struct fields *f, struct buf *bytes);
+void metadata_read_key(struct content *c, const struct fields *f, bool is_unlimited,
+                       struct buf *bytes);
 
 /* Writes the members that apply, except `properties` (view_envelope). */
 void metadata_view(const struct message_view *m, struct json_writer *w);

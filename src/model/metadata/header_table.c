@@ -33,11 +33,20 @@ static bool take_value(struct span *in, uint8_t *ret_letter, struct span *ret) {
     return take(&at, 4, &head) && take(in, (size_t)4 + be_get32(head.p), ret);
 }
 
+static bool take_name(struct span *in, struct span *ret) {
+    struct span head;
+    if (!take(in, 1, &head))
+        return false;
+    if (head.p[0] > 0 || in->n == 0 || in->p[0] != TABLE_LONG_NAME)
+        return take(in, head.p[0], ret);
+    return take(in, 5, &head) && take(in, be_get32(head.p + 1), ret) && ret->n > UINT8_MAX;
+}
+
 /* Takes nothing when there is no whole one. */
 bool table_item_take(struct span *in, bool has_key, struct table_item *ret) {
-    struct span at = *in, length;
+    struct span at = *in;
     ret->key = (struct span){0};
-    if (has_key && (!take(&at, 1, &length) || !take(&at, length.p[0], &ret->key)))
+    if (has_key && !take_name(&at, &ret->key))
         return false;
     if (!take_value(&at, &ret->letter, &ret->value))
         return false;
@@ -60,6 +69,15 @@ static void add_long(uint8_t letter, struct span s, struct buf *out) {
     buf_add_byte(out, letter);
     be_add32(out, (uint32_t)s.n);
     buf_add_span(out, s);
+}
+
+void table_add_name(struct span name, struct buf *out) {
+    bool is_long = name.n > UINT8_MAX;
+    buf_add_byte(out, is_long ? 0 : (uint8_t)name.n);
+    if (is_long)
+        add_long(TABLE_LONG_NAME, name, out);
+    else
+        buf_add_span(out, name);
 }
 
 static size_t begin_long(struct buf *out) {
@@ -277,8 +295,7 @@ static void change_table(struct span wire, const struct json *shown, const struc
         if (was == NULL) {
             buf_add_span(out, item.whole);
         } else if (is != NULL) {
-            buf_add_byte(out, (uint8_t)item.key.n);
-            buf_add_span(out, item.key);
+            table_add_name(item.key, out);
             change_value(&item, was, is, depth, out);
         }
     }

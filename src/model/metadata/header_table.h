@@ -18,6 +18,11 @@ bool array_next(struct span *rest, struct table_item *ret);
 /* The first of bytes that nobody checked; false, and nothing taken, when there is no whole one. */
 bool table_item_take(struct span *in, bool has_key, struct table_item *ret);
 
+/* Appends an entry's name. One over 255 bytes is stored as an empty name, this letter, a 32-bit length and
+ * the bytes. That form is valid only at the top level of a stored header list, and never on the wire. */
+#define TABLE_LONG_NAME 'N'
+void table_add_name(struct span name, struct buf *out);
+
 /* Appends an object as a table, its length before it: strings S, {"base64": "..."} x, whole numbers
  * l, others d, bool t, null V, arrays A, objects F. What is deeper than PROPERTIES_DEPTH_MAX becomes
  * V, a name of more than 255 bytes is cut. */

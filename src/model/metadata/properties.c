@@ -142,29 +142,18 @@ int field_value_bytes(uint8_t letter) {
     }
 }
 
-static bool check_values(struct span values, bool has_names, unsigned depth);
-
-static void check_value(struct reader *r, unsigned depth) {
-    uint8_t letter = (uint8_t)take_number(r, 1);
-    int bytes = field_value_bytes(letter);
-    if (bytes >= 0) {
-        (void)take(r, (size_t)bytes);
-        return;
-    }
-    struct span inside = take(r, take_number(r, 4));
-    if (bytes == FIELD_UNKNOWN ||
-        ((letter == 'A' || letter == 'F') && !check_values(inside, letter == 'F', depth + 1)))
-        r->is_bad = true;
-}
-
 static bool check_values(struct span values, bool has_names, unsigned depth) {
-    struct reader r = {.rest = values, .is_bad = depth >= PROPERTIES_DEPTH_MAX};
-    while (!r.is_bad && r.rest.n > 0) {
-        if (has_names)
-            (void)take(&r, take_number(&r, 1));
-        check_value(&r, depth);
+    if (depth >= PROPERTIES_DEPTH_MAX)
+        return false;
+    for (struct table_item item; values.n > 0;) {
+        if (!table_item_take(&values, has_names, &item) || (depth > 0 && item.key.n > UINT8_MAX))
+            return false;
+        if ((item.letter == 'A' || item.letter == 'F') &&
+            !check_values(span_of(item.value.p + 4, item.value.n - 4), item.letter == 'F',
+                          depth + 1))
+            return false;
     }
-    return !r.is_bad;
+    return true;
 }
 
 bool properties_headers_check(struct span table) {

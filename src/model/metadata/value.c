@@ -6,7 +6,6 @@
 #include "model/metadata/header_table.h"
 #include "model/metadata/properties.h"
 
-#include <assert.h>
 #include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
@@ -111,9 +110,7 @@ void value_encode(const struct value *v, struct buf *out) {
 }
 
 void typed_header_encode(const struct typed_header *h, struct buf *out) {
-    assert(h->name.n <= HEADER_NAME_MAX);
-    buf_add_byte(out, (uint8_t)h->name.n);
-    buf_add_span(out, h->name);
+    table_add_name(h->name, out);
     value_encode(&h->value, out);
 }
 

@@ -28,7 +28,7 @@ struct value {
     struct span bytes; /* string (not always UTF-8), binary; the encoded items of array and table */
 };
 
-#define HEADER_NAME_MAX 255
+#define NESTED_NAME_MAX 255 /* of a table's member; a header's own name has no limit */
 
 struct typed_header {
     struct span name;

@@ -30,7 +30,7 @@ static void copy_headers(struct span list, bool (*is_omitted)(struct span name),
     struct table_item item;
     be_add32(table, 0);
     while (table_next(&list, &item))
-        if (!is_omitted(item.key))
+        if (item.key.n <= UINT8_MAX && !is_omitted(item.key))
             buf_add_span(table, item.whole);
 }
 

@@ -23,7 +23,7 @@ static bool read_attributes(const struct json *all, struct attributes *a) {
         struct span name = json_name_at(all, i), type = sqs_text(v, "DataType");
         bool is_binary = attribute_type_is(type, "Binary");
         struct span value = sqs_text(v, is_binary ? "BinaryValue" : "StringValue");
-        if (name.n > HEADER_NAME_MAX || type.n == 0 || value.p == NULL ||
+        if (name.n > UINT8_MAX || type.n == 0 || value.p == NULL ||
             (is_binary && !attributes_decode(a, value, &value)))
             return false;
         attributes_add(a, name, type, value);

@@ -2,6 +2,7 @@
 #include "wire/amqp/content.h"
 
 #include "base/be.h"
+#include "model/metadata/properties.h"
 
 enum {
     HEAD_BYTES = 2 + 2 + 8, /* class, weight, body size */
@@ -14,7 +15,10 @@ static size_t value_bytes(enum property_place p, struct span in) {
     size_t n = 0;
     switch (p) {
     case PLACE_HEADERS:
-        return table_check(in, &n) ? n : 0;
+        if (in.n < 4 || be_get32(in.p) > in.n - 4)
+            return 0;
+        n = be_get32(in.p);
+        return properties_headers_check(span_of(in.p + 4, n)) ? 4 + n : 0;
     case PLACE_DELIVERY_MODE:
     case PLACE_PRIORITY:
         n = 1;
@@ -59,13 +63,16 @@ enum err content_read_properties(struct span list, struct content_head *ret) {
     return rest.n == 0 ? OK : ERR_INVALID;
 }
 
-static void find_keys(struct content_head *c) {
+/* Also rejects long names, which only a stored list may have. */
+static enum err find_keys(struct content_head *c) {
     struct span headers = content_headers(c);
     if (headers.n <= 4)
-        return;
+        return OK;
     struct span rest = span_of(headers.p + 4, headers.n - 4);
     struct table_item item;
     while (table_next(&rest, &item)) {
+        if (item.key.n > UINT8_MAX)
+            return ERR_INVALID;
         bool is_cc = span_equal_str(item.key, "CC"), is_bcc = span_equal_str(item.key, "BCC");
         c->has_deaths = c->has_deaths || span_equal_str(item.key, "x-death");
         if (!is_cc && !is_bcc)
@@ -76,6 +83,7 @@ static void find_keys(struct content_head *c) {
         else if (keys->n == 0)
             *keys = item.value;
     }
+    return OK;
 }
 
 enum err content_head_read(struct span payload, struct content_head *ret) {
@@ -91,9 +99,7 @@ enum err content_head_read(struct span payload, struct content_head *ret) {
         *ret = (struct content_head){0};
     ret->class_id = class_id;
     ret->body_bytes = be_get64(payload.p + 4);
-    if (e == OK)
-        find_keys(ret);
-    return e;
+    return e == OK ? find_keys(ret) : e;
 }
 
 bool content_has(const struct content_head *c, enum property_place p) {

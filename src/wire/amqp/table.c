@@ -15,7 +15,7 @@ static bool walk(struct span in, bool has_keys, unsigned depth) {
         return false;
     while (in.n > 0) {
         struct table_item item;
-        if (!table_item_take(&in, has_keys, &item))
+        if (!table_item_take(&in, has_keys, &item) || item.key.n > UINT8_MAX)
             return false;
         if ((item.letter == 'F' || item.letter == 'A') &&
             !walk(span_of(item.value.p + 4, item.value.n - 4), item.letter == 'F', depth + 1))

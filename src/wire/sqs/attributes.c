@@ -234,7 +234,9 @@ static void add_json_header(struct attributes *a, struct span name, const struct
 static void add_typed_header(struct attributes *a, const struct typed_header *h,
                              const struct json *types) {
     const struct value *v = &h->value;
-    char name[HEADER_NAME_MAX + 1];
+    char name[256 + 1]; /* the limit of SQS */
+    if (h->name.n >= sizeof name)
+        return;
     snprintf(name, sizeof name, "%.*s", (int)h->name.n, (const char *)h->name.p);
     const struct json *label = json_get(types, name);
     if (v->type == VALUE_NULL || !isfinite(v->real))
