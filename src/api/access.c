@@ -1,6 +1,7 @@
 #include "api/access.h"
 
 #include "http/origin.h"
+#include "service/session.h"
 
 #include <strings.h>
 
@@ -52,6 +53,13 @@ bool request_authenticate(const struct api *api, const struct request *r, struct
         return true;
     if (token.n > 0)
         reply_invalid_token(reply, token_text_is_named(token));
+    else if (s->identities->token != NULL &&
+             session_authenticate(s, request_header(r, "Cookie"), service_now(s)).kind !=
+                 PRINCIPAL_NONE)
+        reply_problem(
+            reply, 401, "unauthorized",
+            "the session is valid only if the Origin header matches Host; a reverse proxy "
+            "must pass Host with its port (nginx: $http_host)");
     else
         reply_problem(reply, 401, "unauthorized",
                       "this needs the header Authorization: Bearer TOKEN");

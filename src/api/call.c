@@ -195,6 +195,29 @@ static bool read_key(struct call *c, struct span encoded) {
     return false;
 }
 
+/* Replaces the name "-" by a query parameter. Proxies and browsers rewrite a path that contains "%2F" or "..". */
+static bool read_path_name(struct call *c) {
+    bool is_key = c->key.n > 0;
+    struct span *target = is_key ? &c->key : &c->queue;
+    struct buf *decoded = is_key ? &c->api->key : &c->api->name;
+    struct field_errors *errors = &c->api->errors;
+    for (struct span rest = c->request->query, name, value; query_next(&rest, &name, &value);) {
+        if (!span_equal_str(name, QUERY_PATH_NAME))
+            continue;
+        if (!span_equal_str(*target, "-")) {
+            field_error_add(errors, "", QUERY_PATH_NAME, "not_allowed",
+                            "requires the name - in the path");
+            break;
+        }
+        buf_clear(decoded);
+        if (value.n == 0 || !percent_decode(value, true, decoded))
+            field_error_add(errors, "", QUERY_PATH_NAME, "bad_encoding",
+                            "must be a percent-encoded name");
+        *target = parameter_text(buf_span(decoded), QUERY_PATH_NAME, LIMIT_QUEUE_NAME, errors);
+    }
+    return call_is_valid(c);
+}
+
 /* Finds the route and reads its path; NULL when the reply is set. */
 static const struct route *find_route(struct call *c) {
     const struct request *r = c->request;
@@ -217,7 +240,7 @@ static const struct route *find_route(struct call *c) {
         return NULL;
     if (m.key.n > 0 && !read_key(c, m.key))
         return NULL;
-    return m.route;
+    return r->query.n == 0 || read_path_name(c) ? m.route : NULL;
 }
 
 /* -- when ------------------------------------------------------------------------------------ */

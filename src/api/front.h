@@ -241,6 +241,7 @@ void handle_definitions(struct call *c);
 void handle_definitions_post(struct call *c);
 
 /* session.c */
+void handle_session(struct call *c);
 void handle_session_begin(struct call *c);
 void handle_session_end(struct call *c);
 
@@ -251,6 +252,7 @@ void handle_token_revoke(struct call *c);
 
 /* info.c */
 void handle_root(struct call *c);
+void handle_server(struct call *c);
 void handle_healthz(struct call *c);
 void handle_readyz(struct call *c);
 void handle_openapi(struct call *c);

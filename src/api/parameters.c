@@ -38,6 +38,8 @@ void query_read(struct span query, const char *const names[], struct span values
     while (query_next(&query, &name, &value)) {
         if (name.n == 0 && value.n == 0)
             continue; /* "&&", and a query that is empty */
+        if (span_equal_str(name, QUERY_PATH_NAME))
+            continue;
         size_t at = scratch->n;
         bool is_good = percent_decode(name, true, scratch);
         name = span_of(scratch->p + at, scratch->n - at);

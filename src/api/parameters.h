@@ -6,7 +6,8 @@
 #include "http/query.h"
 #include "model/fields.h"
 
-#define QUERY_PARAMETERS_MAX 9
+#define QUERY_PARAMETERS_MAX 12
+#define QUERY_PATH_NAME "path_name" /* belongs to the router; query_read skips it */
 
 /* Decodes the parameters of a query into values[i] for names[i] (NULL-terminated, at most
  * QUERY_PARAMETERS_MAX); a value is {NULL, 0} when it is not given. What is unknown, given twice or

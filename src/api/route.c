@@ -136,6 +136,8 @@ static const struct route routes[] = {
     {METHOD_GET, "/tokens", handle_tokens, ACCESS_WORK, ACTION_ADMINISTER, ON_SERVER},
     {METHOD_DELETE, "/tokens/{key}", handle_token_revoke, ACCESS_TOKEN, ACTION_ADMINISTER,
      ON_SERVER},
+    {METHOD_GET, "/server", handle_server, ACCESS_WORK, ACTION_MONITOR, ON_SERVER},
+    {METHOD_GET, "/session", handle_session, ACCESS_TOKEN, ACTION_INSPECT, ON_RESOLVED},
     {METHOD_POST, "/session", handle_session_begin, ACCESS_OPEN, ACTION_NONE, ON_SERVER},
     {METHOD_DELETE, "/session", handle_session_end, ACCESS_OPEN, ACTION_NONE, ON_SERVER},
     {METHOD_GET, "/metrics", handle_metrics, ACCESS_TOKEN, ACTION_MONITOR, ON_RESOLVED},

@@ -4,6 +4,7 @@
 #include "service/receipt.h"
 
 #include "api/messages/metadata_json.h"
+#include "api/queues/attention.h"
 #include "api/queues/queue_document.h"
 #include "api/sources/origin_json.h"
 #include "base/clock.h"
@@ -232,11 +233,12 @@ static bool is_moved_export(const struct message_view *m, unsigned flags) {
 /* What is only there when it says something. */
 static void put_rare(struct json_writer *w, const struct message_view *m, unsigned flags,
                      int64_t now) {
-    if (m->headers.n > 0) {
+    bool with_headers = (flags & VIEW_NO_HEADERS) == 0;
+    if (m->headers.n > 0 && with_headers) {
         json_name(w, "headers");
         json_put_raw(w, m->headers);
     }
-    metadata_view(m, w);
+    metadata_view(m, with_headers, w);
     if (m->provenance.n > 0)
         origin_view(m->provenance, (flags & VIEW_EXACT) != 0, w);
     uint8_t priority = is_moved_export(m, flags) ? m->source_priority : m->priority;
@@ -277,6 +279,8 @@ void view_message_members(const struct message_view *m, unsigned flags, int64_t 
         put_payload_gone(w);
     else if ((flags & VIEW_NO_PAYLOAD) == 0)
         put_payload(w, m);
+    if ((flags & VIEW_TRUNCATED) != 0)
+        view_flag(w, "payload_truncated", true);
     if (m->is_masked)
         view_flag(w, "masked", true);
     view_str(w, "status", message_status_name(m));
@@ -410,6 +414,7 @@ void view_queue(const struct queue_view *q, const struct queue_more *more, struc
     view_number(w, "consumers", q->waiting);
     if (more->unattended_since != 0)
         view_time(w, "no_worker_since", more->unattended_since);
+    view_attention(more->attention, w);
     view_number(w, "bytes", q->bytes);
     json_name(w, "amqp");
     view_queue_amqp(more->amqp, w);

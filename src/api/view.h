@@ -9,10 +9,12 @@
 struct principal;
 
 enum {
-    VIEW_CLAIM = 1,      /* with the lease: for the one who claimed it */
-    VIEW_DETAIL = 2,     /* with the detail of the newest failure */
-    VIEW_EXACT = 4,      /* with times in milliseconds beside the texts */
-    VIEW_NO_PAYLOAD = 8, /* neither payload nor payload_base64 */
+    VIEW_CLAIM = 1,       /* with the lease: for the one who claimed it */
+    VIEW_DETAIL = 2,      /* with the detail of the newest failure */
+    VIEW_EXACT = 4,       /* with times in milliseconds beside the texts */
+    VIEW_NO_PAYLOAD = 8,  /* neither payload nor payload_base64 */
+    VIEW_NO_HEADERS = 16, /* neither headers nor header_list */
+    VIEW_TRUNCATED = 32,  /* the payload is only a prefix */
 };
 
 void view_message(const struct message_view *m, unsigned flags, int64_t now, struct json_writer *w);
@@ -24,6 +26,7 @@ void view_message_members(const struct message_view *m, unsigned flags, int64_t 
 struct queue_more {
     int64_t snoozed_until;              /* its alerts; 0 = they are not */
     int64_t unattended_since;           /* engine_queue_unattended */
+    unsigned attention;                 /* api/queues/attention.h */
     const struct queue_amqp_view *amqp; /* NULL: AMQP has nothing to say of it */
     bool has_no_policy;                 /* it is left out */
     uint64_t deaths[HISTORY_HOURS];     /* by hour, the newest last */

@@ -164,11 +164,15 @@ bool engine_message_matches(struct engine *e, uint64_t id, struct message_search
 /* It has done what one call may: LIMIT_WALK_LETTERS, LIMIT_WALK_READS, LIMIT_WALK_BYTES. */
 bool message_search_is_used_up(const struct message_search *s);
 
+/* The reason why a message is pending. A retry and a scheduled message are ready once they are due. */
+enum pending_kind { PENDING_ANY, PENDING_READY, PENDING_RETRY, PENDING_SCHEDULED, PENDING_HELD };
+
 struct list {
-    int state;      /* enum state, or -1 for all that are not discarded */
-    uint64_t after; /* only what stands behind the message of this id, 0 = all */
-    size_t offset;  /* skip so many */
-    size_t limit;   /* 1..LIMIT_BATCH */
+    int state;              /* enum state, or -1 for all that are not discarded */
+    enum pending_kind kind; /* with STATE_PENDING */
+    uint64_t after;         /* only what stands behind the message of this id, 0 = all */
+    size_t offset;          /* skip so many */
+    size_t limit;           /* 1..LIMIT_BATCH */
     /* In steps: the arrival of the last message that was passed, 0 = none was */
     uint64_t passed;
 };

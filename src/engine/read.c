@@ -308,7 +308,12 @@ static void runs_sink(struct run *runs, size_t n, size_t at) {
 
 #define STATE_WAITING (-2) /* all that is pending, parked or not */
 
-static bool set_wanted(enum set set, int state) {
+static bool set_wanted(enum set set, const struct list *list) {
+    const int state = list->state;
+    if (list->kind != PENDING_ANY)
+        return set == (list->kind == PENDING_READY  ? SET_READY
+                       : list->kind == PENDING_HELD ? SET_HELD
+                                                    : SET_WAITING);
     if (state == STATE_WAITING)
         return set == SET_READY || set == SET_WAITING || set == SET_HELD;
     static const int state_of[SET_COUNT] = {
@@ -322,11 +327,11 @@ static bool set_wanted(enum set set, int state) {
            state == state_of[set];
 }
 
-static size_t runs_begin(const struct engine *e, const struct queue *q, int state, uint64_t after,
+static size_t runs_begin(const struct engine *e, const struct queue *q, const struct list *list,
                          struct run runs[static RUNS_MAX]) {
     size_t n = 0;
     for (enum set set = 0; set < SET_COUNT; set++) {
-        if (!set_wanted(set, state))
+        if (!set_wanted(set, list))
             continue;
         for (unsigned line = 0; line < (set == SET_READY ? LINES : 1); line++) {
             if (set == SET_READY) { /* most lines are empty */
@@ -336,7 +341,7 @@ static size_t runs_begin(const struct engine *e, const struct queue *q, int stat
                 line = slot_line(slot_at(&e->st, i));
             }
             runs[n] = (struct run){.set = set, .line = line};
-            if (run_go(e, q, &runs[n], after))
+            if (run_go(e, q, &runs[n], list->passed))
                 n++;
         }
     }
@@ -358,7 +363,10 @@ static uint32_t runs_next(const struct engine *e, const struct queue *q, struct 
 }
 
 /* Held ones are pending or parked. */
-static bool is_listed(const struct engine *e, const struct slot *s, int state) {
+static bool is_listed(const struct engine *e, const struct slot *s, const struct list *list) {
+    const int state = list->state;
+    if (list->kind == PENDING_RETRY || list->kind == PENDING_SCHEDULED)
+        return slot_extra(&e->st, s)->is_retry == (list->kind == PENDING_RETRY);
     return state < 0 || slot_set(s) != SET_HELD || (int)state_of(e, s) == state;
 }
 
@@ -373,14 +381,14 @@ bool engine_list_some(struct engine *e, struct span queue, struct list *list, ui
         list->passed = is_here ? arrival_of(e, last) : list->after;
     }
     struct run runs[RUNS_MAX];
-    size_t run_count = runs_begin(e, q, list->state, list->passed, runs);
+    size_t run_count = runs_begin(e, q, list, runs);
     for (uint32_t looked = 0; looked < LIMIT_LIST_LOOKS && list->limit > 0; looked++) {
         uint32_t i = runs_next(e, q, runs, &run_count);
         if (!i)
             return true;
         const struct slot *s = slot_at(&e->st, i);
         list->passed = slot_arrival(&e->st, s);
-        if (!is_listed(e, s, list->state))
+        if (!is_listed(e, s, list))
             continue;
         if (list->offset > 0) {
             list->offset--;
@@ -403,7 +411,8 @@ void engine_list(struct engine *e, struct span queue, const struct list *list, u
 size_t list_waiting(const struct engine *e, const struct queue *q, uint64_t after,
                     uint64_t *ret_ids, size_t most) {
     struct run runs[RUNS_MAX];
-    size_t n = runs_begin(e, q, STATE_WAITING, after, runs), count = 0;
+    const struct list list = {.state = STATE_WAITING, .passed = after};
+    size_t n = runs_begin(e, q, &list, runs), count = 0;
     uint32_t i;
     while (count < most && (i = runs_next(e, q, runs, &n)))
         ret_ids[count++] = slot_at(&e->st, i)->id;

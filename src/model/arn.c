@@ -7,6 +7,8 @@
 #include <string.h>
 #include <strings.h>
 
+static const char layout[] = "tttttttt-tttt-7000-8iii-iiiiiiiiiiii"; /* time and id, in hex */
+
 bool queue_of_arn(struct span arn, struct span *ret_name) {
     struct span parts[6];
     for (int i = 0; i < 5; i++) {
@@ -22,7 +24,6 @@ bool queue_of_arn(struct span arn, struct span *ret_name) {
 }
 
 bool id_of_message_uuid(struct span uuid, uint64_t *ret_id) {
-    static const char layout[] = "tttttttt-tttt-7000-8iii-iiiiiiiiiiii"; /* time and id, in hex */
     uint64_t id = 0;
     if (uuid.n != sizeof layout - 1)
         return false;
@@ -39,12 +40,16 @@ bool id_of_message_uuid(struct span uuid, uint64_t *ret_id) {
     return true;
 }
 
+void message_uuid_write(int64_t created_at, uint64_t id, char ret[static MESSAGE_UUID_SIZE]) {
+    memcpy(ret, layout, sizeof layout);
+    number_put_hex((uint64_t)created_at >> 16, 8, ret);
+    number_put_hex((uint64_t)created_at, 4, ret + 9);
+    number_put_hex(id >> 48, 3, ret + 20);
+    number_put_hex(id, 12, ret + 24);
+}
+
 bool message_uuid_matches(struct span uuid, int64_t created_at, uint64_t id) {
-    char prefix[] = "tttttttt-tttt";
-    uint64_t named;
-    if (!id_of_message_uuid(uuid, &named) || named != id)
-        return false;
-    number_put_hex((uint64_t)created_at >> 16, 8, prefix);
-    number_put_hex((uint64_t)created_at, 4, prefix + 9);
-    return strncasecmp(prefix, (const char *)uuid.p, sizeof prefix - 1) == 0;
+    char own[MESSAGE_UUID_SIZE];
+    message_uuid_write(created_at, id, own);
+    return uuid.n == sizeof own - 1 && strncasecmp(own, (const char *)uuid.p, uuid.n) == 0;
 }

@@ -13,9 +13,9 @@ ROUTES = re.findall(r'\{METHOD_(\w+),\s+"([^"]+)",\s+handle_(\w+)', (ROOT / "src
 # Handlers by the access that they require. A new route fails until it is listed here.
 HANDLERS = {
     "public": "session_begin session_end healthz readyz",
-    "inspect": "topics topic subscriptions queue queue_effective queues classify openapi root",
+    "inspect": "topics topic subscriptions queue queue_effective queues classify openapi root session",
     "monitor": """groups group redrives redrive_read discards discards_read workers doctor stats events metrics
-                  vhosts vhost policies policy cluster""",
+                  vhosts vhost policies policy cluster server""",
     "read": "message any_message payload attempts list export parked dead scan audit",
     "produce": "enqueue publish",
     "declare": "topic_put",

@@ -1,6 +1,7 @@
 #include "api/front.h"
 #include "api/openapi.h"
 #include "api/view.h"
+#include "engine/storage/memory.h"
 
 void handle_root(struct call *c) {
     struct json_writer w;
@@ -26,6 +27,8 @@ void handle_root(struct call *c) {
     view_str(&w, "doctor", "/doctor");
     view_str(&w, "cluster", "/cluster");
     view_str(&w, "config", "/config");
+    view_str(&w, "server", "/server");
+    view_str(&w, "session", "/session");
     view_str(&w, "tokens", "/tokens");
     view_str(&w, "backup", "/backup");
     view_str(&w, "openapi", "/openapi.json");
@@ -33,6 +36,24 @@ void handle_root(struct call *c) {
     view_str(&w, "health", "/healthz");
     view_str(&w, "ready", "/readyz");
     json_end(&w, '}');
+    json_end(&w, '}');
+}
+
+void handle_server(struct call *c) {
+    const struct disk_view disk = service_disk(c->service);
+    const struct engine_memory memory = engine_memory(call_engine(c));
+    struct json_writer w;
+    json_writer_init(&w, c->reply.body);
+    json_begin(&w, '{');
+    view_str(&w, "version", NIXIE_VERSION);
+    view_time(&w, "started_at", c->api->started_at);
+    view_number(&w, "log_bytes", disk.bytes);
+    view_number(&w, "log_live_bytes", engine_stats(call_engine(c)).live_bytes);
+    view_number(&w, "log_capacity_bytes", disk.capacity_bytes);
+    view_number(&w, "memory_bytes", memory.used_bytes);
+    view_number(&w, "memory_max_bytes", memory.capacity_bytes);
+    view_number(&w, "http_connections", c->api->http.connection_count);
+    view_flag(&w, "clustered", c->service->cluster != NULL);
     json_end(&w, '}');
 }
 

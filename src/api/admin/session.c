@@ -1,6 +1,8 @@
-/* POST and DELETE /session: a browser signs in and out (service/session.h). */
+/* GET, POST and DELETE /session: a browser signs in and out (service/session.h). */
 #include "service/session.h"
+#include "api/access.h"
 #include "api/front.h"
+#include "api/view.h"
 #include "http/origin.h"
 
 #include <strings.h>
@@ -27,6 +29,29 @@ struct principal session_principal(const struct api *api, const struct request *
     if (cookies.n == 0 || !origin_is_good(&rules, r, &failure))
         return (struct principal){0};
     return session_authenticate(api->service, cookies, service_now(api->service));
+}
+
+void handle_session(struct call *c) {
+    static const enum action typical[ROLE_COUNT] = {
+        [ROLE_MONITOR] = ACTION_MONITOR, [ROLE_READ] = ACTION_READ,
+        [ROLE_PRODUCE] = ACTION_PRODUCE, [ROLE_CONSUME] = ACTION_CONSUME,
+        [ROLE_OPERATE] = ACTION_OPERATE, [ROLE_ADMIN] = ACTION_ADMINISTER};
+    const struct principal *p = &c->principal;
+    struct json_writer w;
+    json_writer_init(&w, c->reply.body);
+    json_begin(&w, '{');
+    view_flag(&w, "authenticated", p->kind != PRINCIPAL_ANONYMOUS);
+    view_text_or_null(&w, "name",
+                      p->kind == PRINCIPAL_NAMED_TOKEN ? principal_name(c->service, p)
+                                                       : (struct span){0});
+    json_name(&w, "roles");
+    json_begin(&w, '[');
+    for (enum role role = 0; role < ROLE_COUNT; role++)
+        if (principal_has_role_for(c->service, p, typical[role]))
+            json_put_str(&w, role_name(role));
+    json_end(&w, ']');
+    view_flag(&w, "all_queues", call_queues(c).n == 0);
+    json_end(&w, '}');
 }
 
 void handle_session_begin(struct call *c) {

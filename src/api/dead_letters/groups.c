@@ -114,7 +114,7 @@ static bool read_text(const struct fields *f, const char *name, size_t most,
 
 static struct group_change read_change(const struct json *v, struct field_errors *errors,
                                        struct span *ret_reason) {
-    static const char *const names[] = {"state", "owner", "note", "reason", NULL};
+    static const char *const names[] = {"state", "owner", "note", "reason", "expected", NULL};
     const char *states[GROUP_STATE_COUNT + 1] = {NULL};
     for (int i = 0; i < GROUP_STATE_COUNT; i++)
         states[i] = group_state_name((enum group_state)i);
@@ -137,6 +137,21 @@ static struct group_change read_change(const struct json *v, struct field_errors
     return change;
 }
 
+/* False if the group's owner or note differs from the request's member `expected`. */
+static bool is_as_expected(struct call *c, uint64_t key, const struct json *expected) {
+    static const char *const names[] = {"owner", "note", NULL};
+    const struct fields f = {.object = expected, .prefix = "expected.", .errors = &c->api->errors};
+    if (expected != NULL && !json_is(expected, JSON_OBJECT))
+        field_error_add(f.errors, "", "expected", "wrong_type", "must be an object");
+    fields_known(&f, names);
+    struct span owner, note;
+    bool has_owner = read_text(&f, "owner", LIMIT_OWNER, &owner);
+    bool has_note = read_text(&f, "note", LIMIT_NOTE, &note);
+    struct group_view g;
+    return engine_group(call_engine(c), c->now, key, &g) != OK ||
+           ((!has_owner || span_equal(owner, g.owner)) && (!has_note || span_equal(note, g.note)));
+}
+
 void handle_group_change(struct call *c) {
     uint64_t key;
     struct json *json;
@@ -144,7 +159,12 @@ void handle_group_change(struct call *c) {
         return;
     struct act act = {0};
     const struct group_change change = read_change(json, &c->api->errors, &act.reason);
-    if (call_actor(c, &act.actor) && call_is_valid(c)) {
+    bool is_current = is_as_expected(c, key, json_get(json, "expected"));
+    bool is_valid = call_actor(c, &act.actor) && call_is_valid(c);
+    if (is_valid && !is_current) {
+        reply_problem(&c->reply, 412, "the group has changed",
+                      "its owner or note was changed after it was read; read it again and retry");
+    } else if (is_valid) {
         enum err e = engine_group_change(call_engine(c), c->now, key, &change, &act);
         if (e == OK)
             reply_group(c, key);

@@ -8,6 +8,7 @@
 #include "api/view.h"
 #include "api/work.h"
 
+#include "api/messages/preview.h"
 #include "base/mem.h"
 
 #include <inttypes.h>
@@ -15,6 +16,7 @@
 #include <string.h>
 
 enum { STEP_BYTES = 256 * 1024 }; /* written in a turn, or one letter */
+enum { STEP_PREVIEWS = 16 };
 
 /* -- finding --------------------------------------------------------------------------------- */
 
@@ -23,6 +25,7 @@ struct search {
     struct filter *filter; /* owned; NULL = all */
     unsigned flags;        /* of view.h */
     bool with_attempts, with_total;
+    size_t preview_bytes;
 };
 
 /* "DIEDATMS-SEQ"; false when it is no such place. */
@@ -54,10 +57,10 @@ static bool read_payload_flag(struct span value, struct field_errors *errors) {
 }
 
 static struct search read_search(struct call *c) {
-    static const char *const names[] = {"q",       "queue",    "limit", "cursor", "order",
-                                        "payload", "attempts", "exact", "total",  NULL};
+    static const char *const names[] = {"q",        "queue", "limit", "cursor",  "order", "payload",
+                                        "attempts", "exact", "total", "preview", NULL};
     static const char *const orders[] = {"newest", "oldest", NULL};
-    struct span values[9];
+    struct span values[10];
     struct field_errors *errors = &c->api->errors;
     query_read(c->request->query, names, values, &c->api->scratch, errors);
     struct search s = {
@@ -71,9 +74,12 @@ static struct search read_search(struct call *c) {
         .flags = read_payload_flag(values[5], errors) ? 0 : VIEW_NO_PAYLOAD,
         .with_attempts = parameter_flag(values[6], "attempts", errors),
         .with_total = parameter_flag(values[8], "total", errors),
+        .preview_bytes = parameter_number(values[9], "preview", 1, PREVIEW_BYTES_MAX, 0, errors),
     };
     if (parameter_flag(values[7], "exact", errors))
         s.flags |= VIEW_EXACT;
+    if ((s.flags & VIEW_EXACT) != 0 && s.preview_bytes > 0)
+        field_error_add(errors, "", "preview", "conflict", "must not be given together with exact");
     if (s.query.has_after && !cursor_parse(values[3], &s.query.after))
         field_error_add(errors, "", "cursor", "out_of_range", "must be the `next` of a page");
     if (values[0].n > 0)
@@ -86,13 +92,15 @@ static struct search read_search(struct call *c) {
 struct page {
     struct work work;
     bool is_found, has_begun, with_attempts;
+    size_t preview_bytes;
     unsigned flags;
     struct json_writer w;
     struct letter_search search;
     struct filter *filter;
     struct kept queue;
     struct letter_page found;
-    size_t at, count; /* of the ids: looked at; written */
+    size_t at, count;       /* of the ids: looked at; written */
+    unsigned step_previews; /* truncated in this step: they cost more to read than to write */
     uint64_t ids[LIMIT_BATCH];
 };
 
@@ -100,7 +108,11 @@ struct page {
 static void put_next(struct page *p) {
     struct api *api = p->work.api;
     struct message_view m;
-    enum err e = parts_message(api, (struct span){0}, p->ids[p->at++], p->flags, &m);
+    unsigned flags = p->flags;
+    enum err e =
+        preview_message(api, (struct span){0}, p->ids[p->at++], p->preview_bytes, &flags, &m);
+    if (e == OK && (flags & VIEW_TRUNCATED) != 0)
+        p->step_previews++;
     struct span permitted = work_queues(&p->work);
     if (e != OK || !m.is_letter ||
         !(queue_patterns_match(permitted, m.queue) ||
@@ -108,9 +120,9 @@ static void put_next(struct page *p) {
         return;
     const struct letter_place place = {.died_at = m.died_at, .dead_seq = m.dead_seq};
     if (p->with_attempts)
-        story_write_message(api->service->engine, &m, p->flags, p->work.now, &p->w);
+        story_write_message(api->service->engine, &m, flags, p->work.now, &p->w);
     else
-        view_message(&m, p->flags, p->work.now, &p->w);
+        view_message(&m, flags, p->work.now, &p->w);
     p->count++;
     if (p->at < p->found.n && p->w.out->n + parts_bytes(api) > LIMIT_REPLY) {
         p->found.n = p->at;
@@ -141,8 +153,9 @@ static bool write_page(struct work *work) {
         json_begin(w, '[');
         p->has_begun = true;
     }
+    p->step_previews = 0;
     for (size_t end = w->out->n + STEP_BYTES; p->at < p->found.n; put_next(p)) {
-        if (w->out->n >= end)
+        if (w->out->n >= end || p->step_previews >= STEP_PREVIEWS)
             return false;
     }
     json_end(w, ']');
@@ -181,6 +194,7 @@ void handle_dead(struct call *c) {
     p->work.release = page_free;
     p->work.is_scan = s.with_total;
     p->flags = s.flags;
+    p->preview_bytes = s.preview_bytes;
     p->with_attempts = s.with_attempts;
     p->filter = s.filter;
     keep(&p->queue, s.query.queue);

@@ -1,7 +1,7 @@
 /* GET /queues/{queue}/messages: a page of a queue, or of those of its messages that a filter means. What stands
  * before it, and between what is wanted, is passed one by one, over several turns when it is much. */
+#include "api/messages/preview.h"
 #include "api/parameters.h"
-#include "api/parts.h"
 #include "api/view.h"
 #include "api/work.h"
 
@@ -24,7 +24,8 @@ struct listing {
     bool has_begun;
     struct json_writer w;
     struct list list; /* what is still to come; its limit: so many are wanted */
-    size_t count, bytes;
+    size_t count, bytes, preview_bytes;
+    bool is_search; /* by filter or kind: the reply has a cursor */
     size_t queue_bytes;
     uint8_t queue[LIMIT_QUEUE_NAME];
     /* With a filter: */
@@ -47,8 +48,10 @@ static int read_status(struct span value, struct field_errors *errors) {
 }
 
 static void read_query(struct call *c, struct listing *l) {
-    static const char *const names[] = {"status", "limit", "offset", "after", "q", NULL};
-    struct span values[5];
+    static const char *const names[] = {"status", "limit",   "offset", "after",
+                                        "q",      "preview", "kind",   NULL};
+    static const char *const kinds[] = {"ready", "retry", "scheduled", "held", NULL};
+    struct span values[7];
     struct field_errors *errors = &c->api->errors;
     query_read(c->request->query, names, values, &c->api->scratch, errors);
     l->list = (struct list){
@@ -58,9 +61,18 @@ static void read_query(struct call *c, struct listing *l) {
         .after = parameter_number(values[3], "after", 0, LIMIT_ID, 0, errors),
     };
     l->last = l->list.after;
-    if (values[4].p == NULL)
+    l->preview_bytes = parameter_number(values[5], "preview", 1, PREVIEW_BYTES_MAX, 0, errors);
+    if (values[6].p != NULL) {
+        l->list.kind =
+            (enum pending_kind)(PENDING_READY + parameter_choice(values[6], "kind", kinds, errors));
+        if (l->list.state != STATE_PENDING)
+            field_error_add(errors, "", "kind", "not_allowed", "requires status=pending");
+    }
+    l->is_search = values[4].p != NULL || values[6].p != NULL;
+    if (!l->is_search)
         return;
-    l->search.filter = l->filter = call_filter(c, values[4], "q", FILTER_WAITING);
+    if (values[4].p != NULL)
+        l->search.filter = l->filter = call_filter(c, values[4], "q", FILTER_WAITING);
     l->skip = l->list.offset;
     l->list.offset = 0;
 }
@@ -68,13 +80,14 @@ static void read_query(struct call *c, struct listing *l) {
 /* False: the reply has become too large for it. */
 static bool write_message(struct listing *l, struct span queue, uint64_t id) {
     struct message_view m;
-    enum err e = parts_message(l->work.api, queue, id, 0, &m);
+    unsigned flags = 0;
+    enum err e = preview_message(l->work.api, queue, id, l->preview_bytes, &flags, &m);
     assert(e == OK); /* it was found a moment ago */
     l->bytes += m.payload.n + m.headers.n + m.envelope.n + m.key.n;
     if (l->count > 0 && l->bytes > LIMIT_REPLY)
         return false;
     engine_message_holder(l->work.api->service->engine, &m);
-    view_message(&m, 0, l->work.now, &l->w);
+    view_message(&m, flags, l->work.now, &l->w);
     l->count++;
     return true;
 }
@@ -100,13 +113,13 @@ static bool write_some(struct listing *l, bool *ret_is_step_over) {
     const struct span queue = span_of(l->queue, l->queue_bytes);
     uint64_t ids[FOUND_AT_ONCE];
     size_t n = 0, limit = list->limit,
-           wanted = limit < FOUND_AT_ONCE && l->filter == NULL ? limit : FOUND_AT_ONCE;
+           wanted = limit < FOUND_AT_ONCE && !l->is_search ? limit : FOUND_AT_ONCE;
     list->limit = wanted;
     *ret_is_step_over = !engine_list_some(l->work.api->service->engine, queue, list, ids, &n);
     bool is_last = !*ret_is_step_over && n < wanted;
-    list->limit = l->filter == NULL ? limit - n : limit;
+    list->limit = !l->is_search ? limit - n : limit;
     for (size_t i = 0; i < n; i++) {
-        if (l->filter != NULL ? !judge(l, queue, ids[i]) : !write_message(l, queue, ids[i])) {
+        if (l->is_search ? !judge(l, queue, ids[i]) : !write_message(l, queue, ids[i])) {
             l->is_at_end = is_last && i == n - 1 && l->last == ids[i];
             return false;
         }
@@ -135,7 +148,9 @@ static bool go_on(struct work *work) {
         json_begin(w, '[');
         l->has_begun = true;
     }
-    const size_t count = l->count + STEP_MESSAGES, bytes = l->bytes + STEP_BYTES;
+    /* A preview is short, but its whole payload is read. */
+    const size_t count = l->count + (l->preview_bytes > 0 ? FOUND_AT_ONCE : STEP_MESSAGES),
+                 bytes = l->bytes + STEP_BYTES;
     const uint64_t looks = l->search.looked_at + STEP_LOOKS,
                    reads = l->search.reads + STEP_MESSAGES,
                    read_bytes = l->search.read_bytes + LIMIT_WALK_BYTES;
@@ -148,7 +163,7 @@ static bool go_on(struct work *work) {
     }
     json_end(w, ']');
     view_number(w, "count", l->count);
-    if (l->filter != NULL)
+    if (l->is_search)
         end_search(l);
     json_end(w, '}');
     return true;

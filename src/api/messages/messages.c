@@ -3,6 +3,9 @@
 #include "api/messages/story.h"
 #include "api/parts.h"
 #include "api/view.h"
+#include "model/arn.h"
+#include "model/metadata/metadata.h"
+#include "model/policy/sqs_settings.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -167,12 +170,27 @@ void handle_message(struct call *c) {
         reply_error(&c->reply, e);
 }
 
+static void reply_with_sqs_id(struct call *c, const struct message_view *m) {
+    struct json_writer w;
+    json_writer_init(&w, c->reply.body);
+    json_begin(&w, '{');
+    view_message_members(m, VIEW_DETAIL, c->now, &w);
+    struct queue_view q;
+    if (engine_queue_brief(call_engine(c), m->queue, &q) == OK &&
+        protocol_settings_has(q.protocols, &sqs_schema)) {
+        char uuid[MESSAGE_UUID_SIZE];
+        message_uuid_write(m->created_at, message_first_id(m), uuid);
+        view_str(&w, "sqs_message_id", uuid);
+    }
+    json_end(&w, '}');
+}
+
 void handle_any_message(struct call *c) {
     struct message_view m;
     if (message_of(c, (struct span){0}, c->id, &m) == OK &&
         (call_permits(c, ACTION_READ, m.queue) ||
          (m.source.n > 0 && call_permits(c, ACTION_READ, m.source))))
-        reply_view(c, &m, VIEW_DETAIL);
+        reply_with_sqs_id(c, &m);
     else
         reply_problem(&c->reply, 404, problem_of(ERR_NO_MESSAGE).title,
                       "there is no message of that id in any queue");

@@ -264,9 +264,10 @@ static void write_items(struct span items, bool has_names, struct buf *out) {
     buf_add_byte(out, ']');
 }
 
-void metadata_view(const struct message_view *m, struct json_writer *w) {
+void metadata_view(const struct message_view *m, bool with_headers, struct json_writer *w) {
     const struct metadata meta = metadata_unpack(m->envelope);
-    if (meta.headers.n > 0 && count_values(meta.headers, true) <= LIMIT_HEADER_VALUES &&
+    if (with_headers && meta.headers.n > 0 &&
+        count_values(meta.headers, true) <= LIMIT_HEADER_VALUES &&
         (meta.flags & ENVELOPE_HEADER_LIST || headers_json_is_lossy(meta.headers))) {
         json_name(w, "header_list");
         json_put_raw(w, (struct span){0});

@@ -11,4 +11,4 @@ void metadata_read_key(struct content *c, const struct fields *f, bool is_unlimi
                        struct buf *bytes);
 
 /* Writes the members that apply, except `properties` (view_envelope). */
-void metadata_view(const struct message_view *m, struct json_writer *w);
+void metadata_view(const struct message_view *m, bool with_headers, struct json_writer *w);

@@ -6,6 +6,7 @@
 #include "api/view.h"
 
 #include "alerts/alerts.h"
+#include "api/queues/attention.h"
 #include "model/policy/alert.h"
 #include "model/policy/policy_report.h"
 #include "service/long_poll.h"
@@ -31,6 +32,7 @@ void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
     struct queue_more more = {
         .snoozed_until = alerts_snoozed_until(s->alerts, q->name, now),
         .unattended_since = engine_queue_unattended(s->engine, now, q),
+        .attention = queue_attention(s->engine, now, q),
         .amqp = has_amqp ? &amqp : NULL,
         .has_no_policy = has_no_policy,
     };
@@ -80,6 +82,16 @@ static void put_setting(void *ctx, const struct reported_setting *s) {
     json_end(w, '}');
 }
 
+static void put_retry_waits(const struct policy *p, struct json_writer *w) {
+    struct backoff backoff = p->backoff;
+    backoff.jitter = JITTER_NONE;
+    json_name(w, "retry_waits_seconds");
+    json_begin(w, '[');
+    for (unsigned n = 1; n < attempt_limit_of(p).count && n <= LIMIT_POLICY_RETRIES; n++)
+        json_put_double(w, (double)backoff_delay_ms(&backoff, n, 0) / 1000);
+    json_end(w, ']');
+}
+
 void handle_queue_effective(struct call *c) {
     struct queue_view q;
     enum err e = engine_queue_brief(call_engine(c), c->queue, &q);
@@ -91,6 +103,7 @@ void handle_queue_effective(struct call *c) {
     json_writer_init(&w, c->reply.body);
     json_begin(&w, '{');
     view_text(&w, "queue", q.name);
+    put_retry_waits(q.policy, &w);
     json_name(&w, "settings");
     json_begin(&w, '[');
     struct buf storage;

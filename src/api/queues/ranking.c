@@ -3,14 +3,13 @@
 #include "api/view.h"
 #include "api/work.h"
 
+#include "api/queues/attention.h"
 #include "base/mem.h"
 
 #include <stdlib.h>
 
 enum {
     LOOKS = 1000, /* at queues, in a turn */
-    IDLE_MS = 10 * 60 * 1000,
-    EXPIRY_MS = 24 * 3600 * 1000,
 };
 
 const char *const ranked_by_names[] = {"dead", "ready", "trouble", "name", NULL};
@@ -24,7 +23,7 @@ struct ranking {
     struct work work; /* first */
     enum ranked_by by;
     bool has_no_policy;
-    uint64_t limit, count, queues;
+    uint64_t limit, count, queues, attention_total;
     struct ranked *first; /* `limit` of them, the highest value first */
     struct kept part, after;
     struct kept at; /* the last queue that was seen */
@@ -71,20 +70,19 @@ static bool see(void *ctx, const struct queue_view *q) {
         rank(r, q->name, q->ready + 1);
     else if (r->by == RANKED_BY_NAME) /* they come in this order */
         rank(r, q->name, r->after.n == 0 || span_compare(q->name, kept(&r->after)) > 0);
-    else if (is_idle || (q->policy->keep_dead_ms > 0 && q->count[STATE_DEAD] > 0))
+    else if (is_idle || q->paused_at != 0 || q->breaker != BREAKER_CLOSED || q->dead_letters > 0)
         keep(&r->doubtful[r->in_doubt++], q->name);
     return ++r->looks < LOOKS;
 }
 
-/* Those without workers first, by what waits; then what retention takes soonest. */
-static uint64_t trouble_of(struct engine *e, int64_t now, const struct queue_view *q) {
-    int64_t idle_since = engine_queue_unattended(e, now, q);
-    if (idle_since != 0 && now - idle_since >= IDLE_MS)
-        return EXPIRY_MS + 1 + q->ready;
-    int64_t left = q->soonest_expiry - now;
-    return q->soonest_expiry == 0 || left >= EXPIRY_MS
-               ? 0
-               : (uint64_t)(EXPIRY_MS - (left > 0 ? left : 0));
+/* Queues without workers come first, by backlog; then those with expiring dead letters; then the rest. */
+static uint64_t urgency_of(struct engine *e, int64_t now, const struct queue_view *q) {
+    unsigned attention = queue_attention(e, now, q);
+    int64_t left = q->soonest_expiry > now ? q->soonest_expiry - now : 0;
+    if (attention & ATTENTION_NO_WORKERS)
+        return ATTENTION_EXPIRY_MS + 1 + q->ready;
+    return attention & ATTENTION_EXPIRING ? (uint64_t)(ATTENTION_EXPIRY_MS - left) + 1
+                                          : attention != 0;
 }
 
 static void write(struct ranking *r) {
@@ -105,6 +103,8 @@ static void write(struct ranking *r) {
     json_end(&w, ']');
     view_number(&w, "count", count);
     view_number(&w, "total", r->queues);
+    if (r->by == RANKED_BY_TROUBLE)
+        view_number(&w, "attention_total", r->attention_total);
     json_end(&w, '}');
 }
 
@@ -116,8 +116,11 @@ static bool go_on(struct work *w) {
     engine_queues_in(e, &range, see, r);
     for (unsigned i = 0; i < r->in_doubt; i++) {
         struct queue_view q;
-        if (engine_queue(e, kept(&r->doubtful[i]), &q) == OK)
-            rank(r, kept(&r->doubtful[i]), trouble_of(e, w->now, &q));
+        if (engine_queue(e, kept(&r->doubtful[i]), &q) != OK)
+            continue;
+        uint64_t urgency = urgency_of(e, w->now, &q);
+        r->attention_total += urgency > 0;
+        rank(r, q.name, urgency);
     }
     if (r->looks == LOOKS)
         return false;

@@ -7,7 +7,7 @@
 enum ranked_by {
     RANKED_BY_DEAD,
     RANKED_BY_READY,
-    RANKED_BY_TROUBLE, /* only those that nobody works on, or whose letters go soon */
+    RANKED_BY_TROUBLE, /* only those that need attention */
     RANKED_BY_NAME,
 };
 extern const char *const ranked_by_names[];

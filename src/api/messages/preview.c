@@ -1,0 +1,19 @@
+#include "api/messages/preview.h"
+
+#include "api/parts.h"
+#include "api/view.h"
+
+enum err preview_message(struct api *api, struct span queue, uint64_t id, size_t bytes,
+                         unsigned *flags, struct message_view *ret) {
+    /* VIEW_NO_PAYLOAD leaves a payload over LIMIT_PAYLOAD_AT_ONCE on disk. */
+    enum err e = parts_message(api, queue, id, bytes > 0 ? *flags | VIEW_NO_PAYLOAD : *flags, ret);
+    if (e != OK || bytes == 0)
+        return e;
+    if (ret->headers.n > bytes)
+        *flags |= VIEW_NO_HEADERS;
+    if (ret->payload.n > bytes) {
+        *flags |= VIEW_TRUNCATED;
+        ret->payload = ret->payload.p ? span_cut_utf8(ret->payload, bytes) : span_str("");
+    }
+    return OK;
+}
