@@ -2,6 +2,7 @@
 #include "engine/park.h"
 
 #include "base/mem.h"
+#include "engine/state/pause_bypass.h"
 
 #include <assert.h>
 #include <string.h>
@@ -178,6 +179,8 @@ static bool is_turn_of_lower(const struct queue *q) {
 static uint32_t first_ready(const struct engine *e, const struct queue *q, int64_t now,
                             uint32_t last) {
     const struct engine_state *st = &e->st;
+    if (q->paused_at)
+        return pause_bypass_next(st, q);
     if (q->effective.base.order == ORDER_BATCH) {
         uint32_t next = last ? line_next(st, last) : 0;
         return next ? next : line_turn(st, q);
@@ -205,7 +208,7 @@ static uint32_t next_ready(struct engine *e, struct queue *q, int64_t now, uint3
     uint32_t i;
     while ((i = first_ready(e, q, now, last)) &&
            log_has_room(e->log, LOG_USE_CLAIM, LOG_DEATH_ROOM)) {
-        if (q->breaker == BREAKER_HALF_OPEN && !slot_at(&e->st, i)->held)
+        if (q->breaker == BREAKER_HALF_OPEN && !q->paused_at && !slot_at(&e->st, i)->held)
             i = breaker_select_probe(e, q, i); /* a held message continues its key's batch */
         struct slot *s = slot_at(&e->st, i);
         if (!is_looked_at(q, slot_arrival(&e->st, s))) {
@@ -247,8 +250,7 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
         return OK;
     note_claimer(q, now, claim->worker_version);
     breaker_due(e, q, now);
-    if (q->paused_at)
-        return OK;
+
     int64_t lease_ms = claim->lease_ms ? claim->lease_ms : q->effective.base.lease_ms;
     bool in_company = false;
     e->run = 0;
@@ -256,7 +258,7 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
     while (n < claim->count && breaker_allows(q, 1) > 0 && limits_allow(q, now, 1) > 0) {
         uint32_t i = next_ready(e, q, now, last, &reads);
         if (!i) {
-            if (n == 0 && q->ready > 0 && reads > 0)
+            if (n == 0 && q->ready > 0 && reads > 0 && !q->paused_at)
                 return ERR_DISK_FULL;
             break;
         }

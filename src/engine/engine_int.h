@@ -407,7 +407,7 @@ struct walk {
  * in the walk. */
 bool waiting_matches(struct engine *e, struct walk *w, const struct slot *s);
 /* Calls f for each letter that matches, in order, until it says false or the work is used up.
- * *ret_next is where to go on. True when nothing is left. f must not change the state, nor read. */
+ * *ret_next is where to go on. True when nothing is left. f must not change the state, nor walk. */
 bool letters_walk(struct engine *e, struct walk *w,
                   bool (*f)(void *ctx, const struct slot *s, const struct letter *l), void *ctx,
                   struct letter_place *ret_next);

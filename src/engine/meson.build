@@ -63,6 +63,7 @@ core_sources += files(
   'state/lines.c',
   'state/noted.c',
   'state/parked_keys.c',
+  'state/pause_bypass.c',
   'state/place.c',
   'state/queue_table.c',
   'state/renumbered.c',

@@ -375,7 +375,8 @@ struct record_job {
     /* selecting: what waits in the queue and is no letter becomes one first. Until then cursor_seq and
      * fence are arrivals */
     bool takes_plain;
-    bool only_in_use; /* none goes to a deleted queue that is there for its own letters */
+    bool only_in_use;  /* none goes to a deleted queue that is there for its own letters */
+    bool bypass_pause; /* format 3: its sample is delivered from a paused queue */
     /* Format 3: it sends letters to a broker. If `to` is 0, `to_name` is the topic for them. */
     bool is_outbound;
 };

@@ -141,3 +141,6 @@ struct audit_entry {
     struct span reason; /* as given */
     struct span result; /* what came of it, in words */
 };
+
+/* The largest sample of a redrive that bypasses a pause. */
+#define BYPASS_SAMPLE_MAX 100

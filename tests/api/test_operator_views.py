@@ -107,3 +107,16 @@ def test_a_concurrent_change_of_a_note_is_detected(client, queue):
     path = "/groups/" + queue.dead("x")["death"]["group"]
     for note, expected, status in (("first", None, 200), ("second", None, 412), ("third", "first", 200)):
         assert client.call("PATCH", path, {"note": note, "expected": {"owner": None, "note": expected}}).status == status
+
+
+def test_text_search(queue):
+    found = [queue.dead("x" * 16381 + "NEEDLE"), queue.dead("x", key="a-Needle"), queue.dead("x", properties={"correlation_id": "needle"})]
+    queue.enqueue()
+    found.append(queue.fail(queue.claim(), error="lost the needle", permanent=True))
+    other = queue.dead("needl")
+    assert ids(queue.letters("text:needle", order="oldest")) == ids(found)
+    assert ids(queue.letters("-text:needle")) == [other["id"]]
+    waiting = queue.enqueue("haystack")
+    assert ids(queue.client.get(queue.path + "/messages?q=text:stack").json["messages"]) == [waiting["id"]]
+    queue.put(mask=["payload"])
+    assert ids(queue.letters("text:needle", order="oldest")) == ids(found[1:]) and queue.letters("-text:needle") == []

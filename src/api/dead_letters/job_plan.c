@@ -100,6 +100,23 @@ static bool add_broker_notes(struct planning *p) {
     return true;
 }
 
+static void put_related(const struct job_outlook *outlook, struct json_writer *w) {
+    if (outlook->job.kind == JOB_REDRIVE) {
+        json_name(w, "destinations");
+        json_begin(w, '[');
+        for (size_t i = 0; i < outlook->destination_count; i++)
+            json_put_string(w, outlook->destinations[i]);
+        json_end(w, ']');
+    }
+    if (outlook->other_job_count > 0) {
+        json_name(w, "other_jobs");
+        json_begin(w, '[');
+        for (size_t i = 0; i < outlook->other_job_count; i++)
+            json_put_u64(w, outlook->other_jobs[i]);
+        json_end(w, ']');
+    }
+}
+
 static bool go_on(struct work *work) {
     struct planning *p = (struct planning *)work;
     if (!p->request &&
@@ -119,6 +136,7 @@ static bool go_on(struct work *work) {
     view_flag(&w, "complete", true);
     view_number(&w, "max_count", outlook.job.counts.remaining);
     view_job(&outlook.job, SHOWN_PLAN, &w);
+    put_related(&outlook, &w);
     put_examples(p, &outlook, &w);
     json_end(&w, '}');
     return true;

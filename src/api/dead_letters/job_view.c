@@ -60,6 +60,8 @@ static void put_settings(const struct job_view *j, struct json_writer *w) {
     view_flag(w, "clear_deaths", j->clear_deaths);
     view_flag(w, "home", j->home);
     view_flag(w, "hold", j->hold);
+    if (j->bypass_pause)
+        view_flag(w, "bypass_pause", true);
     if (j->patch.n > 0) {
         json_name(w, "patch");
         json_put_raw(w, j->patch);
@@ -89,7 +91,7 @@ static const char *was_or_were(uint64_t count) {
 /* `some`: "at least " when not all letters were looked at. */
 static void put_warnings(const struct job_view *j, const char *some, struct json_writer *w) {
     const struct job_warnings *warnings = &j->warnings;
-    struct span queue = j->to.n > 0 ? j->to : j->queue; /* that gets the letters */
+    struct span queue = warnings->queue;
     const int n = (int)queue.n;
     const char *p = (const char *)queue.p;
     json_name(w, "warnings");
@@ -169,6 +171,8 @@ void view_job(const struct job_view *j, enum job_shown shown, struct json_writer
     view_time_or_null(w, "changed_at", j->changed_at);
     view_time_or_null(w, "ended_at", j->ended_at);
     view_text_or_null(w, "stop_reason", j->stop_reason);
+    if (j->is_awaiting_approval)
+        view_flag(w, "awaiting_approval", true);
     put_warnings(j, j->is_selecting ? "at least " : "", w);
     put_versions(j, w);
 }

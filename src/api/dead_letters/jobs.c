@@ -151,27 +151,36 @@ struct job_page {
     const struct call *call;
     struct json_writer w;
     bool is_redrives; /* else what is no redrive: discards, purges, cancels */
+    int state;        /* enum job_state; 0 = any */
     uint64_t count, limit;
 };
 
 static bool put_listed(void *ctx, const struct job_view *j) {
     struct job_page *page = ctx;
-    if (is_redrive(j->kind) != page->is_redrives ||
+    if (is_redrive(j->kind) != page->is_redrives || (page->state && (int)j->state != page->state) ||
         !call_permits(page->call, ACTION_MONITOR, j->queue))
         return true;
     put_job(page->call, *j, SHOWN_LISTED, &page->w);
     return ++page->count < page->limit && page->w.out->n < LIMIT_REPLY;
 }
 
+static int read_state(struct span value, struct field_errors *errors) {
+    const char *names[JOB_DONE + 1] = {NULL};
+    for (int state = 1; state <= JOB_DONE; state++)
+        names[state - 1] = job_state_name((enum job_state)state);
+    return value.p != NULL ? parameter_choice(value, "state", names, errors) + 1 : 0;
+}
+
 static void list(struct call *c, bool is_redrives) {
-    static const char *const names[] = {"limit", "before", NULL};
-    struct span values[2];
+    static const char *const names[] = {"limit", "before", "state", NULL};
+    struct span values[3];
     struct field_errors *errors = &c->api->errors;
     query_read(c->request->query, names, values, &c->api->scratch, errors);
     struct job_page page = {.call = c,
                             .is_redrives = is_redrives,
                             .limit =
                                 parameter_number(values[0], "limit", 1, LIMIT_BATCH, 100, errors)};
+    page.state = read_state(values[2], errors);
     uint32_t before = (uint32_t)parameter_number(values[1], "before", 1, UINT32_MAX, 0, errors);
     if (!call_is_valid(c))
         return;

@@ -197,10 +197,10 @@ static void read_job(struct job_body *b, const struct fields *f, enum filter_sco
 
 void redrive_body_read(struct job_body *b, const struct json *v, int64_t now,
                        struct field_errors *errors) {
-    static const char *const names[] = {"queue",  "filter",  "all",          "to",        "rate",
-                                        "sample", "stop_if", "patch",        "force",     "name",
-                                        "reason", "dry_run", "clear_deaths", "home",      "hold",
-                                        "topic",  "fence",   "ages_from_ms", "max_count", NULL};
+    static const char *const names[] = {
+        "queue", "filter",       "all",   "to",     "rate",         "sample",       "stop_if",
+        "patch", "force",        "name",  "reason", "dry_run",      "clear_deaths", "home",
+        "hold",  "bypass_pause", "topic", "fence",  "ages_from_ms", "max_count",    NULL};
     if (!check_object(v, false, errors))
         return;
     const struct fields f = fields_of(v, errors);
@@ -223,6 +223,12 @@ void redrive_body_read(struct job_body *b, const struct json *v, int64_t now,
     job->hold = field_bool(&f, "hold", false);
     job->rate_milli = read_rate(&f);
     job->sample = read_sample(&f);
+    job->bypass_pause = field_bool(&f, "bypass_pause", false);
+    if (job->bypass_pause && job->sample != SAMPLE_BY_DEFAULT && job->sample > BYPASS_SAMPLE_MAX)
+        field_error_add(errors, "", "sample", "out_of_range",
+                        "must be at most %d with bypass_pause", BYPASS_SAMPLE_MAX);
+    if (job->bypass_pause && job->sample == SAMPLE_BY_DEFAULT)
+        job->sample = LIMIT_SAMPLE;
     const struct json *stop_if = json_get(v, "stop_if");
     job->stop_if_ppm = stop_if == NULL ? SHARE_DEFAULT : stop_if_read(stop_if, errors);
     job->patch = read_patch(&f, &b->patch);

@@ -12,7 +12,7 @@
 static struct {
     const char *to, *topic, *rate, *stop_if;
     int64_t sample;
-    bool force, clear_deaths, home, hold;
+    bool force, clear_deaths, home, hold, bypass_pause;
     struct patch_args patch_args;
     struct buf patch; /* JSON; empty: none */
 } given = {.sample = OPTION_NOT_GIVEN};
@@ -28,6 +28,7 @@ static void write_redrive(struct json_writer *w) {
     body_put_flag(w, "clear_deaths", given.clear_deaths);
     body_put_flag(w, "home", given.home);
     body_put_flag(w, "hold", given.hold);
+    body_put_flag(w, "bypass_pause", given.bypass_pause);
     if (given.patch.n > 0) {
         json_name(w, "patch");
         json_put_raw(w, buf_span(&given.patch));
@@ -66,6 +67,9 @@ static const struct option_spec options[] = {
     {.name = "hold",
      .flag = &given.hold,
      .help = "pause after the sample; continue with nixie jobs ID --resume"},
+    {.name = "bypass-pause",
+     .flag = &given.bypass_pause,
+     .help = "deliver the sample even if the destination is paused"},
     {.name = "stop-if",
      .value = "P",
      .text = &given.stop_if,

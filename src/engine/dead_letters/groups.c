@@ -327,6 +327,7 @@ static enum verdict ask_group(void *ctx, const struct filter_term *t) {
     case WORD_MESSAGE_ID:
     case WORD_CORRELATION_ID:
     case WORD_CONTENT_TYPE:
+    case WORD_TEXT:
     case WORD_TOPIC:
     case WORD_PARTITION:
     case WORD_OFFSET:

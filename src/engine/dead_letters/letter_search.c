@@ -169,6 +169,20 @@ static bool origin_matches(const struct filter_term *t, const struct message_vie
                          : text.n > 0 && term_matches_text(t, text);
 }
 
+static bool sender_id_matches(const struct filter_term *t, const struct message_view *v) {
+    return property_matches(t, v, STANDARD_MESSAGE_ID) || publish_id_matches(t, v) ||
+           message_uuid_matches(t->pattern, v->created_at, message_first_id(v));
+}
+
+static enum verdict ask_text(const struct filter_term *t, const struct message_view *v) {
+    bool is_unread = v->payload.p == NULL && v->payload.n > 0;
+    if (term_occurs_in(t, v->key) || term_occurs_in(t, v->error_class) ||
+        term_occurs_in(t, v->error) || (!is_unread && term_occurs_in(t, v->payload)) ||
+        sender_id_matches(t, v) || property_matches(t, v, STANDARD_CORRELATION_ID))
+        return VERDICT_YES;
+    return is_unread || v->is_masked ? VERDICT_MAYBE : VERDICT_NO;
+}
+
 static enum verdict ask_disk(struct look *k, const struct filter_term *t) {
     const struct message_view *v = k->view;
     const struct json *root;
@@ -188,8 +202,9 @@ static enum verdict ask_disk(struct look *k, const struct filter_term *t) {
         return known(
             term_matches_number(t, (int64_t)(v->publish_id ? v->publish_id : message_first_id(v))));
     case WORD_MESSAGE_ID:
-        return known(property_matches(t, v, STANDARD_MESSAGE_ID) || publish_id_matches(t, v) ||
-                     message_uuid_matches(t->pattern, v->created_at, message_first_id(v)));
+        return known(sender_id_matches(t, v));
+    case WORD_TEXT:
+        return ask_text(t, v);
     case WORD_CORRELATION_ID:
         return known(property_matches(t, v, STANDARD_CORRELATION_ID));
     case WORD_CONTENT_TYPE:

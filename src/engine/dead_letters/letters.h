@@ -238,6 +238,8 @@ struct job_new {
     struct span topic; /* of the source's broker; empty: where each letter failed */
     bool home;         /* each to the queue that it came to first; not with `to` */
     bool hold;         /* it stops behind its sample */
+    bool
+        bypass_pause; /* engine/state/pause_bypass.h; requires a sample of at most BYPASS_SAMPLE_MAX */
     /* Also what was sent to the queue itself and is no letter. It becomes one and goes `to` the other queue;
      * without that, it has no origin to go to and is skipped. */
     bool with_plain;
@@ -253,6 +255,7 @@ struct job_new {
 
 /* What a redrive is warned of. */
 struct job_warnings {
+    struct span queue;   /* the destination that they are about */
     const char *refusal; /* a plan: why the first unsendable letter is skipped, or NULL */
     struct span
         notes; /* a plan: comma-separated JSON warnings from the broker, set by the caller */
@@ -289,7 +292,8 @@ struct job_view {
     uint64_t rate_milli;
     uint32_t sample; /* 0 = none */
     uint32_t stop_if_ppm;
-    bool force, clear_deaths, home, hold;
+    bool force, clear_deaths, home, hold, bypass_pause;
+    bool is_awaiting_approval; /* stopped only by `hold`, after a good sample */
     struct job_counts counts;
     uint64_t sent;
     uint64_t new_since; /* letters that match and died after the fence, now */
@@ -302,6 +306,7 @@ struct job_view {
 
 /* What a job would do, without making it. */
 #define JOB_EXAMPLES 3
+#define JOB_RELATED_MAX 100
 #define JOB_TARGETS 32
 struct job_outlook {
     struct job_view job; /* its counts.selected, skipped, remaining; warnings, versions, fence */
@@ -309,7 +314,10 @@ struct job_outlook {
     const struct source_origin
         *targets; /* the first JOB_TARGETS topics and consumers of an outbound job */
     size_t target_count;
-    size_t n; /* examples */
+    size_t destination_count, other_job_count;
+    struct span destinations[JOB_RELATED_MAX];
+    uint32_t other_jobs[JOB_RELATED_MAX]; /* that have selected some of the letters */
+    size_t n;                             /* examples */
     uint64_t
         ids[JOB_EXAMPLES]; /* the first that would go, oldest first; one may have gone meanwhile */
 };

@@ -2,6 +2,7 @@
 #include "engine/jobs/jobs.h"
 
 #include "base/mem.h"
+#include "engine/dead_letters/letter_source.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -21,10 +22,43 @@ static void note_target(struct job_plan *p, const struct outbound_route *route) 
         (struct source_origin){.topic = texts[0], .consumer = texts[1]};
 }
 
+/* Finding a letter's original queue takes a disk read, so one letter represents its cause group. */
+static void add_destination(struct job_plan *p, const struct slot *s, const struct letter *l) {
+    struct engine *e = p->selection.engine;
+    bool *is_routed = &p->is_routed[l->group % (2 * LIMIT_GROUPS)][letter_is_moved(e, s)];
+    if (*is_routed || p->destination_count == JOB_RELATED_MAX)
+        return;
+    *is_routed = true;
+    p->walk.reads++;
+    struct queue *to = queue_by_number(&e->st, p->image.to);
+    if (!to && !job_find_destination(e, &p->image, s, &to))
+        return;
+    uint64_t number = (to ? to : queue_at(&e->st, s->queue))->number;
+    for (size_t i = 0; i < p->destination_count; i++)
+        if (p->destinations[i] == number)
+            return;
+    p->destinations[p->destination_count++] = number;
+}
+
+static void add_other_job(struct job_outlook *found, uint32_t job) {
+    for (size_t i = 0; i < found->other_job_count; i++)
+        if (found->other_jobs[i] == job)
+            return;
+    if (found->other_job_count < JOB_RELATED_MAX)
+        found->other_jobs[found->other_job_count++] = job;
+}
+
 static bool plan_letter(void *ctx, const struct slot *s, const struct letter *l) {
     struct job_plan *p = ctx;
-    if (selection_add(&p->selection, s, l) && p->found.n < JOB_EXAMPLES)
-        p->found.ids[p->found.n++] = s->id;
+    uint64_t taken = p->image.counts.skipped[SKIP_OTHER_JOB];
+    if (selection_add(&p->selection, s, l)) {
+        if (p->found.n < JOB_EXAMPLES)
+            p->found.ids[p->found.n++] = s->id;
+        if (p->image.kind == JOB_REDRIVE && !p->selection.route.is_outbound)
+            add_destination(p, s, l);
+    } else if (p->image.counts.skipped[SKIP_OTHER_JOB] > taken) {
+        add_other_job(&p->found, l->job);
+    }
     const struct outbound_route *route = &p->selection.route;
     p->walk.reads += route->is_outbound;
     if (route->is_outbound && !route->refusal)
@@ -32,6 +66,21 @@ static bool plan_letter(void *ctx, const struct slot *s, const struct letter *l)
     if (p->refusal == NULL)
         p->refusal = route->refusal;
     return true;
+}
+
+/* The warnings are about the first destination that has any. */
+static void view_destinations(const struct engine *e, int64_t now, const struct job_plan *p,
+                              struct job_outlook *o) {
+    const struct job_warnings *w = &o->job.warnings;
+    for (size_t i = 0; i < p->destination_count; i++) {
+        const struct queue *q = queue_by_number(&e->st, p->destinations[i]);
+        if (!q || q->dropping)
+            continue;
+        if (o->destination_count == 0 ||
+            !(w->is_paused || w->has_no_worker || w->old_version_claims))
+            view_job_warnings(e, now, &p->image, q, &o->job);
+        o->destinations[o->destination_count++] = span_of(q->name, q->name_bytes);
+    }
 }
 
 /* Their groups may go before the next step. */
@@ -95,6 +144,7 @@ bool engine_job_plan_step(struct engine *e, int64_t now, struct job_plan *p,
     r->unjudged = p->walk.unjudged;
     settle_sample(r);
     ret->job = view_of_job(e, now, r);
+    view_destinations(e, now, p, ret);
     ret->job.warnings.refusal = p->refusal;
     ret->targets = p->targets;
     return true;

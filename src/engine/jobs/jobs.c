@@ -2,6 +2,7 @@
  * job_plan.c. */
 #include "engine/jobs/jobs.h"
 
+#include "engine/state/pause_bypass.h"
 #include "engine/storage/space.h"
 
 #include <assert.h>
@@ -71,12 +72,12 @@ static const struct queue *receiver(const struct engine *e, const struct record_
                                               : NULL;
 }
 
-static void view_warnings(const struct engine *e, int64_t now, struct job_view *v,
-                          const struct record_job *r) {
+void view_job_warnings(const struct engine *e, int64_t now, const struct record_job *r,
+                       const struct queue *q, struct job_view *v) {
     struct job_warnings *w = &v->warnings;
-    w->redriven_before = r->redriven_before;
-    w->at_limit = r->at_limit;
-    const struct queue *q = receiver(e, r);
+    *w = (struct job_warnings){.redriven_before = r->redriven_before, .at_limit = r->at_limit};
+    if (q)
+        w->queue = span_of(q->name, q->name_bytes);
     v->version_count = r->version_count;
     for (unsigned i = 0; i < r->version_count; i++) {
         v->versions[i] =
@@ -86,12 +87,22 @@ static void view_warnings(const struct engine *e, int64_t now, struct job_view *
     }
     if (!q || job_state_is_over(r->state))
         return;
-    w->is_paused = q->paused_at != 0;
+    w->is_paused = q->paused_at != 0 && (!job_bypasses_pause(r) || r->state == JOB_STOPPED);
     bool was_seen = q->claimed_at && now - q->claimed_at <= LIMIT_WORKER_SEEN_MS;
-    struct span name = span_of(q->name, q->name_bytes);
     bool is_at_work = q->watchers > 0 || q->count[STATE_PROCESSING] > 0;
     w->has_no_worker =
-        !r->is_outbound && !was_seen && !is_at_work && engine_queue_use(e, name) != USE_DELAY;
+        !r->is_outbound && !was_seen && !is_at_work && engine_queue_use(e, w->queue) != USE_DELAY;
+}
+
+bool job_exceeds_stop_if(const struct record_job *r, uint64_t of) {
+    uint64_t died = r->counts.died_again - r->died_before;
+    return r->stop_if_ppm != STOP_NEVER && of > 0 && died * 1000000 > (uint64_t)r->stop_if_ppm * of;
+}
+
+static bool is_awaiting_approval(const struct record_job *r) {
+    return r->state == JOB_STOPPED && r->hold && !r->sample_passed && r->sent >= r->sample &&
+           r->counts.open == 0 &&
+           !job_exceeds_stop_if(r, r->counts.succeeded + r->counts.died_again);
 }
 
 struct job_view view_of_job(const struct engine *e, int64_t now, const struct record_job *r) {
@@ -121,6 +132,8 @@ struct job_view view_of_job(const struct engine *e, int64_t now, const struct re
         .clear_deaths = r->clear_deaths,
         .home = r->home,
         .hold = r->hold,
+        .bypass_pause = r->bypass_pause,
+        .is_awaiting_approval = is_awaiting_approval(r),
         .counts = r->counts,
         .sent = r->sent,
         .new_since_is_complete = true,
@@ -130,7 +143,7 @@ struct job_view view_of_job(const struct engine *e, int64_t now, const struct re
     };
     if (r->sample == SAMPLE_BY_DEFAULT)
         v.sample = LIMIT_SAMPLE; /* as far as one can tell now */
-    view_warnings(e, now, &v, r);
+    view_job_warnings(e, now, r, receiver(e, r), &v);
     return v;
 }
 
@@ -235,6 +248,7 @@ enum err job_image_of_new(const struct engine *e, int64_t now, const struct job_
         .clear_deaths = job->clear_deaths,
         .home = job->home || (job->kind == JOB_REDRIVE && q && !to && has_only_moved(e, q)),
         .hold = samples && job->hold,
+        .bypass_pause = job->bypass_pause,
         .only_in_use = job->only_in_use,
         .queue = q ? q->number : 0,
         .to = to && to != q ? to->number : 0,
@@ -317,7 +331,8 @@ static bool filter_needs_format_3(const struct record_job *r) {
                            ? filter_parse_kept(r->filter, job_filter_scope(r->kind), r->ages_from)
                            : NULL;
     bool is_new = f && (filter_has(f, WORD_PUBLISH_ID) || filter_has(f, WORD_MESSAGE_ID) ||
-                        filter_has(f, WORD_CORRELATION_ID) || filter_has(f, WORD_CONTENT_TYPE));
+                        filter_has(f, WORD_CORRELATION_ID) || filter_has(f, WORD_CONTENT_TYPE) ||
+                        filter_has(f, WORD_TEXT));
     for (enum filter_word word = WORD_TOPIC; f && word <= WORD_CONSUMER; word++)
         is_new |= filter_has(f, word);
     filter_free(f);
@@ -330,7 +345,8 @@ enum err engine_job_start(struct engine *e, int64_t now, const struct job_new *j
     enum err err = job_image_of_new(e, now, job, &r);
     if (err != OK)
         return err;
-    if (!log_allows_format(e->log, 3) && (job->topic.n > 0 || filter_needs_format_3(&r)))
+    if (!log_allows_format(e->log, 3) &&
+        (job->topic.n > 0 || r.bypass_pause || filter_needs_format_3(&r)))
         return ERR_OLD_NODE;
     if (e->st.jobs_active >= LIMIT_JOBS_ACTIVE)
         return ERR_TOO_MANY_JOBS;

@@ -14,6 +14,14 @@ enum filter_scope job_filter_scope(enum job_kind kind);
 enum err job_image_of_new(const struct engine *e, int64_t now, const struct job_new *job,
                           struct record_job *ret) MUST_CHECK;
 struct job_view view_of_job(const struct engine *e, int64_t now, const struct record_job *r);
+/* Replaces the view's warnings with those about the destination `q`, which may be NULL. */
+void view_job_warnings(const struct engine *e, int64_t now, const struct record_job *r,
+                       const struct queue *q, struct job_view *v);
+/* The destination of a job without `to`; NULL = the letter's own queue. False if it is gone. */
+bool job_find_destination(struct engine *e, const struct record_job *r, const struct slot *s,
+                          struct queue **ret);
+/* True if more than the job's `stop_if` share of `of` messages died again. */
+bool job_exceeds_stop_if(const struct record_job *r, uint64_t of);
 
 struct audit_entry job_entry(const struct record_job *r, int64_t now, enum audit_action action,
                              const struct act *who);
@@ -38,6 +46,9 @@ struct job_plan {
     struct source_origin targets[JOB_TARGETS];
     char *target_texts[JOB_TARGETS];
     unsigned versions_kept;
+    uint64_t destinations[JOB_RELATED_MAX]; /* queue numbers */
+    size_t destination_count;
+    bool is_routed[2 * LIMIT_GROUPS][2]; /* by group, and by whether the letter was moved */
     uint8_t versions[GROUP_VERSIONS_STORED][LIMIT_WORKER];
 };
 

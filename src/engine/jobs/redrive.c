@@ -430,12 +430,11 @@ static bool is_closed(const struct job *j, const struct queue *to) {
     return to && to->deleted_at && j->image.only_in_use;
 }
 
-/* The destination of a job without `to`; NULL = the letter's own queue. False if it is gone. */
-static bool find_destination(struct engine *e, const struct job *j, const struct slot *s,
-                             struct queue **ret) {
-    if (j->image.home)
+bool job_find_destination(struct engine *e, const struct record_job *r, const struct slot *s,
+                          struct queue **ret) {
+    if (r->home)
         return find_home(e, s, ret) && (*ret || !letter_is_moved(e, s));
-    struct queue *via = queue_by_number(&e->st, j->image.queue);
+    struct queue *via = queue_by_number(&e->st, r->queue);
     return via && !via->dropping && find_way(e, s, via, ret);
 }
 
@@ -447,7 +446,7 @@ static uint32_t redrive_some(struct engine *e, struct job *j, struct queue *to, 
     if (!i)
         return 0;
     const struct slot *s = slot_at(&e->st, i);
-    bool has_way = to || find_destination(e, j, s, &to);
+    bool has_way = to || job_find_destination(e, &j->image, s, &to);
     if (!has_way || is_closed(j, to)) {
         bool lies_at_home = slot_source(&e->st, s).n == 0 && find_home(e, s, &to) && !to;
         skip(e, j, s->id, lies_at_home ? SKIP_NO_ORIGIN : SKIP_HOMELESS);
@@ -537,7 +536,7 @@ static void finish(struct engine *e, struct job *j, int64_t now) {
 static bool stops(struct engine *e, struct job *j, int64_t now, uint64_t of) {
     const struct record_job *r = &j->image;
     uint64_t died = r->counts.died_again - r->died_before;
-    if (r->stop_if_ppm == STOP_NEVER || of == 0 || died * 1000000 <= (uint64_t)r->stop_if_ppm * of)
+    if (!job_exceeds_stop_if(r, of))
         return false;
     char result[128];
     snprintf(result, sizeof result,
@@ -566,8 +565,9 @@ static bool goes_on(struct engine *e, struct job *j, int64_t now) {
             return false;
         bool holds = r->hold && r->counts.remaining > 0;
         change_state(e, j, now, holds ? JOB_STOPPED : JOB_RUNNING, AUDIT_JOB_CHANGED,
-                     holds ? "the sample is through, the rest waits for somebody to go on"
-                           : "the sample is good");
+                     holds
+                         ? "the sample has finished; the rest waits for somebody to resume the job"
+                         : "the sample is good");
         if (holds)
             return false;
     }

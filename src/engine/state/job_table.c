@@ -66,6 +66,9 @@ void jobs_wake_for_room(struct engine_state *st, const struct queue *q) {
 
 static void forget_ids(struct job *j) {
     send_order_release(&j->order);
+    free(j->sample_ids);
+    j->sample_ids = NULL;
+    j->sample_count = 0;
     j->is_loaded = false;
     j->loaded_to = (struct letter_place){0};
 }

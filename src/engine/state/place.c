@@ -3,6 +3,7 @@
 #include "engine/state/state.h"
 
 #include "base/clock.h"
+#include "engine/state/pause_bypass.h"
 
 #include <assert.h>
 
@@ -207,6 +208,8 @@ void slot_attach_again(struct engine_state *st, uint32_t i, bool was_on_time) {
     enter_set(st, q, i);
     enter_group(st, q, s);
     line_follow(st, i);
+    if (l && s->behind)
+        pause_bypass_track(st, l->job, s->id);
     if (l && l->key_hold)
         key_hold_update(st, i);
     if (q->deleted_at)

@@ -184,8 +184,9 @@ static bool is_at_processing_limit(const struct queue *q) {
 }
 
 void queue_wake(struct engine_state *st, struct queue *q) {
+    bool is_paused = q->paused_at && q->ready_in[LANE_BEHIND] == 0; /* a sample may bypass it */
     bool is_shut =
-        (q->paused_at || q->breaker == BREAKER_OPEN || is_at_processing_limit(q)) && !q->dropping;
+        (is_paused || q->breaker == BREAKER_OPEN || is_at_processing_limit(q)) && !q->dropping;
     if (q->watchers == 0 || q->on_woken_list || is_shut)
         return;
     q->on_woken_list = true;

@@ -220,6 +220,8 @@ struct job {
     /* -- not durable: found again after a restart */
     bool has_count_max; /* as in struct job_new; lost in a restart */
     uint64_t count_max;
+    uint64_t *sample_ids; /* pause_bypass.h */
+    unsigned sample_count;
     struct send_order order;       /* of the selected letters */
     bool is_loaded;                /* `order` is complete as far as selection went */
     struct letter_place loaded_to; /* how far the search for them has come */

@@ -2,6 +2,7 @@
 
 #include "base/glob.h"
 #include "base/json_edit.h"
+#include "model/ascii.h"
 #include "model/filter/filter_internal.h"
 
 #include <assert.h>
@@ -39,6 +40,7 @@ static const struct {
     [WORD_MESSAGE_ID] = {"message_id", KIND_TEXT, true, false, true},
     [WORD_CORRELATION_ID] = {"correlation_id", KIND_TEXT, true, false, true},
     [WORD_CONTENT_TYPE] = {"content_type", KIND_TEXT, true, false, true},
+    [WORD_TEXT] = {"text", KIND_TEXT, true, false, true},
     [WORD_TOPIC] = {"topic", KIND_TEXT, true, false, true},
     [WORD_PARTITION] = {"partition", KIND_NUMBER, true, false, true},
     [WORD_OFFSET] = {"offset", KIND_NUMBER, true, false, true},
@@ -195,6 +197,23 @@ bool filter_has(const struct filter *f, enum filter_word word) {
 
 bool term_matches_text(const struct filter_term *t, struct span text) {
     return !t->is_numeric && glob_match_marked(t->pattern, t->wild, text);
+}
+
+static void copy_lowercase(uint8_t *to, const uint8_t *from, size_t n) {
+    for (size_t i = 0; i < n; i++)
+        to[i] = is_upper(from[i]) ? from[i] | 0x20 : from[i];
+}
+
+bool term_occurs_in(const struct filter_term *t, struct span text) {
+    uint8_t pattern[FILTER_BYTES_MAX], window[4 * FILTER_BYTES_MAX];
+    copy_lowercase(pattern, t->pattern.p, t->pattern.n);
+    for (size_t at = 0; at < text.n; at += sizeof window - t->pattern.n) {
+        size_t n = text.n - at < sizeof window ? text.n - at : sizeof window;
+        copy_lowercase(window, text.p + at, n);
+        if (memmem(window, n, pattern, t->pattern.n) != NULL)
+            return true;
+    }
+    return false;
 }
 
 bool term_matches_number(const struct filter_term *t, int64_t number) {

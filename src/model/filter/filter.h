@@ -48,6 +48,7 @@ enum filter_word {
     WORD_MESSAGE_ID,     /* text: the standard property, or a whole SQS MessageId */
     WORD_CORRELATION_ID, /* text */
     WORD_CONTENT_TYPE,   /* text */
+    WORD_TEXT,           /* text: part of the payload, key or error, or a whole sender id */
     WORD_TOPIC,          /* text: this and the next three are members of `source` */
     WORD_PARTITION,      /* number */
     WORD_OFFSET,         /* number */
@@ -140,6 +141,8 @@ bool filter_has(const struct filter *f, enum filter_word word);
 
 /* The whole text by the pattern, byte for byte, in linear time; false when t is numeric. */
 bool term_matches_text(const struct filter_term *t, struct span text);
+/* True if the text contains the pattern, ignoring ASCII case. Stars are literal. Linear time. */
+bool term_occurs_in(const struct filter_term *t, struct span text);
 bool term_matches_number(const struct filter_term *t, int64_t number); /* low <= number <= high */
 /* For header and payload. A string by the pattern. A number by the range; when the term has a
  * wildcard, also as it is written in JSON. true, false and null by their words. An array when any
