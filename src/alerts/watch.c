@@ -127,7 +127,8 @@ struct causes {
     struct span desk;
     enum alert_kind kind;
     int64_t since, until;
-    size_t n; /* all of them: CAUSES_SHOWN are written */
+    size_t n;                 /* all of them: CAUSES_SHOWN are written */
+    char key[GROUP_KEY_SIZE]; /* of the last group written */
 };
 
 static void put_text(struct json_writer *w, const char *name, struct span text) {
@@ -161,12 +162,11 @@ static void add_cause(void *ctx, const struct group_view *g) {
     struct causes *c = ctx;
     if (!is_listed(c, g) || ++c->n > CAUSES_SHOWN)
         return;
-    char key[GROUP_KEY_SIZE];
-    group_key_write(g->key, key);
+    group_key_write(g->key, c->key);
     struct json_writer *w = &c->w;
     json_begin(w, '{');
-    put_text(w, "key", span_str(key));
-    put_link(w, c->desk, "cause", span_str(key));
+    put_text(w, "key", span_str(c->key));
+    put_link(w, c->desk, "cause", span_str(c->key));
     put_text(w, "title", span_cut_utf8(g->title, TITLE_SHOWN));
     put_text(w, "error_class", g->error_class);
     put_text(w, "reason", span_str(reason_name(g->reason)));
@@ -327,7 +327,10 @@ static void write_body(struct watch *w, const struct alert *a, const struct queu
     json_begin(out, '{');
     put_text(out, "kind", span_str(alert_kind_name(a->kind)));
     put_text(out, "queue", watch_name(w));
-    put_link(out, w->desk_url, "queue", watch_name(w));
+    if (c->n == 1 && (a->kind == ALERT_NEW_GROUP || a->kind == ALERT_REGRESSED_GROUP))
+        put_link(out, w->desk_url, "cause", span_str(c->key));
+    else
+        put_link(out, w->desk_url, "queue", watch_name(w));
     json_name(out, "owner");
     if (q->texts->owner.n > 0)
         json_put_string(out, q->texts->owner);

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
+#include "model/policy/policy_report.h"
 #include "model/policy/protocol_settings.h"
 
 #include <assert.h>
@@ -119,6 +120,20 @@ static enum err put_protocols(struct engine *e, int64_t now, const struct queue 
     return OK;
 }
 
+static enum err emit_policy(struct engine *e, int64_t now, const struct queue *q,
+                            struct record_queue *r, const struct act *act) {
+    bool closes_breaker =
+        q->breaker != BREAKER_CLOSED && q->effective.base.breaker.is_on && !r->policy.breaker.is_on;
+    buf_clear(&e->result);
+    policy_describe_change(&q->effective.base, &q->effective.texts, &r->policy, &r->texts,
+                           &e->result);
+    buf_add_str(&e->result, closes_breaker ? ", circuit breaker closed" : "");
+    buf_add_byte(&e->result, 0);
+    const char *result = (const char *)e->result.p;
+    return closes_breaker ? emit_closing_breaker(e, r, now, AUDIT_QUEUE_CHANGED, act, result)
+                          : emit_audited(e, r, now, AUDIT_QUEUE_CHANGED, act, result);
+}
+
 enum err engine_queue_put(struct engine *e, int64_t now, struct span queue,
                           const struct policy *policy, const struct policy_texts *texts,
                           const struct act *act, bool *ret_created) {
@@ -166,11 +181,7 @@ enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue
         r.extras = *config->protocols;
     if (policy->breaker.is_on && r.breaker_until > r.breaker_at + policy->breaker.open_ms)
         r.breaker_until = r.breaker_at + policy->breaker.open_ms;
-    if (q->breaker != BREAKER_CLOSED && q->effective.base.breaker.is_on && !policy->breaker.is_on)
-        err = emit_closing_breaker(e, &r, now, AUDIT_QUEUE_CHANGED, act,
-                                   "policy, circuit breaker closed");
-    else
-        err = emit_audited(e, &r, now, AUDIT_QUEUE_CHANGED, act, "policy");
+    err = emit_policy(e, now, q, &r, act);
     if (err == OK)
         jobs_wake_for_room(&e->st, q);
     return err;

@@ -89,10 +89,37 @@ enum err engine_token_revoke(struct engine *e, int64_t now, const struct token *
     return emit(e, LOG_USE_CLEAN, RECORD_TOKEN_GONE, meta, NULL);
 }
 
+enum err engine_session_end(struct engine *e, int64_t now, uint64_t id, int64_t expires_at) {
+    if (!log_allows_format(e->log, 3))
+        return ERR_OLD_NODE;
+    const struct token_table *ended = &e->st.ended_sessions;
+    uint8_t meta[RECORD_META_MAX];
+    for (size_t i = ended->count; i-- > 0;) {
+        const struct token *old = &ended->items[i].token;
+        if (old->expires_at <= now &&
+            emit(e, LOG_USE_REMOVE, RECORD_TOKEN_GONE,
+                 span_of(meta, record_token_gone_put(meta, old->id)), NULL) != OK)
+            return ERR_DISK_FULL;
+    }
+    if (ended->count >= ENDED_SESSIONS_MAX)
+        return ERR_TOO_LARGE;
+    const struct token t = {.id = id,
+                            .created_at = now,
+                            .expires_at = expires_at,
+                            .name = span_str("session"),
+                            .created_by = span_str("")};
+    return emit(e, LOG_USE_OPTIONAL, RECORD_TOKEN, span_of(meta, record_token_put(meta, &t)), NULL);
+}
+
+bool engine_session_has_ended(const struct engine *e, uint64_t id) {
+    return token_by_id(&e->st.ended_sessions, id) != NULL;
+}
+
 enum err token_relocate(struct engine *e, const struct log_record *r) {
     struct token t;
     enum err err = record_token_get(r->meta, &t);
-    const struct stored_token *stored = err == OK ? token_by_id(&e->st.tokens, t.id) : NULL;
+    const struct stored_token *stored =
+        err == OK ? token_by_id(t.roles ? &e->st.tokens : &e->st.ended_sessions, t.id) : NULL;
     if (stored == NULL || stored->position != r->position)
         return err;
     return emit(e, LOG_USE_CLEAN, RECORD_TOKEN, r->meta, NULL);

@@ -23,3 +23,10 @@ const struct token *engine_token_at(const struct engine *e, size_t index);
 
 /* For compaction: appends a RECORD_TOKEN again if it is live. */
 enum err token_relocate(struct engine *e, const struct log_record *r) MUST_CHECK;
+
+/* Records a sign-out, which is kept until the session would have expired. ERR_OLD_NODE, ERR_DISK_FULL;
+ * ERR_TOO_LARGE if ENDED_SESSIONS_MAX are kept already. */
+#define ENDED_SESSIONS_MAX 10000
+enum err engine_session_end(struct engine *e, int64_t now, uint64_t id,
+                            int64_t expires_at) MUST_CHECK;
+bool engine_session_has_ended(const struct engine *e, uint64_t id);

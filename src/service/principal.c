@@ -80,7 +80,8 @@ struct principal authenticate_password(struct service *s, struct span name, stru
 
 bool principal_is_valid(struct service *s, const struct principal *p, int64_t now) {
     const char *server_token = s->identities->token;
-    if (p->expires_at != 0 && p->expires_at <= now)
+    if (p->expires_at != 0 &&
+        (p->expires_at <= now || engine_session_has_ended(s->engine, p->session)))
         return false;
     if (p->expires_at != 0 && p->expires_at < s->reauthorize_at)
         s->reauthorize_at = p->expires_at;

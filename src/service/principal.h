@@ -22,6 +22,7 @@ struct principal {
     enum principal_kind kind;
     uint64_t credential; /* a named token's id, or a fingerprint of the server token */
     int64_t expires_at;  /* 0: never */
+    uint64_t session;    /* the id of its console session, or 0 */
     struct span user;    /* of PRINCIPAL_USER; borrowed */
 };
 

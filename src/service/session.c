@@ -1,5 +1,6 @@
 #include "service/session.h"
 
+#include "base/hash.h"
 #include "base/number.h"
 #include "engine/tokens.h"
 #include "service/identity.h"
@@ -40,9 +41,18 @@ static struct session_cookie make(const struct identities *i, uint64_t end,
     return c;
 }
 
+static uint64_t id_of(const struct session_cookie *c) {
+    return hash64(span_str(c->value), 0);
+}
+
 struct session_cookie session_begin(const struct service *s, const struct principal *p,
                                     int64_t now) {
-    return make(s->identities, (uint64_t)(now / 1000) + SESSION_SECONDS, p);
+    /* A session that began and ended within this second had the same cookie. */
+    for (uint64_t end = (uint64_t)(now / 1000) + SESSION_SECONDS;; end--) {
+        const struct session_cookie c = make(s->identities, end, p);
+        if (!engine_session_has_ended(s->engine, id_of(&c)))
+            return c;
+    }
 }
 
 /* The next "name=value" of the header. */
@@ -88,6 +98,7 @@ static struct principal verify(struct service *s, struct span value, int64_t now
     if (p.expires_at == 0 || p.expires_at > (int64_t)end * 1000)
         p.expires_at = (int64_t)end * 1000;
     const struct session_cookie c = make(s->identities, end, &p);
+    p.session = id_of(&c);
     bool is_signed = value.n == strlen(c.value) && CRYPTO_memcmp(value.p, c.value, value.n) == 0;
     return is_signed && principal_is_valid(s, &p, now) ? p : none;
 }

@@ -1,5 +1,5 @@
 /* Web console sessions. A cookie holds its expiry and the id of a named token, if any, and is signed
- * with the server token. The server stores nothing: revoking a named token ends its sessions, and
+ * with the server token. Only sign-outs are stored. Revoking a named token ends its sessions, and
  * replacing the server token ends all of them. Requires a server token. Loop thread. */
 #pragma once
 

@@ -6,6 +6,7 @@ import pytest
 from lib.access import ROLES, SERVER_TOKEN, grant
 from lib.client import Client
 from lib.guards import World, ids
+from lib.server import run
 from lib.sqs import Raw
 
 
@@ -120,3 +121,25 @@ def test_text_search(queue):
     assert ids(queue.client.get(queue.path + "/messages?q=text:stack").json["messages"]) == [waiting["id"]]
     queue.put(mask=["payload"])
     assert ids(queue.letters("text:needle", order="oldest")) == ids(found[1:]) and queue.letters("-text:needle") == []
+
+
+def test_signing_out_revokes_the_cookie(start):
+    server = start("--token", SERVER_TOKEN)
+    browser = Client(server, now="2030-01-01 00:00:00")
+    ended = sign_in(browser)
+    assert browser.delete("/session", headers=ended).status == 204
+    current = sign_in(browser)
+    server.restart(kill=True)
+    browser = Client(server, now="2030-01-01 00:00:01")
+    assert browser.get("/session", headers=ended).status == 401
+    assert browser.get("/tokens", headers=current).json["tokens"] == []
+    browser.now = "2030-01-02 00:00:00"
+    assert browser.delete("/session", headers=sign_in(browser)).status == 204  # also removes the expired record
+    server.stop()
+    assert run("log", "check", server.data).returncode == 0
+
+
+def test_the_audit_log_names_changed_settings(world):
+    queue = world.queue(mask=["payload"])
+    queue.put(lease_seconds=60, alerts=[{"kind": "rate", "url": f"http://127.0.0.1:{world.server.port}/credential"}])
+    assert world.client.get("/audit").json["entries"][-1]["result"] == 'lease_seconds: 300 -> 60, alerts, mask: ["payload"] -> null'

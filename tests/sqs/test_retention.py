@@ -153,4 +153,4 @@ def test_the_doctor_counts_receives_and_visibility_timeouts(client, make):
     make("unlimited")
     found = {key: fact for key, fact in findings(client).items() if key[1] != "D11"}
     assert set(found) == {("short", "D04"), ("unlimited", "D03")}
-    assert "max_deliveries of 3 (from SQS RedrivePolicy) spans 1m00s" in found["short", "D04"]
+    assert "3 attempts (from SQS RedrivePolicy) take 1m00s" in found["short", "D04"]

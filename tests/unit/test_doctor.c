@@ -173,7 +173,7 @@ static void the_horizon(void) {
     policy.max_retries = 5;
     CHECK_EQ(doctor_horizon_ms(&policy), 4 * MINUTE);
     look();
-    FOUND("D04", SEVERITY_WARN, "max_retries of 5 spans 4m00s");
+    FOUND("D04", SEVERITY_WARN, "5 attempts take 4m00s");
     policy.max_retries = 16;
     CHECK_EQ(doctor_horizon_ms(&policy), 15 * MINUTE);
     look();

@@ -3,6 +3,7 @@
 #include "api/access.h"
 #include "api/front.h"
 #include "api/view.h"
+#include "engine/tokens.h"
 #include "http/origin.h"
 
 #include <strings.h>
@@ -84,4 +85,9 @@ void handle_session_end(struct call *c) {
         return;
     const struct session_cookie cookie = session_begin(c->service, &c->principal, c->now);
     set_cookie(c, cookie.name, "over", 0);
+    /* The browser drops the cookie even if the sign-out cannot be stored. */
+    const struct principal *p = &c->principal;
+    if (p->session != 0 &&
+        engine_session_end(call_engine(c), c->now, p->session, p->expires_at) == OK)
+        c->service->reauthorize_at = 0;
 }

@@ -131,6 +131,7 @@ void state_release(struct engine_state *st) {
     crowds_release(st);
     audit_release(st);
     token_table_release(&st->tokens);
+    token_table_release(&st->ended_sessions);
     source_table_release(&st->sources);
     renumbered_release(&st->renumbered);
     free(st->keys);

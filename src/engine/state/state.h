@@ -339,6 +339,7 @@ struct engine_state {
     size_t engine_bytes;
     struct log_identity identity;
     bool is_identity_stored; /* false when an earlier release wrote the newest engine record */
+    struct token_table ended_sessions; /* stored as tokens without roles */
     struct token_table tokens;
     struct source_table sources;
 

@@ -28,8 +28,7 @@ const struct stored_token *token_by_id(const struct token_table *table, uint64_t
     return i < table->count && table->items[i].token.id == id ? &table->items[i] : NULL;
 }
 
-static void remove_token(struct engine_state *st, uint64_t id) {
-    struct token_table *table = &st->tokens;
+static void remove_token(struct engine_state *st, struct token_table *table, uint64_t id) {
     const struct stored_token *old = token_by_id(table, id);
     if (old == NULL)
         return;
@@ -41,7 +40,7 @@ static void remove_token(struct engine_state *st, uint64_t id) {
 
 static void insert_token(struct engine_state *st, const struct token *t,
                          const struct log_record *r) {
-    struct token_table *table = &st->tokens;
+    struct token_table *table = t->roles ? &st->tokens : &st->ended_sessions;
     struct span texts[] = {t->name, t->created_by, t->queues};
     struct stored_token stored = {.token = *t, .position = r->position, .record_bytes = r->bytes};
     stored.texts = spans_keep(texts, sizeof texts / sizeof texts[0]);
@@ -62,7 +61,8 @@ enum err apply_token_record(struct engine_state *st, const struct log_record *r)
                                          : record_token_gone_get(r->meta, &t.id);
     if (e != OK)
         return e;
-    remove_token(st, t.id);
+    remove_token(st, &st->tokens, t.id);
+    remove_token(st, &st->ended_sessions, t.id);
     if (r->type == RECORD_TOKEN)
         insert_token(st, &t, r);
     return OK;

@@ -338,6 +338,8 @@ static void write_tokens(struct salvage *v, struct engine *to) {
     for (size_t i = 0; i < tokens->count; i++)
         if (tokens->items[i].position > v->last_gap)
             copy_record(v, to, tokens->items[i].position);
+    for (size_t i = 0; i < v->st.ended_sessions.count; i++)
+        copy_record(v, to, v->st.ended_sessions.items[i].position);
     if (to->st.tokens.count < tokens->count)
         report(v, to, SALVAGE_TOKENS_REVOKED, 0, tokens->count - to->st.tokens.count);
 }

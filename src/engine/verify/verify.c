@@ -86,6 +86,9 @@ uint64_t engine_checksum(const struct engine *e) {
     }
     for (size_t i = 0; i < e->st.tokens.count; i++)
         sum = hash64(span_of(meta, record_token_put(meta, &e->st.tokens.items[i].token)), sum);
+    for (size_t i = 0; i < e->st.ended_sessions.count; i++)
+        sum = hash64(span_of(meta, record_token_put(meta, &e->st.ended_sessions.items[i].token)),
+                     sum);
     for (size_t i = 0; i < e->st.sources.count; i++) {
         const struct record_source *r = &e->st.sources.items[i].image;
         sum = sum_spans((struct span[]){r->source, r->name, r->value}, 3, sum + r->kind);
@@ -200,6 +203,8 @@ bool engine_verify(const struct engine *e, char *text, size_t text_bytes) {
     all.live_bytes += triage_live_bytes(e) + topology_live_bytes(e);
     for (size_t i = 0; i < e->st.tokens.count; i++)
         all.live_bytes += e->st.tokens.items[i].record_bytes;
+    for (size_t i = 0; i < e->st.ended_sessions.count; i++)
+        all.live_bytes += e->st.ended_sessions.items[i].record_bytes;
     for (size_t i = 0; i < e->st.sources.count; i++)
         all.live_bytes += e->st.sources.items[i].record_bytes;
     all.timers += job_timers(e);

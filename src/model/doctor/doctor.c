@@ -231,9 +231,9 @@ static void check_horizon(struct check *c) {
     if (c->q->policy->breaker.is_on || horizon_ms >= HORIZON_LEAST_MS)
         return;
     const struct attempt_limit limit = attempt_limit_of(c->q->policy);
-    buf_printf(&c->fact, "%s of %u", limit.name, limit.count);
+    put_count(&c->fact, limit.count, "attempt");
     put_origin(c, limit.name);
-    buf_add_str(&c->fact, " spans ");
+    buf_add_str(&c->fact, limit.count == 1 ? " takes " : " take ");
     put_span(&c->fact, horizon_ms);
     buf_add_str(&c->fact,
                 ", and there is no circuit breaker: a longer outage dead-letters healthy messages");

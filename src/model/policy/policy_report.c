@@ -187,3 +187,43 @@ static void describe(void *ctx, const struct reported_setting *s) {
 void policy_describe_origin(const struct policy_sources *from, const char *name, struct buf *out) {
     policy_report(from, describe, &(struct description){name, out});
 }
+
+static void add_value(const char *prefix, const struct json *v, struct buf *out) {
+    buf_add_str(out, prefix);
+    if (v != NULL)
+        json_dump(v, out);
+    else
+        buf_add_str(out, "null");
+}
+
+static void describe_member(const char *name, const struct json *old, const struct json *new,
+                            struct buf *out) {
+    enum { VALUES_BYTES_MAX = 256 };
+    if (old != NULL && new != NULL && argument_is_same(old, new))
+        return;
+    buf_printf(out, "%s%s", out->n > 0 ? ", " : "", name);
+    size_t mark = out->n;
+    add_value(": ", old, out);
+    add_value(" -> ", new, out);
+    if (out->n - mark > VALUES_BYTES_MAX || memmem(out->p + mark, out->n - mark, "://", 3) != NULL)
+        out->n = mark;
+}
+
+void policy_describe_change(const struct policy *old, const struct policy_texts *old_texts,
+                            const struct policy *new, const struct policy_texts *new_texts,
+                            struct buf *out) {
+    struct json *before = policy_tree(old, *old_texts), *after = policy_tree(new, *new_texts);
+    for (size_t i = 0; i < json_count(after); i++) {
+        const char *name = (const char *)json_name_at(after, i).p;
+        describe_member(name, json_get(before, name), json_member_at(after, i), out);
+    }
+    for (size_t i = 0; i < json_count(before); i++) {
+        const char *name = (const char *)json_name_at(before, i).p;
+        if (json_get(after, name) == NULL)
+            describe_member(name, json_member_at(before, i), NULL, out);
+    }
+    if (out->n == 0)
+        buf_add_str(out, "policy"); /* only a secret has changed */
+    json_free(after);
+    json_free(before);
+}

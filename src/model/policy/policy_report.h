@@ -27,6 +27,12 @@ void policy_report(const struct policy_sources *from,
  * queue's own policy or the defaults. */
 void policy_describe_origin(const struct policy_sources *from, const char *name, struct buf *out);
 
+/* Appends the members that differ, as in "lease_seconds: 300 -> 60, alerts". Long values and those that
+ * may contain secrets are omitted. */
+void policy_describe_change(const struct policy *old, const struct policy_texts *old_texts,
+                            const struct policy *new, const struct policy_texts *new_texts,
+                            struct buf *out);
+
 /* The policy field that ends a failing message first. */
 struct attempt_limit {
     const char *name;
