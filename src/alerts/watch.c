@@ -249,7 +249,9 @@ static void add_stopped(struct causes *c, const struct watch *w, struct engine *
 
 /* The oldest death among the letters that retention will take; 0 = none. */
 static int64_t oldest_kept(const struct queue_view *q) {
-    return q->soonest_expiry != 0 ? q->soonest_expiry - q->policy->keep_dead_ms : 0;
+    return q->soonest_expiry != 0 && q->policy->keep_dead_ms != 0
+               ? q->soonest_expiry - q->policy->keep_dead_ms
+               : 0;
 }
 
 /* Whether it has something to tell, as far as the queue itself shows. */

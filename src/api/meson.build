@@ -53,6 +53,7 @@ core_sources += files(
   'messages/waiters.c',
   'queues/attention.c',
   'queues/classify.c',
+  'queues/dry_run.c',
   'queues/parked.c',
   'queues/queue_document.c',
   'queues/queue_settings.c',

@@ -161,7 +161,6 @@ static void put_error(struct json_writer *w, const struct message_view *m, unsig
 
 /* The death record. */
 static void put_death(struct json_writer *w, const struct message_view *m, unsigned flags) {
-    bool is_dead = m->state == STATE_DEAD;
     json_name(w, "death");
     json_begin(w, '{');
     view_number(w, "dead_seq", m->dead_seq);
@@ -170,7 +169,7 @@ static void put_death(struct json_writer *w, const struct message_view *m, unsig
     put_time_or_null_as(w, "first_failed_at", m->first_failed_at, flags);
     put_time_or_null_as(w, "last_failed_at", m->has_error ? m->failed_at : 0, flags);
     view_time_as(w, "first_enqueued_at", m->created_at, flags);
-    put_time_or_null_as(w, "expires_at", is_dead ? m->dead_expires_at : 0, flags);
+    put_time_or_null_as(w, "expires_at", m->is_letter ? m->dead_expires_at : 0, flags);
     json_name(w, "origin");
     json_begin(w, '{');
     view_text(w, "queue", m->origin.n > 0 ? m->origin : m->queue);
@@ -359,6 +358,16 @@ static void put_letters(struct json_writer *w, const struct queue_view *q) {
     json_end(w, '}');
     view_number(w, "moved_letters", q->moved_letters);
     view_number(w, "dead_letters", q->dead_letters);
+    if (q->dead_letters > 0) {
+        json_name(w, "dead_letters_by_reason");
+        json_begin(w, '{');
+        for (int r = 0; r < REASON_COUNT; r++)
+            if (q->letters_by[r] != 0)
+                view_number(w, reason_name((enum reason)r), q->letters_by[r]);
+        json_end(w, '}');
+    }
+    if (q->letters_in_flight > 0)
+        view_number(w, "dead_letters_in_flight", q->letters_in_flight);
     view_number(w, "groups", q->groups);
     view_time_or_null(w, "oldest_death", q->oldest_death_at);
     view_time_or_null(w, "soonest_expiry", q->soonest_expiry);

@@ -12,6 +12,7 @@
 #include "engine/upkeep.h"
 
 #include "base/clock.h"
+#include "engine/dead_letters/retention.h"
 
 #include <assert.h>
 
@@ -296,6 +297,8 @@ static bool queue_due(struct engine *e, struct queue *q, int64_t now, uint32_t b
     uint32_t n = trim_succeeded(e, q, now, work.moves);
     if (n < work.moves)
         n += trim_dead(e, q, now, work.moves - n);
+    if (n < work.moves)
+        n += expire_moved_letters(e, q, now, work.moves - n);
     queue_plan_upkeep(&e->st, q);
     /* What was read may have waited for the disk: it is the work of a turn. */
     n += work.reads == 0 ? budget : budget - work.moves;

@@ -170,9 +170,13 @@ enum pending_kind { PENDING_ANY, PENDING_READY, PENDING_RETRY, PENDING_SCHEDULED
 struct list {
     int state;              /* enum state, or -1 for all that are not discarded */
     enum pending_kind kind; /* with STATE_PENDING */
-    uint64_t after;         /* only what stands behind the message of this id, 0 = all */
-    size_t offset;          /* skip so many */
-    size_t limit;           /* 1..LIMIT_BATCH */
+    /* With STATE_DEAD: every letter that the queue owns or stores, even while a consumer of a dead-letter
+ * queue holds it. A letter keeps its position when it is claimed or returned. */
+    bool with_moved;
+    uint64_t fence; /* with_moved: the highest dead_seq; 0 = any */
+    uint64_t after; /* only what stands behind the message of this id, 0 = all */
+    size_t offset;  /* skip so many */
+    size_t limit;   /* 1..LIMIT_BATCH */
     /* In steps: the arrival of the last message that was passed, 0 = none was */
     uint64_t passed;
 };

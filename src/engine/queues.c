@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
+#include "engine/dead_letters/retention.h"
 #include "model/policy/policy_report.h"
 #include "model/policy/protocol_settings.h"
 
@@ -344,19 +345,22 @@ static bool represents_cause(const struct engine *e, const struct queue *q, cons
     return first == g;
 }
 
-/* The queue's retention applies only to the dead messages that it stores. */
 static void view_groups(const struct engine *e, const struct queue *q, struct queue_view *v) {
-    int64_t oldest_dead = 0;
     v->dead_letters = queue_letter_count(&e->st, q);
     for (const struct group *g = NULL; (g = group_next_in(&e->st, q, g));) {
         v->groups += represents_cause(e, q, g);
-        take_older(g->queue == q->place ? &oldest_dead : &v->oldest_death_at,
-                   oldest_of(e, &g->dead));
-        take_older(&v->oldest_death_at, oldest_of(e, &g->moved));
+        v->letters_in_flight += g->in_flight;
+        const struct queue *owner = queue_seen(e, group_owner(&e->st, g));
+        if (!owner || owner == q)
+            v->owned_letters += g->count + g->in_flight;
+        for (int reason = 0; reason < REASON_COUNT; reason++)
+            v->letters_by[reason] += g->count_by[reason];
+        for (int is_dead = 0; is_dead < 2; is_dead++) {
+            int64_t died_at = oldest_of(e, is_dead ? &g->dead : &g->moved);
+            take_older(&v->oldest_death_at, died_at);
+            take_older(&v->soonest_expiry, letter_expiry(&e->st, g, is_dead, died_at));
+        }
     }
-    take_older(&v->oldest_death_at, oldest_dead);
-    if (oldest_dead && q->effective.base.keep_dead_ms)
-        v->soonest_expiry = oldest_dead + q->effective.base.keep_dead_ms;
 }
 
 /* Since when it could be claimed: a delay, or the wait before a retry, is over at next_at. */

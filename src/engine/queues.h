@@ -82,9 +82,13 @@ struct queue_view {
     struct span protocols; /* model/policy/protocol_settings.h */
     /* messages now, by state; STATE_SUCCEEDED: what retention still holds */
     uint64_t count[STATE_COUNT];
-    uint64_t ready;         /* part of pending that can be claimed */
-    uint64_t moved_letters; /* part of pending: letters that died in other queues */
-    uint64_t dead_letters;  /* that it owns or stores; not set by engine_queue_brief */
+    uint64_t ready;             /* part of pending that can be claimed */
+    uint64_t moved_letters;     /* part of pending: letters that died in other queues */
+    uint64_t dead_letters;      /* that it owns or stores; not set by engine_queue_brief */
+    uint64_t letters_in_flight; /* further ones, which consumers of a dead-letter queue hold */
+    uint64_t
+        owned_letters; /* of both kinds; those of a deleted source count where they are stored */
+    uint32_t letters_by[REASON_COUNT]; /* dead_letters by reason */
     /* payload and headers of what is pending, processing, parked or dead */
     uint64_t bytes;
     struct ledger ledger;

@@ -1,5 +1,7 @@
+#include "base/mem.h"
 #include "engine/dead_letters/error_report.h"
 #include "engine/dead_letters/letter_source.h"
+#include "engine/dead_letters/retention.h"
 #include "engine/engine_int.h"
 
 #include <assert.h>
@@ -54,7 +56,6 @@ static enum discard_reason read_discard(struct engine *e, const struct extra *x)
 
 static void view_letter(const struct engine *e, const struct slot *s, const struct letter *l,
                         struct message_view *v) {
-    const struct queue *q = queue_at(&e->st, s->queue);
     const struct extra *x = slot_extra(&e->st, s);
     v->redrive_count = l->redrive_count;
     v->group_key = l->group ? group_at(&e->st, l->group)->image.key : 0;
@@ -72,8 +73,9 @@ static void view_letter(const struct engine *e, const struct slot *s, const stru
     v->dead_seq = l->dead_seq;
     if (s->state == STATE_DISCARDED)
         v->dead_expires_at = x->next_at;
-    else if (s->state == STATE_DEAD && q->effective.base.keep_dead_ms)
-        v->dead_expires_at = l->died_at + q->effective.base.keep_dead_ms;
+    else
+        v->dead_expires_at =
+            letter_expiry(&e->st, group_at(&e->st, l->group), s->state == STATE_DEAD, l->died_at);
 }
 
 /* Parked is what stands behind a dead head of its key. */
@@ -274,6 +276,7 @@ enum err engine_history(struct engine *e, struct span queue, uint64_t id,
 /* A list in order of arrival is a merge of runs that are: each set but the ready ones, and those once a
  * line. The runs are a heap: the one whose head came first is on top. */
 struct run {
+    uint32_t queue; /* place */
     enum set set;
     unsigned line;
     uint32_t head;    /* 0 = at its end */
@@ -285,8 +288,8 @@ static uint64_t arrival_of(const struct engine *e, uint32_t slot) {
 }
 
 /* To its first one after that; false at its end. */
-static bool run_go(const struct engine *e, const struct queue *q, struct run *r, uint64_t arrival) {
-    uint32_t i = set_after(&e->st, q, r->set, r->line, arrival);
+static bool run_go(const struct engine *e, struct run *r, uint64_t arrival) {
+    uint32_t i = set_after(&e->st, queue_at(&e->st, r->queue), r->set, r->line, arrival);
     if (i && r->set == SET_READY && slot_line(slot_at(&e->st, i)) != r->line)
         i = 0;
     r->head = i;
@@ -340,8 +343,8 @@ static size_t runs_begin(const struct engine *e, const struct queue *q, const st
                     break;
                 line = slot_line(slot_at(&e->st, i));
             }
-            runs[n] = (struct run){.set = set, .line = line};
-            if (run_go(e, q, &runs[n], list->passed))
+            runs[n] = (struct run){.queue = q->place, .set = set, .line = line};
+            if (run_go(e, &runs[n], list->passed))
                 n++;
         }
     }
@@ -350,13 +353,44 @@ static size_t runs_begin(const struct engine *e, const struct queue *q, const st
     return n;
 }
 
+/* The runs that contain the queue's dead letters, wherever they are stored. They live in e->heads. */
+static struct run *letter_runs_begin(struct engine *e, const struct queue *q, uint64_t after,
+                                     struct run scratch[static RUNS_MAX], size_t *ret_count) {
+    static const int states[] = {STATE_DEAD, STATE_WAITING, STATE_PROCESSING};
+    uint8_t *added = mem_alloc(e->st.queue_count + 1); /* by queue, one bit for each state */
+    buf_clear(&e->heads);
+    for (const struct group *g = NULL; (g = group_next_in(&e->st, q, g));) {
+        const struct queue *storage = queue_at(&e->st, g->queue);
+        const uint64_t counts[] = {g->dead.count, g->moved.count, g->in_flight};
+        for (unsigned k = 0; k < sizeof states / sizeof states[0]; k++) {
+            if (counts[k] == 0 || added[g->queue] & 1U << k || goes_with_queue(storage, k > 0))
+                continue;
+            added[g->queue] |= (uint8_t)(1U << k);
+            const struct list part = {.state = states[k], .passed = after};
+            buf_add(&e->heads, scratch, runs_begin(e, storage, &part, scratch) * sizeof *scratch);
+        }
+    }
+    free(added);
+    struct run *runs = (struct run *)(void *)e->heads.p;
+    *ret_count = e->heads.n / sizeof *runs;
+    for (size_t i = *ret_count / 2; i-- > 0;)
+        runs_sink(runs, *ret_count, i);
+    return runs;
+}
+
+static bool is_letter_of(const struct engine *e, const struct slot *s, const struct queue *q,
+                         uint64_t fence) {
+    const struct letter *l = slot_letter(&e->st, s);
+    return l && l->group && l->dead_seq && (!fence || l->dead_seq <= fence) &&
+           group_is_in(&e->st, group_at(&e->st, l->group), q);
+}
+
 /* The next of all runs, which then stand behind it; 0 = none. */
-static uint32_t runs_next(const struct engine *e, const struct queue *q, struct run *runs,
-                          size_t *n) {
+static uint32_t runs_next(const struct engine *e, struct run *runs, size_t *n) {
     if (*n == 0)
         return 0;
     uint32_t i = runs[0].head;
-    if (!run_go(e, q, &runs[0], runs[0].arrival))
+    if (!run_go(e, &runs[0], runs[0].arrival))
         runs[0] = runs[--*n];
     runs_sink(runs, *n, 0);
     return i;
@@ -377,18 +411,22 @@ bool engine_list_some(struct engine *e, struct span queue, struct list *list, ui
         return true;
     if (!list->passed) {
         uint32_t last = slot_find(&e->st, list->after);
-        bool is_here = last && slot_at(&e->st, last)->queue == q->place;
+        bool is_here = last && (list->with_moved || slot_at(&e->st, last)->queue == q->place);
         list->passed = is_here ? arrival_of(e, last) : list->after;
     }
-    struct run runs[RUNS_MAX];
-    size_t run_count = runs_begin(e, q, list, runs);
+    struct run own[RUNS_MAX], *runs = own;
+    size_t run_count;
+    if (list->with_moved)
+        runs = letter_runs_begin(e, q, list->passed, own, &run_count);
+    else
+        run_count = runs_begin(e, q, list, own);
     for (uint32_t looked = 0; looked < LIMIT_LIST_LOOKS && list->limit > 0; looked++) {
-        uint32_t i = runs_next(e, q, runs, &run_count);
+        uint32_t i = runs_next(e, runs, &run_count);
         if (!i)
             return true;
         const struct slot *s = slot_at(&e->st, i);
         list->passed = slot_arrival(&e->st, s);
-        if (!is_listed(e, s, list))
+        if (list->with_moved ? !is_letter_of(e, s, q, list->fence) : !is_listed(e, s, list))
             continue;
         if (list->offset > 0) {
             list->offset--;
@@ -414,7 +452,7 @@ size_t list_waiting(const struct engine *e, const struct queue *q, uint64_t afte
     const struct list list = {.state = STATE_WAITING, .passed = after};
     size_t n = runs_begin(e, q, &list, runs), count = 0;
     uint32_t i;
-    while (count < most && (i = runs_next(e, q, runs, &n)))
+    while (count < most && (i = runs_next(e, runs, &n)))
         ret_ids[count++] = slot_at(&e->st, i)->id;
     return count;
 }

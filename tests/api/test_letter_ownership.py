@@ -296,3 +296,65 @@ def test_an_attached_error_applies_to_one_delivery(dlq):
     second = dlq.claim()
     assert [attach(dlq, receipt) for receipt in (first["lease"], "99-1", "1", "1-2-3-4-5-6", "")] == [409, 404, 422, 422, 422]
     assert dlq.fail(second)["last_error"] == "unknown error"
+
+
+def test_a_letter_is_listed_and_counted_once_even_while_a_dlq_consumer_holds_it(world, make, dlq, place):
+    orders, mails = make(), make("mails")
+    orders.batch([{"payload": "x"}] * 3)
+    dead = [orders.fail(m, permanent=True)["id"] for m in reversed(orders.claim_many(3))]
+    kill(mails)
+    assert orders.info()["dead_letters_by_reason"] == {"permanent": 3}
+    held = dlq.claim_many(3)
+    world.restart()
+    assert orders.info().get("dead_letters_in_flight", 0) == len(held)
+    server = ("--server", f"http://127.0.0.1:{world.server.port}")
+    listed = run("ls", "orders", "--status", "dead", "-o", "ndjson", *server)
+    assert listed.returncode == 0 and sorted(json.loads(line)["id"] for line in listed.stdout.splitlines()) == sorted(dead)
+    assert ("hold 3" in run("dead", "orders", "-o", "table", *server).stderr) == (place != "in_place")
+    metrics = world.client.get("/metrics").body.decode()
+    for name, count in (("orders", 3), ("mails", 1), ("dlq", 0)):
+        assert f'nixie_dead_letters{{queue="{name}"}} {count}\n' in metrics
+
+
+@only_moved
+def test_paging_misses_no_letter_that_is_claimed_or_returned_meanwhile(world, make, dlq):
+    """The authorization of a redrive pages through the same list."""
+    orders = make()
+    dead, seen, held = [kill(orders) for _ in range(3)], [0], []
+    for _ in dead:
+        seen += ids(world.client.get(f"/queues/orders/messages?status=dead&moved=yes&limit=1&after={seen[-1]}").json["messages"])
+        returned, held = held, dlq.claim_many(3)
+        for m in returned:
+            dlq.release(m)
+    assert seen[1:] == dead
+
+
+@only_moved
+@pytest.mark.parametrize("named", ["orders", "dlq"])
+def test_a_job_is_audited_under_both_queues(world, make, jobs, named):
+    orders = make()
+    for queue in (orders, orders, make("mails")):
+        kill(queue)
+    job = jobs.redrive(queue=named, filter="queue:orders")
+    for name, count in (("orders", 1), ("dlq", 1), ("mails", 0)):
+        entries = world.client.get(f"/audit?queue={name}&action=job_changed").json["entries"]
+        assert [e["target"] for e in entries] == [str(job["id"])] * count
+
+
+def test_retention_can_follow_a_letter(world, make, dlq, place):
+    orders = make(order="park")
+    kill(orders, key="a")
+    other = kill(make("mails"))
+    world.wait(100)
+    kill(orders, key="b")
+    change = {"retention": {"dead_seconds": 60}}
+    assert world.client.call("PATCH", "/queues/orders?dry_run=true", change).json.get("discards", 0) == (place == "in_place")
+    change["expire_moved"] = True
+    assert world.client.call("PATCH", "/queues/orders?dry_run=true", change).json["discards"] == 1
+    world.client.call("PATCH", "/queues/orders", change)
+    world.restart()
+    [letter] = orders.letters("expires:<2m")
+    assert letter["death"]["expires_at"] == orders.info()["soonest_expiry"] == world.time(60)
+    assert ("D09", "orders") in [(f["code"], f["queue"]) for f in world.client.get("/doctor").json["findings"]]
+    world.wait(60)
+    assert ids(world.client.letters()) == [other] and orders.info()["parked_keys"] == 0

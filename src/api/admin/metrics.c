@@ -303,7 +303,7 @@ static uint64_t series_value(enum series series, const struct numbers *n, int64_
     case SERIES_DEAD_OLDEST:
         return age_s(q->oldest_death_at, now);
     case SERIES_DEAD_LETTERS:
-        return q->dead_letters;
+        return q->owned_letters;
     case SERIES_GROUPS:
         return q->groups;
     case SERIES_HELD:
@@ -373,7 +373,7 @@ static const struct {
     [SERIES_DEAD_OLDEST] = {"nixie_dead_oldest_age_seconds", "gauge",
                             "Age of the oldest dead letter; 0 if there is none."},
     [SERIES_DEAD_LETTERS] = {"nixie_dead_letters", "gauge",
-                             "Dead letters that the queue owns or stores."},
+                             "Dead letters that failed in the queue, wherever they are stored."},
     [SERIES_GROUPS] = {"nixie_dead_groups", "gauge", "Cause groups that contain dead letters."},
     [SERIES_HELD] = {"nixie_queue_held", "gauge",
                      "Pending messages blocked by an earlier message with the same key."},

@@ -48,10 +48,10 @@ static int read_status(struct span value, struct field_errors *errors) {
 }
 
 static void read_query(struct call *c, struct listing *l) {
-    static const char *const names[] = {"status", "limit",   "offset", "after",
-                                        "q",      "preview", "kind",   NULL};
+    static const char *const names[] = {"status",  "limit", "offset", "after", "q",
+                                        "preview", "kind",  "moved",  NULL};
     static const char *const kinds[] = {"ready", "retry", "scheduled", "held", NULL};
-    struct span values[7];
+    struct span values[8];
     struct field_errors *errors = &c->api->errors;
     query_read(c->request->query, names, values, &c->api->scratch, errors);
     l->list = (struct list){
@@ -68,6 +68,9 @@ static void read_query(struct call *c, struct listing *l) {
         if (l->list.state != STATE_PENDING)
             field_error_add(errors, "", "kind", "not_allowed", "requires status=pending");
     }
+    l->list.with_moved = parameter_flag(values[7], "moved", errors);
+    if (l->list.with_moved && l->list.state != STATE_DEAD)
+        field_error_add(errors, "", "moved", "not_allowed", "requires status=dead");
     l->is_search = values[4].p != NULL || values[6].p != NULL;
     if (!l->is_search)
         return;

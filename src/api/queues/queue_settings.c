@@ -6,7 +6,9 @@
 #include "api/view.h"
 
 #include "alerts/alerts.h"
+#include "api/queues/dry_run.h"
 #include "model/policy/alert.h"
+#include "model/policy/policy_extensions.h"
 #include "model/policy/protocol_settings.h"
 #include "model/rabbitmq/rabbitmq_policy.h"
 #include "model/scope.h"
@@ -27,7 +29,7 @@ struct update {
     bool declares;
     struct queue_declare declaration;
     struct act act;
-    bool is_dry_run;
+    bool is_dry_run, expires_moved;
 };
 
 static struct current current_of(struct call *c) {
@@ -92,6 +94,7 @@ static bool read_update(struct call *c, const struct current *q, const struct js
     struct span values[2];
     query_read(c->request->query, names, values, &c->api->scratch, errors);
     u->act.reason = parameter_text(values[0], "reason", LIMIT_AUDIT_REASON, errors);
+    u->expires_moved = policy_expires_moved(document);
     u->is_dry_run = parameter_flag(values[1], "dry_run", errors);
     if (!call_actor(c, &u->act.actor) || !call_is_valid(c))
         return false;
@@ -120,12 +123,8 @@ static void reply_dry_run(struct call *c, const struct current *q, const struct 
     bool is_same = q->exists && !u->declares && policy_equal(&u->policy, q->view.policy) &&
                    policy_texts_equal(&u->texts, q->view.texts) &&
                    protocol_settings_equal(buf_span(&u->protocols), q->view.protocols);
-    struct json_writer w;
-    json_writer_init(&w, c->reply.body);
-    json_begin(&w, '{');
-    view_flag(&w, "dry_run", true);
-    view_str(&w, "action", !q->exists ? "create" : is_same ? "none" : "change");
-    json_end(&w, '}');
+    const char *action = !q->exists ? "create" : is_same ? "none" : "change";
+    dry_run_reply(c, action, u->policy.keep_dead_ms, u->expires_moved);
 }
 
 /* Creates the queue's vhost if necessary, so that a dump applies to an empty server. */

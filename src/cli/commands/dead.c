@@ -82,6 +82,11 @@ static int explain_nothing(struct remote *r, const struct listing *l) {
         cli_note(r->cli, "%s%sno dead letters%s", queue != NULL ? queue : "",
                  queue != NULL ? ": " : "",
                  subject_has_filter(&l->subject) ? " that match the filter" : "");
+    int64_t held = code < 0 ? reply_number(r->reply, "dead_letters_in_flight", 0) : 0;
+    if (held > 0)
+        cli_note(r->cli,
+                 "consumers of the dead-letter queue hold %lld; see nixie ls %s --status dead",
+                 (long long)held, queue);
     return code;
 }
 

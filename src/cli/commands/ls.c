@@ -52,7 +52,7 @@ struct listing {
     const char *queue, *status;
     struct subject subject; /* its filter */
     int64_t limit, offset, after;
-    bool is_all;
+    bool is_all, with_moved;
     bool is_over; /* a search has come to the end */
     struct ticker ticker;
     uint64_t looked_at;
@@ -62,7 +62,7 @@ struct listing {
 static void go_on(struct listing *l, const struct json *reply) {
     int64_t next = reply_number(reply, "next", 0);
     l->is_over = next == 0;
-    if (next > l->after)
+    if (next != 0)
         l->after = next;
 }
 
@@ -76,6 +76,8 @@ static int list_page(struct remote *r, struct listing *l, int64_t limit, struct 
         buf_add_str(&r->path, "&status=");
         text_add_segment(l->status, &r->path);
     }
+    if (l->with_moved)
+        buf_add_str(&r->path, "&moved=yes");
     if (l->offset > 0)
         buf_printf(&r->path, "&offset=%lld", (long long)l->offset);
     if (l->after != OPTION_NOT_GIVEN)
@@ -93,9 +95,10 @@ static int list_page(struct remote *r, struct listing *l, int64_t limit, struct 
         ticker_clear(&l->ticker);
     else if (l->looked_at > 0)
         ticker_count(&l->ticker, l->looked_at);
+    const int64_t cursor = l->after; /* ids do not ascend in a dead-letter queue */
     for (size_t i = 0; i < n; i++) {
         const struct json *id = json_get(json_at(messages, i), "id");
-        if (!json_is(id, JSON_INTEGER) || json_integer(id) <= l->after) {
+        if (!json_is(id, JSON_INTEGER) || json_integer(id) == cursor) {
             cli_error(r->cli, "%s: the server's list is out of order", l->queue);
             return CLI_FAILED;
         }
@@ -110,10 +113,18 @@ static int list_page(struct remote *r, struct listing *l, int64_t limit, struct 
     return -1;
 }
 
+/* Older servers have neither the member `dead_letters` nor the parameter `moved`. */
+static bool lists_moved(struct remote *r, const char *queue) {
+    remote_begin_queue(r, queue);
+    remote_run(r, "GET", 0);
+    return json_get(r->reply, "dead_letters") != NULL;
+}
+
 /* A page may end early (it holds much payload): only an empty one is the end. */
 static int list(struct remote *r, struct listing *l) {
     struct out o;
     struct column shown[COLUMNS];
+    l->with_moved = l->status != NULL && strcmp(l->status, "dead") == 0 && lists_moved(r, l->queue);
     choose_columns(l->status, shown);
     out_begin(&o, r->cli, true, shown, COLUMNS);
     int code = -1;

@@ -3,6 +3,7 @@
 #include "engine/engine_int.h"
 
 #include "base/number.h"
+#include "engine/dead_letters/retention.h"
 #include "engine/masking.h"
 #include "model/arn.h"
 #include "model/fingerprint/fingerprint.h"
@@ -78,7 +79,6 @@ static enum verdict ask_group(const struct look *k, const struct filter_term *t)
 static enum verdict ask_memory(const struct look *k, const struct filter_term *t) {
     const struct slot *s = k->slot;
     const struct letter *l = k->letter;
-    const struct queue *q = queue_at(k->st, s->queue);
     int64_t number = 0;
     switch ((int)t->word) {
     case WORD_AGE:
@@ -112,9 +112,9 @@ static enum verdict ask_memory(const struct look *k, const struct filter_term *t
         number = l->edited_to != 0;
         break;
     case WORD_EXPIRES:
-        if (!q->effective.base.keep_dead_ms || s->state != STATE_DEAD)
+        number = letter_expiry(k->st, k->group, s->state == STATE_DEAD, l->died_at);
+        if (!number)
             return VERDICT_NO;
-        number = l->died_at + q->effective.base.keep_dead_ms;
         break;
     default:
         assert(false && "not a word of memory");

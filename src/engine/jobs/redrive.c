@@ -8,6 +8,7 @@
 #include "engine/dead_letters/envelopes.h"
 #include "engine/dead_letters/letter_source.h"
 #include "engine/dead_letters/vacate.h"
+#include "engine/jobs/job_audit.h"
 #include "engine/jobs/jobs.h"
 #include "engine/storage/memory.h"
 #include "engine/storage/space.h"
@@ -159,6 +160,8 @@ static uint32_t select_some(struct engine *e, struct job *j, int64_t now) {
         append_letters(e, &(struct record_job_letters){.job = r.job, .count = t.n, .ids = t.ids});
     append_job(e, &r);
     log_frame_end(e->log);
+    if (!job_has_ended(j))
+        job_audit_other_queues(e, j, now, t.ids, t.n);
     return t.looked + 1 + (uint32_t)((w.looked_at + LOOKS_PER_LETTER * w.reads) / LOOKS_PER_LETTER);
 }
 

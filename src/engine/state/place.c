@@ -77,6 +77,7 @@ static void enter_group(struct engine_state *st, struct queue *q, const struct s
     if (slot_is_letter(s, l)) {
         assert(g);
         g->count++;
+        g->count_by[extra_at(st, s->extra)->reason]++;
         if (l->version < GROUP_VERSIONS_STORED)
             g->version_count[l->version]++;
         letters_add(st, set_of_letter(g, s), extra_at(st, s->extra)->letter);
@@ -94,6 +95,7 @@ static void enter_group(struct engine_state *st, struct queue *q, const struct s
         g->discarded++;
     } else if (g) {
         g->open++;
+        g->in_flight += s->state == STATE_PROCESSING && l->dead_seq;
     }
 }
 
@@ -106,6 +108,7 @@ static void leave_group(struct engine_state *st, struct queue *q, const struct s
     if (slot_is_letter(s, l)) {
         assert(g);
         g->count--;
+        g->count_by[extra_at(st, s->extra)->reason]--;
         if (l->version < GROUP_VERSIONS_STORED)
             g->version_count[l->version]--;
         letters_remove(st, set_of_letter(g, s), extra_at(st, s->extra)->letter);
@@ -118,6 +121,7 @@ static void leave_group(struct engine_state *st, struct queue *q, const struct s
         g->discarded--;
     } else if (g) {
         g->open--;
+        g->in_flight -= s->state == STATE_PROCESSING && l->dead_seq;
     }
     if (g && group_is_empty(g))
         st->emptied_groups++;
@@ -274,6 +278,8 @@ void queue_plan_upkeep(struct engine_state *st, struct queue *q) {
         at = INT64_MIN;
     if (q->count[STATE_DEAD] && q->effective.base.keep_dead_ms && q->dead_trim_at < at)
         at = q->dead_trim_at;
+    if (q->moved_trim_at && q->moved_trim_at < at)
+        at = q->moved_trim_at;
     if (q->breaker == BREAKER_OPEN && q->breaker_until < at)
         at = q->breaker_until;
     if (q->guard && q->guard->token_due && q->guard->token_due < at)

@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "model/policy/policy_extensions.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -127,6 +128,8 @@ void queue_take_texts(struct queue *q, const struct record_queue *r) {
                             ? json_parse(q->effective.texts.extensions, &error)
                             : NULL;
     }
+    q->moved_trim_at =
+        policy_expires_moved(q->extensions) && r->policy.keep_dead_ms ? INT64_MIN : 0;
     if (!has_new_rules)
         return;
     rules_free(q->rules);

@@ -201,6 +201,8 @@ struct group {
     char *texts;               /* owner of all of them */
     /* letters now; with a worker, or sent again, and the outcome unknown; discarded, but not yet gone */
     uint64_t count, open, discarded;
+    uint64_t in_flight; /* part of open: held by a consumer of the dead-letter queue */
+    uint32_t count_by[REASON_COUNT];
     uint64_t version_count[GROUP_VERSIONS_STORED]; /* letters now */
     struct letter_set dead, moved;                 /* together `count` */
     uint64_t position;
@@ -220,6 +222,7 @@ struct job {
     /* -- not durable: found again after a restart */
     bool has_count_max; /* as in struct job_new; lost in a restart */
     uint64_t count_max;
+    struct buf audited;   /* job_audit.h: queue numbers */
     uint64_t *sample_ids; /* pause_bypass.h */
     unsigned sample_count;
     struct send_order order;       /* of the selected letters */
@@ -323,6 +326,7 @@ struct queue {
     uint32_t dead_trim_group;  /* the place it has reached, 0 = none: it begins */
     uint32_t dead_trim_groups; /* that it has seen */
     struct letter_place dead_trim_after;
+    int64_t moved_trim_at; /* next step of expire_moved (retention.h); 0 = the policy lacks it */
     uint32_t keys_oldest, keys_newest; /* idempotency entries in order of arrival */
     uint64_t position;                 /* of its image in the log, 0 = none */
     size_t image_bytes;

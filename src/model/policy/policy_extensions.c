@@ -8,6 +8,16 @@
 
 #define DUMP_BYTES_MAX (2 * 1024 * 1024)
 
+static void expire_moved_check(const struct json *value, struct field_errors *errors) {
+    if (!json_is(value, JSON_BOOL))
+        field_error_add(errors, "", "expire_moved", "wrong_type", "must be true or false");
+}
+
+bool policy_expires_moved(const struct json *members) {
+    const struct json *value = policy_extension(members, "expire_moved");
+    return json_is(value, JSON_BOOL) && json_bool(value);
+}
+
 static const struct extension {
     const char *name;
     /* Never called with null. It must reject values that could approach DUMP_BYTES_MAX. */
@@ -15,6 +25,7 @@ static const struct extension {
 } extensions[] = {
     {"mask", mask_check},
     {"group_by", group_by_check},
+    {"expire_moved", expire_moved_check},
     {NULL, NULL},
 };
 static_assert(sizeof extensions / sizeof *extensions <= POLICY_EXTENSIONS_MAX + 1, "the names fit");

@@ -17,3 +17,6 @@ void policy_extensions_write(struct span stored, struct json_writer *w);
 static inline const struct json *policy_extension(const struct json *extensions, const char *name) {
     return extensions ? json_get(extensions, name) : NULL;
 }
+
+/* True if retention.dead_seconds also applies to the letters that moved to dead-letter queues. */
+bool policy_expires_moved(const struct json *members);

@@ -1,0 +1,7 @@
+/* The reply to a dry run of a change of queue settings. Loop thread. */
+#pragma once
+
+#include "api/front.h"
+
+/* `action` is a static string. Counts the dead letters that the new retention (0 = none) would discard. */
+void dry_run_reply(struct call *c, const char *action, int64_t keep_dead_ms, bool expires_moved);

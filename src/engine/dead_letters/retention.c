@@ -1,0 +1,77 @@
+#include "engine/dead_letters/retention.h"
+
+#include "engine/engine_int.h"
+
+/* The interval at which letters that consumers have returned are noticed. */
+#define RECHECK_MS 10000
+
+int64_t letter_expiry(const struct engine_state *st, const struct group *g, bool is_dead,
+                      int64_t died_at) {
+    int64_t keep_ms = is_dead ? queue_at(st, g->queue)->effective.base.keep_dead_ms : 0;
+    const struct queue *owner = g->image.source.n > 0 ? queue_by_name(st, g->image.source) : NULL;
+    if (owner && owner->moved_trim_at && (!keep_ms || owner->effective.base.keep_dead_ms < keep_ms))
+        keep_ms = owner->effective.base.keep_dead_ms;
+    return keep_ms && died_at ? died_at + keep_ms : 0;
+}
+
+/* Removes the oldest letter if it has expired and `may_remove`; otherwise schedules the next step for it. */
+static bool expire_oldest(struct engine *e, struct queue *owner, const struct letter_set *set,
+                          int64_t now, bool may_remove) {
+    uint32_t i = letters_first(&e->st, set);
+    if (!i)
+        return false;
+    const struct letter *l = letter_at(&e->st, i);
+    const struct slot *s = slot_at(&e->st, l->slot);
+    int64_t due_at = l->died_at + owner->effective.base.keep_dead_ms;
+    if (due_at < slot_extra(&e->st, s)->idempotency_until)
+        due_at = slot_extra(&e->st, s)->idempotency_until;
+    if (due_at > now || !may_remove || !log_has_room(e->log, LOG_USE_REMOVE, LOG_STATE_ROOM)) {
+        if (due_at < owner->moved_trim_at)
+            owner->moved_trim_at = due_at;
+        return false;
+    }
+    struct record_gone gone = {
+        .queue = queue_at(&e->st, s->queue)->number, .cause = GONE_RETENTION, .ids = e->ids};
+    gone_add(e, &gone, s);
+    gone_end(e, &gone);
+    return true;
+}
+
+uint32_t expire_moved_letters(struct engine *e, struct queue *q, int64_t now, uint32_t max) {
+    if (!q->moved_trim_at || q->moved_trim_at > now)
+        return 0;
+    int64_t keep_ms = q->effective.base.keep_dead_ms;
+    q->moved_trim_at = now + (keep_ms < RECHECK_MS ? keep_ms : RECHECK_MS);
+    uint32_t n = 0;
+    for (const struct group *g = NULL; (g = group_next_in(&e->st, q, g));)
+        while (g->queue != q->place && (expire_oldest(e, q, &g->moved, now, n < max) ||
+                                        expire_oldest(e, q, &g->dead, now, n < max)))
+            n++;
+    return n;
+}
+
+struct counting {
+    struct retention_count *progress;
+    const struct queue *queue;
+};
+
+static bool count_letter(void *ctx, const struct slot *s, const struct letter *l) {
+    const struct counting *c = ctx;
+    if (l->died_at > c->progress->died_until)
+        return false;
+    c->progress->count += s->queue != c->queue->place || s->state == STATE_DEAD;
+    return true;
+}
+
+bool engine_retention_count(struct engine *e, struct span queue, struct retention_count *c) {
+    struct walk w = {
+        .query = {.oldest_first = true, .has_after = c->looked_at > 0, .after = c->after},
+        .only = queue_by_name(&e->st, queue),
+        .is_stored_only = !c->with_moved,
+        .looked_most = LIMIT_WALK_LETTERS,
+        .reads_most = 1};
+    bool is_last =
+        !w.only || letters_walk(e, &w, count_letter, &(struct counting){c, w.only}, &c->after);
+    c->looked_at += w.looked_at;
+    return is_last || c->after.died_at > c->died_until;
+}
