@@ -23,8 +23,6 @@ static const char *const texts[] = {
     [ERR_REDRIVE_LIMIT] = "redrive limit reached",
     [ERR_TARGET_CYCLE] = "the targets form a cycle",
     [ERR_TARGET_REFUSED] = "the target refuses this queue",
-    [ERR_MASK_IN_USE] =
-        "the queue masks messages in its dead-letter queue; give that queue the same mask first",
     [ERR_NO_VHOST] = "no such vhost",
     [ERR_NO_EXCHANGE] = "no such exchange",
     [ERR_NO_POLICY] = "no such policy",

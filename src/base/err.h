@@ -22,7 +22,6 @@ enum err {
     ERR_REDRIVE_LIMIT,   /* the letter was sent again as often as its queue allows */
     ERR_TARGET_CYCLE,    /* its dead letters would come back to the queue */
     ERR_TARGET_REFUSED,  /* the target does not take dead letters of this queue */
-    ERR_MASK_IN_USE,     /* deleting the queue would unmask its dead letters */
     ERR_NO_VHOST,        /* no namespace of that name */
     ERR_NO_EXCHANGE,     /* no exchange of that name */
     ERR_NO_POLICY,       /* no policy of that name */

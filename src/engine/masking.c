@@ -1,9 +1,10 @@
 #include "engine/masking.h"
 
 #include "engine/dead_letters/envelopes.h"
-#include "engine/state/causes.h"
 #include "model/mask.h"
+#include "model/metadata/envelope.h"
 #include "model/policy/policy_extensions.h"
+#include "model/scope.h"
 
 #include <assert.h>
 
@@ -29,16 +30,45 @@ static bool rewrite(bool (*apply)(const struct json *, struct span, struct buf *
     return true;
 }
 
-void engine_mask(struct engine *e, struct message_view *m) {
-    const struct span queues[] = {m->queue, m->origin, m->source};
-    const struct span headers = m->headers;
-    for (size_t i = 0; i < sizeof queues / sizeof queues[0]; i++) {
-        const struct json *mask = mask_of(e, queues[i]);
-        if (mask == NULL)
-            continue;
+bool mask_queues_each(const struct message_view *m, bool (*f)(void *ctx, struct span queue),
+                      void *ctx) {
+    if (!f(ctx, m->queue) || !f(ctx, m->origin) || !f(ctx, m->source))
+        return false;
+    /* The origin of a fan-out copy is only the last queue; its x-death has the earlier ones. */
+    struct envelope v;
+    if (m->origin.n == 0 || envelope_unpack(m->envelope, &v) != OK)
+        return true;
+    struct span vhost, name;
+    scope_split(m->origin, &vhost, &name);
+    struct buf scoped;
+    buf_init(&scoped, SIZE_MAX);
+    bool is_complete = true;
+    for (unsigned i = 0; is_complete && i < v.death_count; i++)
+        if (!span_equal(v.deaths[i].queue, name) && scope_name(vhost, v.deaths[i].queue, &scoped))
+            is_complete = f(ctx, buf_span(&scoped));
+    buf_release(&scoped);
+    return is_complete;
+}
+
+struct masking {
+    struct engine *engine;
+    struct message_view *message;
+};
+
+static bool apply_mask_of(void *ctx, struct span queue) {
+    struct engine *e = ((struct masking *)ctx)->engine;
+    struct message_view *m = ((struct masking *)ctx)->message;
+    const struct json *mask = mask_of(e, queue);
+    if (mask != NULL) {
         m->is_masked |= rewrite(mask_payload, mask, &m->payload, &e->masked_payload);
         m->is_masked |= rewrite(mask_headers, mask, &m->headers, &e->masked_headers);
     }
+    return true;
+}
+
+void engine_mask(struct engine *e, struct message_view *m) {
+    const struct span headers = m->headers;
+    (void)mask_queues_each(m, apply_mask_of, &(struct masking){e, m});
     if (m->headers.p != headers.p) { /* the envelope has a typed copy of them */
         struct record_message copy = {.headers = headers, .envelope = m->envelope};
         change_headers(e, &copy, m->headers);
@@ -50,14 +80,23 @@ bool engine_mask_is_kept(const struct engine *e, struct span from, struct span t
     return mask_includes(mask_of(e, to), mask_of(e, from));
 }
 
-bool engine_mask_is_in_use(const struct engine *e, const struct queue *q) {
+bool mask_tombstone(const struct engine *e, const struct queue *q, struct buf *storage,
+                    struct record_queue *ret) {
     const struct json *mask = policy_extension(q->extensions, "mask");
     if (mask == NULL)
         return false;
-    for (const struct group *g = NULL; (g = group_next_in(&e->st, q, g));) {
-        const struct queue *dlq = queue_at(&e->st, g->queue);
-        if (!group_is_empty(g) && !mask_includes(policy_extension(dlq->extensions, "mask"), mask))
-            return true;
-    }
-    return false;
+    buf_add(storage, q->name, q->name_bytes);
+    buf_add_str(storage, "{\"mask\":");
+    json_dump(mask, storage);
+    buf_add_byte(storage, '}');
+    const struct policy_texts texts = {
+        .extensions = span_of(storage->p + q->name_bytes, storage->n - q->name_bytes)};
+    *ret = new_queue(e, q->created_at, span_of(storage->p, q->name_bytes), NULL, &texts);
+    ret->deleted_at = q->created_at;
+    return true;
+}
+
+bool queue_is_tombstone(const struct queue *q) {
+    return q->deleted_at && queue_dead(q) + q->count[STATE_DISCARDED] == 0 &&
+           policy_extension(q->extensions, "mask") != NULL;
 }

@@ -6,11 +6,22 @@
 
 struct engine;
 struct queue;
+struct record_queue;
 
 /* Applies the masks of the message's queue and of the queues that it came from, and sets is_masked if
  * they hide anything. The new texts are valid until the next call; the original ones are untouched. */
 void engine_mask(struct engine *e, struct message_view *m);
 /* True if queue `to` masks everything that queue `from` does. */
 bool engine_mask_is_kept(const struct engine *e, struct span from, struct span to);
-/* True if the queue has dead letters in a dead-letter queue whose own mask hides less. */
-bool engine_mask_is_in_use(const struct engine *e, const struct queue *q);
+/* The queues whose masks apply to the message; a name may be empty or repeated. Stops and returns false
+ * when f does. */
+bool mask_queues_each(const struct message_view *m, bool (*f)(void *ctx, struct span queue),
+                      void *ctx);
+
+/* -- internal to src/engine/: a mask outlives its queue (docs/decisions/0046-masking.md) ------- */
+
+/* The image of an empty, deleted queue that keeps the name and mask of `q`. Its texts are appended to the
+ * empty buffer `storage`. False if `q` has no mask. */
+bool mask_tombstone(const struct engine *e, const struct queue *q, struct buf *storage,
+                    struct record_queue *ret);
+bool queue_is_tombstone(const struct queue *q);

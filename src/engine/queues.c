@@ -155,6 +155,7 @@ enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue
     if (texts && texts->extensions.n > 0 && !log_allows_format(e->log, 3))
         return ERR_OLD_NODE;
     *ret_created = !q || q->deleted_at;
+    bool inherits_mask = q && queue_is_tombstone(q);
     if (q && !queue_bring_back(e, q))
         return ERR_DISK_FULL;
     if (!q) {
@@ -178,6 +179,8 @@ enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue
         r.backlog_change.is_pending = false; /* completed or superseded */
     r.policy = *policy;
     r.texts = *texts;
+    if (inherits_mask && texts->extensions.n == 0)
+        r.texts.extensions = q->effective.texts.extensions;
     if (config->protocols)
         r.extras = *config->protocols;
     if (policy->breaker.is_on && r.breaker_until > r.breaker_at + policy->breaker.open_ms)
@@ -191,7 +194,7 @@ enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue
 enum err engine_queue_pause(struct engine *e, int64_t now, struct span queue, bool paused,
                             const struct act *act) {
     const struct queue *q = queue_by_name(&e->st, queue);
-    if (!q)
+    if (!q || queue_is_tombstone(q))
         return ERR_NO_QUEUE;
     if (!paused && !q->paused_at && q->breaker == BREAKER_CLOSED)
         return OK;
@@ -208,12 +211,10 @@ enum err engine_queue_pause(struct engine *e, int64_t now, struct span queue, bo
 enum err engine_queue_delete(struct engine *e, int64_t now, struct span queue, bool discard,
                              const struct act *act) {
     const struct queue *q = queue_by_name(&e->st, queue);
-    if (!q)
+    if (!q || queue_is_tombstone(q))
         return ERR_NO_QUEUE;
     if (!discard && unfinished(q) > 0)
         return ERR_NOT_EMPTY;
-    if (engine_mask_is_in_use(e, q))
-        return ERR_MASK_IN_USE;
     struct record_queue r = queue_image(q);
     r.dropping = true;
     buf_clear(&e->result);
@@ -247,10 +248,6 @@ enum err engine_queue_vacate(struct engine *e, int64_t now, struct span queue,
     const struct queue *q = queue_in_use(&e->st, queue);
     if (!q)
         return ERR_NO_QUEUE;
-    /* The automatic deletion of a temporary queue has no client to report a refusal to. */
-    bool is_temporary = q->effective.is_transient || q->effective.idle_expiry_ms >= 0;
-    if (!is_temporary && engine_mask_is_in_use(e, q))
-        return ERR_MASK_IN_USE;
     const struct record_queue r = image_of_deleted(q, now);
     buf_clear(&e->result);
     buf_printf(&e->result, "%llu unfinished messages discarded",

@@ -1,10 +1,12 @@
 """Named tokens as AMQP passwords: every method that names a queue or exchange against every role."""
+import re
+
 import pika
 import pytest
 
 from lib.access import ALLOWED, ROLES, grant, revoke
 from lib.client import Client
-from lib.server import Server
+from lib.server import ROOT, Server
 
 # The argument names both a queue and an exchange.
 METHODS = {
@@ -61,6 +63,14 @@ def test_a_method_admits_exactly_its_roles(admin, name):
             channel.exchange_declare(resource)
     assert not is_allowed(grant(admin, "admin", queues=["own", "amq.*"]), method, name)
     assert {role for role in ROLES if is_allowed(grant(admin, role, queues=["own", name]), method, name)} == ALLOWED[access]
+
+
+def test_every_method_that_the_server_accepts_is_classified():
+    """A new method fails until it is in METHODS, or listed here because it acts only on its own connection and deliveries."""
+    local = r"(connection|channel|confirm|tx|access)\..*|basic\.(ack|nack|reject|qos|cancel|cancel_ok|recover|recover_async)"
+    table = re.findall(r'\{AMQP_([A-Z]+)_(\w+)_METHOD, "', (ROOT / "src/wire/amqp/method.c").read_text())
+    accepted = {".".join(parts).lower() for parts in table}
+    assert {name for name in accepted if not re.fullmatch(local, name)} == {name.split()[0] for name in METHODS}
 
 
 def test_the_user_must_be_the_name_of_the_token(admin):

@@ -39,19 +39,47 @@ def moved_letter(admin, **policy):
     return queue.fail(queue.claim())
 
 
-@pytest.mark.parametrize("in_flight", [False, True])
-def test_deleting_a_queue_does_not_unmask_its_moved_letters(admin, in_flight):
-    letter = moved_letter(admin, mask=["payload"])
-    if in_flight:
-        assert admin.queue("dlq").claim()
-    assert admin.delete("/queues/q?discard=true").status == 409
-    with pytest.raises(Failure, match="same mask"):
+@pytest.mark.parametrize("protocol", ["http", "sqs", "amqp"])
+def test_deleting_a_queue_does_not_unmask_its_moved_letters(admin, protocol):
+    path = f"/messages/{moved_letter(admin, mask=['payload'])['id']}"
+    if protocol == "http":
+        assert admin.delete("/queues/q").status == 204
+    elif protocol == "sqs":
         sqs(admin)("DeleteQueue", QueueUrl="q")
-    with amqp(admin) as connection, pytest.raises(pika.exceptions.ChannelClosedByBroker, match="same mask"):
-        connection.channel().queue_delete("q")
-    admin.queue("dlq").put(mask=["payload"])
-    assert admin.delete("/queues/q").status == 204
-    assert admin.get(f"/messages/{letter['id']}").json["payload"] == "[masked]"
+    else:
+        with amqp(admin) as connection:
+            connection.channel().queue_delete("q")
+    assert admin.get("/queues/q").status == admin.delete("/queues/q").status == 404
+    assert admin.post("/redrives", {"queue": "dlq", "all": True, "dry_run": True}).json["destinations"] == []
+    assert admin.get(path).json["payload"] == "[masked]"
+    sqs(grant(admin, "produce"))("CreateQueue", QueueName="q")
+    assert admin.get(path).json["payload"] == "[masked]"
+    admin.call("PATCH", "/queues/q", {"mask": None})
+    assert admin.get(path).json["payload"] == "private"
+
+
+def test_fan_out_copies_keep_the_mask_of_a_deleted_temporary_queue(admin):
+    with amqp(admin) as connection:
+        channel = connection.channel()
+        channel.queue_declare("q", exclusive=True, arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "retry"})
+        channel.queue_declare("retry", durable=True, arguments={"x-dead-letter-exchange": "amq.fanout"})
+        for name in ("dlq", "copies"):
+            channel.queue_declare(name, durable=True)
+            channel.queue_bind(name, "amq.fanout")
+        assert admin.call("PATCH", "/queues/q", {"mask": ["payload"]}).status == 200
+        channel.basic_publish("", "q", b"private")
+        for name in ("q", "retry"):
+            channel.basic_reject(channel.basic_get(name)[0].delivery_tag, requeue=False)
+    admin.server.restart()
+    admin = Client(admin.server, token=admin.token)
+    assert admin.get("/queues/q").status == 404
+    assert {m["queue"]: m["payload"] for m in admin.get("/dead").json["letters"]} == {"dlq": "[masked]", "copies": "[masked]"}
+    assert grant(admin, "operate").post("/redrives", {"queue": "copies", "all": True}).status == 403
+
+
+def test_a_token_cannot_take_the_name_of_another_actor(admin):
+    for name in ("token", "anonymous", "system"):
+        assert admin.post("/tokens", {"name": name, "roles": ["read"]}).status == 422
 
 
 def test_only_an_administrator_sees_webhook_urls(admin):

@@ -108,6 +108,12 @@ static void create(struct call *c, struct token *t, const struct act *act) {
         reply_error(&c->reply, e);
 }
 
+static bool is_reserved(const struct call *c, struct span name) {
+    return span_equal_str(name, "token") || span_equal_str(name, "anonymous") ||
+           span_equal_str(name, "system") ||
+           span_equal_str(name, c->service->identities->token_name);
+}
+
 void handle_token_create(struct call *c) {
     static const char *const names[] = {"name",   "roles", "queues", "expires_seconds",
                                         "reason", NULL};
@@ -119,6 +125,9 @@ void handle_token_create(struct call *c) {
     if (f.errors->count == 0 && !token_name_is_valid(t.name))
         field_error_add(f.errors, "", "name", t.name.p ? "out_of_range" : "required",
                         "must start with a letter or digit, and contain only those and . _ - @");
+    if (is_reserved(c, t.name))
+        field_error_add(f.errors, "", "name", "not_allowed",
+                        "is reserved: the audit log uses it for another actor");
     t.roles = read_roles(json_get(json, "roles"), f.errors);
     struct buf patterns;
     buf_init(&patterns, LIMIT_TOKEN_PATTERNS);

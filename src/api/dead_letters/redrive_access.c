@@ -17,6 +17,16 @@ static bool require_mask_kept(struct call *c, struct span from, struct span to) 
     return false;
 }
 
+struct destination {
+    struct call *call;
+    struct span queue;
+};
+
+static bool require_mask_of(void *ctx, struct span from) {
+    const struct destination *to = ctx;
+    return require_mask_kept(to->call, from, to->queue);
+}
+
 /* `to` and `home` are as in struct job_new. A missing message is left for the operation to report. */
 static bool require_destination(struct call *c, struct span queue, uint64_t id, struct span to,
                                 bool home) {
@@ -27,33 +37,12 @@ static bool require_destination(struct call *c, struct span queue, uint64_t id, 
         to = m.source;
     if (to.n == 0) /* an edited original is dead in its dead-letter queue, but returns if forced */
         to = m.origin.n > 0 && (home || m.state != STATE_DEAD || m.edited_to) ? m.origin : m.queue;
-    return call_require(c, ACTION_ROUTE_TO, to) && require_mask_kept(c, m.queue, to) &&
-           require_mask_kept(c, m.origin, to) && require_mask_kept(c, m.source, to);
+    return call_require(c, ACTION_ROUTE_TO, to) &&
+           mask_queues_each(&m, require_mask_of, &(struct destination){c, to});
 }
 
 bool call_require_resend(struct call *c) {
     return !needs_check(c) || require_destination(c, c->queue, c->id, (struct span){0}, false);
-}
-
-/* Finds the next messages to check. Those in flight count, because a letter that a consumer of a
- * dead-letter queue releases can still be selected. True when these are the last. */
-static bool next_messages(struct call *c, struct span queue, uint64_t ids[static STEP_MESSAGES],
-                          size_t *ret_count) {
-    struct redrive_check *check = c->redrive_check;
-    if (!check->has_checked_in_flight) {
-        check->in_flight.limit = STEP_MESSAGES;
-        bool is_page_done =
-            engine_list_some(call_engine(c), queue, &check->in_flight, ids, ret_count);
-        check->has_checked_in_flight = is_page_done && *ret_count < STEP_MESSAGES;
-        return false;
-    }
-    struct letter_page page;
-    check->letters.queue = queue;
-    engine_letters(call_engine(c), c->now, &check->letters, ids, &page);
-    check->letters.has_after = true;
-    check->letters.after = page.next;
-    *ret_count = page.n;
-    return page.is_last;
 }
 
 /* Ignores the job's filter, which may match other letters by the time that the job selects. */
@@ -64,17 +53,18 @@ bool call_require_job(struct call *c, struct job_new *job) {
         return false;
     if (job->kind != JOB_REDRIVE || !needs_check(c))
         return true;
-    /* Also covers its letters that are in flight in a dead-letter queue. */
     if (job->to.n > 0 && !require_mask_kept(c, job->queue, job->to))
         return false;
     if (!check->has_begun)
-        *check = (struct redrive_check){
-            .has_begun = true,
-            .in_flight = {.state = STATE_PROCESSING},
-            .letters = {.fence = engine_fence(call_engine(c)), .limit = STEP_MESSAGES}};
+        *check = (struct redrive_check){.has_begun = true,
+                                        .letters = {.state = STATE_DEAD,
+                                                    .with_moved = true,
+                                                    .fence = engine_fence(call_engine(c))}};
     uint64_t ids[STEP_MESSAGES];
     size_t count = 0;
-    bool is_last = next_messages(c, job->queue, ids, &count);
+    check->letters.limit = STEP_MESSAGES;
+    bool is_last = engine_list_some(call_engine(c), job->queue, &check->letters, ids, &count) &&
+                   count < STEP_MESSAGES;
     for (size_t i = 0; i < count; i++)
         if (!require_destination(c, job->queue, ids[i], job->to, job->home))
             return false;

@@ -12,9 +12,8 @@ struct call;
 
 /* The progress of call_require_job, which its connection keeps while the call comes again. */
 struct redrive_check {
-    bool has_begun, has_checked_in_flight;
-    struct list in_flight;
-    struct letter_query letters;
+    bool has_begun;
+    struct list letters; /* includes those in flight, which can be returned and then selected */
 };
 
 /* For a replay or an edit of the message of the path. */

@@ -3,6 +3,7 @@
 #include "engine/dead_letters/letter_source.h"
 #include "engine/dead_letters/vacate.h"
 #include "engine/guard.h"
+#include "engine/masking.h"
 #include "engine/sources/sources_int.h"
 
 #include <assert.h>
@@ -21,6 +22,8 @@ bool find_home(struct engine *e, const struct slot *s, struct queue **ret) {
     read_message_head(e, s, &e->message, &m);
     struct queue *own = queue_at(&e->st, s->queue);
     struct queue *home = m.origin.n > 0 ? queue_by_name(&e->st, m.origin) : own;
+    if (home && queue_is_tombstone(home))
+        home = NULL;
     *ret = home == own ? NULL : home;
     return home != NULL;
 }

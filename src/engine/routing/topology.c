@@ -1,6 +1,7 @@
 #include "engine/dead_letters/vacate.h"
 
 #include "base/mem.h"
+#include "engine/masking.h"
 #include "model/scope.h"
 
 #include <assert.h>
@@ -231,6 +232,12 @@ enum err engine_exchange_delete(struct engine *e, int64_t now, struct span name,
 enum err emit_dropping(struct engine *e, const struct record_queue *r,
                        const struct audit_entry *entry) {
     size_t bytes = queue_bytes(r) + (entry ? audit_bytes(entry) : 0);
+    struct record_queue tombstone;
+    struct buf texts;
+    buf_init(&texts, SIZE_MAX);
+    bool has_tombstone =
+        r->dropping && mask_tombstone(e, queue_by_number(&e->st, r->queue), &texts, &tombstone);
+    bytes += has_tombstone ? queue_bytes(&tombstone) : 0;
     struct orphans o;
     orphans_init(&o, 0);
     lose_all_to(&e->st, &o, r->queue, false);
@@ -240,10 +247,13 @@ enum err emit_dropping(struct engine *e, const struct record_queue *r,
         if (entry)
             append_audit(e, entry); /* first: its spans may point into what the image replaces */
         append_queue(e, r);
+        if (has_tombstone)
+            append_queue(e, &tombstone);
         end_with_orphans(e, bytes, &o);
         jobs_wake_for_room(&e->st, queue_by_number(&e->st, r->queue)); /* its limits went, too */
     }
     orphans_release(&o);
+    buf_release(&texts);
     return has_begun ? OK : ERR_DISK_FULL;
 }
 

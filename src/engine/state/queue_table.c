@@ -290,8 +290,9 @@ uint64_t queue_rest(const struct queue *q) {
 }
 
 bool queue_is_emptying(const struct queue *q) {
-    return q->dropping ||
-           (q->deleted_at && (queue_rest(q) > 0 || queue_dead(q) + q->count[STATE_DISCARDED] == 0));
+    return q->dropping || (q->deleted_at &&
+                           (queue_rest(q) > 0 || (queue_dead(q) + q->count[STATE_DISCARDED] == 0 &&
+                                                  !policy_extension(q->extensions, "mask"))));
 }
 
 bool queue_is_worked_on(const struct queue *q) {
