@@ -15,19 +15,18 @@ static int64_t expiry_under(const struct queue *q, const struct message_image *m
 }
 
 static int64_t updated_expiry(struct engine *e, const struct slot *s, const struct message_image *m,
-                              int64_t ttl_ms) {
+                              int64_t old_ttl_ms, int64_t ttl_ms) {
     const struct queue *q = queue_at(&e->st, s->queue);
     bool is_redriven = m->letter.redrive_count > 0;
     /* Dead letters that moved here have no retention, nor have redriven messages before their first delivery. */
-    if (ttl_ms == q->effective.base.ttl_ms || m->reason != REASON_NONE ||
-        (is_redriven && !m->expires_at))
+    if (ttl_ms == old_ttl_ms || m->reason != REASON_NONE || (is_redriven && !m->expires_at))
         return m->expires_at;
     struct record_message stored;
     read_message_but(e, s, 0, &e->message, &stored);
     /* A redrive restarts the time to live, at the last change or before. */
     int64_t since = is_redriven ? m->updated_at : stored.created_at;
-    bool follows_queue = m->expires_at == expiry_under(q, m, since, q->effective.base.ttl_ms) ||
-                         (is_redriven && stored.ttl_ms == q->effective.base.ttl_ms);
+    bool follows_queue = m->expires_at == expiry_under(q, m, since, old_ttl_ms) ||
+                         (is_redriven && stored.ttl_ms == old_ttl_ms);
     return follows_queue ? expiry_under(q, m, since, ttl_ms) : m->expires_at;
 }
 
@@ -38,8 +37,15 @@ static enum err update_message(struct engine *e, const struct slot *s,
     const struct extra *x = slot_extra(&e->st, s);
     struct record_state r = change_of(e, s, (int64_t)s->updated_at, EVENT_NONE);
     r.image.is_excused = x->is_excused;
-    r.image.expires_at = updated_expiry(e, s, &r.image, policy->ttl_ms);
-    if (s->max_retries == queue_at(&e->st, s->queue)->effective.base.max_retries)
+    const struct queue *q = queue_at(&e->st, s->queue);
+    const struct backlog_change *c = &q->backlog_change;
+    bool is_superseded = c->is_pending && c->is_superseded;
+    if (is_superseded)
+        r.image.expires_at = updated_expiry(e, s, &r.image, c->old_ttl_ms, policy->ttl_ms);
+    r.image.expires_at = updated_expiry(
+        e, s, &r.image, is_superseded ? c->ttl_ms : q->effective.base.ttl_ms, policy->ttl_ms);
+    if (is_superseded ? s->max_retries == c->max_retries || s->max_retries == c->old_max_retries
+                      : s->max_retries == q->effective.base.max_retries)
         r.image.max_retries = policy->max_retries;
     if (r.image.expires_at == x->expires_at && r.image.max_retries == s->max_retries)
         return OK;
@@ -101,8 +107,10 @@ static void schedule_resume(struct engine *e, struct queue *q, int64_t at) {
 
 enum err backlog_resume(struct engine *e, struct queue *q, int64_t now) {
     struct policy policy = q->effective.base;
-    policy.ttl_ms = q->backlog_change.ttl_ms;
-    policy.max_retries = q->backlog_change.max_retries;
+    if (!q->backlog_change.is_superseded) {
+        policy.ttl_ms = q->backlog_change.ttl_ms;
+        policy.max_retries = q->backlog_change.max_retries;
+    }
     enum err err = update_some(e, q, &policy, &q->backlog_update);
     if (err == OK && q->backlog_update.is_done)
         err = store_policy(e, q, now, &policy);
@@ -117,7 +125,8 @@ enum err engine_backlog_update(struct engine *e, int64_t now, struct span queue,
     if (!q)
         return OK;
     const struct backlog_change *c = &q->backlog_change;
-    if (c->is_pending && (c->ttl_ms != policy->ttl_ms || c->max_retries != policy->max_retries))
+    if (c->is_pending &&
+        (c->is_superseded || c->ttl_ms != policy->ttl_ms || c->max_retries != policy->max_retries))
         return backlog_resume(e, q, now); /* the earlier change finishes first */
     u->is_done = policy->ttl_ms == q->effective.base.ttl_ms &&
                  policy->max_retries == q->effective.base.max_retries;
@@ -135,5 +144,25 @@ enum err engine_backlog_update(struct engine *e, int64_t now, struct span queue,
         return OK; /* not done: the record has replaced the texts that the caller borrowed */
     }
     schedule_resume(e, q, now + RESUME_DELAY_MS);
-    return update_some(e, q, policy, u);
+    enum err err = update_some(e, q, policy, u);
+    q->backlog_update.is_done = err == OK && u->is_done;
+    return err;
+}
+
+struct backlog_change backlog_follow_policy(struct queue *q, const struct policy *policy) {
+    const struct policy *old = &q->effective.base;
+    struct backlog_change c = q->backlog_change;
+    if (!c.is_pending || (policy->ttl_ms == old->ttl_ms && policy->max_retries == old->max_retries))
+        return c;
+    if (q->backlog_update.is_done && !c.is_superseded && policy->ttl_ms == c.ttl_ms &&
+        policy->max_retries == c.max_retries)
+        return (struct backlog_change){0};
+    if (!c.is_superseded) {
+        c.is_superseded = true;
+        c.old_max_retries = old->max_retries;
+        c.old_ttl_ms = old->ttl_ms;
+    }
+    q->backlog_update = (struct backlog_update){0};
+    q->backlog_resume_at = 0;
+    return c;
 }

@@ -18,3 +18,5 @@ enum err engine_backlog_update(struct engine *e, int64_t now, struct span queue,
 /* Internal to src/engine/: one step of the queue's pending change. After an error, its timer retries. */
 struct queue;
 enum err backlog_resume(struct engine *e, struct queue *q, int64_t now);
+/* The pending change to store with a new policy. Restarts its pass over the queue if it is superseded. */
+struct backlog_change backlog_follow_policy(struct queue *q, const struct policy *policy);

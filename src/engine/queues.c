@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
+#include "engine/backlog.h"
 #include "engine/dead_letters/retention.h"
 #include "model/policy/policy_report.h"
 #include "model/policy/protocol_settings.h"
@@ -174,9 +175,7 @@ enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue
     if (policy->order != q->effective.base.order && !order_may_change(q))
         return ERR_NOT_EMPTY;
     struct record_queue r = queue_image(q);
-    if (policy->ttl_ms != q->effective.base.ttl_ms ||
-        policy->max_retries != q->effective.base.max_retries)
-        r.backlog_change.is_pending = false; /* completed or superseded */
+    r.backlog_change = backlog_follow_policy(q, policy);
     r.policy = *policy;
     r.texts = *texts;
     if (inherits_mask && texts->extensions.n == 0)

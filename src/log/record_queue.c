@@ -232,6 +232,10 @@ size_t record_queue_put(uint8_t meta[static RECORD_META_MAX], const struct recor
     if (r->backlog_change.is_pending) {
         put8(&o, r->backlog_change.max_retries);
         put_time(&o, r->backlog_change.ttl_ms);
+        if (r->backlog_change.is_superseded) {
+            put8(&o, r->backlog_change.old_max_retries);
+            put_time(&o, r->backlog_change.old_ttl_ms);
+        }
     }
     assert(o.n <= RECORD_META_MAX);
     return o.n;
@@ -297,6 +301,11 @@ enum err record_queue_get(struct span meta, struct span data, struct record_queu
         r.backlog_change.is_pending = true;
         r.backlog_change.max_retries = (uint8_t)get_up_to(&in, LIMIT_POLICY_RETRIES);
         r.backlog_change.ttl_ms = get_time(&in);
+    }
+    if (in.left.n > 0) {
+        r.backlog_change.is_superseded = true;
+        r.backlog_change.old_max_retries = get8(&in);
+        r.backlog_change.old_ttl_ms = get_time(&in);
     }
     r.amqp.arguments = texts[POLICY_TEXTS + 1];
     r.amqp.settings.dlx = texts[POLICY_TEXTS + 2];

@@ -94,11 +94,15 @@ static void a_second_change_reaches_every_message(void) {
 }
 
 static void a_new_policy_supersedes_it(void) {
-    begin_change(3);
-    put(2 * TTL_MS);
-    run();
-    CHECK(queue()->effective.base.ttl_ms == 2 * TTL_MS);
-    rig_end(&rig);
+    for (int64_t ttl_ms = TTL_MS; ttl_ms <= 2 * TTL_MS; ttl_ms += TTL_MS) {
+        begin_change(3);
+        CHECK(step(TTL_MS, &(struct backlog_update){0}) ==
+              OK); /* updates a third of the messages */
+        put(ttl_ms);
+        rig_commit(&rig);
+        rig_restart(&rig);
+        end_with_ttl(ttl_ms);
+    }
 }
 
 static void with_older_nodes_it_must_be_repeated(void) {

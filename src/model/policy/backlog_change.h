@@ -9,6 +9,11 @@ struct backlog_change {
     bool is_pending;
     uint8_t max_retries;
     int64_t ttl_ms;
+    /* The policy was replaced meanwhile. Messages have either the values above or these earlier ones, and all
+ * of them get the current policy's. */
+    bool is_superseded;
+    uint8_t old_max_retries;
+    int64_t old_ttl_ms;
 };
 
 /* The progress of one pass over the queue. Zeroed before the first step. */
