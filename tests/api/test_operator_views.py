@@ -12,7 +12,7 @@ from lib.sqs import Raw
 
 @pytest.fixture
 def world(start):
-    w = World(start())
+    w = World(start("--alerts-private"))
     yield w
     w.close()
 
@@ -53,7 +53,7 @@ def test_a_name_can_be_passed_in_the_query(world):
 
 @pytest.mark.parametrize("path, member", [("/dead?order=oldest&", "letters"), ("/queues/q/messages?", "messages")])
 def test_previews(start, path, member):
-    queue = Client(start("--payload-max", "2M")).queue("q")
+    queue = Client(start("--payload-max", "2M"), now="2030-01-01 00:00:00").queue("q")
     queue.dead("short", headers={"a": 1})
     queue.dead("ä" * 100, header_list=[{"name": "a", "value": "x" * 100}])
     queue.dead("x" * 1_100_000)
@@ -91,7 +91,7 @@ def test_queues_that_need_attention(world):
     world.queue("expiring", retention={"dead_seconds": 7200}).dead("x")
     world.queue("paused", max_retries=2).pause()
     world.wait(3600)
-    broken = world.queue("breaker_open", rules=[{"error_class": "Down", "action": "pause"}])
+    broken = world.queue("breaker_open", rules=[{"error": "Down", "action": "pause"}])
     broken.enqueue()
     broken.fail(broken.claim(), error_class="Down")
     page = world.client.get("/queues?sort=trouble").json

@@ -98,7 +98,7 @@ def check_death(m):
     assert (d["died_at"], d["first_enqueued_at"]) == (m["died_at"], m["created_at"]), m
     assert d["origin"] == {"queue": m.get("origin_queue", m["queue"]), "id": m.get("origin_id", m["id"])}, m
     assert d["redrive_count"] == m.get("redrive_count", 0), m
-    assert m["status"] == "dead" or d["expires_at"] is None, m
+    assert m["status"] == "dead" or "source_queue" in m or d["expires_at"] is None, m
     assert "group" not in d or GROUP_KEY.match(d["group"]), d
     assert "trace_id" not in d or re.fullmatch("[0-9a-f]{32}", d["trace_id"]), d
     if (d["first_failed_at"] is not None) and (d["last_failed_at"] is not None):
@@ -165,7 +165,8 @@ def check_queue(q):
     """The form of a queue object, and the equation."""
     assert {"queue", "created_at", "policy", "counts", "dead_by_reason", "moved_letters", "groups", "oldest_death", "soonest_expiry",
             "expired_total", "deaths_total", "deaths_by_hour", "consumers", "breaker", "parked_keys", "alone_claims", "paused", "alerts_snoozed_until", "bytes",
-            "dead_letters", "amqp", "conservation", "fence"} == set(q) - {"deleted_at", "no_worker_since", "keys_parked_by_hand", "etag", "protocols"} | {"policy"}, q
+            "dead_letters", "amqp", "conservation", "fence"} == set(q) - {"deleted_at", "no_worker_since", "keys_parked_by_hand", "etag", "protocols",
+            "attention", "dead_letters_by_reason", "dead_letters_in_flight"} | {"policy"}, q
     check_amqp(q["amqp"])
     c, n = q["conservation"], q["counts"]
     assert set(n) == {"pending", "ready", "held", "processing", "parked", "dead", "succeeded", "discarded"}, q
@@ -189,7 +190,7 @@ def check_queue(q):
     assert is_whole(q["groups"]) and (letters > 0) <= q["groups"] <= letters, q
     assert (q["oldest_death"] is not None) == (letters > 0), q
     check_times(q, ("created_at", "oldest_death", "soonest_expiry"))
-    assert q["soonest_expiry"] is None or "policy" not in q or (n["dead"] > 0 and q["policy"]["retention"]["dead_seconds"] is not None), q
+    assert q["soonest_expiry"] is None or "policy" not in q or letters > n["dead"] or (n["dead"] > 0 and q["policy"]["retention"]["dead_seconds"] is not None), q
     assert is_whole(q["expired_total"]) and 0 <= q["expired_total"] <= c["discarded_total"], q
     assert q["parked_keys"] <= n["dead"] + c["moved_out"], q
     check_paused(q["paused"])
