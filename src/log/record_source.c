@@ -17,5 +17,7 @@ enum err record_source_get(struct span meta, struct span data, struct record_sou
     ret->kind = get_up_to(&in, SOURCE_ENTRY_POSITION);
     ret->name = get_data(&in, &data, get16(&in));
     ret->value = get_data(&in, &data, get32(&in));
-    return ret->source.n == 0 ? ERR_CORRUPT : done(&in, data);
+    return ret->source.n == 0 || (data.p == NULL && ret->name.n + ret->value.n > 0)
+               ? ERR_CORRUPT
+               : done(&in, data);
 }

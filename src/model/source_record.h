@@ -50,6 +50,13 @@ struct source_position {
     struct span name, value;
 };
 
+/* Whether a source would promptly collect the second death of a letter that it sent. */
+enum source_coverage {
+    COVERAGE_BEHIND, /* paused, disconnected or lagging */
+    COVERAGE_FULL,   /* the server has no room */
+    COVERAGE_CURRENT,
+};
+
 /* Identifies one redrive of one letter. The creation time distinguishes the ids of different servers. */
 struct redrive_mark {
     uint64_t id; /* 0: none */

@@ -275,7 +275,11 @@ void source_reader_turn(struct source_reader *r) {
     else if (r->reports_seen > 1)
         source_session_recover(s);
     runner->is_connected = !is_needed || (s->is_busy && r->reports_seen > 0);
-    runner->is_current = config->dead.count == 0 || is_current(r);
+    enum source_coverage otherwise =
+        has_room || runner->is_paused ? COVERAGE_BEHIND : COVERAGE_FULL;
+    engine_source_set_coverage(service->engine, runner->name,
+                               config->dead.count == 0 || is_current(r) ? COVERAGE_CURRENT
+                                                                        : otherwise);
 }
 
 bool source_reader_is_settling(struct source_reader *r) {

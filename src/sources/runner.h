@@ -25,7 +25,7 @@ struct runner {
     struct source_totals totals;
     struct source_progress progress;
     bool is_connected, is_full;
-    bool is_current; /* a new dead letter would be collected promptly */
+
     struct buf stalls;
     uint64_t stored_end; /* the log position after the last batch */
 };

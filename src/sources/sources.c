@@ -106,7 +106,6 @@ static bool source_turn(struct sources *all, struct source *s) {
     source_sender_turn(r->sender);
     source_reader_turn(r->reader);
     source_watcher_turn(r->watcher);
-    engine_source_set_current(r->service->engine, r->name, r->is_current);
     if (all->commit.link == NULL && !service_is_committed(r->service, r->stored_end))
         service_wait(r->service, &all->commit);
     if (!r->is_closing)

@@ -171,12 +171,28 @@ static void a_sent_letter_stays_open_until_its_source_is_current(void) {
     settle(1, false, "");
     pass(10 * OBSERVE_MS);
     CHECK(has_status(1, "sent"));
-    engine_source_set_current(rig.engine, NAME, true);
+    engine_source_set_coverage(rig.engine, NAME, COVERAGE_CURRENT);
     pass(10 * OBSERVE_MS);
     CHECK(has_status(1, "not_returned"));
     add_marked(letter("late"), mark_of(1));
     store_batch();
     CHECK(view(2).parent_id == 1 && view(2).redrive_count == 1);
+    end();
+}
+
+static void on_a_full_server_only_a_sample_stays_open(void) {
+    begin();
+    engine_source_set_coverage(rig.engine, NAME, COVERAGE_FULL);
+    for (uint32_t sample = 0, number; sample < 2; sample++) {
+        store(letter("a"));
+        const struct job_new job = {
+            .kind = JOB_REDRIVE, .queue = NAME, .act = act, .sample = sample};
+        CHECK(engine_job_start(rig.engine, rig.now, &job, &number) == OK);
+        pass(1);
+        settle(accepted(), false, "");
+        pass(10 * OBSERVE_MS);
+        CHECK(has_status(accepted(), sample ? "sent" : "not_returned"));
+    }
     end();
 }
 
@@ -262,7 +278,7 @@ static void positions_match_messages_after_power_loss_and_compaction(void) {
         uint64_t durable = 0, first_segment = log_oldest(rig.log);
         for (int step = 0; step < 200; step++) {
             engine_keep_succeeded(rig.engine, 0);
-            engine_source_set_current(rig.engine, NAME, true);
+            engine_source_set_coverage(rig.engine, NAME, COVERAGE_CURRENT);
             collect_some(&rng);
             send_some(&rng);
             pass(OBSERVE_MS / 2);
@@ -299,6 +315,7 @@ int main(void) {
     RUN(oversized_records_become_dead_letters);
     RUN(a_batch_over_the_frame_size_is_stored_whole);
     RUN(a_sent_letter_stays_open_until_its_source_is_current);
+    RUN(on_a_full_server_only_a_sample_stays_open);
     RUN(only_the_first_matching_return_is_the_same_letter);
     RUN(positions_match_messages_after_power_loss_and_compaction);
     RUN(an_old_node_prevents_sources);

@@ -113,6 +113,14 @@ static void put_warnings(const struct job_view *j, const char *some, struct json
         put_warning(w, "unsendable",
                     "%" PRIu64 " of these letters cannot be sent, the first because %s",
                     j->counts.skipped[SKIP_UNSENDABLE], warnings->refusal);
+    if (warnings->is_source_paused)
+        put_warning(w, "paused", "the source %.*s is paused: letters will wait until it is resumed",
+                    n, p);
+    if (warnings->is_source_full)
+        put_warning(
+            w, "no_room",
+            "the server is full and cannot collect letters that return, so a sample cannot pass: "
+            "free some space, or use a sample of 0");
     if (warnings->is_paused)
         put_warning(w, "paused", "%.*s is paused: messages will wait until it is resumed", n, p);
     if (warnings->has_no_worker)

@@ -255,7 +255,8 @@ struct job_new {
 
 /* What a redrive is warned of. */
 struct job_warnings {
-    struct span queue;   /* the destination that they are about */
+    bool is_source_paused, is_source_full; /* of an outbound job */
+    struct span queue;                     /* the destination that they are about */
     const char *refusal; /* a plan: why the first unsendable letter is skipped, or NULL */
     struct span
         notes; /* a plan: comma-separated JSON warnings from the broker, set by the caller */

@@ -31,6 +31,8 @@ struct frame {
     struct span name;
     const struct queue *queue;
     struct plan *causes[CAUSE_CACHE];
+    struct failure_facts last_cause;
+    uint64_t last_key;
 };
 
 static uint64_t min_u64(uint64_t a, uint64_t b) {
@@ -107,6 +109,17 @@ static struct failure_facts cause_of(const struct frame *f, const struct source_
     return facts.fingerprint.n > 0 ? facts : facts_of(f, item);
 }
 
+/* Neighbouring records often have the same stack trace, and comparing it is cheaper than parsing it. */
+static uint64_t cause_key(struct frame *f, struct failure_facts cause) {
+    const struct failure_facts *last = &f->last_cause;
+    if (cause.fingerprint.n + last->fingerprint.n > 0 || cause.reason != last->reason ||
+        !span_equal(cause.error_class, last->error_class) ||
+        !span_equal(cause.error, last->error) || !span_equal(cause.detail, last->detail))
+        f->last_key = fingerprint_v1(&cause);
+    f->last_cause = cause;
+    return f->last_key;
+}
+
 /* Returns the bytes for rewriting the history of a letter that has returned. */
 static size_t plan_link(const struct frame *f, const struct source_item *item, struct plan *p) {
     struct engine *e = f->engine;
@@ -146,8 +159,7 @@ static size_t plan_item(struct frame *f, const struct source_item *item, struct 
         return bytes;
     bytes += log_record_bytes(STATE_RECORD_BYTES, item->error_class.n + item->error.n +
                                                       item->detail.n + item->fingerprint.n);
-    const struct failure_facts cause = cause_of(f, item);
-    p->cause_key = fingerprint_v1(&cause);
+    p->cause_key = cause_key(f, cause_of(f, item));
     struct plan **cached = &f->causes[p->cause_key % CAUSE_CACHE];
     if (*cached && (*cached)->cause_key == p->cause_key) {
         p->same_cause = *cached;
@@ -335,14 +347,16 @@ static enum err write_frame(struct frame f, struct source_intake *in, struct pla
 
 enum err engine_source_store(struct engine *e, int64_t now, struct span name,
                              struct source_intake *intake) {
-    if (source_definition(e, name) == NULL)
+    const struct source_entry *source = source_definition(e, name);
+    if (source == NULL)
         return ERR_NO_QUEUE;
     if (intake->count > 0 && engine_memory_is_full(e))
         return ERR_MEMORY_FULL;
     if (!log_has_room(e->log, LOG_USE_ACCEPT, LOG_STATE_ROOM))
         return ERR_DISK_FULL;
     struct queue *q;
-    enum err err = need_queue(e, now, name, LOG_USE_ACCEPT, &q);
+    enum err err =
+        source_need_queue(e, now, name, json_get(source->definition, "live") != NULL, &q);
     struct plan *plans = mem_alloc((intake->count + 1) * sizeof *plans);
     while (err == OK && intake->done < intake->count + intake->position_count)
         err = write_frame((struct frame){.engine = e, .now = now, .name = name, .queue = q}, intake,

@@ -198,16 +198,25 @@ enum err engine_outbound_settle(struct engine *e, int64_t now,
     return OK;
 }
 
-void engine_source_set_current(struct engine *e, struct span name, bool is_current) {
+void engine_source_set_coverage(struct engine *e, struct span name, enum source_coverage coverage) {
     struct source_entry *source = source_definition(e, name);
     if (source)
-        source->is_current = is_current;
+        source->coverage = coverage;
+}
+
+/* A redrive must be able to empty a full server, so there only a sample waits. Returns stay in the broker. */
+static bool stays_open(const struct engine *e, const struct slot *s) {
+    const struct source_entry *source = source_of(e, s);
+    if (source == NULL || source->coverage == COVERAGE_CURRENT)
+        return false;
+    const struct job *j = job_by_number(&e->st, slot_letter(&e->st, s)->job);
+    return source->coverage == COVERAGE_BEHIND ||
+           (j && !j->image.sample_passed && !job_has_ended(j));
 }
 
 void outbound_due(struct engine *e, uint32_t slot, int64_t now) {
     const struct slot *s = slot_at(&e->st, slot);
-    const struct source_entry *source = source_of(e, s);
-    if (source && !source->is_current) {
+    if (stays_open(e, s)) {
         int64_t wait_ms = RECHECK_MIN_MS + (now - slot_extra(&e->st, s)->next_at) / 4;
         timers_set(&e->st.timers, slot,
                    now + (wait_ms < RECHECK_MAX_MS ? wait_ms : RECHECK_MAX_MS));

@@ -113,12 +113,12 @@ static struct audit_entry audit_entry_of(int64_t now, struct span name, const st
                                 .result = span_str(result)};
 }
 
-static enum err create_queue(struct engine *e, int64_t now, const struct source_put *put) {
-    bool is_new = queue_by_name(&e->st, put->name) == NULL;
-    struct queue *q;
-    enum err err = need_queue(e, now, put->name, LOG_USE_ACCEPT, &q);
-    if (err == OK && is_new && put->is_live) {
-        struct record_queue image = queue_image(q);
+enum err source_need_queue(struct engine *e, int64_t now, struct span name, bool is_live,
+                           struct queue **ret) {
+    bool is_new = queue_by_name(&e->st, name) == NULL;
+    enum err err = need_queue(e, now, name, LOG_USE_ACCEPT, ret);
+    if (err == OK && is_new && is_live) {
+        struct record_queue image = queue_image(*ret);
         image.policy.order = ORDER_BLOCK;
         emit_queue(e, &image);
     }
@@ -133,7 +133,8 @@ enum err engine_source_put(struct engine *e, int64_t now, const struct source_pu
     struct source_view last;
     if (old == NULL && engine_source_at(e, SOURCES_MAX - 1, &last))
         return ERR_TOO_LARGE;
-    enum err err = create_queue(e, now, put);
+    struct queue *q;
+    enum err err = source_need_queue(e, now, put->name, put->is_live, &q);
     if (err != OK || (old && span_equal(old->image.value, put->definition)))
         return err;
     uint8_t value[CURSOR_BYTES];

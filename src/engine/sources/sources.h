@@ -15,7 +15,7 @@ struct engine;
 struct source_view {
     struct span name;
     struct span text;              /* of the definition */
-    const struct json *definition; /* the engine reads only `allow` */
+    const struct json *definition; /* the engine reads only `allow` and `live` */
     bool is_paused;
 };
 
@@ -104,8 +104,8 @@ struct outbound_result {
 /* Ignores a letter that no longer awaits this result. ERR_DISK_FULL. */
 enum err engine_outbound_settle(struct engine *e, int64_t now,
                                 const struct outbound_result *result) MUST_CHECK;
-/* Sets whether a second death would be collected promptly. Sent letters stay open while it would not. */
-void engine_source_set_current(struct engine *e, struct span name, bool is_current);
+/* Sent letters stay open while their source is behind. */
+void engine_source_set_coverage(struct engine *e, struct span name, enum source_coverage coverage);
 
 /* Selects the queue's letters after *cursor, and advances it. */
 void engine_write_back_select(struct engine *e, int64_t now, struct span name,

@@ -7,6 +7,9 @@
 /* -- entries (sources.c) ----------------------------------------------------------------------- */
 
 struct source_entry *source_definition(const struct engine *e, struct span name); /* or NULL */
+/* Finds or creates the queue. One that is created for a live topic is ordered by key. */
+enum err source_need_queue(struct engine *e, int64_t now, struct span name, bool is_live,
+                           struct queue **ret) MUST_CHECK;
 size_t source_bytes(const struct record_source *r);
 void append_source(struct engine *e, const struct record_source *r);
 /* For compaction: writes the record again if it is current. */

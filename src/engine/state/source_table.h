@@ -3,6 +3,7 @@
 
 #include "log/log.h"
 #include "log/record.h"
+#include "model/source_record.h"
 
 struct engine_state;
 
@@ -11,8 +12,8 @@ struct source_entry {
     char *texts;
     uint64_t position;
     size_t record_bytes;
-    struct json *definition; /* the parsed value of a definition */
-    bool is_current;         /* engine_source_set_current; not durable */
+    struct json *definition;       /* the parsed value of a definition */
+    enum source_coverage coverage; /* not durable */
 };
 
 struct source_table {
