@@ -14,6 +14,7 @@ fuzz_targets = [
   'follow',
   'forwarded',
   'frames',
+  'guard_journal',
   'history',
   'jobs_body',
   'json',

@@ -37,6 +37,7 @@ unit_tests = [
   'fronts',
   'glob',
   'group_table',
+  'guard',
   'happened',
   'hash_index',
   'http',

@@ -1,5 +1,5 @@
 /* All commands, in the order of `nixie --help`. Each is a `const struct command NAME_command`, defined
- * beside its code: in a file of this folder, in cli/work/ or in cli/bench/. */
+ * beside its code: in a file of this folder, in cli/work/, cli/guard/ or cli/bench/. */
 #pragma once
 
 #include "cli/context.h"
@@ -65,6 +65,7 @@
     X(audit)                                                                                       \
     TASK("Connect other brokers")                                                                  \
     X(source)                                                                                      \
+    X(guard)                                                                                       \
     TASK("Control access")                                                                         \
     X(token)                                                                                       \
     TASK("Manage AMQP topology")                                                                   \

@@ -1,5 +1,6 @@
 /* nixie source: attaches queues to other brokers. */
 #include "cli/commands/commands.h"
+#include "cli/commands/source_skip.h"
 #include "cli/input.h"
 #include "cli/options.h"
 #include "cli/out.h"
@@ -17,6 +18,9 @@ static struct {
     int64_t backlog, observe_s;
     bool is_dry_run, replaces, is_sure;
 } given = {.backlog = OPTION_NOT_GIVEN, .observe_s = OPTION_NOT_GIVEN};
+
+static struct skip_options skip = {
+    .partition = OPTION_NOT_GIVEN, .offset = OPTION_NOT_GIVEN, .count = OPTION_NOT_GIVEN};
 
 static const struct option_spec options[] = {
     {.name = "dead",
@@ -64,6 +68,27 @@ static const struct option_spec options[] = {
     {.name = "replace",
      .flag = &given.replaces,
      .help = "replace an existing source, and keep its positions"},
+    {.name = "topic",
+     .value = "TOPIC",
+     .text = &skip.topic,
+     .max = TEXT_MAX,
+     .help = "skip: topic in which the group is stuck"},
+    {.name = "partition",
+     .value = "N",
+     .number = &skip.partition,
+     .max = INT32_MAX,
+     .help = "skip: partition of that topic"},
+    {.name = "count",
+     .value = "N",
+     .number = &skip.count,
+     .min = 1,
+     .max = 1000,
+     .help = "skip: number of records (default 1)"},
+    {.name = "offset",
+     .value = "N",
+     .number = &skip.offset,
+     .max = INT64_MAX,
+     .help = "skip: fail unless the first record has this offset"},
     {.name = "dry-run", .flag = &given.is_dry_run, .help = "show the findings, and change nothing"},
     OPTION_YES(&given.is_sure),
     OPTION_REASON(&given.reason),
@@ -225,20 +250,37 @@ static int act(struct remote *r, const struct action *action, const char *name) 
 
 static bool has_add_options(void) {
     return given.dead.n + given.allow.n + given.live.n + given.watch.n + given.options.n > 0 ||
-           given.group || given.dlt || given.backlog != OPTION_NOT_GIVEN ||
-           given.observe_s != OPTION_NOT_GIVEN || given.replaces || given.is_dry_run;
+           given.dlt || given.backlog != OPTION_NOT_GIVEN || given.observe_s != OPTION_NOT_GIVEN ||
+           given.replaces;
+}
+
+static bool has_skip_options(void) {
+    return skip.topic || skip.partition != OPTION_NOT_GIVEN || skip.offset != OPTION_NOT_GIVEN ||
+           skip.count != OPTION_NOT_GIVEN;
+}
+
+static int skip_records(struct remote *r, const char *name) {
+    skip.group = given.group;
+    skip.reason = given.reason;
+    skip.is_dry_run = given.is_dry_run;
+    skip.is_sure = given.is_sure;
+    return source_skip_run(r, name, &skip);
 }
 
 static int run(struct cli *cli, char **args) {
     const char *verb = args[0], *name = args[1];
     bool is_add = strcmp(verb, "add") == 0, is_list = strcmp(verb, "list") == 0;
+    bool is_skip = strcmp(verb, "skip") == 0, is_stalls = strcmp(verb, "stalls") == 0;
     const struct action *action = NULL;
     for (size_t i = 0; i < sizeof actions / sizeof actions[0]; i++)
         if (strcmp(verb, actions[i].name) == 0)
             action = &actions[i];
-    if (!is_add && !is_list && action == NULL)
-        return cli_usage_error(cli, "%s: must be add, list, show, pause, resume or remove", verb);
-    if (!is_add && has_add_options())
+    if (!is_add && !is_list && !is_skip && !is_stalls && action == NULL)
+        return cli_usage_error(
+            cli, "%s: must be add, list, show, pause, resume, remove, stalls or skip", verb);
+    if (!is_skip && has_skip_options())
+        return cli_usage_error(cli, "%s takes none of the options of skip", verb);
+    if (!is_add && (has_add_options() || (!is_skip && (given.group || given.is_dry_run))))
         return cli_usage_error(cli, "%s takes none of the options of add", verb);
     if (is_list)
         return name == NULL ? list_sources(cli->remote)
@@ -248,23 +290,29 @@ static int run(struct cli *cli, char **args) {
     int code = input_check_queue(cli, name);
     if (code >= 0)
         return code;
-    if (action == NULL)
+    if (is_add)
         return add_source(cli->remote, name, args[2]);
-    return args[2] == NULL ? act(cli->remote, action, name)
-                           : cli_usage_error(cli, "%s: one argument too many", args[2]);
+    if (args[2] != NULL)
+        return cli_usage_error(cli, "%s: one argument too many", args[2]);
+    if (action != NULL)
+        return act(cli->remote, action, name);
+    return is_skip ? skip_records(cli->remote, name) : source_stalls_run(cli->remote, name);
 }
 
 const struct command source_command = {
     .name = "source",
     .summary = "Collect dead letters from Kafka, Pulsar, RabbitMQ or SQS",
-    .usage = "add|list|show|pause|resume|remove [NAME] [URL] [options]",
+    .usage = "add|list|show|pause|resume|remove|stalls|skip [NAME] [URL] [options]",
     .help =
         "A source fills the queue of its name from another broker, and nixie redrive sends the collected\n"
         "dead letters back. add first tests the connection and reports its findings. A paused source\n"
-        "neither reads nor sends. remove keeps the queue. All actions need the admin role.\n",
+        "neither reads nor sends. remove keeps the queue. All actions need the admin role.\n\n"
+        "stalls lists the stalled partitions of the watched Kafka groups. skip stores the next records of a\n"
+        "stopped group as dead letters, and then moves its offset past them.\n",
     .examples =
         "  nixie source add orders kafka://b1:9092,b2:9092 --dead 'orders*-dlt' --allow 'orders*'\n"
         "  nixie source add emails kafka://b1:9092 --live emails --group mailer\n"
+        "  nixie source skip orders --group billing --topic orders --partition 3\n"
         "  nixie source list\n",
     .args_min = 1,
     .args_max = 3,

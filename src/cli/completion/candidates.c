@@ -396,7 +396,7 @@ static void add_arguments(struct typed *t) {
         add_commands(t);
         return;
     }
-    if (strcmp(t->command->name, "work") == 0 && t->args > 0) {
+    if (strstr(usage, "-- COMMAND") != NULL && t->args > 0) {
         leave_to_shell(t->args == 1 ? "programs" : "files");
         return;
     }

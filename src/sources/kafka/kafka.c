@@ -3,15 +3,25 @@
 #include "sources/kafka/inspect.h"
 #include "sources/kafka/options.h"
 #include "sources/kafka/reader.h"
+#include "sources/kafka/skip.h"
+#include "sources/kafka/watch.h"
 #include "sources/kafka/writer.h"
+
+static bool check(struct source_context *context) {
+    return kafka_options_check(context) && kafka_watch_check(context);
+}
+
+static bool probe(struct source_context *context, struct source_report *report) {
+    return kafka_probe(context, report) && kafka_watch_probe(context, report);
+}
 
 const struct connector kafka_connector = {
     .name = "kafka",
     .schemes = {"kafka", "kafka+ssl"},
     .options = kafka_options,
     .writes_back = true,
-    .check = kafka_options_check,
-    .probe = kafka_probe,
+    .check = check,
+    .probe = probe,
     .reader_open = kafka_reader_open,
     .receive = kafka_reader_receive,
     .acknowledge = kafka_reader_acknowledge,
@@ -21,4 +31,8 @@ const struct connector kafka_connector = {
     .send = kafka_writer_send,
     .writer_close = kafka_writer_close,
     .plan = kafka_plan,
+    .watcher_open = kafka_watcher_open,
+    .watch = kafka_watch,
+    .watcher_close = kafka_watcher_close,
+    .skip = kafka_skip,
 };

@@ -21,6 +21,7 @@ const struct source_option kafka_options[] = {
     {"start", "where a new group starts a live topic: earliest or latest", false},
     {"timestamp", "timestamp of a redriven record: now or original", false},
     {"refresh-ms", "interval between searches for new topics and partitions", false},
+    {"stall-after", "time after which a watched partition counts as stalled", false},
     {"sasl-mechanism", "PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512", false},
     {"user", "SASL user name", false},
     {"password", "SASL password", true},

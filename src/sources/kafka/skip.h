@@ -1,0 +1,7 @@
+/* POST /sources/{name}/skip for Kafka (docs/kafka-guard.md). See struct connector for the contract. */
+#pragma once
+
+#include "sources/connector.h"
+
+bool kafka_skip(struct source_context *context, const struct json *body, struct source_batch *batch,
+                struct json_writer *reply);

@@ -1,0 +1,126 @@
+"""--watch and nixie source skip."""
+import json
+
+import pytest
+from confluent_kafka import Producer
+
+from lib.client import Client
+from lib.kafka_client import TIMEOUT, unique
+from lib.observe import eventually
+from lib.server import run
+
+HEADERS = [("ref", b"\xff"), ("ref", None)]
+
+
+class StuckGroup:
+    """A watched group at offset 2 of ten records in partition 1."""
+
+    def __init__(self, kafka, server):
+        self.kafka, self.server = kafka, server
+        self.topic, self.group = kafka.create_topic(partitions=2), unique("g")
+        kafka.produce(self.topic, [{"key": f"k{n}", "value": f"record {n}", "headers": HEADERS, "partition": 1} for n in range(10)])
+        self.commit(2)
+        done = self.source("add", kafka.url, "--watch", self.group, "--allow", self.topic, "--option", "stall-after=1s")
+        assert done.returncode == 0 and "for 1 of the allowed partitions" in done.stdout, done
+
+    @property
+    def queue(self):
+        return Client(self.server, timeout=TIMEOUT).queue("orders")
+
+    def source(self, action, *args):
+        return run("source", action, "orders", "--server", f"http://{self.server.host}:{self.server.port}", *args, timeout=TIMEOUT)
+
+    def skip(self, *args):
+        return self.source("skip", "--group", self.group, "--topic", self.topic, "--partition=1", *args)
+
+    def stalls(self):
+        return [(s["partition"], s["offset"], s["lag"]) for s in self.queue.client.get("/sources/orders").json["status"]["stalls"]]
+
+    def commit(self, offset, partition=1):
+        self.kafka.commit(self.group, self.topic, offset, partition)
+
+    def state(self, partition=1):
+        """Returns the committed offset and the offsets of the dead letters."""
+        return self.kafka.committed(self.group, self.topic, partition), sorted(m["source"]["offset"] for m in self.queue.letters())
+
+    def transact(self, *outcomes):
+        """Writes one record to partition 0 per transaction."""
+        producer = Producer({**self.kafka.config, "transactional.id": unique()})
+        producer.init_transactions(TIMEOUT)
+        for outcome in outcomes:
+            producer.begin_transaction()
+            producer.produce(self.topic, outcome, partition=0)
+            producer.flush(TIMEOUT)
+            getattr(producer, f"{outcome}_transaction")(TIMEOUT)
+        eventually(lambda: self.kafka.end_offset(self.topic) == 2 * len(outcomes))
+
+
+@pytest.fixture
+def stuck(kafka, start):
+    return StuckGroup(kafka, start(test_clock=False))
+
+
+def test_stall_shows_its_records_and_ends_with_the_lag(stuck):
+    eventually(lambda: stuck.stalls() == [(1, 2, 8)])
+    [stall] = json.loads(stuck.source("stalls", "-o", "json").stdout)
+    assert (stall["group"], stall["topic"]) == (stuck.group, stuck.topic)
+    assert stall["records"] == [{"offset": n, "bytes": 8, "key": f"k{n}", "value": f"record {n}"} for n in range(2, 7)]
+    assert "record 6" in stuck.source("stalls", "-o", "table").stdout
+    assert stuck.state() == (2, [])
+    stuck.commit(10)
+    eventually(lambda: stuck.stalls() == [])
+
+
+def test_transaction_gaps_are_neither_records_nor_a_stall(stuck):
+    stuck.transact("commit", "abort", "commit", "abort")
+    stuck.commit(0, partition=0)
+    assert stuck.skip("--partition=0", "--count=9", "--yes").returncode == 0
+    assert stuck.state(partition=0) == (5, [0, 4])
+    stuck.commit(3)  # this later stall shows that the watcher has had enough time
+    eventually(lambda: (1, 3, 7) in stuck.stalls())
+    assert stuck.stalls() == [(1, 3, 7)]
+
+
+def test_skipped_records_survive_a_kill_and_can_be_redriven(stuck, kafka):
+    assert stuck.skip("--count=2", "--reason=bad schema", "--yes").returncode == 0
+    stuck.server.restart(kill=True)
+    assert stuck.state() == (4, [2, 3])
+    [letter] = [m for m in stuck.queue.letters() if m["payload"] == "record 2"]
+    assert (letter["error_class"], letter["last_error"], letter["source"]["consumer"]) == ("Skipped", "bad schema", stuck.group)
+
+    stuck.commit(2)  # as if the server had died between storing the records and moving the offset
+    assert stuck.skip("--count=3", "--yes").returncode == 0
+    assert stuck.state() == (5, [2, 3, 4])
+
+    stuck.queue.replay(letter)
+    eventually(lambda: kafka.end_offset(stuck.topic, 1) == 11)
+    sent = kafka.records(stuck.topic)[-1]
+    assert (sent.key(), sent.value(), sent.headers()[:-1]) == (b"k2", b"record 2", HEADERS)
+    stuck.commit(10)
+    assert stuck.skip("--yes").returncode == 0
+    assert [m["death"]["redrive_count"] for m in stuck.queue.letters() if m["source"]["offset"] == 10] == [1]
+
+
+def test_active_group_can_be_previewed_but_not_moved(stuck, kafka):
+    with kafka.consumer(stuck.group) as member:
+        member.subscribe([stuck.topic])
+        eventually(lambda: member.poll(0.1) is not None)
+        assert "record 2" in stuck.skip("--dry-run").stdout
+        done = stuck.skip("--yes")
+    assert done.returncode == 5 and "active members" in done.stderr
+    assert stuck.state() == (2, [])
+
+
+def test_refused_requests_change_nothing(stuck):
+    assert stuck.skip().returncode == 2  # not confirmed
+    assert stuck.skip("--offset=1", "--yes").returncode == 5
+    valid = {"group": stuck.group, "topic": stuck.topic, "partition": 1, "offsets": [2]}
+    for change, text in [({"offsets": [3]}, "start at offset 2"), ({"offsets": [2, 4]}, "next records"),
+                         ({"offsets": list(range(2, 11))}, "next records"), ({"offsets": []}, "member: offsets"),
+                         ({"group": unique()}, "no committed offset"), ({"group": "a\0b"}, "member: group"),
+                         ({"topic": "other"}, "does not allow"), ({"dryrun": True}, "member: dryrun")]:
+        reply = stuck.queue.client.post("/sources/orders/skip", valid | change)
+        assert reply.status == 409 and text in reply.json["detail"], reply
+    assert stuck.state() == (2, [])
+    assert "requires allow" in stuck.source("add", stuck.kafka.url, "--watch=g", "--dry-run").stderr
+    assert "at least 1s" in stuck.source("add", stuck.kafka.url, "--watch=g", "--allow=t", "--option=stall-after=x", "--dry-run").stderr
