@@ -72,6 +72,8 @@ static const char *phrase_of(unsigned status) {
         return "414 URI Too Long";
     case 422:
         return "422 Unprocessable Content";
+    case 424:
+        return "424 Failed Dependency";
     case 429:
         return "429 Too Many Requests";
     case 431:

@@ -1,6 +1,7 @@
 """GET /openapi.json says what docs/http-api/ says and what the server does."""
 import itertools
 import re
+import socket
 
 import pytest
 
@@ -106,6 +107,8 @@ ELSEWHERE = {"401", "403", "408", "411", "413", "414", "431", "503", "507", "400
 TOO_QUICK = {("patch", "/discards/{}"): {"200"}}
 # These need a cluster: tests/cluster.
 OF_A_CLUSTER = {("get", "/cluster"): {"200"}, ("post", "/cluster/lead"): {"202", "409", "422"}}
+# This needs a broker: tests/sources.
+OF_A_BROKER = {("post", "/sources/{}/skip"): {"200"}}
 
 
 def requester(client, queue):
@@ -288,6 +291,20 @@ def provoke_tokens(client):
                                     ("get", "/tokens", client.get("/tokens")),
                                     *(("delete", "/tokens/{key}", client.delete("/tokens/described")) for _ in range(2))]:
         yield (method, template, str(reply.status)), reply
+
+
+def provoke_sources(client, queue):
+    one, path = requester(client, queue), "/sources/{queue}"
+    with socket.socket() as closed_port:
+        closed_port.bind(("127.0.0.1", 0))
+        body = {"url": f"kafka://127.0.0.1:{closed_port.getsockname()[1]}", "allow": ["a"]}
+        yield one("put", path, {**body, "options": {"user": "u", "password": "missing", "sasl-mechanism": "PLAIN"}})
+        for definition in (body, body, {**body, "allow": ["b"]}, {}):
+            yield one("put", path, definition, query="?probe=false&replace=false")
+        yield one("get", "/sources")
+        for _ in range(2):
+            yield from (one("post", f"{path}/{action}", {}) for action in ("pause", "resume", "skip"))
+            yield from (one(method, path) for method in ("get", "delete"))
 
 
 def provoke_backup(client, queue):
@@ -514,13 +531,14 @@ def test_every_status_it_names_really_happens(api, client, queue):
     for (method, template, status), reply in itertools.chain(provoke(client, queue), provoke_letters(client, letters), provoke_topology(client, queue),
                                                              provoke_backup(client, queue), provoke_tokens(client), provoke_topics(client, client.queue(queue.name + "-topics")),
                                                              provoke_settings(client, client.queue(queue.name + "-settings")),
+                                                             provoke_sources(client, client.queue(queue.name + "-sources")),
                                                              provoke_scans(client, client.queue(queue.name + "-scans")),
                                                              provoke_breaker(client, client.queue(queue.name + "-breaker"))):
         happened.setdefault((method, plain(template)), set()).add(status)
         assert status in named[method, plain(template)], (method, template, status, reply)
         check_reply(strict, method, template, reply)
     missing = {route: named[route] - happened.get(route, set()) - ELSEWHERE - TOO_QUICK.get(route, set()) - OF_A_CLUSTER.get(route, set())
-               - {"default"}
+               - OF_A_BROKER.get(route, set()) - {"default"}
                for route in named}
     assert not any(missing.values()), {route: sorted(s) for route, s in missing.items() if s}
 

@@ -321,7 +321,7 @@ static void job_round_trip(void) {
               span_equal(s.patch, r.patch) && span_equal(s.stop_reason, r.stop_reason) &&
               span_equal(s.idempotency_key, r.idempotency_key));
         if (i < 20)
-            job_cuts(m, data);
+            job_cuts(span_of(m.p, m.n - (r.counts.skipped[SKIP_UNSENDABLE] ? 8 : 0)), data);
         for (int k = 0; k < 20; k++)
             changes_are_corrupt_or_sane(read_job, m, data);
     }

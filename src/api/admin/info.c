@@ -29,6 +29,7 @@ void handle_root(struct call *c) {
     view_str(&w, "config", "/config");
     view_str(&w, "server", "/server");
     view_str(&w, "session", "/session");
+    view_str(&w, "sources", "/sources");
     view_str(&w, "tokens", "/tokens");
     view_str(&w, "backup", "/backup");
     view_str(&w, "openapi", "/openapi.json");

@@ -88,6 +88,11 @@ void view_job_warnings(const struct engine *e, int64_t now, const struct record_
     if (!q || job_state_is_over(r->state))
         return;
     w->is_paused = q->paused_at != 0 && (!job_bypasses_pause(r) || r->state == JOB_STOPPED);
+    struct source_view source;
+    if (r->is_outbound && engine_source(e, r->queue_name, &source)) {
+        w->is_source_paused = source.is_paused;
+        w->is_source_full = source_definition(e, source.name)->coverage == COVERAGE_FULL;
+    }
     bool was_seen = q->claimed_at && now - q->claimed_at <= LIMIT_WORKER_SEEN_MS;
     bool is_at_work = q->watchers > 0 || q->count[STATE_PROCESSING] > 0;
     w->has_no_worker =

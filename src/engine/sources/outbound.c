@@ -7,6 +7,7 @@
  * Unsent and sent are STATE_PROCESSING without and with a deadline, so that no worker, expiry or length
  * limit can take the letter. Not returned is STATE_SUCCEEDED. */
 #include "engine/sources/sources_int.h"
+#include "engine/state/pause_bypass.h"
 
 /* Bounds the letters that still go out after their job was paused or stopped. */
 #define UNSENT_MAX 8192
@@ -86,12 +87,19 @@ static bool select_slot(struct outbound_selection *selection, const struct slot 
     return selection->count < selection->count_max && selection->bytes_max > 0;
 }
 
+static bool bypasses_pause(const struct engine_state *st, const struct slot *s) {
+    const struct letter *l = slot_letter(st, s);
+    const struct job *j = l->job_part == JOB_PART_OPEN ? job_by_number(st, l->job) : NULL;
+    return j && job_bypasses_pause(&j->image);
+}
+
 void engine_outbound_select(const struct engine *e, struct span name,
                             struct outbound_selection *s) {
     const struct engine_state *st = &e->st;
     const struct queue *q = queue_in_use(st, name);
-    uint32_t i = q && !q->paused_at ? set_first(st, q, SET_UNSENT) : 0;
-    while (i && select_slot(s, slot_at(st, i)))
+    uint32_t i = q ? set_first(st, q, SET_UNSENT) : 0;
+    while (i && (!q->paused_at || bypasses_pause(st, slot_at(st, i))) &&
+           select_slot(s, slot_at(st, i)))
         i = set_after(st, q, SET_UNSENT, 0, slot_arrival(st, slot_at(st, i)));
 }
 
