@@ -18,7 +18,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 VERBS = {"engine/backlog.h", "engine/dead_letters/late_success.h", "engine/masking.h", "engine/tokens.h",
          "engine/happened.h", "engine/dead_letters/letters.h", "engine/messages.h", "engine/queues.h", "engine/routing/topology.h",
          "engine/routing/topics.h", "engine/routing/topology_walk.h", "engine/dead_letters/retention.h",
-         "engine/sources/sources.h", "engine/storage/memory.h", "engine/routing/vhosts.h"}
+         "engine/sources/schemas.h", "engine/sources/sources.h", "engine/storage/memory.h", "engine/routing/vhosts.h"}
 PROTOCOL = VERBS | {"base", "model", "net", "service/barrier.h", "service/failures.h", "service/front.h", "service/identity.h", "service/receipt.h",
                     "service/credit.h", "service/long_poll.h", "service/settler.h", "service/unsettled.h",
                     "service/service.h", "service/setting.h", "service/settings.h", "service/subscribers.h", "service/principal.h"}
@@ -62,6 +62,7 @@ FOREIGN = {
     "xxhash.h": "base/hash.c",
     "curl/": ("sources/", "cli/", "outbound/"),
     "curses.h": "cli/commands/top.c",
+    **dict.fromkeys(("lz4.h", "snappy-c.h", "zlib.h", "zstd.h"), "sources/pulsar/entry.c"),
     "pcre2.h": "model/expression.c",
     "yaml.h": "cli/shared/yaml.c",
     "amqp.h": ("amqp/", "wire/amqp/"),
@@ -127,7 +128,7 @@ def includes_follow_the_layers():
             if kind == '"':
                 allowed = MAY_INCLUDE.get(folder, set()) | {folder}
                 is_allowed = any(header == a or header.startswith(a + "/") for a in allowed)
-                if not (is_allowed and (ROOT / "src" / header).is_file()):
+                if not (is_allowed and (ROOT / "src" / header.replace(".pb-c.h", ".proto")).is_file()):
                     yield f"{name}:{number}: src/{folder}/ may not include \"{header}\""
                 continue
             where = next((w for start, w in FOREIGN.items() if header.startswith(start)), None)

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "engine/masking.h"
+#include "engine/sources/schemas.h"
 
 #include <assert.h>
 #include <stddef.h>
@@ -37,8 +38,11 @@ enum err parts_message(struct api *api, struct span queue, uint64_t id, unsigned
     bool is_shown = (flags & VIEW_NO_PAYLOAD) == 0;
     enum err e =
         engine_message_in_parts(api->service->engine, queue, id, ret, is_shown ? &payload : NULL);
-    if (e == OK && (flags & VIEW_CLAIM) == 0)
+    if (e == OK && (flags & VIEW_CLAIM) == 0) {
+        if (ret->provenance.n > 0 && (flags & (VIEW_NO_PAYLOAD | VIEW_EXACT)) == 0)
+            engine_decode(api->service->engine, ret);
         engine_mask(api->service->engine, ret);
+    }
     if (e != OK || payload == NULL)
         return e;
     if (ret->payload.p != NULL) { /* a placeholder replaced it */

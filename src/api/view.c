@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "model/fingerprint/fingerprint.h"
 #include "model/metadata/trace.h"
+#include "model/schema/payload.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -128,6 +129,20 @@ static void put_payload(struct json_writer *w, const struct message_view *m) {
     *m->payload_place = w->out->n;
 }
 
+static void put_decoded(struct json_writer *w, const struct decoded_payload *p) {
+    json_name(w, "decoded");
+    json_begin(w, '{');
+    view_text_or_null(w, "format", span_str(payload_format_name(p->format)));
+    view_text_or_null(w, "schema", span_str(p->frame.schema_id));
+    if (p->is_error) {
+        view_text(w, "error", p->text);
+    } else {
+        json_name(w, "value");
+        json_put_raw(w, p->text);
+    }
+    json_end(w, '}');
+}
+
 static void put_payload_gone(struct json_writer *w) {
     json_name(w, "payload");
     json_put_null(w);
@@ -238,8 +253,11 @@ static void put_rare(struct json_writer *w, const struct message_view *m, unsign
         json_put_raw(w, m->headers);
     }
     metadata_view(m, with_headers, w);
-    if (m->provenance.n > 0)
+    if (m->provenance.n > 0) {
         origin_view(m->provenance, (flags & VIEW_EXACT) != 0, w);
+        if (m->decoded != NULL && (flags & (VIEW_NO_PAYLOAD | VIEW_EXACT)) == 0)
+            put_decoded(w, m->decoded);
+    }
     uint8_t priority = is_moved_export(m, flags) ? m->source_priority : m->priority;
     int64_t ttl_ms = is_moved_export(m, flags) ? m->source_ttl_ms : m->ttl_ms;
     if (priority != 0)

@@ -385,6 +385,7 @@ static bool write_member(void *ctx, const char *name, const struct json *member)
     const struct object_walk *walk = ctx;
     struct object_walk inner = {.columns = walk->columns,
                                 .is_foreign = walk->is_foreign || strcmp(name, "headers") == 0 ||
+                                              strcmp(name, "decoded") == 0 ||
                                               strcmp(name, "properties") == 0};
     if (walk->without != NULL && strcmp(name, walk->without) == 0)
         return true;

@@ -1,5 +1,6 @@
 #include "engine/dead_letters/letter_source.h"
 #include "engine/park.h"
+#include "engine/sources/sources_int.h"
 #include "engine/storage/space.h"
 
 #include "base/mem.h"
@@ -50,6 +51,7 @@ void engine_free(struct engine *e) {
     buf_release(&e->facts);
     buf_release(&e->grouping);
     buf_release(&e->provenance);
+    decoding_free(e->decoding);
     free(e->copies);
     buf_release(&e->scoped);
     buf_release(&e->masked_payload);

@@ -28,6 +28,7 @@ struct engine {
     struct buf scoped;                         /* a name */
     struct buf grouping;                       /* the fingerprint of a death, by group_by */
     struct buf provenance;                     /* of a letter from a source */
+    struct decoding *decoding; /* engine/sources/schemas.c; NULL until it is needed */
     struct letter_upgrade upgrade;
     struct routes published, routed;
     struct copy *copies; /* of the current publish */

@@ -1,6 +1,7 @@
 #include "engine/masking.h"
 
 #include "engine/dead_letters/envelopes.h"
+#include "engine/sources/schemas.h"
 #include "model/mask.h"
 #include "model/metadata/envelope.h"
 #include "model/policy/policy_extensions.h"
@@ -27,6 +28,29 @@ static bool rewrite(bool (*apply)(const struct json *, struct span, struct buf *
     buf_release(storage);
     *storage = masked;
     *text = buf_span(storage);
+    return true;
+}
+
+static bool mask_named(const struct json *mask, struct span json, struct buf *out) {
+    return mask_decoded(mask, json, false, out);
+}
+
+static bool mask_numbered(const struct json *mask, struct span json, struct buf *out) {
+    return mask_decoded(mask, json, true, out);
+}
+
+/* Encoded bytes are hidden whole, even if they happen to be valid JSON. */
+static bool hide_payload(struct engine *e, const struct json *mask, struct message_view *m) {
+    if (!mask_covers_payload(mask))
+        return false;
+    if (m->decoded == NULL)
+        engine_decode(e, m);
+    if (m->decoded == NULL)
+        return rewrite(mask_payload, mask, &m->payload, &e->masked_payload);
+    m->payload = span_str(MASK_PLACEHOLDER);
+    if (!m->decoded->is_error)
+        (void)rewrite(m->decoded->format == PAYLOAD_PROTOBUF ? mask_numbered : mask_named, mask,
+                      &m->decoded->text, &e->masked_payload);
     return true;
 }
 
@@ -60,7 +84,7 @@ static bool apply_mask_of(void *ctx, struct span queue) {
     struct message_view *m = ((struct masking *)ctx)->message;
     const struct json *mask = mask_of(e, queue);
     if (mask != NULL) {
-        m->is_masked |= rewrite(mask_payload, mask, &m->payload, &e->masked_payload);
+        m->is_masked |= hide_payload(e, mask, m);
         m->is_masked |= rewrite(mask_headers, mask, &m->headers, &e->masked_headers);
     }
     return true;

@@ -17,6 +17,7 @@ core_sources += files(
   'settle.c',
   'sources/intake.c',
   'sources/outbound.c',
+  'sources/schemas.c',
   'sources/sources.c',
   'state/source_table.c',
   'story.c',

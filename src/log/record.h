@@ -497,6 +497,7 @@ enum source_entry_kind {
     SOURCE_ENTRY_PAUSED = 1,
     SOURCE_ENTRY_WRITE_BACK = 2, /* the last dead letter that was written back */
     SOURCE_ENTRY_POSITION = 3,
+    SOURCE_ENTRY_SCHEMA = 4, /* from the source's schema registry */
 };
 
 /* Its data is the name, then the value. An empty value removes the entry. */

@@ -184,6 +184,22 @@ bool mask_headers(const struct json *mask, struct span headers, struct buf *out)
     return mask_text(headers, &paths, "{\"*\":\"" MASK_PLACEHOLDER "\"}", out);
 }
 
+bool mask_decoded(const struct json *mask, struct span json, bool is_numbered, struct buf *out) {
+    struct paths paths = paths_of(mask, "payload.");
+    paths.is_match = has_entry(mask, span_str("payload"));
+    for (size_t i = 0; is_numbered && i < paths.count; i++) {
+        const uint8_t *dot = memchr(paths.rest[i].p, '.', paths.rest[i].n);
+        if (dot != NULL)
+            paths.rest[i].n = (size_t)(dot - paths.rest[i].p);
+        paths.is_match |= !is_index(paths.rest[i]);
+    }
+    return mask_text(json, &paths, "\"" MASK_PLACEHOLDER "\"", out);
+}
+
+bool mask_covers_payload(const struct json *mask) {
+    return has_entry(mask, span_str("payload")) || paths_of(mask, "payload.").count > 0;
+}
+
 bool mask_is_placeholder(const struct json *value) {
     return json_is(value, JSON_STRING) && span_equal_str(json_string(value), MASK_PLACEHOLDER);
 }

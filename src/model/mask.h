@@ -19,6 +19,11 @@ bool mask_includes(const struct json *mask, const struct json *other);
  * to be ignored. A payload over MASK_PAYLOAD_BYTES is never dereferenced. */
 bool mask_payload(const struct json *mask, struct span payload, struct buf *out);
 bool mask_headers(const struct json *mask, struct span headers, struct buf *out);
+/* For a decoded payload; the result is always JSON. If its members are Protobuf field numbers, nested
+ * types are only inferred and names are unknown. A path then hides its whole first field, or everything. */
+bool mask_decoded(const struct json *mask, struct span json, bool is_numbered, struct buf *out);
+/* True if the mask has an entry for the payload or a part of it. */
+bool mask_covers_payload(const struct json *mask);
 
 bool mask_is_placeholder(const struct json *value);
 /* True if a filter's path (base/json_edit.h) leads to or through a placeholder. */

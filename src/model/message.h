@@ -187,11 +187,12 @@ struct message_view {
     struct span envelope; /* packed (model/metadata/envelope.h), or empty */
     /* its queue's dead-letter exchange led nowhere: it is dead, or pending until there is a way */
     bool is_unroutable;
-    bool is_letter;         /* dead, or moved to another queue since, and pending there */
-    struct span source;     /* the queue where it failed, if another queue stores it */
-    bool is_held;           /* pending: waits behind the head of its key */
-    bool is_outbound;       /* redriven to a broker (engine/sources/outbound.c) */
-    struct span provenance; /* a packed source_origin (model/source_record.h), or empty */
+    bool is_letter;                  /* dead, or moved to another queue since, and pending there */
+    struct span source;              /* the queue where it failed, if another queue stores it */
+    bool is_held;                    /* pending: waits behind the head of its key */
+    bool is_outbound;                /* redriven to a broker (engine/sources/outbound.c) */
+    struct span provenance;          /* a packed source_origin (model/source_record.h), or empty */
+    struct decoded_payload *decoded; /* set by engine_decode, or NULL */
 };
 
 /* The name of its state, or for an outbound letter "sending", "sent" or "not_returned". */

@@ -1,4 +1,4 @@
-/* The packed origin: flags (1), six numbers (8 each), seven texts (length 2, bytes), then the native data. */
+/* The packed origin: flags (1), six numbers (8 each), eight texts and the schema (length 2, bytes), then the native data. */
 #include "model/source_record.h"
 
 #include "base/glob.h"
@@ -13,7 +13,7 @@ enum {
     IS_POSSIBLE_DUPLICATE = 8,
     FLAGS_ALL = 15
 };
-enum { NUMBERS = 6, TEXTS = 7, FIXED_BYTES = 1 + 8 * NUMBERS };
+enum { NUMBERS = 6, TEXTS = 8, FIXED_BYTES = 1 + 8 * NUMBERS };
 
 struct layout {
     int64_t *numbers[NUMBERS];
@@ -24,7 +24,7 @@ static struct layout layout_of(struct source_origin *o) {
     return (struct layout){{&o->partition, &o->offset, &o->attempts, &o->timestamp,
                             &o->read_partition, &o->read_offset},
                            {&o->topic, &o->consumer, &o->message_id, &o->root_class, &o->dialect,
-                            &o->read_from, &o->note}};
+                            &o->read_from, &o->note, &o->format}};
 }
 
 void source_text_add(struct span text, size_t max, struct buf *out) {
@@ -67,6 +67,10 @@ void source_origin_pack(const struct source_origin *origin, struct buf *out) {
         source_text_add(*layout.texts[i], SOURCE_ORIGIN_TEXT_MAX, out);
         le_put16(out->p + start - 2, (uint16_t)(out->n - start));
     }
+    uint8_t length[2];
+    le_put16(length, o.schema.n <= UINT16_MAX ? (uint16_t)o.schema.n : 0);
+    buf_add(out, length, sizeof length);
+    buf_add(out, o.schema.p, le_get16(length));
     buf_add_span(out, o.native);
 }
 
@@ -90,6 +94,10 @@ bool source_origin_unpack(struct span packed, struct source_origin *ret) {
             return false;
         *layout.texts[i] = text;
     }
+    if (packed.n - at < 2 || le_get16(packed.p + at) > packed.n - at - 2)
+        return false;
+    o.schema = span_of(packed.p + at + 2, le_get16(packed.p + at));
+    at += 2 + o.schema.n;
     o.native = span_of(packed.p + at, packed.n - at);
     if (o.native.n > SOURCE_NATIVE_MAX)
         return false;

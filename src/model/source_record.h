@@ -12,6 +12,8 @@ struct source_origin {
     int64_t timestamp;      /* of the original record */
     struct span root_class; /* the innermost cause */
     struct span dialect;    /* "spring" */
+    struct span format;     /* of the payload, if the broker knows it: "avro" or "protobuf" */
+    struct span schema;     /* the broker's definition, below 64 KiB */
     struct span read_from;  /* the dead-letter topic or queue */
     int64_t read_partition, read_offset;
     struct span note; /* for the operator: "The original record is gone." */

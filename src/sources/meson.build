@@ -21,8 +21,22 @@ sources_files = files(
   'kafka/trial_topic.c',
   'kafka/watch.c',
   'kafka/writer.c',
+  'pulsar/chunks.c',
+  'pulsar/client.c',
+  'pulsar/connection.c',
+  'pulsar/consumer.c',
+  'pulsar/cursor.c',
+  'pulsar/entry.c',
+  'pulsar/frame.c',
+  'pulsar/names.c',
+  'pulsar/pulsar.c',
+  'pulsar/reader.c',
+  'pulsar/record.c',
+  'pulsar/writer.c',
   'reader.c',
+  'registry.c',
   'request.c',
+  'schema_fetcher.c',
   'sender.c',
   'session.c',
   'sources.c',
@@ -50,5 +64,7 @@ if get_option('amqp')
 else
   sources_files += files('rabbitmq/absent.c')
 endif
+
+subdir('pulsar')
 
 core_sources += sources_files

@@ -1,14 +1,15 @@
-/* The parts of a running source: its reader, sender and watcher. Internal to src/sources/. Loop thread. */
+/* The parts of a running source: its reader, sender, watcher and schema fetcher. Internal to src/sources/. Loop thread. */
 #pragma once
 
 #include "sources/session.h"
 #include "sources/sources.h"
 
+struct schema_fetcher;
 struct source_reader;
 struct source_sender;
 struct source_watcher;
 
-enum source_part { PART_READER, PART_SENDER, PART_WATCHER, PART_COUNT };
+enum source_part { PART_READER, PART_SENDER, PART_WATCHER, PART_FETCHER, PART_COUNT };
 
 struct runner {
     struct service *service;
@@ -19,6 +20,7 @@ struct runner {
     struct source_reader *reader;
     struct source_sender *sender;
     struct source_watcher *watcher;
+    struct schema_fetcher *fetcher;
     struct source_session *sessions[PART_COUNT];
 
     /* Set by the parts. */
@@ -46,3 +48,7 @@ void source_sender_free(struct source_sender *sender);
 void source_watcher_new(struct runner *r);
 void source_watcher_turn(struct source_watcher *watcher);
 void source_watcher_free(struct source_watcher *watcher);
+
+void schema_fetcher_new(struct runner *r);
+void schema_fetcher_turn(struct schema_fetcher *fetcher);
+void schema_fetcher_free(struct schema_fetcher *fetcher);

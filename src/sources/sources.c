@@ -58,6 +58,7 @@ static void source_start(struct sources *all, const struct source_view *v) {
     source_reader_new(&s->runner);
     source_sender_new(&s->runner);
     source_watcher_new(&s->runner);
+    schema_fetcher_new(&s->runner);
     s->next = all->first;
     all->first = s;
 }
@@ -77,6 +78,7 @@ static void source_free(struct source *s) {
     source_reader_free(s->runner.reader);
     source_sender_free(s->runner.sender);
     source_watcher_free(s->runner.watcher);
+    schema_fetcher_free(s->runner.fetcher);
     source_definition_free(s->runner.definition);
     buf_release(&s->runner.stalls);
     free(s);
@@ -106,6 +108,7 @@ static bool source_turn(struct sources *all, struct source *s) {
     source_sender_turn(r->sender);
     source_reader_turn(r->reader);
     source_watcher_turn(r->watcher);
+    schema_fetcher_turn(r->fetcher);
     if (all->commit.link == NULL && !service_is_committed(r->service, r->stored_end))
         service_wait(r->service, &all->commit);
     if (!r->is_closing)

@@ -36,6 +36,11 @@ static bool set_pem(struct source_context *context, CURL *curl, CURLoption setti
 
 CURL *transport_new(struct source_context *context, const char *url,
                     char error[static CURL_ERROR_SIZE]) {
+    return transport_new_with_ca(context, url, "tls-ca", error);
+}
+
+CURL *transport_new_with_ca(struct source_context *context, const char *url, const char *ca_option,
+                            char error[static CURL_ERROR_SIZE]) {
     CURLcode code = curl_global_init(CURL_GLOBAL_DEFAULT);
     CURL *curl = curl_easy_init();
     assert(code == CURLE_OK && curl != NULL);
@@ -52,9 +57,9 @@ CURL *transport_new(struct source_context *context, const char *url,
     curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, check_stopping);
     curl_easy_setopt(curl, CURLOPT_XFERINFODATA, context);
     curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
-    if (source_option(context->config, "tls-ca") != NULL)
+    if (source_option(context->config, ca_option) != NULL)
         curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
-    if (set_pem(context, curl, CURLOPT_CAINFO_BLOB, "tls-ca") &&
+    if (set_pem(context, curl, CURLOPT_CAINFO_BLOB, ca_option) &&
         set_pem(context, curl, CURLOPT_SSLCERT_BLOB, "tls-cert") &&
         set_pem(context, curl, CURLOPT_SSLKEY_BLOB, "tls-key"))
         return curl;

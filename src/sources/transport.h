@@ -20,6 +20,9 @@ bool transport_check(struct source_context *context, bool uses_tls);
 /* libcurl writes its messages to `error`, which must outlive the handle. NULL after source_fail(). */
 CURL *transport_new(struct source_context *context, const char *url,
                     char error[static CURL_ERROR_SIZE]);
+/* The same for a server whose CA certificates are named by another option. */
+CURL *transport_new_with_ca(struct source_context *context, const char *url, const char *ca_option,
+                            char error[static CURL_ERROR_SIZE]);
 void transport_free(CURL *curl); /* accepts NULL */
 
 /* Appends the reply to `out`. A reply over its maximum fails with CURLE_WRITE_ERROR. */

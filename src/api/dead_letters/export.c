@@ -69,7 +69,7 @@ static void write_letter(struct export_page *p, uint64_t id) {
     struct api *api = p->work.api;
     struct export_cursor *cursor = &p->trailer.cursor;
     struct message_view m;
-    if (parts_message(api, p->search.query.queue, id, 0, &m) != OK || !m.is_letter ||
+    if (parts_message(api, p->search.query.queue, id, VIEW_EXACT, &m) != OK || !m.is_letter ||
         m.dead_seq > cursor->fence)
         return;
     struct json_writer w;

@@ -205,6 +205,7 @@ static void read_provenance(struct letters_body *b, size_t i, const struct field
 
 static const char *const letter_members[] = {"id",
                                              "source",
+                                             "decoded",
                                              "source_base64",
                                              "queue",
                                              "payload",

@@ -2,6 +2,7 @@
 
 #include "api/parts.h"
 #include "api/view.h"
+#include "engine/sources/schemas.h"
 
 enum err preview_message(struct api *api, struct span queue, uint64_t id, size_t bytes,
                          unsigned *flags, struct message_view *ret) {
@@ -9,6 +10,10 @@ enum err preview_message(struct api *api, struct span queue, uint64_t id, size_t
     enum err e = parts_message(api, queue, id, bytes > 0 ? *flags | VIEW_NO_PAYLOAD : *flags, ret);
     if (e != OK || bytes == 0)
         return e;
+    if (ret->decoded == NULL && !ret->is_masked) /* a payload mask has already decoded it */
+        engine_decode(api->service->engine, ret);
+    if (ret->decoded != NULL && ret->decoded->text.n > bytes)
+        ret->decoded = NULL;
     if (ret->headers.n > bytes)
         *flags |= VIEW_NO_HEADERS;
     if (ret->payload.n > bytes) {

@@ -5,6 +5,7 @@
 #include "base/number.h"
 #include "engine/dead_letters/retention.h"
 #include "engine/masking.h"
+#include "engine/sources/schemas.h"
 #include "model/arn.h"
 #include "model/fingerprint/fingerprint.h"
 #include "model/mask.h"
@@ -221,7 +222,7 @@ static enum verdict ask_disk(struct look *k, const struct filter_term *t) {
         return ask_json(t, v->headers, root, header_of(root, t->name));
     case WORD_PAYLOAD:
         root = parsed(v->payload, &k->payload, &k->payload_parsed);
-        if (v->is_masked && mask_hides_path(root, t->name))
+        if (v->is_masked && (mask_is_placeholder(root) || mask_hides_path(root, t->name)))
             return VERDICT_MAYBE;
         return ask_json(t, v->payload, root, term_value_at(t, root));
     default:
@@ -252,7 +253,14 @@ static bool matches_on_disk(struct engine *e, struct look *k, struct walk *w, fi
     }
     w->reads++;
     w->read_bytes += v.payload.n + v.headers.n + v.detail.n + 512;
+    if (filter_has(w->query.filter, WORD_PAYLOAD) || filter_has(w->query.filter, WORD_TEXT))
+        engine_decode(e, &v);
     engine_mask(e, &v);
+    if (v.decoded != NULL) {
+        w->read_bytes += v.decoded->cost_bytes;
+        if (!v.decoded->is_error)
+            v.payload = v.decoded->text;
+    }
     k->view = &v;
     enum verdict verdict = filter_eval(w->query.filter, ask_it, k);
     w->unjudged += verdict == VERDICT_MAYBE;

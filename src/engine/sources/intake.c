@@ -362,5 +362,6 @@ enum err engine_source_store(struct engine *e, int64_t now, struct span name,
         err = write_frame((struct frame){.engine = e, .now = now, .name = name, .queue = q}, intake,
                           plans);
     free(plans);
+    schemas_prefetch(e, name, intake);
     return err;
 }

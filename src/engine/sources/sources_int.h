@@ -20,6 +20,12 @@ enum err source_relocate(struct engine *e, const struct log_record *r) MUST_CHEC
 /* Appends, in topic_key_bytes(), the id that the broker gave to a sent letter. */
 void append_sent_id(struct engine *e, int64_t now, const struct slot *s, struct span sent_id);
 
+/* -- schemas (schemas.c) ----------------------------------------------------------------------- */
+
+/* Lists the registry schemas that the items need and that are not stored. */
+void schemas_prefetch(struct engine *e, struct span source, const struct source_intake *intake);
+void decoding_free(struct decoding *d); /* accepts NULL */
+
 /* -- outbound letters (outbound.c) ------------------------------------------------------------- */
 
 static inline bool slot_is_outbound(const struct engine_state *st, const struct slot *s) {

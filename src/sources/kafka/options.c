@@ -2,6 +2,7 @@
 
 #include "base/number.h"
 #include "sources/kafka/client.h"
+#include "sources/registry.h"
 
 #define REFRESH_MS_DEFAULT 5000
 #define REFRESH_MS_MIN 100
@@ -28,6 +29,7 @@ const struct source_option kafka_options[] = {
     {"tls-ca", "trusted CA certificates (PEM)", true},
     {"tls-cert", "client certificate (PEM)", true},
     {"tls-key", "key of the client certificate (PEM)", true},
+    REGISTRY_OPTIONS,
     {NULL, NULL, false},
 };
 
@@ -74,7 +76,7 @@ bool kafka_options_check(struct source_context *context) {
            check_choice(context, "start", "earliest, latest") &&
            check_choice(context, "timestamp", "now, original") &&
            check_choice(context, "sasl-mechanism", "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512") &&
-           kafka_source_check_connection(context);
+           registry_check(context) && kafka_source_check_connection(context);
 }
 
 enum kafka_topic_use kafka_topic_use_of(const struct source_config *config, const char *topic) {

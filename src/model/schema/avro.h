@@ -1,0 +1,8 @@
+/* Converts Avro's binary encoding to JSON (docs/schemas.md has the mapping). Any thread. */
+#pragma once
+
+#include "model/schema/avro_schema.h"
+
+/* Replaces the contents of `out` with JSON, or with an error message if it returns false. The message
+ * contains no payload data, so it needs no masking. Repeated map keys are repeated in the JSON. */
+bool avro_to_json(const struct avro_schema *schema, struct span data, struct buf *out) MUST_CHECK;

@@ -1,0 +1,199 @@
+#include "sources/pulsar/client.h"
+
+#include "base/glob.h"
+#include "base/mem.h"
+
+#include <stdio.h>
+
+enum { LOOKUP_REDIRECT = 0, REDIRECTS_MAX = 10 };
+
+bool pulsar_client_init(struct pulsar_client *c, struct source_context *context) {
+    *c = (struct pulsar_client){.context = context, .error = -1};
+    c->control = pulsar_connect(context, context->config->url, NULL);
+    return c->control != NULL;
+}
+
+void pulsar_client_release(struct pulsar_client *c) {
+    pulsar_disconnect(c->control);
+    c->control = NULL;
+}
+
+static const Pw__Command *refused(struct pulsar_client *c, uint32_t error, const char *text) {
+    c->error = (int)(error & INT32_MAX);
+    source_fail(c->context, "%s (Pulsar error %u)", text && *text ? text : "request refused",
+                error);
+    return NULL;
+}
+
+const Pw__Command *pulsar_request(struct pulsar_client *c, struct pulsar_connection *connection,
+                                  Pw__Command *request) {
+    c->error = -1;
+    pulsar_write(connection, request);
+    if (!pulsar_await(connection))
+        return NULL;
+    const Pw__Command *r = connection->command;
+    if (r->error)
+        return refused(c, r->error->error, r->error->text);
+    if (request->partitions && r->partitions_reply)
+        return r->partitions_reply->has_error
+                   ? refused(c, r->partitions_reply->error, r->partitions_reply->text)
+                   : r;
+    if (request->lookup && r->lookup_reply)
+        return r->lookup_reply->has_error
+                   ? refused(c, r->lookup_reply->error, r->lookup_reply->text)
+                   : r;
+    if (request->get_schema && r->get_schema_reply)
+        return r->get_schema_reply->schema
+                   ? r
+                   : refused(c, r->get_schema_reply->error, r->get_schema_reply->text);
+    if ((request->list_topics && r->list_topics_reply) || (request->producer && r->producer_reply))
+        return r;
+    source_fail(c->context, "the broker sent the unexpected command %u", r->type);
+    return NULL;
+}
+
+bool pulsar_partition_count(struct pulsar_client *c, const char *topic, uint32_t *ret) {
+    Pw__Partitions request = PW(partitions, .topic = pw_text(topic), .request = ++c->last_id);
+    const Pw__Command *reply = pulsar_request(c, c->control, PW_COMMAND(.partitions = &request));
+    if (reply != NULL)
+        *ret = reply->partitions_reply->count;
+    else if (c->error == PULSAR_TOPIC_NOT_FOUND)
+        source_fail(c->context, "the topic %s does not exist", topic);
+    return reply != NULL;
+}
+
+Pw__Schema *pulsar_get_schema(struct pulsar_client *c, const char *topic, struct span version) {
+    Pw__GetSchema request = PW(get_schema, .request = ++c->last_id, .topic = pw_text(topic),
+                               .version = pw_bytes(version));
+    const Pw__Command *reply = pulsar_request(c, c->control, PW_COMMAND(.get_schema = &request));
+    if (reply == NULL)
+        return NULL;
+    Pw__Schema *schema = reply->get_schema_reply->schema;
+    reply->get_schema_reply->schema = NULL;
+    return schema;
+}
+
+/* -- lookup ---------------------------------------------------------------------------------- */
+
+/* A source that uses TLS never follows a lookup to a plaintext port. */
+static struct pulsar_connection *connect_broker(struct pulsar_client *c,
+                                                const Pw__LookupReply *reply,
+                                                struct pulsar_connection **pool) {
+    const char *service_url = c->context->config->url;
+    struct pulsar_url service = {0}, broker;
+    (void)pulsar_url_parse(service_url, &service);
+    const char *url = service.uses_tls ? reply->tls_url : reply->url;
+    char address[PULSAR_NAME_SIZE];
+    if (!pulsar_url_parse(url, &broker) || !pulsar_url_next_address(&broker, address) ||
+        (!reply->uses_proxy && broker.uses_tls != service.uses_tls)) {
+        source_fail(c->context, "the topic's broker advertises no %s address",
+                    service.uses_tls ? "TLS" : "plaintext");
+        return NULL;
+    }
+    size_t count = 0;
+    for (; *pool != NULL; pool = &(*pool)->next, count++)
+        if (strcmp((*pool)->broker, address) == 0)
+            return *pool;
+    if (count == PULSAR_BROKERS_MAX) {
+        source_fail(c->context, "the topics are spread over more than %d brokers",
+                    PULSAR_BROKERS_MAX);
+        return NULL;
+    }
+    *pool = reply->uses_proxy ? pulsar_connect(c->context, service_url, address)
+                              : pulsar_connect(c->context, url, NULL);
+    if (*pool != NULL)
+        (*pool)->broker = mem_strdup(address);
+    return *pool;
+}
+
+struct pulsar_connection *pulsar_lookup(struct pulsar_client *c, const char *topic,
+                                        struct pulsar_connection **pool) {
+    struct pulsar_connection *asked = c->control, *redirects = NULL, *owner = NULL;
+    Pw__Lookup request = PW(lookup, .topic = pw_text(topic));
+    for (int hops = 0; asked != NULL; hops++) {
+        request.request = ++c->last_id;
+        const Pw__Command *reply = pulsar_request(c, asked, PW_COMMAND(.lookup = &request));
+        if (reply == NULL)
+            break;
+        request.is_authoritative = reply->lookup_reply->is_authoritative;
+        asked = NULL;
+        if (reply->lookup_reply->action != LOOKUP_REDIRECT)
+            owner = connect_broker(c, reply->lookup_reply, pool);
+        else if (hops < REDIRECTS_MAX)
+            asked = connect_broker(c, reply->lookup_reply, &redirects);
+        else
+            source_fail(c->context, "too many redirects for %s", topic);
+    }
+    pulsar_disconnect(redirects);
+    return owner;
+}
+
+/* -- discovery ------------------------------------------------------------------------------- */
+
+struct discovery {
+    struct pulsar_client *client;
+    bool is_live;
+    void (*found)(void *ctx, const char *topic);
+    void *ctx;
+};
+
+/* Skips system topics. Retry topics and live topics do not hold dead letters. */
+static void offer(const struct discovery *d, const char *topic) {
+    const struct source_config *config = d->client->context->config;
+    struct span name = span_str(topic);
+    if (glob_match(span_str("*://*/*/__*"), name) || strstr(topic, "__transaction_pending_ack"))
+        return;
+    if (d->is_live ||
+        (!pulsar_is_retry_topic(name) && !pulsar_topic_matches(config, config->live, name)))
+        d->found(d->ctx, topic);
+}
+
+/* Unlike a listing, this needs no permission on the namespace. */
+static bool discover_name(const struct discovery *d, char name[static PULSAR_NAME_SIZE]) {
+    uint32_t count;
+    if (!pulsar_partition_count(d->client, name, &count))
+        return d->client->error == PULSAR_TOPIC_NOT_FOUND;
+    if (count == 0)
+        offer(d, name);
+    size_t n = strlen(name);
+    for (uint32_t i = 0; i < count && i <= PULSAR_TOPICS_MAX; i++) {
+        snprintf(name + n, PULSAR_NAME_SIZE - n, "-partition-%u", i);
+        offer(d, name);
+    }
+    return true;
+}
+
+static bool discover_pattern(const struct discovery *d, const char *pattern) {
+    struct pulsar_client *c = d->client;
+    char space[PULSAR_NAME_SIZE];
+    const char *path = pattern + strlen("persistent://");
+    snprintf(space, sizeof space, "%.*s", (int)(strrchr(path, '/') - path), path);
+    Pw__ListTopics request = PW(list_topics, .request = ++c->last_id, .space = space);
+    const Pw__Command *reply = pulsar_request(c, c->control, PW_COMMAND(.list_topics = &request));
+    for (size_t i = 0; reply != NULL && i < reply->list_topics_reply->n_topics; i++) {
+        const char *topic = reply->list_topics_reply->topics[i];
+        if (pulsar_topic_matches(c->context->config, (struct source_names){&pattern, 1},
+                                 span_str(topic)))
+            offer(d, topic);
+    }
+    return reply != NULL;
+}
+
+bool pulsar_discover(struct pulsar_client *c, bool is_live,
+                     void (*found)(void *ctx, const char *topic), void *ctx) {
+    const struct source_config *config = c->context->config;
+    const struct source_names patterns = is_live ? config->live : config->dead;
+    const struct discovery d = {c, is_live, found, ctx};
+    bool is_complete = true;
+    for (size_t i = 0; i < patterns.count; i++) {
+        char name[PULSAR_NAME_SIZE];
+        if (!pulsar_full_name(config, span_str(patterns.items[i]), name) ||
+            (strchr(name, '*') ? discover_pattern(&d, name) : discover_name(&d, name)))
+            continue;
+        if (c->error < 0)
+            return false;
+        is_complete = false; /* a refusal must not hide the topics of the other patterns */
+    }
+    c->error = 0;
+    return is_complete;
+}

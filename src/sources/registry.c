@@ -1,0 +1,151 @@
+#include "sources/registry.h"
+
+#include "base/hash.h"
+#include "model/schema/payload.h"
+#include "sources/transport.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum {
+    REPLY_BYTES_MAX = 4 * SCHEMA_BYTES_MAX,
+    REFERENCES_MAX = 64,
+    PATH_SIZE = 1024,
+    TIMEOUT_MS = 30000
+};
+
+struct fetch {
+    struct source_context *context;
+    CURL *curl;
+    char error[CURL_ERROR_SIZE];
+    struct buf reply;
+    uint64_t visited[REFERENCES_MAX]; /* hashes of the references' paths */
+    size_t visited_count;
+};
+
+bool registry_check(struct source_context *context) {
+    const char *url = source_option(context->config, "schema-registry");
+    const char *format = source_option(context->config, "payload-format");
+    if (format != NULL && strcmp(format, "protobuf") != 0)
+        return source_fail(context, "the option payload-format must be protobuf");
+    bool uses_tls = url != NULL && strncmp(url, "https://", 8) == 0;
+    if (!uses_tls && source_option(context->config, "schema-registry-ca") != NULL)
+        return source_fail(context, "the option schema-registry-ca requires an https registry");
+    if (url != NULL && ((!uses_tls && strncmp(url, "http://", 7) != 0) || strpbrk(url, "@?# ") ||
+                        strlen(url) >= PATH_SIZE))
+        return source_fail(
+            context,
+            "the option schema-registry must be an http or https URL without credentials or a query");
+    return true;
+}
+
+static struct json *get(struct fetch *f, const char *path) {
+    const char *base = source_option(f->context->config, "schema-registry");
+    char url[2 * PATH_SIZE];
+    snprintf(url, sizeof url, "%s%s%s", base, base[strlen(base) - 1] == '/' ? "" : "/", path);
+    buf_clear(&f->reply);
+    curl_easy_setopt(f->curl, CURLOPT_URL, url);
+    CURLcode code = curl_easy_perform(f->curl);
+    long status = 0;
+    curl_easy_getinfo(f->curl, CURLINFO_RESPONSE_CODE, &status);
+    struct json_error ignored;
+    struct json *reply =
+        code == CURLE_OK ? json_parse_foreign(buf_span(&f->reply), &ignored) : NULL;
+    if (code == CURLE_WRITE_ERROR)
+        source_fail(f->context, "the schema is too large");
+    else if (code != CURLE_OK) /* readers see this text, so it names no address */
+        source_fail(f->context, "cannot reach the schema registry: %s", curl_easy_strerror(code));
+    else if (status != 200)
+        source_fail(f->context, "the schema registry returned status %ld", status);
+    else if (!json_is(json_get(reply, "schema"), JSON_STRING))
+        source_fail(f->context, "the schema registry returned an invalid reply");
+    else
+        return reply;
+    json_free(reply);
+    return NULL;
+}
+
+static bool add_schema(struct fetch *f, const struct json *reply, struct buf *out);
+
+static bool add_reference(struct fetch *f, const struct json *reference, struct buf *out) {
+    const struct json *subject = json_get(reference, "subject"),
+                      *version = json_get(reference, "version");
+    if (!json_is(subject, JSON_STRING) || json_string(subject).n == 0 ||
+        !json_is(version, JSON_INTEGER))
+        return source_fail(f->context, "the schema registry returned an invalid reference");
+    char path[PATH_SIZE];
+    char *escaped = curl_easy_escape(f->curl, (const char *)json_string(subject).p,
+                                     (int)json_string(subject).n);
+    snprintf(path, sizeof path, "subjects/%.900s/versions/%" PRId64 "?deleted=true",
+             escaped ? escaped : "", json_integer(version));
+    curl_free(escaped);
+    uint64_t hash = hash64(span_str(path), 0);
+    for (size_t i = 0; i < f->visited_count; i++)
+        if (f->visited[i] == hash)
+            return true;
+    if (f->visited_count == REFERENCES_MAX)
+        return source_fail(f->context, "the schema has more than %d references", REFERENCES_MAX);
+    f->visited[f->visited_count++] = hash;
+    struct json *reply = get(f, path);
+    bool ok = reply != NULL && add_schema(f, reply, out);
+    buf_add_byte(out, ',');
+    json_free(reply);
+    return ok;
+}
+
+/* Appends the schemas that a reply refers to, and then its own. */
+static bool add_schema(struct fetch *f, const struct json *reply, struct buf *out) {
+    const struct json *references = json_get(reply, "references");
+    for (size_t i = 0; json_is(references, JSON_ARRAY) && i < json_count(references); i++)
+        if (!add_reference(f, json_at(references, i), out))
+            return false;
+    buf_add_span(out, json_string(json_get(reply, "schema")));
+    return out->n < SCHEMA_BYTES_MAX || source_fail(f->context, "the schema is too large");
+}
+
+static bool set_credentials(struct fetch *f) {
+    struct buf secret;
+    buf_init(&secret, SIZE_MAX);
+    bool ok = source_secret(f->context, "schema-registry-auth", &secret);
+    if (secret.n > 0) {
+        bool is_basic = memchr(secret.p, ':', secret.n) != NULL;
+        buf_add_byte(&secret, '\0');
+        curl_easy_setopt(f->curl, CURLOPT_HTTPAUTH, is_basic ? CURLAUTH_BASIC : CURLAUTH_BEARER);
+        curl_easy_setopt(f->curl, is_basic ? CURLOPT_USERPWD : CURLOPT_XOAUTH2_BEARER,
+                         (char *)secret.p);
+        explicit_bzero(secret.p, secret.n);
+    }
+    buf_release(&secret);
+    return ok;
+}
+
+static bool fetch_root(struct fetch *f, const char *id, struct buf *out) {
+    curl_easy_setopt(f->curl, CURLOPT_TIMEOUT_MS, (long)TIMEOUT_MS);
+    transport_set_output(f->curl, &f->reply);
+    char path[PATH_SIZE];
+    snprintf(path, sizeof path, "schemas/%s/%s", strchr(id, '-') ? "guids" : "ids", id);
+    struct json *reply = get(f, path);
+    if (reply == NULL)
+        return false;
+    const struct json *type = json_get(reply, "schemaType");
+    enum payload_format format =
+        json_is(type, JSON_STRING) ? payload_format_parse(json_string(type)) : PAYLOAD_AVRO;
+    buf_add_byte(out, (uint8_t)format);
+    bool ok = format == PAYLOAD_AVRO
+                  ? add_schema(f, reply, out)
+                  : format != PAYLOAD_UNKNOWN ||
+                        source_fail(f->context, "the schema type is not supported");
+    json_free(reply);
+    return ok;
+}
+
+bool registry_fetch(struct source_context *context, const char *id, struct buf *out) {
+    struct fetch f = {.context = context};
+    buf_init(&f.reply, REPLY_BYTES_MAX);
+    f.curl = transport_new_with_ca(context, source_option(context->config, "schema-registry"),
+                                   "schema-registry-ca", f.error);
+    bool ok = f.curl != NULL && set_credentials(&f) && fetch_root(&f, id, out);
+    transport_free(f.curl);
+    buf_release(&f.reply);
+    return ok;
+}

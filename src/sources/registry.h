@@ -1,0 +1,19 @@
+/* A blocking client for schema registries with Confluent's REST API (docs/schemas.md). Any thread. */
+#pragma once
+
+#include "sources/connector.h"
+
+/* Rows for the option table of a connector whose payloads may have Confluent's wire format. */
+/* clang-format off */
+#define REGISTRY_OPTIONS                                                                   \
+    {"schema-registry", "URL of the schema registry", false},                              \
+    {"schema-registry-auth", "USER:PASSWORD or a bearer token for the registry", true},    \
+    {"schema-registry-ca", "CA certificates of the registry in PEM format", true},         \
+    {"payload-format", "protobuf, to decode payloads without a registry", false}
+/* clang-format on */
+
+/* Validates these options, without I/O. */
+bool registry_check(struct source_context *context);
+/* Appends the schema with a decimal id or GUID, in the form that engine_schema_store takes. False after
+ * source_fail(). */
+bool registry_fetch(struct source_context *context, const char *id, struct buf *out);
