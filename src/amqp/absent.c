@@ -13,14 +13,9 @@
 
 /* Only the first two can be off. */
 static const struct setting rows[] = {
-    ROW("amqp", 0),
-    ROW("amqps", 1),
-    ROW("amqp-user", 2),
-    ROW("amqp-users", 3),
-    ROW("amqp-permission", 4),
-    ROW("amqp-ack-timeout", 5),
-    ROW("amqp-product", 6),
-    {0},
+    ROW("amqp", 0),         ROW("amqps", 1),           ROW("amqp-user", 2),
+    ROW("amqp-users", 3),   ROW("amqp-permission", 4), ROW("amqp-ack-timeout", 5),
+    ROW("amqp-product", 6), ROW("amqp-integers", 7),   {0},
 };
 
 static bool set(void *settings, int id, const char *text, struct trouble *t) {

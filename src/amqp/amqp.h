@@ -14,6 +14,7 @@ struct amqp; /* the front end of one server */
 
 struct amqp_config {
     const char *product, *version; /* told to clients; see docs/amqp.md */
+    bool keeps_integers;           /* integer headers are not widened */
     int64_t ack_timeout_ms;        /* 0 = none */
 };
 

@@ -96,8 +96,10 @@ unsigned amqp_inflight(const struct amqp *a) {
 /* -- as the server sees it ------------------------------------------------------------------- */
 
 static struct amqp_config config_of(const struct amqp_settings *t) {
-    return (struct amqp_config){
-        .product = t->product, .version = VERSION_TOLD, .ack_timeout_ms = t->ack_timeout_ms};
+    return (struct amqp_config){.product = t->product,
+                                .keeps_integers = t->keeps_integers,
+                                .version = VERSION_TOLD,
+                                .ack_timeout_ms = t->ack_timeout_ms};
 }
 
 static void *start(struct service *s, const void *settings) {

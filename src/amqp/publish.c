@@ -200,8 +200,8 @@ static bool check_properties(struct channel *c, const struct content_head *conte
 
 /* False: the channel failed. */
 static bool read_options(struct channel *c, const struct content_head *content,
-                         struct message_new *m) {
-    const char *error = publish_options_read(content, m);
+                         struct message_new *m, bool *is_atomic) {
+    const char *error = publish_options_read(content, m, is_atomic);
     if (error != NULL)
         channel_fail(c, CODE_PRECONDITION_FAILED, METHOD, "invalid message: %s", error);
     return error == NULL;
@@ -275,7 +275,7 @@ static bool read_list(struct channel *c, const struct content_head *content, str
         content = &with_address;
     }
     buf_clear(&a->packed);
-    content_properties(content, &a->packed);
+    content_properties(content, a->config.keeps_integers, &a->packed);
     *ret = buf_span(&a->packed);
     return true;
 }
@@ -313,8 +313,7 @@ static bool read_message(struct channel *c, const struct publication *p, struct 
     v->flags = 0;
     v->exchange = p->exchange;
     v->expiration = content_text(p->content, PLACE_EXPIRATION);
-    if (!read_keys(c, p, v) || !read_list(c, content, &v->properties) ||
-        !read_options(c, p->content, m))
+    if (!read_keys(c, p, v) || !read_list(c, content, &v->properties))
         return false;
     buf_clear(&a->packed_envelope);
     envelope_pack(&a->packed_envelope, v);
@@ -341,12 +340,13 @@ static enum published_how publish(struct channel *c, const struct publication *p
                             .ignores_memory_max = c->is_tx && trial == NULL};
     if (expiration_ms >= 0) /* 0 allows a delivery within the same millisecond */
         m.ttl_max_ms = expiration_ms > 0 ? expiration_ms : 1;
-    if (!read_message(c, p, &m))
+    bool is_atomic = false;
+    if (!read_message(c, p, &m) || !read_options(c, p->content, &m, &is_atomic))
         return PUBLISH_FAILED;
     if (!scope_name(session_vhost(c->session), p->exchange, &a->name))
         return fail_publish(c, p, ERR_NO_EXCHANGE);
-    /* As in RabbitMQ, unless the message has an idempotency key: its retry could not complete a partial publish. */
-    bool is_partial = m.idempotency_key.n == 0;
+    /* Partial by default, as in RabbitMQ. A retry with an idempotency key could not complete a partial publish. */
+    bool is_partial = !is_atomic && m.idempotency_key.n == 0;
     struct publish_rest *rest = &c->publishing->rest;
     const struct publish request = {.topic = buf_span(&a->name),
                                     .messages = &m,

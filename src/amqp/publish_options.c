@@ -25,7 +25,8 @@ static bool read_delay(const struct table_item *item, int64_t *ret_ms) {
     return true;
 }
 
-const char *publish_options_read(const struct content_head *content, struct message_new *m) {
+const char *publish_options_read(const struct content_head *content, struct message_new *m,
+                                 bool *is_atomic) {
     struct span headers = content_headers(content);
     if (headers.n <= 4)
         return NULL;
@@ -39,6 +40,11 @@ const char *publish_options_read(const struct content_head *content, struct mess
         if (span_equal_str(item.key, "x-nixie-idempotency-key") &&
             !read_string(&item, LIMIT_IDEMPOTENCY_KEY, &m->idempotency_key))
             return "x-nixie-idempotency-key must be a string of at most 255 bytes";
+        if (span_equal_str(item.key, "x-nixie-atomic")) {
+            if (item.letter != 't')
+                return "x-nixie-atomic must be a boolean";
+            *is_atomic = item.value.p[0] != 0;
+        }
         if (span_equal_str(item.key, "x-nixie-delay") && !read_delay(&item, &m->delay_ms))
             return "x-nixie-delay must be an integer number of milliseconds, from 0 to 365 days";
     }

@@ -4,6 +4,7 @@
 
 #include "wire/amqp/content.h"
 
-/* Sets the options in `m`, whose spans then borrow from the content. Returns NULL, or a static
+/* Sets the options that are given; the spans of `m` borrow from the content. Returns NULL, or a static
  * description of the first invalid header. */
-const char *publish_options_read(const struct content_head *content, struct message_new *m);
+const char *publish_options_read(const struct content_head *content, struct message_new *m,
+                                 bool *is_atomic);

@@ -92,7 +92,7 @@ bool reply_deliver(struct amqp *a, const struct publication *p) {
     if (s->held.n + conn_out_pending(s->conn) > REPLIES_UNREAD_MAX)
         return false;
     buf_clear(&a->packed);
-    content_properties(p->content, &a->packed);
+    content_properties(p->content, a->config.keeps_integers, &a->packed);
     handout_reply(r->channel, r->tag, p, buf_span(&a->packed));
     return true;
 }

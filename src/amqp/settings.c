@@ -15,6 +15,7 @@ enum {
     SET_PERMISSION,
     SET_ACK_TIMEOUT,
     SET_PRODUCT,
+    SET_INTEGERS,
 };
 
 const struct setting amqp_rows[] = {
@@ -58,6 +59,12 @@ const struct setting amqp_rows[] = {
      .traits = SETTING_LIVE,
      .otherwise = "RabbitMQ",
      .help = "product name reported to AMQP clients"},
+    {.name = "amqp-integers",
+     .value = "widen|keep",
+     .id = SET_INTEGERS,
+     .traits = SETTING_LIVE,
+     .otherwise = "widen",
+     .help = "convert narrow integer headers to a type that all clients can read, or keep them"},
     {0},
 };
 
@@ -157,6 +164,10 @@ bool amqp_settings_set(void *settings, int id, const char *text, struct trouble 
         return amqp_settings_add_file(t, text, trouble);
     case SET_PERMISSION:
         return add_permission(t, text, trouble);
+    case SET_INTEGERS:
+        t->keeps_integers = strcmp(text, "keep") == 0;
+        return t->keeps_integers || strcmp(text, "widen") == 0 ||
+               trouble_say(trouble, "must be widen or keep");
     case SET_ACK_TIMEOUT:
         return set_ack_timeout(t, text, trouble);
     default:

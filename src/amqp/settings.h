@@ -13,6 +13,7 @@ struct amqp_settings {
     char *tls_host, *tls_port; /* the same of AMQPS */
     bool is_asked_for;         /* not just by default */
     const char *product;
+    bool keeps_integers;
     int64_t ack_timeout_ms; /* 0 = none */
     struct identities *who;
     /* Of who: those that were there when the last source was read. */

@@ -68,7 +68,8 @@ def test_a_method_admits_exactly_its_roles(admin, name):
 def test_every_method_that_the_server_accepts_is_classified():
     """A new method fails until it is in METHODS, or listed here because it acts only on its own connection and deliveries."""
     local = r"(connection|channel|confirm|tx|access)\..*|basic\.(ack|nack|reject|qos|cancel|cancel_ok|recover|recover_async)"
-    table = re.findall(r'\{AMQP_([A-Z]+)_(\w+)_METHOD, "', (ROOT / "src/wire/amqp/method.c").read_text())
+    source = (ROOT / "src/wire/amqp/method.c").read_text()
+    table = re.findall(r"AMQP_([A-Z]+)_(\w+)_METHOD", re.search(r"\{AMQP_BASIC_PUBLISH_METHOD.*?\};", source, re.S)[0])
     accepted = {".".join(parts).lower() for parts in table}
     assert {name for name in accepted if not re.fullmatch(local, name)} == {name.split()[0] for name in METHODS}
 

@@ -65,3 +65,13 @@ def test_idempotent_publish_reaches_all_queues_or_none(channel, queue):
     channel.queue_purge(small)
     channel.basic_publish("amq.direct", queue, "x", properties)
     assert [channel.queue_declare(name, passive=True).method.message_count for name in (queue, small)] == [1, 1]
+
+
+@pytest.mark.parametrize("atomic, copies", [(True, 0), (False, 1)])
+def test_an_atomic_publish_reaches_all_queues_or_none(channel, queue, atomic, copies):
+    full = channel.queue_declare("", exclusive=True, arguments={"x-max-length": 1, "x-overflow": "reject-publish"}).method.queue
+    channel.confirm_delivery()
+    publish(channel, full, "first", {"x-nixie-atomic": atomic})
+    with pytest.raises(pika.exceptions.NackError):
+        publish(channel, queue, "second", {"x-nixie-atomic": atomic, "CC": [full]})
+    assert channel.queue_declare(queue, passive=True).method.message_count == copies

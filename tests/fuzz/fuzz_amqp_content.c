@@ -89,7 +89,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
 
     struct buf list;
     buf_init(&list, SIZE_MAX);
-    content_properties(&c, &list);
+    content_properties(&c, false, &list);
     struct content_head kept;
     enum err e = content_read_properties(buf_span(&list), &kept);
     assert(e == OK && !content_has(&kept, PLACE_EXPIRATION) && kept.bcc.n == 0);

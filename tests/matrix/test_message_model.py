@@ -256,3 +256,17 @@ def test_an_sqs_message_id_survives_renumbering_by_an_import(start):
     assert c.exhaust().native["MessageId"] == logged
     [letter] = c.letters(f"message_id:{logged}")
     assert show(c, logged)["id"] == letter["id"] != letter["origin_id"]
+
+
+def test_narrow_integers_can_keep_their_types(start):
+    c = Cell(Node(start("--amqp-integers", "keep", amqp="127.0.0.1:0")), Node(start(amqp="127.0.0.1:0")), Http, Http, PLACES[0])
+    table = wire.table([(letter, letter.encode() + b"\xff" * size) for letter, size in dict(b=1, B=1, s=2, u=2, i=4).items()])
+    publish_table(c, table)
+    migrate(c)
+    [m] = c.node.call("GET", f"/queues/{c.queue}/messages")["messages"]
+    assert m["headers"] == {"b": -1, "B": 255, "s": -1, "u": 65535, "i": 2**32 - 1}
+    raw = wire.AmqpRaw(c.node.server).login().channel()
+    with raw.s:
+        raw.send(wire.get(1, c.queue, no_ack=True))
+        raw.method(60, 71)
+        assert raw.frame()[2][12:] == b"\x30\0" + table + b"\2"

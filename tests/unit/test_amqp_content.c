@@ -30,7 +30,7 @@ static void test_properties_are_found(void) {
     head(60, 300, 0);
     CHECK_EQ(content_head_read(buf_span(&wire), &c), OK);
     CHECK_EQ(c.body_bytes, 300);
-    CHECK_EQ(content_delivery_mode(&c), 0);
+    CHECK(!content_has(&c, PLACE_DELIVERY_MODE));
     head(60, 1,
          FLAGS(PLACE_CONTENT_TYPE, PLACE_HEADERS, PLACE_DELIVERY_MODE, PLACE_PRIORITY,
                PLACE_EXPIRATION, PLACE_TIMESTAMP, PLACE_USER_ID));
@@ -45,7 +45,7 @@ static void test_properties_are_found(void) {
     CHECK(span_equal_str(content_text(&c, PLACE_USER_ID), "guest"));
     CHECK_EQ(content_text(&c, PLACE_REPLY_TO).n, 0);
     CHECK(!content_has(&c, PLACE_REPLY_TO));
-    CHECK_EQ(content_delivery_mode(&c), 2);
+    CHECK_EQ(c.values[PLACE_DELIVERY_MODE].p[0], 2);
     CHECK_EQ(content_priority(&c), 5);
     struct span keys[2];
     size_t n = 0;
@@ -55,7 +55,7 @@ static void test_properties_are_found(void) {
     CHECK_EQ(content_keys(c.bcc, keys, 2, &n), ERR_TOO_LARGE);
 
     buf_clear(&out);
-    content_properties(&c, &out);
+    content_properties(&c, false, &out);
     struct content_head kept;
     CHECK_EQ(content_read_properties(buf_span(&out), &kept), OK);
     CHECK(!content_has(&kept, PLACE_EXPIRATION) && content_has(&kept, PLACE_USER_ID));
@@ -193,7 +193,7 @@ static void test_messages_of_http_have_headers_from_json(void) {
     buf_clear(&out);
     content_write(&out, 1, &c, 4096);
     CHECK(span_equal(read_back(&back), c.headers));
-    CHECK_EQ(content_delivery_mode(&back), 2);
+    CHECK_EQ(back.values[PLACE_DELIVERY_MODE].p[0], 2);
     CHECK_EQ(content_priority(&back), 3);
     head(60, 0, FLAGS(PLACE_HEADERS, PLACE_TYPE));
     ADD("\0\0\0\4\1at\1\2ty");

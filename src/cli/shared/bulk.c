@@ -296,6 +296,15 @@ static int prepare(struct bulk *b, struct cli *cli, struct remote *r, struct war
     return code < 0 && !b->is_sure ? ask(b, cli, r->reply) : code;
 }
 
+static int print_started(const struct cli *cli, const struct json *job) {
+    if (cli->format != FORMAT_TABLE)
+        return out_only(cli, job);
+    job_print_counts(job);
+    cli_note(cli, "see its progress with nixie jobs %llu",
+             (unsigned long long)job_number(job, "id"));
+    return out_check(cli, CLI_DONE);
+}
+
 static int make(const struct bulk *b, const struct cli *cli, struct remote *r,
                 const struct warnings *warnings) {
     struct progress progress;
@@ -306,7 +315,7 @@ static int make(const struct bulk *b, const struct cli *cli, struct remote *r,
     if (code < 0)
         code = subject_check(&b->subject, r, b->subject.queue);
     if (code < 0)
-        code = b->is_not_waiting ? out_only(cli, r->reply) : progress_follow(&progress);
+        code = b->is_not_waiting ? print_started(cli, r->reply) : progress_follow(&progress);
     return progress_end(&progress, code);
 }
 

@@ -67,7 +67,26 @@ void task_free(struct task *task) {
 
 /* -- the environment of a child -------------------------------------------------------------- */
 
+/* Linux refuses to start a program with a longer variable. */
+enum { VARIABLE_BYTES_MAX = 128 * 1024 };
+
+/* Members of the message or of its `properties`, which are passed on if present. */
+static const struct {
+    const char *variable, *member;
+} optional[] = {
+    {"NIXIE_KEY", "key"},
+    {"NIXIE_KEY_BASE64", "key_base64"},
+    {"NIXIE_HEADERS_LIST", "header_list"},
+    {"NIXIE_PAYLOAD_NULL", "payload_null"},
+    {"NIXIE_PUBLISH_ID", "publish_id"},
+    {"NIXIE_MESSAGE_ID", "message_id"},
+    {"NIXIE_CORRELATION_ID", "correlation_id"},
+    {"NIXIE_CONTENT_TYPE", "content_type"},
+};
+
 static void add_text(struct task *task, const char *name, struct span value) {
+    if (strlen(name) + value.n + 2 > VARIABLE_BYTES_MAX)
+        return;
     if (memchr(value.n > 0 ? (const void *)value.p : "", '\0', value.n) != NULL)
         return; /* no variable can hold it; NIXIE_HEADERS does, escaped */
     buf_add_str(&task->environment, name);
@@ -106,9 +125,11 @@ static bool add_header(void *ctx, const char *name, const struct json *value) {
 
 /* Those of a message; what we inherited of them (a worker inside a worker) is not passed on. */
 static bool variable_is_ours(const char *variable) {
-    static const char *const ours[] = {
-        "NIXIE_ID=",  "NIXIE_QUEUE=",   "NIXIE_ATTEMPT=", "NIXIE_LEASE=",
-        "NIXIE_KEY=", "NIXIE_HEADERS=", "NIXIE_HEADER_"};
+    static const char *const ours[] = {"NIXIE_ID=",    "NIXIE_QUEUE=",   "NIXIE_ATTEMPT=",
+                                       "NIXIE_LEASE=", "NIXIE_HEADERS=", "NIXIE_HEADER_"};
+    for (size_t i = 0; i < sizeof optional / sizeof optional[0]; i++)
+        if (span_equal_str(span_of(variable, strcspn(variable, "=")), optional[i].variable))
+            return true;
     for (size_t i = 0; i < sizeof ours / sizeof ours[0]; i++) {
         if (strncmp(variable, ours[i], strlen(ours[i])) == 0)
             return true;
@@ -117,7 +138,7 @@ static bool variable_is_ours(const char *variable) {
 }
 
 static void build_environment(const struct work *w, struct task *task, const struct json *message) {
-    const struct json *attempt = json_get(message, "attempt"), *key = json_get(message, "key"),
+    const struct json *attempt = json_get(message, "attempt"),
                       *headers = json_get(message, "headers");
     task->environment_count = 0;
     char id[24];
@@ -127,8 +148,15 @@ static void build_environment(const struct work *w, struct task *task, const str
     add_text(task, "NIXIE_LEASE", span_str(task->lease));
     if (json_is(attempt, JSON_INTEGER))
         add_json(task, "NIXIE_ATTEMPT", attempt);
-    if (json_is(key, JSON_STRING))
-        add_text(task, "NIXIE_KEY", json_string(key));
+    for (size_t i = 0; i < sizeof optional / sizeof optional[0]; i++) {
+        const struct json *v = json_get(message, optional[i].member);
+        if (v == NULL)
+            v = json_get(json_get(message, "properties"), optional[i].member);
+        if (json_is(v, JSON_STRING))
+            add_text(task, optional[i].variable, json_string(v));
+        else if (v != NULL)
+            add_json(task, optional[i].variable, v);
+    }
     if (json_is(headers, JSON_OBJECT)) {
         add_json(task, "NIXIE_HEADERS", headers);
         (void)json_each(headers, add_header, task);

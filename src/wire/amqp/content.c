@@ -111,10 +111,6 @@ struct span content_text(const struct content_head *c, enum property_place p) {
     return v.n > 0 ? span_of(v.p + 1, v.n - 1) : v;
 }
 
-uint8_t content_delivery_mode(const struct content_head *c) {
-    return content_has(c, PLACE_DELIVERY_MODE) ? c->values[PLACE_DELIVERY_MODE].p[0] : 0;
-}
-
 uint8_t content_priority(const struct content_head *c) {
     return content_has(c, PLACE_PRIORITY) ? c->values[PLACE_PRIORITY].p[0] : 0;
 }
@@ -172,9 +168,9 @@ static void add_properties(const struct content_head *c, bool is_widened, struct
     }
 }
 
-void content_properties(const struct content_head *c, struct buf *out) {
+void content_properties(const struct content_head *c, bool keeps_integers, struct buf *out) {
     size_t before = out->n;
-    add_properties(c, true, out);
+    add_properties(c, !keeps_integers, out);
     if (out->n - before <= PROPERTIES_MOST)
         return;
     out->n = before;

@@ -60,7 +60,6 @@ bool content_has(const struct content_head *c, enum property_place p);
 /* Of a short string: without its length. */
 struct span content_text(const struct content_head *c, enum property_place p);
 /* 1, or 2 = persistent; 0 when it is not said. */
-uint8_t content_delivery_mode(const struct content_head *c);
 uint8_t content_priority(const struct content_head *c); /* 0 when it is not said */
 /* The headers' table as on the wire, its length before it; empty when there is none. */
 struct span content_headers(const struct content_head *c);
@@ -69,7 +68,7 @@ struct span content_headers(const struct content_head *c);
 enum err content_keys(struct span array, struct span *keys, size_t max, size_t *n) MUST_CHECK;
 /* Appends the property list of an envelope: without BCC and expiration, numbers widened
  * (table_add_widened) unless it is too large for every frame then. */
-void content_properties(const struct content_head *c, struct buf *out);
+void content_properties(const struct content_head *c, bool keeps_integers, struct buf *out);
 
 /* -- deaths that a publisher's headers tell of (deaths.c) ---------------------------------------- */
 
