@@ -95,13 +95,3 @@ enum err engine_queue_purge_some(struct engine *e, int64_t now, struct span queu
     p->is_over = is_scanned && step.count < RECORD_GONE_IDS;
     return OK;
 }
-
-enum err engine_queue_purge(struct engine *e, int64_t now, struct span queue, uint64_t *ret_n) {
-    const struct act act = {.actor = span_str("anonymous")};
-    struct purge p = {.scope = PURGE_READY};
-    enum err err = OK;
-    while (err == OK && !p.is_over)
-        err = engine_queue_purge_some(e, now, queue, &act, &p);
-    *ret_n = p.count;
-    return err;
-}

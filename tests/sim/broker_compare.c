@@ -1,6 +1,7 @@
 /* The broker's model and the engine, side by side. */
 #include "sim/broker.h"
 
+#include "engine/routing/topology_walk.h"
 #include "model/metadata/properties.h"
 #include "sim/content.h"
 
@@ -86,13 +87,13 @@ static bool see_exchange(void *ctx, const struct exchange_view *v) {
     return !c->s.differs;
 }
 
-static bool see_binding(void *ctx, const struct binding_new *v) {
+static void see_binding(void *ctx, const struct binding_new *v) {
     struct compared *c = ctx;
     struct broker *b = c->b;
     see(&c->s, "binding number %zu", c->n);
     if (c->n >= b->binding_count) {
         number(&c->s, "the count", (int64_t)c->n + 1, (int64_t)b->binding_count);
-        return false;
+        return;
     }
     const struct broker_binding *l = &b->bindings[c->n++];
     const struct broker_exchange *from = broker_exchange_of(b, l->from);
@@ -103,7 +104,6 @@ static bool see_binding(void *ctx, const struct binding_new *v) {
     number(&c->s, "to_exchange", v->to_exchange, l->to_exchange);
     same_text(&c->s, "key", v->key, text_of(l->key));
     same_text(&c->s, "arguments", v->arguments, table_text(l->arguments));
-    return !c->s.differs;
 }
 
 static bool see_policy(void *ctx, const struct pattern_policy *v) {
@@ -148,8 +148,9 @@ bool broker_same_topology(struct broker *b, struct engine *e, char *text, size_t
     see(&c.s, "exchanges");
     number(&c.s, "the count", (int64_t)c.n, (int64_t)b->exchange_count);
     c.n = 0;
-    if (!c.s.differs)
-        engine_bindings(e, see_binding, &c);
+    for (uint64_t after = 0;
+         !c.s.differs && (after = engine_walk_bindings(e, after, see_binding, &c)) != 0;)
+        continue;
     see(&c.s, "bindings");
     number(&c.s, "the count", (int64_t)c.n, (int64_t)b->binding_count);
     c.n = 0;

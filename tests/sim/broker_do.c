@@ -1,5 +1,6 @@
 /* The broker's operations, done in the engine. */
 #include "sim/broker_world.h"
+#include "sim/purge.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -84,7 +85,7 @@ static enum err do_queue_delete(struct world *w, struct broker_op *op, struct br
 }
 
 static enum err do_purge(struct world *w, struct broker_op *op, struct broker_reply *got) {
-    return engine_queue_purge(w->engine, op->now, place_name(op->name), &got->ids[0]);
+    return purge_all(w->engine, op->now, place_name(op->name), &got->ids[0]);
 }
 
 static enum err do_policy(struct world *w, struct broker_op *op, struct broker_reply *got) {

@@ -1,6 +1,7 @@
 #include "sim/liveness.h"
 
 #include "engine/engine_int.h"
+#include "sim/purge.h"
 #include "sim/steps_int.h"
 
 #include <stdio.h>
@@ -335,7 +336,7 @@ static bool empty_backlog(struct server *s) {
     else if (s->remedy == CANCEL && q->count[STATE_PROCESSING] == 0)
         start_job(s, BACKLOG, JOB_CANCEL);
     else if (s->remedy == PURGE_QUEUE)
-        (void)!engine_queue_purge(s->engine, s->now, BACKLOG, &purged);
+        (void)!purge_all(s->engine, s->now, BACKLOG, &purged);
     else if (s->remedy == DELETE)
         (void)!engine_queue_delete(s->engine, s->now, BACKLOG, true, &OPERATOR);
     else if (s->remedy != CANCEL && deliverable(q) > 0)

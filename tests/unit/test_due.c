@@ -1,5 +1,6 @@
 /* What time does to many at once. */
 #include "engine/upkeep.h"
+#include "sim/purge.h"
 #include "topology_rig.h"
 
 #define MANY 500
@@ -10,7 +11,7 @@ static void use_slots(struct rig *r) {
     for (int i = 0; i < MANY; i++)
         CHECK_EQ(publish(r, "", "before"), 1);
     uint64_t n;
-    CHECK(engine_queue_purge(r->engine, r->now, s("before"), &n) == OK);
+    CHECK(purge_all(r->engine, r->now, s("before"), &n) == OK);
     CHECK_EQ(n, MANY);
 }
 

@@ -28,8 +28,6 @@ static void words(void) {
     CHECK_EQ(exchange_type_parse(span_str("topic")), EXCHANGE_TOPIC);
     CHECK_EQ(exchange_type_parse(span_str("x-delayed-message")), -1);
     CHECK(strcmp(exchange_type_name(EXCHANGE_HEADERS), "headers") == 0);
-    CHECK_EQ(policy_applies_parse(span_str("quorum_queues")), APPLIES_QUORUM);
-    CHECK_EQ(policy_applies_parse(span_str("streams")), -1);
     CHECK(strcmp(policy_applies_name(APPLIES_ALL), "all") == 0);
     CHECK(strcmp(queue_type_name(QUEUE_QUORUM), "quorum") == 0);
     CHECK(strcmp(length_overflow_name(LENGTH_REJECT_PUBLISH_DLX), "reject-publish-dlx") == 0);

@@ -1,6 +1,7 @@
 /* Publishing to a topic: atomicity, shared ids, deduplication and delay. */
 #include "engine/storage/memory.h"
 #include "model/metadata/metadata.h"
+#include "sim/purge.h"
 #include "topology_rig.h"
 
 #define HOUR_MS 3600000
@@ -33,8 +34,8 @@ static void churn(struct rig *r) {
         uint64_t purged;
         CHECK(send_batch(r, "t", &(struct message_new){.payload = span_of(filler, sizeof filler)},
                          1) == OK);
-        CHECK(engine_queue_purge(r->engine, r->now, s("a"), &purged) == OK);
-        CHECK(engine_queue_purge(r->engine, r->now, s("b"), &purged) == OK);
+        CHECK(purge_all(r->engine, r->now, s("a"), &purged) == OK);
+        CHECK(purge_all(r->engine, r->now, s("b"), &purged) == OK);
         do
             rig_commit(r);
         while (engine_clean(r->engine));

@@ -1,3 +1,4 @@
+#include "sim/purge.h"
 #include "topology_rig.h"
 
 static void begin(struct rig *r) {
@@ -511,9 +512,9 @@ static void purge(void) {
     for (int i = 0; i < 2500; i++)
         publish(&r, "", "a");
     uint64_t n;
-    CHECK(engine_queue_purge(r.engine, r.now, s("a"), &n) == OK && n == 2500);
+    CHECK(purge_all(r.engine, r.now, s("a"), &n) == OK && n == 2500);
     CHECK(ready(&r, "a") == 0);
-    CHECK(engine_queue_purge(r.engine, r.now, s("b"), &n) == ERR_NO_QUEUE);
+    CHECK(purge_all(r.engine, r.now, s("b"), &n) == ERR_NO_QUEUE);
     restart(&r);
     CHECK(ready(&r, "a") == 0);
     rig_end(&r);

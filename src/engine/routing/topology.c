@@ -326,23 +326,6 @@ enum err engine_unbind(struct engine *e, int64_t now, const struct binding_new *
     return has_begun ? OK : ERR_DISK_FULL;
 }
 
-void engine_bindings(const struct engine *e, bool (*f)(void *ctx, const struct binding_new *b),
-                     void *ctx) {
-    const struct topology *t = &e->st.topology;
-    uint64_t *numbers = mem_alloc((t->live_bindings + 1) * sizeof *numbers);
-    size_t n = 0;
-    for (uint32_t i = 1; i <= t->binding_count; i++)
-        if (t->bindings[i])
-            numbers[n++] = t->bindings[i]->number;
-    qsort(numbers, n, sizeof *numbers, compare_numbers);
-    for (size_t i = 0; i < n; i++) {
-        const struct binding_new v = binding_view(&e->st, binding_by_number(&e->st, numbers[i]));
-        if (!f(ctx, &v))
-            break;
-    }
-    free(numbers);
-}
-
 /* -- queues ------------------------------------------------------------------------------------ */
 
 enum err engine_queue_amqp(const struct engine *e, struct span queue, struct queue_amqp_view *ret) {

@@ -77,9 +77,6 @@ enum err engine_bind(struct engine *e, int64_t now, const struct binding_new *b)
 bool engine_is_bound(const struct engine *e, const struct binding_new *b);
 /* OK when there is none. An auto-delete exchange that loses its last binding goes too. */
 enum err engine_unbind(struct engine *e, int64_t now, const struct binding_new *b) MUST_CHECK;
-/* All, in order of creation. */
-void engine_bindings(const struct engine *e, bool (*f)(void *ctx, const struct binding_new *b),
-                     void *ctx);
 
 /* -- queues ------------------------------------------------------------------------------------ */
 
@@ -121,9 +118,6 @@ struct purge {
 /* Removes up to a thousand. ERR_NO_QUEUE (once it has begun, that is its end), ERR_DISK_FULL. */
 enum err engine_queue_purge_some(struct engine *e, int64_t now, struct span queue,
                                  const struct act *act, struct purge *p) MUST_CHECK;
-/* The same at once. *ret_n of them. */
-enum err engine_queue_purge(struct engine *e, int64_t now, struct span queue,
-                            uint64_t *ret_n) MUST_CHECK;
 /* Deletes it with its bindings, for a program that has done with it: its dead letters stay, and it with
  * them, until the last one went, or somebody uses it again. ERR_NO_QUEUE: also when it was deleted so. */
 enum err engine_queue_vacate(struct engine *e, int64_t now, struct span queue,

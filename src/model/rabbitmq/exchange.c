@@ -62,10 +62,6 @@ const char *policy_applies_name(enum policy_applies a) {
     return applies[a];
 }
 
-int policy_applies_parse(struct span name) {
-    return parse(name, applies);
-}
-
 /* -- reading settings ------------------------------------------------------------------------ */
 
 struct reading {

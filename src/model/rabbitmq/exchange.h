@@ -89,7 +89,6 @@ enum policy_applies {
     APPLIES_QUORUM,
 };
 const char *policy_applies_name(enum policy_applies a); /* "all", "queues", ... */
-int policy_applies_parse(struct span name);             /* -1 when it is none */
 struct pattern_policy {
     struct span vhost, name;
     struct span pattern; /* a regular expression (PCRE2) on the name within the vhost */
