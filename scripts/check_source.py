@@ -20,7 +20,7 @@ VERBS = {"engine/backlog.h", "engine/dead_letters/late_success.h", "engine/maski
          "engine/routing/topics.h", "engine/routing/topology_walk.h", "engine/dead_letters/retention.h",
          "engine/sources/schemas.h", "engine/sources/sources.h", "engine/storage/memory.h", "engine/routing/vhosts.h"}
 PROTOCOL = VERBS | {"base", "model", "net", "service/barrier.h", "service/failures.h", "service/front.h", "service/identity.h", "service/receipt.h",
-                    "service/credit.h", "service/long_poll.h", "service/settler.h", "service/unsettled.h",
+                    "service/connections.h", "service/credit.h", "service/long_poll.h", "service/settler.h", "service/unsettled.h",
                     "service/service.h", "service/setting.h", "service/settings.h", "service/subscribers.h", "service/principal.h"}
 MAY_INCLUDE = {
     "base": set(),

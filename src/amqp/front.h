@@ -21,6 +21,7 @@
 #include "amqp/amqp.h"
 #include "engine/messages.h"
 #include "engine/routing/topology.h"
+#include "service/connections.h"
 #include "service/credit.h"
 #include "service/identity.h"
 #include "service/settler.h"
@@ -41,6 +42,7 @@ struct amqp_queue;
 struct amqp {
     struct service *service;
     struct amqp_config config;
+    struct connection_directory directory;
     struct session *sessions; /* all */
     unsigned session_count;
     unsigned inflight;
@@ -75,6 +77,8 @@ struct amqp {
 /* What the upper half keeps at the front end: once, after amqp_new's own, and before amqp_free's. */
 void amqp_work_init(struct amqp *a);
 void amqp_work_release(struct amqp *a);
+/* Publishes the connections to the service (directory.c). */
+void directory_register(struct amqp *a);
 
 /* -- sessions (session.c): the other files use these -------------------------------------------- */
 
@@ -129,6 +133,7 @@ struct session {
     struct session *next_dirty, **link_dirty;   /* of amqp.dirty; link NULL = not on it */
     struct session *next_failed, **link_failed; /* the same of amqp.failed */
     struct amqp_queue *exclusive;               /* queues that are this connection's */
+    int64_t connected_at;
     struct principal principal;
 };
 

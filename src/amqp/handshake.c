@@ -159,6 +159,7 @@ static bool is_loopback(const char *peer) {
 
 static void start_ok(struct session *s, const amqp_connection_start_ok_t *m) {
     read_properties(s, &m->client_properties);
+    s->connected_at = service_now(s->amqp->service);
     struct span mechanism = method_span(m->mechanism);
     bool is_amqplain = span_equal_str(mechanism, "AMQPLAIN");
     const char *name = is_amqplain ? "AMQPLAIN" : "PLAIN";

@@ -13,6 +13,7 @@ core_sources += files(
   'consumer.c',
   'content_write.c',
   'deliveries.c',
+  'directory.c',
   'equivalence.c',
   'exchange_methods.c',
   'failed.c',

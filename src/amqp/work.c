@@ -10,6 +10,7 @@
 enum { STEPS_BYTES = 256 * 1024 };
 
 void amqp_work_init(struct amqp *a) {
+    directory_register(a);
     a->scheduled_last = &a->scheduled_first;
     a->envelope = mem_alloc(sizeof *a->envelope);
     a->settler = settler_new(a->service, &amqp_settler_hooks);
@@ -26,6 +27,7 @@ static void forget_scheduled(struct amqp *a) {
 }
 
 void amqp_work_release(struct amqp *a) {
+    a->service->connections = NULL;
     settler_free(a->settler);
     forget_scheduled(a);
     for (unsigned i = 0; i < a->queues.bucket_count; i++) {

@@ -1,6 +1,7 @@
 /* One request on its way to its handler: what is the same for all of them. */
 #include "api/access.h"
 #include "api/front.h"
+#include "api/management/management.h"
 #include "api/parameters.h"
 #include "api/reading.h"
 #include "api/route.h"
@@ -82,7 +83,8 @@ bool call_enqueue_body(struct call *c, struct json **ret_json, struct enqueue_bo
 
 bool call_actor(struct call *c, struct span *ret_actor) {
     struct span actor = c->request->headers[HEADER_ACTOR];
-    if (actor.p == NULL || c->principal.kind == PRINCIPAL_NAMED_TOKEN) {
+    if (actor.p == NULL || c->principal.kind == PRINCIPAL_NAMED_TOKEN ||
+        c->principal.kind == PRINCIPAL_USER) {
         *ret_actor = principal_name(c->service, &c->principal);
         return true;
     }
@@ -218,12 +220,14 @@ static bool read_path_name(struct call *c) {
     return call_is_valid(c);
 }
 
-/* Finds the route and reads its path; NULL when the reply is set. */
+/* Finds the route and reads its path; NULL when the reply is set, or for the management API. */
 static const struct route *find_route(struct call *c) {
     const struct request *r = c->request;
-    if (!is_path_good(c) || !request_authenticate(c->api, r, &c->reply, &c->principal))
-        return NULL;
     struct match m = route_find(r->method, r->path);
+    c->is_management = m.allowed == 0 && management_owns(r);
+    if (c->is_management || !is_path_good(c) ||
+        !request_authenticate(c->api, r, &c->reply, &c->principal))
+        return NULL;
     if (m.allowed == 0) {
         reply_problem(&c->reply, 404, "no such route", "there is nothing at this path");
         return NULL;
@@ -272,9 +276,17 @@ static bool must_come_again(struct call *c, const struct route *route) {
            !engine_queue_is_free(c->service->engine, c->queue);
 }
 
+static void dispatch_management(struct call *c) {
+    if (management_authenticate(c->api, c->request, c->credentials, &c->reply, &c->principal) &&
+        is_at_work(c, c->request->method != METHOD_GET) && set_clock(c))
+        management_dispatch(c);
+}
+
 void call_dispatch(struct call *c) {
     c->api->errors.count = 0;
     const struct route *route = find_route(c);
+    if (route == NULL && c->is_management)
+        dispatch_management(c);
     if (route == NULL || !call_require_route(c, route))
         return;
     if (route->access == ACCESS_WORK && !is_at_work(c, route->method != METHOD_GET))

@@ -66,6 +66,7 @@ struct call {
     const struct request *request;
     struct principal principal;
     struct redrive_check *redrive_check; /* the connection's */
+    struct buf *credentials;             /* the connection's; a user's principal borrows from it */
     struct reading *reading; /* of its body, when that was large (api/reading.h); else NULL */
     struct span queue;       /* of the path, decoded */
     uint64_t id;             /* of the path: a message's or a job's */
@@ -73,10 +74,11 @@ struct call {
         key; /* of the path: a cause group's, or a topic's, vhost's or policy's name; decoded */
     int64_t now;
     struct reply reply;
-    bool is_stateful;  /* the engine was asked: what the reply says must be on disk first */
-    bool skips_commit; /* the reply is only advice: it does not wait for pending writes */
-    bool waits;        /* something replies later (call_answer) */
-    bool comes_again;  /* nothing was done: the same request is to come in another turn */
+    bool is_management; /* api/management/management.h */
+    bool is_stateful;   /* the engine was asked: what the reply says must be on disk first */
+    bool skips_commit;  /* the reply is only advice: it does not wait for pending writes */
+    bool waits;         /* something replies later (call_answer) */
+    bool comes_again;   /* nothing was done: the same request is to come in another turn */
 };
 
 /* The engine, which is only reached through here. */

@@ -3,6 +3,7 @@
 #include "api/dead_letters/redrive_access.h"
 #include "api/failed.h"
 #include "api/front.h"
+#include "api/management/management.h"
 #include "api/parts.h"
 #include "api/reading.h"
 #include "api/route.h"
@@ -18,6 +19,8 @@ struct caller {
     struct connection *connection;
     struct principal principal; /* of the current call, once it is dispatched */
     bool skips_commit;          /* of the current call */
+    bool is_management;         /* of the current call */
+    struct buf credentials;
     struct redrive_check redrive_check;
     struct asked asked; /* what is answered later */
 };
@@ -31,12 +34,14 @@ static void *opened(void *self, struct connection *k) {
     caller->commit.done = on_commit;
     caller->api = self;
     caller->connection = k;
+    buf_init(&caller->credentials, LIMIT_HEAD);
     return caller;
 }
 
 static void closed(void *user) {
     struct caller *caller = user;
     barrier_cancel(&caller->api->service->barrier, &caller->commit);
+    buf_release(&caller->credentials);
     free(caller);
 }
 
@@ -60,9 +65,14 @@ static void tell_failed(const struct caller *caller, const struct request *r,
 static bool admits(void *user, const struct request *r, struct reply *reply) {
     struct caller *caller = user;
     caller->principal = (struct principal){0};
-    if (request_authenticate(caller->api, r, reply, &caller->principal))
+    bool is_management = management_owns(r);
+    if (is_management ? management_authenticate(caller->api, r, &caller->credentials, reply,
+                                                &caller->principal)
+                      : request_authenticate(caller->api, r, reply, &caller->principal))
         return true;
     tell_failed(caller, r, reply);
+    if (is_management)
+        management_translate_error(reply);
     return false;
 }
 
@@ -83,8 +93,11 @@ static bool is_still_authorized(void *user, struct reply *reply) {
 static bool complete(struct caller *caller, struct reply *r, bool is_stateful) {
     struct api *api = caller->api;
     struct service *s = api->service;
-    if (r->status / 100 != 2)
+    if (r->status / 100 != 2) {
         parts_forget(api);
+        if (caller->is_management)
+            management_translate_error(r);
+    }
     if (api->parts.first != NULL) {
         parts_fill(api, caller->connection, r);
         return false;
@@ -113,7 +126,9 @@ static enum outcome dispatch(struct caller *caller, struct call *call) {
     call->connection = caller->connection;
     call->now = service_now(api->service);
     call->redrive_check = &caller->redrive_check;
+    call->credentials = &caller->credentials;
     call_dispatch(call);
+    caller->is_management = call->is_management;
     caller->principal = call->principal;
     caller->skips_commit = call->skips_commit;
     if (call->comes_again)

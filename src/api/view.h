@@ -40,6 +40,8 @@ void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
 void view_queue_amqp(const struct queue_amqp_view *q, struct json_writer *w);
 /* What AMQP knows of a message, as packed (model/metadata/envelope.h); null when it came another way. */
 void view_envelope(struct span packed, struct json_writer *w);
+/* Writes an AMQP property list, without its headers, as members of the open object. */
+void view_properties(struct json_writer *w, struct span list);
 /* A vhost and its settings; the words of client_x_death, by reads_deaths (NULL-terminated). */
 extern const char *const view_client_x_death[];
 void view_vhost_name(struct json_writer *w, const char *name,

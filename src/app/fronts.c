@@ -172,12 +172,28 @@ static void turn_over(struct fronts *f, const struct service *s, struct tls_cont
     stand_by_no_more(f);
 }
 
+static_assert(FRONTS_MAX * FRONT_DOORS <= SERVICE_LISTENERS, "all listeners fit");
+
+static void list_listeners(const struct fronts *f, bool has_tls, struct service_listener *ret) {
+    for (const struct front_at_work *a = f->all; a < f->all + f->count; a++) {
+        for (unsigned k = 0; k < FRONT_DOORS; k++) {
+            if (a->listeners[k] == NULL)
+                continue;
+            const char *port = strrchr(listener_address(a->listeners[k]), ':') + 1;
+            *ret++ = (struct service_listener){a->names[k], (uint16_t)strtoul(port, NULL, 10),
+                                               has_tls && a->is_tls[k]};
+        }
+    }
+}
+
 bool fronts_start(struct fronts *f, struct service *s, struct tls_context *tls) {
     for (unsigned i = 0; i < f->count; i++)
         f->all[i].self = f->all[i].front->start(s, f->all[i].settings);
-    if (!f->is_standing_by)
-        return open_doors(f, s, tls);
-    turn_over(f, s, tls);
+    if (f->is_standing_by)
+        turn_over(f, s, tls);
+    else if (!open_doors(f, s, tls))
+        return false;
+    list_listeners(f, tls != NULL, s->listeners);
     return true;
 }
 

@@ -33,7 +33,7 @@ static void put_texts(struct json_writer *w, const char *name, const struct span
     json_end(w, ']');
 }
 
-static void put_properties(struct json_writer *w, struct span list) {
+void view_properties(struct json_writer *w, struct span list) {
     struct properties p;
     if (!properties_read(list, &p))
         return; /* the message is shown all the same */
@@ -92,7 +92,7 @@ void view_envelope(struct span packed, struct json_writer *w) {
         put_text(w, "routing_key", shown > 0 ? v.keys[0] : span_of(NULL, 0));
         if (shown > 1)
             put_texts(w, "cc", v.keys + 1, shown - 1);
-        put_properties(w, v.properties);
+        view_properties(w, v.properties);
         if (v.expiration.n > 0)
             put_text(w, "expiration", v.expiration);
         json_name(w, "deaths");

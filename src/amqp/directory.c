@@ -1,0 +1,59 @@
+/* Describes AMQP connections and consumers to the other front ends (service/connections.h). */
+#include "amqp/front.h"
+
+#include "net/conn.h"
+
+static void visit_consumers(const struct channel *c, const struct connection_info *connection,
+                            const struct connection_visitor *visitor) {
+    for (const struct consumer *k = c->consumers; k != NULL; k = k->next) {
+        const struct consumer_info info = {
+            .connection = connection,
+            .queue = k->queue->name,
+            .tag = k->tag,
+            .channel = c->number,
+            .prefetch = k->credit.limit,
+            .requires_ack = !k->no_ack,
+            .is_exclusive = k->is_exclusive,
+            .is_active = !k->queue->is_single || k->queue->active == k,
+        };
+        visitor->consumer(visitor->ctx, &info);
+    }
+}
+
+static void visit(void *self, const struct connection_visitor *visitor) {
+    const struct amqp *a = self;
+    for (const struct session *s = a->sessions; s != NULL; s = s->next) {
+        if (s->phase != OPEN)
+            continue;
+        const struct connection_info info = {
+            .peer = conn_peer(s->conn),
+            .vhost = session_vhost(s),
+            .user = span_str(s->user),
+            .name = span_str(s->name),
+            .client = span_str(s->client),
+            .connected_at = s->connected_at,
+            .channels = s->channel_count,
+            .channel_max = s->channel_max,
+            .frame_max = s->frame_max,
+            .heartbeat_seconds = s->heartbeat_s,
+            .is_tls = conn_is_tls(s->conn),
+            .is_blocked = s->no_room != NULL,
+        };
+        if (visitor->connection != NULL)
+            visitor->connection(visitor->ctx, &info);
+        for (uint32_t i = 0; visitor->consumer != NULL && i < s->channel_cap; i++) {
+            if (s->channels[i] != NULL)
+                visit_consumers(s->channels[i], &info, visitor);
+        }
+    }
+}
+
+static unsigned count_consumers(void *self, struct span queue) {
+    const struct amqp_queue *q = registry_find(self, queue);
+    return q != NULL ? q->consumer_count : 0;
+}
+
+void directory_register(struct amqp *a) {
+    a->directory = (struct connection_directory){visit, count_consumers, a};
+    a->service->connections = &a->directory;
+}

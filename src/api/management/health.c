@@ -1,0 +1,119 @@
+/* The description of the server, and health checks. A draining server answers 503 before any of them runs. */
+#include "api/management/internal.h"
+
+#include "api/parameters.h"
+#include "engine/storage/memory.h"
+
+#define DAY_MS INT64_C(86400000)
+
+static const char *protocol_name(const struct service_listener *l) {
+    if (strcmp(l->protocol, "http") == 0)
+        return l->is_tls ? "https" : "http";
+    return l->is_tls ? "amqp/ssl" : "amqp";
+}
+
+void write_server(struct json_writer *w, const struct service *s) {
+    view_str(w, "product_name", "Nixie");
+    view_str(w, "product_version", NIXIE_VERSION);
+    view_str(w, "rabbitmq_version", RABBITMQ_VERSION);
+    view_str(w, "management_version", RABBITMQ_VERSION);
+    view_str(w, "cluster_name", NODE_NAME);
+    view_str(w, "node", NODE_NAME);
+    json_name(w, "listeners");
+    json_begin(w, '[');
+    for (size_t i = 0; i < SERVICE_LISTENERS && s->listeners[i].port != 0; i++) {
+        json_begin(w, '{');
+        view_str(w, "node", NODE_NAME);
+        view_str(w, "protocol", protocol_name(&s->listeners[i]));
+        view_number(w, "port", s->listeners[i].port);
+        json_end(w, '}');
+    }
+    json_end(w, ']');
+}
+
+void management_whoami(struct management_call *m) {
+    const struct call *c = m->call;
+    json_begin(&m->out, '{');
+    view_text(&m->out, "name", principal_name(c->service, &c->principal));
+    json_name(&m->out, "tags");
+    json_begin(&m->out, '[');
+    json_put_str(&m->out,
+                 management_is_admin(c->service, &c->principal) ? "administrator" : "management");
+    json_end(&m->out, ']');
+    json_end(&m->out, '}');
+}
+
+void management_nodes(struct management_call *m) {
+    const struct call *c = m->call;
+    const struct engine_memory memory = engine_memory(c->service->engine);
+    const struct disk_view disk = service_disk(c->service);
+    struct json_writer *w = &m->out;
+    json_begin(w, '[');
+    json_begin(w, '{');
+    view_str(w, "name", NODE_NAME);
+    view_str(w, "type", "disc");
+    view_flag(w, "running", true);
+    view_number(w, "mem_used", memory.used_bytes);
+    view_number(w, "mem_limit", memory.capacity_bytes);
+    view_flag(w, "mem_alarm", engine_memory_is_full(c->service->engine));
+    view_number(w, "disk_free",
+                disk.capacity_bytes > disk.bytes ? disk.capacity_bytes - disk.bytes : 0);
+    view_flag(w, "disk_free_alarm", !service_has_room(c->service));
+    json_end(w, '}');
+    json_end(w, ']');
+}
+
+static void reply_check(struct management_call *m, bool is_ok, const char *reason) {
+    m->call->skips_commit = true; /* a full disk must not delay its own alarm */
+    m->call->reply.status = is_ok ? 200 : 503;
+    json_begin(&m->out, '{');
+    view_str(&m->out, "status", is_ok ? "ok" : "failed");
+    if (!is_ok)
+        view_str(&m->out, "reason", reason);
+    json_end(&m->out, '}');
+}
+
+void management_check_serving(struct management_call *m) {
+    reply_check(m, engine_vhost_is_there(call_engine(m->call), span_str("/")),
+                "the server is starting");
+}
+
+void management_check_alarms(struct management_call *m) {
+    const struct service *s = m->call->service;
+    if (engine_memory_is_full(s->engine))
+        reply_check(m, false, "memory-max is reached");
+    else
+        reply_check(m, service_has_room(s), "the disk is full");
+}
+
+void management_check_port(struct management_call *m) {
+    uint64_t port = parameter_number(m->name, "port", 1, UINT16_MAX, 0, &m->call->api->errors);
+    bool is_found = false;
+    for (size_t i = 0; i < SERVICE_LISTENERS; i++)
+        is_found |= m->call->service->listeners[i].port == port;
+    if (call_is_valid(m->call))
+        reply_check(m, is_found, "no active listener");
+}
+
+void management_check_protocol(struct management_call *m) {
+    const struct service_listener *listeners = m->call->service->listeners;
+    bool is_alias = span_equal_str(m->name, "amqp091") || span_equal_str(m->name, "amqp0-9-1");
+    struct span wanted = is_alias ? span_str("amqp") : m->name;
+    bool is_found = false;
+    for (size_t i = 0; i < SERVICE_LISTENERS && listeners[i].port != 0; i++)
+        is_found |= span_equal_str(wanted, listeners[i].protocol) ||
+                    span_equal_str(wanted, protocol_name(&listeners[i]));
+    reply_check(m, is_found, "no active listener");
+}
+
+void management_check_certificate(struct management_call *m) {
+    static const char *const units[] = {"days", "weeks", "months", "years", NULL};
+    static const int64_t unit_days[] = {1, 7, 30, 365};
+    struct call *c = m->call;
+    int64_t count = (int64_t)parameter_number(m->name, "within", 0, 100000, 0, &c->api->errors);
+    int64_t days = count * unit_days[parameter_choice(m->unit, "unit", units, &c->api->errors)];
+    int64_t expires_at = c->service->certificate_expires_at;
+    if (call_is_valid(c))
+        reply_check(m, expires_at == 0 || expires_at > clock_now_ms() + days * DAY_MS,
+                    "the certificate expires within that time");
+}

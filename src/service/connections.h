@@ -1,0 +1,34 @@
+/* Lets one front end list the client connections and consumers of another. Loop thread. */
+#pragma once
+
+#include "base/bytes.h"
+
+struct connection_info {
+    const char *peer;  /* "127.0.0.1:5555" */
+    struct span vhost; /* as in scoped names */
+    struct span user, name, client;
+    int64_t connected_at;
+    uint32_t channels, channel_max, frame_max, heartbeat_seconds;
+    bool is_tls, is_blocked;
+};
+
+struct consumer_info {
+    const struct connection_info *connection;
+    struct span queue; /* scoped */
+    struct span tag;
+    uint32_t channel, prefetch;
+    bool requires_ack, is_exclusive, is_active;
+};
+
+/* Either callback may be NULL. */
+struct connection_visitor {
+    void (*connection)(void *ctx, const struct connection_info *connection);
+    void (*consumer)(void *ctx, const struct consumer_info *consumer);
+    void *ctx;
+};
+
+struct connection_directory {
+    void (*visit)(void *self, const struct connection_visitor *visitor);
+    unsigned (*count_consumers)(void *self, struct span queue);
+    void *self;
+};
