@@ -2,6 +2,7 @@
 #include "engine/storage/space.h"
 
 #include "base/mem.h"
+#include "model/filter/class_name.h"
 #include "model/fingerprint/fingerprint.h"
 
 #include <assert.h>
@@ -279,6 +280,12 @@ static bool matches_queue(const struct candidate *c, const struct filter_term *t
     return term_matches_text(t, c->view->source);
 }
 
+static bool matches_error(const struct candidate *c, const struct filter_term *t) {
+    return term_matches_text(t, c->view->error_class) ||
+           (term_matches_text(t, class_simple_name(c->view->error_class)) &&
+            source_entry_at(&c->st->sources, SOURCE_ENTRY_DEFINITION, c->view->source, 0) != NULL);
+}
+
 static enum verdict ask_group(void *ctx, const struct filter_term *t) {
     const struct candidate *candidate = ctx;
     const struct group_view *v = candidate->view;
@@ -289,7 +296,7 @@ static enum verdict ask_group(void *ctx, const struct filter_term *t) {
     case WORD_REASON:
         return known(term_matches_text(t, span_str(reason_name(v->reason))));
     case WORD_ERROR:
-        return known(term_matches_text(t, v->error_class));
+        return known(matches_error(candidate, t));
     case WORD_GROUP:
         group_key_write(v->key, key);
         return known(term_matches_text(t, span_str(key)));

@@ -7,6 +7,7 @@
 #include "engine/masking.h"
 #include "engine/sources/schemas.h"
 #include "model/arn.h"
+#include "model/filter/class_name.h"
 #include "model/fingerprint/fingerprint.h"
 #include "model/mask.h"
 #include "model/metadata/metadata.h"
@@ -53,6 +54,16 @@ static enum verdict ask_version(const struct look *k, const struct filter_term *
     return VERDICT_NO;
 }
 
+static enum verdict ask_error(const struct look *k, const struct filter_term *t,
+                              struct span error_class) {
+    if (term_matches_text(t, error_class))
+        return VERDICT_YES;
+    if (!term_matches_text(t, class_simple_name(error_class)))
+        return VERDICT_NO;
+    struct source_origin origin;
+    return k->view ? known(source_origin_unpack(k->view->provenance, &origin)) : VERDICT_MAYBE;
+}
+
 /* What all letters of a group have in common, unless a worker's own fingerprint made it. */
 static enum verdict ask_group(const struct look *k, const struct filter_term *t) {
     const struct record_group *r = &k->group->image;
@@ -73,8 +84,8 @@ static enum verdict ask_group(const struct look *k, const struct filter_term *t)
                               : known(term_matches_text(t, span_str(reason_name(r->reason))));
     }
     if (!r->is_explicit)
-        return known(term_matches_text(t, r->error_class));
-    return k->view ? known(term_matches_text(t, k->view->error_class)) : VERDICT_MAYBE;
+        return ask_error(k, t, r->error_class);
+    return k->view ? ask_error(k, t, k->view->error_class) : VERDICT_MAYBE;
 }
 
 static enum verdict ask_memory(const struct look *k, const struct filter_term *t) {
