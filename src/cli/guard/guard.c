@@ -78,14 +78,14 @@ static void isolate(struct guard *g, int32_t partition) {
         cli_error(g->cli, "partition %d is on hold: %s", partition, g->context.error);
 }
 
-/* Runs a trial for each partition that is in a crash loop. Returns true if an offset has moved since the previous crash. */
-static bool handle_crash(struct supervisor *s) {
+/* Runs a trial for each partition that is in a crash loop. */
+static void handle_crash(struct supervisor *s) {
     struct guard *g = s->guard;
     rd_kafka_topic_partition_list_t *offsets =
         kafka_group_offsets(&g->client, (struct source_names){&g->topic, 1});
     if (offsets == NULL) {
         cli_error(g->cli, "%s", g->context.error);
-        return false;
+        return;
     }
     if (offsets->cnt == 0)
         cli_error(g->cli, "the topic %s does not exist", g->topic);
@@ -94,22 +94,21 @@ static bool handle_crash(struct supervisor *s) {
         s->partition_count = (size_t)offsets->cnt;
         s->partitions = mem_alloc(s->partition_count * sizeof *s->partitions);
     }
-    bool has_moved = false;
     for (int i = 0; i < offsets->cnt && !stopping; i++) {
         struct partition *p = &s->partitions[i];
         if (p->offset != offsets->elems[i].offset) {
             *p = (struct partition){.offset = offsets->elems[i].offset};
-            has_moved = true;
+            g->has_progress = true;
         }
         if (++p->crashes >= g->crashes_max)
             isolate(g, i);
     }
     rd_kafka_topic_partition_list_destroy(offsets);
-    return has_moved;
 }
 
-static void back_off(struct supervisor *s, bool has_progress) {
-    s->backoff_ms = has_progress ? BACKOFF_MIN_MS : 2 * s->backoff_ms;
+static void back_off(struct supervisor *s) {
+    s->backoff_ms = s->guard->has_progress ? BACKOFF_MIN_MS : 2 * s->backoff_ms;
+    s->guard->has_progress = false;
     if (s->backoff_ms > BACKOFF_MAX_MS)
         s->backoff_ms = BACKOFF_MAX_MS;
     for (int64_t until_ms = clock_awake_ms() + s->backoff_ms;
@@ -148,9 +147,10 @@ static int supervise(struct supervisor *s) {
         code = run_consumer(g);
         if (code >= 0)
             return code;
-        bool has_progress = connect_source(s) < 0 && handle_crash(s);
+        if (connect_source(s) < 0)
+            handle_crash(s);
         kafka_client_close(&g->client);
-        back_off(s, has_progress);
+        back_off(s);
     }
     return CLI_DONE;
 }

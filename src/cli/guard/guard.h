@@ -20,6 +20,7 @@ struct guard {
     int64_t crashes_max, verdicts_max, trial_timeout_s, grace_s;
     bool starts_at_beginning;
 
+    bool has_progress; /* since the last backoff: an offset has moved, or a trial was completed */
     struct journal journal;
     struct child child;
     struct source_context context; /* its `error` also describes failures outside Kafka */

@@ -199,6 +199,7 @@ static bool run_trial(struct isolation *s) {
     };
     load_trial(s);
     while (checkpoint(s)) {
+        s->guard->has_progress |= s->trial.phase == TRIAL_DONE;
         if (trial_is_over(&s->trial))
             return s->trial.phase == TRIAL_DONE ||
                    source_fail(&s->guard->context, "%s", reasons[s->trial.phase]);

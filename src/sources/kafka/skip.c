@@ -21,9 +21,10 @@ struct request {
 };
 
 static bool read_text(const struct json *v, struct span *ret_text) {
-    if (json_is(v, JSON_STRING))
-        *ret_text = json_string(v);
-    return json_is(v, JSON_STRING);
+    if (!json_is(v, JSON_STRING))
+        return false;
+    *ret_text = json_string(v);
+    return true;
 }
 
 static bool read_name(const struct json *v, char name[static NAME_BYTES_MAX + 1]) {

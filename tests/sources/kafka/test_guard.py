@@ -4,6 +4,7 @@ import os
 import pathlib
 import re
 import select
+import socket
 import subprocess
 import sys
 
@@ -153,7 +154,16 @@ def test_killed_guard_resumes_its_trial(guard):
     guard.finish(10)
     guard.check(10, dead=[0])
     assert re.findall(r"offering control: offset (\d+)", guard.log()) == ["3", "5"]  # 1 and 2 have passed; 4 has the suspect's key
-    assert abandoned.isdisjoint(guard.kafka.topics())
+    eventually(lambda: abandoned.isdisjoint(guard.kafka.topics()))
+
+
+def test_shutdown_during_the_last_round_is_no_verdict(guard):
+    guard.produce(range(4))
+    guard.start(poison=[0], hang_after=3)
+    eventually((guard.directory / "hanging").exists, 300)
+    guard.stop()
+    assert (guard.offset(), guard.dead()) == (0, [])
+    eventually(lambda: guard.trial_topics().isdisjoint(guard.kafka.topics()))
 
 
 def test_hourly_limit_survives_a_restart(guard):
@@ -196,8 +206,10 @@ def test_startup(guard):
         done = run(*guard.args, *args)
         assert done.returncode == code and text in done.stderr, done
 
-    guard.server.stop()  # the consumer runs without Nixie
-    done = run(*guard.args, "--", "sh", "-c", "echo {topic}/{group} $NIXIE_TOKEN", env={"NIXIE_TOKEN": "a-long-enough-admin-token"})
+    with socket.socket() as closed:  # the consumer runs without Nixie
+        closed.bind(("127.0.0.1", 0))
+        done = run(*guard.args, f"--server=http://127.0.0.1:{closed.getsockname()[1]}",
+                   "--", "sh", "-c", "echo {topic}/{group} $NIXIE_TOKEN", env={"NIXIE_TOKEN": "a-long-enough-admin-token"})
     assert (done.returncode, done.stdout) == (0, f"{guard.topic}/{guard.group}\n")
 
     (guard.directory / "journal/journal.json").write_text("{")
