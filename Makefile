@@ -9,6 +9,7 @@
 #   make test-cluster  three nodes on a Kafka cluster for ten minutes, while nodes and brokers are killed and frozen
 #   make demo      real webhooks, failing workers, a killed server
 #   make demo-outage  an outage, met by fixed retries and by a breaker
+#   make demo-kafka  a Spring Kafka consumer with a bug: causes, redrive, and every record accounted for
 #   make bench     throughput, latency, memory and restart beside Redis
 #   make lint      layers, headers, lengths, banned functions, format, static analysis
 #   make sim       the simulator with a fresh seed, or with SEED=n
@@ -31,7 +32,7 @@ ADDRESS ?= 127.0.0.1:8072
 DATA ?= data
 
 .PHONY: all program run test test-all conformance test-clients test-cluster demo demo-outage bench lint sim fuzz asan tsan without-amqp fuzz-build \
-	format deb install uninstall clean
+	demo-kafka format deb install uninstall clean
 # One verb after the other: what builds has all cores.
 .NOTPARALLEL:
 
@@ -66,6 +67,9 @@ demo: needs-demo program
 demo-outage: needs-demo program
 	@examples/demo-outage/run
 
+demo-kafka: needs-demo-kafka program
+	@examples/demo-kafka/run
+
 bench: needs-test all
 	@bench/run
 
@@ -90,7 +94,7 @@ without-amqp: build-without-amqp/build.ninja
 fuzz-build: build-fuzz/build.ninja
 	@$(NINJA) -C build-fuzz
 
-NEEDS = $(addprefix needs-,build deb lint fuzz demo quick test conformance)
+NEEDS = $(addprefix needs-,build deb lint fuzz demo demo-kafka quick test conformance)
 .PHONY: $(NEEDS)
 $(NEEDS): needs-%:
 	@scripts/setup $*

@@ -1,0 +1,97 @@
+"""Round trips through the real frameworks: a record fails, is collected, fails again after a redrive, and succeeds after the fix."""
+import json
+import pathlib
+import subprocess
+
+import pytest
+
+from lib import java
+from lib.kafka_client import unique
+from lib.observe import eventually
+from lib.server import ROOT
+
+TIMEOUT = 240
+
+
+@pytest.fixture(scope="module")
+def classpath(tmp_path_factory):
+    return java.compile_folder(pathlib.Path(__file__).parent / "frameworks", tmp_path_factory.mktemp("classes"))
+
+
+@pytest.fixture
+def topics(kafka):
+    topic = kafka.create_topic(partitions=2)
+    return topic, kafka.create_topic(f"dlq.{topic}", errors_deadletterqueue_group_enable="true")
+
+
+@pytest.fixture
+def round_trip(kafka, topics, classpath, live_client, tmp_path):
+    """round_trip(*java_arguments) returns the first dead letter."""
+    topic, dlt = topics
+    queue = live_client.queue(topic)
+
+    def run(*args):
+        kafka.produce(topic, [{"key": key, "value": value, "partition": 1, "headers": [("ref", b"7")]}
+                              for key, value in [("a", "good"), ("b", "bad"), ("c", "good")]])
+        with java.running(classpath, tmp_path, *args) as output:
+            eventually(lambda: len(output()) == 2 and queue.letters(), TIMEOUT)
+            [first] = queue.letters()
+            assert first["payload"] == "bad"
+            assert [first["source"][name] for name in ("topic", "partition", "offset")] == [topic, 1, 1]
+
+            queue.replay(first)
+            eventually(lambda: [m["source"]["offset"] for m in queue.letters()] == [3], TIMEOUT)
+            [second] = queue.letters()
+            assert second["death"]["redrive_count"] == 1
+
+            (tmp_path / "fixed").touch()
+            queue.replay(second)
+            eventually(lambda: len(output()) == 3, TIMEOUT)
+            assert output() == ["a good ref", "c good ref", "b bad ref,nixie-redrive"]
+        assert queue.letters() == []
+        return first
+
+    reply = live_client.put(f"/sources/{topic}", {"url": kafka.url, "dead": [dlt], "allow": [topic]})
+    assert reply.status == 201, reply
+    yield run
+    live_client.delete(f"/sources/{topic}")
+
+
+def write_properties(path, settings):
+    path.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
+    return path
+
+
+def test_connect(kafka, topics, round_trip, tmp_path):
+    name, converter = unique("sink"), "org.apache.kafka.connect.storage.StringConverter"
+    worker = write_properties(tmp_path / "worker.properties", {
+        "bootstrap.servers": kafka.bootstrap, "listeners": "http://127.0.0.1:0", "plugin.discovery": "service_load",
+        "offset.storage.file.filename": "offsets", "key.converter": converter, "value.converter": converter})
+    sink = write_properties(tmp_path / "sink.properties", {
+        "name": name, "connector.class": "ReportingSink", "topics": topics[0], "errors.tolerance": "all",
+        "errors.deadletterqueue.topic.name": topics[1], "errors.deadletterqueue.context.headers.enable": "true"})
+    letter = round_trip("org.apache.kafka.connect.cli.ConnectStandalone", worker, sink)
+    assert (letter["error_class"], letter["last_error"]) == ("java.lang.IllegalStateException", "cannot handle b")
+    assert letter["source"]["consumer"] == name
+
+
+def test_streams(kafka, topics, round_trip):
+    letter = round_trip("StreamsApp", kafka.bootstrap, *topics, unique("app"))
+    assert (letter["error_class"], letter["last_error"]) == ("java.lang.IllegalStateException", "cannot handle b")
+
+
+def test_share_group(kafka, topics, round_trip):
+    group = unique("share")
+    kafka.configure_group(group, {"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": topics[1]})
+    letter = round_trip("ShareApp", kafka.bootstrap, topics[0], group)
+    assert kafka.records(topics[1])[0].value() is None  # only a pointer, so the payload came from the source topic
+    assert (letter["last_error"], letter["source"]["consumer"]) == ("Offset rejected by client.", group)
+
+
+def test_spring_demo(kafka):
+    done = subprocess.run([ROOT / "examples/demo-kafka/run", kafka.bootstrap], capture_output=True, text=True, timeout=480, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "NumberFormatException" in done.stdout and "negative amount" in done.stdout
+    assert "ListenerExecutionFailedException" not in done.stdout
+    assert json.loads(done.stdout.splitlines()[-1]) == {
+        "produced": 500, "billed_before_fix": 470, "billed_after_redrive": 25, "dead_letters": 5, "missing": 0, "duplicated": 0}
