@@ -19,6 +19,7 @@ core_sources += files(
   'sources/outbound.c',
   'sources/schemas.c',
   'sources/sources.c',
+  'state/destinations.c',
   'state/source_table.c',
   'story.c',
   'tokens.c',

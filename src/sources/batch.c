@@ -68,8 +68,8 @@ void source_batch_set_position(struct source_batch *batch, struct source_positio
 
 static void add_content(struct buf *out, const struct source_record *r, struct source_item *item) {
     struct metadata metadata = r->envelope.n > 0 ? metadata_unpack(r->envelope) : r->metadata;
-    metadata.flags = (r->value.p == NULL ? ENVELOPE_NULL_PAYLOAD : 0) |
-                     (r->key.p != NULL && r->key.n == 0 ? ENVELOPE_EMPTY_KEY : 0);
+    metadata.flags = (r->value.n == 0 && r->value.p == NULL ? ENVELOPE_NULL_PAYLOAD : 0) |
+                     (r->key.n == 0 && r->key.p != NULL ? ENVELOPE_EMPTY_KEY : 0);
     item->key = add_bytes(out, r->key);
     item->payload = add_bytes(out, r->value);
 

@@ -13,7 +13,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { WINDOW_MESSAGES = 2000, WINDOW_BYTES = 4 * 1024 * 1024, IDLE_CLOSE_MS = 10000 };
+enum { WINDOW_MESSAGES = 4000, WINDOW_BYTES = 8 * 1024 * 1024, IDLE_CLOSE_MS = 10000 };
 
 struct outgoing {
     struct dispatch *dispatch;

@@ -196,6 +196,25 @@ static void on_a_full_server_only_a_sample_stays_open(void) {
     end();
 }
 
+static void allow_applies_to_cached_and_uncached_destinations(void) {
+    begin();
+    for (unsigned id = 1; id <= 300; id++) {
+        char topic[32];
+        snprintf(topic, sizeof topic, "%s-%u", id % 2 ? "orders" : "payroll", id);
+        struct source_record r = letter(NULL);
+        r.value =
+            span_of(zeros, id <= 2 ? PAYLOAD_MAX : 1); /* recovery does not read a large record */
+        r.origin.topic = span_str(topic);
+        store(r);
+    }
+    rig_restart(&rig);
+    for (unsigned id = 1; id <= 300; id++)
+        CHECK(engine_replay(rig.engine, rig.now, NAME, id, false, false, &act) ==
+              (id % 2 ? OK : ERR_NO_HOME));
+    CHECK_EQ(engine_outbound_count(rig.engine, NAME), 150);
+    end();
+}
+
 static void only_the_first_matching_return_is_the_same_letter(void) {
     begin();
     store(letter("a"));
@@ -316,6 +335,7 @@ int main(void) {
     RUN(a_batch_over_the_frame_size_is_stored_whole);
     RUN(a_sent_letter_stays_open_until_its_source_is_current);
     RUN(on_a_full_server_only_a_sample_stays_open);
+    RUN(allow_applies_to_cached_and_uncached_destinations);
     RUN(only_the_first_matching_return_is_the_same_letter);
     RUN(positions_match_messages_after_power_loss_and_compaction);
     RUN(an_old_node_prevents_sources);

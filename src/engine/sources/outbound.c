@@ -29,21 +29,24 @@ static bool is_allowed(const struct source_entry *source, struct span topic) {
     return false;
 }
 
+static struct letter_destination destination_of(struct engine *e, const struct slot *s) {
+    uint8_t cached = slot_extra(&e->st, s)->destination;
+    if (cached)
+        return e->st.destinations.items[cached];
+    struct record_message m;
+    read_message_but(e, s, 0, &e->provenance, &m);
+    return destination_of_record(&m);
+}
+
 struct outbound_route outbound_route(struct engine *e, const struct slot *s, struct span topic,
                                      bool has_new_payload) {
     const struct source_entry *source = source_of(e, s);
-    struct record_message m;
-    struct source_origin origin;
-    if (source)
-        read_message_but(e, s, 0, &e->provenance, &m);
-    /* A letter that came from another queue may belong to another broker. */
-    bool has_origin = source && m.origin.n == 0 && source_origin_unpack(m.provenance, &origin);
-    struct outbound_route route = {.is_outbound = has_origin && !origin.is_live};
-    if (route.is_outbound) {
-        route.topic = topic.n > 0 || origin.needs_target ? topic : origin.topic;
-        route.consumer = origin.consumer;
-    }
-    if (has_origin && origin.is_incomplete && !has_new_payload)
+    const struct letter_destination d =
+        source ? destination_of(e, s) : (struct letter_destination){0};
+    struct outbound_route route = {.is_outbound = d.is_outbound,
+                                   .topic = topic.n > 0 ? topic : d.topic,
+                                   .consumer = d.consumer};
+    if (d.is_incomplete && !has_new_payload)
         route.refusal = "the record is incomplete, so only a copy with a new payload can be sent";
     else if (!route.is_outbound && topic.n > 0)
         route.refusal = "only a letter that the queue's source collected can be sent to a topic";
@@ -62,7 +65,7 @@ const char *engine_outbound_refusal(struct engine *e, uint64_t id, bool has_new_
 }
 
 void outbound_divert(struct engine *e, const struct slot *s, struct message_image *image) {
-    if (!outbound_route(e, s, (struct span){0}, true).is_outbound)
+    if (!source_of(e, s) || !destination_of(e, s).is_outbound)
         return;
     image->state = STATE_PROCESSING;
     image->letter.is_outbound = true;

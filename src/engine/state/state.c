@@ -133,6 +133,7 @@ void state_release(struct engine_state *st) {
     token_table_release(&st->tokens);
     token_table_release(&st->ended_sessions);
     source_table_release(&st->sources);
+    destination_cache_release(&st->destinations);
     renumbered_release(&st->renumbered);
     free(st->keys);
     hash_index_release(&st->by_id);
@@ -467,8 +468,10 @@ void apply_message(struct engine_state *st, const struct record_message *r, uint
     }
     if (r->origin_id)
         renumbered_add(st, r->origin_id, r->created_at, r->id);
-    if (r->image.has_letter)
+    if (r->image.has_letter) {
         key_hold_set(st, i, &r->source);
+        extra_at(st, s->extra)->destination = destination_cache_add(&st->destinations, r);
+    }
     hold_by_hand(st, i, r->key);
     slot_attach_again(st, i, was_on_time);
 }

@@ -33,6 +33,7 @@
 #include "engine/state/by_name.h"
 #include "engine/state/causes.h"
 #include "engine/state/declaration.h"
+#include "engine/state/destinations.h"
 #include "engine/state/engine_record.h"
 #include "engine/state/footprint.h"
 #include "engine/state/group_table.h"
@@ -92,6 +93,7 @@ struct extra {
     uint32_t line;   /* its place in the line of its key, or its crowd; 0 = none */
     uint32_t next;   /* of the free ones; in processing: who has it (holders.h), 0 = nobody says */
     uint8_t retry_count, reason;
+    uint8_t destination; /* index in the destination cache, 0 = not cached */
     bool is_retry : 1;
     bool has_story : 1; /* more happened than a claim and a success */
     bool is_alone : 1;
@@ -346,6 +348,7 @@ struct engine_state {
     struct token_table ended_sessions; /* stored as tokens without roles */
     struct token_table tokens;
     struct source_table sources;
+    struct destination_cache destinations;
 
     struct slot **slot_pages;
     uint32_t slot_count, free_slot;

@@ -1,0 +1,42 @@
+#include "engine/state/destinations.h"
+
+#include "model/source_record.h"
+
+#include <stdlib.h>
+
+struct letter_destination destination_of_record(const struct record_message *m) {
+    struct source_origin origin;
+    /* A letter that came from another queue may belong to another broker. */
+    if (m->origin.n > 0 || !source_origin_unpack(m->provenance, &origin))
+        return (struct letter_destination){0};
+    return (struct letter_destination){.topic =
+                                           origin.needs_target ? (struct span){0} : origin.topic,
+                                       .consumer = origin.consumer,
+                                       .is_outbound = !origin.is_live,
+                                       .is_incomplete = origin.is_incomplete};
+}
+
+uint8_t destination_cache_add(struct destination_cache *cache, const struct record_message *m) {
+    if (m->provenance.p == NULL)
+        return 0;
+    struct letter_destination d = destination_of_record(m);
+    for (uint8_t i = cache->count; i > 0; i--) {
+        const struct letter_destination *known = &cache->items[i];
+        if (span_equal(known->topic, d.topic) && span_equal(known->consumer, d.consumer) &&
+            known->is_outbound == d.is_outbound && known->is_incomplete == d.is_incomplete)
+            return i;
+    }
+    if (cache->count == UINT8_MAX)
+        return 0;
+    struct span texts[] = {d.topic, d.consumer};
+    cache->texts[++cache->count] = spans_keep(texts, 2);
+    d.topic = texts[0];
+    d.consumer = texts[1];
+    cache->items[cache->count] = d;
+    return cache->count;
+}
+
+void destination_cache_release(struct destination_cache *cache) {
+    for (uint8_t i = cache->count; i > 0; i--)
+        free(cache->texts[i]);
+}
