@@ -55,7 +55,7 @@ class KafkaSource:
             client.close()
 
     def call(self, method, path, *body):
-        reply = self.request(method, path, *body)
+        reply = eventually(lambda: self.request(method, path, *body), lambda found: found.status != 503)  # during a failover
         assert reply.status < 300, reply
         return reply.json if reply.body else None
 

@@ -206,9 +206,8 @@ bool kafka_client_fail(struct kafka_client *client, const char *action, rd_kafka
 static bool should_retry(struct kafka_client *client, rd_kafka_resp_err_t error, int attempt) {
     rd_kafka_poll(client->rk, 0);
     bool is_unreachable = client->is_denied || (client->is_down && attempt > 1);
-    client->is_down = false;
     if (!error) {
-        client->is_denied = false;
+        client->is_denied = client->is_down = false;
         client->connection_error[0] = '\0';
     }
     return is_transient(error) && attempt < ATTEMPTS_MAX && !is_unreachable &&

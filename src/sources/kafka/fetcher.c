@@ -7,8 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define CURSORS_MAX 16
+#define CURSORS_MAX 256
+#define FETCHING_MAX 16       /* the other cursors only remember their range */
 #define SKIP_RECORDS_MAX 1000 /* over a longer distance, a new fetch is cheaper than reading on */
+#define RANGE_CACHE_MS 5000
 #define MISSING_CACHE_MS 100
 
 static const struct kafka_property properties[] = {
@@ -19,7 +21,7 @@ static const struct kafka_property properties[] = {
     {"enable.partition.eof", "true"},
     {"check.crcs", "true"},
     {"fetch.wait.max.ms",
-     "5"}, /* a cursor at the end of its partition delays the others this long */
+     "1"}, /* a cursor at the end of its partition delays the others this long */
     {"fetch.error.backoff.ms", "50"},
     {"fetch.max.bytes", "1048576"},
     {"max.partition.fetch.bytes", "262144"},
@@ -81,9 +83,15 @@ void kafka_fetcher_expire(struct kafka_fetcher *fetcher, int64_t idle_ms) {
     if (fetcher->client.rk == NULL)
         return;
     int64_t now = clock_awake_ms();
-    for (size_t i = 0; i < CURSORS_MAX; i++)
-        if (now - fetcher->cursors[i].used_at >= idle_ms)
-            cursor_release(&fetcher->cursors[i]);
+    bool is_idle = true;
+    for (struct cursor *c = fetcher->cursors; c < fetcher->cursors + CURSORS_MAX; c++) {
+        if (now - c->used_at >= idle_ms)
+            cursor_stop(c);
+        else
+            is_idle = false;
+    }
+    for (size_t i = 0; is_idle && i < CURSORS_MAX; i++)
+        cursor_release(&fetcher->cursors[i]);
     rd_kafka_poll(fetcher->client.rk, 0);
 }
 
@@ -144,7 +152,21 @@ static bool cursor_advance(struct kafka_client *client, struct cursor *c, int64_
     return true;
 }
 
-static bool cursor_seek(struct kafka_client *client, struct cursor *c, int64_t offset) {
+static void make_room_to_fetch(struct kafka_fetcher *fetcher) {
+    struct cursor *oldest = NULL;
+    size_t fetching = 0;
+    for (struct cursor *c = fetcher->cursors; c < fetcher->cursors + CURSORS_MAX; c++) {
+        if (c->queue == NULL)
+            continue;
+        if (oldest == NULL || c->used_at < oldest->used_at)
+            oldest = c;
+        if (++fetching == FETCHING_MAX)
+            cursor_stop(oldest);
+    }
+}
+
+static bool cursor_seek(struct kafka_fetcher *fetcher, struct cursor *c, int64_t offset) {
+    struct kafka_client *client = &fetcher->client;
     if (c->queue != NULL && offset >= c->requested && offset - c->requested <= SKIP_RECORDS_MAX) {
         if (!cursor_advance(client, c, offset))
             return false;
@@ -152,6 +174,7 @@ static bool cursor_seek(struct kafka_client *client, struct cursor *c, int64_t o
             return true;
     }
     cursor_stop(c);
+    make_room_to_fetch(fetcher);
     c->queue = rd_kafka_queue_new(client->rk);
     if (rd_kafka_consume_start_queue(c->topic, c->partition, offset, c->queue) != 0)
         return kafka_client_fail(client, "fetch an original record", rd_kafka_last_error());
@@ -167,10 +190,11 @@ bool kafka_fetcher_get(struct kafka_fetcher *fetcher, struct span topic, int32_t
     struct cursor *c = find_cursor(fetcher, topic, partition);
     c->used_at = clock_awake_ms();
     bool is_known_missing = c->high < 0 && c->used_at - c->checked_at < MISSING_CACHE_MS;
-    if (offset >= c->high && !is_known_missing && !cursor_check_range(client, c))
+    bool is_stale = c->used_at - c->checked_at > RANGE_CACHE_MS;
+    if ((is_stale || (offset >= c->high && !is_known_missing)) && !cursor_check_range(client, c))
         return false;
     if (offset >= c->low && offset < c->high) {
-        if (!cursor_seek(client, c, offset))
+        if (!cursor_seek(fetcher, c, offset))
             return false;
         c->requested = offset;
     }

@@ -67,8 +67,6 @@ bool kafka_options_check(struct source_context *context) {
     const struct source_config *config = context->config;
     if (config->dlt != NULL && !kafka_topic_name_is_valid(span_str(config->dlt)))
         return source_fail(context, "dlt is not a valid Kafka topic name");
-    if (config->dlt != NULL && source_names_match(config->live, span_str(config->dlt)))
-        return source_fail(context, "dlt must not be a live topic: dead letters would loop");
     if (kafka_options_refresh_ms(config) < REFRESH_MS_MIN)
         return source_fail(context, "the option refresh-ms must be from %d to %d", REFRESH_MS_MIN,
                            REFRESH_MS_MAX);

@@ -377,7 +377,7 @@ void kafka_subscription_progress(struct kafka_subscription *s, struct source_pro
         memcpy(warning, s->consumer.notice, SOURCE_TEXT_MAX);
     for (size_t i = 0; i < s->partition_count; i++) {
         const struct kafka_partition *p = s->partitions[i];
-        progress->lag += kafka_partition_lag(p);
+        progress->lag = p->error || progress->lag < 0 ? -1 : progress->lag + kafka_partition_lag(p);
         if (p->error)
             snprintf(warning, SOURCE_TEXT_MAX, "cannot read topic %s, partition %" PRId32 ": %s",
                      rd_kafka_topic_name(p->topic), p->id, rd_kafka_err2str(p->error));
