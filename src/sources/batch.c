@@ -127,8 +127,9 @@ static void truncate_record(struct source_record *r, const char *note) {
     r->value.n = MIN(r->value.n, PREFIX_BYTES);
     if (r->envelope.n + r->metadata.headers.n > PREFIX_BYTES / 16)
         r->envelope = r->metadata.headers = (struct span){0};
+    if (!r->origin.is_incomplete || r->origin.note.n == 0) /* else the connector has explained it */
+        r->origin.note = span_str(note);
     r->origin.is_incomplete = true;
-    r->origin.note = span_str(note);
 }
 
 bool source_batch_add(struct source_batch *batch, const struct source_record *record) {

@@ -120,10 +120,12 @@ static bool decode_real(struct decoder *d, size_t size) {
     double value;
     if (size == sizeof(float)) {
         float narrow;
-        memcpy(&narrow, &(uint32_t){le_get32(bytes.p)}, sizeof narrow);
+        uint32_t bits = le_get32(bytes.p);
+        memcpy(&narrow, &bits, sizeof narrow);
         value = widen(narrow);
     } else {
-        memcpy(&value, &(uint64_t){le_get64(bytes.p)}, sizeof value);
+        uint64_t bits = le_get64(bytes.p);
+        memcpy(&value, &bits, sizeof value);
     }
     struct json_writer w;
     json_writer_init(&w, d->out);

@@ -53,8 +53,8 @@ const Pw__Command *pulsar_request(struct pulsar_client *c, struct pulsar_connect
 }
 
 bool pulsar_partition_count(struct pulsar_client *c, const char *topic, uint32_t *ret) {
-    Pw__Partitions request = PW(partitions, .topic = pw_text(topic), .request = ++c->last_id);
-    const Pw__Command *reply = pulsar_request(c, c->control, PW_COMMAND(.partitions = &request));
+    Pw__Partitions body = PW(partitions, .topic = pw_text(topic), .request = ++c->last_id);
+    const Pw__Command *reply = pulsar_request(c, c->control, PW_COMMAND(.partitions = &body));
     if (reply != NULL)
         *ret = reply->partitions_reply->count;
     else if (c->error == PULSAR_TOPIC_NOT_FOUND)
@@ -63,9 +63,9 @@ bool pulsar_partition_count(struct pulsar_client *c, const char *topic, uint32_t
 }
 
 Pw__Schema *pulsar_get_schema(struct pulsar_client *c, const char *topic, struct span version) {
-    Pw__GetSchema request = PW(get_schema, .request = ++c->last_id, .topic = pw_text(topic),
-                               .version = pw_bytes(version));
-    const Pw__Command *reply = pulsar_request(c, c->control, PW_COMMAND(.get_schema = &request));
+    Pw__GetSchema body = PW(get_schema, .request = ++c->last_id, .topic = pw_text(topic),
+                            .version = pw_bytes(version));
+    const Pw__Command *reply = pulsar_request(c, c->control, PW_COMMAND(.get_schema = &body));
     if (reply == NULL)
         return NULL;
     Pw__Schema *schema = reply->get_schema_reply->schema;
@@ -109,13 +109,13 @@ static struct pulsar_connection *connect_broker(struct pulsar_client *c,
 struct pulsar_connection *pulsar_lookup(struct pulsar_client *c, const char *topic,
                                         struct pulsar_connection **pool) {
     struct pulsar_connection *asked = c->control, *redirects = NULL, *owner = NULL;
-    Pw__Lookup request = PW(lookup, .topic = pw_text(topic));
+    Pw__Lookup body = PW(lookup, .topic = pw_text(topic));
     for (int hops = 0; asked != NULL; hops++) {
-        request.request = ++c->last_id;
-        const Pw__Command *reply = pulsar_request(c, asked, PW_COMMAND(.lookup = &request));
+        body.request = ++c->last_id;
+        const Pw__Command *reply = pulsar_request(c, asked, PW_COMMAND(.lookup = &body));
         if (reply == NULL)
             break;
-        request.is_authoritative = reply->lookup_reply->is_authoritative;
+        body.is_authoritative = reply->lookup_reply->is_authoritative;
         asked = NULL;
         if (reply->lookup_reply->action != LOOKUP_REDIRECT)
             owner = connect_broker(c, reply->lookup_reply, pool);
@@ -168,8 +168,8 @@ static bool discover_pattern(const struct discovery *d, const char *pattern) {
     char space[PULSAR_NAME_SIZE];
     const char *path = pattern + strlen("persistent://");
     snprintf(space, sizeof space, "%.*s", (int)(strrchr(path, '/') - path), path);
-    Pw__ListTopics request = PW(list_topics, .request = ++c->last_id, .space = space);
-    const Pw__Command *reply = pulsar_request(c, c->control, PW_COMMAND(.list_topics = &request));
+    Pw__ListTopics body = PW(list_topics, .request = ++c->last_id, .space = space);
+    const Pw__Command *reply = pulsar_request(c, c->control, PW_COMMAND(.list_topics = &body));
     for (size_t i = 0; reply != NULL && i < reply->list_topics_reply->n_topics; i++) {
         const char *topic = reply->list_topics_reply->topics[i];
         if (pulsar_topic_matches(c->context->config, (struct source_names){&pattern, 1},

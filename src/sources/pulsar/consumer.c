@@ -110,10 +110,10 @@ static bool subscribe(struct pulsar_consumer *c, struct pulsar_topic *t) {
     char subscription[PULSAR_NAME_SIZE];
     pulsar_own_subscription(c->client->context->config, subscription);
     t->id = ++c->client->last_id;
-    Pw__Subscribe request =
+    Pw__Subscribe body =
         PW(subscribe, .topic = t->name, .subscription = subscription, .mode = MODE_EXCLUSIVE,
            .consumer = t->id, .request = t->id, .consumer_name = "nixie", .from_earliest = true);
-    pulsar_write(t->connection, PW_COMMAND(.subscribe = &request));
+    pulsar_write(t->connection, PW_COMMAND(.subscribe = &body));
     return pulsar_flush(t->connection);
 }
 
@@ -146,8 +146,8 @@ static bool discover(struct pulsar_consumer *c) {
     for (size_t i = c->topic_count; i-- > 0;) {
         struct pulsar_topic *t = &c->topics[i];
         if (t->is_ready && c->inbox_bytes < INBOX_BYTES) {
-            Pw__Stats request = PW(stats, .request = t->id, .consumer = t->id);
-            pulsar_write(t->connection, PW_COMMAND(.stats = &request));
+            Pw__Stats body = PW(stats, .request = t->id, .consumer = t->id);
+            pulsar_write(t->connection, PW_COMMAND(.stats = &body));
         } else if (t->id == 0 && !t->is_listed) {
             free(t->name);
             *t = c->topics[--c->topic_count];

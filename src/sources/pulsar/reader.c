@@ -137,6 +137,7 @@ static bool add_record(struct reader *r, const struct pulsar_delivery *d,
                  "The whole message remains in Pulsar as entry %" PRIu64 ":%" PRIu64 ".", id.ledger,
                  id.entry);
         record.origin.note = span_str(note);
+        record.origin.is_incomplete = true;
     }
     return source_batch_add(batch, &record) && !d->entry->is_truncated &&
            record.origin.native.n <= SOURCE_NATIVE_MAX;

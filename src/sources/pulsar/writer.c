@@ -73,14 +73,14 @@ static bool open_target(struct writer *w, struct target *t, const struct outgoin
     if (t->connection == NULL)
         return false;
     uint64_t id = ++w->client.last_id;
-    Pw__Producer request = PW(producer, .topic = t->topic, .producer = id, .request = id);
+    Pw__Producer body = PW(producer, .topic = t->topic, .producer = id, .request = id);
     Pw__Schema schema;
     if (o->native->schema != NULL) {
         schema = *o->native->schema;
         schema.definition = pw_bytes(o->delivery->record.origin.schema);
-        request.schema = &schema;
+        body.schema = &schema;
     }
-    if (pulsar_request(&w->client, t->connection, PW_COMMAND(.producer = &request)) == NULL)
+    if (pulsar_request(&w->client, t->connection, PW_COMMAND(.producer = &body)) == NULL)
         return false;
     t->producer = t->connection->command->producer_reply;
     t->connection->command->producer_reply = NULL;
@@ -218,7 +218,7 @@ static bool send_window(struct writer *w, size_t count) {
         if (!pulsar_flush(c))
             return false;
     for (size_t i = 0; i < count; i++)
-        while (w->window[i].receipts > 0)
+        while (w->window[i].target != NULL && w->window[i].receipts > 0)
             if (!read_receipt(w, w->window[i].target->connection, count))
                 return false;
     return true;
