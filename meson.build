@@ -81,7 +81,7 @@ endif
 #       'clock.c',
 #     )
 core_sources = []
-foreach folder : ['base', 'model', 'wire', 'log', 'engine', 'net', 'service', 'replica', 'backup', 'outbound', 'sources', 'alerts', 'history', 'http', 'api', 'amqp', 'sqs', 'desk', 'app', 'cli']
+foreach folder : ['base', 'model', 'wire', 'log', 'engine', 'net', 'service', 'replica', 'backup', 'outbound', 'sources', 'alerts', 'push', 'history', 'http', 'api', 'amqp', 'sqs', 'desk', 'app', 'cli']
   subdir('src' / folder)
 endforeach
 

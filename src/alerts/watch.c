@@ -5,6 +5,7 @@
 #include "base/percent.h"
 #include "engine/dead_letters/letters.h"
 #include "model/fingerprint/fingerprint.h"
+#include "model/policy/push_policy.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -254,6 +255,10 @@ static int64_t oldest_kept(const struct queue_view *q) {
                : 0;
 }
 
+static bool is_endpoint_gone(const struct queue_view *q) {
+    return span_equal_str(q->pause_reason, PUSH_GONE_REASON);
+}
+
 /* Whether it has something to tell, as far as the queue itself shows. */
 static bool may_hold(const struct watch *w, const struct alert *a, const struct alert_told *t,
                      const struct queue_view *q, int64_t now) {
@@ -272,7 +277,7 @@ static bool may_hold(const struct watch *w, const struct alert *a, const struct 
     case ALERT_SOONEST_EXPIRY:
         return q->soonest_expiry != 0 && q->soonest_expiry - now <= a->within_ms;
     case ALERT_BREAKER_OPENED:
-        return q->breaker != BREAKER_CLOSED || q->breaker_opened > t->opened;
+        return q->breaker != BREAKER_CLOSED || q->breaker_opened > t->opened || is_endpoint_gone(q);
     case ALERT_REDRIVE_STOPPED:
         return true;
     }
@@ -310,8 +315,11 @@ static void say(struct buf *out, const struct watch *w, const struct alert *a,
         buf_printf(out, ": retention discards a dead letter in %" PRId64 " seconds", left_s);
         break;
     case ALERT_BREAKER_OPENED:
-        buf_printf(out, ": the circuit breaker opened and is now %s",
-                   breaker_state_name(q->breaker));
+        if (is_endpoint_gone(q))
+            buf_add_str(out, ": paused because " PUSH_GONE_REASON);
+        else
+            buf_printf(out, ": the circuit breaker opened and is now %s",
+                       breaker_state_name(q->breaker));
         break;
     case ALERT_REDRIVE_STOPPED:
         buf_printf(out, ": dead-letter jobs that stopped automatically: %zu", causes);

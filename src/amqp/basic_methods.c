@@ -1,5 +1,6 @@
 /* basic.qos, consume, cancel, get, ack, nack, reject, recover. Publishing is in publish.c. */
 #include "amqp/front.h"
+#include "engine/queues.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -132,6 +133,12 @@ static void consume(struct channel *c, const amqp_basic_consume_t *m) {
     if (!name_find_queue(c, m->queue, ACTION_CONSUME, method, &a->name, &q, &view) ||
         !read_consumer(c, &q, m, &like) || !read_tag(c, m, &tag))
         return;
+    struct queue_view brief;
+    if (engine_queue_brief(a->service->engine, q.scoped, &brief) == OK &&
+        brief.effective->is_push) {
+        channel_fail_err(c, method, ERR_PUSH_QUEUE);
+        return;
+    }
     const struct amqp_queue *known = registry_find(a, q.scoped);
     if (known != NULL && known->consumer_count > 0 &&
         (m->exclusive || known->has_exclusive_consumer)) {

@@ -370,7 +370,7 @@ static enum delivered deliver_next(struct amqp_queue *q, bool is_over, uint32_t 
                        next.consumer->worker, ids, &n, &is_alone);
     await_suspect(s, is_alone && n == 0 ? next.consumer : NULL);
     if (e != OK || n == 0)
-        return e != OK ? DELIVERED_STUCK : DELIVERED_ALL;
+        return e != OK && e != ERR_PUSH_QUEUE ? DELIVERED_STUCK : DELIVERED_ALL;
     s->has_suspect = is_alone && !next.consumer->no_ack;
     deliver(next.consumer, ids, n);
     next.consumer->channel->turn = next.consumer->next;

@@ -65,6 +65,7 @@ core_sources += files(
   'queues/dry_run.c',
   'queues/parked.c',
   'queues/queue_document.c',
+  'queues/queue_push.c',
   'queues/queue_settings.c',
   'queues/queues.c',
   'queues/ranking.c',

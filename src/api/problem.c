@@ -55,6 +55,8 @@ struct problem problem_of(enum err e) {
         return problem(409, "targets form a cycle", "dead letters would come back to this queue");
     case ERR_TARGET_REFUSED:
         return problem(409, "target refused", "the target's allow_from does not name this queue");
+    case ERR_PUSH_QUEUE:
+        return problem(409, "push queue", err_text(e));
     case ERR_EDITED:
         return problem(409, "edited", "an edited copy was already sent; force sends it anyway");
     case ERR_NO_HOME:

@@ -2,6 +2,7 @@
 
 #include "api/admin/backup.h"
 #include "api/front.h"
+#include "api/queues/queue_push.h"
 #include "api/sources/sources.h"
 #include "api/topology/topics.h"
 
@@ -56,6 +57,8 @@ static const struct route routes[] = {
      ON_QUEUE},
     {METHOD_POST, "/queues/{queue}/alerts/snooze", handle_alerts_snooze, ACCESS_WORK,
      ACTION_OPERATE, ON_QUEUE},
+    {METHOD_POST, "/queues/{queue}/push/test", handle_push_test, ACCESS_WORK, ACTION_CONFIGURE,
+     ON_QUEUE},
     {METHOD_POST, "/queues/{queue}/purge", handle_purge, ACCESS_WORK, ACTION_OPERATE, ON_QUEUE},
     {METHOD_POST, "/queues/{queue}/cancel", handle_cancels, ACCESS_WORK, ACTION_OPERATE, ON_QUEUE},
     {METHOD_POST, "/queues/{queue}/messages/{id}/edit", handle_edit, ACCESS_WORK, ACTION_OPERATE,

@@ -82,6 +82,8 @@ static const struct {
     {"sqs-account", NULL},
     {"sqs-region", NULL},
     {"outbound", hash_outbound},
+    {"push", NULL},
+    {"push-allow", NULL},
 };
 #define SHARED_COUNT (sizeof shared / sizeof shared[0])
 static_assert(SHARED_COUNT <= SHARED_SETTINGS_MAX &&

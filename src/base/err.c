@@ -31,6 +31,7 @@ static const char *const texts[] = {
     [ERR_TOO_MANY_EXCHANGES] = "too many exchanges",
     [ERR_TOO_MANY_BINDINGS] = "too many bindings",
     [ERR_TOO_MANY_KEYS] = "too many parked keys",
+    [ERR_PUSH_QUEUE] = "the queue pushes its messages to a webhook",
     [ERR_EDITED] = "an edited copy was sent",
     [ERR_NO_HOME] = "the source queue was deleted",
     [ERR_DISK_FULL] = "the disk is full",

@@ -32,6 +32,7 @@ enum err {
     ERR_TOO_MANY_KEYS, /* LIMIT_PARKED_KEYS is reached */
     ERR_EDITED,        /* an edited copy was sent in the letter's place */
     ERR_NO_HOME,       /* the queue that the letter came from is gone */
+    ERR_PUSH_QUEUE,    /* only the server claims from a queue that pushes */
 
     /* environment: nothing changed; may pass */
     ERR_DISK_FULL,   /* no room in the log for this kind of work */

@@ -54,6 +54,7 @@ core_sources += files(
   'commands/plan.c',
   'commands/policies.c',
   'commands/purge.c',
+  'commands/push.c',
   'commands/queues.c',
   'commands/redrive.c',
   'commands/settle.c',

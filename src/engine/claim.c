@@ -248,6 +248,8 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
     *ret_n = 0;
     if (!q)
         return OK;
+    if (q->effective.is_push != claim->is_push)
+        return ERR_PUSH_QUEUE;
     note_claimer(q, now, claim->worker_version);
     breaker_due(e, q, now);
 

@@ -36,6 +36,7 @@ struct claim {
     struct span worker, worker_version;
     uint32_t holder; /* as the caller counts (engine_follow_claims); 0 = nobody is told */
     bool is_busy;    /* the worker holds other messages: it gets none that has to go alone */
+    bool is_push;    /* must match the queue's policy, else ERR_PUSH_QUEUE */
     /* Set when the message given goes alone, or one that waits for a worker that is not busy is next; or
      * NULL. */
     bool *ret_alone;

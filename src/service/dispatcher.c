@@ -175,10 +175,11 @@ static bool claim_step(struct dispatch_target *t, int64_t now) {
                                     .lease_ms = CLAIM_HELD,
                                     .bytes_max = room.bytes,
                                     .worker = span_str(WORKER_NAME),
-                                    .holder = t->worker};
+                                    .holder = t->worker,
+                                    .is_push = t->config.is_push};
         size_t n = 0;
         if (engine_claim(all->service->engine, now, t->config.queue, &claim, all->ids, &n) != OK)
-            break; /* the disk is full: the target stays active */
+            break; /* the target stays active and tries again */
         for (size_t i = 0; i < n; i++)
             add_claimed(t, all->ids[i], engine_claim_info(all->service->engine, all->ids[i]));
         total += n;

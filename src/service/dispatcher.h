@@ -41,6 +41,7 @@ struct dispatch_config {
     bool streams_payloads;      /* see dispatch_take_payload */
     bool
         is_serial_per_key; /* one message per key at a time, even if the queue's order is `batch` */
+    bool is_push;          /* as in struct claim */
 
     /* Starts a delivery without blocking. `m` is valid until the next engine call, so copy from it. May call
      * dispatch_complete and dispatch_set_window, but not dispatch_close. */

@@ -95,6 +95,7 @@ enum fault fault_of(enum err e) {
     case ERR_TOO_LARGE:
     case ERR_TARGET_CYCLE:
     case ERR_TARGET_REFUSED:
+    case ERR_PUSH_QUEUE:
     case ERR_NOT_EMPTY:
         return FAULT_INVALID_PARAMETER;
     case ERR_NO_MESSAGE:

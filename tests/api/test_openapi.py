@@ -226,6 +226,11 @@ def provoke_letters(client, queue):
         yield one("post", q + "/claim", {})
         yield one("post", f"{q}/{verb}", {"nope": 1})
         yield one("post", f"{q}/{verb}", {}, queue_name=nobody)
+    pushing = queue.name + "-push"
+    client.queue(pushing).put(push={"url": f"http://localhost:{client.server.port}/"})  # refused before it connects
+    for name in (queue.name, nobody, pushing):
+        yield one("post", f"{q}/push/test", queue_name=name)
+    yield one("post", f"{q}/claim", queue_name=pushing)
     snooze = f"{q}/alerts/snooze"
     yield one("post", snooze, {"seconds": -1})
     yield one("post", snooze, {"seconds": 0}, queue_name=nobody)

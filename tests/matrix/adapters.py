@@ -11,6 +11,7 @@ import json
 import pika
 
 from lib.sqs import Raw
+from lib.webhooks import Endpoint, eventually
 
 
 class Unsupported(str):
@@ -211,4 +212,49 @@ class Sqs(Adapter):
         self.call("ChangeMessageVisibility", QueueUrl=queue, ReceiptHandle=delivery.receipt, VisibilityTimeout=0)
 
 
+class Push(Adapter):
+    """Only consumes. The scenarios pull one message at a time, so each `receive` turns push on for one free slot."""
+
+    name = "Webhook push"
+    consumes = {"headers": Unsupported("only the Pub/Sub formats carry headers, as strings"),
+                "nested": Unsupported("the Pub/Sub formats carry them as JSON text"),
+                "properties": Unsupported("only the content type is sent"), "failure": "An error status", "error": "An error status"}
+
+    def __init__(self, node):
+        super().__init__(node)
+        self.endpoint = Endpoint()
+
+    def close(self):
+        self.endpoint.server_close()
+
+    def in_flight(self, queue):
+        return self.node.call("GET", f"/queues/{queue}")["counts"]["processing"]
+
+    def receive(self, queue):
+        path = f"/queues/{queue}"
+        info = self.node.call("GET", path)
+        before = info["counts"]["processing"]
+        push = {"url": self.endpoint.url, "format": "pubsub", "timeout_seconds": 600}
+        self.node.call("PUT", path, info["policy"] | {"push": push, "max_processing": before + 1})
+        request = self.endpoint.take() if self.in_flight(queue) > before else None
+        self.node.call("PUT", path, info["policy"])
+        if request is None:
+            return None
+        m = json.loads(request.body)["message"]
+        headers = {name: int(value) if value.isdigit() else value for name, value in m["attributes"].items()}
+        return Delivery(base64.b64decode(m["data"]).decode(), headers, {}, m, request)
+
+    def respond(self, queue, delivery, status):
+        before = self.in_flight(queue)
+        delivery.receipt.respond(status)
+        eventually(lambda: self.in_flight(queue) < before)
+
+    def ack(self, queue, delivery):
+        self.respond(queue, delivery, 200)
+
+    def fail(self, queue, delivery):
+        self.respond(queue, delivery, 500)
+
+
 ADAPTERS = [Http, Amqp, Sqs]
+CONSUMERS = [*ADAPTERS, Push]

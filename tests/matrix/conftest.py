@@ -6,7 +6,8 @@ from matrix.cell import Node
 
 
 def running_node(tmp_path_factory):
-    with Server(tmp_path_factory.mktemp("matrix") / "data", "--segment-bytes", "8M", amqp="127.0.0.1:0") as server:
+    with Server(tmp_path_factory.mktemp("matrix") / "data", "--segment-bytes", "8M", "--push-allow", "127.0.0.1",
+                amqp="127.0.0.1:0") as server:
         node = Node(server)
         yield node
         node.disconnect()

@@ -1,6 +1,6 @@
 """Generates the manual's "Features by protocol" page. To update it: cd tests && /usr/bin/python3 -m matrix.manual"""
 from lib.server import ROOT
-from matrix.adapters import ADAPTERS, Unsupported
+from matrix.adapters import ADAPTERS, CONSUMERS, Unsupported
 from matrix.features import FEATURES
 from matrix.places import PLACES
 
@@ -35,19 +35,19 @@ def table(titles, rows):
     return "\n".join(f"| {' | '.join(row)} |" for row in [titles, ["---"] * len(titles), *rows])
 
 
-def support_table(side):
+def support_table(side, adapters):
     def describe(feature, adapter):
         capability = getattr(feature, side)
         text = getattr(adapter, side)[capability] if capability else "Yes"
         return f"**No**: {text}" if isinstance(text, Unsupported) else text
 
-    return table(["Feature", *(a.name for a in ADAPTERS)], [[f.title, *(describe(f, a) for a in ADAPTERS)] for f in FEATURES])
+    return table(["Feature", *(a.name for a in adapters)], [[f.title, *(describe(f, a) for a in adapters)] for f in FEATURES])
 
 
 def render():
     return TEMPLATE.format(places="\n".join(f"- {p.description}" for p in PLACES),
                            features=table(["Feature", "Tested behavior"], [[f.title, f.scenario.__doc__] for f in FEATURES]),
-                           producers=support_table("produces"), consumers=support_table("consumes"))
+                           producers=support_table("produces", ADAPTERS), consumers=support_table("consumes", CONSUMERS))
 
 
 if __name__ == "__main__":

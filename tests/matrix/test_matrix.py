@@ -4,14 +4,14 @@ import itertools
 import pytest
 
 from matrix import manual
-from matrix.adapters import ADAPTERS
+from matrix.adapters import ADAPTERS, CONSUMERS
 from matrix.cell import Cell
 from matrix.features import FEATURES, supports
 from matrix.places import PLACES
 
 CELLS = [pytest.param(feature, producer, consumer, place,
                       id="-".join(part.__name__ for part in (feature.scenario, producer, consumer, place.create)))
-         for feature, producer, consumer, place in itertools.product(FEATURES, ADAPTERS, ADAPTERS, PLACES)
+         for feature, producer, consumer, place in itertools.product(FEATURES, ADAPTERS, CONSUMERS, PLACES)
          if supports(producer.produces, feature.produces) and supports(consumer.consumes, feature.consumes)]
 
 

@@ -85,6 +85,7 @@ unit_tests = [
   'rng',
   'route',
   'rules',
+  'push_signature',
   'resolver',
   'runs',
   'secrets',

@@ -13,6 +13,7 @@
 #include "model/doctor/doctor.h"
 #include "model/doctor/doctor_resources.h"
 #include "model/metadata/told.h"
+#include "model/policy/push_policy.h"
 #include "service/cluster.h"
 
 #include <assert.h>
@@ -314,6 +315,7 @@ static void check_patient(struct round *d, const struct patient *p) {
     s.asked_at = later(q.claimed_at, later(d->started_at, q.created_at));
     s.is_asked = q.waiting > 0 || q.count[STATE_PROCESSING] > 0; /* or asks when it is done */
     s.is_paused = q.paused_at != 0;
+    s.is_endpoint_gone = span_equal_str(q.pause_reason, PUSH_GONE_REASON);
     s.expired = q.dead_by[REASON_EXPIRED];
     s.soonest_expiry = q.soonest_expiry;
     s.durations = q.durations;

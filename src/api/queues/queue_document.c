@@ -3,18 +3,12 @@
 #include "api/view.h"
 #include "base/hash.h"
 #include "base/json_merge.h"
-#include "model/policy/alert.h"
 #include "model/policy/protocol_settings.h"
+#include "model/policy/push_policy.h"
 
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
-
-static void add_policy(const struct policy *p, const struct policy_texts *t, struct buf *out) {
-    struct json_writer w;
-    json_writer_init(&w, out);
-    policy_to_json(p, t, &w);
-}
 
 static void add_protocols(const struct queue_view *q, const struct queue_amqp_view *amqp,
                           struct buf *out) {
@@ -33,14 +27,10 @@ static void add_protocols(const struct queue_view *q, const struct queue_amqp_vi
  * covers only the masked text, so it reveals nothing about secrets. */
 static size_t render(const struct queue_view *q, const struct queue_amqp_view *amqp,
                      struct buf *out, char ret_etag[static ETAG_BYTES]) {
-    struct policy_texts texts = *q->texts;
-    struct buf alerts;
-    buf_init(&alerts, 2 * LIMIT_POLICY_TEXT);
-    alerts_mask(texts.alerts, &alerts);
-    texts.alerts = buf_span(&alerts);
+    struct json_writer w;
     buf_init(out, SIZE_MAX);
-    add_policy(q->policy, &texts, out);
-    buf_release(&alerts);
+    json_writer_init(&w, out);
+    policy_to_masked_json(q->policy, q->texts, &w);
     size_t policy_bytes = out->n;
     add_protocols(q, amqp, out);
     snprintf(ret_etag, ETAG_BYTES, "%016" PRIx64, hash64(buf_span(out), 0));
@@ -80,6 +70,17 @@ static struct json *finish_object(struct buf *text) {
     return v;
 }
 
+/* The push secrets are masked, so that a patch of the URL cannot take them to another host. */
+static void add_patch_base(const struct policy *p, struct policy_texts texts, struct buf *out) {
+    struct json_writer w;
+    struct buf storage;
+    buf_init(&storage, SIZE_MAX);
+    texts.extensions = push_policy_mask(texts.extensions, false, &storage);
+    json_writer_init(&w, out);
+    policy_to_json(p, &texts, &w);
+    buf_release(&storage);
+}
+
 struct json *queue_document_patch(const struct queue_view *q, const struct json *patch) {
     /* A new backoff kind keeps only the members that apply to it. */
     struct policy policy = *q->policy;
@@ -89,9 +90,11 @@ struct json *queue_document_patch(const struct queue_view *q, const struct json 
         backoff_from_json(backoff, "", &(struct field_errors){0}, &given);
         policy.backoff.kind = given.kind;
     }
+    if (!q->effective->is_push)
+        push_policy_apply_defaults(patch, &policy);
     struct buf text;
     buf_init(&text, SIZE_MAX);
-    add_policy(&policy, q->texts, &text);
+    add_patch_base(&policy, *q->texts, &text);
     text.n--; /* reopens the object */
     if (json_is(json_get(patch, "protocols"), JSON_OBJECT)) {
         json_add_name(span_str("protocols"), &text);
@@ -100,11 +103,12 @@ struct json *queue_document_patch(const struct queue_view *q, const struct json 
     struct json *current = finish_object(&text);
     json_merge(current, patch, &text);
     text.n--;
-    /* A null that removed nothing stays, so that validation reports a misspelled name. */
+    /* A null that removed nothing stays, so that validation reports a misspelled name. So does a null
+     * breaker, because a push queue has one by default. */
     for (size_t i = 0; i < json_count(patch); i++) {
         struct span name = json_name_at(patch, i);
         if (json_is(json_member_at(patch, i), JSON_NULL) &&
-            json_get(current, (const char *)name.p) == NULL) {
+            (json_get(current, (const char *)name.p) == NULL || span_equal_str(name, "breaker"))) {
             json_add_name(name, &text);
             buf_add_str(&text, "null");
         }

@@ -3,6 +3,7 @@
 #include "api/front.h"
 #include "api/parameters.h"
 #include "api/queues/queue_document.h"
+#include "api/queues/queue_push.h"
 #include "api/view.h"
 
 #include "alerts/alerts.h"
@@ -10,8 +11,10 @@
 #include "model/policy/alert.h"
 #include "model/policy/policy_extensions.h"
 #include "model/policy/protocol_settings.h"
+#include "model/policy/push_policy.h"
 #include "model/rabbitmq/rabbitmq_policy.h"
 #include "model/scope.h"
+#include "push/push.h"
 
 #include <string.h>
 
@@ -25,7 +28,7 @@ struct current {
 struct update {
     struct policy policy;
     struct policy_texts texts;
-    struct buf alerts, protocols, arguments;
+    struct buf alerts, extensions, protocols, arguments;
     bool declares;
     struct queue_declare declaration;
     struct act act;
@@ -81,6 +84,9 @@ static bool read_update(struct call *c, const struct current *q, const struct js
     u->policy = policy_from_json(document, errors, &c->api->policy, &u->texts);
     if (errors->count == 0)
         read_alerts(c, q, u);
+    struct span extensions = q->exists ? q->view.texts->extensions : span_of(NULL, 0);
+    u->texts.extensions =
+        push_policy_unmask(u->texts.extensions, extensions, &u->extensions, errors);
     const struct json *protocols = json_get(document, "protocols");
     if (protocols != NULL)
         protocol_settings_import(protocols, q->view.protocols, &u->protocols, errors);
@@ -96,7 +102,8 @@ static bool read_update(struct call *c, const struct current *q, const struct js
     u->act.reason = parameter_text(values[0], "reason", LIMIT_AUDIT_REASON, errors);
     u->expires_moved = policy_expires_moved(document);
     u->is_dry_run = parameter_flag(values[1], "dry_run", errors);
-    if (!call_actor(c, &u->act.actor) || !call_is_valid(c))
+    if (!call_actor(c, &u->act.actor) || !call_is_valid(c) ||
+        !queue_push_is_permitted(c, u->texts.extensions, extensions))
         return false;
     char argument[64];
     if (has_amqp && q->amqp.is_declared &&
@@ -147,6 +154,8 @@ static void apply_update(struct call *c, const struct update *u) {
         engine_queue_configure(call_engine(c), c->now, c->queue, &config, &u->act, &is_created);
     if (e == OK)
         alerts_note(c->service->alerts, c->queue, c->now);
+    if (e == OK && c->service->push != NULL)
+        push_refresh(c->service->push, c->queue);
     if (e == OK && u->declares)
         e = declare(c, u);
     if (e == OK)
@@ -161,6 +170,7 @@ static void apply_update(struct call *c, const struct update *u) {
 static void put_document(struct call *c, const struct current *q, const struct json *document) {
     struct update u = {0};
     buf_init(&u.alerts, ALERTS_MAX * LIMIT_POLICY_TEXT);
+    buf_init(&u.extensions, SIZE_MAX);
     buf_init(&u.protocols, SIZE_MAX);
     buf_init(&u.arguments, SIZE_MAX);
     if (precondition_holds(c, q) && read_update(c, q, document, &u) && is_permitted(c, q, &u)) {
@@ -170,6 +180,7 @@ static void put_document(struct call *c, const struct current *q, const struct j
             apply_update(c, &u);
     }
     buf_release(&u.alerts);
+    buf_release(&u.extensions);
     buf_release(&u.protocols);
     buf_release(&u.arguments);
 }

@@ -9,6 +9,7 @@
 #include "api/queues/attention.h"
 #include "model/policy/alert.h"
 #include "model/policy/policy_report.h"
+#include "model/policy/push_policy.h"
 #include "service/long_poll.h"
 
 #include <inttypes.h>
@@ -18,10 +19,15 @@ static struct policy_texts visible_texts(const struct service *s, const struct p
                                          const struct queue_view *q, struct buf *ret_storage) {
     struct policy_texts texts = *q->texts;
     buf_init(ret_storage, SIZE_MAX);
-    if (texts.alerts.n > 0 && !authorize(s, p, ACTION_CONFIGURE, q->name)) {
-        alerts_mask_urls(texts.alerts, ret_storage);
-        texts.alerts = buf_span(ret_storage);
-    }
+    if ((texts.alerts.n == 0 && !q->effective->is_push) ||
+        authorize(s, p, ACTION_CONFIGURE, q->name))
+        return texts;
+    (void)push_policy_mask(texts.extensions, true, ret_storage);
+    size_t n = ret_storage->n;
+    alerts_mask_urls(texts.alerts, ret_storage);
+    if (n > 0)
+        texts.extensions = span_of(ret_storage->p, n);
+    texts.alerts = span_of(ret_storage->p + n, ret_storage->n - n);
     return texts;
 }
 

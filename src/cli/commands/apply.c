@@ -206,20 +206,15 @@ static void print_item(struct apply *a, const struct buf *text) {
     json_free(item);
 }
 
-/* The policy as the server would show it: without the secrets of alerts. */
+/* The policy as the server would show it: without its secrets. */
 static struct json *policy_json(const struct policy *p, const struct policy_texts *t) {
-    struct buf text, alerts;
+    struct buf text;
     struct json_writer w;
     struct json_error error;
-    struct policy_texts shown = *t;
     buf_init(&text, TEXT_BYTES_MAX);
-    buf_init(&alerts, TEXT_BYTES_MAX);
-    alerts_mask(t->alerts, &alerts);
-    shown.alerts = buf_span(&alerts);
     json_writer_init(&w, &text);
-    policy_to_json(p, &shown, &w);
+    policy_to_masked_json(p, t, &w);
     struct json *v = json_parse(buf_span(&text), &error);
-    buf_release(&alerts);
     buf_release(&text);
     return v;
 }
@@ -237,10 +232,14 @@ static bool has_secret(const struct policy_texts *t) {
     return has;
 }
 
-static void put_secret_difference(struct comparison *c) {
+static bool has_push(const struct policy_entry *e) {
+    return json_is(json_get(e->given, "push"), JSON_OBJECT);
+}
+
+static void put_secret_difference(struct comparison *c, const char *member) {
     json_begin(c->w, '{');
     json_name(c->w, "member");
-    json_put_str(c->w, "alerts.secret");
+    json_put_str(c->w, member);
     json_name(c->w, "old");
     json_put_str(c->w, ALERT_SECRET_MASK);
     json_name(c->w, "new");
@@ -277,7 +276,7 @@ static enum stand show(struct apply *a, const struct policy_entry *e, const stru
     if (e->protocols != NULL)
         compare_protocols(&c, e, json_get(present, "protocols"));
     if (other_secrets && c.differences == 0)
-        put_secret_difference(&c);
+        put_secret_difference(&c, has_push(e) ? "secrets" : "alerts.secret");
     json_end(&w, ']');
     json_end(&w, '}');
     enum stand stand = present == NULL ? STAND_NEW : c.differences == 0 ? STAND_SAME : STAND_OTHER;
@@ -374,7 +373,8 @@ static int compare_all(struct apply *a) {
         if (code >= 0)
             return code;
         bool is_there = r->status != 404;
-        bool other_secrets = is_there && has_secret(&e->texts) && would_change(a, e);
+        bool other_secrets =
+            is_there && (has_secret(&e->texts) || has_push(e)) && would_change(a, e);
         a->stands[i] = show(a, e, is_there ? r->reply : NULL, other_secrets);
         struct span etag = reply_text(r->reply, "etag");
         if (etag.n > 0)

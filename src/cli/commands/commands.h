@@ -12,6 +12,7 @@
     TASK("Send and process messages")                                                              \
     X(enqueue)                                                                                     \
     X(work)                                                                                        \
+    X(push)                                                                                        \
     X(claim)                                                                                       \
     X(succeed)                                                                                     \
     X(fail)                                                                                        \

@@ -127,6 +127,7 @@ void queue_take_texts(struct queue *q, const struct record_queue *r) {
         q->extensions = q->effective.texts.extensions.n
                             ? json_parse(q->effective.texts.extensions, &error)
                             : NULL;
+        q->effective.is_push = json_get(q->extensions, "push") != NULL;
     }
     q->moved_trim_at =
         policy_expires_moved(q->extensions) && r->policy.keep_dead_ms ? INT64_MIN : 0;

@@ -1,5 +1,6 @@
 #include "model/doctor/doctor.h"
 
+#include "model/doctor/doctor_push.h"
 #include "model/policy/rules.h"
 
 #include <assert.h>
@@ -543,6 +544,7 @@ void doctor_check_queue(const struct doctor_queue *q, doctor_found *found, void 
     }
     if ((use != USE_DELAY && !is_temporary) || has_letters)
         check_care(&c);
+    doctor_check_push(q, found, ctx);
     check_sharer(&c);
     check_release(&c);
 }

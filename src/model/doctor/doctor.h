@@ -96,7 +96,7 @@ struct doctor_state {
     uint64_t ready;
     int64_t asked_at; /* a worker last asked for work; or start of the server, or of the queue */
     bool is_asked;    /* a worker waits for work right now, or has some */
-    bool is_paused;
+    bool is_paused, is_endpoint_gone;
     bool is_temporary;      /* exclusive or auto-delete: it ends with its consumer */
     uint64_t expired;       /* dead letters with that reason */
     int64_t soonest_expiry; /* 0 = never */

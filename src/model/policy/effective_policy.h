@@ -67,6 +67,7 @@ struct effective_policy {
     /* The queue's own policy, as stored. The other members constrain it further. */
     struct policy base;
     struct policy_texts texts;
+    bool is_push; /* the texts have the extension `push` */
 
     struct ready_limit ready;
     int64_t ttl_max_ms;     /* upper bound on the TTL of every message; -1 = none */

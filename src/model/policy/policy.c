@@ -1,7 +1,9 @@
 #include "model/policy/policy.h"
 
+#include "model/policy/alert.h"
 #include "model/policy/policy_extensions.h"
 #include "model/policy/policy_guards.h"
+#include "model/policy/push_policy.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -35,7 +37,7 @@ struct policy policy_default(void) {
     };
 }
 
-static bool backoff_equal(const struct backoff *a, const struct backoff *b) {
+bool backoff_equal(const struct backoff *a, const struct backoff *b) {
     if (a->kind != b->kind || a->jitter != b->jitter || a->base_ms != b->base_ms ||
         a->cap_ms != b->cap_ms || a->factor_milli != b->factor_milli ||
         a->list_count != b->list_count)
@@ -263,6 +265,7 @@ struct policy policy_from_json(const struct json *v, struct field_errors *errors
     p.processing_max = (uint64_t)field_int_or_null(&f, "max_processing", 1, (int64_t)LIMIT_ID, 0);
     p.rate_milli = read_rate(&f);
     policy_guards_read(&f, memory, &p, ret_texts);
+    push_policy_apply_defaults(v, &p);
     return p;
 }
 
@@ -336,4 +339,18 @@ void policy_to_json(const struct policy *p, const struct policy_texts *t, struct
         put_or_null(w, "max_rate", 0);
     policy_guards_write(p, t, w);
     json_end(w, '}');
+}
+
+void policy_to_masked_json(const struct policy *p, const struct policy_texts *t,
+                           struct json_writer *w) {
+    struct policy_texts masked = *t;
+    struct buf alerts, extensions;
+    buf_init(&alerts, SIZE_MAX);
+    buf_init(&extensions, SIZE_MAX);
+    alerts_mask(t->alerts, &alerts);
+    masked.alerts = buf_span(&alerts);
+    masked.extensions = push_policy_mask(t->extensions, false, &extensions);
+    policy_to_json(p, &masked, w);
+    buf_release(&alerts);
+    buf_release(&extensions);
 }

@@ -86,6 +86,8 @@ bool policy_texts_equal(const struct policy_texts *a, const struct policy_texts 
 bool policy_admits(const struct policy_texts *t, struct span from);
 
 struct policy policy_default(void);
+struct breaker_policy breaker_policy_default(void); /* of `"breaker": {}` */
+bool backoff_equal(const struct backoff *a, const struct backoff *b);
 bool policy_equal(const struct policy *a, const struct policy *b);
 
 /* How long failure number n (1 for the first) waits. `random` is used when there is jitter. The
@@ -99,6 +101,9 @@ int64_t backoff_delay_ms(const struct backoff *b, unsigned n, uint64_t random);
 struct policy policy_from_json(const struct json *v, struct field_errors *errors,
                                struct buf *memory, struct policy_texts *ret_texts);
 void policy_to_json(const struct policy *p, const struct policy_texts *t, struct json_writer *w);
+/* The same with the secrets of alerts and push masked. */
+void policy_to_masked_json(const struct policy *p, const struct policy_texts *t,
+                           struct json_writer *w);
 
 /* Its parts, for rules: a backoff object under the prefix, and back. */
 void backoff_from_json(const struct json *v, const char *prefix, struct field_errors *errors,

@@ -3,6 +3,7 @@
 #include "base/limits.h"
 #include "model/fingerprint/group_by.h"
 #include "model/mask.h"
+#include "model/policy/push_policy.h"
 
 #include <assert.h>
 
@@ -26,6 +27,7 @@ static const struct extension {
     {"mask", mask_check},
     {"group_by", group_by_check},
     {"expire_moved", expire_moved_check},
+    {"push", push_policy_check},
     {NULL, NULL},
 };
 static_assert(sizeof extensions / sizeof *extensions <= POLICY_EXTENSIONS_MAX + 1, "the names fit");

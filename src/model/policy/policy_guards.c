@@ -99,6 +99,15 @@ static uint32_t share_ppm(const struct fields *f, const char *name, double fallb
     return (uint32_t)(share * MILLION + 0.5);
 }
 
+struct breaker_policy breaker_policy_default(void) {
+    return (struct breaker_policy){.is_on = true,
+                                   .share_ppm = MILLION / 2,
+                                   .outcomes_min = 20,
+                                   .window_ms = 60000,
+                                   .open_ms = 30000,
+                                   .probes = 1};
+}
+
 static void read_breaker(const struct fields *outer, struct breaker_policy *b,
                          struct span *ret_error) {
     static const char *const names[] = {
@@ -108,12 +117,13 @@ static void read_breaker(const struct fields *outer, struct breaker_policy *b,
         return;
     const struct fields f = {.object = v, .prefix = "breaker.", .errors = outer->errors};
     fields_known(&f, names);
-    b->is_on = true;
-    b->share_ppm = share_ppm(&f, "share", 0.5);
-    b->outcomes_min = (uint32_t)field_int(&f, "min_outcomes", 1, OUTCOMES_MOST, 20);
-    b->window_ms = 1000 * field_int(&f, "window_seconds", 1, WINDOW_SECONDS_MOST, 60);
-    b->open_ms = 1000 * field_int(&f, "open_seconds", 1, OPEN_SECONDS_MOST, 30);
-    b->probes = (uint32_t)field_int(&f, "probes", 1, PROBES_MOST, 1);
+    *b = breaker_policy_default();
+    b->share_ppm = share_ppm(&f, "share", (double)b->share_ppm / MILLION);
+    b->outcomes_min = (uint32_t)field_int(&f, "min_outcomes", 1, OUTCOMES_MOST, b->outcomes_min);
+    b->window_ms =
+        1000 * field_int(&f, "window_seconds", 1, WINDOW_SECONDS_MOST, b->window_ms / 1000);
+    b->open_ms = 1000 * field_int(&f, "open_seconds", 1, OPEN_SECONDS_MOST, b->open_ms / 1000);
+    b->probes = (uint32_t)field_int(&f, "probes", 1, PROBES_MOST, b->probes);
     *ret_error = text_or_null(&f, "error", LIMIT_ERROR_CLASS);
 }
 

@@ -1,6 +1,5 @@
 #include "model/policy/policy_report.h"
 
-#include "model/policy/alert.h"
 #include "model/policy/sqs_settings.h"
 #include "model/rabbitmq/rabbitmq_policy.h"
 
@@ -41,17 +40,13 @@ struct report {
 };
 
 static struct json *policy_tree(const struct policy *p, struct policy_texts texts) {
-    struct buf text, alerts;
+    struct buf text;
     struct json_writer w;
     buf_init(&text, SIZE_MAX);
-    buf_init(&alerts, SIZE_MAX);
-    alerts_mask(texts.alerts, &alerts);
-    texts.alerts = buf_span(&alerts);
     json_writer_init(&w, &text);
-    policy_to_json(p, &texts, &w);
+    policy_to_masked_json(p, &texts, &w);
     struct json *tree = json_parse(buf_span(&text), &(struct json_error){0});
     buf_release(&text);
-    buf_release(&alerts);
     return tree;
 }
 

@@ -1,0 +1,50 @@
+#include "model/doctor/doctor_push.h"
+
+#include "base/mem.h"
+#include "model/policy/alert.h"
+#include "model/policy/push_policy.h"
+
+#include <stdlib.h>
+
+#define HORIZON_MS_MIN (60 * 60 * 1000)
+
+static bool has_alert(const struct doctor_queue *q, enum alert_kind kind) {
+    struct alert *alerts = mem_alloc(ALERTS_MAX * sizeof *alerts);
+    size_t count = alerts_read(q->texts->alerts, alerts, ALERTS_MAX);
+    bool is_found = false;
+    for (size_t i = 0; i < count; i++)
+        is_found |= alerts[i].kind == kind;
+    free(alerts);
+    return is_found;
+}
+
+void doctor_check_push(const struct doctor_queue *q, doctor_found *found, void *ctx) {
+    struct json *extensions = push_policy_parse(q->texts->extensions);
+    if (extensions == NULL)
+        return;
+    json_free(extensions);
+    const struct {
+        bool applies;
+        const char *code;
+        enum severity severity;
+        const char *fact, *fix;
+    } checks[] = {
+        {doctor_horizon_ms(q->policy) < HORIZON_MS_MIN, "D70", SEVERITY_WARN,
+         "webhooks are retried for less than an hour, which an outage of the endpoint can exceed",
+         "remove max_retries and backoff from the policy to use the push defaults"},
+        {!has_alert(q, ALERT_BREAKER_OPENED), "D71", SEVERITY_WARN,
+         "if the push endpoint disappears, delivery can stop without a dead letter or an alert",
+         "add an alert of kind breaker_opened"},
+        {q->state != NULL && q->state->is_endpoint_gone, "D72", SEVERITY_CRITICAL,
+         "the queue is paused because " PUSH_GONE_REASON,
+         "set a new URL with nixie push, then run nixie resume"},
+    };
+    for (size_t i = 0; i < sizeof checks / sizeof *checks; i++) {
+        if (checks[i].applies)
+            found(ctx, &(struct finding){.code = checks[i].code,
+                                         .severity = checks[i].severity,
+                                         .queue = q->name,
+                                         .fact = span_str(checks[i].fact),
+                                         .fix = span_str(checks[i].fix)});
+    }
+}

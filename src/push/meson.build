@@ -1,0 +1,6 @@
+core_sources += files(
+  'push.c',
+  'request.c',
+  'settings.c',
+  'signature.c',
+)

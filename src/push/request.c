@@ -1,0 +1,292 @@
+#include "push/request.h"
+
+#include "base/clock.h"
+#include "base/encoding.h"
+#include "base/hash.h"
+#include "base/json_merge.h"
+#include "base/percent.h"
+#include "log/log_part.h"
+#include "model/metadata/metadata.h"
+#include "push/signature.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <strings.h>
+
+enum {
+    JSON_PARSE_BYTES_MAX = 16 * 1024 * 1024, /* a parsed tree takes ten times as much */
+    MESSAGE_HEADERS_MAX = 100,               /* Pub/Sub's limit on attributes */
+    HEADER_BYTES_MAX = 64 * 1024,
+    REDACTED_BYTES_MIN = 6,
+    PUBLISH_TIME_SIZE = 32,
+};
+
+/* -- the template ----------------------------------------------------------------------------- */
+
+/* The caller passes *ret_secret to secret_free. On failure, p is NULL and the error is set. */
+static struct span read_value(struct push_template *t, const struct json *v, char **ret_secret) {
+    *ret_secret = NULL;
+    if (json_is(v, JSON_STRING))
+        return json_string(v);
+    *ret_secret = secret_read(json_string(json_get(v, "name")), &t->error);
+    return span_str(*ret_secret);
+}
+
+/* Only a named secret can be invalid here: inline values were validated with the policy. */
+static void reject_value(struct push_template *t, const struct json *v, const char *reason) {
+    struct span name = json_is(v, JSON_OBJECT) ? json_string(json_get(v, "name")) : span_str("");
+    snprintf(t->error.text, sizeof t->error.text, "secret %.*s: %s", (int)name.n,
+             (const char *)name.p, reason);
+}
+
+void push_template_init(struct push_template *t, const struct push_policy *policy) {
+    char url[PUSH_URL_MAX + 1], *secret;
+    struct url_origin origin = {0};
+    *t = (struct push_template){.format = policy->format, .key_count = json_count(policy->secrets)};
+    snprintf(url, sizeof url, "%.*s", (int)policy->url.n, (const char *)policy->url.p);
+    if (!url_origin_parse(url, &origin))
+        snprintf(t->error.text, sizeof t->error.text, "the URL is invalid");
+    webhook_call_init(&t->call, url, &origin);
+    t->call.timeout_ms = policy->timeout_ms;
+    for (size_t i = 0; i < t->key_count; i++) {
+        struct span value = read_value(t, json_at(policy->secrets, i), &secret);
+        if (value.p != NULL && !push_key_parse(encoding_trim(value), &t->keys[i]))
+            reject_value(t, json_at(policy->secrets, i),
+                         "must be whsec_ followed by 24 to 64 bytes in base64");
+        secret_free(secret);
+    }
+    for (size_t i = 0; i < json_count(policy->headers); i++) {
+        struct span value = read_value(t, json_member_at(policy->headers, i), &secret);
+        if (push_header_value_is_valid(value))
+            webhook_call_add_header(&t->call, json_name_at(policy->headers, i), value);
+        else
+            reject_value(t, json_member_at(policy->headers, i),
+                         "must be one line of at most 8 KiB");
+        secret_free(secret);
+    }
+}
+
+void push_template_release(struct push_template *t) {
+    webhook_call_release(&t->call);
+}
+
+/* -- headers ---------------------------------------------------------------------------------- */
+
+static bool is_header_line(const char *line, const char *name) {
+    size_t n = strlen(name);
+    return strncasecmp(line, name, n) == 0 && (line[n] == ':' || line[n] == ';');
+}
+
+static bool has_header(const struct push_request *r, const char *name) {
+    const char *lines = (const char *)r->call.headers.p;
+    for (size_t i = 0; i < r->call.headers.n; i += strlen(lines + i) + 1) {
+        if (is_header_line(lines + i, name))
+            return true;
+    }
+    return false;
+}
+
+static void add_header(struct push_request *r, const char *name, struct span value) {
+    webhook_call_add_header(&r->call, span_str(name), value);
+}
+
+static void add_number(struct push_request *r, const char *name, uint64_t value) {
+    char text[24];
+    snprintf(text, sizeof text, "%" PRIu64, value);
+    add_header(r, name, span_str(text));
+}
+
+/* For values that come from the message, which never replace a header. */
+static void add_optional(struct push_request *r, const char *name, struct span value) {
+    if (value.n > 0 && push_header_value_is_valid(value) && r->call.headers.n < HEADER_BYTES_MAX &&
+        !has_header(r, name))
+        add_header(r, name, value);
+}
+
+static void add_trace(struct push_request *r, const struct json *headers) {
+    for (size_t i = 0; i < json_count(headers); i++) {
+        const struct json *v = json_member_at(headers, i);
+        if (strcasecmp((const char *)json_name_at(headers, i).p, "traceparent") == 0 &&
+            json_is(v, JSON_STRING))
+            add_optional(r, "traceparent", json_string(v));
+    }
+}
+
+/* -- Pub/Sub's formats ------------------------------------------------------------------------- */
+
+/* Attributes are strings, so other values become their JSON text. */
+static struct span attribute_of(const struct json *v, struct buf *scratch) {
+    if (json_is(v, JSON_STRING))
+        return json_string(v);
+    buf_clear(scratch);
+    json_dump_exact(v, scratch);
+    return buf_span(scratch);
+}
+
+static void format_publish_time(int64_t ms, char ret[static PUBLISH_TIME_SIZE]) {
+    char text[TIME_TEXT_SIZE];
+    time_format(ms, text);
+    snprintf(ret, PUBLISH_TIME_SIZE, "%.10sT%.8s.%03dZ", text, text + 11, (int)(ms % 1000));
+}
+
+static void add_unwrapped(struct push_request *r, const struct message_view *m,
+                          const struct json *headers, struct buf *scratch) {
+    char time[PUBLISH_TIME_SIZE];
+    format_publish_time(m->created_at, time);
+    add_number(r, "x-goog-pubsub-message-id", message_first_id(m));
+    add_header(r, "x-goog-pubsub-publish-time", span_str(time));
+    add_optional(r, "x-goog-pubsub-subscription-name", m->queue);
+    add_optional(r, "x-goog-pubsub-ordering-key", m->key);
+    for (size_t i = 0; i < json_count(headers) && i < MESSAGE_HEADERS_MAX; i++) {
+        const char *name = (const char *)json_name_at(headers, i).p;
+        if (push_header_name_is_allowed(span_str(name)) && strcasecmp(name, "authorization") != 0)
+            add_optional(r, name, attribute_of(json_member_at(headers, i), scratch));
+    }
+}
+
+static void add_member(struct buf *out, struct span name, struct span value) {
+    struct json_writer w;
+    json_add_name(name, out);
+    json_writer_init(&w, out);
+    json_put_string(&w, value);
+}
+
+static void begin_wrapper(struct buf *out, const struct message_view *m, const struct json *headers,
+                          struct buf *scratch) {
+    char time[PUBLISH_TIME_SIZE];
+    format_publish_time(m->created_at, time);
+    buf_printf(out, "{\"deliveryAttempt\":%" PRIu32, m->deliveries - m->deliveries_before);
+    add_member(out, span_str("subscription"), m->queue);
+    buf_add_str(out, ",\"message\":{\"attributes\":{");
+    for (size_t i = 0; i < json_count(headers); i++)
+        add_member(out, json_name_at(headers, i),
+                   attribute_of(json_member_at(headers, i), scratch));
+    buf_printf(out, "},\"messageId\":\"%" PRIu64 "\",\"message_id\":\"%" PRIu64 "\"",
+               message_first_id(m), message_first_id(m));
+    add_member(out, span_str("publishTime"), span_str(time));
+    add_member(out, span_str("publish_time"), span_str(time));
+    if (m->key.n > 0 && span_is_utf8(m->key))
+        add_member(out, span_str("orderingKey"), m->key);
+    buf_add_str(out, ",\"data\":\"");
+}
+
+static void wrap_body(struct push_request *r) {
+    base64_encode(buf_span(&r->call.body), &r->wrapper);
+    buf_add_str(&r->wrapper, "\"}}");
+    buf_release(&r->call.body);
+    r->call.body = r->wrapper;
+    buf_init(&r->wrapper, SIZE_MAX);
+}
+
+/* -- the request ------------------------------------------------------------------------------ */
+
+void push_request_init(struct push_request *r, const struct push_template *t,
+                       const struct message_view *m, uint64_t salt) {
+    webhook_call_init(&r->call, t->call.url, &t->call.origin);
+    r->call.timeout_ms = t->call.timeout_ms;
+    memcpy(r->keys, t->keys, sizeof r->keys);
+    r->key_count = t->key_count;
+    r->policy_header_bytes = t->call.headers.n;
+    r->payload = NULL;
+    buf_init(&r->wrapper, SIZE_MAX);
+    buf_add_span(&r->call.headers, buf_span(&t->call.headers));
+    if (m->payload.p != NULL)
+        buf_add_span(&r->call.body, m->payload);
+    /* The creation time distinguishes an imported message from a local one with the same first id. */
+    snprintf(r->id, sizeof r->id, "msg_%016" PRIx64 "_%" PRIu64,
+             hash64(span_str("webhook-id"), salt ^ (uint64_t)m->created_at), message_first_id(m));
+
+    struct buf scratch;
+    buf_init(&scratch, SIZE_MAX);
+    percent_encode(m->queue, &scratch);
+    add_header(r, "Nixie-Queue", buf_span(&scratch));
+    add_number(r, "Nixie-Message", m->id);
+    add_number(r, "Nixie-Attempt", m->deliveries);
+    add_optional(r, "Content-Type",
+                 t->format == PUSH_PUBSUB
+                     ? span_str("application/json")
+                     : metadata_unpack(m->envelope).properties[STANDARD_CONTENT_TYPE]);
+    struct json *headers =
+        m->headers.n > 0 ? json_parse(m->headers, &(struct json_error){0}) : NULL;
+    add_trace(r, headers);
+    if (t->format == PUSH_PUBSUB)
+        begin_wrapper(&r->wrapper, m, headers, &scratch);
+    else if (t->format == PUSH_PUBSUB_UNWRAPPED)
+        add_unwrapped(r, m, headers, &scratch);
+    json_free(headers);
+    buf_release(&scratch);
+}
+
+static bool is_json(struct span body) {
+    if (body.n > JSON_PARSE_BYTES_MAX) {
+        body = encoding_trim(body);
+        return body.n > 0 && (body.p[0] == '{' || body.p[0] == '[') && span_is_utf8(body);
+    }
+    struct json *v = body.n > 0 ? json_parse_foreign(body, &(struct json_error){0}) : NULL;
+    bool is_valid = v != NULL;
+    json_free(v);
+    return is_valid;
+}
+
+void push_request_finish(struct push_request *r) {
+    struct buf *body = &r->call.body;
+    if (r->payload != NULL) {
+        size_t n = log_part_left(r->payload);
+        log_part_read(r->payload, buf_reserve(body, n), n);
+        body->n = n;
+        log_part_free(r->payload);
+        r->payload = NULL;
+    }
+    if (r->wrapper.n > 0)
+        wrap_body(r);
+    if (!has_header(r, "Content-Type"))
+        add_header(
+            r, "Content-Type",
+            span_str(is_json(buf_span(body)) ? "application/json" : "application/octet-stream"));
+    char timestamp[24];
+    snprintf(timestamp, sizeof timestamp, "%" PRId64, clock_now_ms() / 1000);
+    add_header(r, "webhook-id", span_str(r->id));
+    add_header(r, "webhook-timestamp", span_str(timestamp));
+    uint8_t text[PUSH_SECRETS_MAX * 64];
+    struct buf signatures = {.p = text, .cap = sizeof text, .max = sizeof text};
+    for (size_t i = 0; i < r->key_count; i++) {
+        buf_add_str(&signatures, i > 0 ? " " : "");
+        push_sign(&r->keys[i], r->id, timestamp, buf_span(body), &signatures);
+    }
+    if (r->key_count > 0)
+        add_header(r, "webhook-signature", buf_span(&signatures));
+}
+
+void push_request_release(struct push_request *r) {
+    webhook_call_release(&r->call);
+    log_part_free(r->payload);
+    buf_release(&r->wrapper);
+}
+
+/* -- the response ----------------------------------------------------------------------------- */
+
+/* Overwrites each occurrence of a word, including one that the end of the text cuts off. */
+static void redact(struct buf *text, const char *words) {
+    for (size_t n; *words != '\0'; words += n + (words[n] != '\0')) {
+        n = strcspn(words, " ?&=");
+        for (size_t i = 0; n >= REDACTED_BYTES_MIN && i + REDACTED_BYTES_MIN <= text->n; i++) {
+            size_t length = n < text->n - i ? n : text->n - i;
+            if (memcmp(text->p + i, words, length) == 0)
+                memset(text->p + i, '*', length);
+        }
+    }
+}
+
+void push_request_detail(struct push_request *r, struct buf *out) {
+    struct buf *body = &r->call.result.body;
+    if (body->n == 0)
+        return;
+    const char *lines = (const char *)r->call.headers.p;
+    for (size_t i = 0; i < r->policy_header_bytes; i += strlen(lines + i) + 1) {
+        if (!is_header_line(lines + i, "Content-Type"))
+            redact(body, strchrnul(lines + i, ' '));
+    }
+    redact(body, strchrnul(r->call.url, '?'));
+    encoding_repair(buf_span(body), out);
+    out->n = span_cut_utf8(buf_span(out), WEBHOOK_RESPONSE_KEPT).n;
+}

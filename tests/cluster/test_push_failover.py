@@ -1,0 +1,33 @@
+"""Only the leader pushes, and its successor continues with the calls that were in progress."""
+import base64
+
+from lib.client import Client
+from lib.webhooks import Endpoint, eventually
+
+
+def test_push_continues_after_a_hand_over_and_a_crash(new_cluster):
+    cluster = new_cluster("--push-allow", "127.0.0.1")
+    cluster.init()
+    cluster.start()
+    with Endpoint() as endpoint:
+        first = cluster.leader()
+        push = {"url": endpoint.url, "timeout_seconds": 600, "secrets": ["whsec_" + base64.b64encode(bytes(32)).decode()]}
+        policy = {"push": push, "max_retries": 1, "max_deliveries": 1}
+        client = Client(first, timeout=90)
+        eventually(lambda: client.put("/queues/orders", policy).status == 201)  # once all nodes have reported their versions
+        client.queue("orders").batch([{"payload": str(i)} for i in range(20)])
+
+        def window():
+            return {endpoint.take().headers["webhook-id"] for _ in range(8)}
+
+        ids = window()
+        successor = next(node for node in cluster.nodes if node is not first)
+        eventually(lambda: client.post("/cluster/lead", {"node": successor.name}).status == 202)
+        assert window() == ids and len(ids) == 8
+        endpoint.status = 200
+        cluster.wait_for_leader(other_than=first).kill()
+        eventually(lambda: len({r.body for r in endpoint.received[16:]}) == 20)
+        cluster.wait_for_answer()
+        orders = Client(cluster.leader(), timeout=90).queue("orders")
+        eventually(lambda: orders.counts()["succeeded"] == 20)
+        assert len(endpoint.received) == 36 and all(r.headers["webhook-signature"] for r in endpoint.received)
