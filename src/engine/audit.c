@@ -52,11 +52,14 @@ static struct span other_queue(const struct audit_entry *entry) {
 }
 
 static bool is_wanted(const struct audit_query *q, const struct audit_entry *entry) {
-    return (queue_patterns_match(q->permitted, entry->queue) ||
-            queue_patterns_match(q->permitted, other_queue(entry))) &&
-           (q->queue.n == 0 || span_equal(q->queue, entry->queue) ||
-            span_equal(q->queue, other_queue(entry))) &&
-           (q->actor.n == 0 || span_equal(q->actor, entry->actor)) &&
+    bool is_permitted = queue_patterns_match(q->permitted, entry->queue);
+    bool is_named = q->queue.n == 0 || span_equal(q->queue, entry->queue);
+    struct span related = entry->related, other = other_queue(entry);
+    do {
+        is_permitted |= queue_patterns_match(q->permitted, other);
+        is_named |= span_equal(q->queue, other);
+    } while (audit_related_next(&related, &other));
+    return is_permitted && is_named && (q->actor.n == 0 || span_equal(q->actor, entry->actor)) &&
            (q->action == 0 || (int)entry->action == q->action);
 }
 

@@ -399,7 +399,7 @@ struct record_job_skip {
 #define MESSAGE_SPANS 7
 #define GROUP_SPANS (5 + GROUP_VERSIONS_STORED)
 #define JOB_SPANS (9 + GROUP_VERSIONS_STORED)
-#define AUDIT_SPANS 5
+#define AUDIT_SPANS 6
 void record_event_spans(const struct record_event *r, struct span ret[static EVENT_SPANS]);
 void record_message_spans(const struct record_message *r, struct span ret[static MESSAGE_SPANS]);
 /* return how many */

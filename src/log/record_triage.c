@@ -344,8 +344,10 @@ size_t record_audit_put(uint8_t meta[static RECORD_META_MAX], const struct audit
     put64(&o, r->target);
     struct span texts[AUDIT_SPANS];
     record_audit_spans(r, texts);
-    for (int i = 0; i < AUDIT_SPANS; i++)
+    for (int i = 0; i < AUDIT_SPANS - 1; i++)
         put16(&o, texts[i].n);
+    if (r->related.n > 0)
+        put16(&o, r->related.n);
     return o.n;
 }
 
@@ -355,6 +357,7 @@ void record_audit_spans(const struct audit_entry *r, struct span ret[static AUDI
     ret[2] = r->scope;
     ret[3] = r->reason;
     ret[4] = r->result;
+    ret[5] = r->related;
 }
 
 enum err record_audit_get(struct span meta, struct span data, struct audit_entry *ret) {
@@ -370,14 +373,16 @@ enum err record_audit_get(struct span meta, struct span data, struct audit_entry
         r.count = 0;
     }
     r.target = get64(&in);
-    size_t n[AUDIT_SPANS];
-    for (int i = 0; i < AUDIT_SPANS; i++)
+    size_t n[AUDIT_SPANS - 1];
+    for (int i = 0; i < AUDIT_SPANS - 1; i++)
         n[i] = get16(&in);
     r.queue = get_data(&in, &data, n[0]);
     r.actor = get_data(&in, &data, n[1]);
     r.scope = get_data(&in, &data, n[2]);
     r.reason = get_data(&in, &data, n[3]);
     r.result = get_data(&in, &data, n[4]);
+    if (data.n > 0)
+        r.related = get_data(&in, &data, get16(&in));
     *ret = r;
     return r.number == 0 || r.action == 0 ? ERR_CORRUPT : done(&in, data);
 }

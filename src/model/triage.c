@@ -111,3 +111,11 @@ const char *audit_action_name(enum audit_action a) {
 int audit_action_parse(struct span name) {
     return parse(name, audit_actions, 1, AUDIT_ACTION_COUNT);
 }
+
+bool audit_related_next(struct span *related, struct span *ret_queue) {
+    if (related->n == 0 || related->p[0] >= related->n)
+        return false;
+    *ret_queue = span_of(related->p + 1, related->p[0]);
+    *related = span_of(ret_queue->p + ret_queue->n, related->n - 1 - ret_queue->n);
+    return true;
+}

@@ -140,7 +140,11 @@ struct audit_entry {
     struct span scope;  /* the filter of a job; else empty */
     struct span reason; /* as given */
     struct span result; /* what came of it, in words */
+    struct span
+        related; /* format 3: further queues to list it under, each a length byte and a name */
 };
+/* Removes the first name from `related`. False at the end. */
+bool audit_related_next(struct span *related, struct span *ret_queue);
 
 /* The largest sample of a redrive that bypasses a pause. */
 #define BYPASS_SAMPLE_MAX 100

@@ -181,7 +181,7 @@ static void the_horizon(void) {
     policy.backoff.jitter = JITTER_FULL;
     CHECK_EQ(doctor_horizon_ms(&policy), 15 * MINUTE / 2);
     look();
-    FOUND("D04", SEVERITY_WARN, "spans 7m30s");
+    FOUND("D04", SEVERITY_WARN, "take 7m30s");
     policy.backoff.jitter = JITTER_EQUAL;
     CHECK_EQ(doctor_horizon_ms(&policy), 15 * MINUTE * 3 / 4);
     policy.breaker.is_on = true;

@@ -1,9 +1,8 @@
-/* A moved dead letter has two queues, but a job names at most one. Each other queue whose letters the job
- * selects gets an audit entry that refers to the job. A restart during the selection may repeat one. */
+/* A moved dead letter has two queues, but a job names at most one. The job collects the others, so that its
+ * audit entries are listed under them too. After a restart, it has those of its remaining letters. */
 #pragma once
 
 #include "engine/jobs/jobs.h"
 
-/* For letters that were just selected; outside a frame. Writes nothing if the disk is full. */
-void job_audit_other_queues(struct engine *e, struct job *j, int64_t now, const uint64_t *ids,
-                            size_t count);
+/* Adds the queues of a selected letter to the job's `related`, up to 4 KiB of names. */
+void job_relate_queues(const struct engine *e, struct job *j, const struct slot *s);

@@ -430,6 +430,7 @@ enum err engine_job_change(struct engine *e, int64_t now, uint32_t number,
     say_change(e, change);
     struct audit_entry entry = job_entry(&r, now, AUDIT_JOB_CHANGED, &who);
     entry.result = buf_span(&e->result);
+    entry.related = buf_span(&j->related);
     enum log_use use = r.state == JOB_CANCELLED    ? LOG_USE_SETTLE
                        : r.state != j->image.state ? job_log_use(&r)
                                                    : LOG_USE_OPTIONAL;

@@ -97,14 +97,17 @@ void settle_sample(struct record_job *r) {
 
 struct taking {
     struct selection selection;
+    struct job *job;
     uint64_t *ids;
     uint32_t n, looked;
 };
 
 static bool take_letter(void *ctx, const struct slot *s, const struct letter *l) {
     struct taking *t = ctx;
-    if (selection_add(&t->selection, s, l))
+    if (selection_add(&t->selection, s, l)) {
         t->ids[t->n++] = s->id;
+        job_relate_queues(t->selection.engine, t->job, s);
+    }
     t->looked++;
     return t->looked < LIMIT_JOB_LETTERS;
 }
@@ -126,7 +129,7 @@ static uint32_t select_some(struct engine *e, struct job *j, int64_t now) {
                      .is_stored_only = r.only_in_use, /* a move task empties one queue */
                      .looked_most = LIMIT_JOB_LOOKS,
                      .reads_most = LIMIT_JOB_READS};
-    struct taking t = {.selection = {.engine = e, .job = &r}, .ids = e->ids};
+    struct taking t = {.selection = {.engine = e, .job = &r}, .job = j, .ids = e->ids};
     struct letter_place next = w.query.after;
     /* Nothing had died, or all of it goes with its queue. */
     bool is_nothing = r.fence == 0 || (r.queue && (!w.only || w.only->dropping));
@@ -138,6 +141,7 @@ static uint32_t select_some(struct engine *e, struct job *j, int64_t now) {
     char result[96];
     const struct act who = {.actor = r.actor};
     struct audit_entry entry = job_entry(&r, now, AUDIT_JOB_CHANGED, &who);
+    entry.related = buf_span(&j->related);
     if (is_last) {
         settle_sample(&r);
         snprintf(result, sizeof result, "%" PRIu64 " selected, %" PRIu64 " of them skipped",
@@ -160,8 +164,6 @@ static uint32_t select_some(struct engine *e, struct job *j, int64_t now) {
         append_letters(e, &(struct record_job_letters){.job = r.job, .count = t.n, .ids = t.ids});
     append_job(e, &r);
     log_frame_end(e->log);
-    if (!job_has_ended(j))
-        job_audit_other_queues(e, j, now, t.ids, t.n);
     return t.looked + 1 + (uint32_t)((w.looked_at + LOOKS_PER_LETTER * w.reads) / LOOKS_PER_LETTER);
 }
 
@@ -172,14 +174,16 @@ static int64_t interval_ns(const struct record_job *r) {
 /* -- after a restart ------------------------------------------------------------------------- */
 
 struct loading {
-    const struct engine_state *st;
+    const struct engine *engine;
     struct job *job;
 };
 
 static bool load_letter(void *ctx, const struct slot *s, const struct letter *l) {
     const struct loading *loading = ctx;
-    if (l->job == loading->job->number && l->job_part == JOB_PART_REMAINING)
-        job_add_letter(loading->st, loading->job, s);
+    if (l->job == loading->job->number && l->job_part == JOB_PART_REMAINING) {
+        job_add_letter(&loading->engine->st, loading->job, s);
+        job_relate_queues(loading->engine, loading->job, s);
+    }
     return true;
 }
 
@@ -195,7 +199,7 @@ static uint32_t load_some(struct engine *e, struct job *j, int64_t now) {
                      .reads_most = 1}; /* it reads none */
     if (w.only && w.only->dropping)
         w.only = NULL; /* its letters in other queues remain */
-    struct loading loading = {&e->st, j};
+    struct loading loading = {e, j};
     j->is_loaded =
         r->kind == JOB_CANCEL || letters_walk(e, &w, load_letter, &loading, &j->loaded_to);
     j->due_ns = now * NS_PER_MS + (r->rate_milli ? interval_ns(r) : 0);
@@ -522,6 +526,7 @@ static void change_state(struct engine *e, struct job *j, int64_t now, enum job_
     const struct act who = {.actor = r.actor};
     struct audit_entry entry = job_entry(&r, now, action, &who);
     entry.result = span_str(result);
+    entry.related = buf_span(&j->related);
     emit_job(e, &r, &entry);
 }
 

@@ -38,7 +38,7 @@ struct job *job_of_record(struct engine_state *st, uint32_t number) {
     memmove(st->jobs + i + 1, st->jobs + i, (st->job_count - i) * sizeof(struct job *));
     struct job *j = mem_alloc(sizeof *j);
     j->number = number;
-    buf_init(&j->audited, SIZE_MAX);
+    buf_init(&j->related, SIZE_MAX);
     st->jobs[i] = j;
     st->job_count++;
     if (number >= st->next_job)
@@ -67,7 +67,7 @@ void jobs_wake_for_room(struct engine_state *st, const struct queue *q) {
 
 static void forget_ids(struct job *j) {
     send_order_release(&j->order);
-    buf_release(&j->audited);
+    buf_release(&j->related);
     free(j->sample_ids);
     j->sample_ids = NULL;
     j->sample_count = 0;

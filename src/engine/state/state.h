@@ -224,7 +224,7 @@ struct job {
     /* -- not durable: found again after a restart */
     bool has_count_max; /* as in struct job_new; lost in a restart */
     uint64_t count_max;
-    struct buf audited;   /* job_audit.h: queue numbers */
+    struct buf related;   /* engine/jobs/job_audit.h */
     uint64_t *sample_ids; /* pause_bypass.h */
     unsigned sample_count;
     struct send_order order;       /* of the selected letters */
