@@ -7,7 +7,8 @@ from test_openapi import operations, resolve
 
 NOBODY = "no_such_member"
 # These bodies come from elsewhere, and are asked of in their own tests: RabbitMQ's definitions, exported letters.
-FOREIGN = {"/definitions", "/dead"}
+# The body of a skip belongs to the connector (tests/sources).
+FOREIGN = {"/definitions", "/dead", "/sources/{queue}/skip"}
 
 
 @pytest.fixture

@@ -48,6 +48,13 @@ static void keep_line(struct progress *p) {
 
 /* -- warnings -------------------------------------------------------------------------------- */
 
+/* Only a plan has these, so their absence from the job means nothing. */
+static bool is_plan_only(const struct json *warning) {
+    struct span code = reply_text(warning, "code");
+    return span_equal_str(code, "broker") || span_equal_str(code, "broker_note") ||
+           span_equal_str(code, "unsendable");
+}
+
 static void warnings_read(struct warnings *w, const struct json *job) {
     const struct json *list = json_get(job, "warnings");
     struct buf text;
@@ -55,6 +62,8 @@ static void warnings_read(struct warnings *w, const struct json *job) {
     *w = (struct warnings){.n = 0};
     for (size_t i = 0; json_is(list, JSON_ARRAY) && i < json_count(list) && w->n < WARNINGS_MAX;
          i++) {
+        if (is_plan_only(json_at(list, i)))
+            continue;
         buf_clear(&text);
         text_escape(reply_text(json_at(list, i), "message"), TEXT_ONE_LINE, &text);
         struct span kept = span_cut_utf8(buf_span(&text), WARNING_SIZE - 1);
@@ -103,6 +112,20 @@ static void warnings_update(struct warnings *w, const struct warnings *now, cons
 }
 
 void warnings_say(struct warnings *w, const struct cli *cli, const struct json *job) {
+    const struct json *list = json_get(job, "warnings");
+    struct buf text;
+    buf_init(&text, TEXT_BYTES_MAX);
+    for (size_t i = 0; json_is(list, JSON_ARRAY) && i < json_count(list); i++) {
+        const struct json *item = json_at(list, i);
+        if (!is_plan_only(item))
+            continue;
+        buf_clear(&text);
+        buf_add_str(&text, span_equal_str(reply_text(item, "code"), "broker_note") ? "note: "
+                                                                                   : "warning: ");
+        text_escape(reply_text(item, "message"), TEXT_ONE_LINE, &text);
+        cli_note(cli, "%.*s", (int)text.n, (const char *)text.p);
+    }
+    buf_release(&text);
     struct warnings now;
     warnings_read(&now, job);
     warnings_update(w, &now, cli);

@@ -9,8 +9,9 @@ struct letter_destination destination_of_record(const struct record_message *m) 
     /* A letter that came from another queue may belong to another broker. */
     if (m->origin.n > 0 || !source_origin_unpack(m->provenance, &origin))
         return (struct letter_destination){0};
-    return (struct letter_destination){.topic =
-                                           origin.needs_target ? (struct span){0} : origin.topic,
+    if (origin.needs_target)
+        origin.topic.n = 0;
+    return (struct letter_destination){.topic = origin.topic,
                                        .consumer = origin.consumer,
                                        .is_outbound = !origin.is_live,
                                        .is_incomplete = origin.is_incomplete};

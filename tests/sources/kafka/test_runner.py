@@ -41,6 +41,7 @@ class Source:
     def cli(self, *args, expect=0, **more):
         done = run("--server", f"http://{self.server.host}:{self.server.port}", *args, timeout=120, **more)
         assert done.returncode == expect, done
+        self.stderr = done.stderr
         return done.stdout
 
     def status(self):
@@ -138,6 +139,7 @@ def test_a_redrive_reports_not_returned_and_never_succeeded(source):
     source.cli("redrive", source.name, "payload.n:2", "--set", "payload.n=20", "--yes")
     summary = source.cli("redrive", source.name, f"topic:{source.name}", "edited:no", "--yes", "-o", "table")
     assert "1 sent and not returned" in summary and "succeeded" not in summary
+    assert "note: " in source.stderr and "no longer" not in source.stderr
     assert [r.value() for r in source.sent(3)] == [b"edited", b'{"n":20}', b'{"n":3}']
     shown = source.cli("show", source.name, letters[2]["id"]) + source.cli("audit")
     assert "not_returned" in shown and "succeeded" not in shown
