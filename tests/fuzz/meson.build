@@ -20,6 +20,7 @@ fuzz_targets = [
   'jobs_body',
   'json',
   'json_edit',
+  'kafka_dialect',
   'letters',
   'management_publish',
   'mask',

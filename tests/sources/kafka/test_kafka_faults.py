@@ -1,0 +1,220 @@
+"""Crashes, outages, damaged data and access control. These tests share a broker of their own, which they may disrupt."""
+import os
+import re
+import subprocess
+
+import pytest
+
+from lib.cluster import Cluster
+from lib.kafka import free_ports
+from lib.kafka_admin import AUTHORIZER, Topic
+from lib.kafka_client import KafkaClient, single_broker, unique
+from lib.kafka_source import KafkaSource, eventually, pointer, spring, value_of
+
+PASSWORD = "correct-horse-battery"
+
+
+@pytest.fixture(scope="module")
+def own(tmp_path_factory):
+    """A broker with ACLs, fast compaction, and a second listener that requires a client certificate and a password."""
+    directory = tmp_path_factory.mktemp("kafka")
+    key, certificate, store = (directory / name for name in ("key", "certificate", "store"))
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-subj", "/CN=broker",
+                    "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate], check=True, capture_output=True)
+    store.write_text(key.read_text() + certificate.read_text())
+    security = "org.apache.kafka.common.security"
+    cluster = single_broker(directory, {
+        **AUTHORIZER, "log.cleaner.backoff.ms": 200, "auto.create.topics.enable": "true", "broker.session.timeout.ms": 6000,
+        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SECURE:SASL_SSL",
+        "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-512", "listener.name.secure.ssl.client.auth": "required",
+        "listener.name.secure.plain.sasl.jaas.config": f'{security}.plain.PlainLoginModule required user_nixie="{PASSWORD}";',
+        "listener.name.secure.scram-sha-512.sasl.jaas.config": f"{security}.scram.ScramLoginModule required;",
+        "ssl.keystore.type": "PEM", "ssl.keystore.location": store, "ssl.truststore.type": "PEM", "ssl.truststore.location": certificate})
+    client = KafkaClient(cluster.bootstrap)
+    client.cluster, client.broker, client.directory = cluster, cluster.brokers[1], directory
+    text = client.broker.properties.read_text()
+    client.secure_port = next(port for port in free_ports(3) if f":{port}" not in text)
+    client.broker.properties.write_text(re.sub(r"(?m)^listeners=.*", rf"\g<0>,SECURE://127.0.0.1:{client.secure_port}", text))
+    with cluster:
+        yield client
+
+
+@pytest.fixture
+def server(start):
+    return start(test_clock=False)
+
+
+def numbered(first, count, topic="t"):
+    return [{"value": b"%d" % i, "partition": i % 3, "headers": [("__connect.errors.topic", topic)]} for i in range(first, first + count)]
+
+
+def assert_each_once(source, count, status="dead"):
+    source.wait_status(state="running", lag=0)
+    assert sorted(int(value_of(message)) for message in source.messages(status, count)) == list(range(count))
+
+
+@pytest.mark.parametrize("kind, status", [("dead", "dead"), ("live", "pending")])
+def test_killing_the_server_neither_loses_nor_repeats_records(own, server, kind, status):
+    topic, group = own.create_topic(partitions=3), unique()
+    source = KafkaSource(server, own, group=group, **{kind: [topic]}).add()
+    for first in range(0, 3000, 600):
+        own.produce(topic, numbered(first, 600))
+        if first % 1200 == 0:
+            eventually(source.counts, lambda counts, first=first: counts[status] > first)
+        server.kill()
+        own.commit(group, topic, 0)  # as if no commit had reached the broker
+        server.start()
+    assert_each_once(source, 3000, status)
+
+
+def test_failover_neither_loses_nor_repeats_records(own, tmp_path):
+    dlt = own.create_topic(partitions=3)
+    cluster = Cluster(tmp_path, own, unique(), nodes=2)
+    cluster.init()
+    try:
+        leader = cluster.start().wait_for_leader()
+        source = KafkaSource(leader, own, dead=[dlt])
+        eventually(lambda: source.request("PUT", source.path, source.definition), lambda reply: reply.status < 300)
+        own.produce(dlt, numbered(0, 300))
+        source.letters(300)
+        own.produce(dlt, numbered(300, 600))
+        leader = cluster.leader()
+        leader.kill()
+        own.produce(dlt, numbered(900, 100))
+        source.server = cluster.wait_for_leader(other_than=leader)
+        cluster.wait_for_answer()
+        assert_each_once(source, 1000)
+    finally:
+        cluster.stop()
+
+
+def test_full_server_stops_reading(own, start):
+    dlt = own.create_topic(partitions=3)
+    own.produce(dlt, numbered(0, 20000))
+    server = start("--memory-max", "4M", test_clock=False)
+    source = KafkaSource(server, own, dead=[dlt]).add()
+    source.wait_status(state="full")
+    assert sum(own.committed(f"nixie.{source.name}", dlt, p) or 0 for p in range(3)) <= source.counts()["dead"] < 20000
+    server.stop()
+    source.server = start(data=server.data, test_clock=False)
+    eventually(lambda: sum(own.committed(f"nixie.{source.name}", dlt, p) or 0 for p in range(3)) == 20000)
+    assert source.counts()["dead"] == 20000
+
+
+@pytest.mark.parametrize("deleted, lost", [(2, 0), (5, 3)])
+def test_records_that_retention_deleted_unread_are_counted(own, server, deleted, lost):
+    dlt = own.create_topic()
+    own.produce(dlt, ["0", "1"])
+    source = KafkaSource(server, own, dead=[dlt], allow=[dlt]).add()
+    source.letters(2)
+    server.stop()
+    own.produce(dlt, ["2", "3", "4", "5", pointer(dlt, 0)])
+    Topic(own.cluster, dlt).delete_records(deleted)
+    server.start()
+    assert source.values(7 - lost) == [b"%d" % i for i in (0, 1, *range(deleted, 6))] + [None]
+    source.wait_status(lag=0, lost=lost, warning="deleted" if lost else None)
+
+
+def test_compaction_of_the_last_record_read_causes_no_repeats(own, server):
+    dlt = own.create_topic(cleanup_policy="compact", segment_ms=1, min_cleanable_dirty_ratio=0)
+    own.produce(dlt, [{"key": "a", "value": "kept"}, {"key": "b", "value": "replaced"}])
+    source = KafkaSource(server, own, dead=[dlt]).add()
+    source.letters(2)
+    server.stop()
+    for key in "bc":
+        own.produce(dlt, [{"key": key, "value": key}])
+    eventually(lambda: len(own.records(dlt)) == 3)
+    server.start()
+    assert source.values(4) == [b"kept", b"replaced", b"b", b"c"]
+
+
+def test_corrupt_batch_becomes_a_dead_letter(own, server):
+    dlt = own.create_topic()
+    for value in ("before", "damaged", "after", "damaged"):
+        own.produce(dlt, [value])
+    with next((own.broker.data / f"{dlt}-0").glob("*.log")).open("r+b") as segment:
+        os.pwrite(segment.fileno(), segment.read().replace(b"damaged", b"DAMAGED"), 0)
+    source = KafkaSource(server, own, dead=[dlt]).add()
+    source.letters(4)
+    server.restart()
+    own.produce(dlt, ["last"])
+    assert [m.get("error_class") or m["payload"] for m in source.letters(5)] == [
+        "before", "UnreadableRecord", "after", "UnreadableRecord", "last"]
+    own.delete_topic(dlt)
+
+
+def test_missing_permissions_are_reported_and_no_topic_is_created(own, server):
+    topic, dlt = own.create_topic(), own.create_topic()
+    own.produce(topic, ["original"])
+    own.produce(dlt, [{"value": "copy", "headers": spring(name)} for name in (topic, topic + "-absent")])
+    Topic(own.cluster, topic).grant("Describe")
+    Topic(own.cluster, dlt).grant("Describe")
+    own.create_topic()  # the broker applies metadata changes in order, so the ACLs are now in force
+    source = KafkaSource(server, own, dead=[dlt], allow=[topic + "*"]).add()
+    source.wait_status(warning=f"cannot read topic {dlt}", lag=None)
+    Topic(own.cluster, dlt).grant("Read")
+    assert source.values(2) == [b"copy"] * 2
+    source.wait_job(source.redrive(), state="done")
+    assert "authorization failed" in source.letters(2)[0]["last_error"]
+    assert topic + "-absent" not in own.topics()
+
+
+@pytest.fixture
+def secure(own, start):
+    """A source for the secure listener, not yet added."""
+    (own.directory / "password").write_text(PASSWORD + "\n")
+    topic = own.create_topic()
+    options = {"user": "nixie", "password": "password", "tls-ca": "certificate", "tls-cert": "certificate", "tls-key": "key"}
+    return KafkaSource(start("--secrets-dir", own.directory, "--log-level", "debug", test_clock=False), own, options,
+                       url=f"kafka+ssl://127.0.0.1:{own.secure_port}", dead=[topic], allow=[topic])
+
+
+def test_tls_verifies_the_host_name_and_the_issuer(secure):
+    url = secure.definition["url"]
+    assert secure.probe().status == 200
+    secure.definition["url"] = url.replace("127.0.0.1", "localhost")
+    assert b"certificate verify failed" in secure.probe().body
+    secure.definition["url"] = url
+    del secure.definition["options"]["tls-ca"]
+    assert b"certificate verify failed" in secure.probe().body
+
+
+def test_scram_error_names_the_library_version_that_is_needed(secure):
+    secure.definition["options"]["sasl-mechanism"] = "SCRAM-SHA-512"
+    is_old = subprocess.run(["pkg-config", "--atleast-version=2.6.1", "rdkafka"]).returncode != 0
+    error = secure.probe().body
+    assert b"invalid credentials" in error and (b"2.6.1" in error) == is_old
+
+
+def test_changed_password_is_used_and_never_disclosed(own, secure):
+    own.produce(secure.definition["dead"][0], ["v"])
+    (own.directory / "password").write_text(PASSWORD + "-expired")
+    status = secure.add().wait_status(error="Invalid username or password")
+    (own.directory / "password").write_text(PASSWORD)
+    secure.letters(1)
+    assert PASSWORD not in str(status) + str(secure.call("GET", secure.path)) + secure.server.stderr()
+    secure.server.stop()
+    assert not any(PASSWORD.encode() in file.read_bytes() for file in secure.server.data.rglob("*") if file.is_file())
+
+
+def test_hung_broker_delays_nothing_else_and_its_crash_loses_nothing(own, kafka, server):
+    topic, dlt, healthy = own.create_topic(), own.create_topic(partitions=3), kafka.create_topic()
+    own.produce(dlt, numbered(1000, 30, topic))
+    source = KafkaSource(server, own, dead=[dlt], allow=[topic]).add()
+    source.letters(30)
+    own.produce(dlt, numbered(0, 300))
+    own.broker.pause()
+    try:
+        source.redrive()
+        kafka.produce(healthy, ["v"])
+        KafkaSource(server, kafka, dead=[healthy]).add().letters(1)
+        server.restart()
+        own.broker.kill()
+        assert source.wait_status(state="failing")["sent"] == 0
+    finally:
+        own.broker.kill()
+        own.cluster.start()
+    source.wait_status(sent=30)
+    own.produce(dlt, numbered(300, 300))
+    assert_each_once(source, 600)
+    assert sorted(int(record.value()) for record in own.records(topic)) == list(range(1000, 1030))

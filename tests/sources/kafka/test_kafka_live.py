@@ -1,0 +1,109 @@
+"""Consuming a live topic into a queue, and writing its dead letters back."""
+import struct
+
+import pika
+import pytest
+
+from lib.kafka_client import unique
+from lib.kafka_source import KafkaSource, eventually, value_of
+
+
+@pytest.fixture
+def server(start):
+    return start(test_clock=False)
+
+
+def test_attempts_survive_a_crash_and_a_dead_letter_parks_its_key(kafka, server):
+    topic, key = kafka.create_topic(), b"\xff" * 400
+    kafka.produce(topic, [{"key": key, "value": "poison"}, {"key": key, "value": None}, {"key": key + b"2", "value": "other"}])
+    policy = {"order": "park", "max_retries": 2, "backoff": {"kind": "fixed", "base_seconds": 1}}
+    source = KafkaSource(server, kafka, policy=policy, live=[topic], group=unique()).add()
+    poison, other = source.claim(), source.claim()
+    assert (other["payload"], other["source"]["topic"], other["source"]["offset"]) == ("other", topic, 2)
+    source.settle(other, "succeed")
+    source.settle(poison, "fail", error="boom")
+    server.restart(kill=True)
+    poison = source.claim()
+    assert (poison["payload"], poison["attempt"]) == ("poison", 2)
+    source.settle(poison, "fail", error="boom")
+    source.messages("parked", 1)
+    job = source.redrive()
+    source.settle(source.claim(), "succeed")
+    source.wait_job(job, succeeded=1)
+    assert value_of(source.claim()) is None  # the tombstone
+    assert kafka.end_offset(topic) == 3  # the redrive stayed in the queue
+
+
+def test_amqp_worker_receives_records(kafka, start):
+    topic, server = kafka.create_topic(), start(test_clock=False, amqp="127.0.0.1:0")
+    kafka.produce(topic, [{"value": b"\xff", "headers": [("tenant", "a")]}])
+    source = KafkaSource(server, kafka, live=[topic], group=unique()).add()
+    source.messages("pending", 1)
+    with pika.BlockingConnection(pika.ConnectionParameters(server.host, server.amqp_port)) as connection:
+        _, properties, body = connection.channel().basic_get(source.name, auto_ack=True)
+    assert (body, properties.headers["tenant"]) == (b"\xff", "a")
+
+
+def test_backlog_is_bounded_and_only_stored_records_are_committed(kafka, server):
+    topic, dlt, group = kafka.create_topic(), kafka.create_topic(), unique()
+    kafka.produce(topic, [b"%d" % i for i in range(20)])
+    source = KafkaSource(server, kafka, live=[topic], dead=[dlt], group=group, backlog=5).add()
+    source.wait_status(lag=15)
+    kafka.produce(dlt, ["collected while the backlog is full"])
+    source.letters(1)
+    eventually(lambda: kafka.committed(group, topic) == 5)
+    source.messages("pending", 5)
+    for i in range(20):
+        assert source.settle(source.claim(), "succeed")["payload"] == str(i)
+    eventually(lambda: kafka.committed(group, topic) == 20)
+
+
+def test_group_is_taken_over_only_after_its_members_have_left(kafka, server):
+    topic, group = kafka.create_topic(), unique()
+    kafka.produce(topic, ["done", "next"])
+    source = KafkaSource(server, kafka, live=[topic], group=group)
+    with kafka.consumer(group) as member:
+        member.subscribe([topic])
+        member.commit(eventually(lambda: member.poll(1)), asynchronous=False)
+        assert b"active members" in source.probe().body
+        source.add().wait_status(error="active members")
+    assert source.messages("pending", 1)[0]["payload"] == "next"
+
+
+def test_start_at_latest_applies_only_once(kafka, server):
+    topic = kafka.create_topic()
+    kafka.produce(topic, ["before"])
+    source = KafkaSource(server, kafka, {"start": "latest"}, live=[topic], group=unique()).add()
+    source.wait_status(state="running", lag=0)
+    server.kill()
+    kafka.produce(topic, ["while down"])
+    server.start()
+    assert source.claim()["payload"] == "while down"
+
+
+def test_oversized_record_becomes_a_dead_letter(kafka, start):
+    topic = kafka.create_topic()
+    kafka.produce(topic, [b"x" * 200000, "small"])
+    source = KafkaSource(start("--payload-max", "64K", test_clock=False), kafka, live=[topic], group=unique()).add()
+    assert source.claim()["payload"] == "small"
+    assert source.letters(1)[0]["source"]["offset"] == 0
+
+
+def test_write_back_survives_a_crash_fits_the_topic_and_is_not_collected(kafka, server):
+    topic, dlt, group = kafka.create_topic(partitions=2), unique(), unique()
+    kafka.produce(topic, [{"key": "k", "value": "v", "partition": 1, "headers": [("app", "1")]}])
+    source = KafkaSource(server, kafka, live=[topic], dead=[dlt + "*"], group=group, dlt=dlt).add()
+    source.settle(source.claim(), "fail", permanent=True, error="no stock", error_class="StockError", detail="frame\n" * 3000)
+    source.wait_status(error="Unknown topic")
+    server.kill()
+    kafka.create_topic(dlt, max_message_bytes=4000)
+    server.start()
+    [record] = eventually(lambda: kafka.records(dlt))
+    headers = {name.removeprefix("kafka_dlt-"): value for name, value in record.headers()}
+    assert (record.key(), record.value()) == (b"k", b"v")
+    assert headers.items() >= {"app": b"1", "original-topic": topic.encode(), "original-partition": struct.pack(">i", 1),
+                               "original-offset": bytes(8), "original-consumer-group": group.encode(),
+                               "exception-fqcn": b"StockError", "exception-message": b"no stock"}.items()
+    assert 2000 < len(headers["exception-stacktrace"]) < 4000
+    kafka.produce(dlt, ["foreign"])
+    assert source.values(2) == [b"v", b"foreign"]
