@@ -1,0 +1,9 @@
+<project>
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>nixie</groupId>
+  <artifactId>parallel-consumer-peer</artifactId>
+  <version>1</version>
+  <dependencies>
+    <dependency><groupId>io.confluent.parallelconsumer</groupId><artifactId>parallel-consumer-core</artifactId><version>0.5.3.3</version></dependency>
+  </dependencies>
+</project>
