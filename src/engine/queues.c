@@ -354,7 +354,8 @@ static void view_groups(const struct engine *e, const struct queue *q, struct qu
         for (int is_dead = 0; is_dead < 2; is_dead++) {
             int64_t died_at = oldest_of(e, is_dead ? &g->dead : &g->moved);
             take_older(&v->oldest_death_at, died_at);
-            take_older(&v->soonest_expiry, letter_expiry(&e->st, g, is_dead, died_at));
+            if (g->queue == q->place || q->moved_trim_at)
+                take_older(&v->soonest_expiry, letter_expiry(&e->st, g, is_dead, died_at));
         }
     }
 }
