@@ -593,7 +593,8 @@ static void init(struct serve *v) {
     loop_timer_init(v->service.loop, &v->due, on_due);
     loop_timer_init(v->service.loop, &v->housekeeping, on_housekeeping);
     loop_timer_init(v->service.loop, &v->drain, on_drain);
-    resources_raise_descriptors(v->config->limits.connections_max * v->fronts.count);
+    /* Two protocols listen, and a standby needs two descriptors for each connection. */
+    resources_raise_descriptors(v->config->limits.connections_max * 4);
 }
 
 static void release(struct serve *v) {

@@ -119,7 +119,7 @@ static struct span attribute_of(const struct json *v, struct buf *scratch) {
     if (json_is(v, JSON_STRING))
         return json_string(v);
     buf_clear(scratch);
-    json_dump_exact(v, scratch);
+    json_dump(v, scratch);
     return buf_span(scratch);
 }
 

@@ -120,7 +120,7 @@ static size_t remaining(size_t max, size_t used) {
     return max > used ? max - used : 0;
 }
 
-/* A target never holds more of a pool than it leaves free, so hanging destinations cannot exhaust it. */
+/* A target never holds more of a pool than it leaves free, so a few hanging destinations cannot exhaust it. */
 static size_t pool_share(size_t max, size_t used, size_t own) {
     return (remaining(remaining(max, used), own) + 1) / 2;
 }
