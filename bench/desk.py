@@ -68,16 +68,17 @@ class Beside:
         self.thread.join()
 
 
-def screens(server, addresses):
-    """For each the milliseconds until it shows its content, and those that the page's thread was at work; and the worker beside it."""
-    command = ["nice", "-n", "19", "node", ROOT / "tests/desk/times.mjs", f"http://{server.address}", json.dumps({"addresses": addresses})]
+def screens(server, addresses, search):
+    """Returns each screen's elapsed and CPU milliseconds, the worker that ran meanwhile, and the duration of the search in seconds."""
+    command = ["nice", "-n", "19", "node", ROOT / "tests/desk/times.mjs", f"http://{server.address}", json.dumps({"addresses": addresses, "search": search})]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as browser:
         begun = browser.stdout.readline()
         with Beside(server) as beside:
-            found = browser.stdout.read()
+            found = browser.stdout.readline()
+        search_ms = browser.stdout.read()
     if browser.returncode != 0:
         raise server.failed(f"the desk: {begun}{found[-2000:]}")
-    return json.loads(found), beside
+    return json.loads(found), beside, float(search_ms) / 1000
 
 
 def first(server, path, name):
@@ -90,10 +91,13 @@ def measure(server, table):
     addresses = {"overview": "#/", "causes": "#/causes", "a cause": f"#/cause/{newest}", "a cause of a million": f"#/cause/{largest}",
                  "its redrive dialog": f"#/cause/{largest}?do=redrive", "all letters": "#/letters", "letters of a queue": "#/letters?q=queue:desk-7",
                  "letters by payload": "#/letters?q=payload.a:1", "a letter": f"#/letter/{letter}", "redrives": "#/redrives", "queues": "#/queues",
-                 "a queue": "#/queue/desk-0", "activity": "#/activity", "doctor": "#/doctor"}
+                 "a queue": "#/queue/desk-0", "activity": "#/activity", "doctor": "#/doctor", "search": f"#/search?q={letter}",
+                 "workers": "#/workers", "topics": "#/topics", "server": "#/server"}
     with Beside(server) as alone:
         time.sleep(10)
-    found, beside = screens(server, list(addresses.values()))
+    found, beside, search_seconds = screens(server, list(addresses.values()), f"#/letters?q=group:{largest}+text:no-such-text")
+    searched = json.loads(server.request("GET", f"/groups/{largest}"))["count"]
+    table.add("", f"the desk, full payload search of {count(searched)} letters", f"{count(round(searched / search_seconds))} per second", "", "")
     for name, (ms, work_ms) in zip(addresses, found):
         table.add("13", f"the desk, {name}", f"{ms:.0f} ms, {work_ms:.0f} ms of work", "", "", f"<= {SCREEN_MS_MAX} ms", ms <= SCREEN_MS_MAX)
     for what, of in (("median", statistics.median), ("99th of 100", lambda ms: statistics.quantiles(ms, n=100)[98])):

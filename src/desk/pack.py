@@ -1,17 +1,35 @@
 #!/usr/bin/python3
-"""Writes the files of the desk as C, each as it is and compressed.
+"""Bundles the web console with esbuild and writes its files as C arrays, plain and compressed (see files.h).
 
-usage: pack.py OUTPUT.c FOLDER FILE...      (src/desk/files.h has the types)
+usage: pack.py ESBUILD ENTRY OUTPUT.c DEPFILE
 
-The page names the other files below desk/; there they get the hash of all of them, so that a browser may keep them for ever.
+React comes from Debian's packages, or from NODE_PATH. The URLs below desk/ contain a hash of all files, so browsers can cache them forever.
 """
 import gzip
 import hashlib
+import json
+import os
 import pathlib
+import subprocess
 import sys
+import tempfile
 
 TYPES = {".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8", ".svg": "image/svg+xml"}
 PAGE = "index.html"
+OPTIONS = ["--bundle", "--minify", "--target=es2022", "--jsx=automatic", "--external:*.svg", "--log-level=warning",
+           '--define:process.env.NODE_ENV="production"']
+
+
+def bundle(esbuild: str, entry: pathlib.Path) -> tuple[dict[str, bytes], list[str]]:
+    """Returns the files to serve, and the paths of their sources."""
+    static = [entry.with_name(PAGE), entry.with_name("icon.svg")]
+    search_path = os.pathsep.join(filter(None, ["/usr/share/nodejs", os.environ.get("NODE_PATH")]))
+    with tempfile.TemporaryDirectory() as folder:
+        out, meta = pathlib.Path(folder, "out"), pathlib.Path(folder, "meta.json")
+        subprocess.run([esbuild, entry, *OPTIONS, f"--outdir={out}", f"--metafile={meta}"], check=True,
+                       env={**os.environ, "NODE_PATH": search_path})
+        files = {path.name: path.read_bytes() for path in [*static, *sorted(out.iterdir())]}
+        return files, [*map(str, static), *json.loads(meta.read_bytes())["inputs"]]
 
 
 def array(name: str, data: bytes) -> str:
@@ -22,8 +40,9 @@ def array(name: str, data: bytes) -> str:
 
 def main() -> None:
     """Reads, compresses, writes."""
-    output, folder, *names = sys.argv[1:]
-    files = {name: (pathlib.Path(folder) / name).read_bytes() for name in sorted(names)}
+    esbuild, entry, output, depfile = sys.argv[1:]
+    files, sources = bundle(esbuild, pathlib.Path(entry))
+    pathlib.Path(depfile).write_text(f"{output}: " + " ".join(source.replace(" ", "\\ ") for source in sources) + "\n", encoding="utf-8")
     digest = hashlib.sha256()
     for name, data in files.items():
         digest.update(f"{name} {len(data)}\n".encode() + data)

@@ -1,0 +1,131 @@
+// The state, history and properties of one message.
+import type { ReactNode } from 'react';
+import type { Attempt, Message } from '../api/types';
+import { term } from '../lib/filter';
+import { count, duration, humanize, plain } from '../lib/format';
+import { href } from '../state/route';
+import { Badge, Card, Fact, Facts, QueueLink, Time, type Tone } from './basics';
+import { REASONS } from './causes';
+import { StackTrace } from './code';
+
+/** A dead letter in a dead-letter queue has the status `pending` there. */
+export const isDead = ({ status, death }: Message) => status === 'dead' || (status === 'pending' && death != null);
+
+export function MessageBadge({ message }: { message: Message }) {
+  const { status } = message;
+  if (isDead(message)) return <Badge tone="bad">Dead</Badge>;
+  if (status === 'pending')
+    return <Badge tone="info">{message.retry_after ? 'Retrying' : message.available_at ? 'Scheduled' : 'Pending'}</Badge>;
+  if (status === 'processing') return <Badge tone="info">In progress</Badge>;
+  return <Badge tone={status === 'succeeded' ? 'good' : 'neutral'}>{humanize(status)}</Badge>;
+}
+
+const Event = ({ title, at, tone, children }: { title: ReactNode; at?: string; tone?: Tone; children?: ReactNode }) => (
+  <li className={tone}>
+    <b>{title}</b>{' '}
+    <small>
+      <Time at={at} />
+    </small>
+    {children}
+  </li>
+);
+
+const EVENTS: Partial<Record<Attempt['event'], string>> = {
+  edited: 'Edited copy sent',
+  patched: 'Patched copy sent',
+  undiscarded: 'Restored',
+  dead_lettered: 'Moved to the dead-letter queue',
+};
+const OUTCOMES: Partial<Record<Attempt['event'], [string, Tone]>> = {
+  failed: ['failed', 'warn'],
+  lease_expired: ['timed out', 'warn'],
+  released: ['was released', 'neutral'],
+  succeeded: ['succeeded', 'good'],
+};
+
+function AttemptEvent({ attempt, previous }: { attempt: Attempt; previous?: Attempt }) {
+  const { event, actor, error, error_class, worker, worker_version, duration_ms: ms, detail } = attempt;
+  const [outcome, tone] = OUTCOMES[event] ?? [null, 'info'];
+  const isRepeat = error != null && error === previous?.error && error_class === previous.error_class;
+  const context = [worker, worker_version && `version ${worker_version}`, ms != null && (ms < 1000 ? `${ms} ms` : duration(ms / 1000))];
+  return (
+    <Event
+      at={attempt.at}
+      tone={tone}
+      title={outcome ? `Attempt ${attempt.attempt} ${outcome}` : `${EVENTS[event] ?? humanize(event)}${actor ? ` by ${actor}` : ''}`}
+    >
+      <p>{isRepeat ? 'Same error.' : [error_class, error].filter(Boolean).join(': ')}</p>
+      <small className="block">{context.filter(Boolean).join(', ')}</small>
+      {detail && (
+        <details>
+          <summary>Stack trace</summary>
+          <StackTrace text={detail} />
+        </details>
+      )}
+    </Event>
+  );
+}
+
+/** Oldest first. */
+export function Timeline({ message, attempts, omitted }: { message: Message; attempts: Attempt[]; omitted: number }) {
+  const { death, reason } = message;
+  const events = attempts.map((attempt, index) => <AttemptEvent key={index} attempt={attempt} previous={attempts[index - 1]} />);
+  if (death) {
+    const title =
+      reason === 'max_retries' ? `Died after ${count(message.max_retries, 'attempt')}` : `Died: ${REASONS[reason!].toLowerCase()}`;
+    const position = attempts.findLastIndex(({ at, event }) => at < death.died_at || (at === death.died_at && event in OUTCOMES)) + 1;
+    events.splice(position, 0, <Event key="death" title={title} at={death.died_at} tone="bad" />);
+  }
+  return (
+    <Card title="History" aside={omitted > 0 && <small>{count(omitted, 'attempt')} not retained</small>}>
+      <ol className="timeline">
+        <Event title={`Enqueued in ${death?.origin.queue ?? message.queue}`} at={death?.first_enqueued_at ?? message.created_at} />
+        {events}
+      </ol>
+    </Card>
+  );
+}
+
+const Members = ({ of }: { of: object }) => (
+  <>
+    {Object.entries(of).map(([name, value]) => (
+      <Fact key={name} label={humanize(name).replace(/ id$/, ' ID')}>
+        {value != null && value !== '' && <code>{plain(value)}</code>}
+      </Fact>
+    ))}
+  </>
+);
+
+export function Properties({ message }: { message: Message }) {
+  const { key, key_base64, priority, publish_id, origin_id, death, job, parent_id } = message;
+  const { deaths = [], ...properties } = message.properties ?? {};
+  const { read_from, ...origin } = message.source ?? {};
+  const expiry = death ? death.expires_at : message.expires_at;
+  return (
+    <Card title="Properties">
+      <Facts>
+        <Fact label={message.source_queue ? 'Stored in' : 'Queue'}>
+          <QueueLink name={message.queue} />
+        </Fact>
+        <Members
+          of={{ key, key_base64, priority, publish_id, origin_id, 'SQS MessageId': message.sqs_message_id, ...properties, ...origin }}
+        />
+        <Fact label="Collected from">
+          {read_from && <code>{[read_from.topic, read_from.partition, read_from.offset].filter((part) => part != null).join(' / ')}</code>}
+        </Fact>
+        {deaths.map(({ queue, reason, count: times, exchange, routing_keys }, index) => (
+          <Fact key={index} label="x-death">
+            {REASONS[reason]} in {queue} ({count(times, 'time')}). Exchange <code>{exchange || '(default)'}</code>, routing key{' '}
+            <code>{routing_keys.map(plain).join(', ')}</code>
+          </Fact>
+        ))}
+        <Fact label="Trace ID">
+          {death?.trace_id && <a href={href('letters', '', { q: term('trace', death.trace_id) })}>{death.trace_id}</a>}
+        </Fact>
+        <Fact label="Edited copy of">{parent_id && <a href={href('letter', parent_id)}>Message {parent_id}</a>}</Fact>
+        <Fact label="Last job">{job && <a href={href('job', job)}>Job {job}</a>}</Fact>
+        <Fact label="Expires">{expiry && <Time at={expiry} />}</Fact>
+      </Facts>
+    </Card>
+  );
+}

@@ -1,0 +1,143 @@
+// Shows a queue's effective settings, as the server reports them.
+import { get, optional } from '../api/client';
+import type { Schema } from '../api/types';
+import { count, duration, percent, plain, sum } from '../lib/format';
+import { href } from '../state/route';
+import { Card, Fact, Facts } from './basics';
+import type { Loaded } from './screen';
+
+type Settings = Schema['Policy'] & { max_attempts: number; dead_topic?: string | null; dead_routing_key?: string | null };
+
+const BINDINGS_MAX = 10;
+const WAITS_MAX = 5;
+const ORIGINS = { default: 'default', queue: 'queue policy', sqs: 'SQS attribute', amqp: 'AMQP argument', pattern: 'pattern policy' };
+const ORDERS = {
+  none: 'None',
+  block: 'One message per key at a time',
+  park: 'One message per key; a dead letter parks its key',
+  batch: 'One batch per key at a time',
+};
+
+export async function loadPolicy(queue: string) {
+  const effective = await get('/queues/{queue}/effective', { queue });
+  const settings = Object.fromEntries(effective.settings.map(({ name, value }) => [name, value])) as Settings;
+  // The exchange's name is relative to the queue's virtual host.
+  settings.dead_topic &&= (/^\/\/.[^/]*\//.exec(queue)?.[0] ?? '') + settings.dead_topic;
+  const bindings = settings.dead_topic
+    ? await optional(get('/topics/{key}/subscriptions', { key: settings.dead_topic, limit: BINDINGS_MAX }))
+    : null;
+  return { effective, settings, bindings };
+}
+
+type Props = Loaded<typeof loadPolicy>;
+
+export function PolicyCard({ effective, settings }: Props) {
+  const { breaker, retention, ttl_seconds } = settings;
+  const waits = effective.retry_waits_seconds ?? [];
+  const configured = effective.settings.filter(({ origin }) => origin !== 'default');
+  return (
+    <Card title="Settings in effect">
+      <Facts>
+        <Fact label="Pushed to">{settings.push && <code>{settings.push.url}</code>}</Fact>
+        <Fact label="Attempts">Up to {count(settings.max_attempts, 'attempt')}</Fact>
+        <Fact label="Retry delays">
+          {sum(waits) > 0 &&
+            `${waits
+              .slice(0, WAITS_MAX)
+              .map((wait) => duration(wait))
+              .join(', ')}${waits.length > WAITS_MAX ? ', …' : ''} (${duration(sum(waits))} in total)`}
+        </Fact>
+        <Fact label="Rules">
+          {settings.rules?.map((rule, index) => (
+            <div key={index}>
+              <code>{rule.error ?? rule.error_regex ?? rule.message ?? rule.message_regex ?? '*'}</code>: {rule.action}
+            </div>
+          ))}
+        </Fact>
+        <Fact label="Lease">{duration(settings.lease_seconds!)}</Fact>
+        <Fact label="Time to live">{ttl_seconds != null && duration(ttl_seconds)}</Fact>
+        <Fact label="Dead letters">
+          Kept {retention?.dead_seconds ? `for ${duration(retention.dead_seconds)}` : 'indefinitely'}; up to{' '}
+          {count(settings.redrive_limit!, 'redrive')}
+        </Fact>
+        <Fact label="Ordering">{ORDERS[settings.order!]}</Fact>
+        <Fact label="Circuit breaker">
+          {breaker ? `Opens for ${duration(breaker.open_seconds!)} when ${percent(breaker.share!)} fail` : 'Off'}
+        </Fact>
+        <Fact label="Masked">{settings.mask?.join(', ')}</Fact>
+        <Fact label="Owner">{settings.owner}</Fact>
+        <Fact label="Alerts">{settings.alerts?.map(({ kind }) => kind).join(', ') || 'None'}</Fact>
+      </Facts>
+      {configured.length > 0 && (
+        <details>
+          <summary>Origin of each setting</summary>
+          {configured.map(({ name, value, origin, source }) => (
+            <p key={name}>
+              <code>
+                {name} = {plain(value)}
+              </code>{' '}
+              <small>
+                {ORIGINS[origin]} {source !== name && source}
+              </small>
+            </p>
+          ))}
+        </details>
+      )}
+    </Card>
+  );
+}
+
+const Box = ({ kind, name, link }: { kind: string; name: string; link?: string }) => (
+  <div>
+    <small>{kind}</small>
+    {link ? <a href={link}>{name}</a> : <b>{name}</b>}
+  </div>
+);
+
+export function DeadLetterRoute({ effective: { queue }, settings, bindings }: Props) {
+  const { dead_topic: topic, dead_routing_key: key, dead_target: target } = settings;
+  return (
+    <Card title="Where dead letters go">
+      <ol className="flow">
+        <li>
+          <Box kind="Queue" name={queue} />
+        </li>
+        {topic != null ? (
+          <li>
+            <Box
+              kind={`Dead-letter exchange${key ? `, routing key ${key}` : ''}`}
+              name={topic || 'Default exchange'}
+              link={topic && href('topic', topic)}
+            />
+          </li>
+        ) : target?.queue ? (
+          <li>
+            <Box
+              kind={`Dead-letter queue${target.reasons ? ` for ${target.reasons.join(', ')}` : ''}`}
+              name={target.queue}
+              link={href('queue', target.queue)}
+            />
+          </li>
+        ) : (
+          <li>
+            <Box kind="No dead-letter queue" name={`Kept in ${queue}`} />
+          </li>
+        )}
+        {bindings && (
+          <li>
+            {bindings.subscriptions.map(({ queue, to_topic = '', routing_key }, index) => (
+              <Box
+                key={index}
+                kind={`${queue ? 'Queue' : 'Exchange'}${routing_key ? `, bound with ${routing_key}` : ''}`}
+                name={queue ?? to_topic}
+                link={queue ? href('queue', queue) : href('topic', to_topic)}
+              />
+            ))}
+            {bindings.count === 0 && <Box kind="No bindings" name={`Kept in ${queue}`} />}
+            {bindings.next && <Box kind="More bindings" name="View all" link={href('topic', topic!)} />}
+          </li>
+        )}
+      </ol>
+    </Card>
+  );
+}

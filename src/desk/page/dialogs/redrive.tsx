@@ -1,0 +1,127 @@
+import { useState } from 'react';
+import { planJob, startJob } from '../api/scans';
+import type { Job, Plan } from '../api/types';
+import { Dialog, PendingDialog, statusText } from '../components/dialog';
+import { AuditFields, Choice, Input, QueueInput, type Values } from '../components/forms';
+import { JobNotice, PlanFacts, Warnings, jobHref, loadJob } from '../components/jobs';
+import { duration, number, percent } from '../lib/format';
+import { useResource } from '../state/resource';
+
+const SAMPLE = 10;
+const RATE = 50;
+const STOP_IF = 0.05;
+
+interface Props {
+  queue: string;
+  filter: string;
+  isSample?: boolean;
+  agesFromMs?: number;
+}
+
+export const selecting = (queue: string, filter: string) => (filter ? { queue, filter } : { queue, all: true });
+
+/** A sample is a redrive that waits for approval after its first messages. */
+export function RedriveDialog({ queue, filter, isSample, agesFromMs }: Props) {
+  const [values, setValues] = useState<Values>({});
+  const { sample = SAMPLE, rate = RATE, then = isSample ? 'wait' : 'continue' } = values;
+  const body = {
+    ...selecting(queue, filter),
+    ages_from_ms: agesFromMs,
+    to: values.to || undefined,
+    topic: values.topic || undefined,
+    force: Boolean(values.force),
+  };
+  const current = useResource<{ plan: Plan; waiting: Job[] }>(JSON.stringify(body), async (task) => {
+    const plan = await planJob('/redrives', body, task);
+    return { plan, waiting: await Promise.all((plan.other_jobs ?? []).map(loadJob)) };
+  });
+  // The form stays open while a changed destination is planned again.
+  const [shown, setShown] = useState(current.data);
+  if (current.data && current.data !== shown) setShown(current.data);
+  if (!shown) return <PendingDialog resource={current} />;
+
+  const { plan, waiting } = shown;
+  const total = plan.remaining;
+  const hasSample = total > SAMPLE;
+  const hold = hasSample && then === 'wait';
+  const seconds = total / Number(rate);
+
+  async function submit({ reason, bypass }: Values, key: string) {
+    const pace = {
+      sample: hasSample ? Number(sample) : 0,
+      hold,
+      rate: Number(rate) || null,
+      stop_if: STOP_IF,
+      bypass_pause: bypass ? true : undefined,
+    };
+    return jobHref(await startJob('/redrives', plan, { ...body, ...pace, reason }, key));
+  }
+  return (
+    <Dialog
+      title={isSample ? 'Send a sample' : 'Redrive dead letters'}
+      confirm={hold ? `Send ${number(Number(sample))} of ${number(total)}` : `Redrive ${total ? number(total) : ''}`}
+      disabled={current.data ? total === 0 && 'No messages can be sent.' : statusText(current)}
+      onInput={setValues}
+      submit={submit}
+    >
+      <PlanFacts plan={plan} />
+      {waiting.map((job) => (
+        <JobNotice key={job.id} job={job} />
+      ))}
+      <Warnings of={plan} />
+      {isPaused(plan) && (
+        <Choice
+          name="bypass"
+          label={`Deliver ${hasSample ? 'the sample' : 'these messages'} despite the pause`}
+          help="All other messages wait until the queue is resumed."
+          defaultChecked={isSample}
+        />
+      )}
+      {(plan.force || plan.skipped_by.redrive_limit > 0 || plan.skipped_by.edited > 0) && (
+        <Choice name="force" label="Force" help="Includes messages that reached the redrive limit or have an edited copy." />
+      )}
+      <div className="fields">
+        {plan.outbound ? (
+          <Input name="topic" label="Destination on the broker" placeholder="Original topic" />
+        ) : (
+          <QueueInput name="to" label="Destination" placeholder={plan.destinations?.join(', ')} />
+        )}
+        <Input
+          name="rate"
+          label="Messages per second"
+          type="number"
+          min={0.001}
+          step="any"
+          defaultValue={RATE}
+          placeholder="Unlimited"
+          help={seconds >= 2 && isFinite(seconds) && `About ${duration(Math.round(seconds))} in total.`}
+        />
+        {hasSample && <Input name="sample" label="Sample size" type="number" min={1} max={total} required defaultValue={SAMPLE} />}
+      </div>
+      {hasSample && (
+        <fieldset className="fields">
+          <legend>After the sample</legend>
+          <Choice
+            type="radio"
+            name="then"
+            value="wait"
+            label="Wait for approval"
+            help="You decide about the rest."
+            defaultChecked={isSample}
+          />
+          <Choice
+            type="radio"
+            name="then"
+            value="continue"
+            label="Continue"
+            help={`Stops if over ${percent(STOP_IF)} fail again.`}
+            defaultChecked={!isSample}
+          />
+        </fieldset>
+      )}
+      <AuditFields />
+    </Dialog>
+  );
+}
+
+const isPaused = (plan: Plan) => plan.warnings.some(({ code }) => code === 'paused');

@@ -1,0 +1,89 @@
+// The audit log.
+import type { Task } from '../api/client';
+import { findAuditEntries } from '../api/scans';
+import type { Schema } from '../api/types';
+import { Card, PageHeader, Time } from '../components/basics';
+import { Actions, Download } from '../components/dialog';
+import { defineScreen, type Loaded } from '../components/screen';
+import { Pager, Table } from '../components/table';
+import { humanize } from '../lib/format';
+import { href, useQuery, withQuery, type Route } from '../state/route';
+
+const PAGE = 50;
+
+/** The label of an action, and the screen of its target. */
+const ACTIONS: Partial<Record<Schema['AuditAction'], [string, string?]>> = {
+  replay: ['Message replayed', 'letter'],
+  edit: ['Message edited', 'letter'],
+  discard: ['Message discarded', 'letter'],
+  undiscard: ['Discard undone'],
+  cancel: ['Message cancelled', 'letter'],
+  hurry: ['Message delivered early', 'letter'],
+  import: ['Dead letters imported'],
+  group: ['Cause updated', 'cause'],
+  job_created: ['Job started', 'job'],
+  job_changed: ['Job changed', 'job'],
+  job_done: ['Job ended', 'job'],
+  queue_changed: ['Settings changed'],
+};
+
+const load = ({ query: { queue, actor, after } }: Route, task: Task) => findAuditEntries({ queue, actor, before: after }, PAGE, task);
+
+function Change({ action, queue, target, scope, result, reason }: Schema['AuditEntry']) {
+  const [label, screen] = ACTIONS[action] ?? [humanize(action)];
+  return (
+    <>
+      <b>{label}</b> {screen && target ? <a href={href(screen, target)}>{target}</a> : target} {scope && <code>{scope}</code>}{' '}
+      {queue && (
+        <>
+          in <a href={withQuery({ queue, after: null })}>{queue}</a>
+        </>
+      )}
+      {result && <small className="block">{result}</small>}
+      {reason && <small className="block">Reason: {reason}</small>}
+    </>
+  );
+}
+
+function View({ entries, next }: Loaded<typeof load>) {
+  const { queue, actor } = useQuery();
+  const download = (
+    <Download
+      fileName="audit.json"
+      load={async (task) => new Blob([JSON.stringify(await findAuditEntries({ queue, actor }, Infinity, task))])}
+    />
+  );
+  return (
+    <>
+      <PageHeader title="Activity" actions={<Actions actions={[{ name: 'export', label: 'Export', role: 'read', dialog: download }]} />}>
+        Changes{queue && ` to ${queue}`} by {actor ?? 'users and jobs'}, newest first.{' '}
+        {(queue || actor) && <a href={href('activity')}>Show all</a>}
+      </PageHeader>
+      <Card>
+        <Table
+          label="Activity"
+          rows={entries}
+          rowKey={(entry) => entry.number}
+          empty="No activity yet."
+          columns={[
+            {
+              title: 'Time and user',
+              cell: ({ at, actor }) => (
+                <>
+                  <Time at={at} exact />
+                  <a className="block" href={withQuery({ actor, after: null })}>
+                    {actor}
+                  </a>
+                </>
+              ),
+            },
+            { title: 'Change', className: 'grow', cell: (entry) => <Change {...entry} /> },
+          ]}
+        />
+        <Pager next={next} />
+      </Card>
+    </>
+  );
+}
+
+export const Activity = defineScreen(load, View);

@@ -1,0 +1,185 @@
+// One cause: what failed, since when, and for whom.
+import { get, getText, optional, type Task } from '../api/client';
+import { findLetters } from '../api/scans';
+import type { Group } from '../api/types';
+import { Card, Empty, Fact, Facts, Notice, PageHeader, QueueLink, Time } from '../components/basics';
+import { CauseBadge, CauseTitle, REASONS } from '../components/causes';
+import { Bars } from '../components/charts';
+import { CopyButton, StackTrace } from '../components/code';
+import { Actions } from '../components/dialog';
+import { JobNotice, loadWaitingJobs } from '../components/jobs';
+import { LetterTable, homeQueue, useBulkActions, useSelection } from '../components/letters';
+import { defineScreen, type Loaded } from '../components/screen';
+import { Pager } from '../components/table';
+import { NoteDialog } from '../dialogs/note';
+import { PauseDialog } from '../dialogs/queue';
+import { RedriveDialog } from '../dialogs/redrive';
+import { findFacets, type Facet } from '../lib/facets';
+import { term } from '../lib/filter';
+import { count, duration, number, percent, secondsSince } from '../lib/format';
+import { href, type Route } from '../state/route';
+
+const PAGE = 25;
+const FACET_LETTERS = 100;
+const FACET_BYTES = 2048;
+const FACETS_MAX = 8;
+/** A cause with a more recent failure counts as ongoing. */
+const ONGOING_SECONDS = 30;
+
+async function loadLetters(q: string, cursor: string | undefined, task: Task) {
+  const [page, sample] = await Promise.all([
+    findLetters({ q, cursor }, PAGE, task),
+    getText('/dead', { q, limit: FACET_LETTERS, preview: FACET_BYTES }),
+  ]);
+  const newest = page.letters.at(0);
+  const history = newest && (await optional(get('/queues/{queue}/messages/{id}/attempts', { queue: homeQueue(newest), id: newest.id })));
+  return { ...page, newest, stack: history?.attempts.findLast(({ event }) => event === 'failed')?.detail, facets: findFacets(sample) };
+}
+
+async function load({ id: key, query }: Route, task: Task) {
+  const filter = term('group', key);
+  const group = await get('/groups/{key}', { key });
+  const [queue, page, jobs] = await Promise.all([
+    optional(get('/queues/{queue}', { queue: group.queue })),
+    optional(loadLetters(filter, query.after, task)),
+    loadWaitingJobs(),
+  ]);
+  return { filter, group, queue, page, jobs: jobs.filter((job) => job.queue === group.queue && (job.filter ?? key).includes(key)) };
+}
+
+function Summary({ group }: { group: Group }) {
+  if (group.count === 0)
+    return (
+      <>No dead letters remain. {group.open > 0 && `${count(group.open, 'redriven message is', 'redriven messages are')} in progress.`}</>
+    );
+  return (
+    <>
+      <b>{count(group.count, 'dead letter')}</b> in {group.queue}
+      {group.stored_in && `, stored in ${group.stored_in}`}. First seen <Time at={group.first_seen} exact />, last seen{' '}
+      <Time at={group.last_seen} />.
+      {group.versions.length > 0 &&
+        ` Worker version ${group.versions.map((entry) => `${entry.version} (${number(entry.count)})`).join(', ')}.`}
+      {group.regressed_at && ` It returned after ${duration(group.quiet_seconds ?? 0)} without failures.`}
+    </>
+  );
+}
+
+function Facets({ facets, filter, total }: { facets: Facet[]; filter: string; total: number }) {
+  const list = (shown: Facet[]) => (
+    <Facts>
+      {shown.slice(0, FACETS_MAX).map(({ field, values }) => (
+        <Fact key={field} label={<code>{field}</code>}>
+          {values.slice(0, 3).map(({ value, share }) => (
+            <a
+              key={value}
+              className={share === 1 ? 'facet shared' : 'facet'}
+              href={href('letters', '', { q: `${filter} ${term(field, value)}` })}
+            >
+              {value.slice(0, 60) || '""'} <small>{share === 1 ? 'all' : percent(share)}</small>
+            </a>
+          ))}
+        </Fact>
+      ))}
+    </Facts>
+  );
+  return (
+    <Card title="Common values" aside={total > FACET_LETTERS && <small>In the newest {FACET_LETTERS}</small>}>
+      {facets.length === 0 && <Empty>No key, header or payload field stands out.</Empty>}
+      {list(facets.filter(({ values }) => values[0].share === 1))}
+      {list(facets.filter(({ values }) => values[0].share < 1))}
+    </Card>
+  );
+}
+
+function Frequency({ group }: { group: Group }) {
+  const [values, unit, start] =
+    secondsSince(group.first_seen) < 3600 ? [group.deaths_by_minute, 'minute', '1 h ago'] : [group.deaths_by_hour, 'hour', '24 h ago'];
+  return (
+    <Card title={`Dead letters per ${unit}`} aside={<small>Peak: {number(Math.max(...values))}</small>}>
+      <Bars values={values} label={`Dead letters since ${start}`} large />
+      <small className="axis">
+        <span>{start}</span>
+        <span>now</span>
+      </small>
+    </Card>
+  );
+}
+
+function View({ filter, group, queue, page, jobs }: Loaded<typeof load>) {
+  const selection = useSelection();
+  const bulkActions = useBulkActions(selection, { queue: group.queue, filter, total: group.count });
+  const isCollected = page?.newest?.source != null && !page.newest.source.live;
+  const isOngoing = !isCollected && group.count > 0 && !queue?.paused && secondsSince(group.last_seen) < ONGOING_SECONDS;
+  return (
+    <>
+      <PageHeader
+        title={<CauseTitle group={group} />}
+        badge={<CauseBadge group={group} />}
+        crumbs={
+          <>
+            <a href={href('causes')}>Causes</a>
+            <QueueLink name={group.queue} />
+          </>
+        }
+      >
+        <Summary group={group} /> {group.owner && `Assigned to ${group.owner}.`}
+      </PageHeader>
+      <Actions
+        actions={[
+          queue != null && {
+            name: 'pause',
+            label: `${queue.paused ? 'Resume' : 'Pause'} ${queue.queue}`,
+            shortcut: 'p',
+            primary: isOngoing,
+            disabled: isCollected && !queue.paused && 'The consumers read from an external broker. Stop them there.',
+            dialog: <PauseDialog queue={queue} />,
+          },
+          group.count > 0 && {
+            name: 'sample',
+            label: 'Send a sample',
+            shortcut: 's',
+            primary: !isOngoing && !jobs.length,
+            dialog: <RedriveDialog queue={group.queue} filter={filter} isSample />,
+          },
+          ...(group.count ? bulkActions : []),
+          { name: 'note', label: group.owner ? 'Owner and note' : 'Assign to me', shortcut: 'n', dialog: <NoteDialog group={group} /> },
+        ]}
+      />
+      {jobs.map((job) => (
+        <JobNotice key={job.id} job={job} />
+      ))}
+      {queue?.paused && (
+        <Notice tone="warn">
+          {queue.queue} was paused by {queue.paused.by} <Time at={queue.paused.since} />.
+        </Notice>
+      )}
+      {group.note && (
+        <Notice>
+          <b>Note:</b> {group.note}
+        </Notice>
+      )}
+      <div className="columns">
+        <div>
+          {page?.newest && <Facets facets={page.facets} filter={filter} total={group.count} />}
+          <Frequency group={group} />
+        </div>
+        {page?.newest && (
+          <Card title="Latest failure" aside={page.stack && <CopyButton text={page.stack} />}>
+            <p>{page.newest.last_error ?? REASONS[group.reason]}</p>
+            {page.stack && <StackTrace text={page.stack} />}
+          </Card>
+        )}
+      </div>
+      <Card title="Dead letters" aside={page && <a href={href('letters', '', { q: filter })}>Filter or export</a>}>
+        {page ? (
+          <LetterTable letters={page.letters} filter={filter} selection={selection} isOneCause />
+        ) : (
+          <Empty>Viewing messages requires the read role.</Empty>
+        )}
+        <Pager next={page?.next} />
+      </Card>
+    </>
+  );
+}
+
+export const Cause = defineScreen(load, View);

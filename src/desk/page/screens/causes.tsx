@@ -1,0 +1,68 @@
+import { get } from '../api/client';
+import { Card, PageHeader, Time } from '../components/basics';
+import { CauseBadge, CauseTitle } from '../components/causes';
+import { Bars } from '../components/charts';
+import { FilterBox, withFilterError } from '../components/forms';
+import { defineScreen, type Loaded } from '../components/screen';
+import { Pager, Table } from '../components/table';
+import { count, number } from '../lib/format';
+import { href, useQuery, type Route } from '../state/route';
+
+const PAGE = 50;
+
+function load({ query: { q = '', sort, after } }: Route) {
+  const filter = q.includes(':') ? q : q.replace(/[^\s"()]+/g, '(message:*$&* OR queue:*$&*)');
+  return withFilterError(get('/groups', { q: filter, sort, limit: PAGE, offset: after }));
+}
+
+function View({ result, error }: Loaded<typeof load>) {
+  const { q, after = 0 } = useQuery();
+  const end = Number(after) + PAGE;
+  return (
+    <>
+      <PageHeader title={result ? count(result.total, 'cause') : 'Causes'}>Dead letters, grouped by the error that ended them.</PageHeader>
+      <Card>
+        <FilterBox placeholder="queue:orders state:open error:Timeout*" error={error} />
+        {result && (
+          <Table
+            label="Causes"
+            rows={result.groups}
+            rowKey={(g) => g.key}
+            defaultSort="last_seen"
+            empty={q ? 'No causes match.' : 'There are no dead letters.'}
+            columns={[
+              {
+                title: 'Cause',
+                className: 'grow',
+                cell: (g) => (
+                  <>
+                    <a href={href('cause', g.key)}>
+                      <CauseTitle group={g} />
+                    </a>
+                    <small className="block">
+                      {g.queue}
+                      {g.owner && `, assigned to ${g.owner}`}
+                    </small>
+                  </>
+                ),
+              },
+              { title: 'State', cell: (g) => <CauseBadge group={g} /> },
+              { title: 'Dead', className: 'number', sort: 'count', cell: (g) => <b>{number(g.count)}</b> },
+              { title: 'Last hour', className: 'number wide', sort: 'last_hour', cell: (g) => number(g.last_hour) },
+              {
+                title: '24 hours',
+                className: 'wide',
+                cell: (g) => <Bars values={g.deaths_by_hour} label="Dead letters in the last 24 hours" />,
+              },
+              { title: 'First seen', className: 'wide', sort: 'first_seen', cell: (g) => <Time at={g.first_seen} /> },
+              { title: 'Last seen', className: 'wide', sort: 'last_seen', cell: (g) => <Time at={g.last_seen} /> },
+            ]}
+          />
+        )}
+        <Pager next={result && end < result.total && end} />
+      </Card>
+    </>
+  );
+}
+
+export const Causes = defineScreen(load, View);

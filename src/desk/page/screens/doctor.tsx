@@ -1,0 +1,128 @@
+// The diagnostic findings of all queues, grouped by check.
+import { useState } from 'react';
+import { get } from '../api/client';
+import type { Schema } from '../api/types';
+import { Badge, Card, PageHeader, QueueLink } from '../components/basics';
+import { defineScreen } from '../components/screen';
+import { count, number } from '../lib/format';
+import type { LoadTask } from '../state/resource';
+import { href, useQuery, type Route } from '../state/route';
+
+type Finding = Schema['Finding'];
+interface Data {
+  findings: Finding[];
+  isComplete: boolean;
+}
+
+const ROWS = 3;
+const SEVERITIES = {
+  critical: { label: 'Critical', tone: 'bad', rank: 0 },
+  warn: { label: 'Warning', tone: 'warn', rank: 1 },
+  info: { label: 'Info', tone: 'info', rank: 2 },
+} as const;
+
+/** The title of a check, and the setting that resolves it. */
+const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
+  D01: ['Dead letters are deleted almost immediately', 'retention'],
+  D02: ['Short dead-letter retention', 'retention'],
+  D03: ['Unusual attempt limit', 'max_retries'],
+  D04: ['A short outage exhausts all retries', 'breaker'],
+  D05: ['Lease is too short', 'lease_seconds'],
+  D06: ['No workers'],
+  D07: ['Misconfigured dead-letter queue', 'dead_target'],
+  D08: ['Redrive limit reached'],
+  D09: ['Dead letters expire soon', 'retention'],
+  D10: ['Unacknowledged causes'],
+  D11: ['No owner and no alerts', 'owner'],
+  D12: ['Disk is full'],
+  D13: ['Most failures share a key'],
+  D14: ['Most failures share a worker version'],
+  D15: ['Destination is unavailable'],
+  D16: ['Failures have no error class'],
+  D17: ['Too many distinct causes'],
+  D21: ['No owner', 'owner'],
+  D23: ['Messages can loop forever', 'max_deliveries'],
+  D43: ['Expired messages accumulate', 'retention'],
+};
+
+async function load({ query: { queue } }: Route, task: LoadTask<Data>): Promise<Data> {
+  let findings: Finding[] = [];
+  for (let after = ''; ;) {
+    const page = await get('/doctor', { queue, after }, task);
+    findings = findings.concat(page.findings);
+    if (!page.next) return { findings, isComplete: true };
+    after = page.next;
+    task.partial({ findings, isComplete: false });
+    task.progress(`Checking queues: ${count(findings.length, 'finding')} so far.`);
+  }
+}
+
+export function FindingItem({ finding: { code, queue, fact, fix } }: { finding: Finding }) {
+  const setting = CHECKS[code]?.[1];
+  return (
+    <li>
+      <div>
+        {queue ? <QueueLink name={queue} /> : <b>Server</b>}: {fact}.
+        <p>
+          {queue && setting ? (
+            <a href={href('queue', queue, { do: 'settings', id: setting })}>Open the setting</a>
+          ) : (
+            <>
+              Suggestion: <code>{fix}</code>
+            </>
+          )}
+        </p>
+      </div>
+    </li>
+  );
+}
+
+function Check({ findings }: { findings: Finding[] }) {
+  const [showsAll, setShowsAll] = useState(false);
+  const [{ code, severity }] = findings;
+  const { label, tone } = SEVERITIES[severity];
+  return (
+    <Card
+      title={CHECKS[code]?.[0] ?? `Check ${code}`}
+      aside={
+        <>
+          <small>{code}</small>
+          <Badge tone={tone}>{label}</Badge>
+        </>
+      }
+    >
+      <ul className="items">
+        {(showsAll ? findings : findings.slice(0, ROWS)).map((finding, index) => (
+          <FindingItem key={index} finding={finding} />
+        ))}
+      </ul>
+      {!showsAll && findings.length > ROWS && (
+        <button className="link" onClick={() => setShowsAll(true)}>
+          Show all {number(findings.length)}
+        </button>
+      )}
+    </Card>
+  );
+}
+
+function View({ findings, isComplete }: Data) {
+  const { queue } = useQuery();
+  const sorted = [...findings].sort((a, b) => SEVERITIES[a.severity].rank - SEVERITIES[b.severity].rank);
+  return (
+    <>
+      <PageHeader title={isComplete ? `Doctor: ${count(findings.length, 'finding')}` : 'Doctor'}>
+        Settings and conditions that can delay or lose messages.{' '}
+        {queue && (
+          <>
+            Showing {queue} only. <a href={href('doctor')}>Show all</a>
+          </>
+        )}
+      </PageHeader>
+      {Array.from(new Set(sorted.map(({ code }) => code)), (code) => (
+        <Check key={code} findings={sorted.filter((finding) => finding.code === code)} />
+      ))}
+    </>
+  );
+}
+
+export const Doctor = defineScreen(load, View, () => 30_000);

@@ -1,0 +1,152 @@
+// Everything that is unresolved, however old, followed by the traffic and the busiest queues.
+import type { ReactNode } from 'react';
+import { get, optional } from '../api/client';
+import type { Group, ListedQueue } from '../api/types';
+import { Badge, Card, PageHeader, Time } from '../components/basics';
+import { CauseBadge, CauseTitle } from '../components/causes';
+import { History, loadHistory } from '../components/charts';
+import { Actions } from '../components/dialog';
+import { JobBadge, jobHref, jobName, jobSummary, loadWaitingJobs } from '../components/jobs';
+import { QueueTable } from '../components/queues';
+import { defineScreen, type Loaded } from '../components/screen';
+import { term } from '../lib/filter';
+import { count, number, sentence } from '../lib/format';
+import { href, type Route } from '../state/route';
+import { CREATE_QUEUE } from './queues';
+import { SourceBadge, loadSources, sourceProblems } from './sources';
+
+const ROWS = 12;
+const ATTENTION_QUEUES_MAX = 50;
+
+async function load({ query: { sort = 'dead', range, rows } }: Route) {
+  const causesIn = (state: string) => get('/groups', { q: `state:${state} count:>=1`, limit: ROWS });
+  const [queues, troubled, open, acknowledged, jobs, doctor, history, external] = await Promise.all([
+    get('/queues', { sort, limit: rows ?? ROWS, policy: 'no' }),
+    get('/queues', { sort: 'trouble', limit: ATTENTION_QUEUES_MAX, policy: 'no' }),
+    causesIn('open'),
+    causesIn('acknowledged'),
+    loadWaitingJobs(),
+    get('/doctor', { limit: 1 }),
+    loadHistory(undefined, range),
+    optional(loadSources()),
+  ]);
+  const findings = doctor.findings.filter(({ queue, severity }) => !queue && severity === 'critical');
+  const sources = external?.sources.filter((source) => sourceProblems(source).length > 0) ?? [];
+  return { queues, sources, troubled, open, acknowledged, jobs, findings, history };
+}
+
+const Item = ({ badge, link, title, children }: { badge: ReactNode; link: string; title: ReactNode; children: ReactNode }) => (
+  <li>
+    <div>
+      <a href={link}>{title}</a>
+      <p>{children}</p>
+    </div>
+    {badge}
+  </li>
+);
+
+function CauseItems({ groups, total, state }: { groups: Group[]; total: number; state: string }) {
+  return (
+    <>
+      {groups.map((group) => (
+        <Item key={group.key} badge={<CauseBadge group={group} />} link={href('cause', group.key)} title={<CauseTitle group={group} />}>
+          {count(group.count, 'dead letter')} in {group.queue}. First seen <Time at={group.first_seen} />, last seen{' '}
+          <Time at={group.last_seen} />. {group.owner ? `Assigned to ${group.owner}.` : 'Unassigned.'}
+        </Item>
+      ))}
+      {total > groups.length && (
+        <li>
+          <a href={href('causes', '', { q: `state:${state}` })}>{count(total - groups.length, `more ${state} cause`)}</a>
+        </li>
+      )}
+    </>
+  );
+}
+
+function QueueItem({ queue: { queue, attention = [], paused, counts, no_worker_since, soonest_expiry } }: { queue: ListedQueue }) {
+  const label = { paused: 'Paused', breaker_open: 'Breaker open', no_workers: 'No workers', expiring: 'Expiring' }[attention[0]];
+  const link = attention[0] === 'expiring' ? href('letters', '', { q: `${term('queue', queue)} expires:<24h` }) : href('queue', queue);
+  return (
+    <Item badge={<Badge tone="warn">{label}</Badge>} link={link} title={queue}>
+      {paused && (
+        <>
+          Paused by {paused.by} <Time at={paused.since} />.{' '}
+        </>
+      )}
+      {attention.includes('breaker_open') && 'The circuit breaker has stopped deliveries. '}
+      {attention.includes('no_workers') && (
+        <>
+          No worker since <Time at={no_worker_since} exact />.{' '}
+        </>
+      )}
+      {attention.includes('expiring') && (
+        <>
+          Retention deletes the next dead letter <Time at={soonest_expiry} />.{' '}
+        </>
+      )}
+      {counts.ready > 0 && `${count(counts.ready, 'message is', 'messages are')} ready.`}
+    </Item>
+  );
+}
+
+const Welcome = () => (
+  <>
+    <PageHeader title="No queues yet" actions={<Actions actions={[CREATE_QUEUE]} />}>
+      A queue is also created by its first message, over HTTP, or by a RabbitMQ or Amazon SQS client.
+    </PageHeader>
+    <Card title="From the command line">
+      <pre>{'nixie enqueue emails hello\nnixie work emails -- cat'}</pre>
+    </Card>
+  </>
+);
+
+function View({ queues, sources, troubled, open, acknowledged, jobs, findings, history }: Loaded<typeof load>) {
+  const listed = troubled.queues.filter((queue) => queue.attention);
+  const troubledTotal = troubled.attention_total ?? 0;
+  const total = open.total + acknowledged.total + troubledTotal + jobs.length + findings.length + sources.length;
+  if (!queues.total && !total) return <Welcome />;
+  return (
+    <>
+      <PageHeader title={total ? `${count(total, 'item needs', 'items need')} attention` : 'Nothing needs attention'}>
+        {total === 0 && 'There are no unresolved causes, paused queues or stopped redrives.'}
+      </PageHeader>
+      {total > 0 && (
+        <Card>
+          <ul className="items">
+            {findings.map(({ fact }) => (
+              <Item key={fact} badge={<Badge tone="bad">Critical</Badge>} link={href('doctor')} title="Server">
+                {sentence(fact)}
+              </Item>
+            ))}
+            {sources.map((source) => (
+              <Item key={source.name} badge={<SourceBadge {...source} />} link={href('sources')} title={`Source ${source.name}`}>
+                {sourceProblems(source).join(' ')}
+              </Item>
+            ))}
+            <CauseItems {...open} state="open" />
+            {jobs.map((job) => (
+              <Item key={job.id} badge={<JobBadge job={job} />} link={jobHref(job)} title={`${jobName(job)} of ${job.queue}`}>
+                {jobSummary(job)}
+              </Item>
+            ))}
+            {listed.map((queue) => (
+              <QueueItem key={queue.queue} queue={queue} />
+            ))}
+            {troubledTotal > listed.length && (
+              <li>
+                <a href={href('queues', '', { sort: 'trouble' })}>{count(troubledTotal - listed.length, 'more queue')}</a>
+              </li>
+            )}
+            <CauseItems {...acknowledged} state="acknowledged" />
+          </ul>
+        </Card>
+      )}
+      {history && <History {...history} />}
+      <Card title="Queues" aside={<a href={href('queues')}>View all {number(queues.total ?? 0)}</a>}>
+        <QueueTable queues={queues.queues} defaultSort="dead" />
+      </Card>
+    </>
+  );
+}
+
+export const Overview = defineScreen(load, View);

@@ -1,0 +1,236 @@
+// One queue: its state, history, waiting messages and settings.
+import { get, optional, type Params, type Task } from '../api/client';
+import { findMessages } from '../api/scans';
+import type { Message, Queue, Schema } from '../api/types';
+import { Card, Empty, PageHeader, Stat, Stats, Time } from '../components/basics';
+import { History, loadHistory } from '../components/charts';
+import { Actions, RowAction, type Action } from '../components/dialog';
+import { FilterBox, withFilterError } from '../components/forms';
+import { PayloadPreview } from '../components/letters';
+import { DeadLetterRoute, PolicyCard, loadPolicy } from '../components/policy';
+import { QueueBadge, causesHref, isBreakerOpen } from '../components/queues';
+import { defineScreen, type Loaded } from '../components/screen';
+import { Pager, Table, Tabs } from '../components/table';
+import {
+  CancelMessageDialog,
+  CloseBreakerDialog,
+  DeleteQueueDialog,
+  DeliverNowDialog,
+  EmptyQueueDialog,
+  ParkDialog,
+  PauseDialog,
+  SendDialog,
+  UnparkDialog,
+} from '../dialogs/queue';
+import { SettingsDialog } from '../dialogs/settings';
+import { toFilter } from '../lib/filter';
+import { bytes, count, number } from '../lib/format';
+import { href, useQuery, type Route } from '../state/route';
+import { FindingItem } from './doctor';
+
+const PAGE = 25;
+
+const TABS: Record<string, { label: string; params: Params; timeLabel?: string; time?(message: Message): string | null | undefined }> = {
+  ready: { label: 'Ready', params: { status: 'pending', kind: 'ready' } },
+  work: { label: 'In progress', params: { status: 'processing' }, timeLabel: 'Lease ends', time: (m) => m.lease_expires_at },
+  retry: { label: 'Retrying', params: { status: 'pending', kind: 'retry' }, timeLabel: 'Next attempt', time: (m) => m.retry_after },
+  scheduled: { label: 'Scheduled', params: { status: 'pending', kind: 'scheduled' }, timeLabel: 'Due', time: (m) => m.available_at },
+  held: { label: 'Behind a key', params: { status: 'pending', kind: 'held' } },
+  parked: { label: 'Parked', params: { status: 'parked' } },
+};
+
+async function load({ id, query: { show = '', q, after, range } }: Route, task: Task) {
+  const tab = Object.hasOwn(TABS, show) ? show : 'ready';
+  const params = { queue: id };
+  const [queue, policy, page, history, parked, doctor] = await Promise.all([
+    get('/queues/{queue}', params),
+    optional(loadPolicy(id)),
+    optional(withFilterError(findMessages({ ...params, ...TABS[tab].params, q: toFilter(q), after }, PAGE, task))),
+    loadHistory(id, range),
+    optional(get('/queues/{queue}/parked', params)),
+    optional(get('/doctor', params)),
+  ]);
+  return { queue, policy, tab, page, history, parkedKeys: parked?.keys ?? [], findings: doctor?.findings ?? [] };
+}
+
+type Data = Loaded<typeof load>;
+
+function Summary({ queue }: { queue: Queue }) {
+  const { paused, breaker, no_worker_since, dead_letters = 0 } = queue;
+  return (
+    <>
+      {paused && (
+        <>
+          Paused by {paused.by} <Time at={paused.since} />
+          {paused.reason && `: ${paused.reason}`}.{' '}
+        </>
+      )}
+      {isBreakerOpen(queue) && (
+        <>
+          The circuit breaker opened <Time at={breaker?.since} />
+          {breaker?.cause && ` because of ${breaker.cause}`}.{' '}
+        </>
+      )}
+      {no_worker_since && (
+        <>
+          No worker has polled since <Time at={no_worker_since} exact />.{' '}
+        </>
+      )}
+      {dead_letters > 0 && (
+        <>
+          <a href={causesHref(queue.queue)}>View the causes of {count(dead_letters, 'dead letter')}</a>.
+        </>
+      )}
+    </>
+  );
+}
+
+function actionsOf({ queue, parkedKeys }: Data, id?: string): (Action | false)[] {
+  const name = queue.queue;
+  const parked = parkedKeys.find(({ key }) => key === id);
+  return [
+    isBreakerOpen(queue) &&
+      !queue.paused && { name: 'close', label: 'Close the breaker', primary: true, dialog: <CloseBreakerDialog queue={name} /> },
+    {
+      name: 'pause',
+      label: queue.paused ? 'Resume' : 'Pause',
+      shortcut: 'p',
+      primary: queue.paused != null,
+      dialog: <PauseDialog queue={queue} />,
+    },
+    { name: 'send', label: 'Send a message', role: 'produce', dialog: <SendDialog queue={name} /> },
+    {
+      name: 'park',
+      label: 'Park a key',
+      shortcut: 'h',
+      disabled: queue.deleted_at && 'The queue was deleted.',
+      dialog: <ParkDialog queue={name} />,
+    },
+    { name: 'settings', label: 'Settings', shortcut: 'e', role: 'admin', dialog: <SettingsDialog queue={queue} /> },
+    { name: 'empty', label: 'Empty', dialog: <EmptyQueueDialog queue={name} /> },
+    { name: 'delete', label: 'Delete', role: 'admin', dialog: <DeleteQueueDialog queue={queue} /> },
+    { name: 'cancel', dialog: <CancelMessageDialog queue={name} id={id} /> },
+    { name: 'hurry', dialog: <DeliverNowDialog queue={name} id={id} /> },
+    { name: 'unpark', dialog: parked && <UnparkDialog queue={name} parked={parked} /> },
+  ];
+}
+
+function Messages({ tab, page }: Data) {
+  if (!page)
+    return (
+      <Card title="Messages">
+        <Empty>Viewing messages requires the read role.</Empty>
+      </Card>
+    );
+  const { params, timeLabel = 'Enqueued', time = (m) => m.created_at } = TABS[tab];
+  return (
+    <Card title="Messages" aside={<Tabs parameter="show" current={tab} tabs={TABS} />}>
+      <FilterBox placeholder="Text, or key:acme payload.order:4711" error={page.error} />
+      {page.result && (
+        <Table
+          label="Messages"
+          rows={page.result.messages}
+          rowKey={(m) => m.id}
+          empty="No messages found."
+          columns={[
+            { title: 'ID', cell: (m) => <a href={href('letter', m.id)}>{m.id}</a> },
+            page.result.messages.some((m) => m.key) && { title: 'Key', className: 'wide', cell: (m) => m.key },
+            { title: 'Payload', className: 'clip', cell: (m) => <PayloadPreview message={m} /> },
+            tab === 'retry' && { title: 'Failures', className: 'number wide', cell: (m) => m.retry_count },
+            tab === 'work' && { title: 'Worker', className: 'wide', cell: (m) => m.worker },
+            { title: timeLabel, cell: (m) => <Time at={time(m)} /> },
+            params.status === 'pending' && {
+              title: 'Actions',
+              className: 'number wide',
+              cell: (m) => (
+                <>
+                  {(tab === 'retry' || tab === 'scheduled') && <RowAction name="hurry" id={m.id} label="Deliver now" />}
+                  <RowAction name="cancel" id={m.id} label="Cancel" />
+                </>
+              ),
+            },
+          ]}
+        />
+      )}
+      <Pager next={page.result?.next} />
+    </Card>
+  );
+}
+
+const ParkedKeys = ({ keys }: Schema['ParkedKeys']) => (
+  <Card title="Parked keys">
+    <Table
+      label="Parked keys"
+      rows={keys}
+      rowKey={(k) => k.key}
+      columns={[
+        {
+          title: 'Key',
+          className: 'grow',
+          cell: (k) => (
+            <>
+              {k.key}
+              <small className="block">
+                Parked by {k.by} <Time at={k.since} />
+                {k.reason && `: ${k.reason}`}
+              </small>
+            </>
+          ),
+        },
+        { title: 'Messages', className: 'number', cell: (k) => number(k.messages) },
+        { title: 'Actions', className: 'number', cell: (k) => <RowAction name="unpark" id={k.key} label="Unpark" /> },
+      ]}
+    />
+  </Card>
+);
+
+function View(data: Data) {
+  const { queue, policy, history, parkedKeys, findings } = data;
+  const { counts } = queue;
+  return (
+    <>
+      <PageHeader
+        title={queue.queue}
+        badge={<QueueBadge queue={queue} />}
+        actions={<Actions actions={actionsOf(data, useQuery().id)} />}
+        crumbs={
+          <>
+            <a href={href('queues')}>Queues</a>
+            <a href={href('workers', '', { queue: queue.queue })}>Workers</a>
+            <a href={href('activity', '', { queue: queue.queue })}>Activity</a>
+          </>
+        }
+      >
+        <Summary queue={queue} />
+      </PageHeader>
+      <Card>
+        <Stats>
+          <Stat label="Ready" value={counts.ready} />
+          <Stat label="In progress" value={counts.processing} />
+          <Stat label="Delayed" value={counts.pending - counts.ready - counts.held} />
+          <Stat label="Blocked" value={counts.held + counts.parked} />
+          <Stat label="Dead" value={queue.dead_letters ?? 0} tone="bad" link={causesHref(queue.queue)} />
+          <Stat label="Size" value={bytes(queue.bytes)} />
+        </Stats>
+      </Card>
+      {parkedKeys.length > 0 && <ParkedKeys keys={parkedKeys} />}
+      {history && <History {...history} />}
+      <Messages {...data} />
+      {policy && <DeadLetterRoute {...policy} />}
+      <div className="columns">
+        {policy && <PolicyCard {...policy} />}
+        {findings.length > 0 && (
+          <Card title="Doctor">
+            <ul className="items">
+              {findings.map((finding, index) => (
+                <FindingItem key={index} finding={finding} />
+              ))}
+            </ul>
+          </Card>
+        )}
+      </div>
+    </>
+  );
+}
+
+export const QueueScreen = defineScreen(load, View);

@@ -1,0 +1,38 @@
+import { get } from '../api/client';
+import { Card, PageHeader } from '../components/basics';
+import { Actions, type Action } from '../components/dialog';
+import { FilterBox } from '../components/forms';
+import { QueueTable } from '../components/queues';
+import { defineScreen, type Loaded } from '../components/screen';
+import { Pager } from '../components/table';
+import { CreateQueueDialog } from '../dialogs/queue';
+import { count } from '../lib/format';
+import type { Route } from '../state/route';
+
+const PAGE = 50;
+/** Only the order by name has further pages. */
+const RANKED_MAX = 200;
+
+export const CREATE_QUEUE: Action = { name: 'create', label: 'Create queue', role: 'admin', primary: true, dialog: <CreateQueueDialog /> };
+
+async function load({ query: { sort = 'name', name, after } }: Route) {
+  const limit = sort === 'name' ? PAGE : RANKED_MAX;
+  const { queues, total = 0 } = await get('/queues', { sort, name, after, limit: limit + 1, policy: 'no' });
+  const hasMore = queues.length > limit;
+  return { queues: queues.slice(0, limit), total, next: hasMore && sort === 'name' && queues[limit - 1].queue, hasMore };
+}
+
+const View = ({ queues, total, next, hasMore }: Loaded<typeof load>) => (
+  <>
+    <PageHeader title={count(total, 'queue')} actions={<Actions actions={[CREATE_QUEUE]} />}>
+      {hasMore && !next && `Showing the top ${RANKED_MAX}.`}
+    </PageHeader>
+    <Card>
+      <FilterBox parameter="name" placeholder="Queue name" />
+      <QueueTable queues={queues} defaultSort="name" />
+      <Pager next={next} />
+    </Card>
+  </>
+);
+
+export const Queues = defineScreen(load, View);

@@ -1,0 +1,39 @@
+import { get, post } from '../api/client';
+import { Notice, PageHeader } from '../components/basics';
+import { Input, useSubmit } from '../components/forms';
+import { refresh } from '../state/resource';
+
+/** Exchanges the token for a cookie that scripts cannot read. */
+export function SignIn() {
+  const { error, isPending, onSubmit } = useSubmit(async ({ token }) => {
+    await post('/session', {}, { token: token.trim() });
+    await get('/session'); // Reports a cookie that the browser or a proxy dropped.
+    refresh();
+  });
+  return (
+    <form className="card sign-in" onSubmit={onSubmit}>
+      <PageHeader title="Sign in">This server requires a token.</PageHeader>
+      <Input
+        name="actor"
+        label="Your name"
+        required
+        maxLength={40}
+        autoComplete="username"
+        defaultValue={localStorage.getItem('actor') ?? ''}
+        help="Shown in the activity log."
+      />
+      <Input
+        name="token"
+        label="Token"
+        type="password"
+        required
+        autoComplete="current-password"
+        help="A named token or the server token. The session lasts 12 hours."
+      />
+      {error && <Notice tone="bad">{error}</Notice>}
+      <button className="primary" disabled={isPending}>
+        Sign in
+      </button>
+    </form>
+  );
+}

@@ -1,0 +1,55 @@
+"""The web console in Chromium. tests/api/test_desk.py covers what needs no browser."""
+import re
+
+import pytest
+
+from desk.conftest import HERE
+from desk.nginx import Nginx
+from lib.access import SERVER_TOKEN
+from lib.server import run
+
+
+def scenarios(*files):
+    return [f"{file}.{name}" for file in files
+            for name in re.findall(r"^export async function (\w+)", (HERE / f"scenarios/{file}.mjs").read_text(), re.MULTILINE)]
+
+
+@pytest.mark.parametrize("scenario", scenarios("dead_letters", "messages", "queues", "screens"))
+def test_scenario(browser, serve, scenario):
+    client = serve()
+
+    def cli(*args):
+        return run(*args, "--server", f"http://127.0.0.1:{client.server.port}").returncode
+
+    browser.run(scenario, client, cli=cli)
+
+
+@pytest.mark.parametrize("scenario", scenarios("access"))
+def test_access(browser, serve, scenario):
+    browser.run(scenario, serve(token=SERVER_TOKEN))
+
+
+@pytest.mark.parametrize("scenario", scenarios("clock"))
+def test_as_time_passes(browser, serve, scenario):
+    client = serve(test_clock=True)
+    browser.run(scenario, client, setClock=lambda time: client.get("/queues", now=time).status)
+
+
+def test_outage_behind_a_proxy(browser, serve, tmp_path):
+    client = serve(token=SERVER_TOKEN)
+    server = client.server
+    server.http = f"127.0.0.1:{server.port}"
+    with Nginx(tmp_path) as nginx:
+        browser.run("proxy.outage", client, nginx.start(server), stop=server.kill, start=lambda: server.start().port)
+
+
+def test_a_proxy_that_drops_the_port_is_explained(browser, serve, tmp_path):
+    client = serve(token=SERVER_TOKEN)
+    with Nginx(tmp_path) as nginx:
+        browser.run("proxy.wrongHost", client, nginx.start(client.server, host="$host"))
+
+
+def test_managing_a_source(browser, serve, kafka):
+    topic = kafka.create_topic()
+    kafka.produce(topic, ["first", "second"])
+    browser.run("sources.addPauseRemove", serve(), broker=kafka.url, topic=topic, produce=lambda value: kafka.produce(topic, [value]))
