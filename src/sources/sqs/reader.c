@@ -188,6 +188,9 @@ static bool finish_poll(struct reader *r, struct poll *p, size_t *wanted,
     if (!sqs_request_check(p->request) && !suspend_queue(r, p->request, p->queue.name))
         return false;
     const struct json *messages = sqs_array(p->request->reply, "Messages");
+    size_t i = sqs_queues_index(&r->queues, p->queue.name);
+    if (json_count(messages) > 0 && i < r->queues.count && r->queues.items[i].messages == 0)
+        r->states[i].is_counted = false;
     if (p->taken < json_count(messages) && *wanted > 0 && !source_batch_is_full(batch))
         take_messages(r, p, messages, wanted, batch);
     if (p->taken < json_count(messages))
