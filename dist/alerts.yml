@@ -232,3 +232,42 @@ groups:
         annotations:
           summary: 'settings of node {{ $labels.node }} differ from those of the leader'
           runbook_url: 'docs/runbook.md#nixiesettingsdiffer'
+      - alert: NixieSourceFailing
+        expr: 'nixie_source_failing == 1'
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'source {{ $labels.source }} cannot use its broker'
+          runbook_url: 'docs/runbook.md#nixiesourcefailing'
+      - alert: NixieSourceWarning
+        expr: 'nixie_source_warning == 1'
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'source {{ $labels.source }} has a warning'
+          runbook_url: 'docs/runbook.md#nixiesourcewarning'
+      - alert: NixieSourceLag
+        expr: 'nixie_source_lag > 0 and delta(nixie_source_lag[10m]) >= 0 and (nixie_source_lag >= 10000 or nixie_source_paused + nixie_source_full > 0)'
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'source {{ $labels.source }} is not catching up'
+          runbook_url: 'docs/runbook.md#nixiesourcelag'
+      - alert: NixieSourceLostRecords
+        expr: 'nixie_source_lost_total > 0 unless nixie_source_lost_total == nixie_source_lost_total offset 15m'
+        labels:
+          severity: critical
+        annotations:
+          summary: 'the broker removed records that source {{ $labels.source }} had not read'
+          runbook_url: 'docs/runbook.md#nixiesourcelostrecords'
+      - alert: NixieConsumerStalled
+        expr: 'nixie_source_stalled_partitions > 0'
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'a consumer group that source {{ $labels.source }} watches is stalled'
+          runbook_url: 'docs/runbook.md#nixieconsumerstalled'

@@ -34,7 +34,7 @@ MAY_INCLUDE = {
     "replica": {"base", "engine/upkeep.h", "log/log.h", "log/log_tail.h", "log/record.h"},
     "backup": {"base", "model", "log", "engine/storage/lineage.h", "engine/queues.h", "engine/upkeep.h"},
     "outbound": {"base", "net/loop.h"},
-    "alerts": {"base", "model", "net", "outbound", "service/dispatcher.h", "service/service.h"} | VERBS,
+    "alerts": {"sources/sources.h", "base", "model", "net", "outbound", "service/dispatcher.h", "service/service.h"} | VERBS,
     "sources": PROTOCOL | {"service/dispatcher.h", "wire"},
     "push": PROTOCOL | {"engine/storage/lineage.h", "log/log_part.h", "outbound", "service/dispatcher.h"},
     "history": {"base", "model", "net", "service/service.h"} | VERBS,

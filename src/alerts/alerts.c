@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "outbound/url.h"
 #include "service/service.h"
+#include "sources/sources.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -23,6 +24,7 @@ struct alerts {
     size_t next;     /* where the next look begins */
     int64_t look_at; /* not before */
     struct buf body;
+    struct source_status source; /* of the queue being checked */
 };
 
 /* -- which queues ---------------------------------------------------------------------------- */
@@ -105,6 +107,7 @@ static bool look(struct alerts *a, struct watch *w, struct stopped_jobs *stopped
     struct queue_view q;
     if (!watch_update(w, e, now))
         return false;
+    w->source = sources_status(a->service->sources, watch_name(w), &a->source) ? &a->source : NULL;
     for (size_t i = 0; i < w->count; i++) {
         /* Anew for each: what it points to is valid until the engine is called again. */
         if (engine_queue(e, watch_name(w), &q) != OK)

@@ -2,5 +2,6 @@ core_sources += files(
   'alerts.c',
   'post.c',
   'sign.c',
+  'source_alerts.c',
   'watch.c',
 )

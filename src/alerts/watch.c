@@ -1,5 +1,6 @@
 #include "alerts/watch.h"
 
+#include "alerts/source_alerts.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/percent.h"
@@ -260,7 +261,7 @@ static bool is_endpoint_gone(const struct queue_view *q) {
 }
 
 /* Whether it has something to tell, as far as the queue itself shows. */
-static bool may_hold(const struct watch *w, const struct alert *a, const struct alert_told *t,
+static bool may_hold(const struct watch *w, const struct alert *a, struct alert_told *t,
                      const struct queue_view *q, int64_t now) {
     int64_t oldest = q->oldest_death_at, kept_from = oldest_kept(q);
     switch (a->kind) {
@@ -280,6 +281,11 @@ static bool may_hold(const struct watch *w, const struct alert *a, const struct 
         return q->breaker != BREAKER_CLOSED || q->breaker_opened > t->opened || is_endpoint_gone(q);
     case ALERT_REDRIVE_STOPPED:
         return true;
+    case ALERT_SOURCE_FAILING:
+    case ALERT_SOURCE_LAG:
+    case ALERT_SOURCE_LOST:
+    case ALERT_CONSUMER_STALLED:
+        return source_alert_is_due(a, t, w->source, now);
     }
     assert(false && "no such kind");
     return false;
@@ -324,13 +330,19 @@ static void say(struct buf *out, const struct watch *w, const struct alert *a,
     case ALERT_REDRIVE_STOPPED:
         buf_printf(out, ": dead-letter jobs that stopped automatically: %zu", causes);
         break;
+    case ALERT_SOURCE_FAILING:
+    case ALERT_SOURCE_LAG:
+    case ALERT_SOURCE_LOST:
+    case ALERT_CONSUMER_STALLED:
+        source_alert_summary(a, w->source, causes, out);
+        break;
     }
 }
 
 static void write_body(struct watch *w, const struct alert *a, const struct queue_view *q,
                        struct causes *c, int64_t now, struct buf *body) {
     struct buf summary;
-    buf_init(&summary, LIMIT_QUEUE_NAME + 256);
+    buf_init(&summary, LIMIT_QUEUE_NAME + 1024);
     say(&summary, w, a, q, c->n, now);
     struct json_writer writer, *out = &writer;
     json_writer_init(out, body);
@@ -356,6 +368,8 @@ static void write_body(struct watch *w, const struct alert *a, const struct queu
         put_text(out, "breaker", span_str(breaker_state_name(q->breaker)));
         put_text(out, "breaker_cause", q->breaker_cause);
     }
+    if (alert_is_about_source(a->kind))
+        source_alert_put_status(w->source, out);
     put_number(out, "causes_total", c->n);
     json_name(out, "causes");
     json_put_raw(out, buf_span(&c->out));
@@ -367,15 +381,17 @@ bool watch_ask(struct watch *w, struct engine *e, size_t i, const struct queue_v
                struct stopped_jobs *stopped, int64_t now, struct buf *body) {
     const struct alert *a = &w->alerts[i];
     struct alert_told *t = &w->told[i];
-    if (now < w->snoozed_until || (t->at != 0 && now < t->at + a->repeat_ms) ||
-        !may_hold(w, a, t, q, now))
+    if (!may_hold(w, a, t, q, now) || now < w->snoozed_until ||
+        (t->at != 0 && now < t->at + a->repeat_ms))
         return false;
     struct causes c;
     causes_init(&c, a->kind, t->since, now);
     c.desk = w->desk_url;
     if (a->kind == ALERT_REDRIVE_STOPPED)
         add_stopped(&c, w, e, stopped, now);
-    else
+    else if (a->kind == ALERT_CONSUMER_STALLED)
+        c.n = source_alert_put_stalls(w->source, CAUSES_SHOWN, &c.w);
+    else if (!alert_is_about_source(a->kind))
         add_groups(&c, w, e, now);
     json_end(&c.w, ']');
     bool is_news = a->kind == ALERT_NEW_GROUP || a->kind == ALERT_REGRESSED_GROUP;
@@ -390,5 +406,9 @@ bool watch_ask(struct watch *w, struct engine *e, size_t i, const struct queue_v
 }
 
 void watch_told(struct watch *w, size_t i, const struct queue_view *q, int64_t now) {
-    w->told[i] = (struct alert_told){.at = now, .since = now, .opened = q->breaker_opened};
+    w->told[i] = (struct alert_told){.at = now,
+                                     .since = now,
+                                     .opened = q->breaker_opened,
+                                     .lost = w->source != NULL ? w->source->totals.lost : 0,
+                                     .met_since = w->told[i].met_since};
 }

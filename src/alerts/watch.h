@@ -10,9 +10,11 @@
 
 /* What an alert of the policy has told. */
 struct alert_told {
-    int64_t at;      /* 0 = never */
-    int64_t since;   /* news begin here */
-    uint64_t opened; /* the breaker, by then */
+    int64_t at;        /* 0 = never */
+    int64_t since;     /* news begin here */
+    uint64_t opened;   /* the breaker, by then */
+    uint64_t lost;     /* the source's total, by then */
+    int64_t met_since; /* of a source's condition; 0 = not met */
 };
 
 /* Deaths by a time: a minute of them, one each look. */
@@ -22,8 +24,11 @@ struct deaths_sample {
     uint64_t deaths;
 };
 
+struct source_status;
+
 struct watch {
-    struct span desk_url; /* for links; empty: there are none */
+    const struct source_status *source; /* during a check; NULL: the queue has none */
+    struct span desk_url;               /* for links; empty: there are none */
     uint8_t name[LIMIT_QUEUE_NAME];
     size_t name_bytes;
     struct buf text; /* the alerts as they stand in the policy */

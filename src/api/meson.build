@@ -26,6 +26,8 @@ core_sources += files(
   'admin/metrics.c',
   'admin/metrics_server.c',
   'admin/session.c',
+  'admin/source_findings.c',
+  'admin/source_metrics.c',
   'admin/stats.c',
   'admin/status.c',
   'admin/tokens.c',

@@ -1,6 +1,7 @@
 #include "engine/dead_letters/vacate.h"
 #include "engine/guard.h"
 #include "engine/masking.h"
+#include "model/policy/alert.h"
 
 #include "base/clock.h"
 #include "base/hash.h"
@@ -153,7 +154,8 @@ enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue
     enum err err = check_target(e, queue, texts);
     if (err != OK)
         return err;
-    if (texts && texts->extensions.n > 0 && !log_allows_format(e->log, 3))
+    if (texts && !log_allows_format(e->log, 3) &&
+        (texts->extensions.n > 0 || alerts_need_format_3(texts->alerts)))
         return ERR_OLD_NODE;
     *ret_created = !q || q->deleted_at;
     bool inherits_mask = q && queue_is_tombstone(q);

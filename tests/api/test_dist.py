@@ -238,6 +238,16 @@ VALUES = {
                            {'nixie_cluster_log_moved_aside{job="j",node="b"}': "0+0x4 1+0x30"}, 20),
     "NixieSettingsDiffer": ({'nixie_cluster_settings_differ{job="j",node="b"}': "0+0x17 1+0x3"}, 20,
                             {'nixie_cluster_settings_differ{job="j",node="b"}': "0+0x4 1+0x30"}, 20),
+    "NixieSourceFailing": ({"nixie_source_failing{}": "0+0x17 1+0x3"}, 20,
+                           {"nixie_source_failing{}": "0+0x4 1+0x30"}, 20),
+    "NixieSourceWarning": ({"nixie_source_warning{}": "0+0x9 1+0x30"}, 20,
+                           {"nixie_source_warning{}": "1+0x30"}, 20),
+    "NixieSourceLag": ({"nixie_source_lag{}": "90000-100x30"}, 20,
+                       {"nixie_source_lag{}": "10000+100x30"}, 20),
+    "NixieSourceLostRecords": ({"nixie_source_lost_total{}": "7+0x30"}, 20,
+                               {"nixie_source_lost_total{}": "_x15 7+0x15"}, 20),
+    "NixieConsumerStalled": ({"nixie_source_stalled_partitions{}": "0+0x30"}, 20,
+                             {"nixie_source_stalled_partitions{}": "0+0x9 2+0x30"}, 20),
     "NixieNothingConfirmed": ({'nixie_cluster_confirmed_age_seconds{job="j"}': "0.4+0x20"}, 15,
                               {'nixie_cluster_confirmed_age_seconds{job="j"}': "0.4+0x9 31+60x20"}, 15),
 }
@@ -317,7 +327,7 @@ def test_the_series_they_name_are_there(start):
     world.queue.put(now=at(0), retention={"dead_seconds": 1000})
     world.kill(1, 0)
     world.scrape(1)
-    named = set(re.findall(r"\bnixie_(?!cluster_)[a-z_]+", RULES + DASHBOARD))  # tests/cluster looks at those of a cluster
+    named = set(re.findall(r"\bnixie_(?!cluster_|source_)[a-z_]+", RULES + DASHBOARD))  # see tests/cluster and tests/sources
     there = {name for _, samples in world.scrapes[-1][1].values() for name, _ in samples}
     assert named and named <= there, named - there
     world.client.close()

@@ -96,6 +96,7 @@ unit_tests = [
   'settings_file',
   'signature',
   'sources',
+  'source_monitoring',
   'space',
   'stack_trace',
   'stream',

@@ -42,6 +42,8 @@ static void every_kind_has_its_defaults(void) {
         [ALERT_RATE] = {.per_minute = 60},
         [ALERT_OLDEST_AGE] = {.share_ppm = 800000},
         [ALERT_SOONEST_EXPIRY] = {.within_ms = 86400000},
+        [ALERT_SOURCE_FAILING] = {.after_ms = 300000},
+        [ALERT_SOURCE_LAG] = {.after_ms = 300000, .records = 10000},
     };
     for (int k = 0; k < ALERT_KIND_COUNT; k++) {
         char text[128];
@@ -57,6 +59,8 @@ static void every_kind_has_its_defaults(void) {
         CHECK_EQ(a.per_minute, wanted[k].per_minute);
         CHECK_EQ(a.share_ppm, wanted[k].share_ppm);
         CHECK_EQ(a.within_ms, wanted[k].within_ms);
+        CHECK_EQ(a.records, wanted[k].records);
+        CHECK_EQ(alerts_need_format_3(span_str(text)), k > ALERT_REDRIVE_STOPPED);
     }
 }
 
@@ -112,16 +116,18 @@ static void bad_alerts_name_the_member(void) {
 }
 
 static void members_of_another_kind_are_refused(void) {
-    static const char *const members[] = {"after_seconds", "per_minute", "share", "within_seconds"};
+    static const char *const members[] = {"after_seconds", "per_minute", "share", "within_seconds",
+                                          "records"};
     static const enum alert_kind kinds[] = {ALERT_DEAD_LETTER, ALERT_RATE, ALERT_OLDEST_AGE,
-                                            ALERT_SOONEST_EXPIRY};
+                                            ALERT_SOONEST_EXPIRY, ALERT_SOURCE_LAG};
     for (int k = 0; k < ALERT_KIND_COUNT; k++) {
         for (size_t i = 0; i < sizeof members / sizeof members[0]; i++) {
             char text[160], field[64];
             snprintf(text, sizeof text, "[{\"kind\": \"%s\", " URL ", \"%s\": 1}]",
                      alert_kind_name((enum alert_kind)k), members[i]);
             snprintf(field, sizeof field, "alerts[0].%s", members[i]);
-            if ((enum alert_kind)k != kinds[i]) {
+            bool is_shared = i == 0 && (k == ALERT_SOURCE_FAILING || k == ALERT_SOURCE_LAG);
+            if ((enum alert_kind)k != kinds[i] && !is_shared) {
                 CHECK(refused(text, field, "not_allowed"));
                 continue;
             }

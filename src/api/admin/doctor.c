@@ -1,6 +1,7 @@
 /* GET /doctor: the findings of model/doctor/doctor.h over a page of queues, some queues a turn. */
 #include "api/access.h"
 #include "api/admin/cluster_findings.h"
+#include "api/admin/source_findings.h"
 #include "api/kept.h"
 #include "api/parameters.h"
 #include "api/view.h"
@@ -331,6 +332,9 @@ static void check_patient(struct round *d, const struct patient *p) {
                                        .state = &s};
     doctor_check_queue(&facts, put_finding, d);
     policy_report(&sources, check_override, &(struct override_check){&facts, d});
+    struct source_status source;
+    if (sources_status(d->work.api->service->sources, name, &source))
+        source_findings(&source, put_finding, d);
 }
 
 /* -- the reply ------------------------------------------------------------------------------- */

@@ -4,6 +4,7 @@
 #include "api/admin/metrics.h"
 
 #include "api/access.h"
+#include "api/admin/source_metrics.h"
 #include "api/front.h"
 #include "engine/queues.h"
 #include "engine/routing/topology.h"
@@ -477,6 +478,7 @@ void handle_metrics(struct call *c) {
         put_one(m->out, "nixie_queues_not_shown", "gauge", "Queues omitted from per-queue metrics.",
                 stats.queues > m->count ? stats.queues - m->count : 0);
     }
+    source_metrics_put(c->service->sources, m->permitted, m->out);
     connection_set_later(c->connection, &m->later);
     c->waits = true;
     loop_aside(c->service->loop, &m->aside);

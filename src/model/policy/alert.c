@@ -16,6 +16,8 @@ static const char *const kind_names[ALERT_KIND_COUNT + 1] = {
     [ALERT_NEW_GROUP] = "new_group",           [ALERT_REGRESSED_GROUP] = "regressed_group",
     [ALERT_OLDEST_AGE] = "oldest_age",         [ALERT_SOONEST_EXPIRY] = "soonest_expiry",
     [ALERT_BREAKER_OPENED] = "breaker_opened", [ALERT_REDRIVE_STOPPED] = "redrive_stopped",
+    [ALERT_SOURCE_FAILING] = "source_failing", [ALERT_SOURCE_LAG] = "source_lag",
+    [ALERT_SOURCE_LOST] = "source_lost",       [ALERT_CONSUMER_STALLED] = "consumer_stalled",
 };
 
 const char *alert_kind_name(enum alert_kind k) {
@@ -81,8 +83,12 @@ static void read_kind(const struct fields *f, struct alert *a) {
     if (kind < 0)
         return;
     a->kind = (enum alert_kind)kind;
-    if (is_of(f, a->kind, ALERT_DEAD_LETTER, "after_seconds"))
+    if (a->kind == ALERT_SOURCE_FAILING || a->kind == ALERT_SOURCE_LAG)
+        a->after_ms = 1000 * field_int(f, "after_seconds", 0, YEAR_SECONDS, 300);
+    else if (is_of(f, a->kind, ALERT_DEAD_LETTER, "after_seconds"))
         a->after_ms = 1000 * field_int(f, "after_seconds", 0, YEAR_SECONDS, 3600);
+    if (is_of(f, a->kind, ALERT_SOURCE_LAG, "records"))
+        a->records = field_int(f, "records", 1, INT32_MAX, ALERT_LAG_DEFAULT);
     if (is_of(f, a->kind, ALERT_RATE, "per_minute"))
         a->per_minute = (uint32_t)field_int(f, "per_minute", 1, PER_MINUTE_MOST, 60);
     if (is_of(f, a->kind, ALERT_OLDEST_AGE, "share"))
@@ -95,7 +101,7 @@ static void read_alert(const struct json *v, size_t number, struct field_errors 
                        struct alert *ret) {
     static const char *const names[] = {"kind",       "url",   "secret",         "after_seconds",
                                         "per_minute", "share", "within_seconds", "repeat_seconds",
-                                        NULL};
+                                        "records",    NULL};
     char prefix[PREFIX_SIZE];
     snprintf(prefix, sizeof prefix, "alerts[%zu].", number);
     const struct fields f = {.object = v, .prefix = prefix, .errors = errors};
@@ -148,6 +154,14 @@ size_t alerts_read(struct span json, struct alert *ret, size_t most) {
     assert(errors.count == 0); /* alerts_check found it good */
     json_free(v);
     return n;
+}
+
+bool alerts_need_format_3(struct span json) {
+    struct alert alerts[ALERTS_MAX];
+    for (size_t i = 0, n = alerts_read(json, alerts, ALERTS_MAX); i < n; i++)
+        if (alert_is_about_source(alerts[i].kind))
+            return true;
+    return false;
 }
 
 /* -- secrets that are not shown -------------------------------------------------------------- */

@@ -21,8 +21,19 @@ enum alert_kind {
     ALERT_SOONEST_EXPIRY,  /* retention discards a letter within within_ms */
     ALERT_BREAKER_OPENED,
     ALERT_REDRIVE_STOPPED, /* a job stopped by itself */
+    /* About the queue's source; from record format 3. */
+    ALERT_SOURCE_FAILING,   /* an error or a warning, for after_ms */
+    ALERT_SOURCE_LAG,       /* at least `records`, for after_ms */
+    ALERT_SOURCE_LOST,      /* the broker removed unread records */
+    ALERT_CONSUMER_STALLED, /* a watched consumer group makes no progress */
 };
-#define ALERT_KIND_COUNT 8
+#define ALERT_KIND_COUNT 12
+#define ALERT_LAG_DEFAULT 10000
+
+static inline bool alert_is_about_source(enum alert_kind k) {
+    return k >= ALERT_SOURCE_FAILING;
+}
+
 const char *alert_kind_name(enum alert_kind k);
 int alert_kind_parse(struct span name); /* -1 when it is none */
 
@@ -38,7 +49,7 @@ struct alert {
     size_t secret_bytes; /* 0 = what is sent is not signed */
     int64_t repeat_ms;   /* what holds on is told again after so long */
     /* of its kind; else 0 */
-    int64_t after_ms, within_ms;
+    int64_t after_ms, within_ms, records;
     uint32_t per_minute;
     uint32_t share_ppm;
 };
@@ -48,6 +59,8 @@ void alerts_check(const struct json *alerts, struct field_errors *errors);
 /* Reads JSON text that alerts_check has found good: returns how many there are, at most `most`;
  * none for an empty text. */
 size_t alerts_read(struct span json, struct alert *ret, size_t most);
+/* True if such a text has a kind that a node of record format 2 cannot read. */
+bool alerts_need_format_3(struct span json);
 
 /* Appends such JSON text with the mask in place of each secret; nothing for an empty text. */
 void alerts_mask(struct span json, struct buf *out);

@@ -1,0 +1,59 @@
+#include "api/admin/source_findings.h"
+
+#include "model/policy/alert.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+struct sink {
+    const char *source;
+    doctor_found *found;
+    void *ctx;
+};
+
+static void __attribute__((format(printf, 5, 6)))
+add(const struct sink *s, const char *code, enum severity severity, const char *fix,
+    const char *format, ...) {
+    char fact[2048];
+    va_list ap;
+    va_start(ap, format);
+    vsnprintf(fact, sizeof fact, format, ap);
+    va_end(ap);
+    s->found(s->ctx,
+             &(struct finding){code, severity, span_str(s->source), span_str(fact), span_str(fix)});
+}
+
+void source_findings(const struct source_status *s, doctor_found *found, void *ctx) {
+    const struct sink sink = {s->name, found, ctx};
+    if (s->state == SOURCE_FAILING)
+        add(&sink, "D60", SEVERITY_CRITICAL,
+            "check the broker and the source's secrets; Nixie keeps retrying",
+            "the source is failing: %s", s->error);
+    else if (s->warning[0] != '\0')
+        add(&sink, "D60", SEVERITY_WARN,
+            "correct the source's definition or the broker's configuration",
+            "the source has a warning: %s", s->warning);
+    if (s->state == SOURCE_PAUSED || s->state == SOURCE_DISABLED)
+        add(&sink, "D61", SEVERITY_WARN,
+            s->state == SOURCE_PAUSED ? "run nixie source resume" : "set outbound = on and reload",
+            "the source is %s, and the broker's retention may remove unread records",
+            source_state_name(s->state));
+    if (s->lag >= ALERT_LAG_DEFAULT)
+        add(&sink, "D62", SEVERITY_WARN,
+            s->state == SOURCE_FULL ? "add workers, or free disk space or memory"
+                                    : "check with nixie source show that the lag is falling",
+            "the source is %s and has %" PRId64 " records to read", source_state_name(s->state),
+            s->lag);
+    if (s->totals.lost > 0)
+        add(&sink, "D63", SEVERITY_CRITICAL, "raise the topic's retention",
+            "records that the broker removed before the source read them: %" PRIu64,
+            s->totals.lost);
+    struct json_error error;
+    struct json *stalls = json_parse(s->stalls, &error);
+    if (json_count(stalls) > 0)
+        add(&sink, "D64", SEVERITY_CRITICAL,
+            "inspect the records with nixie source show, then fix the consumer or run nixie source skip",
+            "stalled partitions of watched consumer groups: %zu", json_count(stalls));
+    json_free(stalls);
+}
