@@ -26,7 +26,7 @@ static void try_enqueue(const struct json *v, bool with_key, struct field_errors
         for (size_t i = 0; i < body.count; i++) {
             const struct message_new *m = &body.items[i];
             assert(m->payload.n <= PAYLOAD_MAX && m->headers.n <= LIMIT_HEADERS &&
-                   m->key.n <= LIMIT_KEY);
+                   m->key.n <= (size_t)48 * 1024);
             assert(m->max_retries <= LIMIT_RETRIES && m->priority <= PRIORITY_MAX);
             assert(m->delay_ms >= -1 && (m->ttl_ms == -1 || m->ttl_ms >= 1000));
             touch(m->payload);

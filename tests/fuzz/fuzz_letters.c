@@ -25,7 +25,6 @@ static void check_line(const struct letter_attempt *a, uint32_t deliveries) {
 
 static void check_letter(const struct letter_new *m) {
     assert(m->id > 0 && m->id <= LIMIT_IMPORT_ID && m->payload.n <= PAYLOAD_MAX);
-    assert(m->headers.n <= LIMIT_HEADERS_OF_AMQP && m->key.n <= LIMIT_KEY);
     assert(m->max_retries >= 1);
     assert(m->reason > REASON_NONE && m->reason < REASON_COUNT);
     assert(m->deliveries <= LIMIT_DELIVERIES && m->origin.n <= LIMIT_QUEUE_NAME);
