@@ -19,16 +19,19 @@ history.touch()
 crashes = history.read_text().split()
 pathlib.Path("pid").write_text(str(os.getpid()))
 is_trial = topic.startswith("nixie-trial-")
+session = {"session.timeout.ms": 4000, "heartbeat.interval.ms": 200} if faults.get("abrupt") and not is_trial else {}
 consumer = Consumer({"bootstrap.servers": brokers, "group.id": group, "enable.auto.commit": False, "auto.offset.reset": "earliest",
-                     "fetch.wait.max.ms": 20, "socket.nagle.disable": True, "log_level": 0})
+                     "fetch.wait.max.ms": 20, "socket.nagle.disable": True, "log_level": 0, **session})
 
 
 def crash(number, reason):
     if is_trial:
         history.write_text(" ".join([*crashes, str(number)]))
-    else:
+    elif not faults.get("abrupt"):
         consumer.close()  # saves the wait for its session to expire
     print(f"{reason}\n\tat handle()", file=sys.stderr, flush=True)
+    if faults.get("abrupt"):
+        signal.raise_signal(signal.SIGKILL)
     os._exit(3)
 
 

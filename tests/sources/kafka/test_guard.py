@@ -100,6 +100,14 @@ def test_batch_writer_loses_exactly_the_poison_records(guard):
     assert [letter["source"][name] for name in ("topic", "partition", "offset", "consumer")] == [guard.topic, 0, 37, guard.group]
 
 
+def test_consumer_that_is_killed_without_leaving_its_group(guard):
+    guard.produce(range(4))
+    guard.start(poison=[0], abrupt=True)
+    guard.finish(4)
+    guard.check(4, dead=[0])
+    assert guard.queue.letters()[0]["error_class"] == "SIGKILL"
+
+
 def test_permanent_outage_holds_and_is_reported_as_a_stall(guard):
     guard.produce(range(20))
     guard.start(outage=1000)

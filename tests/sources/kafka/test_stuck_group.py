@@ -1,12 +1,14 @@
 """--watch and nixie source skip."""
+import contextlib
 import json
 
 import pytest
 from confluent_kafka import Producer
 
+from api.test_alerts import Receiver
 from lib.client import Client
 from lib.kafka_client import TIMEOUT, unique
-from lib.observe import eventually
+from lib.observe import eventually, findings, metric
 from lib.server import run
 
 HEADERS = [("ref", b"\xff"), ("ref", None)]
@@ -57,7 +59,7 @@ class StuckGroup:
 
 @pytest.fixture
 def stuck(kafka, start):
-    return StuckGroup(kafka, start(test_clock=False))
+    return StuckGroup(kafka, start("--alerts-private", test_clock=False))
 
 
 def test_stall_shows_its_records_and_ends_with_the_lag(stuck):
@@ -69,6 +71,32 @@ def test_stall_shows_its_records_and_ends_with_the_lag(stuck):
     assert stuck.state() == (2, [])
     stuck.commit(10)
     eventually(lambda: stuck.stalls() == [])
+
+
+def test_stall_raises_an_alert_without_record_contents(stuck):
+    with contextlib.closing(Receiver()) as receiver:
+        stuck.queue.put(alerts=[{"kind": "consumer_stalled", "url": receiver.url}])
+        eventually(lambda: receiver.got)
+    body = receiver.got[0][1]
+    assert json.loads(body)["causes"] == [{"group": stuck.group, "topic": stuck.topic, "partition": 1, "offset": 2, "lag": 8}]
+    assert b"record 2" not in body
+    eventually(lambda: metric(stuck.queue.client, 'nixie_source_stalled_partitions{source="orders",kind="kafka"}') == 1)
+    eventually(lambda: "D64" in findings(stuck.queue.client))
+
+
+def test_offset_stays_if_the_records_cannot_be_stored_whole(kafka, start):
+    stuck = StuckGroup(kafka, start("--segment-bytes=1M", "--data-max-bytes=16M", "--payload-max=64K", test_clock=False))
+    kafka.produce(stuck.topic, [{"value": bytes(900_000), "partition": 0}])
+    stuck.commit(0, partition=0)
+    assert "cannot be stored whole" in stuck.skip("--partition=0", "--yes").stderr
+    assert stuck.state(partition=0) == (0, [])
+
+    client = stuck.queue.client
+    eventually(lambda: client.post("/queues/filler/messages", [{"payload": "x" * 50_000}] * 4).status == 507)
+    kafka.produce(stuck.topic, [{"value": bytes(400_000), "partition": 1}])
+    stuck.commit(10)
+    assert "cannot store the records" in stuck.skip("--yes").stderr
+    assert stuck.state() == (10, [])
 
 
 def test_transaction_gaps_are_neither_records_nor_a_stall(stuck):
@@ -99,6 +127,18 @@ def test_skipped_records_survive_a_kill_and_can_be_redriven(stuck, kafka):
     stuck.commit(10)
     assert stuck.skip("--yes").returncode == 0
     assert [m["death"]["redrive_count"] for m in stuck.queue.letters() if m["source"]["offset"] == 10] == [1]
+
+
+def test_simple_class_name_matches_only_letters_of_a_source(stuck):
+    queue, failure = stuck.queue, {"error_class": "java.io.IOException"}
+    request = {"group": stuck.group, "topic": stuck.topic, "partition": 1, "offsets": [2], **failure}
+    assert queue.client.post("/sources/orders/skip", request).status == 200
+    plain = queue.client.queue("plain")
+    plain.enqueue()
+    plain.fail(plain.claim(), permanent=True, **failure)
+    for term, counts in [("error:IOException", [1, 0]), ("-error:IOException", [0, 1]), ("error:java.io.IOException", [1, 1]),
+                         ("error:Exception", [0, 0])]:
+        assert [len(q.letters(term)) for q in (queue, plain)] == [len(q.groups(term)) for q in (queue, plain)] == counts
 
 
 def test_active_group_can_be_previewed_but_not_moved(stuck, kafka):
