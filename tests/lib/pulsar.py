@@ -40,7 +40,7 @@ SETTINGS = {
     "diskUsageThreshold": 0.999, "diskUsageWarnThreshold": 0.99, "nettyMaxFrameSizeBytes": 5253120,
     "defaultNumberOfNamespaceBundles": 1, "systemTopicEnabled": "false", "topicLevelPoliciesEnabled": "false",
     # Topics and acknowledged messages stay, unless a test changes its namespace's policies.
-    "brokerDeleteInactiveTopicsEnabled": "false", "brokerDeleteInactiveTopicsFrequencySeconds": 1,
+    "brokerDeleteInactiveTopicsMaxInactiveDurationSeconds": 86400, "brokerDeleteInactiveTopicsFrequencySeconds": 1,
     "defaultRetentionTimeInMinutes": -1, "defaultRetentionSizeInMB": -1,
     # Clients without a token have full access, and the role of a token has none until a test grants it.
     "authenticationEnabled": "true", "authorizationEnabled": "true", "anonymousUserRole": "anonymous", "superUserRoles": "anonymous",
@@ -81,7 +81,7 @@ class Pulsar:
         install()
         self.folder = folder
         self.process = None
-        self.port, self.tls_port, self.admin_port, self.bookie_port = free_ports(4)
+        self.port, self.tls_port, self.admin_port = free_ports(3)
         self.certificate, key = make_certificate(folder)
         settings = {**SETTINGS, "brokerServicePort": self.port, "brokerServicePortTls": self.tls_port, "webServicePort": self.admin_port,
                     "tlsCertificateFilePath": self.certificate, "tlsKeyFilePath": key}
@@ -93,7 +93,7 @@ class Pulsar:
             self.process = subprocess.Popen(
                 [*JAVA, "-Djdk.net.hosts.file=hosts", f"-Djava.io.tmpdir={self.folder}", "org.apache.pulsar.PulsarStandaloneStarter",
                  "--config", "broker.conf", "--no-functions-worker", "--no-stream-storage", "--metadata-dir", "metadata",
-                 "--bookkeeper-dir", "bookie", "--bookkeeper-port", str(self.bookie_port)],
+                 "--bookkeeper-dir", "bookie"],
                 cwd=self.folder, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         deadline = time.monotonic() + 400
         while self.process.poll() is None and time.monotonic() < deadline:
@@ -147,10 +147,17 @@ class Namespace:
 
     def publish(self, topic, *entries, schema=None):
         """Creates the topic if necessary, and returns the schema's version."""
-        with Connection(self.broker.port) as connection:
-            version = connection.producer(self.full(topic), schema)
-            connection.send(entries)
-        return version
+        deadline = time.monotonic() + 120
+        while True:
+            with Connection(self.broker.port) as connection:
+                try:
+                    version = connection.producer(self.full(topic), schema)
+                except AssertionError:  # the topic is being loaded, unloaded or deleted
+                    assert time.monotonic() < deadline
+                    time.sleep(0.2)
+                    continue
+                connection.send(entries)
+                return version
 
     def read(self, topic, count):
         """Waits for the first entries of a topic."""

@@ -19,7 +19,8 @@ def import_fastavro():
     with open(__file__) as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (home / "fastavro").exists():
-            subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--target", home, f"fastavro=={FASTAVRO_VERSION}"], check=True)
+            subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--target", home, f"fastavro=={FASTAVRO_VERSION}"],
+                           check=True)
     sys.path.append(str(home))
     return importlib.import_module("fastavro")
 

@@ -30,6 +30,11 @@ static void grant(struct pulsar_topic *t, uint32_t permits) {
     t->used_permits = 0;
 }
 
+static void request_backlog(const struct pulsar_topic *t) {
+    Pw__Stats stats = PW(stats, .request = t->id, .consumer = t->id);
+    pulsar_write(t->connection, PW_COMMAND(.stats = &stats));
+}
+
 /* -- the inbox ------------------------------------------------------------------------------- */
 
 void pulsar_delivery_free(struct pulsar_delivery *d) {
@@ -56,12 +61,14 @@ static void push(struct pulsar_consumer *c, const struct pulsar_connection *from
         d->unacknowledged[i] = command->unacknowledged[i];
     *(c->first ? &c->last->next : &c->first) = d;
     c->last = d;
+    c->inbox_count++;
     c->inbox_bytes += delivery_bytes(d);
 }
 
 static struct pulsar_delivery *pop(struct pulsar_consumer *c) {
     struct pulsar_delivery *d = c->first;
     c->first = d->next;
+    c->inbox_count--;
     c->inbox_bytes -= delivery_bytes(d);
     return d;
 }
@@ -146,8 +153,7 @@ static bool discover(struct pulsar_consumer *c) {
     for (size_t i = c->topic_count; i-- > 0;) {
         struct pulsar_topic *t = &c->topics[i];
         if (t->is_ready && c->inbox_bytes < INBOX_BYTES) {
-            Pw__Stats body = PW(stats, .request = t->id, .consumer = t->id);
-            pulsar_write(t->connection, PW_COMMAND(.stats = &body));
+            request_backlog(t);
         } else if (t->id == 0 && !t->is_listed) {
             free(t->name);
             *t = c->topics[--c->topic_count];
@@ -167,6 +173,7 @@ static void dispatch(struct pulsar_consumer *c, const struct pulsar_connection *
     } else if (command->success && (t = pulsar_consumer_topic(c, command->success->request))) {
         t->is_ready = true;
         t->error[0] = '\0';
+        request_backlog(t); /* first, so that the reply does not queue behind entries */
         grant(t, PERMITS);
     } else if (command->stats_reply &&
                (t = pulsar_consumer_topic(c, command->stats_reply->request))) {

@@ -39,7 +39,7 @@ struct pulsar_consumer {
     size_t topic_count;
     struct pulsar_connection *pool;
     struct pulsar_delivery *first, *last; /* the inbox */
-    size_t inbox_bytes;
+    size_t inbox_count, inbox_bytes;
     struct pulsar_chunks chunks;
     int64_t idle_ms; /* time spent waiting for entries: the clock for missing chunks */
     int64_t discover_at;

@@ -291,6 +291,10 @@ void pulsar_progress(void *reader, struct source_progress *ret) {
         if (c->warning[0] != '\0')
             memcpy(ret->warning, c->warning, sizeof ret->warning);
     }
+    /* The backlogs are not refreshed while an inbox is full. */
+    int64_t buffered = (int64_t)(r->consumers[DEAD].inbox_count + r->consumers[LIVE].inbox_count);
+    if (ret->lag < buffered)
+        ret->lag = buffered;
     if (is_partial && ret->lag == 0)
         ret->lag = -1;
 }

@@ -1,0 +1,94 @@
+"""Sending dead letters back. test_samples.py covers the stripped properties and the kept attributes."""
+import json
+
+from lib import pulsar_wire as wire
+from lib.pulsar import Namespace
+from lib.pulsar_source import DLQ
+from lib.pulsar_wire import entry
+from lib.source_client import wait_for
+
+
+def collect(source, *topics, **members):
+    """One dead letter from each topic."""
+    full = [topic if "/" in topic else source.namespace.full(topic) for topic in topics]
+    source.namespace.publish(DLQ, *(entry(b"%d" % i, {"REAL_TOPIC": name, "RECONSUMETIMES": "3"}, key="k") for i, name in enumerate(full)))
+    source.add(**members)
+    return source.letters(len(topics))
+
+
+def test_a_second_death_is_linked_to_the_first(namespace, source):
+    namespace.publish("orders")
+    [first] = collect(source, "orders")
+    job = source.redrive()
+    [sent] = namespace.read("orders", 1)
+    namespace.publish(DLQ, entry(sent["value"], {**sent["properties"], "REAL_TOPIC": namespace.full("orders")}))
+    wait_for(lambda: source.call("GET", f"/redrives/{job['id']}")["died_again"] == 1)
+    assert [(letter["id"], letter["redrive_count"]) for letter in source.letters(1)] == [(first["id"], 1)]
+
+
+def test_letters_for_missing_terminated_and_forbidden_topics_stay_dead(pulsar, namespace, source):
+    foreign = Namespace(pulsar)
+    foreign.publish("orders")
+    namespace.publish("orders")
+    namespace.publish("closed")
+    namespace.admin("POST", "closed/terminate")
+    collect(source, "misspelt", "closed", foreign.full("orders"), "orders")
+    assert "misspelt does not exist" in json.dumps(source.redrive(dry_run=True))
+    source.redrive()
+    assert namespace.read("orders", 1)[0]["value"] == b"3"
+    for letter, error in zip(source.letters(3), ("does not exist", "terminated", "does not allow"), strict=True):
+        assert error in letter["last_error"]
+    assert "misspelt" not in namespace.topics() and foreign.admin("GET", "orders/stats")["msgInCounter"] == 0
+
+
+def test_the_bare_name_of_a_partitioned_topic_is_routed_by_key_in_order(namespace, source):
+    namespace.admin("PUT", "orders/partitions", 3)
+    collect(source, *["orders"] * 600)
+    source.redrive()
+    assert [m["value"] for m in namespace.read(f"orders-partition-{ord('k') % 3}", 600)] == [b"%d" % i for i in range(600)]
+
+
+def test_a_redrive_to_the_retry_topic_keeps_only_the_origin(namespace, source):
+    namespace.publish("orders")
+    namespace.publish("orders-ship-RETRY")
+    collect(source, "orders")
+    plan = json.dumps(source.redrive(dry_run=True))
+    assert "Every subscription" in plan and "orders-ship-RETRY reaches only" in plan
+    source.redrive(topic="orders-ship-RETRY")
+    assert list(namespace.read("orders-ship-RETRY", 1)[0]["properties"]) == ["REAL_TOPIC", "nixie-redrive"]
+
+
+def test_the_schema_version_is_that_of_the_target_topic(namespace, source):
+    fields = [{"name": name, "type": "int", "default": 0} for name in "ab"]
+    old, new = ({1: "", 3: json.dumps({"type": "record", "name": "R", "fields": fields[:n]}), 4: 4} for n in (1, 2))
+    namespace.publish("orders", schema=old)
+    expected, own = namespace.publish("orders", schema=new), namespace.publish(DLQ, schema=new)
+    assert expected != own
+    origin = {"REAL_TOPIC": namespace.full("orders")}
+    namespace.publish(DLQ, *(entry(b"\2\4", origin, schema_version=version) for version in (own, bytes(7) + b"\x09")), schema=new)
+    source.add()
+    assert "schema is unavailable" in str(source.letters(2)[1]["source"])
+    namespace.admin("DELETE", f"{DLQ}?force=true")
+    source.redrive()
+    assert [(m["value"], m["schema_version"]) for m in namespace.read("orders", 2)] == [(b"\2\4", expected), (b"\2\4", None)]
+
+
+def test_a_message_without_a_receipt_is_sent_again(namespace, proxy, source):
+    namespace.publish("orders")
+    collect(source, "orders", url=proxy.url)
+    proxy.drop(wire.SEND)
+    source.redrive()
+    wait_for(lambda: proxy.seen[wire.SEND])
+    assert source.status()["sent"] == 0
+    del proxy.rules[wire.SEND]
+    proxy.disconnect()
+    assert namespace.read("orders", 1)[0]["value"] == b"0"
+
+
+def test_sending_continues_after_the_broker_closes_the_producer(namespace, source):
+    namespace.publish("orders")
+    for count, letter in enumerate(collect(source, "orders", "orders"), 1):
+        namespace.admin("PUT", "orders/unload")
+        source.call("POST", f"/queues/orders/messages/{letter['id']}/replay", {})
+        wait_for(lambda count=count: source.status()["sent"] == count)
+    assert [m["value"] for m in namespace.read("orders", 2)] == [b"0", b"1"]
