@@ -11,7 +11,7 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from harness import PAYLOAD_BYTES, Nixie, Table, note, pairs
+from harness import PAYLOAD_BYTES, Nixie, Table, note, pairs, spread
 
 HANGING = 100
 SECRET = "whsec_" + base64.b64encode(bytes(32)).decode()
@@ -60,7 +60,7 @@ def nginx(folder: pathlib.Path) -> Iterator[int]:
 
 def compare_rates(settings: Any, table: Table, port: int, connections: int) -> None:
     def ours() -> float:
-        batches = max(1, settings.scaled(200000) // 1000)
+        batches: int = max(1, settings.scaled(200000) // 1000)
         with Pusher(settings) as server:
             for _ in range(batches):
                 server.enqueue("q", 1000)
@@ -76,7 +76,10 @@ def compare_rates(settings: Any, table: Table, port: int, connections: int) -> N
         command = ["wrk", "-t1", f"-c{connections}", f"-d{1 if settings.quick else 4}", f"-s{script}", f"http://127.0.0.1:{port}/"]
         return float(re.findall(r"Requests/sec:\s*(\S+)", subprocess.check_output(command, text=True))[0])
 
-    table.add_rates("push", f"{connections} connections, signed and durable; peer: wrk", *pairs(settings, ours, wrk), 0.5)
+    rates, peers = pairs(settings, ours, wrk)
+    ratios = [a / b for a, b in zip(rates, peers, strict=True)]
+    table.add("push", f"{connections} connections, signed and durable; peer: wrk", f"{statistics.median(rates):,.0f}/s",
+              f"{statistics.median(peers):,.0f}/s", spread(ratios), ">= 0.5", statistics.median(ratios) >= 0.5)
 
 
 def p99_delay_ms(settings: Any, port: int, hanging: int) -> float:

@@ -39,7 +39,7 @@ struct alerts_post {
     struct service *service;
     struct webhook_client *client;
     struct dispatch_target *target;
-    LIST_HEAD(, receiver) receivers;
+    LIST_HEAD(receiver_list, receiver) receivers;
 };
 
 /* -- in -------------------------------------------------------------------------------------- */
@@ -168,6 +168,12 @@ static bool start_call(struct receiver *r, struct dispatch *d) {
     snprintf(text, sizeof text, "%" PRIu64, dispatch_message_id(d));
     webhook_call_add_header(call, span_str("Content-Type"), span_str("application/json"));
     webhook_call_add_header(call, span_str("Nixie-Message"), span_str(text));
+    struct buf authorization;
+    buf_init(&authorization, SIZE_MAX);
+    url_add_authorization(alert.url, &authorization);
+    if (authorization.n > 0)
+        webhook_call_add_header(call, span_str("Authorization"), buf_span(&authorization));
+    buf_release(&authorization);
     if (alert.secret_bytes > 0) {
         int64_t wall_seconds = (service_now(s) - s->clock.ahead_ms) / 1000;
         alert_sign(span_of(alert.secret, alert.secret_bytes), wall_seconds, body, text);

@@ -101,6 +101,21 @@ bool ip_address_of(const struct sockaddr *socket_address, struct ip_address *ret
     return true;
 }
 
+socklen_t ip_address_to_socket(const struct ip_address *a, uint32_t zone,
+                               struct sockaddr_storage *ret) {
+    if (is_v4(a)) {
+        struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = htons(a->port)};
+        memcpy(&v4.sin_addr, a->bytes + V4_OFFSET, sizeof v4.sin_addr);
+        memcpy(ret, &v4, sizeof v4);
+        return sizeof v4;
+    }
+    struct sockaddr_in6 v6 = {
+        .sin6_family = AF_INET6, .sin6_port = htons(a->port), .sin6_scope_id = zone};
+    memcpy(&v6.sin6_addr, a->bytes, sizeof v6.sin6_addr);
+    memcpy(ret, &v6, sizeof v6);
+    return sizeof v6;
+}
+
 /* Consumes `mark` and a decimal number, if they are next and the number is in range. */
 static void take_number(const char **text, char mark, unsigned min, unsigned max, uint16_t *ret) {
     const char *p = *text;
@@ -139,17 +154,14 @@ bool ip_network_parse(const char *text, struct ip_network *ret) {
 /* -- the rules -------------------------------------------------------------------------------- */
 
 /* Only a local address can be bound. Listing the interfaces needs netlink, which the systemd unit forbids. */
-static bool is_this_machine(const struct ip_address *a) {
-    struct sockaddr_in v4 = {.sin_family = AF_INET};
-    struct sockaddr_in6 v6 = {.sin6_family = AF_INET6};
-    memcpy(&v4.sin_addr, a->bytes + V4_OFFSET, sizeof v4.sin_addr);
-    memcpy(&v6.sin6_addr, a->bytes, sizeof v6.sin6_addr);
-    int fd = socket(is_v4(a) ? AF_INET : AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+static bool is_this_machine(struct ip_address a) {
+    struct sockaddr_storage local;
+    a.port = 0;
+    socklen_t size = ip_address_to_socket(&a, 0, &local);
+    int fd = socket(local.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return true;
-    int failed = is_v4(a) ? bind(fd, (struct sockaddr *)&v4, sizeof v4)
-                          : bind(fd, (struct sockaddr *)&v6, sizeof v6);
-    bool is_remote = failed != 0 && errno == EADDRNOTAVAIL;
+    bool is_remote = bind(fd, (struct sockaddr *)&local, size) != 0 && errno == EADDRNOTAVAIL;
     close(fd);
     return !is_remote;
 }
@@ -164,7 +176,7 @@ static struct ip_address final_address(const struct ip_address *a) {
 enum address_result address_check(const struct address_rules *rules, const struct ip_address *a,
                                   bool is_tls) {
     for (size_t i = 0; i < ADDRESS_OWN_PORTS_MAX && rules->own_ports[i] != 0; i++) {
-        if (rules->own_ports[i] == a->port && (IS_IN(loopback_networks, a) || is_this_machine(a)))
+        if (rules->own_ports[i] == a->port && (IS_IN(loopback_networks, a) || is_this_machine(*a)))
             return ADDRESS_OWN_PORT;
     }
     if (rules->level == ADDRESSES_ANY || is_in_any(rules->allowed, rules->allowed_count, a))

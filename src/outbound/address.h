@@ -5,8 +5,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
-
-struct sockaddr;
+#include <sys/socket.h>
 
 /* An IPv6 or IPv4-mapped address. */
 struct ip_address {
@@ -17,6 +16,9 @@ struct ip_address {
 bool ip_address_parse(const char *text, struct ip_address *ret);
 /* Returns false for other address families. */
 bool ip_address_of(const struct sockaddr *socket_address, struct ip_address *ret);
+/* Returns the size. `zone` is the interface of a link-local IPv6 address, or 0. */
+socklen_t ip_address_to_socket(const struct ip_address *a, uint32_t zone,
+                               struct sockaddr_storage *ret);
 
 struct ip_network {
     struct ip_address address; /* port 0: any */

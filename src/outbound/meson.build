@@ -1,7 +1,9 @@
 core_sources += files(
   'address.c',
+  'pool.c',
   'resolver.c',
-  'transfer.c',
+  'response.c',
+  'socket.c',
   'url.c',
   'webhook_client.c',
 )

@@ -7,12 +7,11 @@
 #include <netdb.h>
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-enum { CACHE_MS = 30000, SWEEP_MS = 1000, ENTRIES_MAX = 16384, ADDRESSES_PER_FAMILY = 6 };
+enum { CACHE_MS = 30000, SWEEP_MS = 1000, ENTRIES_MAX = 16384 };
 
 struct resolver_entry {
     struct hash_link by_host; /* first */
@@ -23,27 +22,27 @@ struct resolver_entry {
     int event_fd; /* a duplicate, because the thread may outlive the resolver */
     int64_t started_at;
     bool is_swept; /* it was already done at the last sweep */
-    char addresses[RESOLVER_ADDRESSES_SIZE];
+    struct address_list addresses;
     char host[];
 };
 
-void resolver_system_lookup(const char *host, char ret[static RESOLVER_ADDRESSES_SIZE]) {
+/* Alternates between IPv4 and IPv6, so that an unreachable family costs one connection attempt. */
+void resolver_system_lookup(const char *host, struct address_list *list) {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    struct addrinfo *list;
-    ret[0] = '\0';
-    if (getaddrinfo(host, NULL, &hints, &list) != 0)
+    struct addrinfo *found;
+    if (getaddrinfo(host, NULL, &hints, &found) != 0)
         return;
-    unsigned counts[2] = {0};
-    for (const struct addrinfo *a = list; a != NULL; a = a->ai_next) {
-        bool is_v6 = a->ai_family == AF_INET6;
-        char text[INET6_ADDRSTRLEN];
-        size_t n = strlen(ret);
-        if (counts[is_v6]++ < ADDRESSES_PER_FAMILY &&
-            getnameinfo(a->ai_addr, a->ai_addrlen, text, sizeof text, NULL, 0, NI_NUMERICHOST) == 0)
-            snprintf(ret + n, RESOLVER_ADDRESSES_SIZE - n, is_v6 ? "%s[%.*s]" : "%s%.*s",
-                     n > 0 ? "," : "", (int)strcspn(text, "%"), text);
+    struct address_list families[2] = {0};
+    for (const struct addrinfo *a = found; a != NULL; a = a->ai_next) {
+        struct address_list *f = &families[a->ai_family != found->ai_family];
+        if (f->count < ADDRESS_LIST_MAX / 2 && ip_address_of(a->ai_addr, &f->items[f->count]))
+            f->count++;
     }
-    freeaddrinfo(list);
+    freeaddrinfo(found);
+    for (unsigned i = 0; i < ADDRESS_LIST_MAX; i++) {
+        if (i / 2 < families[i % 2].count)
+            list->items[list->count++] = families[i % 2].items[i / 2];
+    }
 }
 
 static void entry_unref(struct resolver_entry *e) {
@@ -54,7 +53,7 @@ static void entry_unref(struct resolver_entry *e) {
 static void *run_lookup(void *arg) {
     struct resolver_entry *e = arg;
     int event_fd = e->event_fd;
-    e->lookup(e->host, e->addresses);
+    e->lookup(e->host, &e->addresses);
     e->is_done = true;
     entry_unref(e);
     (void)eventfd_write(event_fd, 1);
@@ -93,7 +92,7 @@ static void sweep(struct resolver *r, int64_t now) {
     for (struct resolver_entry **link = &r->entries, *e; (e = *link) != NULL;) {
         bool is_done = e->is_done;
         if (is_done && (e->is_swept || was_idle) &&
-            (e->addresses[0] == '\0' || now >= e->started_at + CACHE_MS)) {
+            (e->addresses.count == 0 || now >= e->started_at + CACHE_MS)) {
             *link = e->next;
             hash_table_remove(&r->by_host, &e->by_host);
             entry_unref(e);
@@ -104,16 +103,17 @@ static void sweep(struct resolver *r, int64_t now) {
     }
 }
 
-const char *resolver_get(struct resolver *r, const char *host, int64_t now) {
+const struct address_list *resolver_get(struct resolver *r, const char *host, int64_t now) {
+    static const struct address_list none;
     if (now >= r->sweep_at)
         sweep(r, now);
     uint64_t hash = hash64(span_str(host), 0);
     for (struct hash_link *l = hash_table_first(&r->by_host, hash); l; l = hash_table_next(l)) {
         const struct resolver_entry *e = (struct resolver_entry *)l;
         if (strcmp(e->host, host) == 0)
-            return e->is_done ? e->addresses : NULL;
+            return e->is_done ? &e->addresses : NULL;
     }
-    return start_lookup(r, host, hash, now) ? NULL : "";
+    return start_lookup(r, host, hash, now) ? NULL : &none;
 }
 
 void resolver_release(struct resolver *r) {

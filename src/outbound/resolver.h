@@ -1,14 +1,19 @@
 /* Resolves host names without blocking, and caches the results briefly. Each name in progress has its own thread, so
- * slow names cannot delay others. libcurl's resolver is unsuitable: ending a transfer waits for its lookup, which stalls
- * all other transfers. A resolver belongs to one thread. */
+ * slow names cannot delay others. A resolver belongs to one thread. */
 #pragma once
 
 #include "base/hash_table.h"
+#include "outbound/address.h"
 
-#define RESOLVER_ADDRESSES_SIZE 512
+#define ADDRESS_LIST_MAX 16
 
-/* Blocks, and writes a list such as "192.0.2.1,[2001:db8::1]", which is empty on failure. */
-typedef void resolver_lookup(const char *host, char ret[static RESOLVER_ADDRESSES_SIZE]);
+struct address_list {
+    struct ip_address items[ADDRESS_LIST_MAX];
+    unsigned count;
+};
+
+/* Blocks, and adds to an empty list, which stays empty on failure. */
+typedef void resolver_lookup(const char *host, struct address_list *list);
 resolver_lookup resolver_system_lookup;
 
 /* The owner sets the first two members and zeroes the others. */
@@ -23,4 +28,4 @@ struct resolver {
 /* Does not wait for lookups in progress. */
 void resolver_release(struct resolver *r);
 /* Returns the list, valid until the next call, or NULL while the lookup is in progress. */
-const char *resolver_get(struct resolver *r, const char *host, int64_t now);
+const struct address_list *resolver_get(struct resolver *r, const char *host, int64_t now);

@@ -1,7 +1,7 @@
-/* The origin of a webhook URL. It is read by the parser that later makes the call, so the two cannot disagree about
- * forms such as http://0x7f.1/. Any thread. */
+/* The parts of a webhook URL. libcurl's parser normalizes hosts such as 0x7f.1. Any thread. */
 #pragma once
 
+#include "base/bytes.h"
 #include "outbound/address.h"
 
 #define URL_HOST_SIZE 256
@@ -9,8 +9,13 @@
 struct url_origin {
     char host[URL_HOST_SIZE];  /* ASCII, without brackets */
     struct ip_address address; /* the port, and the address if `is_literal` */
+    uint32_t zone;             /* of a link-local IPv6 address */
     bool is_literal, is_tls;
 };
 
 /* Returns false unless the URL is a valid http or https URL. */
 bool url_origin_parse(const char *url, struct url_origin *ret);
+/* The path and query of a valid URL. The path may be empty. */
+struct span url_target(const char *url);
+/* Appends the value of an Authorization header if the URL has a user. */
+void url_add_authorization(const char *url, struct buf *out);

@@ -1,6 +1,6 @@
 /* Makes concurrent HTTP POST requests on a thread of its own, which starts with the first call. It reuses connections,
  * verifies certificates, follows no redirects, uses no proxy and decompresses nothing. The caller limits the number of
- * calls. All functions and callbacks run on the loop thread. */
+ * calls. The client's functions and callbacks run on the loop thread. */
 #pragma once
 
 #include "base/bytes.h"
@@ -20,7 +20,7 @@ struct webhook_result {
     int64_t retry_after_seconds;
     char error_class
         [16]; /* empty for 2xx; else Http404, Resolve, Connect, Tls, Timeout, Transfer or AddressRefused */
-    char error[256]; /* empty for AddressRefused; contains no URL query */
+    char error[256]; /* contains no URL query */
     struct buf body; /* the first bytes of the response */
 };
 
@@ -36,12 +36,16 @@ struct webhook_call {
 
     TAILQ_ENTRY(webhook_call) link;
     int64_t deadline;
+    bool needs_new_connection;
 };
 
 void webhook_call_init(struct webhook_call *call, const char *url, const struct url_origin *origin);
 void webhook_call_release(struct webhook_call *call);
 /* The name and the value must be valid in HTTP. */
 void webhook_call_add_header(struct webhook_call *call, struct span name, struct span value);
+bool webhook_call_has_header(const struct webhook_call *call, const char *name);
+/* Sets the result of a call that got no response. */
+void webhook_call_fail(struct webhook_call *call, const char *error_class, const char *reason);
 
 struct webhook_client *webhook_client_new(struct loop *loop);
 void webhook_client_free(struct webhook_client *c); /* stops it first */

@@ -65,8 +65,8 @@ struct push {
     struct webhook_client *client;
     struct dispatch_pool pool;
     struct hash_table by_queue;
-    LIST_HEAD(, endpoint) endpoints;
-    LIST_HEAD(, delivery) preparing;
+    LIST_HEAD(endpoint_list, endpoint) endpoints;
+    LIST_HEAD(delivery_list, delivery) preparing;
     struct buf detail;
     unsigned tests;
     int64_t sweep_at;

@@ -72,20 +72,6 @@ void push_template_release(struct push_template *t) {
 
 /* -- headers ---------------------------------------------------------------------------------- */
 
-static bool is_header_line(const char *line, const char *name) {
-    size_t n = strlen(name);
-    return strncasecmp(line, name, n) == 0 && (line[n] == ':' || line[n] == ';');
-}
-
-static bool has_header(const struct push_request *r, const char *name) {
-    const char *lines = (const char *)r->call.headers.p;
-    for (size_t i = 0; i < r->call.headers.n; i += strlen(lines + i) + 1) {
-        if (is_header_line(lines + i, name))
-            return true;
-    }
-    return false;
-}
-
 static void add_header(struct push_request *r, const char *name, struct span value) {
     webhook_call_add_header(&r->call, span_str(name), value);
 }
@@ -99,7 +85,7 @@ static void add_number(struct push_request *r, const char *name, uint64_t value)
 /* For values that come from the message, which never replace a header. */
 static void add_optional(struct push_request *r, const char *name, struct span value) {
     if (value.n > 0 && push_header_value_is_valid(value) && r->call.headers.n < HEADER_BYTES_MAX &&
-        !has_header(r, name))
+        !webhook_call_has_header(&r->call, name))
         add_header(r, name, value);
 }
 
@@ -239,7 +225,7 @@ void push_request_finish(struct push_request *r) {
     }
     if (r->wrapper.n > 0)
         wrap_body(r);
-    if (!has_header(r, "Content-Type"))
+    if (!webhook_call_has_header(&r->call, "Content-Type"))
         add_header(
             r, "Content-Type",
             span_str(is_json(buf_span(body)) ? "application/json" : "application/octet-stream"));
@@ -283,7 +269,7 @@ void push_request_detail(struct push_request *r, struct buf *out) {
         return;
     const char *lines = (const char *)r->call.headers.p;
     for (size_t i = 0; i < r->policy_header_bytes; i += strlen(lines + i) + 1) {
-        if (!is_header_line(lines + i, "Content-Type"))
+        if (strncasecmp(lines + i, "Content-Type:", strlen("Content-Type:")) != 0)
             redact(body, strchrnul(lines + i, ' '));
     }
     redact(body, strchrnul(r->call.url, '?'));

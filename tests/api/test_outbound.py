@@ -21,6 +21,13 @@ def test_a_hanging_receiver_does_not_delay_other_alerts(start):
         assert ids == sorted(ids)
 
 
+def test_the_credentials_in_an_alert_url_are_sent(start):
+    with Endpoint(200) as endpoint:
+        raise_alert(Client(start("--alerts-private"), now=T0), "orders", endpoint.url.replace("//", "//a:%40@"))
+        request = endpoint.take()
+    assert (request.path, request.headers["Authorization"]) == ("/hook", "Basic YTpA")
+
+
 def test_alerts_wait_while_outbound_is_off(start, tmp_path):
     config = tmp_path / "conf"
     config.write_text("outbound = off\n")

@@ -177,6 +177,55 @@ def test_failures_record_the_status_and_the_start_of_the_body(client, endpoint):
     assert attempt["error_class"] == "Http307" and attempt["error"].endswith("/hook/moved)") and len(endpoint.received) == 4
 
 
+def test_response_framings(client, endpoint):
+    q = pushing(client, endpoint.url, max_retries=1)
+    ok = b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"
+    for response, error, is_reused in [
+            (b"HTTP/1.1 103 Early Hints\r\nLink: x\r\n\r\n" + ok, None, True),
+            (b"HTTP/1.1 204\r\nContent-Length: 5\r\n\r\n", None, True),
+            (b"HTTP/1.1 500 \r\nTransfer-Encoding: chunked\r\n\r\n2\r\nno\r\n0\r\n\r\n", "Http500", True),
+            (ok.replace(b"1.1", b"1.0"), None, False),
+            (ok.replace(b"OK", b"OK\r\nConnection: close"), None, False),
+            (b"HTTP/1.0 200 OK\nContent-Length: 0\n\n", None, False),
+            (ok.replace(b"200", b"404") + ok, "Http404", False),
+            (b"HTTP/1.1 100 Continue\r\n\r\n" * 3000, "Transfer", False),
+            (b"220 mail ready\r\n", "Transfer", False)]:
+        m = q.enqueue()
+        request = endpoint.take()
+        request.send(response)
+        wait_for(q, processing=0)
+        assert q.read(m).get("error_class") == error, response
+        q.enqueue()
+        assert (endpoint.take().respond().connection is request.connection) == is_reused, response
+        wait_for(q, processing=0)
+
+
+def test_a_reused_connection_that_closes_is_replaced_once(client, endpoint):
+    q = pushing(client, endpoint.url, max_retries=1)
+    q.enqueue()
+    endpoint.take().respond()
+    wait_for(q, succeeded=1)
+    m = q.enqueue()
+    for _ in range(2):
+        endpoint.take().disconnect()
+    assert dead_letter(q, m)["error_class"] == "Transfer"
+
+
+@pytest.mark.parametrize("status", [200, 413])
+def test_a_response_before_the_end_of_the_upload(serve, status):
+    size = 8 * 2**20
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        listener.settimeout(60)
+        q = pushing(serve(*ALLOW, "--payload-max", "8M"), f"http://127.0.0.1:{listener.getsockname()[1]}?a#b", max_retries=1)
+        q.batch([{"payload": "x" * size}])
+        with listener.accept()[0] as peer, peer.makefile("rb") as request:
+            peer.settimeout(60)
+            assert request.readline() == b"POST /?a HTTP/1.1\r\n"
+            peer.sendall(b"HTTP/1.0 %d Early\r\nContent-Length: 0\r\n\r\n" % status)
+            assert status != 200 or len(request.read()) > size
+            wait_for(q, processing=0, dead=int(status != 200))
+
+
 def test_only_a_rule_makes_a_status_final(client, endpoint):
     q = pushing(client, endpoint.url, backoff=AT_ONCE, rules=[{"error": "Http422", "action": "dead"}])
     m = q.enqueue()
@@ -348,6 +397,10 @@ def test_certificates_are_verified(serve, client, tmp_path):
         for caller, host, error in [(client, "localhost", "Tls"), (trusting, "127.0.0.1", "Tls"), (trusting, "localhost", None)]:
             q = pushing(caller, f"https://{host}:{secure.port}/")
             assert caller.post(q.path + "/push/test").json["error_class"] == error
+        q.batch([{"payload": "x" * 1000000}] * 10)
+        wait_for(q, succeeded=10)
+        assert [len(r.body) for r in secure.received[1:]] == [1000000] * 10
+        assert secure.received[0].headers["Host"] == f"localhost:{secure.port}"
 
 
 # -- the policy --------------------------------------------------------------------------------------------------------------

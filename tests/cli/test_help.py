@@ -12,7 +12,7 @@ COMMANDS = ["queues", "enqueue", "claim", "succeed", "fail", "release", "extend"
             "attempts", "diff", "redrive", "jobs", "discard", "cancel", "hurry", "undiscard", "edit", "purge", "pause", "resume", "park", "unpark", "export", "import",
             "audit", "stats", "token", "top", "workers", "classify", "doctor", "config", "cluster", "plan", "balance", "apply", "dump", "import-rabbitmq", "import-sqs",
             "publish", "topics", "topic", "subscribe", "unsubscribe", "source", "guard",
-            "policies", "policy", "vhosts", "vhost", "work", "backup", "bench", "completion", "version", "help"]
+            "policies", "policy", "vhosts", "vhost", "work", "push", "backup", "bench", "completion", "version", "help"]
 
 
 def test_overview_lists_every_command():

@@ -1,6 +1,6 @@
-/* The networks of push-allow, and push policies, whose masking must be reversible. */
+/* Responses, the networks of push-allow, and push policies, whose masking must be reversible. */
 #include "model/policy/push_policy.h"
-#include "outbound/address.h"
+#include "outbound/response.h"
 
 #include <assert.h>
 
@@ -12,7 +12,23 @@ static void check_network(const char *text) {
         assert(address_check(&rules, &rules.allowed[0].address, false) == ADDRESS_ALLOWED);
 }
 
+static void check_response(const uint8_t *data, size_t size, size_t step) {
+    struct webhook_result result = {0};
+    struct response_reader reader;
+    buf_init(&result.body, WEBHOOK_RESPONSE_KEPT);
+    response_reader_init(&reader, &result);
+    enum response_state state = RESPONSE_INCOMPLETE;
+    for (size_t i = 0; i < size && state == RESPONSE_INCOMPLETE; i += step)
+        state = response_reader_feed(&reader, span_of(data + i, step));
+    assert(state != RESPONSE_COMPLETE || result.status >= 200);
+    assert((result.status >= 300) == (result.error_class[0] != '\0'));
+    assert(span_is_utf8(span_str(result.error)) && result.retry_after_seconds >= 0);
+    buf_release(&result.body);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    check_response(data, size, 1);
+    check_response(data, size, size);
     struct buf storage[4];
     for (int i = 0; i < 4; i++)
         buf_init(&storage[i], SIZE_MAX);

@@ -13,12 +13,12 @@ enum { SLOW_NAMES = 50 };
 static sem_t gate;
 static atomic_int lookups;
 
-static void mock_lookup(const char *host, char ret[static RESOLVER_ADDRESSES_SIZE]) {
+static void mock_lookup(const char *host, struct address_list *list) {
     if (strncmp(host, "slow", 4) == 0)
         sem_wait(&gate);
     else
         lookups++;
-    snprintf(ret, RESOLVER_ADDRESSES_SIZE, "%s", strcmp(host, "good") == 0 ? "127.0.0.1" : "");
+    list->count = strcmp(host, "good") == 0;
 }
 
 static void wait_for_lookups(int event_fd, eventfd_t count) {
@@ -26,10 +26,10 @@ static void wait_for_lookups(int event_fd, eventfd_t count) {
         CHECK(eventfd_read(event_fd, &n) == 0);
 }
 
-static const char *resolve(struct resolver *r, const char *host, int64_t now) {
+static unsigned resolve(struct resolver *r, const char *host, int64_t now) {
     if (resolver_get(r, host, now) == NULL)
         wait_for_lookups(r->event_fd, 1);
-    return resolver_get(r, host, now);
+    return resolver_get(r, host, now)->count;
 }
 
 static void slow_names_delay_neither_other_names_nor_the_release(void) {
@@ -40,7 +40,7 @@ static void slow_names_delay_neither_other_names_nor_the_release(void) {
         CHECK(resolver_get(&r, host, 0) == NULL);
     }
     CHECK_EQ(r.by_host.count, SLOW_NAMES);
-    CHECK(strcmp(resolve(&r, "good", 0), "127.0.0.1") == 0);
+    CHECK(resolve(&r, "good", 0) == 1);
     resolver_release(&r);
     for (int i = 0; i < SLOW_NAMES; i++)
         sem_post(&gate);
@@ -53,8 +53,7 @@ static void failures_expire_sooner_than_addresses(void) {
     const int steps[][2] = {{0, 2}, {500, 2}, {5000, 3}, {30000, 5}}; /* time, lookups so far */
     lookups = 0;
     for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
-        CHECK(*resolve(&r, "good", steps[i][0]) != '\0' &&
-              *resolve(&r, "bad", steps[i][0]) == '\0');
+        CHECK(resolve(&r, "good", steps[i][0]) != 0 && resolve(&r, "bad", steps[i][0]) == 0);
         CHECK_EQ(lookups, steps[i][1]);
     }
     resolver_release(&r);

@@ -4,6 +4,7 @@
 #include "base/secrets.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <strings.h>
 
 enum { KEY_BYTES_MIN = 24, HEADERS_MAX = 16, HEADER_NAME_BYTES_MAX = 64 };
@@ -88,9 +89,16 @@ static bool is_mask(const struct json *v) {
 }
 
 static bool is_reference(const struct json *v) {
+    return json_is(v, JSON_OBJECT);
+}
+
+static void check_reference(const struct json *v, const char *prefix, struct field_errors *errors) {
+    static const char *const names[] = {"name", NULL};
     const struct json *name = json_get(v, "name");
-    return json_count(v) == 1 && json_is(name, JSON_STRING) &&
-           secret_name_is_valid(json_string(name));
+    fields_known(&(struct fields){.object = v, .prefix = prefix, .errors = errors}, names);
+    if (!json_is(name, JSON_STRING) || !secret_name_is_valid(json_string(name)))
+        field_error_add(errors, prefix, "name", name == NULL ? "required" : "out_of_range",
+                        "must name a file in secrets-dir");
 }
 
 static void check_secrets(const struct json *secrets, struct field_errors *errors) {
@@ -102,8 +110,11 @@ static void check_secrets(const struct json *secrets, struct field_errors *error
     for (size_t i = 0; i < json_count(secrets); i++) {
         const struct json *v = json_at(secrets, i);
         struct push_key key;
-        if (!is_mask(v) && !is_reference(v) &&
-            !(json_is(v, JSON_STRING) && push_key_parse(json_string(v), &key)))
+        char prefix[40];
+        snprintf(prefix, sizeof prefix, "push.secrets[%zu].", i);
+        if (is_reference(v))
+            check_reference(v, prefix, errors);
+        else if (!is_mask(v) && !(json_is(v, JSON_STRING) && push_key_parse(json_string(v), &key)))
             field_error_add(
                 errors, "push.", "secrets", "out_of_range",
                 "must each be whsec_ followed by 24 to 64 bytes in base64, or {\"name\": FILE}");
@@ -119,11 +130,15 @@ static void check_headers(const struct json *headers, struct field_errors *error
     for (size_t i = 0; i < json_count(headers); i++) {
         struct span name = json_name_at(headers, i);
         const struct json *v = json_member_at(headers, i);
+        char prefix[HEADER_NAME_BYTES_MAX + 16];
+        snprintf(prefix, sizeof prefix, "push.headers.%.*s.", HEADER_NAME_BYTES_MAX,
+                 (const char *)name.p);
         if (!push_header_name_is_allowed(name))
             field_error_add(errors, "push.headers.", (const char *)name.p, "not_allowed",
                             "is reserved or not a valid header name");
-        else if (!is_reference(v) &&
-                 !(json_is(v, JSON_STRING) && push_header_value_is_valid(json_string(v))))
+        else if (is_reference(v))
+            check_reference(v, prefix, errors);
+        else if (!(json_is(v, JSON_STRING) && push_header_value_is_valid(json_string(v))))
             field_error_add(errors, "push.headers.", (const char *)name.p, "out_of_range",
                             "must be one line of at most %d bytes, or {\"name\": FILE}",
                             PUSH_HEADER_VALUE_MAX);

@@ -1,0 +1,285 @@
+/*     connecting (each allowed address in turn) -> handshaking -> exchanging <-> idle
+ *
+ * Sockets are edge-triggered, so a call on an idle connection costs one send and one receive. */
+#include "outbound/pool.h"
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "outbound/response.h"
+
+#include <stdlib.h>
+#include <sys/epoll.h>
+#include <sys/param.h>
+
+enum {
+    NEXT_ADDRESS_MS = 2000,
+    IDLE_MS = 30000,
+    IDLE_CONNECTIONS_MAX = 4096,
+    COPIED_BODY_BYTES_MAX = 8192, /* a smaller body is sent together with the head */
+    RECEIVE_BYTES = 16384,        /* a whole TLS record */
+};
+
+struct pooled_connection {
+    struct hash_link by_origin; /* first */
+    LIST_ENTRY(pooled_connection) link;
+    struct connection_pool *pool;
+    enum { CONNECTING, HANDSHAKING, EXCHANGING, IDLE } state;
+    int64_t deadline;
+    struct url_origin origin;
+    struct address_list addresses; /* the allowed ones */
+    unsigned addresses_tried;
+    struct client_socket socket;
+    bool is_reused;
+
+    struct webhook_call *call;
+    struct buf head;
+    struct span unsent_head, unsent_body;
+    struct response_reader response;
+    enum response_state progress;
+};
+
+static uint64_t hash_origin(const struct url_origin *o) {
+    return hash64(span_str(o->host), o->address.port);
+}
+
+static void connection_free(struct pooled_connection *c) {
+    if (c->state == IDLE)
+        hash_table_remove(&c->pool->idle, &c->by_origin);
+    LIST_REMOVE(c, link);
+    client_socket_close(&c->socket);
+    buf_release(&c->head);
+    free(c);
+}
+
+/* A status that has been received stands, even if the rest of the response is missing. */
+static void fail(struct pooled_connection *c, const char *error_class, const char *reason) {
+    if (c->call->result.status == 0)
+        webhook_call_fail(c->call, error_class, reason);
+    TAILQ_INSERT_TAIL(&c->pool->ended, c->call, link);
+    connection_free(c);
+}
+
+/* -- the exchange ----------------------------------------------------------------------------- */
+
+static void write_head(const struct webhook_call *call, struct buf *out) {
+    struct span target = url_target(call->url);
+    const struct url_origin *o = &call->origin;
+    bool is_v6 = strchr(o->host, ':') != NULL;
+    buf_add_str(out, target.n > 0 && target.p[0] == '/' ? "POST " : "POST /");
+    buf_add_span(out, target);
+    buf_add_str(out, is_v6 ? " HTTP/1.1\r\nHost: [" : " HTTP/1.1\r\nHost: ");
+    buf_add_str(out, o->host);
+    buf_add_str(out, is_v6 ? "]" : "");
+    if (o->address.port != (o->is_tls ? 443 : 80)) {
+        buf_add_byte(out, ':');
+        buf_add_u64(out, o->address.port);
+    }
+    if (!webhook_call_has_header(call, "User-Agent"))
+        buf_add_str(out, "\r\nUser-Agent: nixie/" NIXIE_VERSION);
+    if (!webhook_call_has_header(call, "Accept"))
+        buf_add_str(out, "\r\nAccept: */*");
+    const char *lines = (const char *)call->headers.p;
+    for (size_t i = 0; i < call->headers.n; i += strlen(lines + i) + 1) {
+        buf_add_str(out, "\r\n");
+        buf_add_str(out, lines + i);
+    }
+    buf_add_str(out, "\r\nContent-Length: ");
+    buf_add_u64(out, call->body.n);
+    buf_add_str(out, "\r\n\r\n");
+}
+
+/* The peer may close an idle connection just as a request is sent. That is no failure of the endpoint. */
+static void on_disconnect(struct pooled_connection *c) {
+    if (!c->is_reused || c->response.bytes > 0) {
+        fail(c, "Transfer", c->socket.error);
+        return;
+    }
+    c->call->needs_new_connection = true;
+    TAILQ_INSERT_TAIL(&c->pool->waiting, c->call, link);
+    connection_free(c);
+}
+
+static void on_response(struct pooled_connection *c, bool is_reusable) {
+    struct connection_pool *p = c->pool;
+    if (c->call->result.status == 0)
+        webhook_call_fail(c->call, "Transfer", "the response is not valid HTTP");
+    TAILQ_INSERT_TAIL(&p->ended, c->call, link);
+    if (!is_reusable || p->idle.count == IDLE_CONNECTIONS_MAX) {
+        connection_free(c);
+        return;
+    }
+    c->call = NULL;
+    c->state = IDLE;
+    c->deadline = p->now + IDLE_MS;
+    hash_table_add(&p->idle, &c->by_origin, hash_origin(&c->origin));
+}
+
+/* Also reads during an upload and after it has failed, because a server may refuse a large body early. */
+static void exchange(struct pooled_connection *c, uint32_t events) {
+    enum socket_result sent = client_socket_send(&c->socket, &c->unsent_head);
+    if (sent == SOCKET_OK)
+        sent = client_socket_send(&c->socket, &c->unsent_body);
+    if (events == 0 && sent != SOCKET_FAILED)
+        return;
+    uint8_t bytes[RECEIVE_BYTES];
+    enum socket_result received = SOCKET_OK;
+    for (size_t n;
+         c->progress == RESPONSE_INCOMPLETE &&
+         (received = client_socket_receive(&c->socket, bytes, sizeof bytes, &n)) == SOCKET_OK;)
+        c->progress = response_reader_feed(&c->response, span_of(bytes, n));
+    if (sent == SOCKET_WAIT && c->call->result.status / 100 == 2)
+        return; /* the server accepted early and still needs the body */
+    if (c->progress != RESPONSE_INCOMPLETE)
+        on_response(c, c->progress == RESPONSE_COMPLETE && sent == SOCKET_OK &&
+                           !(events & EPOLLRDHUP));
+    else if (sent == SOCKET_FAILED || received == SOCKET_FAILED)
+        on_disconnect(c);
+}
+
+static void begin_exchange(struct pooled_connection *c, uint32_t events) {
+    c->state = EXCHANGING;
+    c->deadline = c->call->deadline;
+    buf_clear(&c->head);
+    write_head(c->call, &c->head);
+    c->unsent_body = buf_span(&c->call->body);
+    if (c->unsent_body.n <= COPIED_BODY_BYTES_MAX) {
+        buf_add_span(&c->head, c->unsent_body);
+        c->unsent_body.n = 0;
+    }
+    c->unsent_head = buf_span(&c->head);
+    c->progress = RESPONSE_INCOMPLETE;
+    response_reader_init(&c->response, &c->call->result);
+    exchange(c, events);
+}
+
+/* -- connecting ------------------------------------------------------------------------------- */
+
+static void connect_next(struct pooled_connection *c) {
+    const struct connection_pool *p = c->pool;
+    struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET, .data.ptr = c};
+    while (c->addresses_tried < c->addresses.count) {
+        client_socket_close(&c->socket);
+        if (!client_socket_connect(&c->socket, &c->addresses.items[c->addresses_tried++],
+                                   c->origin.zone))
+            continue;
+        int64_t left_ms = c->call->deadline - p->now;
+        c->deadline =
+            p->now +
+            (c->addresses_tried < c->addresses.count ? MIN(left_ms / 2, NEXT_ADDRESS_MS) : left_ms);
+        if (epoll_ctl(p->epoll_fd, EPOLL_CTL_ADD, c->socket.fd, &event) == 0)
+            return;
+        c->socket.error = "too many open connections";
+    }
+    fail(c, "Connect", c->socket.error);
+}
+
+static void open_connection(struct connection_pool *p, struct webhook_call *call,
+                            const struct address_list *addresses) {
+    struct pooled_connection *c = mem_alloc(sizeof *c);
+    c->pool = p;
+    c->call = call;
+    c->origin = call->origin;
+    c->socket.fd = -1;
+    buf_init(&c->head, SIZE_MAX);
+    LIST_INSERT_HEAD(&p->connections, c, link);
+    enum address_result refusal = ADDRESS_ALLOWED;
+    for (unsigned i = 0; i < addresses->count; i++) {
+        struct ip_address a = addresses->items[i];
+        a.port = c->origin.address.port;
+        refusal = address_check(p->rules, &a, c->origin.is_tls);
+        if (refusal == ADDRESS_ALLOWED)
+            c->addresses.items[c->addresses.count++] = a;
+    }
+    if (addresses->count == 0) {
+        fail(c, "Resolve", "the host name could not be resolved");
+    } else if (c->addresses.count == 0) {
+        call->result.refusal = refusal;
+        fail(c, "AddressRefused", "the address is not allowed");
+    } else {
+        connect_next(c);
+    }
+}
+
+static void handshake(struct pooled_connection *c, uint32_t events) {
+    c->state = HANDSHAKING;
+    c->deadline = c->call->deadline;
+    enum socket_result result =
+        c->origin.is_tls ? client_socket_handshake(&c->socket, &c->pool->trust, &c->origin)
+                         : SOCKET_OK;
+    if (result == SOCKET_OK)
+        begin_exchange(c, events);
+    else if (result == SOCKET_FAILED)
+        fail(c, "Tls", c->socket.error);
+}
+
+/* -- the pool --------------------------------------------------------------------------------- */
+
+/* Comparing the address lets a busy queue follow a change in DNS. */
+static bool can_carry(const struct pooled_connection *c, const struct url_origin *o,
+                      const struct address_list *addresses) {
+    const struct ip_address *peer = &c->addresses.items[c->addresses_tried - 1];
+    bool is_listed = false;
+    for (unsigned i = 0; i < addresses->count; i++)
+        is_listed |= memcmp(peer->bytes, addresses->items[i].bytes, sizeof peer->bytes) == 0;
+    return is_listed && peer->port == o->address.port && c->origin.is_tls == o->is_tls &&
+           c->origin.zone == o->zone && strcmp(c->origin.host, o->host) == 0;
+}
+
+void connection_pool_start(struct connection_pool *p, struct webhook_call *call,
+                           const struct address_list *addresses) {
+    struct hash_link *l =
+        call->needs_new_connection ? NULL : hash_table_first(&p->idle, hash_origin(&call->origin));
+    while (l != NULL && !can_carry((struct pooled_connection *)l, &call->origin, addresses))
+        l = hash_table_next(l);
+    if (l == NULL) {
+        open_connection(p, call, addresses);
+        return;
+    }
+    hash_table_remove(&p->idle, l);
+    struct pooled_connection *c = (struct pooled_connection *)l;
+    c->call = call;
+    c->is_reused = true;
+    begin_exchange(c, 0);
+}
+
+void connection_pool_handle(struct pooled_connection *c, uint32_t epoll_events) {
+    uint8_t byte;
+    size_t n;
+    if (c->state == EXCHANGING)
+        exchange(c, epoll_events);
+    else if (c->state == CONNECTING && !client_socket_is_connected(&c->socket))
+        connect_next(c);
+    else if (c->state != IDLE)
+        handshake(c, epoll_events);
+    else if (client_socket_receive(&c->socket, &byte, 1, &n) != SOCKET_WAIT)
+        connection_free(c);
+}
+
+void connection_pool_expire(struct connection_pool *p) {
+    for (struct pooled_connection *c = LIST_FIRST(&p->connections), *next; c != NULL; c = next) {
+        next = LIST_NEXT(c, link);
+        if (p->now < c->deadline)
+            continue;
+        if (c->state == IDLE)
+            connection_free(c);
+        else if (p->now < c->call->deadline)
+            connect_next(c);
+        else
+            fail(c, "Timeout",
+                 c->state == EXCHANGING ? "no response within the timeout"
+                                        : "no connection within the timeout");
+    }
+}
+
+void connection_pool_release(struct connection_pool *p) {
+    for (struct pooled_connection *c = LIST_FIRST(&p->connections), *next; c != NULL; c = next) {
+        next = LIST_NEXT(c, link);
+        if (c->call != NULL) {
+            c->call->result.is_cancelled = c->call->result.status == 0;
+            TAILQ_INSERT_TAIL(&p->ended, c->call, link);
+        }
+        connection_free(c);
+    }
+    hash_table_release(&p->idle);
+    trust_store_release(&p->trust);
+}

@@ -1,0 +1,30 @@
+/* The HTTP/1.1 connections of a webhook client, which carry one call at a time. Internal to the client's thread. */
+#pragma once
+
+#include "outbound/resolver.h"
+#include "outbound/socket.h"
+#include "outbound/webhook_client.h"
+
+TAILQ_HEAD(call_list, webhook_call);
+
+struct connection_pool {
+    /* Set by the owner. */
+    const struct address_rules *rules;
+    struct trust_store trust;
+    int epoll_fd; /* the pointer of each event is a connection */
+    int64_t now;  /* on the clock of the calls' deadlines */
+    /* Emptied by the owner. Calls return to `waiting` if a reused connection turns out to be closed. */
+    struct call_list waiting, ended;
+
+    LIST_HEAD(pooled_connection_list, pooled_connection) connections;
+    struct hash_table idle; /* by origin */
+};
+
+/* Starts the call on an idle connection to one of the addresses, or on a new one. No addresses mean that the lookup failed. */
+void connection_pool_start(struct connection_pool *p, struct webhook_call *call,
+                           const struct address_list *addresses);
+void connection_pool_handle(struct pooled_connection *c, uint32_t epoll_events);
+/* Enforces the timeouts. Must not run between epoll_wait and the handling of its events. */
+void connection_pool_expire(struct connection_pool *p);
+/* Cancels the calls in progress, which move to `ended`. */
+void connection_pool_release(struct connection_pool *p);
