@@ -196,13 +196,12 @@ static bool handshake(struct rabbit_client *c) {
         return false;
     c->channel_max = tune->channel_max != 0 ? tune->channel_max : UINT16_MAX;
     c->frame_max = tune->frame_max >= FRAME_MAX_LEAST ? tune->frame_max : FRAME_MAX_MOST;
-    method_write(
-        &c->out, 0, AMQP_CONNECTION_TUNE_OK_METHOD,
-        &(amqp_connection_tune_ok_t){.channel_max = c->channel_max,
-                                     .frame_max = c->frame_max,
-                                     .heartbeat = c->has_heartbeats ? HEARTBEAT_SECONDS : 0});
-    c->is_open = rabbit_call(c, 0, AMQP_CONNECTION_OPEN_METHOD,
-                             &(amqp_connection_open_t){.virtual_host = method_str(c->url.vhost)});
+    amqp_connection_tune_ok_t tune_ok = {.channel_max = c->channel_max,
+                                         .frame_max = c->frame_max,
+                                         .heartbeat = c->has_heartbeats ? HEARTBEAT_SECONDS : 0};
+    method_write(&c->out, 0, AMQP_CONNECTION_TUNE_OK_METHOD, &tune_ok);
+    amqp_connection_open_t open = {.virtual_host = method_str(c->url.vhost)};
+    c->is_open = rabbit_call(c, 0, AMQP_CONNECTION_OPEN_METHOD, &open);
     return c->is_open;
 }
 

@@ -41,15 +41,15 @@ void rabbit_subscription_adjust(struct rabbit_subscription *s, size_t demand, st
         snprintf(s->consumer_tag, sizeof s->consumer_tag, "nixie-%" PRIu32, ++s->consumers);
         method_write(out, s->channel, AMQP_BASIC_QOS_METHOD,
                      &(amqp_basic_qos_t){.prefetch_count = prefetch});
-        method_write(out, s->channel, AMQP_BASIC_CONSUME_METHOD,
-                     &(amqp_basic_consume_t){.queue = method_str(s->queue.name),
-                                             .consumer_tag = method_str(s->consumer_tag)});
+        amqp_basic_consume_t consume = {.queue = method_str(s->queue.name),
+                                        .consumer_tag = method_str(s->consumer_tag)};
+        method_write(out, s->channel, AMQP_BASIC_CONSUME_METHOD, &consume);
         s->prefetch = prefetch;
         s->phase = RABBIT_CONSUMING;
     } else if (s->phase == RABBIT_CONSUMING &&
                (demand < s->prefetch || prefetch > 4 * s->prefetch)) {
-        method_write(out, s->channel, AMQP_BASIC_CANCEL_METHOD,
-                     &(amqp_basic_cancel_t){.consumer_tag = method_str(s->consumer_tag)});
+        amqp_basic_cancel_t cancel = {.consumer_tag = method_str(s->consumer_tag)};
+        method_write(out, s->channel, AMQP_BASIC_CANCEL_METHOD, &cancel);
         s->phase = RABBIT_CANCELLING;
     }
 }
@@ -62,9 +62,8 @@ void rabbit_subscription_acknowledge(struct rabbit_subscription *s,
     /* A cumulative acknowledgement would include an earlier truncated message. */
     while (s->acknowledged < last) {
         s->acknowledged = s->holds_truncated ? s->acknowledged + 1 : last;
-        method_write(
-            out, s->channel, AMQP_BASIC_ACK_METHOD,
-            &(amqp_basic_ack_t){.delivery_tag = s->acknowledged, .multiple = !s->holds_truncated});
+        amqp_basic_ack_t ack = {.delivery_tag = s->acknowledged, .multiple = !s->holds_truncated};
+        method_write(out, s->channel, AMQP_BASIC_ACK_METHOD, &ack);
     }
     if (receipt->is_truncated) {
         s->acknowledged = receipt->tag;

@@ -58,10 +58,9 @@ static void write_message(struct writer *w, struct publication *p) {
         return;
     }
     const size_t start = c->out.n;
-    method_write(
-        &c->out, CHANNEL, AMQP_BASIC_PUBLISH_METHOD,
-        &(amqp_basic_publish_t){.routing_key = method_bytes(p->keeps_key ? p->key : d->topic),
-                                .mandatory = true});
+    amqp_basic_publish_t method = {.routing_key = method_bytes(p->keeps_key ? p->key : d->topic),
+                                   .mandatory = true};
+    method_write(&c->out, CHANNEL, AMQP_BASIC_PUBLISH_METHOD, &method);
     const size_t header = frame_begin(&c->out, FRAME_HEADER, CHANNEL);
     rabbit_message_write(d, c->url.user, p->keeps_key, &c->out);
     frame_end(&c->out, header);

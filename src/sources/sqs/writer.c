@@ -42,7 +42,7 @@ static void settle_entry(const struct sqs_request *r, size_t index, bool has_mar
         settle(d, json_is(fault, JSON_BOOL) && json_bool(fault) ? SOURCE_REFUSED : SOURCE_RETRY,
                sqs_text(failed, sqs_text(failed, "Message").n > 0 ? "Message" : "Code"));
     } else if (sent != NULL) {
-        settle(d, SOURCE_SENT, has_mark ? (struct span){0} : sqs_text(sent, "MessageId"));
+        settle(d, SOURCE_SENT, has_mark ? span_str("") : sqs_text(sent, "MessageId"));
     } else {
         settle(d, SOURCE_RETRY, span_str("SQS did not confirm the message"));
     }
