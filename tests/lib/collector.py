@@ -171,6 +171,7 @@ class QueueBrokerTests:
         assert letter["payload"] == "a" and "does not exist" in letter["last_error"]
 
     def test_live_consumption_is_bounded(self, nixie, broker):
+        broker.options.pop("visibility-timeout", None)  # the short one of these tests must not expire here
         broker.put(broker.work, numbered(90))
         nixie.add(live=[broker.work], backlog=3)
         nixie.wait(consumed=3, lag=87)

@@ -1,0 +1,128 @@
+import itertools
+import json
+import urllib.request
+
+import pika
+import pytest
+
+from lib.collector import Collector, certificate
+from lib.observe import eventually
+from lib.rabbitmq import RabbitMQ, free_port
+
+names = itertools.count()
+CONFIG = """
+max_message_size = 1000000
+management.tcp.ip = 127.0.0.1
+management.tcp.port = {server.management_port}
+management_agent.disable_metrics_collector = true
+listeners.ssl.1 = 127.0.0.1:{server.tls_port}
+ssl_options.certfile = {server.dir}/server.crt
+ssl_options.keyfile = {server.dir}/server.key
+"""
+
+
+class QuietRabbitMQ(RabbitMQ):
+    def environment(self):
+        """Idle schedulers sleep instead of spinning."""
+        variables = super().environment()
+        variables["RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS"] += " +S 2 +sbwt none +sbwtdcpu none +sbwtdio none"
+        return variables
+
+    def await_port(self, process, port, seconds):
+        super().await_port(process, port, 240)
+
+    def manage(self, path, **body):
+        headers = {"Authorization": "Basic Z3Vlc3Q6Z3Vlc3Q=", "Content-Type": "application/json"}  # guest:guest
+        request = urllib.request.Request(f"http://127.0.0.1:{self.management_port}/api/{path}", json.dumps(body).encode(), headers,
+                                         method="PUT")
+        urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=120).close()
+
+
+class Broker:
+    """A quorum queue `work` that dead-letters to the quorum queue `dlq`. A message that is returned to `work` dies."""
+
+    def __init__(self, server):
+        self.server, self.queues = server, []
+        self.url = f"amqp://nixie@127.0.0.1:{server.amqp_port}"
+        self.secrets = {"rabbit": "a-dummy-password"}
+        self.options = {"password": "rabbit", "management-url": f"http://127.0.0.1:{server.management_port}"}
+        self.connect()
+        name = f"q{next(names)}-work"
+        self.dlq = self.declare(name + "-dlq", queue_type="quorum")
+        self.work = self.declare(name, self.dlq, queue_type="quorum", delivery_limit=0)
+
+    def connect(self):
+        self.connection = pika.BlockingConnection(
+            pika.ConnectionParameters("127.0.0.1", self.server.amqp_port, heartbeat=0, socket_timeout=120, stack_timeout=120))
+        self.channel = self.connection.channel()
+        self.channel.tx_select()
+
+    def restart(self):
+        self.server.start()
+        self.connect()
+
+    def declare(self, name, dlq=None, **arguments):
+        arguments.update({"dead_letter_exchange": "", "dead_letter_routing_key": dlq} if dlq else {})
+        self.channel.queue_declare(name, durable=True, arguments={"x-" + k.replace("_", "-"): v for k, v in arguments.items()})
+        self.queues.append(name)
+        return name
+
+    def delete(self, queue):
+        self.channel.queue_delete(queue)
+
+    def depth(self, queue):
+        return self.channel.queue_declare(queue, passive=True).method.message_count
+
+    def put(self, key, bodies, exchange="", **properties):
+        for body in bodies:
+            self.channel.basic_publish(exchange, key, body, pika.BasicProperties(**{"delivery_mode": 2, **properties}))
+        self.channel.tx_commit()
+
+    def receive(self, queue, count):
+        """Returns (method, properties, body) of each, without acknowledging."""
+        messages = []
+        for message in itertools.islice(self.channel.consume(queue, inactivity_timeout=120), count):
+            assert message[0], f"only {len(messages)} of {count} messages arrived"
+            messages.append(message)
+        self.channel.cancel()
+        return messages
+
+    def take(self, queue, count):
+        return [body.decode() for _, _, body in self.receive(queue, count)]
+
+    def fail(self, count, queue=None):
+        for method, _, _ in self.receive(queue or self.work, count):
+            self.channel.basic_reject(method.delivery_tag, requeue=False)
+        self.channel.tx_commit()
+
+    def was_never_delivered(self, queue):
+        eventually(lambda: self.depth(queue))
+        return not any(method.redelivered for method, _, _ in self.receive(queue, self.depth(queue)))
+
+
+@pytest.fixture(scope="session")
+def rabbitmq(tmp_path_factory):
+    server = QuietRabbitMQ(tmp_path_factory.mktemp("rabbitmq"))
+    server.management_port, server.tls_port = free_port(), free_port()
+    certificate(server.dir, "server")
+    (server.dir / "enabled_plugins").write_text("[rabbitmq_management].\n")
+    with (server.dir / "rabbitmq.conf").open("a") as config:
+        config.write(CONFIG.format(server=server))
+    with server:
+        server.manage("users/nixie", password="a-dummy-password", tags="management")
+        server.manage("permissions/%2F/nixie", configure="^$", write=r"^amq\.default$", read="^(?!forbidden)")
+        yield server
+
+
+@pytest.fixture
+def broker(rabbitmq):
+    made = Broker(rabbitmq)
+    yield made
+    for queue in made.queues:
+        made.delete(queue)
+    made.connection.close()
+
+
+@pytest.fixture
+def nixie(broker, start, tmp_path):
+    return Collector(start, tmp_path, broker)

@@ -1,0 +1,154 @@
+"""Replies of Amazon SQS that the test servers never give by themselves, and invalid definitions."""
+import ssl
+
+import botocore.auth
+import botocore.awsrequest
+import botocore.credentials
+import pytest
+
+from lib.collector import certificate, numbered
+from lib.observe import eventually
+from lib.sqs_broker import KEY, SECRET, SqsProxy, credentials
+
+
+def failed(entries):
+    return [{"Id": entry["Id"], "Code": "InternalError", "SenderFault": False} for entry in entries]
+
+
+def strings(**values):
+    return {name: {"DataType": "String", "StringValue": value} for name, value in values.items()}
+
+
+def test_a_failed_deletion_creates_no_second_letter(nixie, broker, proxy):
+    proxy.hooks["DeleteMessageBatch"] = lambda body, _: (200, {"Failed": failed(body["Entries"])})
+    broker.put(broker.dlq, numbered(5))
+    nixie.collect(5)
+    eventually(lambda: "did not delete" in str(nixie.status()["warning"]))
+    nixie.server.kill()
+    proxy.hooks.clear()
+    nixie.server.start()
+    nixie.assert_collected(numbered(5))
+
+
+def test_empty_replies_and_repeats_after_deletion(nixie, broker, proxy):
+    message = {"MessageId": "m", "ReceiptHandle": "r", "Body": "repeated"}
+    replies = [{}, {"Messages": [message, message]}, {"Messages": []}, {"Messages": [message]}]
+    proxy.hooks["ReceiveMessage"] = lambda body, forward: (200, replies.pop(0)) if replies else forward(body)
+    broker.put(broker.dlq, ["last"])
+    nixie.add()
+    nixie.assert_collected(["repeated", "last"])
+
+
+@pytest.mark.parametrize("damage", [{"Body": "changed"}, {"MessageAttributes": {"a": {"DataType": "Binary", "BinaryValue": "?"}}}])
+def test_an_unreadable_message_becomes_a_dead_letter(nixie, broker, proxy, damage):
+    def receive(body, forward):
+        return 200, {"Messages": [m | damage if m["Body"] == "bad" else m for m in forward(body)[1].get("Messages", [])]}
+    proxy.hooks["ReceiveMessage"] = receive
+    broker.put(broker.work, ["bad", "good"])
+    letter, = nixie.collect(1, live=[broker.work])
+    assert letter["error_class"] == "UnreadableRecord" and "MessageId" in letter["payload"]
+    assert [m["payload"] for m in nixie.work(1)] == ["good"]
+
+
+def test_a_failed_entry_and_a_lost_reply_keep_a_fifo_group_intact(nixie, fifo, proxy):
+    def fail_first(body, forward):
+        first, *rest = body["Entries"]
+        return 200, {**(forward({**body, "Entries": rest})[1] if rest else {}), "Failed": failed([first])}
+
+    def lose_reply(body, forward):
+        forward(body)
+        return 503, {}
+
+    faults = [fail_first, lose_reply]
+    proxy.hooks["SendMessageBatch"] = lambda body, forward: faults.pop(0)(body, forward) if faults else forward(body)
+    fifo.put(fifo.dlq, numbered(4), MessageGroupId="g")
+    nixie.collect(4, dead=[fifo.dlq])
+    nixie.redrive(topic=fifo.work)
+    nixie.wait(sent=4)
+    assert [m["Body"] for m in fifo.poll(fifo.work)] == numbered(4)
+
+
+def test_the_mark_is_omitted_at_the_size_limit(nixie, broker):
+    small = broker.declare(broker.work + "-small", MaximumMessageSize="1024")
+    broker.put(broker.dlq, ["x" * 1025, "y" * 1024, "z"])
+    nixie.collect(3)
+    nixie.redrive(topic=small)
+    assert sorted(broker.take(small, 2)) == ["y" * 1024, "z"]
+    assert "1024" in nixie.refused_letters()[0]["last_error"]
+
+
+def test_a_forbidden_queue_does_not_stop_the_others(nixie, broker, proxy):
+    denied = 403, {"__type": "com.amazon.coral.service#AccessDeniedException", "Message": "not authorized"}
+    proxy.hooks["ReceiveMessage"] = lambda body, forward: denied if body["QueueUrl"].endswith("work") else forward(body)
+    broker.put(broker.dlq, numbered(25))
+    assert "may be a work queue" in str(nixie.add(dead=[broker.work, broker.dlq]))
+    nixie.wait(collected=25, state="running")
+    eventually(lambda: "not authorized" in str(nixie.status()["warning"]))
+
+
+def test_the_list_of_queues_is_read_page_by_page(nixie, broker, proxy):
+    proxy.hooks["ListQueues"] = lambda body, forward: forward({**body, "MaxResults": 1})
+    broker.put(broker.dlq, ["a"])
+    nixie.collect(1, dead=[broker.work + "*dlq"])
+
+
+def test_error_attributes_give_the_cause(nixie, broker):
+    for attributes in (strings(ErrorCode="200", ErrorMessage="timed out"), strings(ERROR_CODE="THROTTLING", ERROR_MESSAGE="slow down"),
+                       strings(**{"x-error-class": "KeyError", "x-error": "sku"})):
+        broker.put(broker.dlq, ["a"], MessageAttributes=attributes)
+    assert [(m["error_class"], m["last_error"]) for m in nixie.collect(3)] == [
+        ("200", "timed out"), ("THROTTLING", "slow down"), ("KeyError", "sku")]
+
+
+def test_signatures_with_a_session_token_match_the_sdk(nixie, proxy):
+    nixie.set_secret("aws", credentials(SessionToken="dummy/token+="))
+    nixie.add(options={"region": "eu-north-1"})
+    seen = proxy.requests[0]
+    names = "content-type", "host", "x-amz-date", "x-amz-security-token", "x-amz-target"
+    request = botocore.awsrequest.AWSRequest("POST", f"http://{seen.headers['host']}/", {n: seen.headers[n] for n in names}, seen.body)
+    request.context["timestamp"] = seen.headers["x-amz-date"]
+    signer = botocore.auth.SigV4Auth(botocore.credentials.Credentials(KEY, SECRET), "sqs", "eu-north-1")
+    signature = signer.signature(signer.string_to_sign(request, signer.canonical_request(request)), request)
+    assert seen.headers["x-amz-security-token"] == "dummy/token+="
+    assert seen.headers["authorization"] == (
+        f"AWS4-HMAC-SHA256 Credential={signer.scope(request)}, SignedHeaders={';'.join(names)}, Signature={signature}")
+
+
+def test_an_error_does_not_reveal_the_session_token(nixie, proxy):
+    error = {"__type": "InvalidSignatureException", "message": "No match.\n\nx-amz-security-token:dummy-token"}
+    proxy.hooks["GetQueueUrl"] = lambda *_: (403, error)
+    assert "No match" in nixie.refusal() and "dummy-token" not in nixie.refusal()
+
+
+def test_tls_is_verified(nixie, start, tmp_path):
+    cert, key = certificate(tmp_path, "server")
+    port = start("--tls-cert", cert, "--tls-key", key).port
+    nixie.set_secret("ca", cert.read_text())
+    assert "certificate" in nixie.refusal(url=f"sqs://127.0.0.1:{port}")
+    assert "name" in nixie.refusal(url=f"sqs://localhost:{port}", options={"tls-ca": "ca"})
+    nixie.add(url=f"sqs://127.0.0.1:{port}", options={"tls-ca": "ca"})
+
+
+def test_a_client_certificate(nixie, broker, tmp_path):
+    server, client = certificate(tmp_path, "server"), certificate(tmp_path, "client")
+    tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=client[0])
+    tls.verify_mode = ssl.CERT_REQUIRED
+    tls.load_cert_chain(*server)
+    for name, path in ("ca", server[0]), ("cert", client[0]), ("key", client[1]):
+        nixie.set_secret(name, path.read_text())
+    broker.put(broker.dlq, ["a"])
+    with SqsProxy(broker.server.port, tls) as proxy:
+        nixie.refusal(url=proxy.url, options={"tls-ca": "ca"})
+        nixie.collect(1, url=proxy.url, options={"tls-ca": "ca", "tls-cert": "cert", "tls-key": "key"})
+
+
+def test_invalid_definitions(nixie, broker):
+    assert "without a queue" in nixie.refusal(url=broker.url + "/000000000000/q")
+    assert "region" in nixie.refusal(options={"region": "EU West"})
+    assert "1 to 43200" in nixie.refusal(options={"visibility-timeout": "0"})
+    assert "does not use TLS" in nixie.refusal(options={"tls-ca": "aws"})
+    for secret in "KEY:SECRET", credentials(SessionToken="a\r\nb"):
+        nixie.set_secret("aws", secret)
+        assert "must be a JSON object" in nixie.refusal()
+    broker.options = {}
+    assert "must name a secret" in nixie.refusal()
