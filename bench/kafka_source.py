@@ -78,7 +78,7 @@ def measure_dead_letters(settings: Any, table: Table, kafka: KafkaClient, topic:
     collect, fetch, redrive = [], [], []
     for _ in range(min(settings.pairs, ROUNDS_MAX)):
         target = kafka.create_topic(partitions=PARTITIONS)
-        definition = {"url": kafka.url, "dead": [dlt], "allow": [topic, target]}
+        definition: dict[str, Any] = {"url": kafka.url, "dead": [dlt], "allow": [topic, target]}
         peer = kcat_rate(kafka, records, *consume)
         with Nixie(settings) as server:
             fetch.append((source_rate(server, "collected", records, "PUT", "/sources/bench", definition), peer))

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/number.h"
 
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -12,7 +13,8 @@
 #define QUEUE_BACKOFF_VERSION 0x02020000
 #define DEFAULT_BATCH_BYTES_MAX 1048588
 #define SECRET_BUFFER_MAX (4u << 20)
-#define ATTEMPTS_MAX 5 /* of 1 to 5 seconds: KAFKA_REQUEST_MS in total */
+#define ATTEMPTS_MAX 5       /* of 1 to 5 seconds: KAFKA_REQUEST_MS in total */
+#define CLOSE_SECONDS_MAX 13 /* longer than a commit to a hung broker */
 #define WAKE_INTERVAL_RECORDS 256
 
 /* -- configuration --------------------------------------------------------------------------- */
@@ -179,9 +181,25 @@ bool kafka_client_open(struct kafka_client *client, struct source_context *conte
     return source_fail(context, "cannot create a Kafka client: %s", error);
 }
 
+static void *destroy_handle(void *rk) {
+    rd_kafka_destroy_flags(rk, RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE);
+    return NULL;
+}
+
+/* rd_kafka_destroy has no time limit, and some versions can block forever, for example after a partition was
+ * deleted. Leaking the handle is better than a source that never reconnects or a server that never exits. */
 void kafka_client_close(struct kafka_client *client) {
-    if (client->rk != NULL)
-        rd_kafka_destroy_flags(client->rk, RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE);
+    if (client->rk == NULL)
+        return;
+    pthread_t thread;
+    const struct timespec deadline = {.tv_sec = clock_now_ms() / 1000 + CLOSE_SECONDS_MAX};
+    if (pthread_create(&thread, NULL, destroy_handle, client->rk) != 0) {
+        destroy_handle(client->rk);
+    } else if (pthread_timedjoin_np(thread, NULL, &deadline) != 0) {
+        log_warn("kafka: a client did not close within %d seconds and is abandoned",
+                 CLOSE_SECONDS_MAX);
+        pthread_detach(thread);
+    }
     client->rk = NULL;
 }
 

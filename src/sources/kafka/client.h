@@ -31,7 +31,7 @@ struct kafka_client {
 /* Takes ownership of `conf`, and fails if it is NULL. The configuration's opaque becomes the client. */
 bool kafka_client_open(struct kafka_client *client, struct source_context *context,
                        rd_kafka_type_t type, rd_kafka_conf_t *conf);
-/* Does not wait for the brokers. Accepts a zeroed client. */
+/* Discards unsent records, and has a time limit. Accepts a zeroed client. */
 void kafka_client_close(struct kafka_client *client);
 /* Reports "cannot ACTION: REASON", and returns false. */
 bool kafka_client_fail(struct kafka_client *client, const char *action, rd_kafka_resp_err_t error);

@@ -94,6 +94,20 @@ static bool check_group_is_empty(struct kafka_subscription *s) {
     return !s->commit_error || kafka_client_fail(client, "commit offsets", s->commit_error);
 }
 
+/* Best effort, for an application that takes the group back. */
+static void flush_commits(struct kafka_subscription *s) {
+    while (s->is_committing || s->needs_commit) {
+        if (!s->is_committing)
+            start_commit(s);
+        rd_kafka_event_t *result =
+            s->is_committing ? rd_kafka_queue_poll(s->commit_results, COMMIT_INTERVAL_MS) : NULL;
+        if (result == NULL)
+            return;
+        rd_kafka_event_destroy(result);
+        s->is_committing = false;
+    }
+}
+
 /* -- discovery ------------------------------------------------------------------------------- */
 
 static struct topic *find_or_add_topic(struct kafka_subscription *s, const char *name) {
@@ -277,10 +291,7 @@ struct kafka_subscription *kafka_subscription_open(struct source_context *contex
 void kafka_subscription_close(struct kafka_subscription *s) {
     if (s == NULL)
         return;
-    if (s->needs_commit)
-        start_commit(s);
-    if (s->is_committing)
-        rd_kafka_event_destroy(rd_kafka_queue_poll(s->commit_results, COMMIT_INTERVAL_MS));
+    flush_commits(s);
     for (size_t i = 0; i < s->partition_count; i++) {
         kafka_partition_stop(s->partitions[i]);
         free(s->partitions[i]);
