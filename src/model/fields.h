@@ -14,7 +14,7 @@ struct field_error {
     /* static: required wrong_type out_of_range too_long not_allowed unknown_field bad_encoding
      * conflict bad_filter bad_regex */
     const char *code;
-    char message[160];
+    char message[256];
     bool has_position;
     size_t position, length; /* in bytes from 0, of what is wrong within a text */
 };
