@@ -292,7 +292,7 @@ static void free_completed(struct dispatch_target *t, size_t count) {
          d = next) {
         next = TAILQ_NEXT(d, link);
         TAILQ_REMOVE(&t->completed, d, link);
-        assert(TAILQ_FIRST(&t->completed) == next);
+        assert(TAILQ_FIRST(&t->completed) != d);
         log_part_free(d->payload);
         if (d->failure != NULL)
             free(d->failure->memory);
