@@ -64,6 +64,16 @@ void source_batch_set_position(struct source_batch *batch, struct source_positio
     buf_add(&batch->positions, &position, sizeof position);
 }
 
+void source_batch_checkpoint(struct source_batch *batch, struct source_position position) {
+    assert(position.name.n <= SOURCE_IDENTITY_MAX && position.value.n <= SOURCE_IDENTITY_MAX);
+    struct source_item *items = (void *)batch->items.p;
+    size_t count = batch->items.n / sizeof *items;
+    if (count == 0 || items[count - 1].checkpoint.name.n > 0)
+        return;
+    items[count - 1].checkpoint.name = add_bytes(&batch->item_bytes, position.name);
+    items[count - 1].checkpoint.value = add_bytes(&batch->item_bytes, position.value);
+}
+
 /* -- records --------------------------------------------------------------------------------- */
 
 static void add_content(struct buf *out, const struct source_record *r, struct source_item *item) {
@@ -169,7 +179,8 @@ bool source_batch_add(struct source_batch *batch, const struct source_record *re
     item.sent_id = add_bytes(out, r.sent_id);
     buf_add(&batch->items, &item, sizeof item);
     batch->live_count += !r.is_dead;
-    return !is_cut;
+    /* The detail of an incomplete record may hold the part that could not be parsed. */
+    return !is_cut && !(item.is_incomplete && r.detail.n > LIMIT_DETAIL);
 }
 
 static const uint8_t *place(const uint8_t *at, struct span *const *spans, size_t count) {
@@ -195,6 +206,7 @@ bool source_batch_seal(struct source_batch *batch) {
                                       &t->provenance,  &t->error_class, &t->error,   &t->detail,
                                       &t->fingerprint, &t->identity,    &t->sent_id};
         at = place(at, spans, sizeof spans / sizeof spans[0]);
+        at = place(at, (struct span *const[]){&t->checkpoint.name, &t->checkpoint.value}, 2);
     }
     at = batch->position_bytes.p;
     for (size_t i = 0; i < batch->intake.position_count; i++)

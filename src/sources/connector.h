@@ -90,13 +90,16 @@ struct source_record {
     struct span redrive_mark, sent_id;
 };
 
-/* Records and positions that become durable together, in one log frame. */
+/* Records and positions that become durable together. */
 struct source_batch;
 /* Copies the record. One that exceeds the limits becomes a dead letter that says so; the result is false if it
- * also had to be truncated. */
+ * also had to be truncated, and must therefore not be removed from the broker. */
 bool source_batch_add(struct source_batch *batch, const struct source_record *record);
 /* Stop adding once this is true, except to complete one of the broker's own batches. */
 bool source_batch_is_full(const struct source_batch *batch);
+/* A connector with positions calls this after each record, with the position that follows it. It is stored only if
+ * the batch needs several log frames. Ignored if no record was added since the last call. */
+void source_batch_checkpoint(struct source_batch *batch, struct source_position position);
 /* Call once per partition and batch. An empty value deletes the position. */
 void source_batch_set_position(struct source_batch *batch, struct source_position position);
 /* Whatever the connector appends here is passed to acknowledge(). Not stored. */

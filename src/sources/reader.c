@@ -194,14 +194,17 @@ static bool store_next(struct source_reader *r) {
     struct source_batch *batch = &r->ring[r->stored % RING_BATCHES];
     if (service_is_behind(service) || awaits_sent_ids(runner, &batch->intake))
         return true;
+    size_t done = batch->intake.done;
     enum err e =
         engine_source_store(service->engine, service_now(service), runner->name, &batch->intake);
+    if (batch->intake.done > done) /* also if only a part fitted (R2) */
+        runner->stored_end = service_position(service);
     if (e != OK)
         return false;
     runner->totals.collected += batch->intake.collected;
     runner->totals.consumed += batch->intake.consumed;
     r->live_stored += batch->live_count;
-    runner->stored_end = r->ends[r->stored++ % RING_BATCHES] = service_position(service);
+    r->ends[r->stored++ % RING_BATCHES] = service_position(service);
     loop_again(service->loop);
     return true;
 }

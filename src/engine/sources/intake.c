@@ -302,10 +302,18 @@ static bool append_item(const struct frame *f, struct source_item item, const st
     return true;
 }
 
-static struct record_source position_record(const struct frame *f, const struct source_intake *in,
-                                            size_t step) {
-    const struct source_position *p = &in->positions[step - in->count];
-    return (struct record_source){SOURCE_ENTRY_POSITION, f->name, p->name, p->value};
+static struct record_source position_record(const struct frame *f, struct source_position p) {
+    return (struct record_source){SOURCE_ENTRY_POSITION, f->name, p.name, p.value};
+}
+
+static size_t position_bytes(const struct frame *f, struct source_position p) {
+    const struct record_source r = position_record(f, p);
+    return source_bytes(&r);
+}
+
+static void append_position(const struct frame *f, struct source_position p) {
+    const struct record_source r = position_record(f, p);
+    append_source(f->engine, &r);
 }
 
 /* Writes as many of the remaining items, and then positions, as fit one frame. */
@@ -316,19 +324,16 @@ static enum err write_frame(struct frame f, struct source_intake *in, struct pla
                                                  "stored skipped records as dead letters");
     size_t bytes = audit_bytes(&entry), end = in->done;
     for (; end < in->count + in->position_count; end++) {
-        size_t next;
-        if (end < in->count) {
-            next = plan_item(&f, &in->items[end], &plans[end]);
-        } else {
-            const struct record_source r = position_record(&f, in, end);
-            next = source_bytes(&r);
-        }
+        size_t next = end < in->count ? plan_item(&f, &in->items[end], &plans[end]) +
+                                            position_bytes(&f, in->items[end].checkpoint)
+                                      : position_bytes(&f, in->positions[end - in->count]);
         if (end > in->done && bytes + next > log_frame_bytes_max(e->log))
             break;
         bytes += next;
     }
     if (!log_has_room(e->log, LOG_USE_ACCEPT, bytes))
         return ERR_DISK_FULL;
+    bool is_last = end == in->count + in->position_count;
     log_frame_begin(e->log, bytes);
     if (in->skipped_by)
         append_audit(e, &entry);
@@ -336,11 +341,11 @@ static enum err write_frame(struct frame f, struct source_intake *in, struct pla
         const struct source_item *item = &in->items[in->done];
         if (append_item(&f, *item, &plans[in->done]))
             ++*(item->reason == REASON_NONE ? &in->consumed : &in->collected);
+        if (!is_last && item->checkpoint.name.n > 0)
+            append_position(&f, item->checkpoint);
     }
-    for (; in->done < end; in->done++) {
-        const struct record_source r = position_record(&f, in, in->done);
-        append_source(e, &r);
-    }
+    for (; in->done < end; in->done++)
+        append_position(&f, in->positions[in->done - in->count]);
     log_frame_end(e->log);
     return OK;
 }

@@ -51,6 +51,7 @@ struct source_item {
     uint8_t attempts;                                    /* 1..LIMIT_POLICY_RETRIES */
     bool is_identity_weak, is_redelivered, is_incomplete;
     struct redrive_mark mark;
+    struct source_position checkpoint; /* the position after this item; its name may be empty */
 };
 
 struct source_intake {
@@ -63,7 +64,7 @@ struct source_intake {
     size_t done, collected, consumed;
 };
 
-/* A batch within these limits fits one frame, also with a last item of the largest size. */
+/* Any one item fits a frame. So does a full batch, unless it has many positions or long histories to rewrite. */
 struct source_limits {
     size_t batch_items, batch_bytes;
     size_t item_bytes; /* without the error texts */
@@ -72,9 +73,9 @@ struct source_limits engine_source_limits(const struct engine *e);
 
 /* How many more live records the queue takes, if it may hold `backlog` unfinished messages. */
 uint64_t engine_source_room(const struct engine *e, struct span name, uint64_t backlog);
-/* Writes the items and the positions as one frame. A batch that exceeds a frame takes several, with the
- * positions last. After ERR_DISK_FULL, ERR_MEMORY_FULL or ERR_TOO_MANY_QUEUES, the call can be repeated.
- * ERR_NO_QUEUE if the source is gone. */
+/* Writes the items and the positions as one frame. A batch that exceeds a frame takes several, and
+ * each then includes the checkpoints of its items. After ERR_DISK_FULL, ERR_MEMORY_FULL or ERR_TOO_MANY_QUEUES,
+ * the call can be repeated. ERR_NO_QUEUE if the source is gone. */
 enum err engine_source_store(struct engine *e, int64_t now, struct span name,
                              struct source_intake *intake) MUST_CHECK;
 

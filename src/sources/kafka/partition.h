@@ -24,7 +24,8 @@ struct kafka_partition {
     struct kafka_consumer *consumer;
     rd_kafka_topic_t *topic;
     int32_t id;
-    int64_t next, anchor; /* -1: none */
+    struct buf position_name; /* owned by the subscription */
+    int64_t next, anchor;     /* -1: none */
     uint64_t anchor_hash;
     int64_t durable; /* the `next` that is stored in the log, and may be committed; -1: none */
     int64_t end;

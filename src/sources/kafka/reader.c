@@ -91,6 +91,7 @@ static bool drain(struct reader *r, size_t kind, size_t records_max, int wait_ms
             break;
         *has_records = true;
         bool ok = add_record(r, kind, message, batch);
+        kafka_subscription_checkpoint(message, batch);
         rd_kafka_message_destroy(message);
         if (!ok)
             return false;

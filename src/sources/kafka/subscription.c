@@ -42,10 +42,11 @@ struct receipt_entry {
     int64_t offset;
 };
 
-static struct span position_name(const rd_kafka_topic_t *topic, int32_t id,
-                                 char out[static SOURCE_IDENTITY_MAX]) {
-    snprintf(out, SOURCE_IDENTITY_MAX, "%s/%" PRId32, rd_kafka_topic_name(topic), id);
-    return span_str(out);
+static struct source_position position_of(const struct kafka_partition *p,
+                                          uint8_t value[static KAFKA_POSITION_BYTES]) {
+    kafka_partition_encode(p, value);
+    return (struct source_position){buf_span(&p->position_name),
+                                    span_of(value, KAFKA_POSITION_BYTES)};
 }
 
 static rd_kafka_topic_partition_t *list_add(rd_kafka_topic_partition_list_t *list,
@@ -125,7 +126,8 @@ static struct topic *find_or_add_topic(struct kafka_subscription *s, const char 
 
 static void add_partition(struct kafka_subscription *s, struct topic *t) {
     char text[SOURCE_IDENTITY_MAX];
-    struct span name = position_name(t->handle, t->partition_count, text), position = {0};
+    snprintf(text, sizeof text, "%s/%" PRId32, rd_kafka_topic_name(t->handle), t->partition_count);
+    struct span name = span_str(text), position = {0};
     for (size_t i = 0; i < s->stored_count && position.n == 0; i++)
         if (span_equal(s->stored[2 * i], name))
             position = s->stored[2 * i + 1];
@@ -133,6 +135,8 @@ static void add_partition(struct kafka_subscription *s, struct topic *t) {
         s->default_start = RD_KAFKA_OFFSET_BEGINNING;
     struct kafka_partition *p = mem_alloc(sizeof *p);
     kafka_partition_init(p, &s->consumer, t->handle, t->partition_count, position);
+    buf_init(&p->position_name, SOURCE_IDENTITY_MAX);
+    buf_add_span(&p->position_name, name);
     t->partitions = mem_grow(t->partitions,
                              ((size_t)t->partition_count + 1) * sizeof(struct kafka_partition *));
     t->partitions[t->partition_count++] = p;
@@ -294,6 +298,7 @@ void kafka_subscription_close(struct kafka_subscription *s) {
     flush_commits(s);
     for (size_t i = 0; i < s->partition_count; i++) {
         kafka_partition_stop(s->partitions[i]);
+        buf_release(&s->partitions[i]->position_name);
         free(s->partitions[i]);
     }
     if (s->consumer.queue != NULL) {
@@ -347,17 +352,19 @@ bool kafka_subscription_next(struct kafka_subscription *s, int wait_ms,
     return true;
 }
 
+void kafka_subscription_checkpoint(const rd_kafka_message_t *message, struct source_batch *batch) {
+    const struct topic *t = rd_kafka_topic_opaque(message->rkt);
+    uint8_t value[KAFKA_POSITION_BYTES];
+    source_batch_checkpoint(batch, position_of(t->partitions[message->partition], value));
+}
+
 void kafka_subscription_save(struct kafka_subscription *s, struct source_batch *batch) {
     for (size_t i = 0; i < s->partition_count; i++) {
         struct kafka_partition *p = s->partitions[i];
         if (!p->is_dirty)
             continue;
-        char name[SOURCE_IDENTITY_MAX];
         uint8_t value[KAFKA_POSITION_BYTES];
-        kafka_partition_encode(p, value);
-        source_batch_set_position(batch,
-                                  (struct source_position){position_name(p->topic, p->id, name),
-                                                           span_of(value, sizeof value)});
+        source_batch_set_position(batch, position_of(p, value));
         buf_add(source_batch_receipt(batch), &(struct receipt_entry){p, p->next},
                 sizeof(struct receipt_entry));
         p->is_dirty = false;

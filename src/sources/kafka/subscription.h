@@ -20,6 +20,8 @@ bool kafka_subscription_maintain(struct kafka_subscription *s);
  * represents an unreadable record. */
 bool kafka_subscription_next(struct kafka_subscription *s, int wait_ms,
                              rd_kafka_message_t **ret_message);
+/* Call after adding the latest message to the batch. */
+void kafka_subscription_checkpoint(const rd_kafka_message_t *message, struct source_batch *batch);
 /* Adds the changed positions to the batch and to its receipt. */
 void kafka_subscription_save(struct kafka_subscription *s, struct source_batch *batch);
 /* Allows the positions in a durable batch's receipt to be committed. */

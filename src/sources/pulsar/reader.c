@@ -43,6 +43,7 @@ struct reader {
     struct pulsar_converter converter;
     struct position *positions;
     size_t position_count;
+    struct buf packed_cursor;
     uint64_t position_seed;
     int64_t chunk_timeout_ms;
     struct cached_schema schemas[CACHED_SCHEMAS];
@@ -76,20 +77,21 @@ static struct position *position_of(struct reader *r, const struct pulsar_topic 
     return position_named(r, name);
 }
 
+/* Valid until the next call. */
+static struct source_position pack_position(struct reader *r, const struct position *p) {
+    buf_clear(&r->packed_cursor);
+    pulsar_cursor_pack(&p->cursor, &r->packed_cursor);
+    return (struct source_position){span_of(p->name, sizeof p->name), buf_span(&r->packed_cursor)};
+}
+
 static void store_positions(struct reader *r, struct source_batch *batch) {
-    struct buf value;
-    buf_init(&value, SOURCE_IDENTITY_MAX);
     for (size_t i = 0; i < r->position_count; i++) {
         struct position *p = &r->positions[i];
         if (!p->is_changed)
             continue;
         p->is_changed = false;
-        buf_clear(&value);
-        pulsar_cursor_pack(&p->cursor, &value);
-        source_batch_set_position(
-            batch, (struct source_position){span_of(p->name, sizeof p->name), buf_span(&value)});
+        source_batch_set_position(batch, pack_position(r, p));
     }
-    buf_release(&value);
 }
 
 /* Sets m->schema. A schema that the broker does not provide is no failure. */
@@ -171,6 +173,7 @@ static bool take_message(struct reader *r, int kind, struct pulsar_topic *t,
             pulsar_cursor_retain(&p->cursor);
         is_retained = pulsar_cursor_is_retained(&p->cursor, pulsar_entry_id(e));
     }
+    source_batch_checkpoint(batch, pack_position(r, p));
     if (e->taken < e->count)
         return true;
     if (is_retained)
@@ -302,6 +305,7 @@ void pulsar_progress(void *reader, struct source_progress *ret) {
 void *pulsar_reader_open(struct source_context *context, const struct source_position *positions,
                          size_t count) {
     struct reader *r = mem_alloc(sizeof *r);
+    buf_init(&r->packed_cursor, SOURCE_IDENTITY_MAX);
     pulsar_converter_init(&r->converter);
     r->consumers[DEAD].client = r->consumers[LIVE].client = &r->client;
     r->consumers[LIVE].is_live = true;
@@ -330,5 +334,6 @@ void pulsar_reader_close(void *reader) {
     pulsar_client_release(&r->client);
     pulsar_converter_release(&r->converter);
     free(r->positions);
+    buf_release(&r->packed_cursor);
     free(r);
 }
