@@ -362,6 +362,8 @@ static void put_counts(struct json_writer *w, const struct queue_view *q) {
     view_number(w, "parked", q->count[STATE_PARKED]);
     view_number(w, "dead", q->count[STATE_DEAD]);
     view_number(w, "succeeded", q->count[STATE_SUCCEEDED]);
+    if (q->not_returned > 0)
+        view_number(w, "not_returned", q->not_returned);
     view_number(w, "discarded", q->count[STATE_DISCARDED]);
     json_end(w, '}');
 }

@@ -429,6 +429,8 @@ static void view_brief(const struct queue *q, struct queue_view *v) {
     v->count[STATE_PENDING] -=
         q->parked; /* they stand behind a dead head, or a person parked them */
     v->count[STATE_PARKED] += q->parked;
+    v->count[STATE_SUCCEEDED] -= q->not_returned;
+    v->not_returned = q->not_returned;
     memcpy(v->deaths_by, q->deaths_by, sizeof v->deaths_by);
     memcpy(v->dead_by, q->dead_by, sizeof v->dead_by);
     for (int i = 0; i < REASON_COUNT; i++)

@@ -82,6 +82,7 @@ struct queue_view {
     struct span protocols; /* model/policy/protocol_settings.h */
     /* messages now, by state; STATE_SUCCEEDED: what retention still holds */
     uint64_t count[STATE_COUNT];
+    uint64_t not_returned;      /* retained letters that were sent to a broker; not in `count` */
     uint64_t ready;             /* part of pending that can be claimed */
     uint64_t moved_letters;     /* part of pending: letters that died in other queues */
     uint64_t dead_letters;      /* that it owns or stores; not set by engine_queue_brief */

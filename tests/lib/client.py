@@ -169,7 +169,7 @@ def check_queue(q):
             "attention", "dead_letters_by_reason", "dead_letters_in_flight"} | {"policy"}, q
     check_amqp(q["amqp"])
     c, n = q["conservation"], q["counts"]
-    assert set(n) == {"pending", "ready", "held", "processing", "parked", "dead", "succeeded", "discarded"}, q
+    assert set(n) - {"not_returned"} == {"pending", "ready", "held", "processing", "parked", "dead", "succeeded", "discarded"}, q
     assert set(c) == {"accepted", "moved_in", "pending", "processing", "parked", "dead", "succeeded_total", "discarded_total",
                       "moved_out", "holds"}, q
     for name, value in list(n.items()) + [(k, v) for k, v in c.items() if k != "holds"]:

@@ -96,6 +96,9 @@ static void put_states(const struct metrics *m) {
         for (size_t s = 0; s < sizeof states / sizeof states[0]; s++)
             put_sample(m, name, &m->queues[i], "state", state_name(states[s]),
                        m->queues[i].view.count[states[s]]);
+        if (m->queues[i].view.not_returned > 0)
+            put_sample(m, name, &m->queues[i], "state", "not_returned",
+                       m->queues[i].view.not_returned);
     }
 }
 
@@ -354,7 +357,7 @@ static const struct {
          "Messages moved in from another queue by a redrive, dead-lettering or a delay."},
     [SERIES_MOVED_OUT] =
         {"nixie_moved_out_total", "counter",
-         "Messages moved to another queue by a redrive, dead-lettering or a delay."},
+         "Messages moved to another queue or a broker by a redrive, dead-lettering or a delay."},
     [SERIES_DELIVERIES] = {"nixie_deliveries_total", "counter", "Messages delivered to workers."},
     [SERIES_FAILURES] = {"nixie_failures_total", "counter",
                          "Failed attempts, including expired leases."},

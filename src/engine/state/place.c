@@ -74,6 +74,7 @@ static void enter_group(struct engine_state *st, struct queue *q, const struct s
         return;
     struct group *g = l->group ? group_at(st, l->group) : NULL;
     q->unsent += slot_set(s) == SET_UNSENT;
+    q->not_returned += s->state == STATE_SUCCEEDED && slot_extra(st, s)->is_outbound;
     if (slot_is_letter(s, l)) {
         assert(g);
         g->count++;
@@ -105,6 +106,7 @@ static void leave_group(struct engine_state *st, struct queue *q, const struct s
         return;
     struct group *g = l->group ? group_at(st, l->group) : NULL;
     q->unsent -= slot_set(s) == SET_UNSENT;
+    q->not_returned -= s->state == STATE_SUCCEEDED && slot_extra(st, s)->is_outbound;
     if (slot_is_letter(s, l)) {
         assert(g);
         g->count--;

@@ -170,6 +170,10 @@ static void count_event(struct queue *q, const struct record_state *r) {
         q->failures++;
         break;
     case EVENT_SUCCEEDED:
+        if (was_redriven && r->image.letter.is_outbound) { /* a broker reports no success */
+            q->ledger.moved_out++;
+            break;
+        }
         q->ledger.succeeded++;
         q->redriven_succeeded += was_redriven;
         break;

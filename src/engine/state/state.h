@@ -93,7 +93,7 @@ struct extra {
     uint32_t line;   /* its place in the line of its key, or its crowd; 0 = none */
     uint32_t next;   /* of the free ones; in processing: who has it (holders.h), 0 = nobody says */
     uint8_t retry_count, reason;
-    uint8_t destination; /* index in the destination cache, 0 = not cached */
+    uint8_t destination; /* see destination_cache_add */
     bool is_retry : 1;
     bool has_story : 1; /* more happened than a claim and a success */
     bool is_alone : 1;
@@ -307,6 +307,7 @@ struct queue {
     uint64_t dead_by[REASON_COUNT]; /* now */
     uint64_t moved_letters;         /* pending: they died in another queue */
     uint64_t unsent;                /* the size of SET_UNSENT */
+    uint64_t not_returned;          /* outbound letters in STATE_SUCCEEDED */
     uint32_t first_group;           /* place */
     struct claimer *claimers;       /* CLAIMERS, or NULL */
     int64_t claimed_at;             /* since the start */

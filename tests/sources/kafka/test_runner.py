@@ -143,6 +143,14 @@ def test_a_redrive_reports_not_returned_and_never_succeeded(source):
     assert [r.value() for r in source.sent(3)] == [b"edited", b'{"n":20}', b'{"n":3}']
     shown = source.cli("show", source.name, letters[2]["id"]) + source.cli("audit")
     assert "not_returned" in shown and "succeeded" not in shown
+    path = f"/queues/{source.name}"
+    eventually(lambda: source.client.call("GET", path).json["counts"].get("not_returned") == 3)
+    assert source.client.call("GET", path).json["counts"]["succeeded"] == 0
+    [balance] = json.loads(source.cli("balance", source.name, "-o", "json"))
+    assert (balance["succeeded_total"], balance["moved_out"], balance["holds"]) == (0, 3, True)
+    metrics = [line for line in source.client.call("GET", "/metrics").body.decode().splitlines() if source.name in line]
+    assert f'nixie_queue_messages{{queue="{source.name}",state="not_returned"}} 3' in metrics
+    assert {line.split()[-1] for line in metrics if "succeeded" in line} == {"0"}
 
 
 def test_second_deaths_stop_the_sample_and_count_towards_the_limit(source):
