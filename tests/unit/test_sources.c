@@ -147,6 +147,39 @@ static void oversized_records_become_dead_letters(void) {
     end();
 }
 
+static void a_truncated_letter_reaches_no_worker_until_it_is_edited(void) {
+    begin();
+    struct source_record r = letter(NULL);
+    r.value = span_of(zeros, sizeof zeros);
+    store(r);
+    store(letter("whole"));
+    rig_enqueue(&rig, &(struct rig_death){.queue = "other"}, 1);
+    uint32_t number;
+    const struct job_new job = {
+        .kind = JOB_REDRIVE, .queue = NAME, .to = span_str("other"), .act = act};
+    CHECK(engine_job_start(rig.engine, rig.now, &job, &number) == OK);
+    pass(1);
+    CHECK(has_status(1, "dead") && has_status(2, "pending"));
+    CHECK(engine_source_remove(rig.engine, rig.now, NAME, &act) == OK);
+    rig_restart(&rig);
+    CHECK(engine_replay(rig.engine, rig.now, NAME, 1, true, false, &act) == ERR_NO_HOME);
+    uint64_t copy;
+    const struct edit edit = {.has_payload = true, .payload = span_str("repaired")};
+    CHECK(engine_edit(rig.engine, rig.now, NAME, 1, &edit, &act, &copy) == OK);
+    CHECK(has_status(copy, "pending") && !origin(copy).is_incomplete);
+    end();
+}
+
+static void an_unreadable_record_is_not_whole_without_its_detail(void) {
+    begin();
+    struct source_record r = letter("a");
+    r.detail = span_of(zeros, LIMIT_DETAIL + 1);
+    CHECK(source_batch_add(&batch, &r));
+    r.origin.is_incomplete = true;
+    CHECK(!source_batch_add(&batch, &r));
+    end();
+}
+
 static void a_batch_over_the_frame_size_is_stored_whole(void) {
     begin();
     struct source_record r = letter(NULL);
@@ -174,6 +207,11 @@ static void a_sent_letter_stays_open_until_its_source_is_current(void) {
     engine_source_set_coverage(rig.engine, NAME, COVERAGE_CURRENT);
     pass(10 * OBSERVE_MS);
     CHECK(has_status(1, "not_returned"));
+    rig_restart(&rig);
+    struct queue_view q;
+    CHECK(engine_queue_brief(rig.engine, NAME, &q) == OK);
+    CHECK(q.not_returned == 1 && q.ledger.moved_out == 1);
+    CHECK_EQ(q.count[STATE_SUCCEEDED] + q.ledger.succeeded + q.redriven_succeeded, 0);
     add_marked(letter("late"), mark_of(1));
     store_batch();
     CHECK(view(2).parent_id == 1 && view(2).redrive_count == 1);
@@ -280,8 +318,8 @@ static void send_some(struct rng *rng) {
     store_batch();
 }
 
-static void lose_power(struct rng *rng) {
-    crash_io_die_in(rig.disk, 1 + (unsigned)rng_below(rng, 3));
+static void lose_power(unsigned operations) {
+    crash_io_die_in(rig.disk, operations);
     while (log_batch_take(rig.log) && log_batch_write(rig.log) == OK)
         log_batch_done(rig.log);
     rig_close(&rig);
@@ -304,7 +342,7 @@ static void positions_match_messages_after_power_loss_and_compaction(void) {
             (void)engine_clean(rig.engine);
             uint64_t fate = rng_below(&rng, 12);
             if (fate == 0)
-                lose_power(&rng);
+                lose_power(1 + (unsigned)rng_below(&rng, 3));
             else if (fate == 1)
                 rig_restart(&rig);
             rig_commit(&rig);
@@ -320,6 +358,30 @@ static void positions_match_messages_after_power_loss_and_compaction(void) {
     }
 }
 
+static void positions_match_messages_after_power_loss_between_frames(void) {
+    enum { RECORDS = 500 };
+    unsigned partial = 0;
+    for (unsigned operations = 1; operations <= 12; operations++) {
+        begin();
+        uint8_t value[8];
+        const struct source_position position = {span_str("p0"), span_of(value, sizeof value)};
+        struct source_record r = letter(NULL);
+        r.value = span_of(zeros, 3000);
+        for (uint64_t offset = 1; offset <= RECORDS; offset++) {
+            source_batch_add(&batch, &r);
+            le_put64(value, offset);
+            source_batch_checkpoint(&batch, position);
+        }
+        source_batch_set_position(&batch, position);
+        store_batch();
+        lose_power(operations);
+        CHECK_EQ(stored_offset(), accepted());
+        partial += accepted() > 0 && accepted() < RECORDS;
+        end();
+    }
+    CHECK(partial > 0);
+}
+
 static void an_old_node_prevents_sources(void) {
     rig_begin(&rig);
     log_limit_format(rig.log, 2);
@@ -332,12 +394,15 @@ int main(void) {
     RUN(an_identity_outlives_its_letter_and_a_long_downtime);
     RUN(a_weak_identity_only_marks_a_redelivery);
     RUN(oversized_records_become_dead_letters);
+    RUN(a_truncated_letter_reaches_no_worker_until_it_is_edited);
+    RUN(an_unreadable_record_is_not_whole_without_its_detail);
     RUN(a_batch_over_the_frame_size_is_stored_whole);
     RUN(a_sent_letter_stays_open_until_its_source_is_current);
     RUN(on_a_full_server_only_a_sample_stays_open);
     RUN(allow_applies_to_cached_and_uncached_destinations);
     RUN(only_the_first_matching_return_is_the_same_letter);
     RUN(positions_match_messages_after_power_loss_and_compaction);
+    RUN(positions_match_messages_after_power_loss_between_frames);
     RUN(an_old_node_prevents_sources);
     return check_done();
 }

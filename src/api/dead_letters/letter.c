@@ -194,7 +194,8 @@ static void edit_patched(struct call *c, struct edit_body *b) {
     e = patch_apply(b->patch, m.headers, m.payload, &headers, &payload);
     if (e == OK) {
         b->edit.has_headers = true;
-        b->edit.has_payload = payload.n > 0; /* a null payload stays null */
+        /* A null payload stays null, and a truncated one stays incomplete. */
+        b->edit.has_payload = !span_equal(buf_span(&payload), m.payload);
         b->edit.headers = buf_span(&headers);
         b->edit.payload = buf_span(&payload);
         edit(c, b);

@@ -229,8 +229,10 @@ enum err engine_edit(struct engine *e, int64_t now, struct span queue, uint64_t 
     struct record_message copy;
     read_message(e, s, &e->message, &copy);
     copy_of(e, s, now, &copy);
-    if (edit->has_payload)
+    if (edit->has_payload) {
         change_payload(e, &copy, edit->payload);
+        outbound_mark_complete(e, &copy);
+    }
     if (edit->has_headers)
         change_headers(e, &copy, edit->headers);
     if (to)

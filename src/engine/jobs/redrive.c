@@ -71,8 +71,8 @@ bool selection_add(struct selection *sel, const struct slot *s, const struct let
             r->counts.skipped[SKIP_REDRIVE_LIMIT]++;
             return false;
         }
-        if (!r->to)
-            sel->route = outbound_route(sel->engine, s, r->to_name, false);
+        sel->route = r->to ? outbound_route_to_queue(sel->engine, s)
+                           : outbound_route(sel->engine, s, r->to_name, false);
         r->is_outbound |= sel->route.is_outbound;
         if (sel->route.refusal) {
             r->counts.skipped[SKIP_UNSENDABLE]++;

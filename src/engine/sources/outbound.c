@@ -5,13 +5,16 @@
  *     +----refused------+---collected again--+
  *
  * Unsent and sent are STATE_PROCESSING without and with a deadline, so that no worker, expiry or length
- * limit can take the letter. Not returned is STATE_SUCCEEDED. */
+ * limit can take the letter. Not returned is STATE_SUCCEEDED for retention, but the ledger counts it as moved out. */
 #include "engine/sources/sources_int.h"
 #include "engine/state/pause_bypass.h"
 
 /* Bounds the letters that still go out after their job was paused or stopped. */
 #define UNSENT_MAX 8192
 enum { RECHECK_MIN_MS = 250, RECHECK_MAX_MS = 30000 };
+
+static const char incomplete[] =
+    "the record is incomplete, so only a copy with a new payload can be sent";
 
 static const struct source_entry *source_of(const struct engine *e, const struct slot *s) {
     const struct queue *q = queue_at(&e->st, s->queue);
@@ -31,7 +34,7 @@ static bool is_allowed(const struct source_entry *source, struct span topic) {
 
 static struct letter_destination destination_of(struct engine *e, const struct slot *s) {
     uint8_t cached = slot_extra(&e->st, s)->destination;
-    if (cached)
+    if (cached != DESTINATION_UNCACHED)
         return e->st.destinations.items[cached];
     struct record_message m;
     read_message_but(e, s, 0, &e->provenance, &m);
@@ -41,13 +44,12 @@ static struct letter_destination destination_of(struct engine *e, const struct s
 struct outbound_route outbound_route(struct engine *e, const struct slot *s, struct span topic,
                                      bool has_new_payload) {
     const struct source_entry *source = source_of(e, s);
-    const struct letter_destination d =
-        source ? destination_of(e, s) : (struct letter_destination){0};
-    struct outbound_route route = {.is_outbound = d.is_outbound,
+    const struct letter_destination d = destination_of(e, s);
+    struct outbound_route route = {.is_outbound = source && d.is_outbound,
                                    .topic = topic.n > 0 ? topic : d.topic,
                                    .consumer = d.consumer};
     if (d.is_incomplete && !has_new_payload)
-        route.refusal = "the record is incomplete, so only a copy with a new payload can be sent";
+        route.refusal = incomplete;
     else if (!route.is_outbound && topic.n > 0)
         route.refusal = "only a letter that the queue's source collected can be sent to a topic";
     else if (route.is_outbound && route.topic.n == 0)
@@ -56,6 +58,21 @@ struct outbound_route outbound_route(struct engine *e, const struct slot *s, str
     else if (route.is_outbound && !is_allowed(source, route.topic))
         route.refusal = "the topic matches none of the source's `allow` patterns";
     return route;
+}
+
+struct outbound_route outbound_route_to_queue(struct engine *e, const struct slot *s) {
+    return (struct outbound_route){.refusal =
+                                       destination_of(e, s).is_incomplete ? incomplete : NULL};
+}
+
+void outbound_mark_complete(struct engine *e, struct record_message *copy) {
+    struct source_origin origin;
+    if (!source_origin_unpack(copy->provenance, &origin) || !origin.is_incomplete)
+        return;
+    origin.is_incomplete = false;
+    buf_clear(&e->provenance);
+    source_origin_pack(&origin, &e->provenance);
+    copy->provenance = buf_span(&e->provenance);
 }
 
 const char *engine_outbound_refusal(struct engine *e, uint64_t id, bool has_new_payload) {

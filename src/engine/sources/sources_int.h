@@ -41,6 +41,10 @@ struct outbound_route {
 /* `topic`: the operator's choice, or empty. */
 struct outbound_route outbound_route(struct engine *e, const struct slot *s, struct span topic,
                                      bool has_new_payload);
+/* The route of a redrive to another queue, which is never outbound but may be refused. */
+struct outbound_route outbound_route_to_queue(struct engine *e, const struct slot *s);
+/* For an edited copy with a new payload. Its provenance is valid until the next routing call. */
+void outbound_mark_complete(struct engine *e, struct record_message *copy);
 /* Makes the pending image of a redriven letter, or of its copy, outbound if its route is. */
 void outbound_divert(struct engine *e, const struct slot *s, struct message_image *image);
 /* True while a job has to wait for the broker to confirm its earlier letters. */

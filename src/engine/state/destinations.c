@@ -6,9 +6,11 @@
 
 struct letter_destination destination_of_record(const struct record_message *m) {
     struct source_origin origin;
-    /* A letter that came from another queue may belong to another broker. */
-    if (m->origin.n > 0 || !source_origin_unpack(m->provenance, &origin))
+    if (!source_origin_unpack(m->provenance, &origin))
         return (struct letter_destination){0};
+    /* A letter that came from another queue may belong to another broker. */
+    if (m->origin.n > 0)
+        return (struct letter_destination){.is_incomplete = origin.is_incomplete};
     if (origin.needs_target)
         origin.topic.n = 0;
     return (struct letter_destination){.topic = origin.topic,
@@ -18,8 +20,10 @@ struct letter_destination destination_of_record(const struct record_message *m) 
 }
 
 uint8_t destination_cache_add(struct destination_cache *cache, const struct record_message *m) {
-    if (m->provenance.p == NULL)
+    if (m->provenance.n == 0)
         return 0;
+    if (m->provenance.p == NULL)
+        return DESTINATION_UNCACHED;
     struct letter_destination d = destination_of_record(m);
     for (uint8_t i = cache->count; i > 0; i--) {
         const struct letter_destination *known = &cache->items[i];
@@ -27,8 +31,8 @@ uint8_t destination_cache_add(struct destination_cache *cache, const struct reco
             known->is_outbound == d.is_outbound && known->is_incomplete == d.is_incomplete)
             return i;
     }
-    if (cache->count == UINT8_MAX)
-        return 0;
+    if (cache->count == DESTINATION_UNCACHED - 1)
+        return DESTINATION_UNCACHED;
     struct span texts[] = {d.topic, d.consumer};
     cache->texts[++cache->count] = spans_keep(texts, 2);
     d.topic = texts[0];

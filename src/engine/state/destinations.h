@@ -10,14 +10,16 @@ struct letter_destination {
     bool is_incomplete;
 };
 
+#define DESTINATION_UNCACHED UINT8_MAX
+
 struct destination_cache {
-    struct letter_destination items[UINT8_MAX + 1]; /* index 0 is unused */
-    char *texts[UINT8_MAX + 1];
+    struct letter_destination items[DESTINATION_UNCACHED]; /* index 0: not from a source */
+    char *texts[DESTINATION_UNCACHED];
     uint8_t count;
 };
 
 /* The spans point into the record's data, which must have been read. */
 struct letter_destination destination_of_record(const struct record_message *m);
-/* The index of the record's destination; 0 if its provenance is absent or unread, or the cache is full. */
+/* The index of the record's destination; DESTINATION_UNCACHED if its provenance is unread or the cache is full. */
 uint8_t destination_cache_add(struct destination_cache *cache, const struct record_message *m);
 void destination_cache_release(struct destination_cache *cache);
