@@ -6,6 +6,7 @@ import pytest
 from desk.conftest import HERE
 from desk.nginx import Nginx
 from lib.access import SERVER_TOKEN
+from lib.kafka_client import unique
 from lib.server import run
 
 
@@ -51,5 +52,12 @@ def test_a_proxy_that_drops_the_port_is_explained(browser, serve, tmp_path):
 
 def test_managing_a_source(browser, serve, kafka):
     topic = kafka.create_topic()
-    kafka.produce(topic, ["first", "second"])
+    kafka.produce(topic, [b"\x08\x96\x01", b"not Protobuf"])
     browser.run("sources.addPauseRemove", serve(), broker=kafka.url, topic=topic, produce=lambda value: kafka.produce(topic, [value]))
+
+
+def test_cluster_nodes(browser, serve, kafka):
+    url = f"{kafka.url}/{unique()}"
+    created = run("cluster", "init", url, timeout=120)
+    assert created.returncode == 0, created.stderr
+    browser.run("sources.clusterNodes", serve("--cluster", url, "--node", "first"))

@@ -140,3 +140,28 @@ export async function searchAcrossQueues(ui, api) {
   await ui.open('causes?q=answer');
   await ui.sees(/^1 cause/);
 }
+
+export async function sharedDeadLetterQueue(ui, api) {
+  await api.put('/queues/dlq');
+  for (const [queue, n] of [
+    ['mails', 4],
+    ['orders', 60],
+  ]) {
+    await api.put(`/queues/${queue}`, { dead_target: { queue: 'dlq' } });
+    await api.deadLetters(queue, n);
+  }
+  await ui.open('queue/dlq?do=delete');
+  await ui.sees(/0 unfinished messages and 64 dead letters/, 'dialog');
+  await ui.open('queue/dlq?do=empty');
+  await ui.sees(/includes 64 dead letters.*Discard 64 messages/, 'dialog');
+  await ui.open('letters?q=queue:dlq&do=redrive');
+  await ui.sees(/^Redrive 64$/, '#yes');
+  await ui.press('Close');
+  await ui.field('Select all').click();
+  await ui.press('Discard 50');
+  await ui.sees(/^Discard 50$/, '#yes');
+
+  await api.call('DELETE', '/queues/mails');
+  await ui.open('letter/1?do=discard');
+  await ui.sees(/^Discard 1$/, '#yes');
+}

@@ -68,7 +68,7 @@ export async function settingsKeepOtherChanges(ui, api) {
   assert.deepEqual((await api.get('/queues/orders')).policy, { ...policy, lease_seconds: 60 });
   await api.put('/vhosts/shop');
   await ui.open('activity');
-  await ui.sees(/Vhost changed shop.*Settings changed.*lease_seconds: 300 -> 60/);
+  await ui.sees(/Vhost changed · shop.*Settings changed.*lease_seconds: 300 -> 60/);
 }
 
 export async function closeTheBreaker(ui, api) {

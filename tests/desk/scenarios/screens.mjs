@@ -87,5 +87,10 @@ export async function frameAppearsBeforeTheData(ui) {
   await ui.page.route('**/session', () => {});
   await ui.page.goto(ui.url);
   await ui.page.getByRole('status', { name: 'Loading' }).waitFor();
-  await ui.sees(/Overview Causes Dead letters/, 'nav');
+  await ui.page.setViewportSize(PHONE);
+  await ui.press('Menu');
+  await ui.page.getByLabel('Theme').selectOption('dark');
+  await ui.page.locator('html[data-theme=dark]').waitFor();
+  await ui.follow('Dead letters');
+  await ui.page.locator('nav').waitFor({ state: 'hidden' });
 }

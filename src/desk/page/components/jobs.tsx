@@ -72,11 +72,17 @@ export const skipSummary = (job: Job | Plan) =>
     .map(([reason, n]) => `${number(n)} ${SKIP_REASONS[reason] ?? humanize(reason).toLowerCase()}`)
     .join(', ');
 
+const oldVersions = ({ versions }: Job | Plan) =>
+  versions
+    .filter(({ claiming }) => claiming)
+    .map((entry) => `worker version ${entry.version} failed ${number(entry.count)} of these messages and is still running`)
+    .join('; ');
+
 export const Warnings = ({ of }: { of: Job | Plan }) => (
   <>
-    {of.warnings.map(({ message }) => (
+    {of.warnings.map(({ code, message }) => (
       <Notice key={message} tone="warn">
-        <b>Warning:</b> {message}.
+        <b>Warning:</b> {(code === 'old_version' && oldVersions(of)) || message}.
       </Notice>
     ))}
   </>

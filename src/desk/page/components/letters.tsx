@@ -1,5 +1,6 @@
 // The table of dead letters, with its selection and bulk actions.
 import { useRef, useState } from 'react';
+import { get, optional } from '../api/client';
 import { PREVIEW_BYTES } from '../api/scans';
 import type { Message } from '../api/types';
 import { DiscardDialog } from '../dialogs/discard';
@@ -14,6 +15,20 @@ import { Table } from './table';
 
 /** The queue in which the message failed, even if a dead-letter queue stores it. */
 export const homeQueue = (message: Message) => message.source_queue ?? message.queue;
+
+/** The queues through which one job can reach all of the messages: where they failed, or where they are stored. */
+const commonQueues = (messages: Message[]) =>
+  [...new Set(messages.slice(0, 1).flatMap((first) => [homeQueue(first), first.queue]))].filter((name) =>
+    messages.every((message) => name === homeQueue(message) || name === message.queue),
+  );
+
+/** Of the common queues, those that still exist and that the user may access. */
+export async function usableQueues(messages: Message[]) {
+  const names = commonQueues(messages);
+  if (names.length < 2) return names;
+  const queues = await Promise.all(names.map((queue) => optional(get('/queues/{queue}', { queue }))));
+  return names.filter((_, index) => queues[index]);
+}
 
 export const SEVERAL_QUEUES = 'The messages are in several queues. Add queue:NAME to the filter.';
 
@@ -30,10 +45,9 @@ export function useSelection() {
   const page = [q, after].join();
   const [state, setState] = useState({ page, messages: [] as Message[] });
   const messages = state.page === page ? state.messages : [];
-  const queues = [...new Set(messages.map(homeQueue))];
   return {
     messages,
-    queue: queues.length === 1 ? queues[0] : undefined,
+    queue: commonQueues(messages).at(0),
     filter: messages.map(({ id }) => `id:${id}`).join(' OR '),
     has: (message: Message) => messages.some(({ id }) => id === message.id),
     set(changed: Message[], isSelected: boolean) {
@@ -48,7 +62,7 @@ type Selection = ReturnType<typeof useSelection>;
 /** Redrive and discard, for the selected messages or else for all matches. `queue` is undefined if they are in several. */
 export function useBulkActions(selection: Selection, all: { queue?: string; filter: string; total: number }): Action[] {
   const filter = useQuery().pick ?? all.filter;
-  const { queue = '' } = selection.messages.length ? selection : all;
+  const queue = all.queue ?? selection.queue ?? '';
   const total = number(selection.messages.length || all.total);
   const shared = { pick: selection.filter, disabled: !queue && SEVERAL_QUEUES };
   return [

@@ -67,7 +67,15 @@ export function defineScreen<T extends object>(
     }, [status]);
 
     if (status === 'error') return <ErrorPage error={resource.error} />;
-    if (status === 'cancelled') return <PageHeader title="Cancelled">The search was stopped before it finished.</PageHeader>;
+    if (status === 'cancelled')
+      return (
+        <PageHeader title="Cancelled">
+          The search was stopped before it finished.{' '}
+          <button className="link" onClick={() => location.reload()}>
+            Start again
+          </button>
+        </PageHeader>
+      );
     return (
       <div className={data ? 'screen' : 'screen outdated'} aria-busy={status === 'loading'}>
         {status === 'stale' && (

@@ -4,13 +4,12 @@ import type { Message } from '../api/types';
 import { Diff } from '../components/code';
 import { Dialog } from '../components/dialog';
 import { AuditFields, Choice, TextArea, type Values } from '../components/forms';
-import { homeQueue } from '../components/letters';
 import { restoreLineEndings } from '../lib/diff';
 import { indent, jsonError, objectError, stringifyWithRaw } from '../lib/json';
 import { href } from '../state/route';
 
 /** Edits the payload and the headers as text, so everything that the user leaves alone is sent as it was written. */
-export function EditDialog({ message, payload, headers }: { message: Message; payload: string; headers: string }) {
+export function EditDialog({ queue, message, payload, headers }: { queue: string; message: Message; payload: string; headers: string }) {
   const [edited, setEdited] = useState({ payload, headers });
   const newPayload = edited.payload === payload ? undefined : edited.payload;
   const newHeaders = edited.headers === headers ? undefined : edited.headers;
@@ -18,7 +17,7 @@ export function EditDialog({ message, payload, headers }: { message: Message; pa
 
   async function submit({ reason, force }: Values) {
     const body = stringifyWithRaw({ payload: newPayload, reason, force: Boolean(force) }, { headers: newHeaders });
-    const copy = await post('/queues/{queue}/messages/{id}/edit', { queue: homeQueue(message), id: message.id }, body);
+    const copy = await post('/queues/{queue}/messages/{id}/edit', { queue, id: message.id }, body);
     return href('letter', copy.id);
   }
   return (

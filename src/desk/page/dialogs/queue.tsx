@@ -136,7 +136,7 @@ export function SendDialog({ queue }: { queue: string }) {
   );
 }
 
-export function EmptyQueueDialog({ queue }: { queue: string }) {
+export function EmptyQueueDialog({ queue: { queue, moved_letters } }: { queue: Queue }) {
   const resource = useResource<Plan>(queue, (task) => planJob('/queues/{queue}/cancel', { all: true }, task, { queue }));
   const plan = resource.data;
   if (!plan) return <PendingDialog resource={resource} />;
@@ -148,7 +148,11 @@ export function EmptyQueueDialog({ queue }: { queue: string }) {
       disabled={plan.remaining === 0 && 'No messages are waiting.'}
       submit={async ({ reason }, key) => jobHref(await startJob('/queues/{queue}/cancel', plan, { all: true, reason }, key, { queue }))}
     >
-      <p>Discards the waiting messages. Messages in progress, dead letters and later arrivals are kept. This cannot be undone in bulk.</p>
+      <p>
+        Discards the waiting messages. Messages in progress, the queue's own dead letters and later arrivals are kept. This cannot be undone
+        in bulk.
+      </p>
+      {moved_letters > 0 && <Notice tone="warn">This includes {count(moved_letters, 'dead letter')} from other queues.</Notice>}
       <AuditFields />
     </Dialog>
   );
@@ -156,7 +160,7 @@ export function EmptyQueueDialog({ queue }: { queue: string }) {
 
 export function DeleteQueueDialog(props: { queue: Queue }) {
   // With the fence, the server refuses the deletion if messages arrived after this count.
-  const [{ queue, counts, fence }] = useState(props.queue);
+  const [{ queue, counts, fence, moved_letters }] = useState(props.queue);
   const [typed, setTyped] = useState('');
   return (
     <Dialog
@@ -168,8 +172,9 @@ export function DeleteQueueDialog(props: { queue: Queue }) {
       submit={({ reason }) => request('delete', '/queues/{queue}', { queue, discard: true, fence, reason }).then(() => href('queues'))}
     >
       <Notice tone="warn">
-        This permanently deletes the queue, its settings, {count(counts.pending + counts.processing + counts.parked, 'unfinished message')}{' '}
-        and {count(counts.dead, 'dead letter')}.
+        This permanently deletes the queue, its settings,{' '}
+        {count(counts.pending + counts.processing + counts.parked - moved_letters, 'unfinished message')} and{' '}
+        {count(counts.dead + moved_letters, 'dead letter')}.
       </Notice>
       <Input name="name" label="Queue name" />
       <AuditFields />

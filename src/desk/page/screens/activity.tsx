@@ -33,10 +33,18 @@ function Change({ action, queue, target, scope, result, reason }: Schema['AuditE
   const [label, screen] = ACTIONS[action] ?? [humanize(action)];
   return (
     <>
-      <b>{label}</b> {screen && target ? <a href={href(screen, target)}>{target}</a> : target} {scope && <code>{scope}</code>}{' '}
+      <b>{label}</b>
+      {target && <> · {screen ? <a href={href(screen, target)}>#{target}</a> : target}</>}
       {queue && (
         <>
-          in <a href={withQuery({ queue, after: null })}>{queue}</a>
+          {' '}
+          · <a href={withQuery({ queue, after: null })}>{queue}</a>
+        </>
+      )}
+      {scope && (
+        <>
+          {' '}
+          · <code>{scope}</code>
         </>
       )}
       {result && <small className="block">{result}</small>}

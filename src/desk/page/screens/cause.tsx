@@ -1,7 +1,7 @@
 // One cause: what failed, since when, and for whom.
 import { get, getText, optional, type Task } from '../api/client';
 import { findLetters } from '../api/scans';
-import type { Group } from '../api/types';
+import type { Group, Reply } from '../api/types';
 import { Card, Empty, Fact, Facts, Notice, PageHeader, QueueLink, Time } from '../components/basics';
 import { CauseBadge, CauseTitle, REASONS } from '../components/causes';
 import { Bars } from '../components/charts';
@@ -31,7 +31,7 @@ async function loadLetters(q: string, cursor: string | undefined, task: Task) {
     findLetters({ q, cursor }, PAGE, task),
     getText('/dead', { q, limit: FACET_LETTERS, preview: FACET_BYTES }),
   ]);
-  const newest = page.letters.at(0);
+  const newest = (JSON.parse(sample) as Reply<'/dead'>).letters.at(0);
   const history = newest && (await optional(get('/queues/{queue}/messages/{id}/attempts', { queue: homeQueue(newest), id: newest.id })));
   return { ...page, newest, stack: history?.attempts.findLast(({ event }) => event === 'failed')?.detail, facets: findFacets(sample) };
 }
@@ -158,18 +158,16 @@ function View({ filter, group, queue, page, jobs }: Loaded<typeof load>) {
           <b>Note:</b> {group.note}
         </Notice>
       )}
-      <div className="columns">
-        <div>
-          {page?.newest && <Facets facets={page.facets} filter={filter} total={group.count} />}
-          <Frequency group={group} />
-        </div>
-        {page?.newest && (
+      {page?.newest && (
+        <div className="columns">
+          <Facets facets={page.facets} filter={filter} total={group.count} />
           <Card title="Latest failure" aside={page.stack && <CopyButton text={page.stack} />}>
             <p>{page.newest.last_error ?? REASONS[group.reason]}</p>
             {page.stack && <StackTrace text={page.stack} />}
           </Card>
-        )}
-      </div>
+        </div>
+      )}
+      <Frequency group={group} />
       <Card title="Dead letters" aside={page && <a href={href('letters', '', { q: filter })}>Filter or export</a>}>
         {page ? (
           <LetterTable letters={page.letters} filter={filter} selection={selection} isOneCause />

@@ -24,8 +24,8 @@ const FILTERS = {
   'queue:orders': 'One queue',
   'error:Timeout*': 'An error class, with a wildcard',
   'age:<2h': 'Died in the last two hours',
-  'payload.user.id:7': 'A JSON field',
-  'header.tenant:acme': 'A header',
+  'payload.user:7': 'A JSON field',
+  'header.region:eu': 'A header',
   '(a OR b) -c': 'Alternatives and negation',
 };
 

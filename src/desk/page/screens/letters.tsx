@@ -4,7 +4,7 @@ import { exportLetters, findLetters } from '../api/scans';
 import { Card, Notice, PageHeader } from '../components/basics';
 import { Actions, Download } from '../components/dialog';
 import { FilterBox, withFilterError } from '../components/forms';
-import { LetterTable, SEVERAL_QUEUES, homeQueue, useBulkActions, useSelection } from '../components/letters';
+import { LetterTable, SEVERAL_QUEUES, usableQueues, useBulkActions, useSelection } from '../components/letters';
 import { defineScreen, type Loaded } from '../components/screen';
 import { Pager } from '../components/table';
 import { term, toFilter } from '../lib/filter';
@@ -28,14 +28,16 @@ async function load({ query: { q, after } }: Route, task: LoadTask<Data>): Promi
   const filter = toFilter(q);
   const { result: page, error } = await withFilterError(findLetters({ q: filter, cursor: after }, PAGE, task));
   if (!page) return { filter, error };
-  const [first, ...others] = new Set(page.letters.map(homeQueue));
-  const queue = others.length ? undefined : first;
-  if (!after && !page.next) return { filter, page, queue, total: page.letters.length };
+  const candidates = await usableQueues(page.letters);
+  if (!after && !page.next) return { filter, page, queue: candidates.at(0), total: page.letters.length };
 
   task.partial({ filter, page });
   const { total } = await get('/dead', { q: filter, total: 'yes', limit: 1, payload: 'no' }, task);
-  const elsewhere = queue ? await findLetters({ q: `${filter && `(${filter}) `}-${term('queue', queue)}` }, 1, task) : null;
-  return { filter, page, total, queue: elsewhere?.letters.length ? undefined : queue };
+  for (const queue of candidates) {
+    const elsewhere = await findLetters({ q: `${filter && `(${filter}) `}-${term('queue', queue)}` }, 1, task);
+    if (elsewhere.letters.length === 0) return { filter, page, total, queue };
+  }
+  return { filter, page, total };
 }
 
 function View({ filter, page, error, total, queue }: Data) {

@@ -6,7 +6,7 @@ import { REASONS } from '../components/causes';
 import { Code, CopyButton, Diff } from '../components/code';
 import { Actions, Dialog, type Action } from '../components/dialog';
 import { AuditFields } from '../components/forms';
-import { homeQueue } from '../components/letters';
+import { homeQueue, usableQueues } from '../components/letters';
 import { MessageBadge, Properties, Timeline, isDead } from '../components/message';
 import { defineScreen, type Loaded } from '../components/screen';
 import { DiscardDialog } from '../dialogs/discard';
@@ -39,14 +39,12 @@ async function loadNeighbours({ id, death }: Message, q = `group:${death?.group}
 async function load({ id, query }: Route) {
   const content = await loadContent(id);
   const { message } = content;
-  const queue = homeQueue(message);
+  const [queue = message.queue] = await usableQueues([message]);
   const related = (id?: number) => (id ? optional(get('/messages/{id}', { id })) : null);
-  // A token may cover only one of the queue in which a message failed and the queue that stores it.
-  const attemptsIn = (queue: string) => get('/queues/{queue}/messages/{id}/attempts', { queue, id });
   const [history, [newer, older], parked, original, copy, other] = await Promise.all([
-    optional(attemptsIn(queue)).then((history) => history ?? attemptsIn(message.queue)),
+    get('/queues/{queue}/messages/{id}/attempts', { queue, id }),
     loadNeighbours(message, query.q),
-    message.key ? optional(get('/queues/{queue}/parked', { queue })) : null,
+    message.key && queue === homeQueue(message) ? optional(get('/queues/{queue}/parked', { queue })) : null,
     related(message.parent_id),
     related(message.edited_to),
     query.with ? optional(loadContent(query.with)) : null,
@@ -123,7 +121,7 @@ function actionsOf({ message, queue, payload, tree, parked, original, copy }: Da
       label: 'Edit and send',
       shortcut: 'e',
       disabled: (!payload.isText || message.decoded != null) && 'The payload is not text. Use nixie edit to replace it.',
-      dialog: <EditDialog message={message} payload={payload.text} headers={headersText(tree)} />,
+      dialog: <EditDialog queue={queue} message={message} payload={payload.text} headers={headersText(tree)} />,
     },
     dead && {
       name: 'discard',

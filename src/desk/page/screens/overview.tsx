@@ -16,6 +16,8 @@ import { CREATE_QUEUE } from './queues';
 import { SourceBadge, loadSources, sourceProblems } from './sources';
 
 const ROWS = 12;
+/** With more queues, the server keeps no server-wide history. */
+const HISTORY_QUEUES_MAX = 1000;
 const ATTENTION_QUEUES_MAX = 50;
 
 async function load({ query: { sort = 'dead', range, rows } }: Route) {
@@ -141,7 +143,7 @@ function View({ queues, sources, troubled, open, acknowledged, jobs, findings, h
           </ul>
         </Card>
       )}
-      {history && <History {...history} />}
+      {history && queues.total! <= HISTORY_QUEUES_MAX && <History {...history} />}
       <Card title="Queues" aside={<a href={href('queues')}>View all {number(queues.total ?? 0)}</a>}>
         <QueueTable queues={queues.queues} defaultSort="dead" />
       </Card>

@@ -107,7 +107,7 @@ function actionsOf({ queue, parkedKeys }: Data, id?: string): (Action | false)[]
       dialog: <ParkDialog queue={name} />,
     },
     { name: 'settings', label: 'Settings', shortcut: 'e', role: 'admin', dialog: <SettingsDialog queue={queue} /> },
-    { name: 'empty', label: 'Empty', dialog: <EmptyQueueDialog queue={name} /> },
+    { name: 'empty', label: 'Empty', dialog: <EmptyQueueDialog queue={queue} /> },
     { name: 'delete', label: 'Delete', role: 'admin', dialog: <DeleteQueueDialog queue={queue} /> },
     { name: 'cancel', dialog: <CancelMessageDialog queue={name} id={id} /> },
     { name: 'hurry', dialog: <DeliverNowDialog queue={name} id={id} /> },
