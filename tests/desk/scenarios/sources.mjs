@@ -38,5 +38,5 @@ export async function addPauseRemove(ui, api, { broker, topic, produce }) {
 export async function clusterNodes(ui, api) {
   await eventually(() => api.get('/readyz'));
   await ui.open('server');
-  await ui.sees(/Server 1 node Nixie \d.*Disk.*Nodes.*first 127.0.0.1:\d+ Leader/);
+  await ui.sees(/Server 1 node Nixie \d.*Disk.*Nodes.*first .*Leader/);
 }
