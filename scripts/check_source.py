@@ -211,7 +211,7 @@ def prose_wraps():
 
 def nothing_is_left_to_do():
     for name in tree():
-        if name in MARKERS_NAMED_IN:
+        if name in MARKERS_NAMED_IN or name.endswith(".png"):
             continue
         for number, line in enumerate(text_of(name).splitlines(), 1):
             m = MARKERS.search(line)
