@@ -107,13 +107,14 @@ void engine_attach(struct engine *e, struct log *log) {
 size_t message_bytes(const struct record_message *r) {
     struct span data[MESSAGE_SPANS];
     record_message_spans(r, data);
-    return log_record_bytes(STATE_RECORD_BYTES, spans_bytes(data, MESSAGE_SPANS));
+    return log_record_bytes(STATE_RECORD_BYTES + r->first_origin.n,
+                            spans_bytes(data, MESSAGE_SPANS));
 }
 
 void append_message(struct engine *e, const struct record_message *r) {
     uint8_t meta[RECORD_META_MAX];
     size_t n = record_message_put(meta, r);
-    assert(n <= STATE_RECORD_BYTES);
+    assert(n <= STATE_RECORD_BYTES + r->first_origin.n);
     struct span data[MESSAGE_SPANS];
     record_message_spans(r, data);
     uint64_t position =

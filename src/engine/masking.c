@@ -54,13 +54,22 @@ static bool hide_payload(struct engine *e, const struct json *mask, struct messa
     return true;
 }
 
-bool mask_queues_each(const struct message_view *m, bool (*f)(void *ctx, struct span queue),
-                      void *ctx) {
+bool mask_queues_each(const struct engine *e, const struct message_view *m,
+                      bool (*f)(void *ctx, struct span queue), void *ctx) {
     if (!f(ctx, m->queue) || !f(ctx, m->origin) || !f(ctx, m->source))
         return false;
-    /* The origin of a fan-out copy is only the last queue; its x-death has the earlier ones. */
+    if (m->origin.n == 0)
+        return true;
+    if (!f(ctx, m->first_origin))
+        return false;
+    for (size_t i = 0; trail_queue(m->trail, i) != 0; i++) {
+        const struct queue *q = queue_by_number(&e->st, trail_queue(m->trail, i));
+        if (q != NULL && !f(ctx, span_of(q->name, q->name_bytes)))
+            return false;
+    }
+    /* Unlike the trail, x-death also identifies deleted queues. */
     struct envelope v;
-    if (m->origin.n == 0 || envelope_unpack(m->envelope, &v) != OK)
+    if (envelope_unpack(m->envelope, &v) != OK)
         return true;
     struct span vhost, name;
     scope_split(m->origin, &vhost, &name);
@@ -92,12 +101,28 @@ static bool apply_mask_of(void *ctx, struct span queue) {
 
 void engine_mask(struct engine *e, struct message_view *m) {
     const struct span headers = m->headers;
-    (void)mask_queues_each(m, apply_mask_of, &(struct masking){e, m});
+    (void)mask_queues_each(e, m, apply_mask_of, &(struct masking){e, m});
     if (m->headers.p != headers.p) { /* the envelope has a typed copy of them */
         struct record_message copy = {.headers = headers, .envelope = m->envelope};
         change_headers(e, &copy, m->headers);
         m->envelope = copy.envelope;
     }
+}
+
+struct mask_search {
+    const struct engine *engine;
+    bool includes_headers;
+};
+
+static bool has_no_mask(void *ctx, struct span queue) {
+    const struct mask_search *search = ctx;
+    const struct json *mask = mask_of(search->engine, queue);
+    return mask == NULL ||
+           (search->includes_headers ? json_count(mask) == 0 : !mask_covers_payload(mask));
+}
+
+bool engine_has_mask(const struct engine *e, const struct message_view *m, bool includes_headers) {
+    return !mask_queues_each(e, m, has_no_mask, &(struct mask_search){e, includes_headers});
 }
 
 bool engine_mask_is_kept(const struct engine *e, struct span from, struct span to) {

@@ -11,12 +11,14 @@ struct record_queue;
 /* Applies the masks of the message's queue and of the queues that it came from, and sets is_masked if
  * they hide anything. The new texts are valid until the next call; the original ones are untouched. */
 void engine_mask(struct engine *e, struct message_view *m);
+/* True if one of those masks has an entry for the payload or, optionally, for a header. */
+bool engine_has_mask(const struct engine *e, const struct message_view *m, bool includes_headers);
 /* True if queue `to` masks everything that queue `from` does. */
 bool engine_mask_is_kept(const struct engine *e, struct span from, struct span to);
 /* The queues whose masks apply to the message; a name may be empty or repeated. Stops and returns false
  * when f does. */
-bool mask_queues_each(const struct message_view *m, bool (*f)(void *ctx, struct span queue),
-                      void *ctx);
+bool mask_queues_each(const struct engine *e, const struct message_view *m,
+                      bool (*f)(void *ctx, struct span queue), void *ctx);
 
 /* -- internal to src/engine/: a mask outlives its queue (docs/decisions/0046-masking.md) ------- */
 

@@ -178,7 +178,8 @@ enum {
     MESSAGE_HAS_PUBLISH_ID = 8,
     MESSAGE_HAS_SOURCE = 16,
     MESSAGE_HAS_PROVENANCE = 32,
-    MESSAGE_MORE_MOST = 63
+    MESSAGE_HAS_FIRST_ORIGIN = 64,
+    MESSAGE_MORE_MOST = 127
 };
 
 static void source_put(struct out *o, const struct source_image *m) {
@@ -229,9 +230,11 @@ size_t record_message_put(uint8_t meta[static RECORD_META_MAX], const struct rec
                     (r->image.untried ? MESSAGE_HAS_UNTRIED : 0U) |
                     (r->publish_id ? MESSAGE_HAS_PUBLISH_ID : 0U) |
                     (r->source.queue ? MESSAGE_HAS_SOURCE : 0U) |
-                    (r->provenance.n ? MESSAGE_HAS_PROVENANCE : 0U);
-    if (more)
-        put8(&o, more);
+                    (r->provenance.n ? MESSAGE_HAS_PROVENANCE : 0U) |
+                    (r->first_origin.n ? MESSAGE_HAS_FIRST_ORIGIN : 0U);
+    if (!more)
+        return o.n;
+    put8(&o, more);
     if (r->origin_id)
         put64(&o, r->origin_id);
     put_untried(&o, &r->image);
@@ -241,6 +244,8 @@ size_t record_message_put(uint8_t meta[static RECORD_META_MAX], const struct rec
         source_put(&o, &r->source);
     if (r->provenance.n)
         put32(&o, r->provenance.n);
+    if (r->first_origin.n) /* in the metadata: another data span would slow down every append */
+        put_text(&o, r->first_origin);
     return o.n;
 }
 
@@ -274,6 +279,10 @@ enum err record_message_get(struct span meta, struct span data, struct record_me
         source_get(&in, &ret->source);
     if (more & MESSAGE_HAS_PROVENANCE)
         ret->provenance = get_data(&in, &data, get32(&in));
+    if (more & MESSAGE_HAS_FIRST_ORIGIN) {
+        ret->first_origin = get_text(&in);
+        in.bad |= ret->first_origin.n == 0;
+    }
     if (more > MESSAGE_MORE_MOST || (has_more && more == 0))
         in.bad = true;
     ret->trail = get_data(&in, &data, trail);

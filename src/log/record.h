@@ -206,6 +206,8 @@ struct record_message {
     uint64_t origin_id;  /* imported: the id it had, when it could not keep that; 0 = none */
     struct span trail;   /* where it was dead-lettered before: struct trail_entry (record.c) */
     struct span origin;  /* name of the queue it was accepted in, when that is another */
+    /* format 3: the origin of the message of which this is a fan-out copy, if that is not `origin` */
+    struct span first_origin;
     struct span headers, key;
     struct span envelope;   /* packed (model/metadata/envelope.h), or empty */
     struct span provenance; /* format 3: a packed source_origin (model/source_record.h), or empty */
@@ -411,6 +413,8 @@ void record_queue_spans(const struct record_queue *r, struct span ret[static QUE
 #define TRAIL_ENTRY_BYTES 9
 bool trail_add(struct span trail, uint64_t queue, enum reason reason,
                uint8_t ret[static TRAIL_MAX * TRAIL_ENTRY_BYTES], size_t *ret_bytes);
+/* The queue number of an entry; 0 past the last one. */
+uint64_t trail_queue(struct span trail, size_t index);
 /* True when the message died there for that reason and was not rejected since. */
 bool trail_has(struct span trail, uint64_t queue, enum reason reason);
 /* True when the message died there, for any reason. */

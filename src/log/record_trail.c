@@ -16,6 +16,10 @@ bool trail_add(struct span trail, uint64_t queue, enum reason reason,
     return true;
 }
 
+uint64_t trail_queue(struct span trail, size_t index) {
+    return index < trail.n / TRAIL_ENTRY_BYTES ? le_get64(trail.p + index * TRAIL_ENTRY_BYTES) : 0;
+}
+
 bool trail_has(struct span trail, uint64_t queue, enum reason reason) {
     for (size_t at = trail.n; at >= TRAIL_ENTRY_BYTES; at -= TRAIL_ENTRY_BYTES) {
         const uint8_t *p = trail.p + at - TRAIL_ENTRY_BYTES;

@@ -183,6 +183,7 @@ struct message_view {
     uint64_t publish_id; /* shared by the copies of a published message, or 0 */
     uint64_t origin_id;  /* the id it had where it was imported from, when that is another */
     struct span origin;  /* the queue it was accepted in, when that is another */
+    struct span first_origin, trail; /* as in struct record_message; they select masks */
     enum discard_reason discard_reason;
     struct span envelope; /* packed (model/metadata/envelope.h), or empty */
     /* its queue's dead-letter exchange led nowhere: it is dead, or pending until there is a way */

@@ -77,6 +77,26 @@ def test_fan_out_copies_keep_the_mask_of_a_deleted_temporary_queue(admin):
     assert grant(admin, "operate").post("/redrives", {"queue": "copies", "all": True}).status == 403
 
 
+@pytest.mark.parametrize("masked", ["first", "second"])
+def test_fan_out_copies_keep_the_mask_of_a_queue_with_a_dead_target(admin, masked):
+    with amqp(admin) as connection:
+        channel = connection.channel()
+        channel.queue_declare("third", durable=True, arguments={"x-dead-letter-exchange": "amq.fanout"})
+        for name in ("dlq", "copies"):
+            channel.queue_declare(name, durable=True)
+            channel.queue_bind(name, "amq.fanout")
+    admin.queue("second").put(dead_target={"queue": "third"})
+    admin.queue("first").put(dead_target={"queue": "second"})
+    admin.queue("first").enqueue("private")
+    for queue in map(admin.queue, ("first", "second", "third")):
+        queue.fail(queue.claim(), permanent=True)
+    assert admin.patch(f"/queues/{masked}", {"mask": ["payload"]}).status == 200
+    admin.queue("first").delete()
+    admin = Client(admin.server.restart(kill=True), token=admin.token)
+    assert {m["queue"]: m["payload"] for m in admin.get("/dead").json["letters"]} == {"dlq": "[masked]", "copies": "[masked]"}
+    assert grant(admin, "operate").post("/redrives", {"queue": "copies", "all": True}).status == 403
+
+
 def test_a_token_cannot_take_the_name_of_another_actor(admin):
     for name in ("token", "anonymous", "system"):
         assert admin.post("/tokens", {"name": name, "roles": ["read"]}).status == 422

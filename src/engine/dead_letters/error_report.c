@@ -101,6 +101,8 @@ struct failure_facts error_group_by(struct engine *e, const struct slot *s,
                      &stored);
     struct message_view m = {.queue = span_of(q->name, q->name_bytes),
                              .origin = stored.origin,
+                             .first_origin = stored.first_origin,
+                             .trail = stored.trail,
                              .source = slot_source(&e->st, s),
                              .headers = stored.headers,
                              .payload = stored.payload};

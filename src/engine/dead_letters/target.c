@@ -213,6 +213,10 @@ static void append_copies(struct engine *e, int64_t now, const struct queue *fro
                           const struct failure_facts *facts, const struct record_state *death,
                           const struct target *t) {
     const struct message_image *original = &t->message.image;
+    /* A message that returns to its first queue has no origin. */
+    const struct span first = t->message.origin.n > 0
+                                  ? t->message.origin
+                                  : span_of(t->queues[0]->name, t->queues[0]->name_bytes);
     for (size_t i = 1; i < t->count; i++) {
         const struct queue *q = t->queues[i];
         struct record_message copy = t->message;
@@ -226,6 +230,9 @@ static void append_copies(struct engine *e, int64_t now, const struct queue *fro
         copy.origin_id = 0;
         copy.source.order_rank = 0;
         copy.origin = span_of(from->name, from->name_bytes);
+        if (copy.first_origin.n == 0 && !span_equal(first, copy.origin) &&
+            log_allows_format(e->log, 3))
+            copy.first_origin = first;
         copy.image = (struct message_image){.state = STATE_PENDING,
                                             .max_retries = q->effective.base.max_retries,
                                             .priority = priority_of_letter(q, t->priority),

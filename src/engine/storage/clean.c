@@ -46,8 +46,8 @@ static enum err carry_message(struct engine *e, const struct slot *s) {
     read_message(e, s, &e->message, &m);
     if (is_evicted) { /* only its idempotency key is still needed */
         m.is_emptied = true;
-        m.provenance = m.trail = m.origin = m.headers = m.key = m.envelope = m.payload =
-            (struct span){0};
+        m.provenance = m.trail = m.origin = m.first_origin = m.headers = m.key = m.envelope =
+            m.payload = (struct span){0};
     }
     m.how = MESSAGE_CARRIED;
     m.queue = queue_at(&e->st, s->queue)->number;
