@@ -365,6 +365,22 @@ static void take_messages(struct work *w, const struct talk *x, int64_t now_ms) 
     }
 }
 
+/* The results were accepted, but the claim in the same request was refused. */
+static void take_claim_error(struct work *w, const struct json *problem, int64_t now_ms) {
+    int status = (int)member_integer(problem, "status");
+    if (status == 429 || status >= 500) {
+        w->claim_hold_until_ms = now_ms + WORK_ITEM_HOLD_MS;
+        return;
+    }
+    struct buf text;
+    buf_init(&text, TEXT_BYTES_MAX);
+    remote_explain_problem(problem, &text);
+    work_say(w, "%.*s", (int)text.n, (const char *)text.p);
+    buf_release(&text);
+    w->failure = remote_exit_code(status);
+    work_talk_cancel_poll(w);
+}
+
 /* An answer for each item, in order. */
 static bool results_fit(const struct talk *x) {
     const struct json *results = json_get(x->remote.reply, "results");
@@ -405,7 +421,11 @@ static void on_reply(struct work *w, struct talk *x, CURLcode result, int64_t no
         else
             take_result(w, x->items[i].task, item, problem, now_ms);
     }
-    take_messages(w, x, now_ms);
+    const struct json *claim_error = json_get(r->reply, "claim_error");
+    if (claim_error != NULL)
+        take_claim_error(w, claim_error, now_ms);
+    else
+        take_messages(w, x, now_ms);
 }
 
 void work_talk_turn(struct work *w) {
