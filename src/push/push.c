@@ -4,8 +4,10 @@
 #include "base/hash.h"
 #include "base/logging.h"
 #include "base/mem.h"
+#include "engine/masking.h"
 #include "engine/queues.h"
 #include "engine/storage/lineage.h"
+#include "model/mask.h"
 #include "net/loop.h"
 #include "push/request.h"
 #include "push/settings.h"
@@ -23,6 +25,7 @@ enum {
     TESTS_MAX = 16,
     RETRY_AFTER_SECONDS_MAX = 3600,
     GONE_RETRY_MS = 60000, /* if the queue cannot be paused */
+    HOLD_LOGGED_MS = 60000,
     SWEEP_MS = 1000,
 };
 
@@ -47,6 +50,7 @@ struct delivery {
     struct endpoint *endpoint;
     struct dispatch *dispatch;
     int64_t claimed_at;
+    bool is_masked; /* the response may quote masked values, in any encoding */
     struct loop_aside task;
     LIST_ENTRY(delivery) link; /* during the task */
 };
@@ -148,11 +152,17 @@ static void on_response(struct webhook_call *call) {
     struct endpoint *e = d->endpoint;
     int64_t now = service_now(d->push->service);
     struct dispatch_outcome outcome = outcome_of(d->push, &d->request);
+    if (d->is_masked && outcome.detail.n > 0)
+        outcome.detail = span_str(MASK_PLACEHOLDER);
     /* The response of a former URL says nothing about the present one. */
     bool is_current = !d->push->is_stopping && span_equal_str(e->policy.url, call->url);
     if (call->result.status == 410)
         outcome.result = is_current ? pause_queue(e, now, d->claimed_at) : DISPATCH_RELEASED;
     if (is_current) {
+        if (outcome.delay_ms >= HOLD_LOGGED_MS && e->held_until <= now)
+            log_warn(
+                "queue %.*s waits %d seconds for its endpoint's Retry-After; nixie resume ends the wait",
+                (int)e->queue.n, (const char *)e->queue.p, (int)(outcome.delay_ms / 1000));
         if (outcome.delay_ms > 0)
             e->held_until = MAX(e->held_until, now + outcome.delay_ms);
         e->has_timed_out = span_equal_str(outcome.error_class, "Timeout");
@@ -212,6 +222,7 @@ static void send_message(void *ctx, int64_t now, struct dispatch *dispatch,
     d->endpoint = e;
     d->dispatch = dispatch;
     d->claimed_at = m->updated_at;
+    d->is_masked = engine_has_mask(p->service->engine, m, template->format != PUSH_RAW);
     push_request_init(&d->request, template, m, engine_identity(p->service->engine).log_id);
     d->request.payload = dispatch_take_payload(dispatch);
     d->request.call.done = on_response;
@@ -311,6 +322,14 @@ void push_refresh(struct push *p, struct span queue) {
 }
 
 /* -- for the API ------------------------------------------------------------------------------ */
+
+void push_resume(struct push *p, struct span queue) {
+    struct endpoint *e = find_endpoint(p, queue);
+    if (e == NULL)
+        return;
+    e->held_until = 0;
+    update_window(e);
+}
 
 const char *push_check_url(struct push *p, struct span url) {
     char text[PUSH_URL_MAX + 1];

@@ -8,6 +8,8 @@ extern const struct front push_front; /* sets service->push */
 
 /* Call after a queue's policy has changed. */
 void push_refresh(struct push *p, struct span queue);
+/* Ends the queue's wait for a Retry-After time. */
+void push_resume(struct push *p, struct span queue);
 /* Returns the reason why the URL can never be called, or NULL. Host names are checked at connection time. */
 const char *push_check_url(struct push *p, struct span url);
 

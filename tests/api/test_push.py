@@ -259,6 +259,29 @@ def test_retry_after_holds_the_whole_queue(client, endpoint, status, value, seco
     assert in_flight(q) == 2
 
 
+def test_resume_ends_the_wait_for_retry_after(client, endpoint):
+    q = pushing(client, endpoint.url)
+    q.enqueue()
+    endpoint.take().respond(429, headers={"Retry-After": 3000})
+    eventually(lambda: "orders waits 3000 seconds" in client.server.stderr())
+    q.enqueue("next")
+    q.resume()
+    assert endpoint.take().body == b"next"
+
+
+@pytest.mark.parametrize("mask, form, detail", [
+    ("payload.card", "raw", "[masked]"), ("header.card", "pubsub", "[masked]"), ("header.card", "raw", "echo")])
+def test_a_response_that_could_quote_masked_values_is_not_stored(client, endpoint, mask, form, detail):
+    dlq, source = pushing(client, endpoint.url, push={"format": form}), client.queue("source")
+    source.put(mask=[mask], dead_target={"queue": dlq.name})
+    m = source.enqueue('{"card": 4111}', headers={"card": "4111"}, max_retries=1)
+    source.fail(source.claim())
+    endpoint.take().respond(422, b"echo")
+    wait_for(dlq, processing=0)
+    attempt = dlq.attempts(m)[-1]
+    assert (attempt["error_class"], attempt["detail"]) == ("Http422", detail)
+
+
 def test_gone_pauses_the_queue_and_alerts(serve, endpoint):
     client = serve(*ALLOW, "--alerts-private")
     with Endpoint(200) as pager:
@@ -320,6 +343,8 @@ def test_other_consumers_are_refused(serve, endpoint):
     client = serve(*ALLOW, amqp="127.0.0.1:0")
     q = pushing(client, endpoint.url)
     assert client.post(q.path + "/claim").status == 409
+    worker = run("work", q.name, "--server", f"{client.server.host}:{client.server.port}", "--", "true", timeout=90)
+    assert worker.returncode == 5 and "webhook" in worker.stderr
     with pytest.raises(Exception, match="webhook"):
         Raw(client.server, "json")("ReceiveMessage", QueueUrl=q.name)
     with pika.BlockingConnection(pika.ConnectionParameters(client.server.host, client.server.amqp_port)) as connection:
