@@ -125,6 +125,13 @@ def test_get_modes_and_purge(api, node):
     assert "guest" in {entry["actor"] for entry in Client(node).audit()}
 
 
+def test_get_finds_a_ready_message_behind_delayed_ones(api, node):
+    q = Client(node).queue("q")
+    q.batch([{"payload": "later", "delay_seconds": 3600}] * 1000)
+    q.enqueue("ready")
+    assert [m["payload"] for m in api.get("q")] == ["ready"]
+
+
 def test_connections_and_consumers(api, node):
     with connect(node) as connection:
         channel = connection.channel()

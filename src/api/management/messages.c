@@ -85,18 +85,16 @@ static void peek(struct management_call *m, struct get *g) {
     struct call *c = m->call;
     struct engine *e = call_engine(c);
     size_t n = 0, bytes = 0;
-    engine_list(e, m->queue, &(struct list){.state = STATE_PENDING, .limit = LIMIT_BATCH},
+    engine_list(e, m->queue,
+                &(struct list){.state = STATE_PENDING, .kind = PENDING_READY, .limit = g->count},
                 c->api->ids, &n);
-    for (size_t i = 0; i < n && g->count > 0 && bytes < LIMIT_REPLY; i++) {
+    for (size_t i = 0; i < n && bytes < LIMIT_REPLY; i++) {
         struct message_view message;
         if (engine_message(e, m->queue, c->api->ids[i], &message) != OK)
             continue;
         bytes += message.payload.n + message.headers.n + message.envelope.n;
-        if (message.is_held || message.available_at > c->now || message.retry_after > c->now)
-            continue;
         engine_mask(e, &message);
         write_message(&m->out, g, &message);
-        g->count--;
     }
 }
 
