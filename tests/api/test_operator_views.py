@@ -8,6 +8,7 @@ from lib.client import Client
 from lib.guards import World, ids
 from lib.server import run
 from lib.sqs import Raw
+from lib.storage import SMALL, compact_past
 
 
 @pytest.fixture
@@ -137,6 +138,17 @@ def test_signing_out_revokes_the_cookie(start):
     assert browser.delete("/session", headers=sign_in(browser)).status == 204  # also removes the expired record
     server.stop()
     assert run("log", "check", server.data).returncode == 0
+
+
+def test_a_revoked_session_stays_revoked_after_compaction(start):
+    server = start("--token", SERVER_TOKEN, *SMALL, test_clock=False)
+    browser, admin = Client(server), Client(server, token=SERVER_TOKEN)
+    ended = sign_in(browser)
+    assert browser.delete("/session", headers=ended).status == 204
+    current = sign_in(browser)
+    compact_past(server, admin.get("/backup").json["first_segment"], token=SERVER_TOKEN)
+    browser = Client(server.restart(kill=True))
+    assert [browser.get("/session", headers=cookie).status for cookie in (ended, current)] == [401, 200]
 
 
 def test_the_audit_log_names_changed_settings(world):

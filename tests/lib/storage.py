@@ -34,10 +34,10 @@ def fill(server, queue, count):
         q.batch([{"payload": f"{queue}-{i:05}-" + "x" * 1000} for i in range(first, min(first + 50, count))])
 
 
-def compact_past(server, segment):
+def compact_past(server, segment, token=None):
     """Generates traffic until the log starts after that segment."""
-    client = Client(server)
-    client.raw("PUT", "/queues/churn", b'{"retention": {"succeeded_seconds": 0}}')
+    client = Client(server, token=token)
+    client.put("/queues/churn", {"retention": {"succeeded_seconds": 0}})
     q = client.queue("churn")
     deadline = time.monotonic() + 120
     while client.get("/backup").json["first_segment"] <= segment:
