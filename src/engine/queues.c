@@ -2,6 +2,7 @@
 #include "engine/guard.h"
 #include "engine/masking.h"
 #include "model/policy/alert.h"
+#include "model/policy/policy_extensions.h"
 
 #include "base/clock.h"
 #include "base/hash.h"
@@ -144,11 +145,12 @@ enum err engine_queue_put(struct engine *e, int64_t now, struct span queue,
     return engine_queue_configure(e, now, queue, &config, act, ret_created);
 }
 
-enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue,
-                                const struct queue_config *config, const struct act *act,
-                                bool *ret_created) {
+static enum err configure(struct engine *e, int64_t now, struct span queue,
+                          const struct queue_config *config, const struct act *act,
+                          bool *ret_created) {
     const struct policy *policy = config->policy;
     const struct policy_texts *texts = config->texts;
+    assert(!policy || texts);
     assert(!config->protocols || config->protocols->n <= LIMIT_EXTRAS);
     struct queue *q = queue_by_name(&e->st, queue);
     enum err err = check_target(e, queue, texts);
@@ -158,7 +160,6 @@ enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue
         (texts->extensions.n > 0 || alerts_need_format_3(texts->alerts)))
         return ERR_OLD_NODE;
     *ret_created = !q || q->deleted_at;
-    bool inherits_mask = q && queue_is_tombstone(q);
     if (q && !queue_bring_back(e, q))
         return ERR_DISK_FULL;
     if (!q) {
@@ -180,8 +181,6 @@ enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue
     r.backlog_change = backlog_follow_policy(q, policy);
     r.policy = *policy;
     r.texts = *texts;
-    if (inherits_mask && texts->extensions.n == 0)
-        r.texts.extensions = q->effective.texts.extensions;
     if (config->protocols)
         r.extras = *config->protocols;
     if (policy->breaker.is_on && r.breaker_until > r.breaker_at + policy->breaker.open_ms)
@@ -189,6 +188,25 @@ enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue
     err = emit_policy(e, now, q, &r, act);
     if (err == OK)
         jobs_wake_for_room(&e->st, q);
+    return err;
+}
+
+enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue,
+                                const struct queue_config *config, const struct act *act,
+                                bool *ret_created) {
+    const struct queue *q = queue_by_name(&e->st, queue);
+    if (!q || !q->deleted_at || !config->texts || config->is_patch)
+        return configure(e, now, queue, config, act, ret_created);
+    struct buf storage;
+    buf_init(&storage, SIZE_MAX);
+    struct policy_texts texts = *config->texts;
+    texts.extensions = policy_extensions_inherit_mask(texts.extensions, q->extensions, &storage);
+    struct queue_config inherited = *config;
+    inherited.texts = &texts;
+    enum err err = texts.extensions.n > LIMIT_POLICY_TEXT
+                       ? ERR_TOO_LARGE
+                       : configure(e, now, queue, &inherited, act, ret_created);
+    buf_release(&storage);
     return err;
 }
 

@@ -58,6 +58,26 @@ def test_deleting_a_queue_does_not_unmask_its_moved_letters(admin, protocol):
     assert admin.get(path).json["payload"] == "private"
 
 
+@pytest.mark.parametrize("policy", [{"group_by": "header.a"}, {"group_by": "header.a", "mask": ["header.b"]}])
+def test_a_recreated_queue_inherits_the_mask_unless_it_sets_one(admin, policy):
+    queue = admin.queue("q")
+    queue.put(mask=["payload"])
+    queue.delete()
+    assert {"mask": ["payload"], **policy}.items() <= queue.put(**policy)["policy"].items()
+
+
+def test_recreating_a_queue_does_not_unmask_the_letters_that_it_kept(admin):
+    queue, producer = admin.queue("q"), sqs(grant(admin, "produce"))
+    queue.put(mask=["payload"])
+    letter = queue.dead("private")
+    sqs(admin)("DeleteQueue", QueueUrl="q")
+    producer("CreateQueue", QueueName="q")
+    assert queue.read(letter)["payload"] == "[masked]"
+    sqs(admin)("DeleteQueue", QueueUrl="q")
+    admin.patch("/queues/q", {"mask": None})
+    assert queue.read(letter)["payload"] == "private"
+
+
 def test_fan_out_copies_keep_the_mask_of_a_deleted_temporary_queue(admin):
     with amqp(admin) as connection:
         channel = connection.channel()

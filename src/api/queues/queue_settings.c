@@ -32,7 +32,7 @@ struct update {
     bool declares;
     struct queue_declare declaration;
     struct act act;
-    bool is_dry_run, expires_moved;
+    bool is_patch, is_dry_run, expires_moved;
 };
 
 static struct current current_of(struct call *c) {
@@ -148,7 +148,8 @@ static enum err declare(struct call *c, const struct update *u) {
 
 static void apply_update(struct call *c, const struct update *u) {
     const struct span protocols = buf_span(&u->protocols);
-    const struct queue_config config = {&u->policy, &u->texts, &protocols, u->declares};
+    const struct queue_config config = {&u->policy, &u->texts, &protocols, u->declares,
+                                        u->is_patch};
     bool is_created = false;
     enum err e =
         engine_queue_configure(call_engine(c), c->now, c->queue, &config, &u->act, &is_created);
@@ -168,7 +169,7 @@ static void apply_update(struct call *c, const struct update *u) {
 }
 
 static void put_document(struct call *c, const struct current *q, const struct json *document) {
-    struct update u = {0};
+    struct update u = {.is_patch = q->exists && c->request->method == METHOD_PATCH};
     buf_init(&u.alerts, ALERTS_MAX * LIMIT_POLICY_TEXT);
     buf_init(&u.extensions, SIZE_MAX);
     buf_init(&u.protocols, SIZE_MAX);

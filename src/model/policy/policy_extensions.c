@@ -64,3 +64,17 @@ void policy_extensions_write(struct span stored, struct json_writer *w) {
     if (stored.n > 2) /* the members without their braces */
         json_put_raw(w, span_of(stored.p + 1, stored.n - 2));
 }
+
+struct span policy_extensions_inherit_mask(struct span stored, const struct json *former,
+                                           struct buf *storage) {
+    const struct span start = span_str("{\"mask\":"); /* it is the first extension */
+    const struct json *mask = policy_extension(former, "mask");
+    if (mask == NULL || (stored.n >= start.n && span_equal(span_of(stored.p, start.n), start)))
+        return stored;
+    buf_add_span(storage, start);
+    json_dump(mask, storage);
+    buf_add_byte(storage, stored.n > 0 ? ',' : '}');
+    if (stored.n > 0)
+        buf_add(storage, stored.p + 1, stored.n - 1);
+    return buf_span(storage);
+}

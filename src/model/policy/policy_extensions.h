@@ -12,6 +12,9 @@ void policy_extension_names(const char *ret[static POLICY_EXTENSIONS_MAX + 1]);
 void policy_extensions_read(const struct fields *policy, struct buf *out);
 /* Writes the stored extensions as members of the open object. */
 void policy_extensions_write(struct span stored, struct json_writer *w);
+/* Returns `stored`, with the mask of `former` if it has none. The empty `storage` may hold the result. */
+struct span policy_extensions_inherit_mask(struct span stored, const struct json *former,
+                                           struct buf *storage);
 
 /* One member of the parsed stored form, or NULL. */
 static inline const struct json *policy_extension(const struct json *extensions, const char *name) {
