@@ -73,15 +73,16 @@ enum { VARIABLE_BYTES_MAX = 128 * 1024 };
 /* Members of the message or of its `properties`, which are passed on if present. */
 static const struct {
     const char *variable, *member;
+    enum json_kind type;
 } optional[] = {
-    {"NIXIE_KEY", "key"},
-    {"NIXIE_KEY_BASE64", "key_base64"},
-    {"NIXIE_HEADERS_LIST", "header_list"},
-    {"NIXIE_PAYLOAD_NULL", "payload_null"},
-    {"NIXIE_PUBLISH_ID", "publish_id"},
-    {"NIXIE_MESSAGE_ID", "message_id"},
-    {"NIXIE_CORRELATION_ID", "correlation_id"},
-    {"NIXIE_CONTENT_TYPE", "content_type"},
+    {"NIXIE_KEY", "key", JSON_STRING},
+    {"NIXIE_KEY_BASE64", "key_base64", JSON_STRING},
+    {"NIXIE_HEADERS_LIST", "header_list", JSON_ARRAY},
+    {"NIXIE_PAYLOAD_NULL", "payload_null", JSON_BOOL},
+    {"NIXIE_PUBLISH_ID", "publish_id", JSON_INTEGER},
+    {"NIXIE_MESSAGE_ID", "message_id", JSON_STRING},
+    {"NIXIE_CORRELATION_ID", "correlation_id", JSON_STRING},
+    {"NIXIE_CONTENT_TYPE", "content_type", JSON_STRING},
 };
 
 static void add_text(struct task *task, const char *name, struct span value) {
@@ -152,9 +153,11 @@ static void build_environment(const struct work *w, struct task *task, const str
         const struct json *v = json_get(message, optional[i].member);
         if (v == NULL)
             v = json_get(json_get(message, "properties"), optional[i].member);
+        if (!json_is(v, optional[i].type))
+            continue;
         if (json_is(v, JSON_STRING))
             add_text(task, optional[i].variable, json_string(v));
-        else if (v != NULL)
+        else
             add_json(task, optional[i].variable, v);
     }
     if (json_is(headers, JSON_OBJECT)) {
