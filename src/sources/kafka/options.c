@@ -82,9 +82,7 @@ enum kafka_topic_use kafka_topic_use_of(const struct source_config *config, cons
     if (!kafka_topic_name_is_valid(name) ||
         strncmp(topic, "__", 2) == 0) /* Kafka's internal topics */
         return KAFKA_TOPIC_IGNORED;
-    if (source_names_match(config->live, name))
-        return KAFKA_TOPIC_LIVE;
-    return source_names_match(config->dead, name) && !kafka_topic_is_retry(name)
-               ? KAFKA_TOPIC_DEAD
-               : KAFKA_TOPIC_IGNORED;
+    if (source_names_match(config->dead, name) && !kafka_topic_is_retry(name))
+        return KAFKA_TOPIC_DEAD;
+    return source_names_match(config->live, name) ? KAFKA_TOPIC_LIVE : KAFKA_TOPIC_IGNORED;
 }
