@@ -196,6 +196,11 @@ void out_cell_pair(struct out *o, const struct json *v, const char *first, const
 }
 
 void out_cell_payload(struct out *o, const struct json *message) {
+    const struct json *decoded = json_get(message, "decoded");
+    if (json_get(decoded, "value") != NULL) {
+        out_cell_member(o, decoded, "value");
+        return;
+    }
     const struct json *base64 = json_get(message, "payload_base64");
     if (!json_is(base64, JSON_STRING)) {
         out_cell_member(o, message, "payload");

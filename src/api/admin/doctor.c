@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "engine/routing/topology.h"
+#include "engine/sources/sources.h"
 #include "engine/storage/memory.h"
 #include "model/doctor/doctor.h"
 #include "model/doctor/doctor_resources.h"
@@ -307,6 +308,10 @@ static void check_patient(struct round *d, const struct patient *p) {
     s.use = engine_queue_use(d->engine, name);
     if (s.use == USE_WORK && q.ready > 0 && q.ledger.succeeded + q.failures == 0 &&
         keeps_failures(d, name))
+        s.use = USE_LETTERS;
+    struct source_view collector;
+    if (q.ready == 0 && q.claimed_at == 0 && engine_source(d->engine, name, &collector) &&
+        json_count(json_get(collector.definition, "live")) == 0)
         s.use = USE_LETTERS;
 
     /* What the view borrows holds until the next call: so this comes last. */

@@ -53,7 +53,7 @@ void source_findings(const struct source_status *s, doctor_found *found, void *c
     struct json *stalls = json_parse(s->stalls, &error);
     if (json_count(stalls) > 0)
         add(&sink, "D64", SEVERITY_CRITICAL,
-            "inspect the records with nixie source show, then fix the consumer or run nixie source skip",
+            "inspect the records with nixie source stalls, then fix the consumer or run nixie source skip",
             "stalled partitions of watched consumer groups: %zu", json_count(stalls));
     json_free(stalls);
 }

@@ -15,7 +15,14 @@
 enum { PAGE = 100 };
 
 static void add_good(struct out *o, const struct json *job) {
-    out_cell_member(o, job, job_done_member(job));
+    if (json_get(job, "outbound") == NULL) {
+        out_cell_member(o, job, job_done_member(job));
+        return;
+    }
+    char text[48];
+    (void)snprintf(text, sizeof text, "%llu not returned",
+                   (unsigned long long)job_number(job, "not_returned"));
+    out_cell(o, span_str(text));
 }
 
 /* One that stopped by itself waits for somebody. */

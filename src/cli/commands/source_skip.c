@@ -28,6 +28,16 @@ int source_stalls_run(struct remote *r, const char *name) {
     if (code >= 0)
         return code;
     const struct json *status = json_get(r->reply, "status"), *stalls = json_get(status, "stalls");
+    struct span state = reply_text(status, "state");
+    const char *reason = json_count(json_get(r->reply, "watch")) == 0
+                             ? "it was added without --watch"
+                         : span_equal_str(state, "paused")   ? "it is paused"
+                         : span_equal_str(state, "disabled") ? "outbound work is off"
+                                                             : NULL;
+    if (reason != NULL) {
+        cli_error(r->cli, "%s is not watching any group: %s", name, reason);
+        return CLI_CONFLICT;
+    }
     if (reply_text(status, "error").n > 0)
         cli_error(r->cli, "the list may be outdated: see the error in nixie source show %s", name);
     if (r->cli->format != FORMAT_TABLE) {

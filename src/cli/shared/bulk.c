@@ -287,6 +287,8 @@ static int prepare(struct bulk *b, struct cli *cli, struct remote *r, struct war
     b->fence = reply_number(r->reply, "fence", OPTION_NOT_GIVEN);
     b->ages_from_ms = reply_number(r->reply, "ages_from_ms", OPTION_NOT_GIVEN);
     code = check_count(b, cli, r->reply);
+    if (code >= 0 && json_get(json_get(r->reply, "skipped_by"), "unsendable") != NULL)
+        warnings_say(warnings, cli, r->reply); /* they give the reason */
     if (code < 0 && !b->is_sure) {
         code = bulk_require_exact(cli, r->reply);
         b->count_max = reply_number(r->reply, "max_count", OPTION_NOT_GIVEN);
