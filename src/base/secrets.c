@@ -83,16 +83,18 @@ static char *normalize(struct span text) {
 
 char *secret_read(struct span name, struct secret_error *ret_error) {
     if (!secret_name_is_valid(name)) { /* not quoted: it may be a value given by mistake */
-        snprintf(ret_error->text, sizeof ret_error->text, "invalid secret name");
+        ret_error->reason = "invalid secret name";
+        snprintf(ret_error->text, sizeof ret_error->text, "%s", ret_error->reason);
         return NULL;
     }
     struct buf text;
     buf_init(&text, SECRET_BYTES_MAX);
     const char *error = read_file(name, &text);
     char *value = error == NULL ? normalize(buf_span(&text)) : NULL;
+    ret_error->reason = error != NULL ? error : "the file is empty";
     if (value == NULL)
         snprintf(ret_error->text, sizeof ret_error->text, "secret %.*s: %s", (int)name.n,
-                 (const char *)name.p, error != NULL ? error : "the file is empty");
+                 (const char *)name.p, ret_error->reason);
     if (text.n > 0)
         explicit_bzero(text.p, text.n);
     buf_release(&text);

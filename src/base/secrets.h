@@ -16,6 +16,7 @@ bool secret_name_is_valid(struct span name);
 /* A message that names the secret and contains no part of its value. */
 struct secret_error {
     char text[256];
+    const char *reason; /* the same without the name */
 };
 
 /* Returns the value without a UTF-8 byte order mark and trailing line breaks, and with CRLF replaced by LF. Returns NULL

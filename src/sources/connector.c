@@ -24,8 +24,9 @@ bool source_secret(struct source_context *context, const char *option, struct bu
         return true;
     struct secret_error error;
     char *value = secret_read(span_str(name), &error);
-    if (value == NULL)
-        return source_fail(context, "%s: %s", option, error.text);
+    if (value == NULL) /* the name is not quoted: it may be a password given by mistake */
+        return source_fail(context, "cannot read the secret that the option %s names: %s", option,
+                           error.reason);
     bool fits = strlen(value) < out->max - out->n;
     if (fits)
         buf_add_str(out, value);

@@ -11,7 +11,8 @@ enum {
     REPLY_BYTES_MAX = 4 * SCHEMA_BYTES_MAX,
     REFERENCES_MAX = 64,
     PATH_SIZE = 1024,
-    TIMEOUT_MS = 30000
+    TIMEOUT_MS = 30000,
+    PROBE_TIMEOUT_MS = 10000
 };
 
 struct fetch {
@@ -19,6 +20,7 @@ struct fetch {
     CURL *curl;
     char error[CURL_ERROR_SIZE];
     struct buf reply;
+    long status;                      /* of the reply; 0 if there was none */
     uint64_t visited[REFERENCES_MAX]; /* hashes of the references' paths */
     size_t visited_count;
 };
@@ -46,8 +48,7 @@ static struct json *get(struct fetch *f, const char *path) {
     buf_clear(&f->reply);
     curl_easy_setopt(f->curl, CURLOPT_URL, url);
     CURLcode code = curl_easy_perform(f->curl);
-    long status = 0;
-    curl_easy_getinfo(f->curl, CURLINFO_RESPONSE_CODE, &status);
+    curl_easy_getinfo(f->curl, CURLINFO_RESPONSE_CODE, &f->status);
     struct json_error ignored;
     struct json *reply =
         code == CURLE_OK ? json_parse_foreign(buf_span(&f->reply), &ignored) : NULL;
@@ -55,8 +56,8 @@ static struct json *get(struct fetch *f, const char *path) {
         source_fail(f->context, "the schema is too large");
     else if (code != CURLE_OK) /* readers see this text, so it names no address */
         source_fail(f->context, "cannot reach the schema registry: %s", curl_easy_strerror(code));
-    else if (status != 200)
-        source_fail(f->context, "the schema registry returned status %ld", status);
+    else if (f->status != 200)
+        source_fail(f->context, "the schema registry returned status %ld", f->status);
     else if (!json_is(json_get(reply, "schema"), JSON_STRING))
         source_fail(f->context, "the schema registry returned an invalid reply");
     else
@@ -120,8 +121,6 @@ static bool set_credentials(struct fetch *f) {
 }
 
 static bool fetch_root(struct fetch *f, const char *id, struct buf *out) {
-    curl_easy_setopt(f->curl, CURLOPT_TIMEOUT_MS, (long)TIMEOUT_MS);
-    transport_set_output(f->curl, &f->reply);
     char path[PATH_SIZE];
     snprintf(path, sizeof path, "schemas/%s/%s", strchr(id, '-') ? "guids" : "ids", id);
     struct json *reply = get(f, path);
@@ -139,13 +138,42 @@ static bool fetch_root(struct fetch *f, const char *id, struct buf *out) {
     return ok;
 }
 
+/* Call fetch_close even if this fails. */
+static bool fetch_open(struct fetch *f, struct source_context *context, long timeout_ms) {
+    *f = (struct fetch){.context = context};
+    buf_init(&f->reply, REPLY_BYTES_MAX);
+    f->curl = transport_new_with_ca(context, source_option(context->config, "schema-registry"),
+                                    "schema-registry-ca", f->error);
+    if (f->curl == NULL)
+        return false;
+    curl_easy_setopt(f->curl, CURLOPT_TIMEOUT_MS, timeout_ms);
+    transport_set_output(f->curl, &f->reply);
+    return set_credentials(f);
+}
+
+static void fetch_close(struct fetch *f) {
+    transport_free(f->curl);
+    buf_release(&f->reply);
+}
+
 bool registry_fetch(struct source_context *context, const char *id, struct buf *out) {
-    struct fetch f = {.context = context};
-    buf_init(&f.reply, REPLY_BYTES_MAX);
-    f.curl = transport_new_with_ca(context, source_option(context->config, "schema-registry"),
-                                   "schema-registry-ca", f.error);
-    bool ok = f.curl != NULL && set_credentials(&f) && fetch_root(&f, id, out);
-    transport_free(f.curl);
-    buf_release(&f.reply);
+    struct fetch f;
+    bool ok = fetch_open(&f, context, TIMEOUT_MS) && fetch_root(&f, id, out);
+    fetch_close(&f);
+    return ok;
+}
+
+bool registry_probe(struct source_context *context, struct source_report *report) {
+    if (source_option(context->config, "schema-registry") == NULL)
+        return true;
+    struct fetch f;
+    bool ok = fetch_open(&f, context, PROBE_TIMEOUT_MS);
+    if (ok) {
+        /* This schema may be missing (404) or belong to another user (403). */
+        json_free(get(&f, "schemas/ids/1"));
+        if (f.status != 200 && f.status != 403 && f.status != 404)
+            source_report_note(report, true, "Payloads cannot be decoded: %s.", context->error);
+    }
+    fetch_close(&f);
     return ok;
 }

@@ -6,13 +6,15 @@
 #include "sources/kafka/skip.h"
 #include "sources/kafka/watch.h"
 #include "sources/kafka/writer.h"
+#include "sources/registry.h"
 
 static bool check(struct source_context *context) {
     return kafka_options_check(context) && kafka_watch_check(context);
 }
 
 static bool probe(struct source_context *context, struct source_report *report) {
-    return kafka_probe(context, report) && kafka_watch_probe(context, report);
+    return kafka_probe(context, report) && kafka_watch_probe(context, report) &&
+           registry_probe(context, report);
 }
 
 const struct connector kafka_connector = {

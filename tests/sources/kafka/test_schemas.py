@@ -79,6 +79,7 @@ def test_avro_is_shown_and_filtered_and_redriven_unchanged(kafka, registry, sour
     shown = run("show", "orders", letters[0]["id"], "--output", "table", env={"NIXIE_SERVER": f"http://127.0.0.1:{source.server.port}"})
     assert {"decoded.format avro", "decoded.schema 1", "decoded.value.payment.bank north"} <= {
         " ".join(line.split()) for line in shown.stdout.splitlines()}, shown
+    assert '{"id":1,' in run("ls", "orders", "--output", "table", "--server", f"http://127.0.0.1:{source.server.port}").stdout
     source.mask("payload.payment.card")
     target = kafka.create_topic()
     source.call("POST", "/redrives", {"queue": "orders", "filter": "payload.id:2 payload.payment.bank:north", "topic": target})
@@ -241,3 +242,17 @@ def test_invalid_options(registry, source):
     for options in ({"schema-registry": registry.url.replace("//", "//a:b@")}, {"schema-registry": registry.url.replace("http", "ftp")},
                     {"payload-format": "avro"}, {"schema-registry": registry.url, "schema-registry-ca": "ca"}):
         assert source.put("?probe=false", options=options).status == 422
+
+
+def test_connection_test_covers_the_registry(kafka, registry, source, tmp_path):
+    def probe():
+        return run("source", "add", "orders", kafka.url, "--allow=t", "--dry-run", "--option", f"schema-registry={registry.url}",
+                   "--option=schema-registry-auth=hunter2", "--server", f"http://127.0.0.1:{source.server.port}", timeout=90)
+
+    error = probe().stderr
+    assert "no such file" in error and "hunter2" not in error
+    (tmp_path / "hunter2").write_text("token")
+    assert "Payloads cannot be decoded" in probe().stdout
+    registry.authorization = "Bearer token"
+    done = probe()
+    assert done.returncode == 0 and "status" not in done.stdout
