@@ -11,6 +11,7 @@ core_sources += files(
   'reading.c',
   'route.c',
   'sources/origin_json.c',
+  'sources/previews.c',
   'sources/sources.c',
   'view.c',
   'work.c',

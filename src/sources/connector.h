@@ -139,6 +139,8 @@ struct source_delivery {
     char result[SOURCE_TEXT_MAX];
 };
 
+struct skip_request;
+
 /* Findings for the operator, from probe() and plan(). */
 struct source_report;
 /* A topic or queue that matches `dead` or `live`; `records` is -1 if unknown. */
@@ -187,7 +189,7 @@ struct connector {
     bool (*watch)(void *watcher, struct json_writer *stalls);
     void (*watcher_close)(void *watcher);
     /* Optional: POST /sources/{name}/skip. Writes members into the open reply object. */
-    bool (*skip)(struct source_context *context, const struct json *request,
+    bool (*skip)(struct source_context *context, const struct skip_request *request,
                  struct source_batch *batch, struct json_writer *reply);
 };
 

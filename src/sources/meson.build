@@ -39,6 +39,7 @@ sources_files = files(
   'schema_fetcher.c',
   'sender.c',
   'session.c',
+  'skip_request.c',
   'sources.c',
   'sqs/client.c',
   'sqs/message.c',

@@ -4,6 +4,7 @@
 #include "net/loop.h"
 #include "sources/batch.h"
 #include "sources/session.h"
+#include "sources/skip_request.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -31,6 +32,7 @@ struct source_request {
     char *texts;        /* of the targets, or of the act */
 
     struct json *body; /* skip */
+    struct skip_request skip;
     struct act act;
     struct buf object;
     struct source_batch batch; /* the loop's while the stage is COMMIT_REQUESTED */
@@ -126,7 +128,7 @@ static bool run_skip(struct source_session *s) {
     struct json_writer w;
     json_writer_init(&w, &r->object);
     json_begin(&w, '{');
-    if (!s->definition->connector->skip(&s->context, r->body, &r->batch, &w))
+    if (!s->definition->connector->skip(&s->context, &r->skip, &r->batch, &w))
         return false;
     json_end(&w, '}');
     return true;
@@ -188,12 +190,14 @@ struct source_request *source_request_plan(struct service *s, struct source_defi
 }
 
 struct source_request *source_request_skip(struct service *s, struct source_definition *d,
-                                           struct json *body, const struct act *act) {
+                                           struct json *body, const struct skip_request *skip,
+                                           const struct act *act) {
     struct source_request *r = request_new(s, d, SKIP_MS);
     struct span texts[] = {act->actor, act->reason};
     r->texts = spans_keep(texts, 2);
     r->act = (struct act){texts[0], texts[1]};
     r->body = body;
+    r->skip = *skip;
     return start(r, run_skip);
 }
 

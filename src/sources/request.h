@@ -11,9 +11,10 @@ struct source_request;
 struct source_request *source_request_probe(struct service *s, struct source_definition *d);
 struct source_request *source_request_plan(struct service *s, struct source_definition *d,
                                            const struct source_origin *targets, size_t count);
-/* Also takes ownership of the body. */
+/* Also takes ownership of the body, which `skip` points into. */
 struct source_request *source_request_skip(struct service *s, struct source_definition *d,
-                                           struct json *body, const struct act *act);
+                                           struct json *body, const struct skip_request *skip,
+                                           const struct act *act);
 
 /* Valid until the request is released. */
 struct source_reply {

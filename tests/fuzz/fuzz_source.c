@@ -1,10 +1,24 @@
-/* A source's definition, log record, packed origin and redrive mark. */
+/* A source's definition, skip request, log record, packed origin and redrive mark. */
 #include "log/record.h"
 #include "sources/definition.h"
+#include "sources/skip_request.h"
 
 #include <assert.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void check_skip(struct span input) {
+    struct json *json = json_parse(input, &(struct json_error){0});
+    struct field_errors errors = {0};
+    const struct skip_request r = skip_request_read(json, &errors);
+    if (errors.count == 0) {
+        assert(r.group[0] != '\0' && r.topic[0] != '\0' && r.partition >= 0);
+        assert(r.count >= 1 && r.count <= SKIP_RECORDS_MAX && (r.offsets != NULL || r.is_dry_run));
+        for (size_t i = 0; r.offsets != NULL && i < (size_t)r.count; i++)
+            assert(json_integer(json_at(r.offsets, i)) >= 0);
+    }
+    json_free(json);
+}
 
 static void check_definition(struct span input) {
     struct json *json = json_parse(input, &(struct json_error){0});
@@ -24,6 +38,7 @@ static void check_definition(struct span input) {
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const struct span input = span_of(data, size);
     check_definition(input);
+    check_skip(input);
 
     struct record_source record;
     if (size > 0 &&

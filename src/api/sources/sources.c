@@ -1,12 +1,15 @@
 #include "api/sources/sources.h"
 
+#include "alerts/alerts.h"
 #include "api/parameters.h"
+#include "api/sources/previews.h"
 #include "api/view.h"
 #include "api/work.h"
 #include "base/mem.h"
 #include "engine/sources/sources.h"
 #include "sources/request.h"
 #include "sources/session.h"
+#include "sources/skip_request.h"
 #include "sources/sources.h"
 
 #include <stdlib.h>
@@ -56,7 +59,7 @@ static void put_source(struct json_writer *w, const struct service *service,
     view_number(w, "lost", s.totals.lost);
     view_number(w, "errors", s.totals.errors);
     json_name(w, "stalls");
-    json_put_raw(w, s.stalls);
+    previews_write(w, service->engine, v->name, s.stalls);
     json_end(w, '}');
 }
 
@@ -148,6 +151,7 @@ struct broker_work {
     struct source_definition *definition; /* to be stored */
     bool is_dry_run, replaces;
     struct act act;
+    struct span queue; /* of a skip */
     char *texts;
 };
 
@@ -163,6 +167,26 @@ static void put_list(struct json_writer *w, const char *name, struct span items)
     json_name(w, name);
     json_begin(w, '[');
     json_put_raw(w, items);
+    json_end(w, ']');
+}
+
+/* Writes the connector's notes, and a warning if live records would lose their order. */
+static void put_notes(struct json_writer *w, struct engine *e, const struct source_definition *d,
+                      struct span notes) {
+    json_name(w, "notes");
+    json_begin(w, '[');
+    if (notes.n > 0)
+        json_put_raw(w, notes);
+    struct queue_view q;
+    if (d->config.live.count > 0 && engine_queue_brief(e, span_str(d->name), &q) == OK &&
+        q.policy->order == ORDER_NONE) {
+        json_begin(w, '{');
+        view_str(
+            w, "message",
+            "The existing queue does not keep the order per key. Set its `order` to block or park.");
+        view_str(w, "code", "broker");
+        json_end(w, '}');
+    }
     json_end(w, ']');
 }
 
@@ -223,7 +247,7 @@ static bool put_step(struct work *work) {
     view_flag(&w, "dry_run", b->is_dry_run);
     if (b->request) {
         put_list(&w, "topics", found.topics);
-        put_list(&w, "notes", found.notes);
+        put_notes(&w, work->api->service->engine, d, found.notes);
     }
     json_end(&w, '}');
     return true;
@@ -260,6 +284,8 @@ void handle_source_put(struct call *c) {
     bool probes = values[1].p == NULL || parameter_flag(values[1], "probe", errors);
     bool replaces = values[3].p == NULL || parameter_flag(values[3], "replace", errors);
     texts[1] = parameter_text(values[2], "reason", LIMIT_AUDIT_REASON, errors);
+    if (span_equal_str(c->queue, ALERTS_QUEUE))
+        field_error_add(errors, "", "name", "not_allowed", "is reserved for the queue of alerts");
     struct source_definition *d =
         call_actor(c, &texts[0]) && call_is_valid(c) ? read_definition(c) : NULL;
     if (d == NULL)
@@ -279,13 +305,16 @@ void handle_source_put(struct call *c) {
 }
 
 static bool skip_step(struct work *work) {
+    const struct broker_work *b = (struct broker_work *)work;
     struct source_reply reply;
-    if (!source_request_poll(((struct broker_work *)work)->request, &reply))
+    if (!source_request_poll(b->request, &reply))
         return false;
+    struct json_writer w;
+    json_writer_init(&w, work->reply.body);
     if (reply.error)
         reply_problem(&work->reply, 409, "cannot skip", "%s", reply.error);
     else
-        buf_add_span(work->reply.body, reply.object);
+        previews_write(&w, work->api->service->engine, b->queue, reply.object);
     return true;
 }
 
@@ -294,6 +323,11 @@ void handle_source_skip(struct call *c) {
     struct json *body;
     if (!begin_change(c, &act) || !call_body(c, true, &body))
         return;
+    const struct skip_request skip = skip_request_read(body, &c->api->errors);
+    if (!call_is_valid(c)) {
+        json_free(body);
+        return;
+    }
     struct source_definition *d = source_definition_load(call_engine(c), c->queue);
     if (d == NULL || d->connector->skip == NULL) {
         reply_problem(&c->reply, 409, "cannot skip", "this kind of source has no consumer offsets");
@@ -303,6 +337,8 @@ void handle_source_skip(struct call *c) {
     }
     struct broker_work *b = mem_alloc(sizeof *b);
     b->work = (struct work){.step = skip_step, .release = release};
-    b->request = source_request_skip(c->service, d, body, &act);
+    b->queue = c->queue;
+    b->texts = spans_keep(&b->queue, 1);
+    b->request = source_request_skip(c->service, d, body, &skip, &act);
     work_begin(c, &b->work);
 }

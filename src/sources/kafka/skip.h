@@ -3,5 +3,5 @@
 
 #include "sources/connector.h"
 
-bool kafka_skip(struct source_context *context, const struct json *body, struct source_batch *batch,
-                struct json_writer *reply);
+bool kafka_skip(struct source_context *context, const struct skip_request *request,
+                struct source_batch *batch, struct json_writer *reply);

@@ -107,3 +107,17 @@ def test_write_back_survives_a_crash_fits_the_topic_and_is_not_collected(kafka, 
     assert 2000 < len(headers["exception-stacktrace"]) < 4000
     kafka.produce(dlt, ["foreign"])
     assert source.values(2) == [b"v", b"foreign"]
+
+
+def test_topic_that_matches_both_patterns_is_collected(kafka, server):
+    topic = kafka.create_topic()
+    kafka.produce(topic, ["live"])
+    kafka.produce(kafka.create_topic(f"{topic}-dlt"), ["dead"])
+    source = KafkaSource(server, kafka, live=[f"{topic}*"], dead=[f"{topic}*-dlt"]).add()
+    assert source.values(1) == [b"dead"]
+    assert source.messages("pending", 1)[0]["payload"] == "live"
+
+
+def test_source_cannot_fill_the_queue_of_alerts(kafka, server):
+    source = KafkaSource(server, kafka, live=[unique()])
+    assert source.request("PUT", "/sources/nixie.alerts", source.definition).status == 422

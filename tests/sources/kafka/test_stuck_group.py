@@ -29,8 +29,11 @@ class StuckGroup:
     def queue(self):
         return Client(self.server, timeout=TIMEOUT).queue("orders")
 
+    def cli(self, *args):
+        return run(*args, "--server", f"http://{self.server.host}:{self.server.port}", timeout=TIMEOUT)
+
     def source(self, action, *args):
-        return run("source", action, "orders", "--server", f"http://{self.server.host}:{self.server.port}", *args, timeout=TIMEOUT)
+        return self.cli("source", action, "orders", *args)
 
     def skip(self, *args):
         return self.source("skip", "--group", self.group, "--topic", self.topic, "--partition=1", *args)
@@ -156,11 +159,50 @@ def test_refused_requests_change_nothing(stuck):
     assert stuck.skip("--offset=1", "--yes").returncode == 5
     valid = {"group": stuck.group, "topic": stuck.topic, "partition": 1, "offsets": [2]}
     for change, text in [({"offsets": [3]}, "start at offset 2"), ({"offsets": [2, 4]}, "next records"),
-                         ({"offsets": list(range(2, 11))}, "next records"), ({"offsets": []}, "member: offsets"),
-                         ({"group": unique()}, "no committed offset"), ({"group": "a\0b"}, "member: group"),
-                         ({"topic": "other"}, "does not allow"), ({"dryrun": True}, "member: dryrun")]:
+                         ({"offsets": list(range(2, 11))}, "next records"), ({"group": unique()}, "no committed offset"),
+                         ({"topic": "other"}, "does not allow")]:
         reply = stuck.queue.client.post("/sources/orders/skip", valid | change)
         assert reply.status == 409 and text in reply.json["detail"], reply
+    invalid = [("offsets", []), ("offsets", ["2"]), ("offsets", [2] * 1001), ("group", "a\0b"), ("group", None), ("topic", ""),
+               ("partition", -1), ("partition", None), ("dryrun", True), ("error", 1)]
+    for body, fields in [({}, list(valid)), *((valid | {name: value}, [name]) for name, value in invalid)]:
+        reply = stuck.queue.client.post("/sources/orders/skip", body)
+        assert reply.status == 422 and [error["field"] for error in reply.json["errors"]] == fields, reply
     assert stuck.state() == (2, [])
     assert "requires allow" in stuck.source("add", stuck.kafka.url, "--watch=g", "--dry-run").stderr
     assert "at least 1s" in stuck.source("add", stuck.kafka.url, "--watch=g", "--allow=t", "--option=stall-after=x", "--dry-run").stderr
+
+
+def test_previews_are_masked(stuck, kafka):
+    stuck.queue.put(mask=["payload.card"])
+    values = ['{"id":1,"card":"secret"}', json.dumps({"card": "secret", "long": "x" * 300}), b"\xffsecret", None]
+    kafka.produce(stuck.topic, [{"value": value, "partition": 1} for value in values])
+    stuck.commit(10)
+    eventually(lambda: stuck.stalls() == [(1, 10, 4)])
+    [stall] = stuck.queue.client.get("/sources").json["sources"][0]["status"]["stalls"]
+    for records in stall["records"], json.loads(stuck.skip("--count=4", "--dry-run", "--json").stdout):
+        assert [record["value"] for record in records] == ['{"id":1,"card":"[masked]"}', "[masked]", "[masked]", None]
+
+
+def test_stalls_fails_if_no_group_is_being_watched(stuck, kafka):
+    for change, reason in [(["pause"], "paused"), (["add", kafka.url, "--allow=t", "--replace"], "without --watch")]:
+        assert stuck.source(*change).returncode == 0
+        done = stuck.source("stalls")
+        assert done.returncode == 5 and reason in done.stderr
+
+
+def test_redrive_explains_a_refusal_and_claims_no_success(stuck):
+    assert stuck.skip("--yes").returncode == 0
+    done = stuck.cli("redrive", "orders", "--all", "--topic=other", "--yes")
+    assert done.returncode == 5 and "allow" in done.stderr, done
+    assert stuck.queue.client.post("/redrives", {"queue": "orders", "all": True}).status < 300
+    assert "not returned" in stuck.cli("jobs", "-o", "table").stdout
+
+
+def test_retry_and_order_advice_is_given_only_for_live_topics(stuck, kafka):
+    assert "D04" not in findings(stuck.queue.client)
+    live = [kafka.url, "--live", unique(), "--replace"]
+    assert "order per key" in stuck.source("add", *live).stdout
+    assert "D04" in findings(stuck.queue.client)
+    done = stuck.cli("source", "add", "new", *live)
+    assert done.returncode == 0 and "order per key" not in done.stdout
