@@ -96,8 +96,12 @@ def test_original_timestamp_is_not_the_time_of_death(kafka, server):
 def test_oversized_record_does_not_stop_its_partition(kafka, start):
     dlt = kafka.create_topic(max_message_bytes=8 << 20)
     kafka.produce(dlt, [b"x" * (3 << 20), {"value": "v", "headers": [("h", b"x" * (3 << 20))]}, "last"])
-    letters = KafkaSource(start("--payload-max", "64K", "--segment-bytes", "2M", test_clock=False), kafka, dead=[dlt]).add().letters(3)
+    source = KafkaSource(start("--payload-max", "64K", "--segment-bytes", "2M", test_clock=False), kafka, dead=[dlt]).add()
+    letters = source.letters(3)
     assert "The record has" in letters[0]["source"]["note"] and value_of(letters[2]) == b"last"
+    patch = [{"op": "set", "path": "header.a", "value": 1}]
+    header_edit = source.request("POST", f"{source.queue_path}/messages/{letters[0]['id']}/edit", {"patch": patch})
+    assert header_edit.status == 409 and b"incomplete" in header_edit.body
 
 
 def test_compressed_batches_are_read(kafka, server):
