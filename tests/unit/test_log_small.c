@@ -152,6 +152,23 @@ static void real_files_too(void) {
     CHECK(rmdir(path) == 0);
 }
 
+static void zero_fill_pauses_during_bulk_writes(void) {
+    struct crash_io *d = crash_io_new(1);
+    rig_init(&rig, &crash_io_table, d, 16 * SEGMENT);
+    rig_open(&rig);
+    rig_append(&rig, 100, 22000);
+    rig_commit(&rig);
+    CHECK(!log_between_batches(rig.log));
+    log_mark(rig.log);
+    rig_commit(&rig);
+    CHECK(log_between_batches(rig.log));
+    zero_all();
+    rig_reopen(&rig);
+    CHECK(rig_saw(&rig, 1, 100));
+    rig_close(&rig);
+    crash_io_free(d);
+}
+
 int main(void) {
     RUN(a_new_one_takes_little);
     RUN(one_that_grows_takes_its_reserve);
@@ -159,5 +176,6 @@ int main(void) {
     RUN(a_small_disk_gives_it_at_once);
     RUN(a_disk_that_fills_up_at_once);
     RUN(real_files_too);
+    RUN(zero_fill_pauses_during_bulk_writes);
     return check_done();
 }
