@@ -1,7 +1,8 @@
 /* 1. Only a delivery report without error, or finding the record's mark in the topic, makes a delivery "sent".
  * 2. Kafka rejects a whole batch because of one record. Batches are therefore kept within the topic's limits, and a
  *    record is refused only after it has failed alone.
- * 3. Delivery reports point to the caller's deliveries. After a failed send, the client is never polled again. */
+ * 3. Queued records and delivery reports point to the caller's deliveries. After a failed send, the client is closed
+ *    before they are freed, and is never polled again. */
 #include "sources/kafka/writer.h"
 
 #include "base/clock.h"
@@ -23,10 +24,13 @@
 #define SEARCH_MS_MAX 20000
 
 static const struct kafka_property properties[] = {
-    {"enable.idempotence", "true"},     {"acks", "all"},
+    {"enable.idempotence", "true"},
+    {"acks", "all"},
     {"partitioner", "murmur2_random"},  /* as in the Java client */
     {"message.max.bytes", "268435456"}, /* the broker decides */
-    {"message.timeout.ms", "30000"},    {NULL, NULL},
+    {"linger.ms", "1000"}, /* flush() ends the wait; librdkafka 2.0 spins in its last millisecond */
+    {"message.timeout.ms", "30000"},
+    {NULL, NULL},
 };
 
 struct target {
@@ -248,10 +252,9 @@ static bool produce(struct writer *w, struct item *item, bool is_alone) {
                             : 0;
     item->error = rd_kafka_producev(
         w->client.rk, RD_KAFKA_VTYPE_RKT, item->target->handle, RD_KAFKA_VTYPE_PARTITION,
-        item->partition, RD_KAFKA_VTYPE_MSGFLAGS, RD_KAFKA_MSG_F_COPY, RD_KAFKA_VTYPE_KEY,
-        d->record.key.p, d->record.key.n, RD_KAFKA_VTYPE_VALUE, d->record.value.p,
-        d->record.value.n, RD_KAFKA_VTYPE_HEADERS, out.headers, RD_KAFKA_VTYPE_TIMESTAMP, timestamp,
-        RD_KAFKA_VTYPE_OPAQUE, item, RD_KAFKA_VTYPE_END);
+        item->partition, RD_KAFKA_VTYPE_KEY, d->record.key.p, d->record.key.n, RD_KAFKA_VTYPE_VALUE,
+        d->record.value.p, d->record.value.n, RD_KAFKA_VTYPE_HEADERS, out.headers,
+        RD_KAFKA_VTYPE_TIMESTAMP, timestamp, RD_KAFKA_VTYPE_OPAQUE, item, RD_KAFKA_VTYPE_END);
     if (item->error)
         rd_kafka_headers_destroy(out.headers);
     w->buffered_bytes += out.bytes;
