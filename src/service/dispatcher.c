@@ -192,7 +192,8 @@ static bool claim_step(struct dispatch_target *t, int64_t now) {
 static bool select_step(struct dispatch_target *t, int64_t now) {
     struct dispatcher *all = t->all;
     t->may_have_messages = !t->is_closed;
-    if (t->is_closed || t->used.messages > 0 || now < t->held_until || is_stopped(all->service))
+    if (t->is_closed || !TAILQ_EMPTY(&t->claimed) || now < t->held_until ||
+        is_stopped(all->service))
         return false;
     struct dispatch_window room = free_window(t);
     room.messages = MIN(room.messages, DISPATCH_SELECT_MAX);

@@ -49,7 +49,7 @@ struct dispatch_config {
     /* Optional. Follows each run of `send` calls, so that a batch can go to another thread at once. */
     void (*flush)(void *ctx);
     /* Optional. Replaces claiming, for an owner that chooses the messages and records their outcomes itself. It is called
-     * in each turn in which nothing is in flight, and returns up to `room.messages` (at most DISPATCH_SELECT_MAX) ids in any
+     * in each turn once its last choice is sent, and returns up to `room.messages` (at most DISPATCH_SELECT_MAX) ids in any
      * state. Once the log is durable they are sent, followed by one `flush`. A message is skipped if it is gone or the target
      * has stopped. dispatch_complete only frees the slot. */
     size_t (*select)(void *ctx, int64_t now, struct dispatch_window room, uint64_t *ret_ids);

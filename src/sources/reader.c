@@ -192,7 +192,8 @@ static bool store_next(struct source_reader *r) {
     struct runner *runner = r->runner;
     struct service *service = runner->service;
     struct source_batch *batch = &r->ring[r->stored % RING_BATCHES];
-    if (service_is_behind(service) || awaits_sent_ids(runner, &batch->intake))
+    runner->awaits_sent_ids = awaits_sent_ids(runner, &batch->intake);
+    if (service_is_behind(service) || runner->awaits_sent_ids)
         return true;
     size_t done = batch->intake.done;
     enum err e =

@@ -27,6 +27,7 @@ struct runner {
     struct source_totals totals;
     struct source_progress progress;
     bool is_connected, is_full;
+    bool awaits_sent_ids; /* the reader needs a gap between two sends */
 
     struct buf stalls;
     uint64_t stored_end; /* the log position after the last batch */

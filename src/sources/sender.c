@@ -1,5 +1,6 @@
 /* The dispatcher's destination for a source: it sends redriven letters, and writes dead letters back to `dlt`.
- * One batch is in flight at a time, so that no later batch overtakes a record that has to be sent again. */
+ * One batch is in flight at a time, so that no later batch overtakes a record that has to be sent again. Meanwhile
+ * the next batch is read from the log. It is dropped, and selected again later, unless it can follow promptly. */
 #include "sources/runner.h"
 
 #include "base/logging.h"
@@ -12,14 +13,24 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
-enum { WINDOW_MESSAGES = 4000, WINDOW_BYTES = 8 * 1024 * 1024, IDLE_CLOSE_MS = 10000 };
+enum { BATCH_MESSAGES = 2000, BATCH_BYTES = 6 * 1024 * 1024, IDLE_CLOSE_MS = 10000 };
+enum { STALE_MS = 250 }; /* the queue of a waiting batch may have been paused or deleted */
 
 struct outgoing {
     struct dispatch *dispatch;
     struct redrive_mark mark;
     struct letter_place place;
     char *memory; /* of the delivery's spans */
+};
+
+/* The arrays are allocated on first use. */
+struct batch {
+    struct source_delivery *deliveries;
+    struct outgoing *outgoing;
+    uint64_t *ids;
+    size_t count, settled;
 };
 
 struct source_sender {
@@ -30,17 +41,39 @@ struct source_sender {
     int64_t active_at;       /* on the loop's clock */
     int64_t uncertain_until; /* letters that were due by then may have been sent already */
 
-    /* The batch. The arrays are allocated on first use. */
-    struct source_delivery *deliveries;
-    struct outgoing *outgoing;
-    size_t count, settled;
-    bool is_write_back, is_sending;
+    /* A batch is filled as `next`, is sent as `current`, and has its outcomes recorded as `finished`. */
+    struct batch next, current, finished;
+    bool is_next_ready, is_write_back;
+    bool has_read_ahead;   /* during the current send */
+    bool is_next_void;     /* a send has failed since it was selected */
+    int64_t next_ready_at; /* on the loop's clock */
 
     struct letter_place cursor; /* after the selected write-backs */
     uint64_t fence_seen;        /* engine_fence when nothing was left to write back */
 };
 
 static const struct dispatch_outcome completed = {.result = DISPATCH_SUCCEEDED};
+
+static void batch_swap(struct batch *a, struct batch *b) {
+    const struct batch old = *a;
+    *a = *b;
+    *b = old;
+}
+
+static void batch_clear(struct batch *b) {
+    for (size_t i = 0; i < b->count; i++) {
+        dispatch_complete(b->outgoing[i].dispatch, &completed);
+        free(b->outgoing[i].memory);
+    }
+    b->count = b->settled = 0;
+}
+
+static void batch_release(struct batch *b) {
+    batch_clear(b);
+    free(b->deliveries);
+    free(b->outgoing);
+    free(b->ids);
+}
 
 /* -- the sender thread ------------------------------------------------------------------------- */
 
@@ -53,7 +86,7 @@ static bool send_batch(struct source_session *session) {
     struct source_sender *s = (struct source_sender *)session;
     const struct connector *connector = session->definition->connector;
     if (source_session_connect(session, connector->writer_open, connector->writer_close) &&
-        connector->send(session->handle, s->deliveries, s->count))
+        connector->send(session->handle, s->current.deliveries, s->current.count))
         return true;
     (void)disconnect(session);
     return false;
@@ -72,15 +105,31 @@ static void select_write_backs(struct source_sender *s, int64_t now,
         s->fence_seen = engine_fence(e);
 }
 
+static bool may_select(const struct source_sender *s) {
+    const struct runner *r = s->runner;
+    if (r->is_paused || r->is_closing || s->next.count + s->finished.count > 0 ||
+        !engine_outbound_has_room(r->service->engine))
+        return false;
+    if (s->current.count == 0)
+        return source_session_is_ready(&s->session);
+    /* Reading ahead pays only for a backlog. Write-backs depend on the outcomes of the previous batch. */
+    return r->definition->config.dlt == NULL && !r->awaits_sent_ids && !s->has_read_ahead &&
+           engine_outbound_count(r->service->engine, r->name) >= s->current.count + BATCH_MESSAGES;
+}
+
 /* The two kinds take turns. */
 static size_t on_select(void *ctx, int64_t now, struct dispatch_window room, uint64_t *ids) {
     struct source_sender *s = ctx;
     const struct runner *r = s->runner;
-    if (r->is_paused || r->is_closing || !source_session_is_ready(&s->session) ||
-        !engine_outbound_has_room(r->service->engine))
+    if (!may_select(s))
         return 0;
-    struct outbound_selection selection = {
-        .ids = ids, .count_max = room.messages, .bytes_max = room.bytes};
+    s->has_read_ahead = s->current.count > 0;
+    s->is_next_void = false;
+    struct outbound_selection selection = {.ids = ids,
+                                           .count_max = MIN(room.messages, BATCH_MESSAGES),
+                                           .bytes_max = BATCH_BYTES,
+                                           .excluded = s->current.ids,
+                                           .excluded_count = s->current.count};
     for (int turn = 0; turn < 2 && selection.count == 0; turn++) {
         s->is_write_back = !s->is_write_back;
         if (s->is_write_back)
@@ -88,7 +137,7 @@ static size_t on_select(void *ctx, int64_t now, struct dispatch_window room, uin
         else
             engine_outbound_select(r->service->engine, r->name, &selection);
     }
-    if (selection.count == 0)
+    if (selection.count + s->current.count == 0)
         source_session_recover(&s->session);
     return selection.count;
 }
@@ -118,12 +167,15 @@ static void add_delivery(struct source_sender *s, const struct message_view *m, 
         m->provenance, topic,      buf_span(&s->mark), m->error_class,
         m->error,      m->detail};
     out.memory = spans_keep(parts, PARTS);
-    if (s->deliveries == NULL) {
-        s->deliveries = mem_alloc(WINDOW_MESSAGES * sizeof *s->deliveries);
-        s->outgoing = mem_alloc(WINDOW_MESSAGES * sizeof *s->outgoing);
+    struct batch *b = &s->next;
+    if (b->deliveries == NULL) {
+        b->deliveries = mem_alloc(BATCH_MESSAGES * sizeof *b->deliveries);
+        b->outgoing = mem_alloc(BATCH_MESSAGES * sizeof *b->outgoing);
+        b->ids = mem_alloc(BATCH_MESSAGES * sizeof *b->ids);
     }
-    s->outgoing[s->count] = out;
-    struct source_delivery *d = &s->deliveries[s->count++];
+    b->ids[b->count] = m->id;
+    b->outgoing[b->count] = out;
+    struct source_delivery *d = &b->deliveries[b->count++];
     *d = (struct source_delivery){.record = {.key = parts[KEY],
                                              .value = parts[VALUE],
                                              .metadata = metadata_unpack(parts[ENVELOPE]),
@@ -182,14 +234,29 @@ static void on_send(void *ctx, int64_t now, struct dispatch *dispatch,
     dispatch_complete(dispatch, &completed);
 }
 
+static void start_next(struct source_sender *s) {
+    const struct runner *r = s->runner;
+    if (!s->is_next_ready || s->session.is_busy)
+        return;
+    s->is_next_ready = s->has_read_ahead = false;
+    if (s->is_next_void || r->is_paused || r->is_closing ||
+        loop_now(r->service->loop) > s->next_ready_at + STALE_MS) {
+        batch_clear(&s->next);
+        return;
+    }
+    batch_swap(&s->next, &s->current);
+    source_session_start(&s->session, send_batch);
+}
+
 static void on_flush(void *ctx) {
     struct source_sender *s = ctx;
     const struct runner *r = s->runner;
     if (r->is_closing) /* letters may have been passed over */
         s->cursor = engine_write_back_cursor(r->service->engine, r->name);
-    s->is_sending = s->count > 0;
-    if (s->is_sending)
-        source_session_start(&s->session, send_batch);
+    s->is_next_ready = s->next.count > 0;
+    s->next_ready_at = loop_now(r->service->loop);
+    if (s->is_next_ready)
+        start_next(s);
     else if (s->is_write_back &&
              engine_write_back_advance(r->service->engine, r->name, s->cursor) != OK)
         source_session_fail(&s->session, err_text(ERR_DISK_FULL));
@@ -200,50 +267,54 @@ static void on_flush(void *ctx) {
 /* A refused write-back is given up only if the topic accepted a later record, which shows that the record is at
  * fault. Moves the cursor back to the first that has to be sent again. */
 static void review_write_backs(struct source_sender *s) {
-    size_t end = s->count;
-    while (end > 0 && s->deliveries[end - 1].outcome != SOURCE_SENT)
-        s->deliveries[--end].outcome = SOURCE_RETRY;
-    for (size_t i = 0; i < s->count; i++) {
-        const struct outgoing *out = &s->outgoing[i];
-        if (s->deliveries[i].outcome == SOURCE_RETRY) {
+    struct batch *b = &s->finished;
+    size_t end = b->count;
+    while (end > 0 && b->deliveries[end - 1].outcome != SOURCE_SENT)
+        b->deliveries[--end].outcome = SOURCE_RETRY;
+    for (size_t i = 0; i < b->count; i++) {
+        const struct outgoing *out = &b->outgoing[i];
+        if (b->deliveries[i].outcome == SOURCE_RETRY) {
             s->cursor = (struct letter_place){out->place.died_at, out->place.dead_seq - 1};
             return;
         }
-        if (s->deliveries[i].outcome == SOURCE_REFUSED) {
+        if (b->deliveries[i].outcome == SOURCE_REFUSED) {
             s->session.errors++;
             log_warn("source %s: dead letter %" PRIu64 " was not written back: %s",
-                     s->runner->definition->name, out->mark.id, s->deliveries[i].result);
+                     s->runner->definition->name, out->mark.id, b->deliveries[i].result);
         }
     }
 }
 
 static void review_batch(struct source_sender *s) {
+    struct batch *b = &s->finished;
     if (s->is_write_back)
         review_write_backs(s);
     const char *error = s->session.is_ok ? NULL : s->session.context.error;
-    for (size_t i = 0; i < s->count; i++) {
-        s->runner->totals.sent += s->deliveries[i].outcome == SOURCE_SENT;
-        if (error == NULL && s->deliveries[i].outcome == SOURCE_RETRY)
-            error = s->deliveries[i].result;
+    for (size_t i = 0; i < b->count; i++) {
+        s->runner->totals.sent += b->deliveries[i].outcome == SOURCE_SENT;
+        if (error == NULL && b->deliveries[i].outcome == SOURCE_RETRY)
+            error = b->deliveries[i].result;
     }
     if (error == NULL) {
         source_session_recover(&s->session);
         return;
     }
     s->uncertain_until = service_now(s->runner->service);
+    s->is_next_void = true;
     source_session_fail(&s->session, error);
 }
 
 /* False while the disk is full. */
 static bool record_outcomes(struct source_sender *s) {
+    struct batch *b = &s->finished;
     const struct runner *r = s->runner;
     if (s->is_write_back)
         return engine_write_back_advance(r->service->engine, r->name, s->cursor) == OK;
-    for (; s->settled < s->count; s->settled++) {
-        const struct source_delivery *d = &s->deliveries[s->settled];
+    for (; b->settled < b->count; b->settled++) {
+        const struct source_delivery *d = &b->deliveries[b->settled];
         char text[SOURCE_TEXT_MAX];
         source_text_copy(d->result, text);
-        const struct outbound_result result = {.mark = s->outgoing[s->settled].mark,
+        const struct outbound_result result = {.mark = b->outgoing[b->settled].mark,
                                                .is_refused = d->outcome == SOURCE_REFUSED,
                                                .text = span_str(text),
                                                .observe_ms = r->definition->observe_ms};
@@ -254,31 +325,26 @@ static bool record_outcomes(struct source_sender *s) {
     return true;
 }
 
-static void end_batch(struct source_sender *s) {
-    for (size_t i = 0; i < s->count; i++) {
-        dispatch_complete(s->outgoing[i].dispatch, &completed);
-        free(s->outgoing[i].memory);
-    }
-    s->count = s->settled = 0;
-    s->is_sending = false;
-    s->active_at = loop_now(s->runner->service->loop);
-}
-
 void source_sender_turn(struct source_sender *s) {
-    if (source_session_reap(&s->session) && s->is_sending)
+    const struct runner *r = s->runner;
+    int64_t now = loop_now(r->service->loop);
+    if (s->finished.count == 0 && source_session_reap(&s->session) && s->current.count > 0) {
+        batch_swap(&s->current, &s->finished);
         review_batch(s);
+        s->active_at = now;
+    }
+    start_next(s);
+    if (s->finished.count > 0 && record_outcomes(s))
+        batch_clear(&s->finished);
     if (s->session.is_busy)
         return;
-    if (s->is_sending && record_outcomes(s))
-        end_batch(s);
-    bool is_unneeded =
-        s->runner->is_closing || loop_now(s->runner->service->loop) >= s->active_at + IDLE_CLOSE_MS;
+    bool is_unneeded = r->is_closing || now >= s->active_at + IDLE_CLOSE_MS;
     if (s->session.handle != NULL && is_unneeded && dispatch_in_flight(s->target) == 0)
         source_session_start(&s->session, disconnect);
 }
 
 bool source_sender_is_settling(const struct source_sender *s) {
-    return s->is_sending;
+    return s->current.count + s->finished.count > 0;
 }
 
 void source_sender_new(struct runner *runner) {
@@ -292,7 +358,7 @@ void source_sender_new(struct runner *runner) {
         dispatch_open(runner->service->dispatcher,
                       &(struct dispatch_config){.queue = runner->name,
                                                 .protocol = runner->definition->connector->name,
-                                                .window = {WINDOW_MESSAGES, WINDOW_BYTES},
+                                                .window = {2 * BATCH_MESSAGES, 2 * BATCH_BYTES},
                                                 .select = on_select,
                                                 .send = on_send,
                                                 .flush = on_flush,
@@ -304,11 +370,11 @@ void source_sender_new(struct runner *runner) {
 void source_sender_free(struct source_sender *s) {
     source_session_join(&s->session);
     (void)disconnect(&s->session);
-    end_batch(s);
+    batch_release(&s->next);
+    batch_release(&s->current);
+    batch_release(&s->finished);
     dispatch_close(s->target);
     buf_release(&s->mark);
     buf_release(&s->headers);
-    free(s->deliveries);
-    free(s->outgoing);
     free(s);
 }

@@ -95,6 +95,7 @@ unit_tests = [
   'setting',
   'settings_file',
   'signature',
+  'source_sender',
   'sources',
   'source_monitoring',
   'space',
@@ -117,7 +118,7 @@ unit_tests = [
 ]
 
 # Those that need a disk which fails.
-unit_on_disk = ['sources', 'backlog', 'space', 'late_settling', 'park', 'workers', 'fair', 'dispatcher', 'subscribers', 'happened', 'clean', 'lists', 'dead_letter', 'moved_letters', 'due', 'job_steps', 'rate', 'tries', 'vacate', 'keys', 'commits', 'topology', 'publish', 'letters', 'letters_walk', 'log', 'log_damage', 'log_grow', 'log_part', 'log_removed', 'log_small', 'runs', 'log_shared']
+unit_on_disk = ['source_sender', 'sources', 'backlog', 'space', 'late_settling', 'park', 'workers', 'fair', 'dispatcher', 'subscribers', 'happened', 'clean', 'lists', 'dead_letter', 'moved_letters', 'due', 'job_steps', 'rate', 'tries', 'vacate', 'keys', 'commits', 'topology', 'publish', 'letters', 'letters_walk', 'log', 'log_damage', 'log_grow', 'log_part', 'log_removed', 'log_small', 'runs', 'log_shared']
 
 foreach name : unit_tests
   if name.startswith('amqp_') and not get_option('amqp')

@@ -195,6 +195,8 @@ static void follows_a_queue_that_is_deleted_and_created_again(void) {
 static size_t select_first(void *ctx, int64_t now, struct dispatch_window room, uint64_t *ret_ids) {
     (void)ctx;
     (void)now;
+    if (dispatch_in_flight(sinks[0].target) > 0)
+        return 0;
     for (uint32_t i = 0; i < room.messages; i++)
         ret_ids[i] = i + 1;
     return room.messages;

@@ -253,6 +253,25 @@ static void allow_applies_to_cached_and_uncached_destinations(void) {
     end();
 }
 
+static void a_selection_passes_over_the_letters_in_flight(void) {
+    begin();
+    for (uint64_t id = 1; id <= 6; id++) {
+        store(letter("a"));
+        rig_replay(&rig, "orders", id);
+    }
+    add_marked(letter("returned"), mark_of(4));
+    store_batch();
+    uint64_t ids[6], in_flight[] = {2, 4, 5};
+    struct outbound_selection s = {.ids = ids,
+                                   .count_max = 6,
+                                   .bytes_max = SIZE_MAX,
+                                   .excluded = in_flight,
+                                   .excluded_count = 3};
+    engine_outbound_select(rig.engine, NAME, &s);
+    CHECK(s.count == 3 && ids[0] == 1 && ids[1] == 3 && ids[2] == 6);
+    end();
+}
+
 static void only_the_first_matching_return_is_the_same_letter(void) {
     begin();
     store(letter("a"));
@@ -400,6 +419,7 @@ int main(void) {
     RUN(a_sent_letter_stays_open_until_its_source_is_current);
     RUN(on_a_full_server_only_a_sample_stays_open);
     RUN(allow_applies_to_cached_and_uncached_destinations);
+    RUN(a_selection_passes_over_the_letters_in_flight);
     RUN(only_the_first_matching_return_is_the_same_letter);
     RUN(positions_match_messages_after_power_loss_and_compaction);
     RUN(positions_match_messages_after_power_loss_between_frames);

@@ -113,13 +113,30 @@ static bool bypasses_pause(const struct engine_state *st, const struct slot *s) 
     return j && job_bypasses_pause(&j->image);
 }
 
+/* Consumes the excluded ids up to this letter. Some of them may no longer be unsent. */
+static bool is_excluded(const struct engine_state *st, struct outbound_selection *selection,
+                        const struct slot *s) {
+    while (selection->excluded_count > 0) {
+        uint64_t id = *selection->excluded;
+        uint32_t other = id == s->id ? 0 : slot_find(st, id);
+        if (other && slot_set(slot_at(st, other)) == SET_UNSENT &&
+            slot_arrival(st, slot_at(st, other)) > slot_arrival(st, s))
+            break;
+        selection->excluded++;
+        selection->excluded_count--;
+        if (id == s->id)
+            return true;
+    }
+    return false;
+}
+
 void engine_outbound_select(const struct engine *e, struct span name,
                             struct outbound_selection *s) {
     const struct engine_state *st = &e->st;
     const struct queue *q = queue_in_use(st, name);
     uint32_t i = q ? set_first(st, q, SET_UNSENT) : 0;
     while (i && (!q->paused_at || bypasses_pause(st, slot_at(st, i))) &&
-           select_slot(s, slot_at(st, i)))
+           (is_excluded(st, s, slot_at(st, i)) || select_slot(s, slot_at(st, i))))
         i = set_after(st, q, SET_UNSENT, 0, slot_arrival(st, slot_at(st, i)));
 }
 

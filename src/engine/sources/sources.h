@@ -84,6 +84,8 @@ enum err engine_source_store(struct engine *e, int64_t now, struct span name,
 struct outbound_selection {
     uint64_t *ids;
     size_t count, count_max, bytes_max; /* one message may exceed bytes_max */
+    const uint64_t *excluded; /* unsent letters to pass over, in the order of their selection */
+    size_t excluded_count;
 };
 
 /* Selects the oldest unsent letters, and changes nothing. */
