@@ -175,7 +175,8 @@ struct connector {
     void (*reader_close)(void *reader);
 
     void *(*writer_open)(struct source_context *context);
-    /* Sends in order and waits for the outcomes, which count even if the call fails. */
+    /* Sends in order and waits for the outcomes, which count even if the call fails. The deliveries then stay
+     * valid until writer_close() returns. */
     bool (*send)(void *writer, struct source_delivery *deliveries, size_t count);
     void (*writer_close)(void *writer);
     /* Optional. Notes for a redrive plan; only `topic` and `consumer` of the targets are set. */
