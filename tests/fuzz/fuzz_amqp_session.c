@@ -112,6 +112,10 @@ void conn_close_after_flush(struct conn *c, enum close_reason reason) {
     (void)reason;
     c->is_finishing = true;
 }
+bool conn_is_tls(const struct conn *c) {
+    (void)c;
+    return false;
+}
 const char *conn_peer(const struct conn *c) {
     (void)c;
     return "127.0.0.1:1";
