@@ -123,6 +123,10 @@ static void put_warnings(const struct job_view *j, const char *some, struct json
             "free some space, or use a sample of 0");
     if (warnings->is_paused)
         put_warning(w, "paused", "%.*s is paused: messages will wait until it is resumed", n, p);
+    if (warnings->is_breaker_open)
+        put_warning(w, "breaker_open",
+                    "the circuit breaker of %.*s is open: messages will wait until it closes", n,
+                    p);
     if (warnings->has_no_worker)
         put_warning(
             w, "no_worker",

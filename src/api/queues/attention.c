@@ -1,7 +1,19 @@
 #include "api/queues/attention.h"
 
-unsigned queue_attention(const struct engine *e, int64_t now, const struct queue_view *q) {
-    int64_t idle_since = engine_queue_unattended(e, now, q);
+#include <string.h>
+
+#include "service/service.h"
+#include "sources/sources.h"
+
+bool queue_source_needs_attention(const struct service *s, struct span queue) {
+    struct source_status source;
+    return sources_status(s->sources, queue, &source) &&
+           (source.state == SOURCE_PAUSED || source.state == SOURCE_FULL ||
+            source.state == SOURCE_FAILING || source.stalls.n > strlen("[]"));
+}
+
+unsigned queue_attention(const struct service *s, int64_t now, const struct queue_view *q) {
+    int64_t idle_since = engine_queue_unattended(s->engine, now, q);
     unsigned attention = 0;
     if (q->paused_at != 0)
         attention |= ATTENTION_PAUSED;
@@ -11,11 +23,14 @@ unsigned queue_attention(const struct engine *e, int64_t now, const struct queue
         attention |= ATTENTION_NO_WORKERS;
     if (q->soonest_expiry != 0 && q->soonest_expiry - now < ATTENTION_EXPIRY_MS)
         attention |= ATTENTION_EXPIRING;
+    if (queue_source_needs_attention(s, q->name))
+        attention |= ATTENTION_SOURCE;
     return attention;
 }
 
 void view_attention(unsigned attention, struct json_writer *w) {
-    static const char *const names[] = {"paused", "breaker_open", "no_workers", "expiring"};
+    static const char *const names[] = {"paused", "breaker_open", "no_workers", "expiring",
+                                        "source"};
     if (attention == 0)
         return;
     json_name(w, "attention");

@@ -70,14 +70,15 @@ static bool see(void *ctx, const struct queue_view *q) {
         rank(r, q->name, q->ready + 1);
     else if (r->by == RANKED_BY_NAME) /* they come in this order */
         rank(r, q->name, r->after.n == 0 || span_compare(q->name, kept(&r->after)) > 0);
-    else if (is_idle || q->paused_at != 0 || q->breaker != BREAKER_CLOSED || q->dead_letters > 0)
+    else if (is_idle || q->paused_at != 0 || q->breaker != BREAKER_CLOSED || q->dead_letters > 0 ||
+             queue_source_needs_attention(r->work.api->service, q->name))
         keep(&r->doubtful[r->in_doubt++], q->name);
     return ++r->looks < LOOKS;
 }
 
 /* Queues without workers come first, by backlog; then those with expiring dead letters; then the rest. */
-static uint64_t urgency_of(struct engine *e, int64_t now, const struct queue_view *q) {
-    unsigned attention = queue_attention(e, now, q);
+static uint64_t urgency_of(const struct service *s, int64_t now, const struct queue_view *q) {
+    unsigned attention = queue_attention(s, now, q);
     int64_t left = q->soonest_expiry > now ? q->soonest_expiry - now : 0;
     if (attention & ATTENTION_NO_WORKERS)
         return ATTENTION_EXPIRY_MS + 1 + q->ready;
@@ -118,7 +119,7 @@ static bool go_on(struct work *w) {
         struct queue_view q;
         if (engine_queue(e, kept(&r->doubtful[i]), &q) != OK)
             continue;
-        uint64_t urgency = urgency_of(e, w->now, &q);
+        uint64_t urgency = urgency_of(w->api->service, w->now, &q);
         r->attention_total += urgency > 0;
         rank(r, q.name, urgency);
     }

@@ -181,8 +181,15 @@ static bool origin_matches(const struct filter_term *t, const struct message_vie
                          : text.n > 0 && term_matches_text(t, text);
 }
 
+static bool broker_id_matches(const struct filter_term *t, const struct message_view *v) {
+    struct source_origin o;
+    return source_origin_unpack(v->provenance, &o) && o.message_id.n > 0 &&
+           term_matches_text(t, o.message_id);
+}
+
 static bool sender_id_matches(const struct filter_term *t, const struct message_view *v) {
     return property_matches(t, v, STANDARD_MESSAGE_ID) || publish_id_matches(t, v) ||
+           broker_id_matches(t, v) ||
            message_uuid_matches(t->pattern, v->created_at, message_first_id(v));
 }
 
