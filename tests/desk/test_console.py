@@ -5,9 +5,10 @@ import pytest
 
 from desk.conftest import HERE
 from desk.nginx import Nginx
+from lib import sqs
 from lib.access import SERVER_TOKEN
 from lib.kafka_client import unique
-from lib.server import run
+from lib.server import Server, run
 
 
 def scenarios(*files):
@@ -54,6 +55,17 @@ def test_managing_a_source(browser, serve, kafka):
     topic = kafka.create_topic()
     kafka.produce(topic, [b"\x08\x96\x01", b"not Protobuf"])
     browser.run("sources.addPauseRemove", serve(), broker=kafka.url, topic=topic, produce=lambda value: kafka.produce(topic, [value]))
+
+
+def test_a_paused_sqs_source(browser, serve, tmp_path):
+    (tmp_path / "aws").write_text('{"AccessKeyId": "key", "SecretAccessKey": "secret"}')
+    client = serve("--secrets-dir", str(tmp_path), token=SERVER_TOKEN)
+    with Server(tmp_path / "broker") as server:
+        broker = sqs.connect(server)
+        sent = broker.send_message(QueueUrl=broker.create_queue(QueueName="dlq")["QueueUrl"], MessageBody="order")
+        source = {"url": f"sqs+http://127.0.0.1:{server.port}", "dead": ["dlq"], "allow": ["orders"], "options": {"credentials": "aws"}}
+        assert client.put("/sources/orders", source).status == 201
+        browser.run("sources.pausedSqsSource", client, messageId=sent["MessageId"])
 
 
 def test_cluster_nodes(browser, serve, kafka):

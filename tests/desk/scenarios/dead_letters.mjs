@@ -123,7 +123,7 @@ export async function noteDetectsAConcurrentChange(ui, api) {
 }
 
 export async function searchAcrossQueues(ui, api) {
-  const { id } = await api.deadLetters('orders', 1, { payload: 'Parcel for ACME' });
+  const { id } = await api.deadLetters('orders', 1, { payload: 'Parcel for ACME {"size":3} https://shop.example/7 colour:red' });
   await api.enqueue('mails', 1, { payload: 'Welcome, acme', key: 'k' });
   await ui.open('');
   for (const [input, expected] of [
@@ -132,13 +132,33 @@ export async function searchAcrossQueues(ui, api) {
     ['key:k', /No dead letters found.*Welcome/],
     ['"parcel for" queue:orders', /Parcel.*No messages found/],
     ['mail', /Queues.*mails/],
+    ['"size":3', /^Results for "size.*Parcel/],
+    ['https://shop.example/7', /^Results for https.*Parcel/],
+    ['Timeout: no answer', /^Results for Timeout.*Parcel/],
     ['colour:red', /Invalid filter/],
   ]) {
     await ui.search('#search', input);
     await ui.sees(expected);
   }
+  await ui.follow('Search for this text instead');
+  await ui.sees(/Parcel/);
   await ui.open('causes?q=answer');
   await ui.sees(/^1 cause/);
+}
+
+export async function newerCausesDoNotHideTheLargest(ui, api) {
+  await api.deadLetters('orders', 50);
+  for (let i = 0; i < 14; i++) await api.deadLetters(`queue-${i}`);
+  await ui.open('');
+  await ui.sees(/50 dead letters in orders.*in queue-13.*3 more open causes/);
+}
+
+export async function discardLinksToTheJobThatHoldsTheMessage(ui, api) {
+  const { ids } = await api.deadLetters('orders', 2);
+  await api.post('/redrives', { queue: 'orders', all: true, sample: 1, hold: true });
+  const [sent] = await api.work('orders', 1);
+  await ui.open(`letter/${ids.find((id) => id !== sent.id)}?do=discard`);
+  await ui.sees(/Held by Job 1.*Discard$/, 'dialog');
 }
 
 export async function sharedDeadLetterQueue(ui, api) {

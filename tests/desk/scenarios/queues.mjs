@@ -71,10 +71,23 @@ export async function settingsKeepOtherChanges(ui, api) {
   await ui.sees(/Vhost changed · shop.*Settings changed.*lease_seconds: 300 -> 60/);
 }
 
+export async function routeThroughTheDefaultExchange(ui, api) {
+  const route = { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'dlq' };
+  await api.post('/definitions', {
+    vhosts: [{ name: 'shop' }],
+    queues: [{ name: 'orders', vhost: 'shop', durable: true, arguments: route }],
+  });
+  await ui.open(`queue/${encodeURIComponent('//shop/orders')}`);
+  await ui.sees(/Default exchange Queue \/\/shop\/dlq/, '.flow');
+}
+
 export async function closeTheBreaker(ui, api) {
+  const { cause } = await api.deadLetters('orders');
   await api.put('/queues/orders', { breaker: { min_outcomes: 1, open_seconds: 3600 } });
   await api.enqueue('orders');
   await api.fail('orders', 1, { permanent: false });
+  await ui.open(`cause/${cause}?do=redrive`);
+  await ui.sees(/circuit breaker of orders is open/, 'dialog');
   await ui.open('queue/orders');
   await ui.press('Close the breaker');
   await ui.confirm('Close the breaker');

@@ -1,4 +1,4 @@
-// Scenarios with a Kafka broker.
+// Scenarios with an external broker.
 import assert from 'node:assert/strict';
 import { eventually } from '../browser.mjs';
 
@@ -33,6 +33,28 @@ export async function addPauseRemove(ui, api, { broker, topic, produce }) {
   await ui.follow('Remove orders');
   await ui.confirm('Remove');
   await ui.sees(/^0 sources/);
+}
+
+export async function pausedSqsSource(ui, api, { token, messageId }) {
+  await eventually(async () => assert.equal((await api.get('/queues/orders')).dead_letters, 1));
+  await api.post('/sources/orders/pause');
+  await ui.open('');
+  await ui.signIn(token);
+  await ui.sees(/^2 items need attention Source orders/);
+  await ui.press('Sign out');
+  await ui.signIn((await api.post('/tokens', { name: 'oncall', roles: ['operate'] })).token);
+  await ui.sees(/^2 items need attention.*Its source is paused/);
+
+  await ui.search('#search', messageId);
+  await ui.page.locator('[aria-label="Dead letters"] tbody a').first().click();
+  await ui.sees(new RegExp(`Broker message ID ${messageId}`));
+  await ui.press('Redrive');
+  await ui.sees(/source orders is paused/, 'dialog');
+  await ui.lacks(/despite the pause/, 'dialog');
+
+  await api.post('/discards', { queue: 'orders', all: true, why: 'test' });
+  await ui.open('');
+  await ui.sees(/^1 item needs attention.*Check source/);
 }
 
 export async function clusterNodes(ui, api) {

@@ -1,10 +1,10 @@
 import { get, optional } from '../api/client';
 import type { Job, Plan } from '../api/types';
-import { capitalize, count, humanize, number, sentence } from '../lib/format';
+import { capitalize, count, humanize, number, sentence, withPeriod } from '../lib/format';
 import { href } from '../state/route';
 import { Badge, Fact, Facts, Notice, Time, type Tone } from './basics';
 
-export const jobName = (job: Job) => `${capitalize(job.kind)} ${job.id}`;
+export const jobName = (job: Job) => `${job.kind === 'cancel' ? 'Cancellation' : capitalize(job.kind)} ${job.id}`;
 export const jobHref = (job: Job, action?: string) => href(job.kind === 'redrive' ? 'redrive' : 'discard', job.id, { do: action });
 export const isActive = (job: Job) => job.state === 'running' || job.state === 'sampling';
 export const hasEnded = (job: Job) => job.state === 'done' || job.state === 'cancelled';
@@ -82,7 +82,7 @@ export const Warnings = ({ of }: { of: Job | Plan }) => (
   <>
     {of.warnings.map(({ code, message }) => (
       <Notice key={message} tone="warn">
-        <b>Warning:</b> {(code === 'old_version' && oldVersions(of)) || message}.
+        <b>Warning:</b> {withPeriod((code === 'old_version' && oldVersions(of)) || message)}
       </Notice>
     ))}
   </>
@@ -102,6 +102,13 @@ export const PlanFacts = ({ plan }: { plan: Plan }) => (
     </Fact>
     <Fact label="Filter">{plan.filter && <code>{plan.filter}</code>}</Fact>
     <Fact label="Skipped">{skipSummary(plan)}</Fact>
+    <Fact label="Held by">
+      {plan.other_jobs?.map((id) => (
+        <a key={id} className="block" href={href('job', id)}>
+          Job {id}
+        </a>
+      ))}
+    </Fact>
     <Fact label="Excluded">{plan.unjudged > 0 && `${number(plan.unjudged)} for which the filter could not be evaluated`}</Fact>
   </Facts>
 );

@@ -86,10 +86,10 @@ export function Timeline({ message, attempts, omitted }: { message: Message; att
   );
 }
 
-const Members = ({ of }: { of: object }) => (
+const Members = ({ of, labels }: { of: object; labels?: Record<string, string> }) => (
   <>
     {Object.entries(of).map(([name, value]) => (
-      <Fact key={name} label={humanize(name).replace(/ id$/, ' ID')}>
+      <Fact key={name} label={labels?.[name] ?? humanize(name).replace(/ id$/, ' ID')}>
         {value != null && value !== '' && <code>{plain(value)}</code>}
       </Fact>
     ))}
@@ -99,7 +99,7 @@ const Members = ({ of }: { of: object }) => (
 export function Properties({ message }: { message: Message }) {
   const { key, key_base64, priority, publish_id, origin_id, death, job, parent_id } = message;
   const { deaths = [], ...properties } = message.properties ?? {};
-  const { read_from, ...origin } = message.source ?? {};
+  const { read_from, timestamp_ms, ...origin } = message.source ?? {};
   const expiry = death ? death.expires_at : message.expires_at;
   return (
     <Card title="Properties">
@@ -107,9 +107,9 @@ export function Properties({ message }: { message: Message }) {
         <Fact label={message.source_queue ? 'Stored in' : 'Queue'}>
           <QueueLink name={message.queue} />
         </Fact>
-        <Members
-          of={{ key, key_base64, priority, publish_id, origin_id, 'SQS MessageId': message.sqs_message_id, ...properties, ...origin }}
-        />
+        <Members of={{ key, key_base64, priority, publish_id, origin_id, 'SQS MessageId': message.sqs_message_id, ...properties }} />
+        <Members of={origin} labels={typeof message.source?.offset === 'string' ? { offset: 'Broker message ID' } : {}} />
+        <Fact label="Published">{timestamp_ms != null && <Time at={timestamp_ms} exact />}</Fact>
         <Fact label="Collected from">
           {read_from && <code>{[read_from.topic, read_from.partition, read_from.offset].filter((part) => part != null).join(' / ')}</code>}
         </Fact>

@@ -18,11 +18,13 @@ const ORDERS = {
   batch: 'One batch per key at a time',
 };
 
+/** Resolves a name that is relative to the queue's virtual host. */
+const inVhostOf = (queue: string, name: string) => (/^\/\/.[^/]*\//.exec(queue)?.[0] ?? '') + name;
+
 export async function loadPolicy(queue: string) {
   const effective = await get('/queues/{queue}/effective', { queue });
   const settings = Object.fromEntries(effective.settings.map(({ name, value }) => [name, value])) as Settings;
-  // The exchange's name is relative to the queue's virtual host.
-  settings.dead_topic &&= (/^\/\/.[^/]*\//.exec(queue)?.[0] ?? '') + settings.dead_topic;
+  settings.dead_topic &&= inVhostOf(queue, settings.dead_topic);
   const bindings = settings.dead_topic
     ? await optional(get('/topics/{key}/subscriptions', { key: settings.dead_topic, limit: BINDINGS_MAX }))
     : null;
@@ -121,6 +123,11 @@ export function DeadLetterRoute({ effective: { queue }, settings, bindings }: Pr
         ) : (
           <li>
             <Box kind="No dead-letter queue" name={`Kept in ${queue}`} />
+          </li>
+        )}
+        {topic === '' && key && (
+          <li>
+            <Box kind="Queue" name={inVhostOf(queue, key)} link={href('queue', inVhostOf(queue, key))} />
           </li>
         )}
         {bindings && (

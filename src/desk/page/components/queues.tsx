@@ -13,6 +13,7 @@ export function QueueBadge({ queue }: { queue: ListedQueue }) {
   if (queue.deleted_at) return <Badge>Deleted</Badge>;
   if (queue.paused) return <Badge tone="warn">Paused</Badge>;
   if (isBreakerOpen(queue)) return <Badge tone="bad">Breaker open</Badge>;
+  if (queue.attention?.includes('source')) return <Badge tone="warn">Check source</Badge>;
   if (queue.no_worker_since) return <Badge tone="warn">No workers</Badge>;
   return queue.dead_letters ? <Badge tone="bad">Dead letters</Badge> : <Badge tone="good">Healthy</Badge>;
 }

@@ -24,7 +24,7 @@ export function DiscardDialog({ queue, filter, category }: { queue: string; filt
   return (
     <Dialog
       title="Discard dead letters"
-      confirm={`Discard ${number(plan.remaining)}`}
+      confirm={plan.remaining ? `Discard ${number(plan.remaining)}` : 'Discard'}
       danger
       disabled={plan.remaining === 0 && 'No messages can be discarded.'}
       submit={async ({ why, reason }, key) => jobHref(await startJob('/discards', plan, { ...body, why, reason }, key))}

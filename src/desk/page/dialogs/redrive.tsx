@@ -69,7 +69,7 @@ export function RedriveDialog({ queue, filter, isSample, agesFromMs }: Props) {
         <JobNotice key={job.id} job={job} />
       ))}
       <Warnings of={plan} />
-      {isPaused(plan) && (
+      {canBypassPause(plan) && (
         <Choice
           name="bypass"
           label={`Deliver ${hasSample ? 'the sample' : 'these messages'} despite the pause`}
@@ -124,4 +124,5 @@ export function RedriveDialog({ queue, filter, isSample, agesFromMs }: Props) {
   );
 }
 
-const isPaused = (plan: Plan) => plan.warnings.some(({ code }) => code === 'paused');
+/** A paused source sends nothing, not even a sample. */
+const canBypassPause = (plan: Plan) => !plan.outbound && plan.warnings.some(({ code }) => code === 'paused');

@@ -10,11 +10,17 @@ export const quoteName = (name: string) => quote(name, /^[\w-]+$/);
 export const term = (field: string, value: string) => `${field}:${quote(value)}`;
 export const isId = (text: string) => /^\d{1,15}$/.test(text);
 
+/** FIELD:VALUE, unless it is a URL, URN or ARN. */
+const isTerm = (word: string) => /^[a-z_]+(\..*)?:/.test(word) && !/^(https?|urn|arn):/.test(word);
+const isPhrase = (word: string) => /^"(?:[^"\\]|\\.)*"$/.test(word);
+
 /** Converts search input to a filter: a bare word or phrase is free text, and a bare number is also an ID. */
 export function toFilter(input = '') {
   return input.trim().replace(/(-?)((?:"(?:[^"\\]|\\.)*"|[^\s()"])*)/g, (token, negation: string, word: string) => {
-    if (word === '' || word === 'OR' || /^[a-z_]+(\..*)?:/.test(word)) return token;
+    if (word === '' || word === 'OR' || isTerm(word)) return token;
     if (isId(word)) return `${negation}(id:${word} OR text:${word})`;
-    return `${negation}text:${word.startsWith('"') ? word : quote(word)}`;
+    // The colon in a pasted "Class: message" is part of neither field.
+    const text = word.replace(/(.):$/, '$1');
+    return `${negation}text:${isPhrase(text) ? text : quote(text)}`;
   });
 }

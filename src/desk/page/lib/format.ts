@@ -8,7 +8,8 @@ export const count = (n: number, singular: string, plural = `${singular}s`) => `
 export const percent = (share: number) => `${decimals.format(share * 100)}%`;
 export const sum = (values: number[]) => values.reduce((a, b) => a + b, 0);
 export const capitalize = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
-export const sentence = (text: string) => `${capitalize(text)}.`;
+export const withPeriod = (text: string) => (/[.?]$/.test(text) ? text : `${text}.`);
+export const sentence = (text: string) => withPeriod(capitalize(text));
 /** Turns an identifier of the API into a label. */
 export const humanize = (name: string) => capitalize(name.replaceAll('_', ' '));
 export const plain = (value: unknown) => (typeof value === 'string' ? value : JSON.stringify(value));

@@ -43,6 +43,11 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D21: ['No owner', 'owner'],
   D23: ['Messages can loop forever', 'max_deliveries'],
   D43: ['Expired messages accumulate', 'retention'],
+  D60: ['Source errors and warnings'],
+  D61: ['Source is not reading'],
+  D62: ['Source is far behind'],
+  D63: ['Source has missed records'],
+  D64: ['Consumer group is stuck'],
 };
 
 async function load({ query: { queue } }: Route, task: LoadTask<Data>): Promise<Data> {

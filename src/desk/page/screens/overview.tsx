@@ -16,12 +16,22 @@ import { CREATE_QUEUE } from './queues';
 import { SourceBadge, loadSources, sourceProblems } from './sources';
 
 const ROWS = 12;
+const LARGEST_CAUSES = 5;
 /** With more queues, the server keeps no server-wide history. */
 const HISTORY_QUEUES_MAX = 1000;
 const ATTENTION_QUEUES_MAX = 50;
 
+/** The newest causes, preceded by the largest ones if not all fit. */
+async function causesIn(state: string) {
+  const q = `state:${state} count:>=1`;
+  const newest = await get('/groups', { q, limit: ROWS });
+  if (newest.total <= ROWS) return newest;
+  const { groups: largest } = await get('/groups', { q, sort: 'count', limit: LARGEST_CAUSES });
+  const others = newest.groups.filter((group) => !largest.some(({ key }) => key === group.key));
+  return { ...newest, groups: [...largest, ...others].slice(0, ROWS) };
+}
+
 async function load({ query: { sort = 'dead', range, rows } }: Route) {
-  const causesIn = (state: string) => get('/groups', { q: `state:${state} count:>=1`, limit: ROWS });
   const [queues, troubled, open, acknowledged, jobs, doctor, history, external] = await Promise.all([
     get('/queues', { sort, limit: rows ?? ROWS, policy: 'no' }),
     get('/queues', { sort: 'trouble', limit: ATTENTION_QUEUES_MAX, policy: 'no' }),
@@ -66,7 +76,9 @@ function CauseItems({ groups, total, state }: { groups: Group[]; total: number; 
 }
 
 function QueueItem({ queue: { queue, attention = [], paused, counts, no_worker_since, soonest_expiry } }: { queue: ListedQueue }) {
-  const label = { paused: 'Paused', breaker_open: 'Breaker open', no_workers: 'No workers', expiring: 'Expiring' }[attention[0]];
+  const label = { paused: 'Paused', breaker_open: 'Breaker open', no_workers: 'No workers', expiring: 'Expiring', source: 'Check source' }[
+    attention[0]
+  ];
   const link = attention[0] === 'expiring' ? href('letters', '', { q: `${term('queue', queue)} expires:<24h` }) : href('queue', queue);
   return (
     <Item badge={<Badge tone="warn">{label}</Badge>} link={link} title={queue}>
@@ -76,6 +88,7 @@ function QueueItem({ queue: { queue, attention = [], paused, counts, no_worker_s
         </>
       )}
       {attention.includes('breaker_open') && 'The circuit breaker has stopped deliveries. '}
+      {attention.includes('source') && 'Its source is paused or failing, or reports a stuck consumer group. '}
       {attention.includes('no_workers') && (
         <>
           No worker since <Time at={no_worker_since} exact />.{' '}
@@ -103,8 +116,11 @@ const Welcome = () => (
 );
 
 function View({ queues, sources, troubled, open, acknowledged, jobs, findings, history }: Loaded<typeof load>) {
-  const listed = troubled.queues.filter((queue) => queue.attention);
-  const troubledTotal = troubled.attention_total ?? 0;
+  // Only administrators can list sources. Other roles see the source's queue instead.
+  const isListedAsSource = ({ queue, attention }: ListedQueue) =>
+    attention?.join() === 'source' && sources.some(({ name }) => name === queue);
+  const listed = troubled.queues.filter((queue) => queue.attention && !isListedAsSource(queue));
+  const troubledTotal = (troubled.attention_total ?? 0) - troubled.queues.filter(isListedAsSource).length;
   const total = open.total + acknowledged.total + troubledTotal + jobs.length + findings.length + sources.length;
   if (!queues.total && !total) return <Welcome />;
   return (

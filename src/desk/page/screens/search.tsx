@@ -9,7 +9,7 @@ import { MessageBadge } from '../components/message';
 import { QueueTable } from '../components/queues';
 import { defineScreen, type Loaded } from '../components/screen';
 import { Table } from '../components/table';
-import { isId, toFilter } from '../lib/filter';
+import { isId, term, toFilter } from '../lib/filter';
 import type { LoadTask } from '../state/resource';
 import { href, type Route } from '../state/route';
 
@@ -82,7 +82,11 @@ const View = ({ q, byId, queues = [], dead, waiting, error }: Data) => (
     <PageHeader title={q ? `Results for ${q}` : 'Search'}>
       Enter a message ID, any text, or a <a href={href('help')}>filter</a>.
     </PageHeader>
-    {error && <Notice tone="bad">{error}</Notice>}
+    {error && (
+      <Notice tone="bad">
+        {error} <a href={href('search', '', { q: term('text', q) })}>Search for this text instead</a>
+      </Notice>
+    )}
     {byId && <MessageTable label="Message with this ID" messages={[byId]} />}
     {queues.length > 0 && (
       <Card title="Queues">

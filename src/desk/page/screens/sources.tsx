@@ -72,7 +72,7 @@ function SourceCard(source: Source) {
 }
 
 const EFFECTS = {
-  pause: 'Nixie stops reading from the broker until the source is resumed.',
+  pause: 'Nixie stops reading from and sending to the broker until the source is resumed.',
   resume: 'Nixie continues reading where it stopped.',
   remove: 'The queue and its messages are kept, but they can no longer be redriven to the broker.',
 };
