@@ -154,6 +154,12 @@ class QueueBrokerTests:
         assert sorted(m["payload"] for m in nixie.collect(5, dead=[f"{broker.work}*-error"])) == queues
         assert broker.was_never_delivered(broker.work)
 
+    def test_a_live_pattern_does_not_give_dead_letters_to_workers(self, nixie, broker):
+        broker.put(broker.dlq, ["dead"])
+        broker.put(broker.work, ["live"])
+        assert [m["payload"] for m in nixie.collect(1, live=[broker.work + "*"], dead=[broker.dlq])] == ["dead"]
+        assert [m["payload"] for m in nixie.work(1)] == ["live"]
+
     def test_a_letter_without_an_origin_goes_to_the_chosen_queue(self, nixie, broker):
         broker.put(broker.dlq, numbered(300))
         assert {m["source"]["topic"] for m in nixie.collect(300)} == {None}

@@ -137,14 +137,22 @@ struct discovery {
     void *ctx;
 };
 
-/* Skips system topics. Retry topics and live topics do not hold dead letters. */
+/* A live topic's exact name takes precedence over `dead`, and `dead` over a live pattern. */
+static bool holds_dead_letters(const struct source_config *config, struct span topic) {
+    for (size_t i = 0; i < config->live.count; i++)
+        if (strchr(config->live.items[i], '*') == NULL &&
+            pulsar_topic_matches(config, (struct source_names){&config->live.items[i], 1}, topic))
+            return false;
+    return !pulsar_is_retry_topic(topic) && pulsar_topic_matches(config, config->dead, topic);
+}
+
+/* Skips system topics, and topics of the other kind. */
 static void offer(const struct discovery *d, const char *topic) {
     const struct source_config *config = d->client->context->config;
     struct span name = span_str(topic);
     if (glob_match(span_str("*://*/*/__*"), name) || strstr(topic, "__transaction_pending_ack"))
         return;
-    if (d->is_live ||
-        (!pulsar_is_retry_topic(name) && !pulsar_topic_matches(config, config->live, name)))
+    if (d->is_live != holds_dead_letters(config, name))
         d->found(d->ctx, topic);
 }
 

@@ -133,10 +133,11 @@ bool rabbit_queues_discover(const struct rabbit_client *c, struct rabbit_queues 
     list->count = 0;
     list->unmatched = NULL;
     bool fits = true;
-    for (size_t i = 0; fits && i < config->live.count; i++)
-        fits = add_pattern(list, listing, config->live.items[i], true);
+    /* A queue that matches both kinds holds dead letters. */
     for (size_t i = 0; fits && i < config->dead.count; i++)
         fits = add_pattern(list, listing, config->dead.items[i], false);
+    for (size_t i = 0; fits && i < config->live.count; i++)
+        fits = add_pattern(list, listing, config->live.items[i], true);
     json_free(listing);
     return fits || source_fail(c->context, "more than %d queues match; use several sources",
                                RABBIT_QUEUES_MAX);

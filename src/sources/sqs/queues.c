@@ -126,6 +126,7 @@ bool sqs_queues_discover(struct sqs_client *c, struct source_context *context,
     struct discovery d = {.client = c, .context = context, .list = list};
     list->count = 0;
     list->unmatched = NULL;
-    return add_patterns(&d, context->config->live, true) &&
-           add_patterns(&d, context->config->dead, false);
+    /* A queue that matches both kinds holds dead letters. */
+    return add_patterns(&d, context->config->dead, false) &&
+           add_patterns(&d, context->config->live, true);
 }

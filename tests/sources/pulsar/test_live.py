@@ -45,3 +45,11 @@ def test_key_order_and_delayed_delivery(namespace, source):
     source.add(live=["orders"], group="ship")
     wait_for(lambda: source.count("pending") == 5)
     assert [m["payload"] for m in source.claim()] == ["a1", "b1"]
+
+
+def test_a_live_pattern_does_not_give_dead_letters_to_workers(namespace, source):
+    namespace.publish("orders-ship-DLQ", entry(b"dead"))
+    namespace.publish("orders", entry(b"live"))
+    source.add(live=["orders*"], dead=["*-DLQ"])
+    assert source.payloads(1) == [b"dead"]
+    assert [m["payload"] for m in source.claim()] == ["live"]
