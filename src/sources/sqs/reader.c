@@ -2,7 +2,9 @@
  *    again, the runner recognizes its MessageId.
  * 2. Every receive counts towards a queue's maxReceiveCount, so a poll starts only on demand, and its
  *    reply is kept until there is room for it.
- * 3. A queue has at most one poll. If there are more queues than polls, they take turns. */
+ * 3. A queue has at most one poll. If there are more queues than polls, they take turns.
+ * 4. SQS limits a reply by count, not by size. A message can take 3 MiB as JSON and 1 MiB more once
+ *    parsed, so the polls share a budget of messages, which goes to the queues that use it. */
 #include "sources/sqs/reader.h"
 
 #include "base/clock.h"
@@ -13,9 +15,11 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum {
-    POLLS = 4,      /* bounds the buffered replies */
+    POLLS = 4,
+    REQUESTED_MAX = SQS_BATCH_ENTRIES + POLLS - 1,
     TURN_MS = 5000, /* a queue with messages keeps its poll this long */
     DISCOVERY_MS = 10000,
     COUNT_MS = 1000,
@@ -27,7 +31,7 @@ enum {
 struct poll {
     struct sqs_request *request; /* NULL: unused */
     struct sqs_queue queue;
-    size_t taken; /* messages of the reply */
+    size_t requested, taken; /* messages */
     int64_t turn_ends_at;
 };
 
@@ -104,14 +108,27 @@ static size_t *demand_for(struct source_demand *demand, const struct sqs_queue *
     return q->is_live ? &demand->live : &demand->dead;
 }
 
+/* At least 1, because one message is reserved for each unused poll. */
+static size_t budget_for(const struct reader *r, const struct poll *p) {
+    size_t budget = REQUESTED_MAX;
+    for (const struct poll *other = r->polls; other < r->polls + POLLS; other++)
+        if (other != p)
+            budget -= other->request != NULL ? other->requested : 1;
+    return budget;
+}
+
+/* A queue that shares the budget requests about twice as many messages as it last returned. */
 static void start_poll(struct reader *r, struct poll *p, size_t wanted) {
+    size_t budget = budget_for(r, p);
+    if (r->queues.count > 1)
+        wanted = MIN(wanted, 2 * p->taken + 1);
+    p->requested = MIN(wanted, budget);
     p->request = sqs_request_new(r->client, "ReceiveMessage", p->queue.url);
     p->taken = 0;
     struct json_writer *w = &p->request->parameters;
     sqs_put_all(w, "AttributeNames");
     sqs_put_all(w, "MessageAttributeNames");
-    sqs_put_number(w, "MaxNumberOfMessages",
-                   wanted < SQS_BATCH_ENTRIES ? wanted : SQS_BATCH_ENTRIES);
+    sqs_put_number(w, "MaxNumberOfMessages", p->requested);
     sqs_put_number(w, "VisibilityTimeout", r->visibility_seconds);
     sqs_put_number(w, "WaitTimeSeconds", r->queues.count < POLLS ? SQS_POLL_SECONDS : 1);
     sqs_request_start(p->request);
@@ -135,6 +152,7 @@ static void poll_next_queue(struct reader *r, struct poll *p, struct source_dema
         if (r->states[i].is_suspended || *demand_for(&demand, q) == 0 || !may_poll(r, q))
             continue;
         p->queue = *q;
+        p->taken = 0;
         p->turn_ends_at = clock_awake_ms() + TURN_MS;
         start_poll(r, p, *demand_for(&demand, q));
     }
@@ -159,7 +177,7 @@ static void take_messages(struct reader *r, struct poll *p, const struct json *m
         if (!is_whole) {
             source_fail(
                 r->context,
-                "a message is too large to store whole and remains in the broker; raise segment-bytes");
+                "a message is too large to store whole and remains in the broker; save and remove it there");
             warn(r, p->queue.name);
             continue;
         }

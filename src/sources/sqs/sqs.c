@@ -8,6 +8,8 @@
 
 #include <stdlib.h>
 
+enum { STORED_BYTES_MAX = 1536 * 1024 }; /* a message of 1 MiB with its metadata */
+
 static const struct source_option options[] = {
     {"credentials", "JSON with AccessKeyId, SecretAccessKey and optionally SessionToken", true},
     {"region", "region for signatures, if the host name does not contain it", false},
@@ -43,6 +45,11 @@ static bool probe(struct source_context *context, struct source_report *report) 
     }
     if (ok && list->unmatched != NULL)
         source_report_note(report, true, "No queue matches %s.", list->unmatched);
+    if (ok && context->value_bytes_max < STORED_BYTES_MAX)
+        source_report_note(
+            report, true,
+            "With this log's segment size, a message of more than about %zu KiB stays in SQS and blocks its FIFO group.",
+            context->value_bytes_max / 1024);
     free(list);
     sqs_client_free(client);
     return ok;

@@ -1,12 +1,13 @@
 """Replies of Amazon SQS that the test servers never give by themselves, and invalid definitions."""
 import ssl
+import threading
 
 import botocore.auth
 import botocore.awsrequest
 import botocore.credentials
 import pytest
 
-from lib.collector import certificate, numbered
+from lib.collector import Collector, certificate, numbered
 from lib.observe import eventually
 from lib.sqs_broker import KEY, SECRET, SqsProxy, credentials
 
@@ -84,6 +85,39 @@ def test_a_forbidden_queue_does_not_stop_the_others(nixie, broker, proxy):
     assert "may be a work queue" in str(nixie.add(dead=[broker.work, broker.dlq]))
     nixie.wait(collected=25, state="running")
     eventually(lambda: "not authorized" in str(nixie.status()["warning"]))
+
+
+def test_concurrent_polls_share_a_budget_of_messages(nixie, broker, proxy):
+    queues = [broker.declare(f"{broker.dlq}{i}") for i in range(3)]
+    requested, release = {}, threading.Event()
+    replies = {broker.urls[queue]: 4 for queue in queues}
+
+    def receive(body, forward):
+        url = body["QueueUrl"]
+        replies[url] -= 1
+        if replies[url] < 0:
+            requested[url] = body["MaxNumberOfMessages"]
+            release.wait(120)
+        return forward(body)
+
+    proxy.hooks["ReceiveMessage"] = receive
+    for queue in queues:
+        broker.put(queue, numbered(50))
+    nixie.add(dead=queues)
+    eventually(lambda: len(requested) == 3, 120)
+    total = sum(requested.values())
+    release.set()
+    assert total <= 13
+    nixie.wait(collected=150)
+
+
+def test_the_connection_test_warns_of_small_segments(start, tmp_path, broker):
+    for size, warns in ("2M", True), ("4M", False):
+        nixie = Collector(start, tmp_path, broker, "--payload-max", "64K", "--segment-bytes", size)
+        assert ("blocks its FIFO group" in str(nixie.call("PUT", "/sources/orders?dry_run=true", nixie.definition()))) == warns
+    broker.put(broker.dlq, ["x" * 2**20])
+    nixie.add()
+    eventually(lambda: broker.depth(broker.dlq) == 0, 120)
 
 
 def test_the_list_of_queues_is_read_page_by_page(nixie, broker, proxy):
