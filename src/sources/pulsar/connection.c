@@ -67,6 +67,12 @@ static void discard_consumed(struct pulsar_connection *c) {
     }
 }
 
+void pulsar_discard_entry(struct pulsar_connection *c) {
+    if (c->entry.n > SPARE_BYTES)
+        discard_consumed(c);
+    c->entry = (struct span){0};
+}
+
 /* Sets the current frame if the input has one. Only the beginning of an oversized frame is read. */
 static bool parse_frame(struct pulsar_connection *c) {
     if (c->consumed + 8 > c->in.n)

@@ -37,3 +37,5 @@ bool pulsar_flush(struct pulsar_connection *c);
 bool pulsar_read(struct pulsar_connection *c, int wait_ms);
 /* Flushes and reads the next frame. A timeout is a failure. */
 bool pulsar_await(struct pulsar_connection *c);
+/* Invalidates `entry`, and frees the memory of a large one without waiting for the next read. */
+void pulsar_discard_entry(struct pulsar_connection *c);

@@ -193,6 +193,8 @@ static bool poll_connection(struct pulsar_consumer *c, struct pulsar_connection 
     if (now - connection->written_at >= PING_MS)
         pulsar_write(connection, PW_COMMAND(.ping = &(Pw__Empty)PW__EMPTY__INIT));
     for (int i = 0; i < FRAMES_PER_POLL && c->inbox_bytes < INBOX_BYTES; i++) {
+        if (!c->has_demand && connection->in.n >= INBOX_BYTES)
+            break;
         if (!pulsar_read(connection, 0))
             return false;
         if (connection->command == NULL)
@@ -200,6 +202,7 @@ static bool poll_connection(struct pulsar_consumer *c, struct pulsar_connection 
                    source_fail(connection->context, "the broker %s does not respond",
                                connection->broker);
         dispatch(c, connection);
+        pulsar_discard_entry(connection);
     }
     return true;
 }

@@ -35,6 +35,7 @@ struct pulsar_delivery {
 struct pulsar_consumer {
     struct pulsar_client *client;
     bool is_live;
+    bool has_demand; /* without it, a frame that exceeds the inbox is not read ahead */
     struct pulsar_topic *topics;
     size_t topic_count;
     struct pulsar_connection *pool;

@@ -130,6 +130,8 @@ void pulsar_entry_unpack(struct pulsar_entry *e) {
         e->error = unpack(e);
     if (e->error != NULL)
         e->payload = buf_span(&e->raw);
+    else if (e->plain.n > 0)
+        buf_release(&e->raw);
     e->count = e->error == NULL && e->metadata->has_batch_size ? e->metadata->batch_size : 1;
 }
 

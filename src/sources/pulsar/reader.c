@@ -18,11 +18,12 @@
 
 enum { DEAD, LIVE, KINDS };
 enum { CACHED_SCHEMAS = 64, SCHEMA_RETRY_MS = 5000, IDS_PER_ACK = 256 };
+enum { PRUNE_MS = 60000, PRUNED_PER_BATCH = 256 };
 
 struct position {
     char name[16]; /* a hash of the URL, the subscription and the topic */
     struct pulsar_cursor cursor;
-    bool is_changed;
+    bool is_changed, is_in_use;
 };
 
 struct cached_schema {
@@ -45,7 +46,7 @@ struct reader {
     size_t position_count;
     struct buf packed_cursor;
     uint64_t position_seed;
-    int64_t chunk_timeout_ms;
+    int64_t prune_at, chunk_timeout_ms;
     struct cached_schema schemas[CACHED_SCHEMAS];
     size_t next_schema;
 };
@@ -91,6 +92,28 @@ static void store_positions(struct reader *r, struct source_batch *batch) {
             continue;
         p->is_changed = false;
         source_batch_set_position(batch, pack_position(r, p));
+    }
+}
+
+/* Deletes the positions of topics that no longer exist or match. */
+static void prune_positions(struct reader *r, struct source_batch *batch) {
+    r->prune_at = clock_awake_ms() + PRUNE_MS;
+    for (size_t i = 0; i < r->position_count; i++)
+        r->positions[i].is_in_use = false;
+    for (const struct pulsar_consumer *c = r->consumers; c < r->consumers + KINDS; c++) {
+        if (c->warning[0] != '\0') /* its list of topics is incomplete */
+            return;
+        for (size_t i = 0; i < c->topic_count; i++)
+            position_of(r, &c->topics[i])->is_in_use = true;
+    }
+    for (size_t i = r->position_count, pruned = 0; i-- > 0 && pruned < PRUNED_PER_BATCH;) {
+        struct position *p = &r->positions[i];
+        if (p->is_in_use)
+            continue;
+        source_batch_set_position(
+            batch, (struct source_position){.name = span_of(p->name, sizeof p->name)});
+        *p = r->positions[--r->position_count];
+        pruned++;
     }
 }
 
@@ -232,12 +255,16 @@ bool pulsar_receive(void *reader, struct source_demand demand, int wait_ms,
                     struct source_batch *batch) {
     struct reader *r = reader;
     const size_t wanted[KINDS] = {[DEAD] = demand.dead, [LIVE] = demand.live};
+    for (int kind = 0; kind < KINDS; kind++)
+        r->consumers[kind].has_demand = wanted[kind] > 0;
     if (!poll_consumers(r) || !wait_for_entries(r, wanted, wait_ms))
         return false;
     for (int kind = 0; kind < KINDS; kind++)
         if (!take_messages(r, kind, wanted[kind], batch))
             return false;
     store_positions(r, batch);
+    if (clock_awake_ms() >= r->prune_at)
+        prune_positions(r, batch);
     return true;
 }
 

@@ -86,6 +86,24 @@ def test_a_rebuilt_cluster_may_reuse_entry_ids(namespace, proxy, source):
     assert source.payloads(2) == [b"old", b"new"]
 
 
+def test_only_the_position_of_a_deleted_topic_is_removed(namespace, proxy, source):
+    proxy.drop(wire.ACK)
+    proxy.rules[wire.MESSAGE] = lambda body, data: wire.frame(wire.MESSAGE, {**body, 2: {1: 0, 2: 0}}, data)
+    for topic in DLQ, "kept-DLQ":
+        namespace.publish(topic, entry(b"old", publish_time=1))
+    source.add(url=proxy.url)
+    source.letters(2)
+    source.server.stop()
+    namespace.admin("DELETE", f"{DLQ}?force=true")
+    namespace.publish("kept-DLQ", entry(b"next", publish_time=2))
+    source.server.start()
+    source.letters(3)
+    source.server.stop()
+    namespace.publish(DLQ, entry(b"same id and time", publish_time=1))
+    source.server.start()
+    assert source.payloads(4) == [b"old", b"old", b"next", b"same id and time"]
+
+
 def test_a_full_server_leaves_messages_in_the_broker(namespace, source, start):
     source.server = start("--memory-max", "4M", test_clock=False)
     source.add()
