@@ -116,6 +116,10 @@ static bool has_counts(const struct content_out *c) {
     return c->delivery_count > 0 || c->acquired_count > 0 || c->has_id;
 }
 
+static bool has_record_headers(const struct content_out *c) {
+    return c->key.p != NULL || c->is_payload_null;
+}
+
 /* True when an entry of this key, by whoever, gives way to ours. */
 static bool is_ours(const struct content_out *c, struct span key) {
     if (key.n == 0 || key.p[0] != 'x')
@@ -126,9 +130,29 @@ static bool is_ours(const struct content_out *c, struct span key) {
         return true;
     if (c->acquired_count > 0 && span_equal_str(key, "x-acquired-count"))
         return true;
+    if (c->key.p != NULL && span_equal_str(key, "x-nixie-key"))
+        return true;
+    if (c->is_payload_null && span_equal_str(key, "x-nixie-payload-null"))
+        return true;
     return c->has_id &&
            (span_equal_str(key, "x-nixie-id") || span_equal_str(key, "x-nixie-lease") ||
             span_equal_str(key, "x-nixie-publish-id"));
+}
+
+static void add_record_headers(struct work *w) {
+    const struct content_out *c = w->c;
+    if (c->is_payload_null) {
+        add_key(w->out, "x-nixie-payload-null", 't');
+        buf_add_byte(w->out, 1);
+    }
+    if (c->key.p == NULL)
+        return;
+    size_t mark = w->out->n;
+    add_key(w->out, "x-nixie-key", span_is_utf8(c->key) ? 'S' : 'x');
+    if (w->out->n + sizeof(uint32_t) + c->key.n + COUNTS_BYTES <= w->limit)
+        add_long_string(w->out, c->key);
+    else
+        w->out->n = mark;
 }
 
 /* The entries that the message itself has, those that there is room for. */
@@ -194,6 +218,7 @@ static size_t bytes_after_headers(const struct work *w) {
 static void add_headers(struct work *w) {
     size_t start = begin_long(w->out);
     w->limit -= bytes_after_headers(w);
+    add_record_headers(w);
     add_own_headers(w);
     add_counts(w);
     if (has_deaths(w->c))
@@ -243,7 +268,7 @@ void content_write(struct buf *out, uint16_t channel, const struct content_out *
     /* all but the end octet */
     struct work w = {.c = c, .out = out, .limit = out->n + frame_max - 1};
     own_properties(&w, bytes);
-    if (has_deaths(c) || has_counts(c))
+    if (has_deaths(c) || has_counts(c) || has_record_headers(c))
         w.own.flags |= PLACE_FLAG(PLACE_HEADERS);
     size_t mark = frame_begin(out, FRAME_HEADER, channel);
     be_add16(out, CONTENT_CLASS);

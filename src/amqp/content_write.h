@@ -17,10 +17,13 @@ struct content_out {
     uint64_t id;
     uint64_t publish_id; /* x-nixie-publish-id, with has_id; 0 = none */
     uint32_t lease, generation;
+    /* Only for records of a source: */
+    struct span key;      /* x-nixie-key; p is NULL if there is none */
+    bool is_payload_null; /* x-nixie-payload-null */
 };
 
 /* Appends the header frame of a delivery. Never more than frame_max (at least FRAME_MAX_LEAST), which
  * has room for all properties but the headers. Of these it takes what fits, one after the other: the
- * message's own, then the deaths, the newest first; our counts and ids always. */
+ * source record's key, the message's own, then the deaths, the newest first; our counts and ids always. */
 void content_write(struct buf *out, uint16_t channel, const struct content_out *c,
                    uint32_t frame_max);

@@ -84,6 +84,11 @@ void handout_write(struct buf *out, const struct handout *h) {
         .lease = m->deliveries,
         .generation = m->generation,
     };
+    if (m->provenance.n > 0) {
+        uint8_t flags = v != NULL ? v->flags : 0;
+        content.key = m->key.n > 0 ? m->key : span_str(flags & ENVELOPE_EMPTY_KEY ? "" : NULL);
+        content.is_payload_null = flags & ENVELOPE_NULL_PAYLOAD;
+    }
     if (h->is_quorum)
         content.delivery_count = content.acquired_count = returns;
     content_write(out, h->channel->number, &content, s->frame_max);

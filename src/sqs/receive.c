@@ -156,7 +156,9 @@ static struct handle answer_message(struct call *c, const struct receive *r, uin
     struct attributes a;
     attributes_of_message(&m, r->attributes, &a);
     if (answer_body(c, m.payload))
-        attributes_mark_base64(r->attributes, &a);
+        attributes_mark_encoding(r->attributes, "base64", &a);
+    else if (m.provenance.n > 0 && metadata_unpack(m.envelope).flags & ENVELOPE_NULL_PAYLOAD)
+        attributes_mark_encoding(r->attributes, "null", &a);
     answer_system(c, r, &m, first_received, &a);
     attributes_answer(&a, &c->out);
     attributes_release(&a);

@@ -314,10 +314,11 @@ void attributes_of_message(const struct message_view *m, const struct json *name
     attributes_sort(a);
 }
 
-void attributes_mark_base64(const struct json *names, struct attributes *a) {
+void attributes_mark_encoding(const struct json *names, const char *encoding,
+                              struct attributes *a) {
     if (!is_asked(names, span_str(BODY_ENCODING)) || has_header(a, BODY_ENCODING))
         return;
     a->items = mem_grow(a->items, (a->n + 1) * sizeof *a->items);
-    attributes_add(a, span_str(BODY_ENCODING), span_str("String"), span_str("base64"));
+    attributes_add(a, span_str(BODY_ENCODING), span_str("String"), span_str(encoding));
     attributes_sort(a);
 }

@@ -49,5 +49,5 @@ void attributes_put_envelope(const struct attributes *a, struct buf *out);
  * "foo.*". Spans may point into the message. */
 void attributes_of_message(const struct message_view *m, const struct json *names,
                            struct attributes *a);
-/* Adds the attribute that marks a base64-encoded body, if `names` ask for it. */
-void attributes_mark_base64(const struct json *names, struct attributes *a);
+/* Adds the attribute Nixie.BodyEncoding, if `names` ask for it. `encoding` is static. */
+void attributes_mark_encoding(const struct json *names, const char *encoding, struct attributes *a);

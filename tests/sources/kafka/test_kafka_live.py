@@ -6,6 +6,7 @@ import pytest
 
 from lib.kafka_client import unique
 from lib.kafka_source import KafkaSource, eventually, value_of
+from lib.sqs import Raw
 
 
 @pytest.fixture
@@ -42,6 +43,23 @@ def test_amqp_worker_receives_records(kafka, start):
     with pika.BlockingConnection(pika.ConnectionParameters(server.host, server.amqp_port)) as connection:
         _, properties, body = connection.channel().basic_get(source.name, auto_ack=True)
     assert (body, properties.headers["tenant"]) == (b"\xff", "a")
+
+
+def test_amqp_and_sqs_workers_see_keys_and_tombstones(kafka, start):
+    topic, server = kafka.create_topic(), start(test_clock=False, amqp="127.0.0.1:0")
+    kafka.produce(topic, [{"key": b"k", "value": b"", "headers": [("x-nixie-key", "stale")]}, {"key": b"\xff", "value": None},
+                          {"key": b"", "value": b""}, {"value": b""}, {"key": b"k" * 5000, "value": None},
+                          {"key": b"a", "value": None}, {"key": b"b", "value": b""}])
+    source = KafkaSource(server, kafka, live=[topic], group=unique()).add()
+    source.messages("pending", 7)
+    with pika.BlockingConnection(pika.ConnectionParameters(server.host, server.amqp_port, frame_max=4096)) as connection:
+        headers = [connection.channel().basic_get(source.name, auto_ack=True)[1].headers or {} for _ in range(5)]
+    null = {"x-nixie-payload-null": True}
+    assert headers == [{"x-nixie-key": "k"}, {"x-nixie-key": b"\xff", **null}, {"x-nixie-key": ""}, {}, null]
+    sqs = Raw(server, "json")
+    reply = sqs("ReceiveMessage", **sqs("GetQueueUrl", QueueName=source.name), MaxNumberOfMessages=2, MessageAttributeNames=["All"])
+    assert [m.get("MessageAttributes") for m in reply["Messages"]] == [
+        {"Nixie.BodyEncoding": {"DataType": "String", "StringValue": "null"}}, None]
 
 
 def test_backlog_is_bounded_and_only_stored_records_are_committed(kafka, server):
