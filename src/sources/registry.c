@@ -156,9 +156,16 @@ static void fetch_close(struct fetch *f) {
     buf_release(&f->reply);
 }
 
-bool registry_fetch(struct source_context *context, const char *id, struct buf *out) {
+/* A schema may be missing (404) or belong to another user (403). */
+static bool is_available(const struct fetch *f) {
+    return f->status == 200 || f->status == 403 || f->status == 404;
+}
+
+bool registry_fetch(struct source_context *context, const char *id, struct buf *out,
+                    bool *ret_is_available) {
     struct fetch f;
     bool ok = fetch_open(&f, context, TIMEOUT_MS) && fetch_root(&f, id, out);
+    *ret_is_available = is_available(&f);
     fetch_close(&f);
     return ok;
 }
@@ -169,9 +176,8 @@ bool registry_probe(struct source_context *context, struct source_report *report
     struct fetch f;
     bool ok = fetch_open(&f, context, PROBE_TIMEOUT_MS);
     if (ok) {
-        /* This schema may be missing (404) or belong to another user (403). */
         json_free(get(&f, "schemas/ids/1"));
-        if (f.status != 200 && f.status != 403 && f.status != 404)
+        if (!is_available(&f))
             source_report_note(report, true, "Payloads cannot be decoded: %s.", context->error);
     }
     fetch_close(&f);

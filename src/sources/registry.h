@@ -17,5 +17,6 @@ bool registry_check(struct source_context *context);
 /* Warns if the registry is unreachable or refuses the credentials. Fails if a secret is unreadable. */
 bool registry_probe(struct source_context *context, struct source_report *report);
 /* Appends the schema with a decimal id or GUID, in the form that engine_schema_store takes. False after
- * source_fail(). */
-bool registry_fetch(struct source_context *context, const char *id, struct buf *out);
+ * source_fail(). *ret_is_available is false if the failure is not specific to this schema. */
+bool registry_fetch(struct source_context *context, const char *id, struct buf *out,
+                    bool *ret_is_available);

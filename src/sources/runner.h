@@ -26,6 +26,7 @@ struct runner {
     /* Set by the parts. */
     struct source_totals totals;
     struct source_progress progress;
+    char registry_warning[SOURCE_TEXT_MAX];
     bool is_connected, is_full;
     bool awaits_sent_ids; /* the reader needs a gap between two sends */
 

@@ -14,17 +14,19 @@ struct schema_fetcher {
     struct runner *runner;
     char id[SCHEMA_ID_BYTES_MAX + 1];
     struct buf schema;
+    bool is_registry_available;
 };
 
 static bool fetch(struct source_session *s) {
     struct schema_fetcher *f = (struct schema_fetcher *)s;
-    return registry_fetch(&s->context, f->id, &f->schema);
+    return registry_fetch(&s->context, f->id, &f->schema, &f->is_registry_available);
 }
 
 /* A failure does not put the source in the failing state: a malformed payload can name any id. */
 static void record_result(struct schema_fetcher *f) {
     struct source_session *s = &f->session;
     int64_t now = service_now(s->service);
+    source_text_copy(f->is_registry_available ? "" : s->context.error, f->runner->registry_warning);
     if (s->is_ok) {
         engine_schema_store(s->service->engine, now, f->runner->name, f->id, buf_span(&f->schema));
     } else {

@@ -132,16 +132,16 @@ const char *source_state_name(enum source_state state) {
 
 static struct source_status status_of(const struct sources *all, const struct runner *r,
                                       bool is_paused) {
-    struct source_status status = {.name = r->definition->name,
-                                   .kind = r->definition->connector->name,
-                                   .removes_records = r->definition->connector->removes_records,
-                                   .lag = r->progress.lag,
-                                   .unsent = engine_outbound_count(r->service->engine, r->name),
-                                   .error = "",
-                                   .warning = r->progress.warning,
-                                   .totals = r->totals,
-                                   .stalls =
-                                       r->stalls.n > 0 ? buf_span(&r->stalls) : span_str("[]")};
+    struct source_status status = {
+        .name = r->definition->name,
+        .kind = r->definition->connector->name,
+        .removes_records = r->definition->connector->removes_records,
+        .lag = r->progress.lag,
+        .unsent = engine_outbound_count(r->service->engine, r->name),
+        .error = "",
+        .warning = r->progress.warning[0] != '\0' ? r->progress.warning : r->registry_warning,
+        .totals = r->totals,
+        .stalls = r->stalls.n > 0 ? buf_span(&r->stalls) : span_str("[]")};
     for (size_t i = 0; i < PART_COUNT; i++) {
         status.totals.errors += r->sessions[i]->errors;
         if (status.error[0] == '\0' && !r->is_closing && !r->is_paused) {

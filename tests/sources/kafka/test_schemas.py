@@ -152,6 +152,7 @@ def test_unusual_and_malformed_avro(registry, source):
     source.collect([registry.add(schema) + data for schema, data, _ in cases] + [b"\0\xff\xff\xff\xff"])
     assert source.results() == [result for _, _, result in cases] + ["the schema registry returned status 404"]
     assert source.status()["state"] != "failing"
+    assert "schema" not in (source.status()["warning"] or "")
 
 
 def test_references_guids_in_headers_and_json_schemas(registry, source):
@@ -208,8 +209,10 @@ def test_a_registry_that_is_down_does_not_stop_collecting(registry, source):
     registry.status = 503
     registry.responds.set()
     wait_for(lambda: source.results() == ["the schema registry returned status 503"])
+    wait_for(lambda: source.status()["warning"] == "the schema registry returned status 503")
     registry.status = 200
     wait_for(lambda: source.results() == [1])
+    wait_for(lambda: source.status()["warning"] is None)
     registry.status = 503
     source.server.restart(kill=True)
     assert source.results() == [1]
