@@ -409,7 +409,9 @@ void remote_explain_problem(const struct json *problem, struct buf *out) {
         buf_add_str(out, "refused");
     if (json_is(status, JSON_INTEGER))
         buf_printf(out, " (%lld)", (long long)json_integer(status));
-    if (!title_says_all(problem))
+    /* The detail of "invalid fields" only repeats the title. */
+    if (!title_says_all(problem) &&
+        !(span_equal_str(reply_text(problem, "title"), "invalid fields") && json_count(errors) > 0))
         add_member(problem, "detail", ": ", out);
     for (size_t i = 0; json_is(errors, JSON_ARRAY) && i < json_count(errors); i++) {
         add_member(json_at(errors, i), "field", i == 0 ? ": " : "; ", out);

@@ -269,7 +269,8 @@ static struct source_definition *read_definition(struct call *c) {
     if (d->connector->check(&session.context))
         return d;
     source_text_copy(session.context.error, session.error);
-    field_error_add(&c->api->errors, "", "source", "out_of_range", "is invalid: %s", session.error);
+    field_error_add(&c->api->errors, "", "source", "out_of_range", "cannot be used: %s",
+                    session.error);
     reply_fields(&c->reply, &c->api->errors);
     source_definition_free(d);
     return NULL;
