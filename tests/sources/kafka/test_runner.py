@@ -146,6 +146,7 @@ def test_a_redrive_reports_not_returned_and_never_succeeded(source):
     path = f"/queues/{source.name}"
     eventually(lambda: source.client.call("GET", path).json["counts"].get("not_returned") == 3)
     assert source.client.call("GET", path).json["counts"]["succeeded"] == 0
+    assert not any(json.loads(source.cli("stats", source.name, "-o", "json"))["successes"])
     [balance] = json.loads(source.cli("balance", source.name, "-o", "json"))
     assert (balance["succeeded_total"], balance["moved_out"], balance["holds"]) == (0, 3, True)
     metrics = [line for line in source.client.call("GET", "/metrics").body.decode().splitlines() if source.name in line]
