@@ -67,6 +67,21 @@ def test_lists_are_sorted_filtered_and_paged(api):
     assert (overview["object_totals"]["queues"], overview["queue_totals"]["messages"]) == (1501, 1)
 
 
+def test_nested_columns(api):
+    api("PUT", "queues/%2F/q", {"arguments": {"x-max-length": 1, "x-message-ttl": 2}})
+    columns = "name,message_stats.publish,message_stats.ack_details.rate,message_stats.missing,arguments.x-max-length,arguments"
+    assert api("GET", f"queues/detailed?columns={columns}") == [
+        {"name": "q", "message_stats": {"publish": 0, "ack_details": {"rate": 0}}, "arguments": {"x-max-length": 1, "x-message-ttl": 2}}]
+
+
+def test_node_and_cluster_routes(api):
+    overview = api("GET", "overview")
+    assert api("GET", "cluster-name") == {"name": overview["cluster_name"]}
+    assert api("GET", f"nodes/{overview['node']}").keys() == api("GET", "nodes")[0].keys()
+    api("GET", "nodes/other", expect=404)
+    assert api("GET", "health/checks/node-is-quorum-critical") == {"status": "ok"}
+
+
 def test_declarations_and_bindings(api):
     for path, body in [("queues/%2F/q", {"arguments": {"x-message-ttl": 600000}}), ("exchanges/%2F/x", {"type": "topic"})]:
         api("PUT", path, body, 201)

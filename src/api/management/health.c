@@ -3,6 +3,7 @@
 
 #include "api/parameters.h"
 #include "engine/storage/memory.h"
+#include "service/cluster.h"
 
 #define DAY_MS INT64_C(86400000)
 
@@ -43,12 +44,17 @@ void management_whoami(struct management_call *m) {
     json_end(&m->out, '}');
 }
 
-void management_nodes(struct management_call *m) {
+void management_cluster_name(struct management_call *m) {
+    json_begin(&m->out, '{');
+    view_str(&m->out, "name", NODE_NAME);
+    json_end(&m->out, '}');
+}
+
+static void write_node(struct management_call *m) {
     const struct call *c = m->call;
     const struct engine_memory memory = engine_memory(c->service->engine);
     const struct disk_view disk = service_disk(c->service);
     struct json_writer *w = &m->out;
-    json_begin(w, '[');
     json_begin(w, '{');
     view_str(w, "name", NODE_NAME);
     view_str(w, "type", "disc");
@@ -60,7 +66,19 @@ void management_nodes(struct management_call *m) {
                 disk.capacity_bytes > disk.bytes ? disk.capacity_bytes - disk.bytes : 0);
     view_flag(w, "disk_free_alarm", !service_has_room(c->service));
     json_end(w, '}');
-    json_end(w, ']');
+}
+
+void management_nodes(struct management_call *m) {
+    json_begin(&m->out, '[');
+    write_node(m);
+    json_end(&m->out, ']');
+}
+
+void management_node(struct management_call *m) {
+    if (span_equal_str(m->name, NODE_NAME))
+        write_node(m);
+    else
+        reply_problem(&m->call->reply, 404, "not found", "Not Found");
 }
 
 static void reply_check(struct management_call *m, bool is_ok, const char *reason) {
@@ -84,6 +102,18 @@ void management_check_alarms(struct management_call *m) {
         reply_check(m, false, "memory-max is reached");
     else
         reply_check(m, service_has_room(s), "the disk is full");
+}
+
+/* As in RabbitMQ, a single node passes. */
+void management_check_quorum(struct management_call *m) {
+    const struct service *s = m->call->service;
+    struct cluster_view view = {0};
+    if (s->cluster != NULL)
+        s->cluster->look(s, &view);
+    bool is_ok = view.count <= 1;
+    for (const struct cluster_node *n = view.nodes; n < view.nodes + view.count; n++)
+        is_ok |= !n->leads && !n->is_away && !n->is_full && !n->is_incomplete;
+    reply_check(m, is_ok, "no standby can take over from the leader");
 }
 
 void management_check_port(struct management_call *m) {

@@ -92,14 +92,40 @@ static const struct json *member_at_path(const struct json *v, struct span path)
     return v;
 }
 
-/* A nested column selects its whole top-level member. */
-static bool is_selected(struct span columns, struct span name) {
+/* True if a column selects the whole member. Otherwise `nested` receives the columns within it. */
+static bool is_selected(struct span columns, struct span name, struct buf *nested) {
+    buf_clear(nested);
     while (columns.n > 0) {
         struct span column = take_until(&columns, ',');
-        if (span_equal(take_until(&column, '.'), name))
+        if (!span_equal(take_until(&column, '.'), name))
+            continue;
+        if (column.n == 0)
             return true;
+        buf_add_span(nested, column);
+        buf_add_byte(nested, ',');
     }
     return false;
+}
+
+/* Without columns, appends all members. */
+static void add_columns(const struct json *object, struct span columns, struct buf *out) {
+    struct buf nested;
+    buf_init(&nested, SIZE_MAX);
+    buf_add_byte(out, '{');
+    for (size_t i = 0; i < json_count(object); i++) {
+        struct span name = json_name_at(object, i);
+        const struct json *member = json_member_at(object, i);
+        bool is_whole = columns.n == 0 || is_selected(columns, name, &nested);
+        if (!is_whole && nested.n == 0)
+            continue;
+        json_add_name(name, out);
+        if (is_whole || !json_is(member, JSON_OBJECT))
+            json_dump_exact(member, out);
+        else
+            add_columns(member, buf_span(&nested), out);
+    }
+    buf_add_byte(out, '}');
+    buf_release(&nested);
 }
 
 void rows_end(struct rows *r) {
@@ -117,14 +143,7 @@ void rows_end(struct rows *r) {
         buf_add_byte(&r->texts, '\0');
     }
     row.key_bytes = (uint32_t)r->texts.n - row.offset;
-    buf_add_byte(&r->texts, '{');
-    for (size_t i = 0; i < json_count(object); i++) {
-        if (r->columns.n > 0 && !is_selected(buf_span(&r->columns), json_name_at(object, i)))
-            continue;
-        json_add_name(json_name_at(object, i), &r->texts);
-        json_dump_exact(json_member_at(object, i), &r->texts);
-    }
-    buf_add_byte(&r->texts, '}');
+    add_columns(object, buf_span(&r->columns), &r->texts);
     row.json_bytes = (uint32_t)r->texts.n - row.offset - row.key_bytes;
     buf_add(&r->index, &row, sizeof row);
     json_free(object);
