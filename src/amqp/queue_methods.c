@@ -405,6 +405,11 @@ static void delete_queue(struct channel *c, const amqp_queue_delete_t *m) {
     if (!may_delete(c, &q, m, ready))
         return;
     enum err e = registry_delete(a, q.scoped, span_str(c->session->user), "queue.delete over AMQP");
+    if (e == ERR_IN_USE) {
+        channel_fail(c, CODE_PRECONDITION_FAILED, method,
+                     "the queue has a source: remove the source first");
+        return;
+    }
     if (e != OK && e != ERR_NO_QUEUE) {
         channel_fail_err(c, method, e);
         return;

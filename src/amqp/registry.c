@@ -202,7 +202,9 @@ int64_t registry_expire(struct amqp *a, int64_t now) {
     struct amqp_queue *q;
     while (next != now && (q = find_expired(a, now, &from, &next)) != NULL) {
         enum err e = registry_delete(a, q->name, span_str("amqp"), q->is_left ? LEFT : "x-expires");
-        if (e != OK && e != ERR_NO_QUEUE) {
+        if (e == ERR_IN_USE) { /* a source counts as use */
+            q->used_at = now + EXPIRE_RETRY_MS;
+        } else if (e != OK && e != ERR_NO_QUEUE) {
             next = now + EXPIRE_RETRY_MS;
             break;
         }

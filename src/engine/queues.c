@@ -1,6 +1,7 @@
 #include "engine/dead_letters/vacate.h"
 #include "engine/guard.h"
 #include "engine/masking.h"
+#include "engine/sources/sources.h"
 #include "model/policy/alert.h"
 #include "model/policy/policy_extensions.h"
 
@@ -227,11 +228,19 @@ enum err engine_queue_pause(struct engine *e, int64_t now, struct span queue, bo
     return emit_audited(e, &r, now, paused ? AUDIT_QUEUE_PAUSED : AUDIT_QUEUE_RESUMED, act, "");
 }
 
+/* A source would create its queue again, without the policy and without the records already read. */
+static bool has_source(const struct engine *e, struct span queue) {
+    struct source_view source;
+    return engine_source(e, queue, &source);
+}
+
 enum err engine_queue_delete(struct engine *e, int64_t now, struct span queue, bool discard,
                              const struct act *act) {
     const struct queue *q = queue_by_name(&e->st, queue);
     if (!q || queue_is_tombstone(q))
         return ERR_NO_QUEUE;
+    if (has_source(e, queue))
+        return ERR_IN_USE;
     if (!discard && unfinished(q) > 0)
         return ERR_NOT_EMPTY;
     struct record_queue r = queue_image(q);
@@ -244,13 +253,16 @@ enum err engine_queue_delete(struct engine *e, int64_t now, struct span queue, b
 
 /* -- deleted by programs (vacate.h) ------------------------------------------------------------ */
 
-struct record_queue image_of_deleted(const struct queue *q, int64_t now) {
+static struct record_queue image_of_deleted(const struct queue *q, int64_t now,
+                                            struct buf *storage) {
     struct record_queue r = queue_image(q);
     if (queue_dead(q) == 0) {
         r.dropping = true;
         return r;
     }
     r.deleted_at = now;
+    if (q->effective.is_push)
+        r.texts.extensions = policy_extensions_without(q->extensions, "push", storage);
     r.extras = (struct span){0};
     r.amqp = (struct record_queue_amqp){.settings = queue_settings_none(),
                                         .expired = r.amqp.expired,
@@ -262,12 +274,24 @@ struct record_queue image_of_deleted(const struct queue *q, int64_t now) {
     return r;
 }
 
+enum err emit_deleted(struct engine *e, const struct queue *q, int64_t now,
+                      const struct audit_entry *entry) {
+    struct buf storage;
+    buf_init(&storage, SIZE_MAX);
+    const struct record_queue r = image_of_deleted(q, now, &storage);
+    enum err err = emit_dropping(e, &r, entry);
+    buf_release(&storage);
+    return err;
+}
+
 enum err engine_queue_vacate(struct engine *e, int64_t now, struct span queue,
                              const struct act *act) {
     const struct queue *q = queue_in_use(&e->st, queue);
     if (!q)
         return ERR_NO_QUEUE;
-    const struct record_queue r = image_of_deleted(q, now);
+    const struct record_queue r = queue_image(q);
+    if (has_source(e, queue) && !r.amqp.exclusive)
+        return ERR_IN_USE;
     buf_clear(&e->result);
     buf_printf(&e->result, "%llu unfinished messages discarded",
                (unsigned long long)queue_undead(q));
@@ -280,7 +304,7 @@ enum err engine_queue_vacate(struct engine *e, int64_t now, struct span queue,
                                       .actor = who.actor,
                                       .reason = who.reason,
                                       .result = buf_span(&e->result)};
-    return emit_dropping(e, &r, &entry);
+    return emit_deleted(e, q, now, &entry);
 }
 
 bool queue_make_way(struct engine *e, struct queue *q, uint32_t *budget) {

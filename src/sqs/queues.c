@@ -305,7 +305,11 @@ void delete_queue(struct call *c) {
     const struct act act = call_act(c);
     if (!purge(c, PURGE_EXPIRED))
         return;
-    (void)call_check(c, engine_queue_vacate(c->service->engine, c->now, c->queue_name, &act));
+    enum err e = engine_queue_vacate(c->service->engine, c->now, c->queue_name, &act);
+    if (e == ERR_IN_USE)
+        call_fail(c, FAULT_INVALID_PARAMETER, "The queue has a source: remove the source first.");
+    else
+        (void)call_check(c, e);
 }
 
 void purge_queue(struct call *c) {

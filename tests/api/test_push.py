@@ -353,6 +353,22 @@ def test_other_consumers_are_refused(serve, endpoint):
                 receive(connection.channel())
 
 
+@pytest.mark.parametrize("policy", [{}, {"mask": ["payload.card"]}])
+def test_deleting_a_queue_with_dead_letters_removes_its_endpoint(serve, endpoint, policy):
+    client = serve(*ALLOW, amqp="127.0.0.1:0")
+    endpoint.status = 500
+    q = pushing(client, endpoint.url, max_retries=1, **policy)
+    dead_letter(q, q.enqueue())
+    with pika.BlockingConnection(pika.ConnectionParameters(client.server.host, client.server.amqp_port)) as connection:
+        channel = connection.channel()
+        channel.queue_delete(q.name)
+        channel.queue_declare(q.name, durable=True)
+        q.enqueue("new")
+        assert channel.basic_get(q.name, auto_ack=True)[2] == b"new"
+    view = client.get(f"/queues/{q.name}").json
+    assert (view["policy"].get("push"), view["policy"].get("mask"), view["counts"]["dead"]) == (None, policy.get("mask"), 1)
+
+
 def test_a_queue_that_is_deleted_during_a_call_starts_afresh(client, endpoint):
     q = pushing(client, endpoint.url)
     q.enqueue()

@@ -109,7 +109,10 @@ void management_queue_delete(struct management_call *m) {
         enum err e = engine_queue_vacate(engine, c->now, m->queue, &m->act);
         if (e == OK)
             long_polls_expire(c->service, watched);
-        management_finish(m, e, 204);
+        if (e == ERR_IN_USE)
+            refuse(m, "the queue has a source: remove the source first");
+        else
+            management_finish(m, e, 204);
     }
 }
 

@@ -219,6 +219,9 @@ void handle_queue_delete(struct call *c) {
     enum err e = engine_queue_delete(call_engine(c), c->now, c->queue, discard, &act);
     if (e == ERR_NOT_EMPTY) {
         reply_not_empty(c);
+    } else if (e == ERR_IN_USE) {
+        reply_problem(&c->reply, 409, "queue in use",
+                      "the queue has a source: remove the source first");
     } else if (e != OK) {
         reply_error(&c->reply, e);
     } else {

@@ -7,8 +7,9 @@
 
 /* Removes up to `most` messages of such a queue, then the queue itself; how many. (due.c) */
 uint32_t queue_empty_some(struct engine *e, struct queue *q, uint32_t most);
-/* What becomes of it when it is deleted, but not by a person who was told what goes with it. */
-struct record_queue image_of_deleted(const struct queue *q, int64_t now);
+/* Deletes the queue, but keeps its dead letters. `entry` may be NULL. ERR_DISK_FULL. */
+enum err emit_deleted(struct engine *e, const struct queue *q, int64_t now,
+                      const struct audit_entry *entry) MUST_CHECK;
 /* What it had must not be there again: removes up to *budget messages of that, and counts them off. False
  * when there are more, or there is no room. */
 bool queue_make_way(struct engine *e, struct queue *q, uint32_t *budget) MUST_CHECK;

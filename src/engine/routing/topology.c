@@ -456,8 +456,7 @@ void engine_pattern_policies(const struct engine *e,
 #define BEGIN_MESSAGES 1000
 
 static bool drop_transient(struct engine *e, const struct queue *q, int64_t now) {
-    const struct record_queue r = image_of_deleted(q, now);
-    return emit_dropping(e, &r, NULL) == OK;
+    return emit_deleted(e, q, now, NULL) == OK;
 }
 
 /* Those that connections held are in processing without an end. False when there is more to do. */

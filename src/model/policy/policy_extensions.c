@@ -65,6 +65,20 @@ void policy_extensions_write(struct span stored, struct json_writer *w) {
         json_put_raw(w, span_of(stored.p + 1, stored.n - 2));
 }
 
+struct span policy_extensions_without(const struct json *members, const char *name,
+                                      struct buf *storage) {
+    for (const struct extension *x = extensions; x->name; x++) {
+        const struct json *v = policy_extension(members, x->name);
+        if (v == NULL || strcmp(x->name, name) == 0)
+            continue;
+        buf_printf(storage, "%c\"%s\":", storage->n ? ',' : '{', x->name);
+        json_dump(v, storage);
+    }
+    if (storage->n > 0)
+        buf_add_byte(storage, '}');
+    return buf_span(storage);
+}
+
 struct span policy_extensions_inherit_mask(struct span stored, const struct json *former,
                                            struct buf *storage) {
     const struct span start = span_str("{\"mask\":"); /* it is the first extension */

@@ -15,6 +15,9 @@ void policy_extensions_write(struct span stored, struct json_writer *w);
 /* Returns `stored`, with the mask of `former` if it has none. The empty `storage` may hold the result. */
 struct span policy_extensions_inherit_mask(struct span stored, const struct json *former,
                                            struct buf *storage);
+/* Returns the stored form of `members` (may be NULL) without one of them, in the empty `storage`. */
+struct span policy_extensions_without(const struct json *members, const char *name,
+                                      struct buf *storage);
 
 /* One member of the parsed stored form, or NULL. */
 static inline const struct json *policy_extension(const struct json *extensions, const char *name) {
