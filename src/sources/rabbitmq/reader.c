@@ -146,6 +146,9 @@ static bool handle_frame(struct reader *r, const struct rabbit_event *event,
     } else if (event->method.id == AMQP_CHANNEL_CLOSE_METHOD) {
         suspend(r, e);
         e->is_in_batch = false;
+    } else if (event->method.id == AMQP_BASIC_CANCEL_METHOD) {
+        /* Consuming from a quorum queue during its deletion would close the whole connection. */
+        e->retry_at = clock_awake_ms() + RETRY_MS;
     } else if (event->method.id == AMQP_BASIC_CONSUME_OK_METHOD) {
         e->error[0] = '\0';
     }
