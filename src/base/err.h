@@ -25,7 +25,7 @@ enum err {
     ERR_NO_VHOST,        /* no namespace of that name */
     ERR_NO_EXCHANGE,     /* no exchange of that name */
     ERR_NO_POLICY,       /* no policy of that name */
-    ERR_IN_USE,          /* something is bound to the exchange */
+    ERR_IN_USE,          /* a binding, queue or source needs it, or the name is taken */
     ERR_REFUSED,         /* the exchange takes nothing from publishers */
     ERR_TOO_MANY_EXCHANGES,
     ERR_TOO_MANY_BINDINGS,

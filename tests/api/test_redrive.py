@@ -185,7 +185,7 @@ def test_a_job_that_holds_after_its_sample(queue, jobs):
     assert (j["state"], j["sent"], j["hold"]) == ("sampling", 2, True)
     finish(queue)
     j = jobs.read(j)
-    assert counts(j, "state", "sent", "remaining") == ("stopped", 2, 3) and "waits for somebody" in j["stop_reason"]
+    assert counts(j, "state", "sent", "remaining") == ("stopped", 2, 3) and "waits for an operator" in j["stop_reason"]
     j = jobs.read(jobs.change(j, state="running"))
     assert counts(j, "state", "sent", "remaining") == ("running", 5, 0)
 

@@ -572,10 +572,10 @@ static bool goes_on(struct engine *e, struct job *j, int64_t now) {
         if (stops(e, j, now, r->counts.open ? r->sample : outcomes(r)) || r->counts.open > 0)
             return false;
         bool holds = r->hold && r->counts.remaining > 0;
-        change_state(e, j, now, holds ? JOB_STOPPED : JOB_RUNNING, AUDIT_JOB_CHANGED,
-                     holds
-                         ? "the sample has finished; the rest waits for somebody to resume the job"
-                         : "the sample is good");
+        change_state(
+            e, j, now, holds ? JOB_STOPPED : JOB_RUNNING, AUDIT_JOB_CHANGED,
+            holds ? "the sample has finished; the rest waits for an operator to resume the job"
+                  : "the sample is good");
         if (holds)
             return false;
     }

@@ -85,7 +85,7 @@ function Summary({ message }: { message: Message }) {
         Next delivery <Time at={due} />.
       </>
     ) : (
-      <>Waiting for a worker.</>
+      <>Waiting for delivery.</>
     );
   if (status === 'sending') return <>Being sent to the broker.</>;
   return <>Sent to the broker. It has not returned as a dead letter{status === 'sent' && ' so far'}.</>;
