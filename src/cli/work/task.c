@@ -86,8 +86,6 @@ static const struct {
 };
 
 static void add_text(struct task *task, const char *name, struct span value) {
-    if (strlen(name) + value.n + 2 > VARIABLE_BYTES_MAX)
-        return;
     if (memchr(value.n > 0 ? (const void *)value.p : "", '\0', value.n) != NULL)
         return; /* no variable can hold it; NIXIE_HEADERS does, escaped */
     buf_add_str(&task->environment, name);
@@ -155,10 +153,15 @@ static void build_environment(const struct work *w, struct task *task, const str
             v = json_get(json_get(message, "properties"), optional[i].member);
         if (!json_is(v, optional[i].type))
             continue;
+        size_t start = task->environment.n;
         if (json_is(v, JSON_STRING))
             add_text(task, optional[i].variable, json_string(v));
         else
             add_json(task, optional[i].variable, v);
+        if (task->environment.n - start > VARIABLE_BYTES_MAX) {
+            task->environment.n = start;
+            task->environment_count--;
+        }
     }
     if (json_is(headers, JSON_OBJECT)) {
         add_json(task, "NIXIE_HEADERS", headers);
