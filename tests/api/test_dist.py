@@ -76,6 +76,8 @@ class World:
 
     def firing(self, tmp_path, name):
         values, minute = series(self.scrapes)
+        rule = RULES.split(f"- alert: {name}\n")[1].split("- alert:")[0]
+        values = {text: v for text, v in values.items() if text.partition("{")[0] in rule}  # a day of all series is slow to evaluate
         return name in firing(tmp_path, values, minute + FOR[name])
 
 

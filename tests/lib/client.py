@@ -4,6 +4,7 @@ import http.client
 import json
 import re
 import socket
+import time
 import ssl
 import urllib.parse
 
@@ -358,6 +359,7 @@ class Client:
         c.connect()
         c.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.connection = c
+        self.used_at = time.monotonic()
 
     def close(self):
         if self.connection is not None:
@@ -366,8 +368,12 @@ class Client:
 
     def raw(self, method, path, body=None, headers=None):
         """One request, one reply; nothing is added and nothing is checked."""
+        # The server closes idle connections, and a busy machine can hold a test up for that long.
+        if self.connection is not None and time.monotonic() - self.used_at > 20:
+            self.close()
         if self.connection is None:
             self.connect()
+        self.used_at = time.monotonic()
         try:
             self.connection.request(method, path, body=body, headers=headers or {})
             r = self.connection.getresponse()
