@@ -108,7 +108,7 @@ TOO_QUICK = {("patch", "/discards/{}"): {"200"}}
 # These need a cluster: tests/cluster.
 OF_A_CLUSTER = {("get", "/cluster"): {"200"}, ("post", "/cluster/lead"): {"202", "409", "422"}}
 # This needs a broker: tests/sources.
-OF_A_BROKER = {("post", "/sources/{}/skip"): {"200"}}
+OF_A_BROKER = {("post", "/sources/{}/skip"): {"200", "409"}}
 
 
 def requester(client, queue):

@@ -475,7 +475,8 @@ static void overflow_goes_its_own_way(void) {
     p.messages_max = 1;
     p.overflow = OVERFLOW_DEAD;
     const struct act act = {.actor = s("ann")};
-    CHECK(engine_queue_put(r.engine, r.now, s("work"), &p, NULL, &act, &created) == OK);
+    CHECK(engine_queue_put(r.engine, r.now, s("work"), &p, &(struct policy_texts){0}, &act,
+                           &created) == OK);
     declare(&r, "dlq", NULL);
     bind(&r, "amq.headers", "dlq", "", "{\"a\":1}");
     policy(&r, "dlx", "^work$", 0, "{\"dead-letter-exchange\":\"amq.headers\"}");
