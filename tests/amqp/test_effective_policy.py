@@ -48,7 +48,7 @@ def test_sqs_attributes(api):
     sqs.create_queue(QueueName="thumbs", Attributes={"RedrivePolicy": json.dumps({"deadLetterTargetArn": arn, "maxReceiveCount": 2})})
     got = effective(api, "thumbs")
     assert (got["max_attempts"], got["lease_seconds"]) == ((2, "sqs", "RedrivePolicy"), (30, "sqs", "VisibilityTimeout"))
-    assert "2 (from SQS RedrivePolicy)" in findings(api, "thumbs")
+    assert "2 attempts (from SQS RedrivePolicy)" in findings(api, "thumbs")
 
 
 def test_an_undeclared_queue_honors_amqp_priorities(broker, channel):

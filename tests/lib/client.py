@@ -4,8 +4,8 @@ import http.client
 import json
 import re
 import socket
-import time
 import ssl
+import time
 import urllib.parse
 
 T0 = "2026-06-01 00:00:00"

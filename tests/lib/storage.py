@@ -37,7 +37,8 @@ def fill(server, queue, count):
 def compact_past(server, segment, token=None):
     """Generates traffic until the log starts after that segment."""
     client = Client(server, token=token)
-    client.put("/queues/churn", {"retention": {"succeeded_seconds": 0}})
+    # raw() skips the check of the reply's members, some of which a released server lacks.
+    client.raw("PUT", "/queues/churn", b'{"retention": {"succeeded_seconds": 0}}', token and {"Authorization": f"Bearer {token}"})
     q = client.queue("churn")
     deadline = time.monotonic() + 120
     while client.get("/backup").json["first_segment"] <= segment:
