@@ -55,7 +55,7 @@ function Summary({ group }: { group: Group }) {
   return (
     <>
       <b>{count(group.count, 'dead letter')}</b> in {group.queue}
-      {group.stored_in && `, stored in ${group.stored_in}`}. First seen <Time at={group.first_seen} exact />, last seen{' '}
+      {group.stored_in && ` (DLQ: ${group.stored_in})`}. First seen <Time at={group.first_seen} exact />, last seen{' '}
       <Time at={group.last_seen} />.
       {group.versions.length > 0 &&
         ` Worker version ${group.versions.map((entry) => `${entry.version} (${number(entry.count)})`).join(', ')}.`}
