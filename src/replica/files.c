@@ -94,8 +94,12 @@ int files_save(const struct log_config *c, struct span text) {
     int e = write_next(c, text);
     if (e < 0)
         return e;
-    if (c->io->exchange == NULL || c->io->exchange(c->io_ctx, CHECKPOINT_NEXT, CHECKPOINT) < 0)
-        return rename_synced(c, CHECKPOINT_NEXT, CHECKPOINT);
+    if (c->io->exchange == NULL || c->io->exchange(c->io_ctx, CHECKPOINT_NEXT, CHECKPOINT) < 0) {
+        e = rename_synced(c, CHECKPOINT_NEXT, CHECKPOINT);
+        if (e == 0) /* reserves the space, before the log can take it */
+            (void)write_next(c, text);
+        return e;
+    }
     e = c->io->sync_dir(c->io_ctx);
     if (e < 0) /* after a crash, the old file may be the checkpoint again: never overwrite it */
         (void)c->io->remove(c->io_ctx, CHECKPOINT_NEXT);
