@@ -220,7 +220,9 @@ void engine_jobs(struct engine *e, int64_t now, int kind, uint32_t before,
 
 /* A dead-letter queue: none died in it, and without another word each goes where it came from. */
 static bool has_only_moved(const struct engine *e, const struct queue *q) {
-    return q->moved_letters > 0 && queue_letter_count(&e->st, q) == q->moved_letters;
+    /* The count omits the moved letters of a deleted queue, and could match by coincidence. */
+    return !q->deleted_at && q->moved_letters > 0 &&
+           queue_letter_count(&e->st, q) == q->moved_letters;
 }
 
 /* What was sent to the queue itself. */
