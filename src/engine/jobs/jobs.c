@@ -119,7 +119,7 @@ struct job_view view_of_job(const struct engine *e, int64_t now, const struct re
         .is_selecting = r->selecting,
         .queue = r->queue_name,
         .to = r->to ? r->to_name : (struct span){0},
-        .topic = r->to ? (struct span){0} : r->to_name,
+        .topic = r->to ? span_of(NULL, 0) : r->to_name,
         .is_outbound = r->is_outbound,
         .filter = r->filter,
         .name = r->name,
