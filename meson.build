@@ -55,6 +55,7 @@ pcre2 = dependency('libpcre2-8')
 yaml = dependency('yaml-0.1')
 ncurses = dependency('ncursesw')
 rdkafka = dependency('rdkafka')
+nghttp2 = dependency('libnghttp2')
 librabbitmq = get_option('amqp') ? dependency('librabbitmq') : []
 # Header only: base/hash.c inlines it.
 xxhash = dependency('libxxhash').partial_dependency(compile_args: true, includes: true)
@@ -81,7 +82,7 @@ endif
 #       'clock.c',
 #     )
 core_sources = []
-foreach folder : ['base', 'model', 'wire', 'log', 'engine', 'net', 'service', 'replica', 'backup', 'outbound', 'sources', 'alerts', 'push', 'history', 'http', 'api', 'amqp', 'sqs', 'desk', 'app', 'cli']
+foreach folder : ['base', 'model', 'wire', 'log', 'engine', 'net', 'service', 'replica', 'backup', 'outbound', 'sources', 'alerts', 'push', 'history', 'http', 'api', 'amqp', 'sqs', 'grpc', 'pubsub', 'desk', 'app', 'cli']
   subdir('src' / folder)
 endforeach
 
@@ -90,7 +91,8 @@ core_sources += vcs_tag(input: 'src/base/commit.c.in', output: 'commit.c', fallb
   command: ['git', '--git-dir=' + meson.project_source_root() / '.git', 'rev-parse', '--short', 'HEAD'])
 
 src_include = include_directories('src')
-core_dependencies = [threads, libm, libuv, openssl, libcurl, pcre2, yaml, ncurses, librabbitmq, rdkafka, xxhash, llhttp] + sources_deps
+core_dependencies = [threads, libm, libuv, openssl, libcurl, pcre2, yaml, ncurses, librabbitmq, rdkafka, xxhash, llhttp, nghttp2,
+  pubsub_wire_dep] + sources_deps
 
 # Symbols are hidden, so that ours and a shared library's of the same name never meet.
 nixie_core = static_library('nixie_core', core_sources,

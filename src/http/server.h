@@ -49,7 +49,7 @@ struct http_guest {
     bool (*is_its)(
         const struct request *r); /* asked for each request, also when only its head is here */
 };
-#define HTTP_GUESTS 2
+#define HTTP_GUESTS 4
 
 struct http_limits {
     size_t body_bytes_max; /* of a request */

@@ -15,3 +15,5 @@ if get_option('amqp')
     'amqp/table_json.c',
   )
 endif
+
+subdir('pubsub')

@@ -1,0 +1,32 @@
+/* The methods that manage topics and subscriptions. */
+#include "pubsub/call.h"
+
+const struct rpc_method pubsub_admin_methods[] = {
+    {PUBLISHER "CreateTopic", "PUT", "{name=" REST_TOPIC "}", &ps__topic__descriptor,
+     ACTION_DECLARE, .handle = NULL},
+    {PUBLISHER "GetTopic", "GET", "{name=" REST_TOPIC "}", &ps__name_request__descriptor,
+     ACTION_INSPECT, .handle = NULL},
+    {PUBLISHER "UpdateTopic", "PATCH", "{topic.name=" REST_TOPIC "}",
+     &ps__update_topic_request__descriptor, ACTION_CONFIGURE, .handle = NULL},
+    {PUBLISHER "DeleteTopic", "DELETE", "{name=" REST_TOPIC "}", &ps__name_request__descriptor,
+     ACTION_CONFIGURE, .handle = NULL},
+    {PUBLISHER "ListTopics", "GET", "{parent=" REST_PROJECT "}/topics",
+     &ps__list_request__descriptor, ACTION_INSPECT, .handle = NULL},
+    {PUBLISHER "ListTopicSubscriptions", "GET", "{parent=" REST_TOPIC "}/subscriptions",
+     &ps__list_request__descriptor, ACTION_INSPECT, .handle = NULL},
+    {PUBLISHER "DetachSubscription", "POST", "{name=" REST_SUBSCRIPTION "}:detach",
+     &ps__name_request__descriptor, ACTION_CONFIGURE, .handle = NULL},
+    {SUBSCRIBER "CreateSubscription", "PUT", "{name=" REST_SUBSCRIPTION "}",
+     &ps__subscription__descriptor, ACTION_DECLARE, .handle = NULL},
+    {SUBSCRIBER "GetSubscription", "GET", "{name=" REST_SUBSCRIPTION "}",
+     &ps__name_request__descriptor, ACTION_INSPECT, .handle = NULL},
+    {SUBSCRIBER "UpdateSubscription", "PATCH", "{subscription.name=" REST_SUBSCRIPTION "}",
+     &ps__update_subscription_request__descriptor, ACTION_CONFIGURE, .handle = NULL},
+    {SUBSCRIBER "DeleteSubscription", "DELETE", "{name=" REST_SUBSCRIPTION "}",
+     &ps__name_request__descriptor, ACTION_CONFIGURE, .handle = NULL},
+    {SUBSCRIBER "ListSubscriptions", "GET", "{parent=" REST_PROJECT "}/subscriptions",
+     &ps__list_request__descriptor, ACTION_INSPECT, .handle = NULL},
+    {SUBSCRIBER "ModifyPushConfig", "POST", "{subscription=" REST_SUBSCRIPTION "}:modifyPushConfig",
+     &ps__modify_push_config_request__descriptor, ACTION_CONFIGURE, .handle = NULL},
+    {0},
+};

@@ -1,0 +1,6 @@
+core_sources += files(
+  'admin_methods.c',
+  'data_methods.c',
+  'front.c',
+  'seek_methods.c',
+)
