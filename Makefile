@@ -26,6 +26,7 @@ NINJA = ninja $(NINJA_FLAGS)
 # Builds that only tests run: half the compile time, and stack traces still have line numbers.
 FOR_TESTS = -Doptimization=1 -Ddebug=false -Dc_args=-g1
 
+WERROR ?= false
 PREFIX ?= /usr/local
 FUZZ_SECONDS ?= 60
 ADDRESS ?= 127.0.0.1:8072
@@ -103,13 +104,13 @@ build/build.ninja build-asan/build.ninja build-tsan/build.ninja build-without-am
 build-fuzz/build.ninja: | needs-fuzz
 
 build/build.ninja:
-	@$(MESON) setup -Db_lto=true build
+	@$(MESON) setup -Db_lto=true -Dwerror=$(WERROR) build
 
 build-asan/build.ninja:
 	@$(MESON) setup $(FOR_TESTS) -Db_sanitize=address,undefined build-asan
 
 build-without-amqp/build.ninja:
-	@$(MESON) setup $(FOR_TESTS) -Damqp=false build-without-amqp
+	@$(MESON) setup $(FOR_TESTS) -Doptimization=0 -Damqp=false build-without-amqp
 
 build-tsan/build.ninja:
 	@$(MESON) setup $(FOR_TESTS) -Db_sanitize=thread build-tsan

@@ -35,7 +35,7 @@ endif
 # The program is optimized as a whole; tests and benchmarks link the same objects as they are (without -fno-lto, gcc's linker
 # would see that they could be optimized, and do it).
 as_they_are = []
-if get_option('b_lto')
+if get_option('b_lto') and get_option('tests')
   add_project_arguments('-ffat-lto-objects', language: 'c')
   as_they_are += '-fno-lto'
 endif

@@ -120,6 +120,7 @@ unit_tests = [
 # Those that need a disk which fails.
 unit_on_disk = ['source_sender', 'sources', 'backlog', 'space', 'late_settling', 'park', 'workers', 'fair', 'dispatcher', 'subscribers', 'happened', 'clean', 'lists', 'dead_letter', 'moved_letters', 'due', 'job_steps', 'rate', 'tries', 'vacate', 'keys', 'commits', 'topology', 'publish', 'letters', 'letters_walk', 'log', 'log_damage', 'log_grow', 'log_part', 'log_removed', 'log_small', 'runs', 'log_shared']
 
+# The tests are not optimized, which would take longer than running them. The code under test is.
 foreach name : unit_tests
   if name.startswith('amqp_') and not get_option('amqp')
     continue
@@ -129,7 +130,8 @@ foreach name : unit_tests
       ['test_' + name + '.c'] + (unit_on_disk.contains(name) ? sim_disk : []) + (name == 'salvage' ? sim_world : []),
       include_directories: tests_include,
       dependencies: nixie_core_dep,
-      override_options: ['b_lto=false'],
+      c_args: '-U_FORTIFY_SOURCE',
+      override_options: ['b_lto=false', 'optimization=0'],
       link_args: as_they_are,
       gnu_symbol_visibility: 'hidden'),
     timeout: name == 'salvage' ? 300 : 30,
