@@ -84,6 +84,7 @@ static const struct {
     {"outbound", hash_outbound},
     {"push", NULL},
     {"push-allow", NULL},
+    {"pubsub-project", NULL},
 };
 #define SHARED_COUNT (sizeof shared / sizeof shared[0])
 static_assert(SHARED_COUNT <= SHARED_SETTINGS_MAX &&

@@ -82,7 +82,8 @@ struct service {
     const struct settings *settings; /* what the server was told */
     bool is_open;                    /* no token, and other machines can reach it */
     const char *names; /* besides loopback's, that it may be asked by; NULL: any (http/origin.h) */
-    struct span desk_url; /* where browsers find this server; empty: nobody said */
+    struct span desk_url;       /* where browsers find this server; empty: nobody said */
+    struct span pubsub_project; /* the Pub/Sub project that is the vhost "/" */
     bool test_clock;
     bool draining;
     bool is_outbound_off;             /* no alerts, pushes or connections to sources */

@@ -1,4 +1,5 @@
 core_sources += files(
+  'pubsub/resource.c',
   'sqs/attributes.c',
   'sqs/md5.c',
   'sqs/sign.c',
