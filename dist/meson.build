@@ -6,14 +6,25 @@ install_data('../examples/nixie-work@.service', install_dir: share / 'examples')
 prefix = get_option('prefix')
 settings = prefix / get_option('sysconfdir') / 'nixie/nixie.conf'
 units = get_option('systemdsystemunitdir')
-configure_file(
-  input: 'nixie.service.in',
-  output: 'nixie.service',
-  configuration: {
-    'bindir': prefix / get_option('bindir'),
-    'settings': settings,
+shard_settings = prefix / get_option('sysconfdir') / 'nixie/shards/%i.conf'
+foreach unit, values : {
+  'nixie.service': {
+    'description': 'Nixie message queue server',
+    'options': '--config ' + settings,
+    'state': 'nixie',
   },
-  install_dir: units != '' ? units : prefix / 'lib/systemd/system')
+  'nixie@.service': {
+    'description': 'Nixie message queue server, shard %i',
+    'options': '--config ' + shard_settings + ' --data %S/nixie-shards/%i',
+    'state': 'nixie-shards/%i',
+  },
+}
+  configure_file(
+    input: 'nixie.service.in',
+    output: unit,
+    configuration: values + {'bindir': prefix / get_option('bindir')},
+    install_dir: units != '' ? units : prefix / 'lib/systemd/system')
+endforeach
 install_data('nixie.sysusers', rename: 'nixie.conf', install_dir: prefix / 'lib/sysusers.d')
 
 # Those of a person are kept: scripts/install removes them only while they are ours.

@@ -209,6 +209,7 @@ static enum cluster_role won(struct cluster *c) {
     struct barrier *barrier = &c->service->barrier;
     c->won_ms = clock_awake_ms();
     c->replica.node.report.is_cut_off = false;
+    c->replica.node.report.requests_lead = false;
     const struct node *n = &c->replica.node;
     barrier->may_answer = may_answer;
     barrier->ctx = c;
@@ -421,15 +422,38 @@ void cluster_say_cut_off(struct cluster *c, bool is_cut_off) {
     c->replica.node.report.is_cut_off = is_cut_off;
 }
 
-const char *cluster_cut_off(const struct cluster *c) {
+static const char *find_challenger(const struct cluster *c,
+                                   bool (*challenges)(const struct report *r)) {
     const struct node *n = &c->replica.node;
     if (clock_awake_ms() - c->won_ms < LEAD_MS)
         return NULL;
     for (const struct node_peer *p = n->peers; p < n->peers + NODES_MAX && p->sender != 0; p++) {
-        if (p->report.is_cut_off && can_take_over(n, p))
+        if (challenges(&p->report) && can_take_over(n, p))
             return p->report.name;
     }
     return NULL;
+}
+
+static bool reports_cut_off(const struct report *r) {
+    return r->is_cut_off;
+}
+
+const char *cluster_cut_off(const struct cluster *c) {
+    return find_challenger(c, reports_cut_off);
+}
+
+void cluster_request_lead(struct cluster *c, bool is_requested) {
+    /* The node reads its own reports behind the leader's data, so their delay is its lag. */
+    c->replica.node.report.requests_lead =
+        is_requested && why_not_ready(c) == NULL && unconfirmed_ms(c) < 2 * NODE_REPORT_MS;
+}
+
+static bool reports_request(const struct report *r) {
+    return r->requests_lead;
+}
+
+const char *cluster_lead_requester(const struct cluster *c) {
+    return find_challenger(c, reports_request);
 }
 
 bool cluster_resign(struct cluster *c, const char *successor) {

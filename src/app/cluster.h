@@ -47,6 +47,10 @@ bool cluster_has_successor(const struct cluster *c);
 void cluster_say_cut_off(struct cluster *c, bool is_cut_off);
 /* The name of a node whose clients can't reach this one, which has led for a while; NULL: there is none. */
 const char *cluster_cut_off(const struct cluster *c);
+/* On a standby, once a second. The request is reported only while the node is ready and keeps up with the topic. */
+void cluster_request_lead(struct cluster *c, bool is_requested);
+/* On the leader: the name of a node whose request should be granted now, or NULL. */
+const char *cluster_lead_requester(const struct cluster *c);
 
 /* Has another node lead: the one of that name, or, when it is empty, the one that is closest. To be called again until it is
  * true: it leads no more, or nobody took over in time. What was appended is on disk. */

@@ -10,7 +10,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { SET_CLUSTER, SET_NODE, SET_NODE_HOST, SET_STATUS_HTTP, SET_KAFKA_PROPERTIES };
+enum {
+    SET_CLUSTER,
+    SET_NODE,
+    SET_NODE_HOST,
+    SET_PREFERRED_LEADER,
+    SET_STATUS_HTTP,
+    SET_KAFKA_PROPERTIES
+};
 
 #define PROPERTIES_BYTES_MAX (64 * 1024)
 
@@ -26,6 +33,9 @@ const struct setting cluster_rows[] = {
      .id = SET_NODE_HOST,
      .otherwise = "the host name",
      .help = "host advertised to other nodes when listening on all addresses"},
+    {.name = "preferred-leader",
+     .id = SET_PREFERRED_LEADER,
+     .help = "take over the leader role of the cluster when this node is healthy"},
     {.name = "status-http",
      .value = "ADDR:PORT",
      .id = SET_STATUS_HTTP,
@@ -106,6 +116,8 @@ bool cluster_set(struct cluster_settings *c, int id, const char *text, struct tr
     case SET_NODE_HOST:
         c->host = text;
         return *text != '\0' || trouble_say(t, "must be a name or an address");
+    case SET_PREFERRED_LEADER:
+        return value_switch(text, &c->is_preferred_leader, t);
     case SET_STATUS_HTTP:
         return value_address_or_off(text, &c->status_host, &c->status_port, t);
     default:
@@ -116,6 +128,8 @@ bool cluster_set(struct cluster_settings *c, int id, const char *text, struct tr
 bool cluster_check(const struct cluster_settings *c, bool may_be_public, struct trouble *t) {
     if (!c->brokers != !c->node)
         return trouble_say(t, "--cluster and --node must be set together");
+    if (c->is_preferred_leader && c->brokers == NULL)
+        return trouble_say(t, "--preferred-leader requires --cluster");
     const char *host = c->status_host;
     if (host != NULL && c->brokers == NULL)
         return trouble_say(t, "--status-http requires --cluster");

@@ -10,6 +10,7 @@ struct cluster_settings {
     const char *node;                /* its name */
     const char *host;                /* where others reach it; NULL: the machine's name */
     char *status_host, *status_port; /* NULL: no status port */
+    bool is_preferred_leader;
 };
 
 extern const struct setting cluster_rows[]; /* the last has no name */

@@ -7,6 +7,7 @@ core_sources += files(
   'cluster_settings.c',
   'config.c',
   'fronts.c',
+  'leadership.c',
   'preflight.c',
   'recover.c',
   'reload.c',

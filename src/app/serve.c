@@ -14,6 +14,7 @@
 #include "app/cluster.h"
 #include "app/config.h"
 #include "app/fronts.h"
+#include "app/leadership.h"
 #include "app/preflight.h"
 #include "app/recover.h"
 #include "app/reload.h"
@@ -53,9 +54,6 @@
     (1024 * 1024)          /* that a standby lets wait for the disk: nobody waits for it */
 #define HAND_OVER_MS 200   /* for what is in flight when another node takes over */
 #define DRAIN_DISK_MS 2000 /* for the last words to be written, once nothing else is waited for */
-/* A leader that stepped down for being unreachable does not ask for the lead back for this long. Otherwise nodes
- * that cannot reach each other would swap roles all the time. */
-#define YIELD_MS (5 * 60 * 1000)
 
 struct serve {
     struct service service;
@@ -63,6 +61,7 @@ struct serve {
     struct reload reload;
     struct log_dir *dir;
     struct cluster *cluster; /* NULL: it belongs to none */
+    struct leadership leadership;
     struct commits commits;
     struct fronts fronts;
     struct resource_watch watch;
@@ -80,7 +79,6 @@ struct serve {
     bool is_handing_over;              /* it stops to stand by, not for good */
     char successor[NODE_NAME_MAX + 1]; /* who leads then; empty: anybody */
     int64_t drain_until;               /* on the loop's clock */
-    int64_t yields_until;              /* on the loop's clock */
     bool is_reload_due;                /* SIGHUP came during a hand-over */
 };
 
@@ -184,21 +182,16 @@ static void look_at_clock(struct serve *v) {
 
 static void drain(struct serve *v, int64_t most_ms);
 
-/* A leader makes way when its disk has no room, or when others can't reach it. */
 static void look_at_nodes(struct serve *v, bool is_full) {
+    int64_t now = loop_now(v->service.loop);
     if (!v->is_serving) {
-        cluster_say_cut_off(v->cluster, loop_now(v->service.loop) >= v->yields_until &&
-                                            fronts_are_cut_off(&v->fronts));
+        leadership_stand_by(&v->leadership, v->cluster, now, fronts_are_cut_off(&v->fronts));
         return;
     }
-    const char *cut_off = cluster_cut_off(v->cluster);
-    if (cut_off != NULL) {
-        log_warn("cluster: clients of node %s can't reach this one", cut_off);
-        v->yields_until = loop_now(v->service.loop) + YIELD_MS;
-    }
-    if (cut_off == NULL && !(is_full && cluster_has_successor(v->cluster)))
+    const char *successor = leadership_successor(&v->leadership, v->cluster, now, is_full);
+    if (successor == NULL)
         return;
-    snprintf(v->successor, sizeof v->successor, "%s", cut_off != NULL ? cut_off : "");
+    snprintf(v->successor, sizeof v->successor, "%s", successor);
     v->is_handing_over = true;
     drain(v, HAND_OVER_MS);
 }
@@ -522,6 +515,7 @@ static enum hand_over hand_over(struct service *s, const char *name) {
             return n->leads ? HAND_OVER_LEADS : HAND_OVER_UNFIT;
         snprintf(v->successor, sizeof v->successor, "%s", name);
         v->is_handing_over = true;
+        leadership_lost(&v->leadership, loop_now(s->loop), true);
         return HAND_OVER_BEGINS;
     }
     return HAND_OVER_UNKNOWN;
@@ -627,7 +621,7 @@ static bool run(struct serve *v, bool is_first) {
                         .fronts = v->fronts,
                         .reload = v->reload,
                         .is_reload_due = v->is_reload_due,
-                        .yields_until = v->yields_until};
+                        .leadership = v->leadership};
     init(v);
     bool is_node = v->config->cluster.brokers != NULL;
     bool ok =
@@ -647,6 +641,8 @@ static bool run(struct serve *v, bool is_first) {
         log_info("%s",
                  v->is_handing_over && !v->has_failed ? "restarting as a standby" : "stopped");
     }
+    if (v->is_serving)
+        leadership_lost(&v->leadership, loop_now(v->service.loop), false);
     release(v);
     return v->is_handing_over && !v->has_failed;
 }
@@ -685,6 +681,7 @@ int serve_main(int argc, char **argv) {
         return answer(&v);
     signal(SIGHUP, SIG_IGN); /* until on_hangup */
     v.reload.loop = loop_new();
+    v.leadership.is_preferred = v.config->cluster.is_preferred_leader;
     bool is_first = true;
     while (run(&v, is_first))
         is_first = false;

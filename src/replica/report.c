@@ -16,6 +16,10 @@ static void put_optional(struct json_writer *w, const struct report *r) {
         json_name(w, "incomplete");
         json_put_bool(w, true);
     }
+    if (r->requests_lead) {
+        json_name(w, "requests_lead");
+        json_put_bool(w, true);
+    }
     if (r->capacity > 0) {
         json_name(w, "capacity");
         json_put_u64(w, r->capacity);
@@ -79,6 +83,8 @@ static void take_optional(const struct json *v, struct report *r) {
     if (json_is(capacity, JSON_INTEGER) && json_integer(capacity) > 0)
         r->capacity = (uint64_t)json_integer(capacity);
     r->has_aside_log = json_is(aside, JSON_BOOL) && json_bool(aside);
+    const struct json *requests_lead = json_get(v, "requests_lead");
+    r->requests_lead = json_is(requests_lead, JSON_BOOL) && json_bool(requests_lead);
     (void)take_text(v, "error", r->error, sizeof r->error);
     (void)take_text(v, "relay_key", r->relay_key, sizeof r->relay_key);
     (void)take_text(v, "public_key", r->public_key, sizeof r->public_key);

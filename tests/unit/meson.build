@@ -48,6 +48,7 @@ unit_tests = [
   'judge',
   'keys',
   'late_settling',
+  'leadership',
   'letters',
   'letters_body',
   'letters_walk',

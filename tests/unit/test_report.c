@@ -11,7 +11,7 @@ static bool comes_back(const struct report *r) {
     return report_get(buf_span(&text), &back) && strcmp(r->name, back.name) == 0 &&
            strcmp(r->version, back.version) == 0 && strcmp(r->doors, back.doors) == 0 &&
            r->position == back.position && r->is_full == back.is_full &&
-           r->is_cut_off == back.is_cut_off;
+           r->is_cut_off == back.is_cut_off && r->requests_lead == back.requests_lead;
 }
 
 static void what_is_put_comes_back(void) {
@@ -20,7 +20,8 @@ static void what_is_put_comes_back(void) {
                        .doors = "http 10.0.0.1:8072\namqp [::1]:5672",
                        .position = 1ULL << 60,
                        .is_full = true,
-                       .is_cut_off = true};
+                       .is_cut_off = true,
+                       .requests_lead = true};
     CHECK(comes_back(&r));
     memset(r.name, 'n', sizeof r.name - 1);
     memset(r.version, 'v', sizeof r.version - 1);
