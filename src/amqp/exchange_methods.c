@@ -1,6 +1,7 @@
 /* exchange.declare, delete, bind, unbind. */
 #include "amqp/equivalence.h"
 
+#include "model/predicate/binding_filter.h"
 #include "model/topic.h"
 
 #include <string.h>
@@ -191,9 +192,21 @@ static bool read_ends(struct channel *c, amqp_bytes_t source, amqp_bytes_t desti
 }
 
 /* What a headers exchange matches by. False: the channel failed. */
+static bool filter_is_valid(struct channel *c, const amqp_table_t *arguments, uint32_t method) {
+    struct predicate_error error;
+    if (find_argument(arguments, BINDING_FILTER_ARGUMENT) == NULL ||
+        binding_filter_is_valid(arguments_text(c->session->amqp, arguments), &error))
+        return true;
+    channel_fail(c, CODE_PRECONDITION_FAILED, method,
+                 "invalid arg '" BINDING_FILTER_ARGUMENT "' at byte %zu: %s", error.at, error.text);
+    return false;
+}
+
 bool binding_is_valid(struct channel *c, struct span source, const amqp_table_t *arguments,
                       uint32_t method) {
     struct exchange_view x;
+    if (!filter_is_valid(c, arguments, method))
+        return false;
     const amqp_field_value_t *match = find_argument(arguments, "x-match");
     if (match == NULL || engine_exchange(c->session->amqp->service->engine, source, &x) != OK ||
         x.type != EXCHANGE_HEADERS)

@@ -5,6 +5,7 @@ fuzz_targets = [
   'amqp_session',
   'amqp_source',
   'amqp_table',
+  'attribute_filter',
   'avro',
   'body',
   'damaged_log',

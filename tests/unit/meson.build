@@ -73,6 +73,7 @@ unit_tests = [
   'plan',
   'policy',
   'postmark',
+  'predicate',
   'problem',
   'properties',
   'rate',

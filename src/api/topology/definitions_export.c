@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "engine/routing/topology_walk.h"
+#include "model/predicate/binding_filter.h"
 #include "model/scope.h"
 #include "model/topic.h"
 #include "net/loop.h"
@@ -156,6 +157,16 @@ static bool is_refused(const struct export *x, const struct binding_new *b, enum
            (b->key.n > 0 || b->to_exchange || to == QUEUE_QUORUM);
 }
 
+/* RabbitMQ would ignore the filter and route every message. */
+static bool has_filter(const struct binding_new *b) {
+    struct buf filter;
+    buf_init(&filter, SIZE_MAX);
+    binding_filter_split(b->arguments, &filter, NULL);
+    bool has = filter.n > 0;
+    buf_release(&filter);
+    return has;
+}
+
 static void copy_binding(void *ctx, const struct binding_new *b) {
     struct span vhost, source, destination;
     struct queue_amqp_view amqp = {0};
@@ -167,7 +178,8 @@ static void copy_binding(void *ctx, const struct binding_new *b) {
         return;
     const struct entry e = {
         .kind = BINDING,
-        .thing = {.to_exchange = b->to_exchange, .is_refused = is_refused(ctx, b, amqp.type)}};
+        .thing = {.to_exchange = b->to_exchange,
+                  .is_refused = is_refused(ctx, b, amqp.type) || has_filter(b)}};
     add(ctx, e, texts, 5);
 }
 

@@ -2,11 +2,20 @@
 #include "api/topology/topics.h"
 #include "api/topology/topology_body.h"
 #include "api/view.h"
+#include "model/predicate/binding_filter.h"
 #include "model/scope.h"
 
-static void view_headers(struct json_writer *w, struct span arguments) {
+static void view_arguments(struct json_writer *w, struct span arguments) {
+    struct buf filter, headers;
+    buf_init(&filter, SIZE_MAX);
+    buf_init(&headers, SIZE_MAX);
+    binding_filter_split(arguments, &filter, &headers);
     json_name(w, "headers");
-    json_put_raw(w, arguments.n > 0 ? arguments : span_str("{}"));
+    json_put_raw(w, buf_span(&headers));
+    if (filter.n > 0)
+        view_text(w, "filter", buf_span(&filter));
+    buf_release(&filter);
+    buf_release(&headers);
 }
 
 static bool list_binding(void *ctx, uint64_t number, const struct binding_new *b) {
@@ -21,7 +30,7 @@ static bool list_binding(void *ctx, uint64_t number, const struct binding_new *b
         json_name(&p->w, "routing_key_base64");
         json_put_base64(&p->w, b->key);
     }
-    view_headers(&p->w, b->arguments);
+    view_arguments(&p->w, b->arguments);
     json_end(&p->w, '}');
     return true;
 }
@@ -46,7 +55,7 @@ static void reply_subscription(struct call *c, const struct subscription *s, uns
     for (size_t i = 0; i < s->key_count; i++)
         json_put_string(&w, s->keys[i]);
     json_end(&w, ']');
-    view_headers(&w, s->arguments);
+    view_arguments(&w, s->arguments);
     json_end(&w, '}');
     c->reply.status = status;
 }

@@ -1,6 +1,8 @@
 #include "api/topology/topology_body.h"
 
 #include "model/expression.h"
+#include "model/predicate/attribute_filter.h"
+#include "model/predicate/binding_filter.h"
 #include "model/topic.h"
 
 #include <assert.h>
@@ -195,9 +197,27 @@ static bool read_routing_keys(struct subscription *s, const struct json *keys) {
     return true;
 }
 
+static void check_filter(const struct fields *f, const char *field, struct span arguments) {
+    struct predicate_error error;
+    if (!binding_filter_is_valid(arguments, &error))
+        field_error_add_at(f->errors, field, "bad_filter", error.at, 0, error.text);
+}
+
+static void read_filter(struct subscription *s, const struct fields *f, struct buf *arguments) {
+    struct span filter = field_string(f, "filter", ATTRIBUTE_FILTER_BYTES_MAX);
+    if (json_get(field_get(f, "headers"), BINDING_FILTER_ARGUMENT) != NULL)
+        field_error_add(f->errors, "headers.", BINDING_FILTER_ARGUMENT, "not_allowed",
+                        "is reserved; use the member filter");
+    if (f->errors->count > 0)
+        return;
+    binding_filter_add(arguments, filter);
+    s->arguments = buf_span(arguments);
+    check_filter(f, "filter", s->arguments);
+}
+
 void subscription_read(struct subscription *s, enum exchange_type type, const struct fields *f,
                        struct buf *texts) {
-    static const char *const names[] = {"routing_keys", "headers", NULL};
+    static const char *const names[] = {"routing_keys", "headers", "filter", NULL};
     static const char *const modes[] = {"all", "any", "all-with-x", "any-with-x", NULL};
     if (f->object != NULL && !json_is(f->object, JSON_OBJECT))
         field_error_add(f->errors, "", "body", "wrong_type", "must be an object");
@@ -218,6 +238,7 @@ void subscription_read(struct subscription *s, enum exchange_type type, const st
     const struct fields headers = {
         .object = field_get(f, "headers"), .prefix = "headers.", .errors = f->errors};
     (void)field_choice(&headers, "x-match", modes, 0);
+    read_filter(s, f, texts);
     fields_known(f, names);
 }
 
@@ -228,4 +249,5 @@ void binding_read(struct binding_new *b, const struct fields *f, struct buf *tex
     b->to_exchange = field_choice(f, "destination_type", types, 0) == 1;
     b->key = field_string(f, "routing_key", LIMIT_KEY);
     b->arguments = object_text(f, whole_member(f->object, "arguments"), texts);
+    check_filter(f, "arguments." BINDING_FILTER_ARGUMENT, b->arguments);
 }

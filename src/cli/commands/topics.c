@@ -5,13 +5,14 @@
 #include "cli/out.h"
 #include "cli/remote.h"
 #include "cli/text.h"
+#include "model/predicate/attribute_filter.h"
 #include "model/topic.h"
 
 #include <stdio.h>
 #include <string.h>
 
 static struct {
-    const char *type, *headers, *reason;
+    const char *type, *headers, *filter, *reason;
     bool is_delayed, force;
     int64_t window_s;
 } given = {.window_s = OPTION_NOT_GIVEN};
@@ -37,6 +38,7 @@ static const struct column subscription_columns[] = {
     {.title = "QUEUE", .cell = add_destination, .is_name = true},
     {.title = "ROUTING KEY", .member = "routing_key", .width_max = 60},
     {.title = "HEADERS", .member = "headers"},
+    {.title = "FILTER", .member = "filter"},
 };
 
 /* Lists the subscriptions of a topic, or with NULL the topics. */
@@ -210,6 +212,7 @@ static int run_subscribe(struct cli *cli, char **args) {
         json_name(&w, "headers");
         json_put_raw(&w, span_str(given.headers));
     }
+    body_put_text(&w, "filter", given.filter);
     json_end(&w, '}');
     return send_put(cli->remote, args[0]);
 }
@@ -220,6 +223,11 @@ static const struct option_spec subscribe_options[] = {
      .text = &given.headers,
      .max = LIMIT_ARGUMENTS,
      .help = "the headers to match, for a topic of type headers"},
+    {.name = "filter",
+     .value = "FILTER",
+     .text = &given.filter,
+     .max = ATTRIBUTE_FILTER_BYTES_MAX,
+     .help = "a condition on the headers, for a topic of any type"},
     OPTION_REASON(&given.reason),
     OPTION_END,
 };
@@ -232,7 +240,8 @@ const struct command subscribe_command = {
         "Creates the queue if needed, and replaces its previous filter. For a topic of the default type, a\n"
         "routing key is a pattern: * matches one word and # any number. Without one, every message matches.\n",
     .examples = "  nixie subscribe orders billing\n"
-                "  nixie subscribe orders shipping-eu 'eu.*.paid' 'eu.*.refunded'\n",
+                "  nixie subscribe orders shipping-eu 'eu.*.paid' 'eu.*.refunded'\n"
+                "  nixie subscribe orders express --filter 'attributes.speed = \"express\"'\n",
     .args_min = 2,
     .args_max = -1,
     .options = subscribe_options,

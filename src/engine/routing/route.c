@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "model/metadata/envelope.h"
+#include "model/predicate/binding_filter.h"
 #include "model/scope.h"
 
 #include <stdlib.h>
@@ -61,7 +62,8 @@ struct headers_match {
 
 static bool match_one(void *ctx, const char *name, const struct json *wanted) {
     struct headers_match *m = ctx;
-    if (strcmp(name, "x-match") == 0 || (!m->with_x && strncmp(name, "x-", 2) == 0))
+    if (strcmp(name, "x-match") == 0 || strcmp(name, BINDING_FILTER_ARGUMENT) == 0 ||
+        (!m->with_x && strncmp(name, "x-", 2) == 0))
         return true;
     m->wanted++;
     struct span death;
@@ -112,11 +114,26 @@ static void add_exchange(struct routes *r, struct exchange *x) {
     r->exchanges[r->exchange_count++] = x;
 }
 
-static void follow(const struct engine_state *st, struct routes *r, const struct binding *b) {
+/* Parses them on first use. */
+static const struct json *headers_of(struct routes *r, const struct message_keys *m) {
+    struct json_error error;
+    if (!r->headers && m->headers.n)
+        r->headers = json_parse(m->headers, &error);
+    return r->headers;
+}
+
+/* False if the binding's filter rejects the message. */
+static bool follow(const struct engine_state *st, struct routes *r, const struct binding *b,
+                   const struct message_keys *m) {
+    if (b->filter &&
+        !predicate_matches(
+            b->filter, &(struct predicate_input){.headers = headers_of(r, m), .deaths = m->deaths}))
+        return false;
     if (b->to_exchange)
         add_exchange(r, exchange_at(st, b->to));
     else
         add_queue(r, queue_at(st, b->to));
+    return true;
 }
 
 static bool any_topic(const struct message_keys *m, struct span pattern) {
@@ -126,14 +143,11 @@ static bool any_topic(const struct message_keys *m, struct span pattern) {
     return false;
 }
 
-/* The headers are parsed when the first one asks for them. */
 static bool matches_headers(struct binding *b, struct routes *r, const struct message_keys *m) {
     struct json_error error;
-    if (!r->headers && m->headers.n)
-        r->headers = json_parse(m->headers, &error);
     if (!b->wanted && b->arguments_bytes)
         b->wanted = json_parse(binding_arguments(b), &error);
-    return headers_match(b->wanted, r->headers, m->deaths);
+    return headers_match(b->wanted, headers_of(r, m), m->deaths);
 }
 
 /* How many bindings led on. */
@@ -142,8 +156,8 @@ static size_t follow_keys(const struct engine_state *st, struct routes *r, struc
     size_t found = 0;
     for (size_t k = 0; k < m->count; k++)
         for (uint32_t i = binding_first_of_key(st, x, m->keys[k]); i;
-             i = binding_next_of_key(st, i), found++)
-            follow(st, r, binding_at(st, i));
+             i = binding_next_of_key(st, i))
+            found += follow(st, r, binding_at(st, i), m);
     return found;
 }
 
@@ -155,23 +169,21 @@ static size_t follow_all(const struct engine_state *st, struct routes *r, struct
         bool leads_on = x->image.type == EXCHANGE_FANOUT ||
                         (x->image.type == EXCHANGE_TOPIC && any_topic(m, binding_key(b))) ||
                         (x->image.type == EXCHANGE_HEADERS && matches_headers(b, r, m));
-        if (leads_on)
-            follow(st, r, b);
-        found += leads_on;
+        found += leads_on && follow(st, r, b, m);
     }
     return found;
 }
 
 /* By chance, of which the number of the routing is enough. */
-static size_t follow_one(const struct engine_state *st, struct routes *r, struct exchange *x) {
+static size_t follow_one(const struct engine_state *st, struct routes *r, struct exchange *x,
+                         const struct message_keys *m) {
     if (!x->first)
         return 0;
     uint64_t skip = hash64(span_of(&r->routing, sizeof r->routing), 0) % x->from;
     uint32_t i = x->first;
     while (skip-- > 0)
         i = binding_at(st, i)->next;
-    follow(st, r, binding_at(st, i));
-    return 1;
+    return follow(st, r, binding_at(st, i), m);
 }
 
 static size_t follow_default(const struct engine_state *st, struct routes *r, struct span vhost,
@@ -194,7 +206,7 @@ static void visit(const struct engine_state *st, struct routes *r, struct exchan
     enum exchange_type type = x->image.type;
     size_t found = x->is_default                   ? follow_default(st, r, vhost, m)
                    : type == EXCHANGE_DIRECT       ? follow_keys(st, r, x, m)
-                   : type == EXCHANGE_LOCAL_RANDOM ? follow_one(st, r, x)
+                   : type == EXCHANGE_LOCAL_RANDOM ? follow_one(st, r, x, m)
                                                    : follow_all(st, r, x, m);
     if (found == 0 && x->has_alternate && scope_name(vhost, x->alternate, &r->name))
         add_exchange(r, exchange_by_name(st, buf_span(&r->name)));

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "engine/masking.h"
+#include "model/predicate/binding_filter.h"
 #include "model/scope.h"
 
 #include <assert.h>
@@ -282,6 +283,16 @@ bool engine_is_bound(const struct engine *e, const struct binding_new *b) {
     return find_ends(e, b, &r) == OK && binding_find(&e->st, &r) != NULL;
 }
 
+static enum err check_filter(const struct engine *e, struct span arguments) {
+    struct predicate *filter;
+    struct predicate_error error;
+    if (!binding_filter_compile(arguments, &filter, &error))
+        return ERR_INVALID;
+    bool is_allowed = !filter || log_allows_format(e->log, 3); /* an older node would ignore it */
+    predicate_free(filter);
+    return is_allowed ? OK : ERR_OLD_NODE;
+}
+
 enum err engine_bind(struct engine *e, int64_t now, const struct binding_new *b) {
     (void)now;
     assert(b->key.n <= ENVELOPE_TEXT);
@@ -293,6 +304,8 @@ enum err engine_bind(struct engine *e, int64_t now, const struct binding_new *b)
         return ERR_TOO_LARGE;
     if (binding_find(&e->st, &r))
         return OK;
+    if ((err = check_filter(e, r.arguments)) != OK)
+        return err;
     if (e->st.topology.live_bindings >= LIMIT_BINDINGS)
         return ERR_TOO_MANY_BINDINGS;
     r.binding = e->st.topology.next_binding;

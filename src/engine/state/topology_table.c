@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "base/number.h"
+#include "model/predicate/binding_filter.h"
 #include "model/rabbitmq/rabbitmq_policy.h"
 #include "model/scope.h"
 #include "model/topic.h"
@@ -254,6 +255,7 @@ static void unlink_from_source(struct engine_state *st, const struct binding *b)
 static void binding_destroy(struct binding *b) {
     free(b->texts);
     json_free(b->wanted);
+    predicate_free(b->filter);
     free(b);
 }
 
@@ -303,6 +305,9 @@ void apply_binding(struct engine_state *st, const struct record_binding *r, uint
         memcpy(b->texts, r->key.p, r->key.n);
     if (r->arguments.n)
         memcpy(b->texts + r->key.n, r->arguments.p, r->arguments.n);
+    struct predicate_error error;
+    if (!binding_filter_compile(r->arguments, &b->filter, &error))
+        b->filter = NULL; /* stored by a release that gave the argument no meaning */
     b->position = position;
     b->image_bytes = (uint32_t)bytes;
     st->live_bytes += bytes;

@@ -38,7 +38,8 @@ struct binding {
     uint32_t image_bytes;
     uint64_t position;
     char *texts;
-    struct json *wanted; /* the arguments, parsed when first asked for */
+    struct json *wanted;      /* the arguments, parsed when first asked for */
+    struct predicate *filter; /* compiled from the arguments, or NULL */
     uint32_t next, previous;
     uint32_t next_by_number, next_by_key, next_by_identity, next_by_destination;
 };

@@ -1,0 +1,70 @@
+#include "model/predicate/binding_filter.h"
+
+#include "model/predicate/attribute_filter.h"
+
+static struct json *parse(struct span arguments) {
+    struct json_error error;
+    return arguments.n > 0 ? json_parse(arguments, &error) : NULL;
+}
+
+bool binding_filter_compile(struct span arguments, struct predicate **ret,
+                            struct predicate_error *ret_error) {
+    struct json *object = parse(arguments);
+    const struct json *filter = json_get(object, BINDING_FILTER_ARGUMENT);
+    struct predicate *p = NULL;
+    if (json_is(filter, JSON_STRING))
+        p = attribute_filter_parse(json_string(filter), ret_error);
+    else if (filter != NULL)
+        *ret_error = (struct predicate_error){.text = "the filter must be a string"};
+    bool is_valid = filter == NULL || p != NULL;
+    json_free(object);
+    if (is_valid)
+        *ret = p;
+    return is_valid;
+}
+
+bool binding_filter_is_valid(struct span arguments, struct predicate_error *ret_error) {
+    struct predicate *p = NULL;
+    bool is_valid = binding_filter_compile(arguments, &p, ret_error);
+    predicate_free(p);
+    return is_valid;
+}
+
+void binding_filter_add(struct buf *arguments, struct span filter) {
+    if (filter.n == 0)
+        return;
+    if (arguments->n == 0)
+        buf_add_str(arguments, "{}");
+    arguments->n--; /* the closing brace */
+    buf_printf(arguments, "%s\"" BINDING_FILTER_ARGUMENT "\":", arguments->n > 1 ? "," : "");
+    struct json_writer w;
+    json_writer_init(&w, arguments);
+    json_put_string(&w, filter);
+    buf_add_byte(arguments, '}');
+}
+
+static void add_member(struct span name, const struct json *value, bool is_first, struct buf *out) {
+    if (!is_first)
+        buf_add_byte(out, ',');
+    struct json_writer w;
+    json_writer_init(&w, out);
+    json_put_string(&w, name);
+    buf_add_byte(out, ':');
+    json_dump_exact(value, out);
+}
+
+void binding_filter_split(struct span arguments, struct buf *filter, struct buf *others) {
+    struct json *object = parse(arguments);
+    const struct json *text = json_get(object, BINDING_FILTER_ARGUMENT);
+    if (json_is(text, JSON_STRING))
+        buf_add_span(filter, json_string(text));
+    if (others != NULL) {
+        buf_add_byte(others, '{');
+        for (size_t i = 0, written = 0; i < json_count(object); i++)
+            if (json_member_at(object, i) != text)
+                add_member(json_name_at(object, i), json_member_at(object, i), written++ == 0,
+                           others);
+        buf_add_byte(others, '}');
+    }
+    json_free(object);
+}
