@@ -10,8 +10,8 @@
 
 /* librdkafka hides fetch errors for a deleted topic, but pauses for 500 ms after each. */
 #define IDLE_SILENCE_MS 450
-/* With a backlog, silence is normal while other partitions are served. */
-#define BACKLOG_SILENCE_MS 5000
+/* Reading this many records again is cheaper than another fetch. */
+#define REREAD_RECORDS_MAX 500
 
 void kafka_partition_init(struct kafka_partition *p, struct kafka_consumer *consumer,
                           rd_kafka_topic_t *topic, int32_t id, struct span position) {
@@ -19,21 +19,35 @@ void kafka_partition_init(struct kafka_partition *p, struct kafka_consumer *cons
                                   .topic = topic,
                                   .id = id,
                                   .next = -1,
-                                  .anchor = -1,
+                                  .anchor.offset = -1,
+                                  .last.offset = -1,
+                                  .unverified.max = SIZE_MAX,
+                                  .repeats.max = SIZE_MAX,
                                   .durable = -1,
                                   .corrupt_batch = -1};
     if (position.n != KAFKA_POSITION_BYTES)
         return;
     p->next = p->durable = (int64_t)le_get64(position.p);
-    p->anchor = (int64_t)le_get64(position.p + 8);
-    p->anchor_hash = le_get64(position.p + 16);
+    p->anchor =
+        (struct kafka_fingerprint){(int64_t)le_get64(position.p + 8), le_get64(position.p + 16)};
+    p->last =
+        (struct kafka_fingerprint){(int64_t)le_get64(position.p + 24), le_get64(position.p + 32)};
+}
+
+void kafka_partition_release(struct kafka_partition *p) {
+    kafka_partition_stop(p);
+    buf_release(&p->position_name);
+    buf_release(&p->unverified);
+    buf_release(&p->repeats);
 }
 
 void kafka_partition_encode(const struct kafka_partition *p,
                             uint8_t out[static KAFKA_POSITION_BYTES]) {
     le_put64(out, (uint64_t)p->next);
-    le_put64(out + 8, (uint64_t)p->anchor);
-    le_put64(out + 16, p->anchor_hash);
+    le_put64(out + 8, (uint64_t)p->anchor.offset);
+    le_put64(out + 16, p->anchor.hash);
+    le_put64(out + 24, (uint64_t)p->last.offset);
+    le_put64(out + 32, p->last.hash);
 }
 
 int64_t kafka_partition_lag(const struct kafka_partition *p) {
@@ -66,9 +80,13 @@ static bool fetch_from(struct kafka_partition *p, int64_t offset) {
            kafka_client_fail(&p->consumer->client, "read a partition", rd_kafka_last_error());
 }
 
+bool kafka_partition_is_unverified(const struct kafka_partition *p) {
+    return !p->is_verifying && p->anchor.offset < p->last.offset;
+}
+
 bool kafka_partition_start(struct kafka_partition *p) {
     p->corrupt_batch = -1;
-    return fetch_from(p, p->anchor >= 0 ? p->anchor : p->next);
+    return fetch_from(p, p->anchor.offset >= 0 ? p->anchor.offset : p->next);
 }
 
 static void move_to(struct kafka_partition *p, int64_t next) {
@@ -86,6 +104,28 @@ static void notify(const struct kafka_partition *p, const char *problem, int64_t
     log_warn("source %s: %s", consumer->client.context->config->name, consumer->notice);
 }
 
+/* After the anchor was found unchanged, or has expired. False if it is the last record already. */
+static bool advance_anchor(struct kafka_partition *p) {
+    if (p->anchor.offset == p->last.offset)
+        return false;
+    p->anchor = p->last;
+    p->is_dirty = true;
+    buf_release(&p->unverified);
+    return true;
+}
+
+static bool skip_anchor(struct kafka_partition *p) {
+    return advance_anchor(p) ? kafka_partition_start(p) : fetch_from(p, p->next);
+}
+
+static void forget_topic(struct kafka_partition *p) {
+    p->anchor.offset = p->last.offset = -1;
+    buf_release(&p->repeats);
+    p->repeats = p->unverified;
+    p->repeats_passed = 0;
+    p->unverified = (struct buf){.max = SIZE_MAX};
+}
+
 /* Continues after the position turned out to be outside the log, or the anchor to be `is_replaced`. */
 static bool recover(struct kafka_partition *p, bool is_replaced) {
     int64_t low;
@@ -94,35 +134,63 @@ static bool recover(struct kafka_partition *p, bool is_replaced) {
         return false;
     if (is_replaced || p->end < p->next) {
         notify(p, "the topic was recreated or truncated", low);
-        p->anchor = -1;
+        forget_topic(p);
     } else if (low > p->next) {
         notify(p, "Kafka deleted records before they were read", low);
         p->consumer->lost += (uint64_t)(low - p->next);
+        (void)advance_anchor(p);
     } else { /* only the anchor has expired, or the error is over */
-        return p->anchor >= low ? kafka_partition_start(p) : fetch_from(p, p->next);
+        return p->anchor.offset >= low ? kafka_partition_start(p) : skip_anchor(p);
     }
     move_to(p, low);
     return fetch_from(p, low);
 }
 
-/* `message` is the first record or end-of-partition event at or after the anchor. */
+/* Checks the anchor, and then the last record, which a truncation may have replaced. */
 static bool verify_anchor(struct kafka_partition *p, const rd_kafka_message_t *message) {
-    p->is_verifying = false;
-    if (message->offset <= p->anchor)
-        return (!message->err && record_hash(message) == p->anchor_hash) ||
-               recover(p, !message->err);
-    /* Only compaction removes a record from the middle of a log. */
-    struct kafka_topic_settings settings;
-    if (!kafka_client_topic_settings(&p->consumer->client, rd_kafka_topic_name(p->topic),
-                                     &settings))
-        return false;
-    return settings.is_known && !settings.is_compacted ? recover(p, true) : fetch_from(p, p->next);
+    if (!message->err && message->offset < p->anchor.offset)
+        return true;
+    if (message->offset > p->anchor.offset) {
+        /* Only compaction removes a record from the middle of a log. */
+        struct kafka_topic_settings settings;
+        if (!kafka_client_topic_settings(&p->consumer->client, rd_kafka_topic_name(p->topic),
+                                         &settings))
+            return false;
+        return settings.is_known && !settings.is_compacted ? recover(p, true) : skip_anchor(p);
+    }
+    if (message->err || record_hash(message) != p->anchor.hash)
+        return recover(p, !message->err);
+    p->is_verifying = advance_anchor(p);
+    return p->anchor.offset - message->offset <= REREAD_RECORDS_MAX || kafka_partition_start(p);
 }
 
+/* Verifying before the next delivery keeps the records of a recreated topic in order. */
 static bool is_after_interruption(const struct kafka_partition *p, int64_t now) {
-    int64_t silence_ms = now - p->active_at;
-    return p->anchor >= 0 && (p->is_at_end ? silence_ms > IDLE_SILENCE_MS
-                                           : p->has_advanced && silence_ms > BACKLOG_SILENCE_MS);
+    return p->anchor.offset >= 0 && p->is_at_end && now - p->active_at > IDLE_SILENCE_MS;
+}
+
+static bool is_repeat(struct kafka_partition *p) {
+    const struct kafka_fingerprint *repeats = (const void *)p->repeats.p;
+    for (; p->repeats_passed < p->repeats.n / sizeof *repeats; p->repeats_passed++) {
+        const struct kafka_fingerprint *r = &repeats[p->repeats_passed];
+        if (r->offset >= p->last.offset)
+            return r->offset == p->last.offset && r->hash == p->last.hash;
+    }
+    buf_release(&p->repeats);
+    return false;
+}
+
+/* False if the record was delivered before. */
+static bool pass_record(struct kafka_partition *p, const rd_kafka_message_t *message) {
+    move_to(p, message->offset + 1);
+    p->has_advanced = true;
+    p->last = (struct kafka_fingerprint){message->offset, record_hash(message)};
+    if (p->anchor.offset < 0)
+        p->anchor = p->last;
+    else
+        buf_add(&p->unverified, &p->last, sizeof p->last);
+    p->consumer->delivered++;
+    return !is_repeat(p);
 }
 
 bool kafka_partition_accept(struct kafka_partition *p, const rd_kafka_message_t *message,
@@ -152,10 +220,7 @@ bool kafka_partition_accept(struct kafka_partition *p, const rd_kafka_message_t 
     if (is_end && message->offset > p->next) { /* transaction markers and aborted records */
         move_to(p, message->offset);
     } else if (!is_end && message->offset >= p->next) {
-        move_to(p, message->offset + 1);
-        p->anchor = message->offset;
-        p->anchor_hash = record_hash(message);
-        p->has_advanced = *ret_is_delivered = true;
+        *ret_is_delivered = pass_record(p, message);
     }
     return true;
 }

@@ -11,6 +11,7 @@
 #define COMMIT_INTERVAL_MS 200
 #define NOTICE_MS 3600000
 #define PARTITIONS_MAX 10000
+#define UNVERIFIED_MAX 262144 /* records; each takes 16 bytes */
 
 /* The opaque of its handle. */
 struct topic {
@@ -227,9 +228,11 @@ static bool refresh(struct kafka_subscription *s) {
         struct kafka_partition *p = s->partitions[i];
         if (!p->is_available)
             kafka_partition_stop(p);
-        else if ((!p->is_fetching || p->error) && !kafka_partition_start(p))
+        else if ((!p->is_fetching || p->error || kafka_partition_is_unverified(p)) &&
+                 !kafka_partition_start(p))
             return false;
     }
+    s->consumer.delivered = 0;
     s->needs_commit = true; /* Kafka expires the offsets of a group without members */
     s->refresh_at = clock_awake_ms() + kafka_options_refresh_ms(config);
     return true;
@@ -297,8 +300,7 @@ void kafka_subscription_close(struct kafka_subscription *s) {
         return;
     flush_commits(s);
     for (size_t i = 0; i < s->partition_count; i++) {
-        kafka_partition_stop(s->partitions[i]);
-        buf_release(&s->partitions[i]->position_name);
+        kafka_partition_release(s->partitions[i]);
         free(s->partitions[i]);
     }
     if (s->consumer.queue != NULL) {
@@ -322,7 +324,8 @@ void kafka_subscription_close(struct kafka_subscription *s) {
 bool kafka_subscription_maintain(struct kafka_subscription *s) {
     int64_t now = clock_awake_ms();
     rd_kafka_event_t *result = s->is_committing ? rd_kafka_queue_poll(s->commit_results, 0) : NULL;
-    if ((result != NULL && !finish_commit(s, result)) || (now >= s->refresh_at && !refresh(s)))
+    bool is_due = now >= s->refresh_at || s->consumer.delivered >= UNVERIFIED_MAX;
+    if ((result != NULL && !finish_commit(s, result)) || (is_due && !refresh(s)))
         return false;
     if (s->needs_commit && !s->is_committing && now >= s->commit_at)
         start_commit(s);

@@ -139,12 +139,32 @@ def test_recreated_topic_is_read_from_its_beginning(kafka, server, count, is_run
     if not is_running:
         server.kill()
     kafka.delete_topic(dlt)
-    time.sleep(0.5 * is_running)  # the shortest interruption that is detected
     kafka.produce(kafka.create_topic(dlt), ["new"] * count)
     if not is_running:
         server.start()
     assert source.values(5 + count) == [b"old"] * 5 + [b"new"] * count
     source.wait_status(warning="recreated")
+
+
+def test_topic_that_is_recreated_behind_prefetched_records(kafka, server):
+    """The full prefetch queue stops fetching, so the client sees no error and continues at the old offset."""
+    topic, old, new = kafka.create_topic(), 700, [f"new {n}" for n in range(800)]
+    kafka.produce(topic, ["old"] * old)
+    source = KafkaSource(server, kafka, {"refresh-ms": "3000"}, live=[topic], group=unique(), backlog=100).add()
+    source.messages("pending", 100)
+    kafka.delete_topic(topic)
+    kafka.produce(kafka.create_topic(topic), new)
+    received = []
+
+    def work():
+        while messages := source.call("POST", source.queue_path + "/claim", {"count": 100})["messages"]:
+            received.extend(m["payload"] for m in messages if m["payload"] != "old")
+            items = [{"id": m["id"], "lease": m["lease"], "action": "succeed"} for m in messages]
+            source.call("POST", source.queue_path + "/settle", {"items": items})
+        return len(received) >= len(new) and source.status()["lag"] == 0 and source.counts()["pending"] == 0
+
+    eventually(work)
+    assert sorted(received) == sorted(new)
 
 
 def test_only_the_exact_original_is_fetched(kafka, server):
