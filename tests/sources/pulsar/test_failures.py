@@ -1,4 +1,6 @@
 """No failure of Nixie, the broker or the network loses a message or stores it twice."""
+import pytest
+
 from lib import pulsar_wire as wire
 from lib.cluster import Cluster
 from lib.kafka_client import shared_broker, unique
@@ -86,9 +88,19 @@ def test_a_rebuilt_cluster_may_reuse_entry_ids(namespace, proxy, source):
     assert source.payloads(2) == [b"old", b"new"]
 
 
+@pytest.mark.parametrize("ledger, publish_time", [(5, 1000), (4, 2000)])
+def test_another_cluster_may_have_older_messages_with_lower_ids(namespace, proxy, source, ledger, publish_time):
+    ids = iter([{1: 5, 2: 7}, {1: ledger, 2: 0}])
+    proxy.drop(wire.ACK)
+    proxy.rules[wire.MESSAGE] = lambda body, data: wire.frame(wire.MESSAGE, {**body, 2: next(ids)}, data)
+    namespace.publish(DLQ, entry(b"first", publish_time=2000), entry(b"other", publish_time=publish_time))
+    source.add(url=proxy.url)
+    assert source.payloads(2) == [b"first", b"other"]
+
+
 def test_only_the_position_of_a_deleted_topic_is_removed(namespace, proxy, source):
     proxy.drop(wire.ACK)
-    proxy.rules[wire.MESSAGE] = lambda body, data: wire.frame(wire.MESSAGE, {**body, 2: {1: 0, 2: 0}}, data)
+    proxy.rules[wire.MESSAGE] = lambda body, data: wire.frame(wire.MESSAGE, {**body, 2: {1: 0, 2: int(b"next" in data)}}, data)
     for topic in DLQ, "kept-DLQ":
         namespace.publish(topic, entry(b"old", publish_time=1))
     source.add(url=proxy.url)
