@@ -28,6 +28,15 @@ static bool check(struct source_context *context) {
     return sqs_endpoint_check(context) && sqs_visibility_timeout(context, &seconds);
 }
 
+/* A message that cannot be stored whole stays in SQS, where it would block its group. */
+static bool check_fifo_fits(struct source_context *context, const struct sqs_queue *q) {
+    return context->value_bytes_max >= STORED_BYTES_MAX || !sqs_name_is_fifo(span_str(q->name)) ||
+           source_fail(
+               context,
+               "%s is a FIFO queue, which needs a log with a segment-bytes of at least 4M: a message of more than about %zu KiB would block its group",
+               q->name, context->value_bytes_max / 1024);
+}
+
 static bool probe(struct source_context *context, struct source_report *report) {
     struct sqs_client *client = sqs_client_new(context);
     if (client == NULL)
@@ -35,7 +44,7 @@ static bool probe(struct source_context *context, struct source_report *report) 
     struct sqs_queues *list = mem_alloc(sizeof *list);
     bool ok = sqs_queues_discover(client, context, list);
     for (struct sqs_queue *q = list->items; ok && q < list->items + list->count; q++) {
-        ok = sqs_queue_count(client, q);
+        ok = sqs_queue_count(client, q) && check_fifo_fits(context, q);
         source_report_topic(report, span_str(q->name), q->is_live, q->messages);
         if (!q->is_live && q->has_redrive_policy)
             source_report_note(
@@ -48,7 +57,7 @@ static bool probe(struct source_context *context, struct source_report *report) 
     if (ok && context->value_bytes_max < STORED_BYTES_MAX)
         source_report_note(
             report, true,
-            "With this log's segment size, a message of more than about %zu KiB stays in SQS and blocks its FIFO group.",
+            "With this log's segment size, a message of more than about %zu KiB stays in SQS.",
             context->value_bytes_max / 1024);
     free(list);
     sqs_client_free(client);

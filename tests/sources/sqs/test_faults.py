@@ -111,10 +111,12 @@ def test_concurrent_polls_share_a_budget_of_messages(nixie, broker, proxy):
     nixie.wait(collected=150)
 
 
-def test_the_connection_test_warns_of_small_segments(start, tmp_path, broker):
+def test_small_segments_get_a_warning_and_no_fifo_queue(start, tmp_path, broker):
     for size, warns in ("2M", True), ("4M", False):
         nixie = Collector(start, tmp_path, broker, "--payload-max", "64K", "--segment-bytes", size)
-        assert ("blocks its FIFO group" in str(nixie.call("PUT", "/sources/orders?dry_run=true", nixie.definition()))) == warns
+        assert ("stays in SQS" in str(nixie.call("PUT", "/sources/orders?dry_run=true", nixie.definition()))) == warns
+        if warns:
+            assert "would block its group" in nixie.refusal(dead=[broker.declare(broker.dlq + ".fifo")])
     broker.put(broker.dlq, ["x" * 2**20])
     nixie.add()
     eventually(lambda: broker.depth(broker.dlq) == 0, 120)
