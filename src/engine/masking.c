@@ -1,6 +1,9 @@
 #include "engine/masking.h"
 
+#include "base/glob.h"
 #include "engine/dead_letters/envelopes.h"
+#include "engine/dead_letters/letter_source.h"
+#include "engine/routing/topic_keys.h"
 #include "engine/sources/schemas.h"
 #include "model/mask.h"
 #include "model/metadata/envelope.h"
@@ -10,6 +13,10 @@
 #include <assert.h>
 
 static_assert(MASK_PAYLOAD_BYTES <= LIMIT_PAYLOAD_AT_ONCE, "an unread payload is never parsed");
+
+/* The links to a deleted queue's mask are stored in the table of the topics' idempotency keys. */
+#define LINK_SALT (UINT64_C(1) << 61)
+#define LINK_UNTIL INT64_C(253402300799000) /* the year 9999 */
 
 static const struct json *mask_of(const struct engine *e, struct span queue) {
     const struct queue *q = queue.n > 0 ? queue_by_name(&e->st, queue) : NULL;
@@ -54,6 +61,21 @@ static bool hide_payload(struct engine *e, const struct json *mask, struct messa
     return true;
 }
 
+static struct hash128 link_key(const char *kind, uint64_t number) {
+    return key_hash(number | LINK_SALT, span_str(kind));
+}
+
+static uint64_t follow_link(const struct engine *e, const char *kind, uint64_t number) {
+    const struct topic_key *link = topic_key_by_hash(&e->st.topology.keys, link_key(kind, number));
+    return link != NULL ? link->image.id : 0;
+}
+
+/* The queue with this number or, after its deletion, the one that has inherited its mask. */
+static const struct queue *queue_or_heir(const struct engine *e, uint64_t number) {
+    uint64_t name_id = follow_link(e, "name", number);
+    return queue_by_number(&e->st, name_id != 0 ? follow_link(e, "heir", name_id) : number);
+}
+
 bool mask_queues_each(const struct engine *e, const struct message_view *m,
                       bool (*f)(void *ctx, struct span queue), void *ctx) {
     if (!f(ctx, m->queue) || !f(ctx, m->origin) || !f(ctx, m->source))
@@ -63,11 +85,11 @@ bool mask_queues_each(const struct engine *e, const struct message_view *m,
     if (!f(ctx, m->first_origin))
         return false;
     for (size_t i = 0; trail_queue(m->trail, i) != 0; i++) {
-        const struct queue *q = queue_by_number(&e->st, trail_queue(m->trail, i));
+        const struct queue *q = queue_or_heir(e, trail_queue(m->trail, i));
         if (q != NULL && !f(ctx, span_of(q->name, q->name_bytes)))
             return false;
     }
-    /* Unlike the trail, x-death also identifies deleted queues. */
+    /* x-death also names the queues that did not fit the trail. */
     struct envelope v;
     if (envelope_unpack(m->envelope, &v) != OK)
         return true;
@@ -99,7 +121,41 @@ static bool apply_mask_of(void *ctx, struct span queue) {
     return true;
 }
 
+static bool has_no_mask(void *engine, struct span queue) {
+    return json_count(mask_of(engine, queue)) == 0;
+}
+
+/* The response of a webhook can quote masked values, in any encoding. */
+static bool is_response(struct span error_class, struct span detail) {
+    return detail.n > 0 && glob_match(span_str("Http*"), error_class) &&
+           error_class.n == strlen("Http422");
+}
+
+struct span mask_detail(struct engine *e, const struct slot *s, struct span error_class,
+                        struct span detail) {
+    if (!is_response(error_class, detail))
+        return detail;
+    const struct queue *q = queue_at(&e->st, s->queue);
+    struct buf storage; /* the caller may hold a view in the engine's buffers */
+    buf_init(&storage, SIZE_MAX);
+    struct record_message stored;
+    read_message_but(e, s, 0, &storage, &stored);
+    const struct message_view m = {.queue = span_of(q->name, q->name_bytes),
+                                   .origin = stored.origin,
+                                   .first_origin = stored.first_origin,
+                                   .trail = stored.trail,
+                                   .source = slot_source(&e->st, s),
+                                   .envelope = stored.envelope};
+    bool is_visible = mask_queues_each(e, &m, has_no_mask, e);
+    buf_release(&storage);
+    return is_visible ? detail : span_str(MASK_PLACEHOLDER);
+}
+
 void engine_mask(struct engine *e, struct message_view *m) {
+    if (is_response(m->error_class, m->detail) && !mask_queues_each(e, m, has_no_mask, e)) {
+        m->detail = span_str(MASK_PLACEHOLDER);
+        m->is_masked = true;
+    }
     const struct span headers = m->headers;
     (void)mask_queues_each(e, m, apply_mask_of, &(struct masking){e, m});
     if (m->headers.p != headers.p) { /* the envelope has a typed copy of them */
@@ -107,22 +163,6 @@ void engine_mask(struct engine *e, struct message_view *m) {
         change_headers(e, &copy, m->headers);
         m->envelope = copy.envelope;
     }
-}
-
-struct mask_search {
-    const struct engine *engine;
-    bool includes_headers;
-};
-
-static bool has_no_mask(void *ctx, struct span queue) {
-    const struct mask_search *search = ctx;
-    const struct json *mask = mask_of(search->engine, queue);
-    return mask == NULL ||
-           (search->includes_headers ? json_count(mask) == 0 : !mask_covers_payload(mask));
-}
-
-bool engine_has_mask(const struct engine *e, const struct message_view *m, bool includes_headers) {
-    return !mask_queues_each(e, m, has_no_mask, &(struct mask_search){e, includes_headers});
 }
 
 bool engine_mask_is_kept(const struct engine *e, struct span from, struct span to) {
@@ -141,8 +181,20 @@ bool mask_tombstone(const struct engine *e, const struct queue *q, struct buf *s
     const struct policy_texts texts = {
         .extensions = span_of(storage->p + q->name_bytes, storage->n - q->name_bytes)};
     *ret = new_queue(e, q->created_at, span_of(storage->p, q->name_bytes), NULL, &texts);
-    ret->deleted_at = q->created_at;
+    ret->deleted_at = q->created_at != 0 ? q->created_at : 1; /* a test clock starts at 0 */
     return true;
+}
+
+size_t mask_links(const struct engine *e, const struct queue *q,
+                  const struct record_queue *tombstone, struct record_topic_key *ret) {
+    uint64_t name_id = key_hash(0, tombstone->name).lo % LIMIT_ID + 1;
+    bool is_in_trails = q->ledger.moved_out > 0;
+    if (!log_allows_format(e->log, SOURCE_FORMAT) ||
+        (!is_in_trails && follow_link(e, "heir", name_id) == 0))
+        return 0;
+    ret[0] = (struct record_topic_key){link_key("heir", name_id), tombstone->queue, LINK_UNTIL};
+    ret[1] = (struct record_topic_key){link_key("name", q->number), name_id, LINK_UNTIL};
+    return is_in_trails ? 2 : 1;
 }
 
 bool queue_is_tombstone(const struct queue *q) {

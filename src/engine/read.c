@@ -3,6 +3,7 @@
 #include "engine/dead_letters/letter_source.h"
 #include "engine/dead_letters/retention.h"
 #include "engine/engine_int.h"
+#include "engine/masking.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -257,6 +258,7 @@ enum err engine_history(struct engine *e, struct span queue, uint64_t id,
     for (size_t n = places.n / sizeof *place; n > 0; n--) {
         read_event(e, place[n - 1].at, &e->story, &ev, &bytes);
         struct history_entry entry = entry_of(&ev);
+        entry.detail = mask_detail(e, s, ev.error_class, ev.detail);
         entry.is_unconfirmed = ev.event == EVENT_SUCCEEDED && slot_extra(&e->st, s)->is_outbound;
         f(ctx, &entry);
     }

@@ -4,10 +4,8 @@
 #include "base/hash.h"
 #include "base/logging.h"
 #include "base/mem.h"
-#include "engine/masking.h"
 #include "engine/queues.h"
 #include "engine/storage/lineage.h"
-#include "model/mask.h"
 #include "net/loop.h"
 #include "push/request.h"
 #include "push/settings.h"
@@ -50,7 +48,6 @@ struct delivery {
     struct endpoint *endpoint;
     struct dispatch *dispatch;
     int64_t claimed_at;
-    bool is_masked; /* the response may quote masked values, in any encoding */
     struct loop_aside task;
     LIST_ENTRY(delivery) link; /* during the task */
 };
@@ -152,8 +149,6 @@ static void on_response(struct webhook_call *call) {
     struct endpoint *e = d->endpoint;
     int64_t now = service_now(d->push->service);
     struct dispatch_outcome outcome = outcome_of(d->push, &d->request);
-    if (d->is_masked && outcome.detail.n > 0)
-        outcome.detail = span_str(MASK_PLACEHOLDER);
     /* The response of a former URL says nothing about the present one. */
     bool is_current = !d->push->is_stopping && span_equal_str(e->policy.url, call->url);
     if (call->result.status == 410)
@@ -222,7 +217,6 @@ static void send_message(void *ctx, int64_t now, struct dispatch *dispatch,
     d->endpoint = e;
     d->dispatch = dispatch;
     d->claimed_at = m->updated_at;
-    d->is_masked = engine_has_mask(p->service->engine, m, template->format != PUSH_RAW);
     push_request_init(&d->request, template, m, engine_identity(p->service->engine).log_id);
     d->request.payload = dispatch_take_payload(dispatch);
     d->request.call.done = on_response;

@@ -154,3 +154,21 @@ def test_sqs_keeps_the_mask_and_receives_the_original(server, queue):
     (message,) = queue.list()
     assert SECRET not in json.dumps(message)
     assert sqs("ReceiveMessage", QueueUrl=queue.name)["Messages"][0]["Body"] == SECRET
+
+
+def test_the_mask_of_a_deleted_queue_in_the_middle_of_a_chain(start):
+    client = Client(start())
+    first, middle, last = (client.queue(name) for name in ("first", "middle", "last"))
+    last.put()
+    middle.put(mask=MASK, max_retries=1, dead_target={"queue": "last"})
+    message = dead_letter(first, dead_target={"queue": "middle"})
+    middle.fail(middle.claim(), permanent=True)
+    path = f"/queues/last/messages/{message['id']}"
+    for _ in range(2):  # the second queue of this name has not moved anything
+        assert client.call("DELETE", "/queues/middle").status < 300
+        client.server.restart()
+        client = Client(client.server)
+        assert client.get(path).json["masked"] and SECRET.encode() not in client.get(path).body
+        client.queue("middle").put()
+    assert client.call("PATCH", "/queues/middle", {"mask": None}).status == 200
+    assert SECRET.encode() in client.get(path).body

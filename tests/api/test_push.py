@@ -269,17 +269,19 @@ def test_resume_ends_the_wait_for_retry_after(client, endpoint):
     assert endpoint.take().body == b"next"
 
 
-@pytest.mark.parametrize("mask, form, detail", [
-    ("payload.card", "raw", "[masked]"), ("header.card", "pubsub", "[masked]"), ("header.card", "raw", "echo")])
-def test_a_response_that_could_quote_masked_values_is_not_stored(client, endpoint, mask, form, detail):
-    dlq, source = pushing(client, endpoint.url, push={"format": form}), client.queue("source")
-    source.put(mask=[mask], dead_target={"queue": dlq.name})
+@pytest.mark.parametrize("mask", ["payload.card", "header.card"])
+def test_a_mask_hides_the_responses_that_are_already_stored(client, endpoint, mask):
+    dlq, source = pushing(client, endpoint.url, max_retries=1), client.queue("source")
+    source.put(dead_target={"queue": dlq.name})
     m = source.enqueue('{"card": 4111}', headers={"card": "4111"}, max_retries=1)
     source.fail(source.claim())
     endpoint.take().respond(422, b"echo")
     wait_for(dlq, processing=0)
-    attempt = dlq.attempts(m)[-1]
-    assert (attempt["error_class"], attempt["detail"]) == ("Http422", detail)
+    path = f"/queues/{dlq.name}/messages/{m['id']}"
+    for masks, is_shown in (None, True), ([mask], False), (None, True):
+        assert client.call("PATCH", "/queues/source", {"mask": masks}).status == 200
+        assert dlq.attempts(m)[-1]["detail"] == ("echo" if is_shown else "[masked]")
+        assert (b"echo" in client.get(path).body + client.get(f"/queues/{dlq.name}/export").body) == is_shown
 
 
 def test_gone_pauses_the_queue_and_alerts(serve, endpoint):

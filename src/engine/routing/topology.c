@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "engine/masking.h"
+#include "engine/routing/topic_keys.h"
 #include "model/predicate/binding_filter.h"
 #include "model/scope.h"
 
@@ -236,9 +237,11 @@ enum err emit_dropping(struct engine *e, const struct record_queue *r,
     struct record_queue tombstone;
     struct buf texts;
     buf_init(&texts, SIZE_MAX);
-    bool has_tombstone =
-        r->dropping && mask_tombstone(e, queue_by_number(&e->st, r->queue), &texts, &tombstone);
-    bytes += has_tombstone ? queue_bytes(&tombstone) : 0;
+    const struct queue *q = queue_by_number(&e->st, r->queue);
+    bool has_tombstone = r->dropping && mask_tombstone(e, q, &texts, &tombstone);
+    struct record_topic_key links[2];
+    size_t link_count = has_tombstone ? mask_links(e, q, &tombstone, links) : 0;
+    bytes += has_tombstone ? queue_bytes(&tombstone) + link_count * topic_key_bytes() : 0;
     struct orphans o;
     orphans_init(&o, 0);
     lose_all_to(&e->st, &o, r->queue, false);
@@ -250,6 +253,8 @@ enum err emit_dropping(struct engine *e, const struct record_queue *r,
         append_queue(e, r);
         if (has_tombstone)
             append_queue(e, &tombstone);
+        for (size_t i = 0; i < link_count; i++)
+            append_key(e, &links[i]);
         end_with_orphans(e, bytes, &o);
         jobs_wake_for_room(&e->st, queue_by_number(&e->st, r->queue)); /* its limits went, too */
     }
