@@ -41,6 +41,7 @@ def test_what_the_page_names_is_there(server):
     names = re.findall(r'(?:src|href)="([^"]+)"', page)
     assert names and all(name.startswith("desk/") for name in names)
     weight, seen = 0, set()
+    plain_weight = 0
     while names:
         name = names.pop()
         if name in seen:
@@ -51,7 +52,9 @@ def test_what_the_page_names_is_there(server):
         assert zipped.headers["content-encoding"] == "gzip" and gzip.decompress(zipped.body) == plain.body
         assert "immutable" in plain.headers["cache-control"]
         weight += len(zipped.body)
+        plain_weight += len(plain.body)
     assert len(seen) == 3 and weight < 150_000
+    assert plain_weight < 350_000  # half of it is React
 
 
 @pytest.mark.parametrize("path", ["/desk/", "/desk/main.js", "/desk/0000000000000000/main.js", "/desk/../main.js", "/desk/%00"])

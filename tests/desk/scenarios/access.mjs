@@ -52,6 +52,22 @@ export async function rolesAndMasking(ui, api) {
   await ui.sees(/1 item needs attention/);
 }
 
+export async function applicationTokens(ui, api) {
+  await api.put('/queues/orders');
+  await api.deadLetters('orders', 1);
+  for (const [role, verb] of Object.entries({ produce: 'send', consume: 'process' })) {
+    await ui.open('');
+    await ui.signIn((await api.post('/tokens', { name: role, roles: [role], queues: ['orders'] })).token);
+    await ui.sees(new RegExp(`^This token is for applications.*It can ${verb} messages.*--role read`));
+    await ui.follow('queues');
+    await ui.follow('orders');
+    await ui.sees(/Requires the admin role/);
+    await ui.open('topics');
+    await ui.sees(/^Topics/);
+    await ui.press('Sign out');
+  }
+}
+
 export async function movedLetterWithAccessToItsSourceOnly(ui, api) {
   await api.put('/queues/dlq');
   await api.put('/queues/orders', { order: 'block', dead_target: { queue: 'dlq' } });

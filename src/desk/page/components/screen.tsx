@@ -1,9 +1,10 @@
 // Connects a screen's loader to its view, and renders every state in which the data is missing or out of date.
-import { Component, useEffect, useState, type ComponentType, type ReactNode } from 'react';
+import { Component, useContext, useEffect, useState, type ComponentType, type ReactNode } from 'react';
 import { hasStatus } from '../api/client';
 import { REFRESH_MS, refresh, useResource, type LoadTask } from '../state/resource';
 import { NO_DIALOG, QueryContext, href, type Route } from '../state/route';
-import { Notice, PageHeader, Time } from './basics';
+import { SessionContext } from '../state/session';
+import { Card, Notice, PageHeader, Time } from './basics';
 
 export type Loaded<Load extends (...args: never[]) => unknown> = Awaited<ReturnType<Load>>;
 
@@ -30,7 +31,26 @@ export const NotFound = ({ detail }: { detail?: string; route?: Route }) => (
   </PageHeader>
 );
 
+/** For the roles produce and consume, which cannot monitor. */
+const ApplicationToken = ({ roles }: { roles: string[] }) => (
+  <>
+    <PageHeader title="This token is for applications">
+      It can {roles.map((role) => (role === 'produce' ? 'send' : 'process')).join(' and ')} messages, and view its{' '}
+      <a href={href('queues')}>queues</a> and <a href={href('topics')}>topics</a>.
+    </PageHeader>
+    <Card title="To investigate failures">
+      <p>
+        Sign in with a token that has the read role, or the operate role to redrive, edit and discard. An administrator can create one on
+        the Tokens screen, or with this command:
+      </p>
+      <pre>nixie token create NAME --role read</pre>
+    </Card>
+  </>
+);
+
 export function ErrorPage({ error }: { error: Error }) {
+  const session = useContext(SessionContext);
+  if (hasStatus(error, 403) && session && !session.roles.includes('monitor')) return <ApplicationToken roles={session.roles} />;
   if (hasStatus(error, 404)) return <NotFound detail={error.message} />;
   return (
     <>
