@@ -1,5 +1,8 @@
 #include "base/number.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 bool number_parse(struct span text, uint64_t most, uint64_t *ret_value) {
     uint64_t value = 0;
     if (text.n == 0 || (text.n > 1 && text.p[0] == '0'))
@@ -19,4 +22,16 @@ bool number_parse(struct span text, uint64_t most, uint64_t *ret_value) {
 void number_put_hex(uint64_t value, size_t digits, char *out) {
     for (; digits > 0; value >>= 4)
         out[--digits] = "0123456789abcdef"[value & 15];
+}
+
+struct number_text number_grouped(uint64_t value) {
+    struct number_text result = {0};
+    char digits[sizeof result.text], *out = result.text;
+    int count = snprintf(digits, sizeof digits, "%" PRIu64, value);
+    for (int i = 0; i < count; i++) {
+        if (i > 0 && (count - i) % 3 == 0)
+            *out++ = ',';
+        *out++ = digits[i];
+    }
+    return result;
 }

@@ -1,5 +1,6 @@
 #include "cli/text.h"
 
+#include "base/number.h"
 #include "base/percent.h"
 #include "base/setting.h"
 
@@ -155,13 +156,7 @@ void text_add_segment(const char *s, struct buf *out) {
 }
 
 void text_add_grouped(uint64_t v, struct buf *out) {
-    char digits[24];
-    int n = snprintf(digits, sizeof digits, "%llu", (unsigned long long)v);
-    for (int i = 0; i < n; i++) {
-        if (i > 0 && (n - i) % 3 == 0)
-            buf_add_byte(out, ',');
-        buf_add_byte(out, (uint8_t)digits[i]);
-    }
+    buf_add_str(out, number_grouped(v).text);
 }
 
 void text_add_counted(uint64_t v, const char *one, const char *many, struct buf *out) {

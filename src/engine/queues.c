@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
+#include "base/number.h"
 #include "engine/backlog.h"
 #include "engine/dead_letters/retention.h"
 #include "model/policy/policy_report.h"
@@ -246,7 +247,7 @@ enum err engine_queue_delete(struct engine *e, int64_t now, struct span queue, b
     struct record_queue r = queue_image(q);
     r.dropping = true;
     buf_clear(&e->result);
-    buf_printf(&e->result, "%llu unfinished messages discarded", (unsigned long long)unfinished(q));
+    buf_printf(&e->result, "%s unfinished messages discarded", number_grouped(unfinished(q)).text);
     buf_add_byte(&e->result, 0);
     return emit_audited(e, &r, now, AUDIT_QUEUE_DELETED, act, (const char *)e->result.p);
 }
@@ -293,10 +294,10 @@ enum err engine_queue_vacate(struct engine *e, int64_t now, struct span queue,
     if (has_source(e, queue) && !r.amqp.exclusive)
         return ERR_IN_USE;
     buf_clear(&e->result);
-    buf_printf(&e->result, "%llu unfinished messages discarded",
-               (unsigned long long)queue_undead(q));
+    buf_printf(&e->result, "%s unfinished messages discarded",
+               number_grouped(queue_undead(q)).text);
     if (queue_dead(q))
-        buf_printf(&e->result, ", %llu dead letters kept", (unsigned long long)queue_dead(q));
+        buf_printf(&e->result, ", %s dead letters kept", number_grouped(queue_dead(q)).text);
     struct act who = act_cut(act);
     const struct audit_entry entry = {.at = now,
                                       .action = AUDIT_QUEUE_DELETED,

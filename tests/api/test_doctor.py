@@ -100,7 +100,7 @@ def test_no_worker(world):
     world.done("POST", "/queues/a/claim", now=at(702))
     world.done("POST", "/queues/a/messages", {"payload": "y"}, now=at(703))
     assert world.codes(now=at(1302)) == set()
-    assert world.fact("D06", now=at(1303)) == "1 message ready, and no worker has asked for work for 10m01s"
+    assert world.fact("D06", now=at(1303)) == "1 message ready, and no worker has asked for work for 10 min 1 s"
 
 
 def test_leases(world):
@@ -115,7 +115,7 @@ def test_leases(world):
     taken = world.done("POST", "/queues/a/claim", {"count": 100, "lease_seconds": 600})["messages"]
     items = [{"id": m["id"], "lease": m["lease"], "action": "succeed"} for m in taken]
     world.done("POST", "/queues/a/settle", {"items": items}, now=at(20))
-    assert world.fact("D05", now=at(20)).startswith("the lease is 10s, and the slowest 1% of 200 attempts took more than 16.4s")
+    assert world.fact("D05", now=at(20)).startswith("the lease is 10 s, and the slowest 1% of 200 attempts took more than 16.4 s")
 
 
 def test_targets(world):
@@ -200,7 +200,7 @@ def test_a_clock_that_went_back(start, tmp_path):
     w = World(server)
     w.call("GET", "/healthz", now=T0)
     [found] = [f for f in w.findings(now=T0) if f["code"] == "D18"]
-    assert found["queue"] == "a" and "is 1d00h ahead of the server's clock" in found["fact"]
+    assert found["queue"] == "a" and "is 1 day ahead of the server's clock" in found["fact"]
     w.client.close()
 
 
@@ -221,7 +221,7 @@ def test_letters(world):
     assert world.fact("D16", queue=name) == "10 of 10 dead letters reported by workers have no error class"
     assert ("D10", name) in world.codes(now=at(4 * 3600 + 1))
     later = at(29 * 86400 + 1)
-    assert world.fact("D09", queue=name, now=later) == "retention discards the next dead letter in 23h59m"
+    assert world.fact("D09", queue=name, now=later) == "retention discards the next dead letter in 23 h 59 min"
 
 
 def test_letters_at_their_limit(world):

@@ -120,7 +120,7 @@ def test_expired_messages_are_reported_and_removed(client, queue, action):
     fill(queue, 12)
     native.fail(native.claim(), error="kept", permanent=True)
     queue.pass_time(5 * DAY)
-    assert "1199 expired messages" in findings(client)[queue.name, "D43"]
+    assert "1,199 expired messages" in findings(client)[queue.name, "D43"]
     queue(action)
     assert dead_by_reason(queue) == {"permanent": 1}
     assert (queue.name, "D43") not in findings(client)
@@ -153,4 +153,4 @@ def test_the_doctor_counts_receives_and_visibility_timeouts(client, make):
     make("unlimited")
     found = {key: fact for key, fact in findings(client).items() if key[1] != "D11"}
     assert set(found) == {("short", "D04"), ("unlimited", "D03")}
-    assert "3 attempts (from SQS RedrivePolicy) take 1m00s" in found["short", "D04"]
+    assert "3 attempts (from SQS RedrivePolicy) take 1 min" in found["short", "D04"]

@@ -91,13 +91,13 @@ static void retention_of_the_dead(void) {
     CHECK(place("D02") < 0);
     policy.keep_dead_ms = DAY - 1000;
     look();
-    FOUND("D02", SEVERITY_WARN, "discarded after 86399s");
+    FOUND("D02", SEVERITY_WARN, "discarded after 86,399 s");
     policy.keep_dead_ms = MINUTE;
     look();
-    FOUND("D02", SEVERITY_WARN, "discarded after 1m: they can expire overnight");
+    FOUND("D02", SEVERITY_WARN, "discarded after 1 min: they can expire overnight");
     policy.keep_dead_ms = MINUTE - 1000;
     look();
-    FOUND("D01", SEVERITY_CRITICAL, "discarded after 59s: failed messages are effectively lost");
+    FOUND("D01", SEVERITY_CRITICAL, "discarded after 59 s: failed messages are effectively lost");
     CHECK(place("D02") < 0);
     policy.keep_dead_ms = 0;
     look();
@@ -106,7 +106,7 @@ static void retention_of_the_dead(void) {
     policy.backoff.kind = BACKOFF_FIXED;
     policy.backoff.base_ms = 3 * HOUR; /* eleven times: 33 hours */
     look();
-    FOUND("D02", SEVERITY_WARN, "after 1d, sooner than the 1d09h");
+    FOUND("D02", SEVERITY_WARN, "after 1 day, sooner than the 1 day 9 h");
 }
 
 static void number_of_retries(void) {
@@ -173,7 +173,7 @@ static void the_horizon(void) {
     policy.max_retries = 5;
     CHECK_EQ(doctor_horizon_ms(&policy), 4 * MINUTE);
     look();
-    FOUND("D04", SEVERITY_WARN, "5 attempts take 4m00s");
+    FOUND("D04", SEVERITY_WARN, "5 attempts take 4 min");
     policy.max_retries = 16;
     CHECK_EQ(doctor_horizon_ms(&policy), 15 * MINUTE);
     look();
@@ -181,7 +181,7 @@ static void the_horizon(void) {
     policy.backoff.jitter = JITTER_FULL;
     CHECK_EQ(doctor_horizon_ms(&policy), 15 * MINUTE / 2);
     look();
-    FOUND("D04", SEVERITY_WARN, "take 7m30s");
+    FOUND("D04", SEVERITY_WARN, "take 7 min 30 s");
     policy.backoff.jitter = JITTER_EQUAL;
     CHECK_EQ(doctor_horizon_ms(&policy), 15 * MINUTE * 3 / 4);
     policy.breaker.is_on = true;
@@ -204,7 +204,7 @@ static void leases(void) {
     durations[16] = 2;
     look();
     FOUND("D05", SEVERITY_WARN,
-          "the lease is 30s, and the slowest 1% of 100 attempts took more than 32.8s");
+          "the lease is 30 s, and the slowest 1% of 100 attempts took more than 32.8 s");
     CHECK(strstr(found[place("D05")].fix, "lease_seconds: 132") != NULL);
     policy.lease_ms = 66000;
     look();
@@ -223,7 +223,7 @@ static void workers(void) {
     state.ready = 12;
     look();
     FOUND("D06", SEVERITY_CRITICAL,
-          "12 messages ready, and no worker has asked for work for 10m00s");
+          "12 messages ready, and no worker has asked for work for 10 min");
     CHECK(strcmp(found[place("D06")].fix, "nixie work orders -- COMMAND") == 0);
     state.is_paused = true;
     look();
@@ -307,10 +307,10 @@ static void expiry(void) {
     CHECK(place("D09") < 0);
     state.soonest_expiry = NOW + DAY - 1000;
     look();
-    FOUND("D09", SEVERITY_CRITICAL, "in 23h59m");
+    FOUND("D09", SEVERITY_CRITICAL, "in 23 h 59 min");
     state.soonest_expiry = NOW - 1000;
     look();
-    FOUND("D09", SEVERITY_CRITICAL, "in 0s");
+    FOUND("D09", SEVERITY_CRITICAL, "in 0 s");
 }
 
 /* -- groups ------------------------------------------------------------------------------------ */
@@ -343,7 +343,7 @@ static void groups_that_nobody_acknowledged(void) {
     add(group(4, NOW - 6 * HOUR));
     look();
     FOUND("D10", SEVERITY_WARN,
-          "open and not acknowledged: 2 causes with 7 letters, the longest for 6h00m");
+          "open and not acknowledged: 2 causes with 7 letters, the longest for 6 h");
 }
 
 static void letters_without_a_class(void) {
@@ -446,7 +446,7 @@ static void clocks(void) {
     CHECK_EQ(found_count, 0);
     state.newest_at = NOW + 5001;
     look();
-    FOUND("D18", SEVERITY_WARN, "is 5s ahead of the server's clock");
+    FOUND("D18", SEVERITY_WARN, "is 5 s ahead of the server's clock");
 }
 
 /* -- care, names, the server ------------------------------------------------------------------- */
@@ -491,7 +491,7 @@ static void the_server(void) {
     s = (struct doctor_server){.is_disk_full = true, .audit_entries = LIMIT_AUDIT};
     doctor_check_server(&s, note, NULL);
     FOUND("D12", SEVERITY_CRITICAL, "the disk is full");
-    FOUND("D20", SEVERITY_INFO, "1000000 of 1000000");
+    FOUND("D20", SEVERITY_INFO, "1,000,000 of 1,000,000");
     CHECK(!found[0].has_queue && !found[1].has_queue);
     found_count = 0;
     s = (struct doctor_server){.clock_behind_ms = 5000};
@@ -499,7 +499,7 @@ static void the_server(void) {
     CHECK_EQ(found_count, 0);
     s = (struct doctor_server){.clock_behind_ms = 2 * HOUR, .is_open_to_all = true};
     doctor_check_server(&s, note, NULL);
-    FOUND("D18", SEVERITY_WARN, "went back by 2h00m");
+    FOUND("D18", SEVERITY_WARN, "went back by 2 h");
     FOUND("D19", SEVERITY_WARN, "without a token");
 }
 
@@ -532,7 +532,7 @@ static void a_node_that_is_away(void) {
     found_count = 0;
     doctor_check_cluster(nodes, 3, note, NULL);
     CHECK_EQ(found_count, 1);
-    FOUND("D25", SEVERITY_WARN, "node b is unreachable: not seen for 2h");
+    FOUND("D25", SEVERITY_WARN, "node b is unreachable: not seen for 2 h");
 }
 
 static void severities(void) {

@@ -1,5 +1,6 @@
 #include "api/admin/source_findings.h"
 
+#include "base/number.h"
 #include "model/policy/alert.h"
 
 #include <inttypes.h>
@@ -43,12 +44,12 @@ void source_findings(const struct source_status *s, doctor_found *found, void *c
         add(&sink, "D62", SEVERITY_WARN,
             s->state == SOURCE_FULL ? "add workers, or free disk space or memory"
                                     : "check with nixie source show that the lag is falling",
-            "the source is %s and has %" PRId64 " records to read", source_state_name(s->state),
-            s->lag);
+            "the source is %s and has %s records to read", source_state_name(s->state),
+            number_grouped((uint64_t)s->lag).text);
     if (s->totals.lost > 0)
         add(&sink, "D63", SEVERITY_CRITICAL, "raise the topic's retention",
-            "records that the broker removed before the source read them: %" PRIu64,
-            s->totals.lost);
+            "records that the broker removed before the source read them: %s",
+            number_grouped(s->totals.lost).text);
     struct json_error error;
     struct json *stalls = json_parse(s->stalls, &error);
     if (json_count(stalls) > 0)

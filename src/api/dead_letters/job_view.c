@@ -1,6 +1,7 @@
 #include "api/dead_letters/job_view.h"
 
 #include "api/view.h"
+#include "base/number.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -99,10 +100,10 @@ static void put_warnings(const struct job_view *j, const char *some, struct json
     for (size_t i = 0; warnings->old_version_claims && i < j->version_count; i++) {
         const struct job_version *v = &j->versions[i];
         if (v->is_claiming)
-            put_warning(w, "old_version",
-                        "workers of version %.*s, which failed %s%" PRIu64
-                        " of these letters, still claim from %.*s",
-                        (int)v->name.n, (const char *)v->name.p, some, v->count, n, p);
+            put_warning(
+                w, "old_version",
+                "workers of version %.*s, which failed %s%s of these letters, still claim from %.*s",
+                (int)v->name.n, (const char *)v->name.p, some, number_grouped(v->count).text, n, p);
     }
     if (warnings->notes.n > 0)
         json_put_raw(w, warnings->notes);
@@ -110,9 +111,8 @@ static void put_warnings(const struct job_view *j, const char *some, struct json
         put_warning(w, "broker", "the destination could not be checked: %s",
                     warnings->broker_error);
     if (warnings->refusal)
-        put_warning(w, "unsendable",
-                    "%" PRIu64 " of these letters cannot be sent, the first because %s",
-                    j->counts.skipped[SKIP_UNSENDABLE], warnings->refusal);
+        put_warning(w, "unsendable", "%s of these letters cannot be sent, the first because %s",
+                    number_grouped(j->counts.skipped[SKIP_UNSENDABLE]).text, warnings->refusal);
     if (warnings->is_source_paused)
         put_warning(w, "paused", "the source %.*s is paused: letters will wait until it is resumed",
                     n, p);
@@ -140,13 +140,12 @@ static void put_warnings(const struct job_view *j, const char *some, struct json
             (int)warnings->full.n, (const char *)warnings->full.p);
     uint64_t again = warnings->redriven_before, at_limit = warnings->at_limit;
     if (again > 0)
-        put_warning(w, "redriven_before", "%s%" PRIu64 " of these letters %s redriven before", some,
-                    again, was_or_were(again));
+        put_warning(w, "redriven_before", "%s%s of these letters %s redriven before", some,
+                    number_grouped(again).text, was_or_were(again));
     if (at_limit > 0)
         put_warning(w, "at_limit",
-                    "%s%" PRIu64
-                    " of these letters %s redriven as often as redrive_limit allows: %s",
-                    some, at_limit, was_or_were(at_limit),
+                    "%s%s of these letters %s redriven as often as redrive_limit allows: %s", some,
+                    number_grouped(at_limit).text, was_or_were(at_limit),
                     j->force ? "force sends them anyway" : "they are skipped, unless forced");
     json_end(w, ']');
 }

@@ -5,6 +5,7 @@
  *   running:   sends (or discards) the rest at its rate
  *
  * A letter goes in one frame: it is either still dead and remaining, or on its way and open. */
+#include "base/number.h"
 #include "engine/dead_letters/envelopes.h"
 #include "engine/dead_letters/letter_source.h"
 #include "engine/dead_letters/vacate.h"
@@ -138,20 +139,20 @@ static uint32_t select_some(struct engine *e, struct job *j, int64_t now) {
     r.cursor_seq = next.dead_seq;
     r.selecting = !is_last;
     r.unjudged += w.unjudged;
-    char result[96];
+    char result[128];
     const struct act who = {.actor = r.actor};
     struct audit_entry entry = job_entry(&r, now, AUDIT_JOB_CHANGED, &who);
     entry.related = buf_span(&j->related);
     if (is_last) {
         settle_sample(&r);
-        snprintf(result, sizeof result, "%" PRIu64 " selected, %" PRIu64 " of them skipped",
-                 r.counts.selected, job_skipped(&r.counts));
+        snprintf(result, sizeof result, "%s selected, %s of them skipped",
+                 number_grouped(r.counts.selected).text,
+                 number_grouped(job_skipped(&r.counts)).text);
         entry.result = span_str(result);
     }
     if (is_last && j->has_count_max && r.counts.remaining > j->count_max) {
-        snprintf(result, sizeof result,
-                 "%" PRIu64 " letters match now, but only %" PRIu64 " were confirmed",
-                 r.counts.remaining, j->count_max);
+        snprintf(result, sizeof result, "%s letters match now, but only %s were confirmed",
+                 number_grouped(r.counts.remaining).text, number_grouped(j->count_max).text);
         entry.result = r.stop_reason = span_str(result);
         r.state = JOB_CANCELLED;
         r.changed_at = r.ended_at = now;
@@ -533,10 +534,10 @@ static void change_state(struct engine *e, struct job *j, int64_t now, enum job_
 static void finish(struct engine *e, struct job *j, int64_t now) {
     const struct job_counts *c = &j->image.counts;
     char result[160];
-    snprintf(result, sizeof result,
-             "%" PRIu64 " %s, %" PRIu64 " died again, %" PRIu64 " discarded, %" PRIu64 " skipped",
-             c->succeeded, j->image.is_outbound ? "not returned" : "succeeded", c->died_again,
-             c->discarded, job_skipped(c));
+    snprintf(result, sizeof result, "%s %s, %s died again, %s discarded, %s skipped",
+             number_grouped(c->succeeded).text, j->image.is_outbound ? "not returned" : "succeeded",
+             number_grouped(c->died_again).text, number_grouped(c->discarded).text,
+             number_grouped(job_skipped(c)).text);
     change_state(e, j, now, JOB_DONE, AUDIT_JOB_DONE, result);
 }
 
@@ -547,9 +548,9 @@ static bool stops(struct engine *e, struct job *j, int64_t now, uint64_t of) {
     if (!job_exceeds_stop_if(r, of))
         return false;
     char result[128];
-    snprintf(result, sizeof result,
-             "%" PRIu64 " of %" PRIu64 " died again: %.3g %%, more than %.3g %%", died, of,
-             100.0 * (double)died / (double)of, (double)r->stop_if_ppm / 10000);
+    snprintf(result, sizeof result, "%s of %s died again: %.3g %%, more than %.3g %%",
+             number_grouped(died).text, number_grouped(of).text, 100.0 * (double)died / (double)of,
+             (double)r->stop_if_ppm / 10000);
     change_state(e, j, now, JOB_STOPPED, AUDIT_JOB_CHANGED, result);
     return true;
 }

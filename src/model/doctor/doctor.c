@@ -1,5 +1,6 @@
 #include "model/doctor/doctor.h"
 
+#include "base/number.h"
 #include "model/doctor/doctor_push.h"
 #include "model/policy/rules.h"
 
@@ -81,35 +82,41 @@ static void tell(struct check *c, const char *code, enum severity severity) {
     buf_clear(&c->fix);
 }
 
-/* 90s, 5m, 2h, 12d: in the largest unit that leaves no rest, as the command line takes it. */
+static const struct time_unit {
+    int64_t ms;
+    const char *one, *many;
+} time_units[] = {
+    {DAY_MS, "day", "days"}, {HOUR_MS, "h", "h"}, {MINUTE_MS, "min", "min"}, {SECOND_MS, "s", "s"}};
+
+static void put_units(struct buf *out, int64_t ms, const struct time_unit *unit) {
+    uint64_t n = ms > 0 ? (uint64_t)(ms / unit->ms) : 0;
+    buf_printf(out, "%s %s", number_grouped(n).text, n == 1 ? unit->one : unit->many);
+}
+
+/* A setting, in the largest unit that is exact: "90 s", "5 min", "12 days". */
 static void put_time(struct buf *out, int64_t ms) {
-    static const struct {
-        int64_t ms;
-        const char *name;
-    } units[] = {{DAY_MS, "d"}, {HOUR_MS, "h"}, {MINUTE_MS, "m"}, {SECOND_MS, "s"}};
-    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
-        if (ms >= units[i].ms && ms % units[i].ms == 0) {
-            buf_printf(out, "%" PRId64 "%s", ms / units[i].ms, units[i].name);
+    for (size_t i = 0; i < sizeof time_units / sizeof time_units[0]; i++) {
+        if (ms >= time_units[i].ms && ms % time_units[i].ms == 0) {
+            put_units(out, ms, &time_units[i]);
             return;
         }
     }
     if (ms >= SECOND_MS)
-        buf_printf(out, "%.1fs", (double)ms / 1000.0);
+        buf_printf(out, "%.1f s", (double)ms / 1000.0);
     else
-        buf_printf(out, "%" PRId64 "ms", ms);
+        buf_printf(out, "%" PRId64 " ms", ms);
 }
 
-/* How long ago, or until then: whole units, rounded down. */
+/* A period, rounded down to two adjacent units: "7 min 30 s". */
 static void put_span(struct buf *out, int64_t ms) {
-    int64_t unit = ms >= DAY_MS ? HOUR_MS : ms >= HOUR_MS ? MINUTE_MS : SECOND_MS;
-    if (ms >= DAY_MS)
-        buf_printf(out, "%" PRId64 "d%02" PRId64 "h", ms / DAY_MS, ms % DAY_MS / unit);
-    else if (ms >= HOUR_MS)
-        buf_printf(out, "%" PRId64 "h%02" PRId64 "m", ms / HOUR_MS, ms % HOUR_MS / unit);
-    else if (ms >= MINUTE_MS)
-        buf_printf(out, "%" PRId64 "m%02" PRId64 "s", ms / MINUTE_MS, ms % MINUTE_MS / unit);
-    else
-        buf_printf(out, "%" PRId64 "s", ms / SECOND_MS);
+    const struct time_unit *unit = time_units;
+    while (unit->ms > SECOND_MS && ms < unit->ms)
+        unit++;
+    put_units(out, ms, unit);
+    if (unit->ms > SECOND_MS && ms % unit->ms >= unit[1].ms) {
+        buf_add_byte(out, ' ');
+        put_units(out, ms % unit->ms, unit + 1);
+    }
 }
 
 static bool is_plain(uint8_t c) {
@@ -143,7 +150,7 @@ static void put_text(struct buf *out, const char *before, struct span text, cons
 }
 
 static void put_count(struct buf *out, uint64_t n, const char *thing) {
-    buf_printf(out, "%" PRIu64 " %s%s", n, thing, n == 1 ? "" : "s");
+    buf_printf(out, "%s %s%s", number_grouped(n).text, thing, n == 1 ? "" : "s");
 }
 
 /* nixie COMMAND QUEUE, and what follows */
@@ -362,7 +369,8 @@ static void check_lease(struct check *c, const struct doctor_state *s) {
         return;
     buf_add_str(&c->fact, "the lease is ");
     put_time(&c->fact, lease_ms);
-    buf_printf(&c->fact, ", and the slowest 1%% of %" PRIu64 " attempts took more than ", attempts);
+    buf_printf(&c->fact, ", and the slowest 1%% of %s attempts took more than ",
+               number_grouped(attempts).text);
     put_time(&c->fact, p99_ms / 2);
     int64_t fit_s = (2 * p99_ms + SECOND_MS - 1) / SECOND_MS;
     buf_printf(&c->fix, "set lease_seconds: %" PRId64 ", or extend leases in the workers",
@@ -440,17 +448,14 @@ static void check_groups(struct check *c, const struct doctor_state *s) {
         tell(c, "D10", SEVERITY_WARN);
     }
     if (l->fallible >= LETTERS_LEAST && l->unnamed > l->fallible / 2) {
-        buf_printf(&c->fact,
-                   "%" PRIu64 " of %" PRIu64
-                   " dead letters reported by workers have no error class",
-                   l->unnamed, l->fallible);
+        buf_printf(&c->fact, "%s of %s dead letters reported by workers have no error class",
+                   number_grouped(l->unnamed).text, number_grouped(l->fallible).text);
         buf_add_str(&c->fix, "include error_class when workers report a failure");
         tell(c, "D16", SEVERITY_INFO);
     }
     if (l->letters >= LETTERS_LEAST_FOR_GROUPS && l->groups > l->letters / 3) {
-        buf_printf(&c->fact,
-                   "%" PRIu64 " dead letters have %" PRIu64 " causes, fewer than three per cause",
-                   l->letters, l->groups);
+        buf_printf(&c->fact, "%s dead letters have %s causes, fewer than three per cause",
+                   number_grouped(l->letters).text, number_grouped(l->groups).text);
         buf_add_str(&c->fix, "include a fingerprint when workers report a failure");
         tell(c, "D17", SEVERITY_INFO);
     }
@@ -462,9 +467,8 @@ static void check_versions(struct check *c, const struct doctor_letters *l) {
         uint64_t of = l->versions[i].letters;
         if (of * 10 <= l->letters * 9)
             continue;
-        buf_printf(&c->fact,
-                   "%" PRIu64 " of %" PRIu64 " dead letters come from workers of version ", of,
-                   l->letters);
+        buf_printf(&c->fact, "%s of %s dead letters come from workers of version ",
+                   number_grouped(of).text, number_grouped(l->letters).text);
         buf_add_span(&c->fact, name);
         put_text(&c->fix, "replace version ", name, ", then ");
         fix_command(c, "redrive", " --all --sample 10");
@@ -477,8 +481,8 @@ static void check_keys(struct check *c, const struct doctor_keys *k) {
         struct span name = span_of(k->keys[i].name, k->keys[i].name_bytes);
         if (k->keys[i].letters * 2 <= k->looked_at)
             continue;
-        buf_printf(&c->fact, "%" PRIu64 " of the newest %zu dead letters have the key ",
-                   k->keys[i].letters, k->looked_at);
+        buf_printf(&c->fact, "%s of the newest %s dead letters have the key ",
+                   number_grouped(k->keys[i].letters).text, number_grouped(k->looked_at).text);
         buf_add_span(&c->fact, name);
         buf_add_str(
             &c->fix,
@@ -639,9 +643,8 @@ void doctor_check_server(const struct doctor_server *s, doctor_found *found, voi
     }
     if (s->audit_entries >= LIMIT_AUDIT / 10 * 9) {
         buf_printf(&c.fact,
-                   "the audit log has %" PRIu64
-                   " of %d entries; at the limit, the oldest are deleted",
-                   s->audit_entries, LIMIT_AUDIT);
+                   "the audit log has %s of %s entries; at the limit, the oldest are deleted",
+                   number_grouped(s->audit_entries).text, number_grouped(LIMIT_AUDIT).text);
         buf_add_str(&c.fix, "nixie audit --all -o ndjson > audit.ndjson");
         tell(&c, "D20", SEVERITY_INFO);
     }
