@@ -231,7 +231,8 @@ static uint32_t next_ready(struct engine *e, struct queue *q, int64_t now, uint3
 /* Whether the claim can have another one beside the first: a message that goes alone does. */
 static bool has_second(struct engine *e, struct queue *q, int64_t now, const struct claim *claim,
                        uint32_t first) {
-    return claim->count > 1 && (q->ready > 1 || line_next(&e->st, first)) &&
+    return claim->count > 1 &&
+           (q->ready > 1 || (!claim->is_one_per_key && line_next(&e->st, first))) &&
            breaker_allows(q, 2) > 1 && limits_allow(q, now, 2) > 1 &&
            !slot_extra(&e->st, slot_at(&e->st, first))->is_alone;
 }
@@ -254,6 +255,7 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
     breaker_due(e, q, now);
 
     int64_t lease_ms = claim->lease_ms ? claim->lease_ms : q->effective.base.lease_ms;
+    size_t record_bytes_max = claim->record_bytes_max ? claim->record_bytes_max : RECORDS_MOST;
     bool in_company = false;
     e->run = 0;
     uint32_t last = 0, reads = (uint32_t)claim->count + LIMIT_JOB_READS;
@@ -272,7 +274,7 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
             break;
         record_bytes += slot_record_bytes(s);
         if (n > 0 && (is_alone || bytes + s->payload_bytes > claim->bytes_max ||
-                      record_bytes > RECORDS_MOST))
+                      record_bytes > record_bytes_max))
             break;
         if (n == 0)
             in_company = has_second(e, q, now, claim, i);
@@ -285,7 +287,7 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
         breaker_probe_sent(q);
         rate_note(q, now);
         ret_ids[n++] = s->id;
-        last = i;
+        last = claim->is_one_per_key ? 0 : i;
         if (is_alone)
             break;
     }

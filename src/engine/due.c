@@ -5,6 +5,7 @@
 #include "engine/dead_letters/vacate.h"
 #include "engine/guard.h"
 #include "engine/park.h"
+#include "engine/rewind.h"
 #include "engine/routing/topic_keys.h"
 #include "engine/routing/unrouted.h"
 #include "engine/sources/sources_int.h"
@@ -54,10 +55,30 @@ static int64_t lease_ends_at(const struct engine *e, const struct slot *s) {
  * here: its queue may only be a delay. */
 static bool must_wait_to_move(const struct engine *e, const struct slot *s) {
     const struct queue *q = queue_at(&e->st, s->queue);
-    bool has_target = q->effective.texts.target.n > 0 || q->effective.dead_topic.is_set;
+    bool has_target =
+        q->effective.texts.target.n > 0 || dead_topic_takes(&q->effective, REASON_EXPIRED);
     size_t bytes = slot_record_bytes(s) + slot_extra(&e->st, s)->history_bytes;
     return has_target && !e->is_lossless &&
            !space_allows_move(e, bytes + LOG_DEATH_ROOM + LIMIT_DETAIL, 0);
+}
+
+static void end_lease(struct engine *e, struct slot *s, int64_t now) {
+    if (rewind_is_provisional(e, s)) {
+        succeed_in_order(e, s, now);
+        return;
+    }
+    uint32_t successor = rewind_successor(e, s);
+    const struct failure f = {
+        .event = EVENT_LEASE_EXPIRED,
+        .delay_ms = -1,
+        .error_class = span_str("lease_expired"),
+        .error = span_str("the lease ran out before the message was settled"),
+    };
+    if (slot_extra(&e->st, s)->is_excused)
+        release_message(e, s, now, 0);
+    else
+        fail_message(e, s, now, &f);
+    rewind_after_failure(e, successor, now);
 }
 
 /* False when it has to wait for room. */
@@ -99,16 +120,8 @@ static bool message_due(struct engine *e, uint32_t i, int64_t now) {
         expire_message(e, s, now);
     } else if (slot_is_outbound(&e->st, s)) {
         outbound_due(e, i, now);
-    } else if (s->state == STATE_PROCESSING && x->is_excused) {
-        release_message(e, s, now, 0);
     } else if (s->state == STATE_PROCESSING) {
-        struct failure f = {
-            .event = EVENT_LEASE_EXPIRED,
-            .delay_ms = -1,
-            .error_class = span_str("lease_expired"),
-            .error = span_str("the lease ran out before the message was settled"),
-        };
-        fail_message(e, s, now, &f);
+        end_lease(e, s, now);
     } else {
         uint64_t id = s->id;
         emit_gone(e, &(struct record_gone){.queue = queue_at(&e->st, s->queue)->number,

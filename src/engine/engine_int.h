@@ -187,6 +187,9 @@ void fail_message(struct engine *e, struct slot *s, int64_t now, const struct fa
 void expire_message(struct engine *e, struct slot *s, int64_t now);
 void die_of_deliveries(struct engine *e, struct slot *s, int64_t now);
 void die_of_length(struct engine *e, struct slot *s, int64_t now);
+void succeed_message(struct engine *e, struct slot *s, int64_t now);
+/* The same, observing the policy `rewind` (rewind.h). */
+void succeed_in_order(struct engine *e, struct slot *s, int64_t now);
 /* A message in processing is pending again, without a failure; delay_ms: until it is due. */
 void release_message(struct engine *e, struct slot *s, int64_t now, int64_t delay_ms);
 /* AMQP's two ways to give back a message in processing. */

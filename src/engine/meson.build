@@ -14,6 +14,7 @@ core_sources += files(
   'purge.c',
   'queues.c',
   'read.c',
+  'rewind.c',
   'settle.c',
   'sources/intake.c',
   'sources/outbound.c',

@@ -33,10 +33,13 @@ struct claim {
     int64_t lease_ms; /* 0 = the queue's; CLAIM_HELD: no time, it ends with the connection */
     /* of payload and headers together; the first message is given whatever its size */
     size_t bytes_max;
+    size_t
+        record_bytes_max; /* the same limit for whole records, with their metadata; 0 = the default */
     struct span worker, worker_version;
-    uint32_t holder; /* as the caller counts (engine_follow_claims); 0 = nobody is told */
-    bool is_busy;    /* the worker holds other messages: it gets none that has to go alone */
-    bool is_push;    /* must match the queue's policy, else ERR_PUSH_QUEUE */
+    uint32_t holder;     /* as the caller counts (engine_follow_claims); 0 = nobody is told */
+    bool is_busy;        /* the worker holds other messages: it gets none that has to go alone */
+    bool is_one_per_key; /* takes no batch of a key, even with `order: batch` */
+    bool is_push;        /* must match the queue's policy, else ERR_PUSH_QUEUE */
     /* Set when the message given goes alone, or one that waits for a worker that is not busy is next; or
      * NULL. */
     bool *ret_alone;
@@ -54,15 +57,16 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
 struct claim_info {
     uint32_t lease, payload_bytes;
 };
-/* Describes a message that engine_claim has just returned, without reading the log. */
+/* Describes a message that exists, such as one that engine_claim has just returned, without reading the
+ * log. */
 struct claim_info engine_claim_info(const struct engine *e, uint64_t id);
 
 /* Has `told` called whenever a message that was claimed with a `holder` changes: EVENT_CLAIMED, EVENT_NONE (its
- * lease was extended), or what ended the claim. `until`: the end of its lease, 0 = it has none. Verbs are
- * not to be called from there. */
+ * lease was extended), or what ended the claim. `until`: the end of its lease, 0 = it has none; `bytes`: of its
+ * payload. Verbs are not to be called from there. */
 void engine_follow_claims(struct engine *e,
                           void (*told)(void *ctx, uint32_t holder, enum event event, int64_t at,
-                                       int64_t until),
+                                       int64_t until, uint32_t bytes),
                           void *ctx);
 
 enum settle_action {
@@ -93,6 +97,7 @@ struct settle {
     bool permanent;   /* fail: dead at once */
     /* succeed, extend: also when its lease ran out since: while it waits again, or whoever has it now */
     bool is_late;
+    bool is_void_after_replay; /* is_late does not reach across a replay, redrive or move */
     bool is_stopping; /* extend: its worker is being stopped: the end of this lease counts not */
     bool is_generic;  /* fail: the front end supplied the texts, so a known error replaces them */
     bool is_delay_minimum; /* fail: the backoff applies if it is longer than delay_ms */

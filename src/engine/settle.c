@@ -1,4 +1,5 @@
 #include "engine/guard.h"
+#include "engine/rewind.h"
 #include "engine/routing/unrouted.h"
 
 #include <assert.h>
@@ -13,7 +14,7 @@ static void emit_success(struct engine *e, const struct slot *s, int64_t now) {
     emit_state(e, &r);
 }
 
-static void succeed(struct engine *e, struct slot *s, int64_t now) {
+void succeed_message(struct engine *e, struct slot *s, int64_t now) {
     struct queue *q = queue_at(&e->st, s->queue);
     if (s->state == STATE_PROCESSING) /* else that attempt was counted when its lease ran out */
         duration_note(q, now - (int64_t)s->updated_at);
@@ -24,6 +25,14 @@ static void succeed(struct engine *e, struct slot *s, int64_t now) {
     else
         emit_success(e, s, now);
     breaker_note(e, q, now, true, (struct span){0});
+}
+
+void succeed_in_order(struct engine *e, struct slot *s, int64_t now) {
+    if (rewind_defer_success(e, s, now))
+        return;
+    uint32_t successor = rewind_successor(e, s);
+    succeed_message(e, s, now);
+    rewind_after_success(e, successor, now);
 }
 
 void release_message(struct engine *e, struct slot *s, int64_t now, int64_t delay_ms) {
@@ -78,6 +87,14 @@ static bool is_from_lost_history(struct engine *e, const struct slot *s,
            !delivery_predates_fork(e, s);
 }
 
+/* After a rewind, a late report would skip a message that has to be delivered again. */
+static bool accepts_late(const struct engine *e, const struct queue *q, const struct slot *s,
+                         const struct settle *item) {
+    const struct letter *l = item->is_void_after_replay ? slot_letter(&e->st, s) : NULL;
+    return item->lease <= s->deliveries && !q->effective.rewinds &&
+           (!l || item->lease > l->deliveries_before);
+}
+
 static enum err settle_one(struct engine *e, int64_t now, struct queue *q,
                            const struct settle *item) {
     uint32_t i = slot_find(&e->st, item->id);
@@ -88,10 +105,12 @@ static enum err settle_one(struct engine *e, int64_t now, struct queue *q,
         return ERR_NO_MESSAGE;
     if (s->extra && extra_at(&e->st, s->extra)->is_outbound)
         return ERR_WRONG_STATE;
-    bool is_late = item->is_late && item->lease <= s->deliveries;
+    if (q->effective.rewinds && rewind_is_provisional(e, s))
+        return item->lease ? ERR_STALE_LEASE : ERR_WRONG_STATE;
+    bool is_late = item->is_late && accepts_late(e, q, s, item);
     bool waits = s->state == STATE_PENDING && !is_unrouted(s, slot_extra(&e->st, s));
     if (is_late && item->action == SETTLE_SUCCEED && (s->state == STATE_PROCESSING || waits)) {
-        succeed(e, s, now);
+        succeed_in_order(e, s, now);
         return OK;
     }
     /* A held one may not go beside the others of its key. */
@@ -104,10 +123,11 @@ static enum err settle_one(struct engine *e, int64_t now, struct queue *q,
         return ERR_STALE_LEASE;
     if (s->state != STATE_PROCESSING)
         return item->lease ? ERR_STALE_LEASE : ERR_WRONG_STATE;
+    uint32_t successor = rewind_successor(e, s);
     switch (item->action) {
     case SETTLE_SUCCEED:
-        succeed(e, s, now);
-        break;
+        succeed_in_order(e, s, now);
+        return OK;
     case SETTLE_FAIL:
         fail(e, s, now, item);
         break;
@@ -116,7 +136,7 @@ static enum err settle_one(struct engine *e, int64_t now, struct queue *q,
         break;
     case SETTLE_EXTEND:
         extend(e, s, now, item);
-        break;
+        return OK;
     case SETTLE_RETURN:
         return_message(e, s, now, item);
         break;
@@ -124,6 +144,7 @@ static enum err settle_one(struct engine *e, int64_t now, struct queue *q,
         reject_message(e, s, now, item);
         break;
     }
+    rewind_after_failure(e, successor, now);
     return OK;
 }
 

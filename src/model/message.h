@@ -188,8 +188,13 @@ struct message_view {
     struct span envelope; /* packed (model/metadata/envelope.h), or empty */
     /* its queue's dead-letter exchange led nowhere: it is dead, or pending until there is a way */
     bool is_unroutable;
-    bool is_letter;                  /* dead, or moved to another queue since, and pending there */
-    struct span source;              /* the queue where it failed, if another queue stores it */
+    bool is_letter;     /* dead, or moved to another queue since, and pending there */
+    struct span source; /* the queue where it failed, if another queue stores it */
+    /* Like `reason` and `died_at`, but also set while a consumer of the dead-letter queue holds the letter. */
+    struct {
+        enum reason reason;
+        int64_t at;
+    } death;
     bool is_held;                    /* pending: waits behind the head of its key */
     bool is_outbound;                /* redriven to a broker (engine/sources/outbound.c) */
     struct span provenance;          /* a packed source_origin (model/source_record.h), or empty */

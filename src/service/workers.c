@@ -165,6 +165,14 @@ uint32_t workers_join(struct workers *all, int64_t now, const struct worker_who 
     return w->number;
 }
 
+const struct worker *workers_follow(struct workers *all, uint32_t number, void (*f)(void *ctx),
+                                    void *ctx) {
+    struct worker *w = all->places[number];
+    w->on_settled = f;
+    w->ctx = ctx;
+    return w;
+}
+
 void workers_leave(struct workers *all, uint32_t number) {
     if (number == 0)
         return;
@@ -187,7 +195,8 @@ static void end_claim(struct workers *all, struct worker *w, int64_t at) {
         join_idle(all, w, at);
 }
 
-static void told(void *ctx, uint32_t holder, enum event event, int64_t at, int64_t until) {
+static void told(void *ctx, uint32_t holder, enum event event, int64_t at, int64_t until,
+                 uint32_t bytes) {
     struct workers *all = ctx;
     struct worker *w = all->places[holder];
     if (event == EVENT_LEASE_EXPIRED)
@@ -197,6 +206,7 @@ static void told(void *ctx, uint32_t holder, enum event event, int64_t at, int64
     if (event == EVENT_CLAIMED || event == EVENT_NONE) {
         w->lease_until = until;
         w->lease_ms = until != 0 ? until - at : 0;
+        w->bytes_in_hand += event == EVENT_CLAIMED ? bytes : 0;
         if (event == EVENT_CLAIMED && w->in_hand++ == 0)
             leave_idle(all, w);
         return;
@@ -204,6 +214,9 @@ static void told(void *ctx, uint32_t holder, enum event event, int64_t at, int64
     w->succeeded += event == EVENT_SUCCEEDED;
     w->failed += event == EVENT_FAILED;
     w->released += event == EVENT_RELEASED || event == EVENT_EXPIRED;
+    w->bytes_in_hand -= bytes;
+    if (w->stays && w->on_settled != NULL)
+        w->on_settled(w->ctx);
     end_claim(all, w, at);
 }
 

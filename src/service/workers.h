@@ -35,8 +35,11 @@ struct worker {
     int64_t since, heard_at, idle_at;
     uint32_t waits;                /* claims of it that wait for a message */
     uint32_t in_hand;              /* messages */
+    uint64_t bytes_in_hand;        /* of their payloads */
     int64_t lease_ms, lease_until; /* given last; 0 = none that has a time */
     uint64_t succeeded, failed, released, expired;
+    void (*on_settled)(void *ctx); /* see workers_follow */
+    void *ctx;
 };
 
 struct workers {
@@ -62,6 +65,10 @@ void workers_wait_no_more(struct workers *all, int64_t now, uint32_t number);
 
 /* The same for one who gets messages until it leaves; its number is good as long. 0 as above. */
 uint32_t workers_join(struct workers *all, int64_t now, const struct worker_who *who);
+/* Calls f whenever a lease of a worker that joined ends, by any means, until it leaves. f runs inside an
+ * engine operation and must not call another. The result is valid until the worker leaves. */
+const struct worker *workers_follow(struct workers *all, uint32_t number, void (*f)(void *ctx),
+                                    void *ctx);
 void workers_leave(struct workers *all, uint32_t number); /* 0 is fine */
 
 enum worker_state {

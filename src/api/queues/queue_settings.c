@@ -32,6 +32,7 @@ struct update {
     bool declares;
     struct queue_declare declaration;
     struct act act;
+    struct span dead_letter_topic;
     bool is_patch, is_dry_run, expires_moved;
 };
 
@@ -101,6 +102,7 @@ static bool read_update(struct call *c, const struct current *q, const struct js
     query_read(c->request->query, names, values, &c->api->scratch, errors);
     u->act.reason = parameter_text(values[0], "reason", LIMIT_AUDIT_REASON, errors);
     u->expires_moved = policy_expires_moved(document);
+    u->dead_letter_topic = policy_dead_letter_topic(document);
     u->is_dry_run = parameter_flag(values[1], "dry_run", errors);
     if (!call_actor(c, &u->act.actor) || !call_is_valid(c) ||
         !queue_push_is_permitted(c, u->texts.extensions, extensions))
@@ -121,6 +123,11 @@ static bool is_permitted(struct call *c, const struct current *q, const struct u
     if (u->declares &&
         (u->declaration.settings.has_dlx || !engine_vhost_is_there(call_engine(c), vhost)) &&
         !call_require(c, ACTION_ADMINISTER, WHOLE_SERVER))
+        return false;
+    const struct dead_topic *topic = q->exists ? &q->view.effective->dead_topic : NULL;
+    bool keeps_topic =
+        topic != NULL && topic->is_own && span_equal(topic->name, u->dead_letter_topic);
+    if (!keeps_topic && !call_require_if_named(c, ACTION_DIVERT_TO, u->dead_letter_topic))
         return false;
     bool keeps_target = q->exists && span_equal(u->texts.target, q->view.texts->target);
     return keeps_target || call_require_if_named(c, ACTION_ROUTE_TO, u->texts.target);

@@ -82,7 +82,7 @@ static bool find_by_policy(struct engine *e, const struct queue *q, enum reason 
 
 void target_find(struct engine *e, const struct queue *q, const struct slot *s, int64_t now,
                  enum reason reason, struct target *t) {
-    bool has_exchange = q->effective.dead_topic.is_set;
+    bool has_exchange = dead_topic_takes(&q->effective, reason);
     if (!has_exchange && q->effective.texts.target.n == 0)
         return;
     struct record_message *m = &t->message;
@@ -148,9 +148,9 @@ static void append_line(struct engine *e, const struct slot *s, int64_t now,
 
 /* It goes on by itself when its time there is over. */
 static bool is_to_wait(const struct queue *q, const struct record_message *m) {
-    bool leads_on =
-        q->effective.dead_topic.is_set || (q->effective.texts.target.n > 0 &&
-                                           q->effective.base.target_reasons & 1U << REASON_EXPIRED);
+    bool leads_on = dead_topic_takes(&q->effective, REASON_EXPIRED) ||
+                    (q->effective.texts.target.n > 0 &&
+                     q->effective.base.target_reasons & 1U << REASON_EXPIRED);
     return m->image.expires_at && leads_on;
 }
 
@@ -224,7 +224,8 @@ static void append_copies(struct engine *e, int64_t now, const struct queue *fro
         copy.queue = q->number;
         copy.how = MESSAGE_ACCEPTED;
         copy.moved_from = 0;
-        copy.created_at = now;
+        if (!from->effective.dead_topic.is_own)
+            copy.created_at = now;
         copy.idempotency_until = 0;
         copy.parent_id = 0;
         copy.origin_id = 0;

@@ -45,12 +45,12 @@ static void note_priority(const struct envelope *v, struct target *t) {
 }
 
 /* Without those that would close a circle. */
-static size_t leave_cycles_out(struct routes *r, const struct envelope *v) {
+static size_t leave_cycles_out(struct routes *r, const struct envelope *v, struct span own_vhost) {
     size_t n = 0;
     for (size_t i = 0; i < r->n; i++) {
         struct span vhost, name;
         scope_split(span_of(r->queues[i]->name, r->queues[i]->name_bytes), &vhost, &name);
-        if (!envelope_makes_cycle(v, name))
+        if (!span_equal(vhost, own_vhost) || !envelope_makes_cycle(v, name))
             r->queues[n++] = r->queues[i];
     }
     return n;
@@ -66,9 +66,12 @@ bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now, enum
     unpack(m->envelope, name, &v);
     note_priority(&v, t);
     enum reason as = reason_of(reason);
-    envelope_die(&v, name, as, now, topic->name, topic->has_key ? &topic->key : NULL);
+    struct span topic_vhost = vhost, topic_name = topic->name;
+    if (topic->is_own)
+        scope_split(topic->name, &topic_vhost, &topic_name);
+    envelope_die(&v, name, as, now, topic_name, topic->has_key ? &topic->key : NULL);
 
-    struct exchange *x = scope_name(vhost, topic->name, &e->scoped)
+    struct exchange *x = scope_name(topic_vhost, topic_name, &e->scoped)
                              ? exchange_by_name(&e->st, buf_span(&e->scoped))
                              : NULL;
     struct routes *r = &e->routed;
@@ -78,7 +81,7 @@ bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now, enum
     if (x)
         route(&e->st, x, &keys, r);
     if (as != REASON_REJECTED)
-        r->n = leave_cycles_out(r, &v);
+        r->n = leave_cycles_out(r, &v, vhost);
     t->by_exchange = true;
     t->is_unroutable = r->n == 0;
     if (r->n == 0)

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "engine/state/state.h"
+#include "model/policy/policy_extensions.h"
 #include "model/rabbitmq/rabbitmq_policy.h"
 
 #include <stdlib.h>
@@ -65,6 +66,7 @@ void queue_compile_policy(struct engine_state *st, struct queue *q, const struct
         q->effective.pattern = pattern ? pattern->image.policy.name : (struct span){0};
         a->merged = rabbitmq_policy_compile(&sources, &q->effective);
     }
+    policy_extensions_compile(q->extensions, &q->effective);
     if (q->effective.idle_expiry_ms != idle_expiry_ms)
         queue_note_expires(st, q);
     queue_note_length(st, q);

@@ -5,12 +5,12 @@
 #include "model/message.h"
 
 struct engine_state;
-struct extra;
 struct slot;
 
 /* What happened to a message that `holder` had, or has: EVENT_CLAIMED, EVENT_NONE (its lease was extended), else
- * what ended the claim. `until`: the end of its lease; 0 = it has none. */
-typedef void claim_told(void *ctx, uint32_t holder, enum event event, int64_t at, int64_t until);
+ * what ended the claim. `until`: the end of its lease; 0 = it has none. `bytes`: of its payload. */
+typedef void claim_told(void *ctx, uint32_t holder, enum event event, int64_t at, int64_t until,
+                        uint32_t bytes);
 
 struct holders {
     claim_told *told; /* NULL: nobody is told */
@@ -19,8 +19,8 @@ struct holders {
 
 /* It was handed out to that one (0 = nobody who counts). */
 void holder_set(struct engine_state *st, struct slot *s, uint32_t holder);
-/* After the change of a message that was in processing: `extra` is what it had. `has_it`: still. */
-void holder_follow(struct engine_state *st, struct extra *x, enum event event, int64_t at,
+/* After the change of a message that was in processing, while it has its extra. `has_it`: still. */
+void holder_follow(struct engine_state *st, const struct slot *s, enum event event, int64_t at,
                    bool has_it);
 /* A message is gone, or about to be. */
 void holder_forget(struct engine_state *st, const struct slot *s);

@@ -274,6 +274,7 @@ void line_follow(struct engine_state *st, uint32_t slot) {
         return;
     uint32_t i = extra_at(st, s->extra)->line, line = p->line;
     bool is_wanted = belongs(st, s);
+    p->is_provisional &= s->state == STATE_PROCESSING;
     if (!line && !is_wanted)
         return;
     if (!line)
@@ -319,6 +320,12 @@ uint32_t line_next(const struct engine_state *st, uint32_t slot) {
         return 0;
     uint32_t next = place_at(st, p->behind)->slot;
     return slot_set(slot_at(st, next)) == SET_HELD ? next : 0;
+}
+
+uint32_t line_neighbor(const struct engine_state *st, const struct slot *s, bool is_after) {
+    const struct line_place *p = slot_line_place(st, s);
+    uint32_t i = !p ? 0 : is_after ? p->behind : p->before;
+    return i && !place_at(st, i)->is_placeholder ? place_at(st, i)->slot : 0;
 }
 
 void line_review(struct engine_state *st, uint32_t slot) {

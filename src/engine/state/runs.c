@@ -28,7 +28,7 @@ static void succeed(struct engine_state *st, struct slot *s, const struct record
     s->state = STATE_SUCCEEDED;
     st->live_bytes -= slot_extra(st, s)->history_bytes;
     if (s->extra)
-        holder_follow(st, extra_at(st, s->extra), r->event, r->at, false);
+        holder_follow(st, s, r->event, r->at, false);
     slot_drop_extra(st, s);
 }
 

@@ -511,7 +511,7 @@ void apply_state(struct engine_state *st, const struct record_state *r, uint64_t
     bool was_held = s->state == STATE_PROCESSING && s->extra;
     take_image(st, i, &r->image);
     if (was_held)
-        holder_follow(st, extra_at(st, s->extra), r->event.event, r->image.updated_at,
+        holder_follow(st, s, r->event.event, r->image.updated_at,
                       r->image.state == STATE_PROCESSING);
     enum event event = r->event.event;
     /* A letter that returns to its dead-letter queue keeps the error that it died of. */

@@ -113,6 +113,7 @@ struct line_place {
     uint8_t counted_as;      /* enum state, as its line counts it; STATE_COUNT = not at all */
     bool is_redriven;        /* counted in its line's `redriven` */
     bool is_placeholder;     /* for a letter in another queue (key_holds.h) */
+    bool is_provisional;     /* it succeeded ahead of its turn (engine/rewind.h); not durable */
     uint32_t before, behind; /* in the line; of the free ones: behind */
     uint32_t crowd;          /* held by hand: its crowd, which stood in its extra */
 };
@@ -557,6 +558,8 @@ void line_review(struct engine_state *st, uint32_t slot);
 /* Of a queue that goes in batches: the one that may go when this one was handed out; the first one of the line
  * whose turn it is. 0 = none. */
 uint32_t line_next(const struct engine_state *st, uint32_t slot);
+/* The slot after or before this one in its line, or 0. */
+uint32_t line_neighbor(const struct engine_state *st, const struct slot *s, bool is_after);
 uint32_t line_turn(const struct engine_state *st, const struct queue *q);
 void line_set(struct engine_state *st, uint32_t slot, uint64_t key, uint64_t rank);
 void line_clear(struct engine_state *st, uint32_t slot); /* it leaves its key for good */

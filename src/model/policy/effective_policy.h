@@ -3,6 +3,7 @@
  * the matching pattern policy whenever one of them changes. Spans are borrowed from them. Any thread. */
 #pragma once
 
+#include "model/message.h"
 #include "model/policy/policy.h"
 
 #include <stdbool.h>
@@ -34,6 +35,8 @@ enum priority_levels {
 /* The topic that receives the queue's dead letters. It takes precedence over a target queue. */
 struct dead_topic {
     bool is_set, has_key;
+    /* From the member `dead_letter_topic`: `name` is scoped, and expired and dropped messages stay. */
+    bool is_own;
     bool waits_for_route; /* an unroutable dead letter waits until a route exists */
     struct span name;     /* within the queue's vhost; empty is the default topic */
     struct span key;      /* replaces the message's routing key */
@@ -68,6 +71,7 @@ struct effective_policy {
     struct policy base;
     struct policy_texts texts;
     bool is_push; /* the texts have the extension `push` */
+    bool rewinds; /* they have `rewind`, and the order is ORDER_BATCH */
 
     struct ready_limit ready;
     int64_t ttl_max_ms;     /* upper bound on the TTL of every message; -1 = none */
@@ -98,6 +102,11 @@ static inline uint8_t effective_priority(const struct effective_policy *p, uint8
     if (p->priority_levels == PRIORITY_TWO_LEVELS)
         return priority >= PRIORITY_HIGH ? PRIORITY_HIGH : 0;
     return priority < p->priority_max ? priority : p->priority_max;
+}
+
+static inline bool dead_topic_takes(const struct effective_policy *p, enum reason reason) {
+    bool is_eviction = reason == REASON_EXPIRED || reason == REASON_MAX_LENGTH;
+    return p->dead_topic.is_set && !(p->dead_topic.is_own && is_eviction);
 }
 
 static inline bool ready_limit_allows(const struct ready_limit *l, uint64_t messages,

@@ -3,6 +3,7 @@
 #include "base/limits.h"
 #include "model/fingerprint/group_by.h"
 #include "model/mask.h"
+#include "model/policy/effective_policy.h"
 #include "model/policy/push_policy.h"
 
 #include <assert.h>
@@ -19,6 +20,34 @@ bool policy_expires_moved(const struct json *members) {
     return json_is(value, JSON_BOOL) && json_bool(value);
 }
 
+static void dead_letter_topic_check(const struct json *value, struct field_errors *errors) {
+    struct span name = json_is(value, JSON_STRING) ? json_string(value) : (struct span){0};
+    if (name.n == 0 || name.n > LIMIT_QUEUE_NAME || memchr(name.p, 0, name.n) != NULL)
+        field_error_add(errors, "", "dead_letter_topic", "wrong_type",
+                        "must be a topic name of 1 to %d bytes", LIMIT_QUEUE_NAME);
+}
+
+struct span policy_dead_letter_topic(const struct json *members) {
+    const struct json *value = policy_extension(members, "dead_letter_topic");
+    return json_is(value, JSON_STRING) ? json_string(value) : (struct span){0};
+}
+
+static void rewind_check(const struct json *value, struct field_errors *errors) {
+    if (!json_is(value, JSON_BOOL))
+        field_error_add(errors, "", "rewind", "wrong_type", "must be true or false");
+}
+
+void policy_extensions_compile(const struct json *members, struct effective_policy *p) {
+    const struct json *rewinds = policy_extension(members, "rewind");
+    p->rewinds = json_is(rewinds, JSON_BOOL) && json_bool(rewinds) && p->base.order == ORDER_BATCH;
+    struct span topic = policy_dead_letter_topic(members);
+    if (topic.n == 0)
+        return;
+    p->dead_topic = (struct dead_topic){.is_set = true, .is_own = true, .name = topic};
+    p->origins[COMPILED_DEAD_TOPIC] = POLICY_FROM_QUEUE;
+    p->origins[COMPILED_DEAD_KEY] = p->origins[COMPILED_DEAD_WAIT] = POLICY_FROM_DEFAULT;
+}
+
 static const struct extension {
     const char *name;
     /* Never called with null. It must reject values that could approach DUMP_BYTES_MAX. */
@@ -28,6 +57,8 @@ static const struct extension {
     {"group_by", group_by_check},
     {"expire_moved", expire_moved_check},
     {"push", push_policy_check},
+    {"dead_letter_topic", dead_letter_topic_check},
+    {"rewind", rewind_check},
     {NULL, NULL},
 };
 static_assert(sizeof extensions / sizeof *extensions <= POLICY_EXTENSIONS_MAX + 1, "the names fit");

@@ -4,7 +4,9 @@
 
 #include "model/fields.h"
 
-#define POLICY_EXTENSIONS_MAX 8
+struct effective_policy;
+
+#define POLICY_EXTENSIONS_MAX 12
 
 /* Fills in their names, followed by NULL. */
 void policy_extension_names(const char *ret[static POLICY_EXTENSIONS_MAX + 1]);
@@ -26,3 +28,7 @@ static inline const struct json *policy_extension(const struct json *extensions,
 
 /* True if retention.dead_seconds also applies to the letters that moved to dead-letter queues. */
 bool policy_expires_moved(const struct json *members);
+/* The scoped name in `dead_letter_topic`, or an empty span. It borrows from `members`. */
+struct span policy_dead_letter_topic(const struct json *members);
+/* Applies `dead_letter_topic` and `rewind`, which take precedence over other sources. */
+void policy_extensions_compile(const struct json *members, struct effective_policy *p);
