@@ -1,5 +1,6 @@
 core_sources += files(
   'pubsub/resource.c',
+  'pubsub/message.c',
   'sqs/attributes.c',
   'sqs/md5.c',
   'sqs/sign.c',
