@@ -22,6 +22,26 @@ void json_add_members_except(const struct json *object, const char *name, struct
     }
 }
 
+void json_add_string(struct span name, struct span value, struct buf *out) {
+    struct json_writer w;
+    json_add_name(name, out);
+    json_writer_init(&w, out);
+    json_put_string(&w, value);
+}
+
+void json_set_member(struct buf *object, const char *name, struct span value) {
+    struct json *old = object->n > 0 ? json_parse(buf_span(object), &(struct json_error){0}) : NULL;
+    buf_clear(object);
+    buf_add_byte(object, '{');
+    json_add_members_except(old, name, object);
+    if (value.n > 0) {
+        json_add_name(span_str(name), object);
+        buf_add_span(object, value);
+    }
+    buf_add_byte(object, '}');
+    json_free(old);
+}
+
 static void merge_member(struct span name, const struct json *target, const struct json *patch,
                          struct buf *out) {
     if (json_is(patch, JSON_NULL))

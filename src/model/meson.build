@@ -42,6 +42,7 @@ core_sources += files(
   'policy/policy_guards.c',
   'policy/policy_report.c',
   'policy/protocol_settings.c',
+  'policy/pubsub_settings.c',
   'policy/push_policy.c',
   'policy/rules.c',
   'policy/sqs_settings.c',

@@ -1,5 +1,8 @@
 #include "model/topic.h"
 
+#include "base/json_merge.h"
+#include "model/policy/protocol_settings.h"
+
 #define DELAY_MS_MAX (LIMIT_DELAY_SECONDS * INT64_C(1000))
 
 static struct json *parse(struct span text) {
@@ -25,8 +28,13 @@ const char *topic_arguments_read(struct exchange_new *x) {
     const struct json *window = json_get(arguments, TOPIC_WINDOW_ARGUMENT);
     const struct json *routing = json_get(arguments, TOPIC_ROUTING_ARGUMENT);
     int type = json_is(routing, JSON_STRING) ? exchange_type_parse(json_string(routing)) : -1;
+    struct field_errors errors = {0};
+    if (json_get(arguments, TOPIC_PROTOCOLS_ARGUMENT) != NULL)
+        protocol_settings_check_topic(json_get(arguments, TOPIC_PROTOCOLS_ARGUMENT), &errors);
     const char *error = NULL;
-    if (window != NULL && !is_window(window))
+    if (errors.count > 0)
+        error = TOPIC_PROTOCOLS_ARGUMENT " must be a valid protocols object of a topic";
+    else if (window != NULL && !is_window(window))
         error = TOPIC_WINDOW_ARGUMENT " must be an integer from 1 to 604800";
     else if (x->is_delayed && type < 0)
         error = TOPIC_ROUTING_ARGUMENT " must be direct, fanout, topic or headers";
@@ -69,4 +77,34 @@ int64_t topic_delay_ms(struct span headers) {
         ms = decimal(json_string(v));
     json_free(object);
     return ms <= 0 ? 0 : ms < (double)DELAY_MS_MAX ? (int64_t)ms : DELAY_MS_MAX;
+}
+
+static void add_protocols(struct span arguments, struct buf *out) {
+    struct json *object = parse(arguments);
+    const struct json *protocols = json_get(object, TOPIC_PROTOCOLS_ARGUMENT);
+    if (json_is(protocols, JSON_OBJECT))
+        json_dump(protocols, out);
+    json_free(object);
+}
+
+struct json *topic_protocols_parse(struct span arguments) {
+    struct buf text;
+    buf_init(&text, SIZE_MAX);
+    add_protocols(arguments, &text);
+    struct json *protocols = parse(buf_span(&text));
+    buf_release(&text);
+    return protocols;
+}
+
+static struct span unless_empty(struct span object) {
+    return span_equal_str(object, "{}") ? span_of(NULL, 0) : object;
+}
+
+void topic_protocols_set(struct buf *arguments, const char *protocol, struct span settings) {
+    struct buf protocols;
+    buf_init(&protocols, SIZE_MAX);
+    add_protocols(buf_span(arguments), &protocols);
+    json_set_member(&protocols, protocol, unless_empty(settings));
+    json_set_member(arguments, TOPIC_PROTOCOLS_ARGUMENT, unless_empty(buf_span(&protocols)));
+    buf_release(&protocols);
 }

@@ -1,6 +1,9 @@
 core_sources += files(
   'acknowledge.c',
+  'admin.c',
   'admin_methods.c',
+  'admin_subscriptions.c',
+  'admin_topics.c',
   'data_methods.c',
   'deliveries.c',
   'front.c',
@@ -10,4 +13,6 @@ core_sources += files(
   'seek_methods.c',
   'streaming_pull.c',
   'subscription.c',
+  'subscription_draft.c',
+  'subscription_view.c',
 )

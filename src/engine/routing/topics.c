@@ -1,20 +1,27 @@
 #include "engine/routing/topics.h"
 
 #include "base/mem.h"
-#include "engine/engine_int.h"
+#include "engine/dead_letters/vacate.h"
+#include "model/policy/policy_extensions.h"
+#include "model/predicate/binding_filter.h"
 
 #include <stdlib.h>
+
+static struct audit_entry topic_entry(int64_t now, enum audit_action action, struct span topic,
+                                      struct span queue, const struct act *act) {
+    struct act who = act_cut(act);
+    return (struct audit_entry){.at = now,
+                                .action = action,
+                                .queue = queue,
+                                .scope = topic,
+                                .actor = who.actor,
+                                .reason = who.reason};
+}
 
 /* A removal must succeed on a full disk, so it may go without its entry. */
 static void audit(struct engine *e, int64_t now, enum audit_action action, struct span topic,
                   struct span queue, const struct act *act) {
-    struct act who = act_cut(act);
-    const struct audit_entry entry = {.at = now,
-                                      .action = action,
-                                      .queue = queue,
-                                      .scope = topic,
-                                      .actor = who.actor,
-                                      .reason = who.reason};
+    const struct audit_entry entry = topic_entry(now, action, topic, queue, act);
     if (!log_has_room(e->log, LOG_USE_REMOVE, audit_bytes(&entry)))
         return;
     log_frame_begin(e->log, audit_bytes(&entry));
@@ -28,6 +35,29 @@ enum err engine_topic_create(struct engine *e, int64_t now, const struct exchang
     if (err == OK)
         audit(e, now, AUDIT_TOPIC_CREATED, topic->name, (struct span){0}, act);
     return err;
+}
+
+enum err engine_topic_configure(struct engine *e, int64_t now, struct span topic,
+                                struct span arguments, const struct act *act) {
+    const struct exchange *x = exchange_by_name(&e->st, topic);
+    if (!x)
+        return ERR_NO_EXCHANGE;
+    if (arguments.n > LIMIT_ARGUMENTS)
+        return ERR_TOO_LARGE;
+    if (arguments_equal(arguments, x->image.arguments))
+        return OK;
+    struct record_exchange r = x->image;
+    r.arguments = arguments;
+    const struct audit_entry entry =
+        topic_entry(now, AUDIT_TOPIC_CHANGED, topic, (struct span){0}, act);
+    size_t bytes = exchange_bytes(&r) + audit_bytes(&entry);
+    if (!log_has_room(e->log, LOG_USE_ACCEPT, bytes))
+        return ERR_DISK_FULL;
+    log_frame_begin(e->log, bytes);
+    append_audit(e, &entry); /* first: `topic` may point into the image that is replaced */
+    append_exchange(e, &r);
+    log_frame_end(e->log);
+    return OK;
 }
 
 enum err engine_topic_delete(struct engine *e, int64_t now, struct span topic, bool if_unused,
@@ -125,4 +155,88 @@ enum err engine_subscribe(struct engine *e, int64_t now, const struct subscripti
     if (err == OK)
         *ret_existed = existed;
     return err;
+}
+
+/* Empties a deleted queue of that name (`old`, or NULL), except for its dead letters. */
+static enum err prepare_queue(struct engine *e, struct queue *old, const struct policy *policy) {
+    uint32_t unlimited = UINT32_MAX;
+    if (!old)
+        return e->st.live_queues < LIMIT_QUEUES ? OK : ERR_TOO_MANY_QUEUES;
+    if (!old->deleted_at)
+        return ERR_IN_USE;
+    if (policy->order != old->effective.base.order &&
+        queue_dead(old) + old->count[STATE_DISCARDED] > 0)
+        return ERR_NOT_EMPTY;
+    return queue_make_way(e, old, &unlimited) ? OK : ERR_DISK_FULL;
+}
+
+static enum err emit_subscription(struct engine *e, int64_t now, const struct record_queue *queue,
+                                  const struct binding_new *b, const struct act *act) {
+    const struct record_binding binding = {.binding = e->st.topology.next_binding,
+                                           .source = exchange_by_name(&e->st, b->source)->number,
+                                           .destination = queue->queue,
+                                           .key = b->key,
+                                           .arguments = b->arguments};
+    const struct audit_entry entries[] = {
+        topic_entry(now, AUDIT_QUEUE_CREATED, (struct span){0}, b->destination, act),
+        topic_entry(now, AUDIT_SUBSCRIBED, b->source, b->destination, act)};
+    size_t bytes = queue_bytes(queue) + binding_bytes(&binding) + audit_bytes(&entries[0]) +
+                   audit_bytes(&entries[1]);
+    if (!log_has_room(e->log, LOG_USE_ACCEPT, bytes))
+        return ERR_DISK_FULL;
+    log_frame_begin(e->log, bytes);
+    append_audit(e, &entries[0]);
+    append_audit(e, &entries[1]);
+    append_queue(e, queue);
+    append_binding(e, &binding);
+    log_frame_end(e->log);
+    return OK;
+}
+
+enum err engine_subscription_create(struct engine *e, int64_t now,
+                                    const struct binding_new *binding,
+                                    const struct queue_config *config, const struct act *act) {
+    if (!exchange_by_name(&e->st, binding->source))
+        return ERR_NO_EXCHANGE;
+    if (binding->arguments.n > LIMIT_ARGUMENTS)
+        return ERR_TOO_LARGE;
+    if (!binding_filter_is_valid(binding->arguments, &(struct predicate_error){0}))
+        return ERR_INVALID;
+    if (e->st.topology.live_bindings >= LIMIT_BINDINGS)
+        return ERR_TOO_MANY_BINDINGS;
+    if (!log_allows_format(e->log, 3))
+        return ERR_OLD_NODE;
+    enum err err = prepare_queue(e, queue_by_name(&e->st, binding->destination), config->policy);
+    if (err != OK)
+        return err;
+    const struct queue *old = queue_by_name(&e->st, binding->destination);
+    struct record_queue r =
+        old ? queue_image(old) : new_queue(e, now, binding->destination, NULL, NULL);
+    struct buf storage;
+    buf_init(&storage, SIZE_MAX);
+    r.deleted_at = 0;
+    r.policy = *config->policy;
+    r.texts = *config->texts;
+    r.texts.extensions =
+        policy_extensions_inherit_mask(r.texts.extensions, old ? old->extensions : NULL, &storage);
+    r.extras = *config->protocols;
+    err = r.texts.extensions.n > LIMIT_POLICY_TEXT ? ERR_TOO_LARGE
+                                                   : emit_subscription(e, now, &r, binding, act);
+    buf_release(&storage);
+    return err;
+}
+
+bool engine_oldest_binding(const struct engine *e, struct span queue, struct binding_new *ret) {
+    const struct queue *q = queue_in_use(&e->st, queue);
+    const struct binding *oldest = NULL;
+    for (uint32_t i = q ? binding_to(&e->st, q->number, false) : 0; i;) {
+        const struct binding *b = binding_at(&e->st, i);
+        if (!b->to_exchange && b->destination == q->number &&
+            (!oldest || b->number < oldest->number))
+            oldest = b;
+        i = b->next_by_destination;
+    }
+    if (oldest)
+        *ret = binding_view(&e->st, oldest);
+    return oldest != NULL;
 }

@@ -2,11 +2,15 @@
  * bindings from that exchange. The rules of engine/routing/topology.h apply. */
 #pragma once
 
+#include "engine/queues.h"
 #include "engine/routing/topology.h"
 
 /* The errors of engine_exchange_declare. */
 enum err engine_topic_create(struct engine *e, int64_t now, const struct exchange_new *topic,
                              const struct act *act) MUST_CHECK;
+/* Replaces the topic's arguments. ERR_NO_EXCHANGE, ERR_TOO_LARGE, ERR_DISK_FULL. */
+enum err engine_topic_configure(struct engine *e, int64_t now, struct span topic,
+                                struct span arguments, const struct act *act) MUST_CHECK;
 /* Keeps the subscribed queues. ERR_NO_EXCHANGE, ERR_IN_USE (only with `if_unused`), ERR_DISK_FULL. */
 enum err engine_topic_delete(struct engine *e, int64_t now, struct span topic, bool if_unused,
                              const struct act *act) MUST_CHECK;
@@ -23,6 +27,18 @@ struct subscription {
  * engine_queue_put and engine_bind. */
 enum err engine_subscribe(struct engine *e, int64_t now, const struct subscription *s,
                           const struct act *act, bool *ret_existed) MUST_CHECK;
+
+/* Creates a queue and its binding in one frame. All of the config's pointers are required. ERR_IN_USE if the queue exists;
+ * ERR_NOT_EMPTY if a deleted queue of that name holds dead letters and has another order; ERR_OLD_NODE; the errors of
+ * engine_subscribe. */
+enum err engine_subscription_create(struct engine *e, int64_t now,
+                                    const struct binding_new *binding,
+                                    const struct queue_config *config,
+                                    const struct act *act) MUST_CHECK;
+
+/* False if no binding leads to the queue. */
+bool engine_oldest_binding(const struct engine *e, struct span queue,
+                           struct binding_new *ret) MUST_CHECK;
 
 /* Calls f for the topic's bindings with a number above `after`, in order of creation, until it returns false. */
 void engine_topic_bindings(const struct engine *e, struct span topic, uint64_t after,

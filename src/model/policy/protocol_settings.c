@@ -2,6 +2,7 @@
 
 #include "base/json_merge.h"
 #include "base/limits.h"
+#include "model/policy/pubsub_settings.h"
 #include "model/policy/sqs_settings.h"
 
 #include <assert.h>
@@ -9,8 +10,11 @@
 
 #define FIELDS_MAX 32
 
-static const struct protocol_schema *const schemas[] = {&sqs_schema};
+static const struct protocol_schema *const schemas[] = {&sqs_schema, &pubsub_schema};
 enum { SCHEMAS = sizeof schemas / sizeof schemas[0] };
+
+static const struct protocol_schema *const topic_schemas[] = {&pubsub_topic_schema};
+enum { TOPIC_SCHEMAS = sizeof topic_schemas / sizeof topic_schemas[0] };
 
 static const struct protocol_schema *schema_find(struct span name) {
     for (size_t i = 0; i < SCHEMAS; i++) {
@@ -112,6 +116,27 @@ void protocol_settings_import(const struct json *protocols, struct span stored, 
         field_error_add(errors, "", "protocols", "too_long", "must be at most %d bytes as JSON",
                         LIMIT_EXTRAS);
     json_free(old);
+}
+
+void protocol_settings_check_topic(const struct json *protocols, struct field_errors *errors) {
+    if (!json_is(protocols, JSON_OBJECT)) {
+        field_error_add(errors, "", "protocols", "wrong_type", "must be an object");
+        return;
+    }
+    const char *names[TOPIC_SCHEMAS + 1] = {0};
+    struct buf unused;
+    buf_init(&unused, SIZE_MAX);
+    buf_add_byte(&unused, '{');
+    for (size_t i = 0; i < TOPIC_SCHEMAS; i++) {
+        const struct json *settings = json_get(protocols, names[i] = topic_schemas[i]->name);
+        if (json_is(settings, JSON_OBJECT))
+            import_protocol(topic_schemas[i], settings, NULL, &unused, errors);
+        else if (settings != NULL)
+            field_error_add(errors, "protocols.", names[i], "wrong_type", "must be an object");
+    }
+    buf_release(&unused);
+    fields_known(&(struct fields){.object = protocols, .prefix = "protocols.", .errors = errors},
+                 names);
 }
 
 bool protocol_settings_equal(struct span a, struct span b) {

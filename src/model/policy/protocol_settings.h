@@ -23,6 +23,8 @@ void protocol_settings_export(struct span stored, struct buf *out);
  * fields and unknown protocols of `stored`. Skips the member "amqp", which is the queue's declaration. */
 void protocol_settings_import(const struct json *protocols, struct span stored, struct buf *out,
                               struct field_errors *errors);
+/* Validates the protocol settings of a topic (model/topic.h), which are stored in their public form. */
+void protocol_settings_check_topic(const struct json *protocols, struct field_errors *errors);
 /* Compares two stored forms, ignoring local fields. */
 bool protocol_settings_equal(struct span a, struct span b);
 bool protocol_settings_has(struct span stored, const struct protocol_schema *protocol);

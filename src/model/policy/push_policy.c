@@ -10,6 +10,12 @@
 enum { KEY_BYTES_MIN = 24, HEADERS_MAX = 16, HEADER_NAME_BYTES_MAX = 64 };
 enum { TIMEOUT_SECONDS_DEFAULT = 15, TIMEOUT_SECONDS_MAX = 600, HOUR_SECONDS = 3600 };
 
+static const char *const formats[] = {"raw", "pubsub", "pubsub_unwrapped", "pubsub_payload", NULL};
+
+const char *push_format_name(enum push_format format) {
+    return formats[format];
+}
+
 static bool has_prefix(struct span text, const char *prefix) {
     return text.n >= strlen(prefix) &&
            strncasecmp((const char *)text.p, prefix, strlen(prefix)) == 0;
@@ -26,7 +32,7 @@ struct span push_url_origin(struct span url) {
     return span_of(url.p, n);
 }
 
-static const char *url_error(struct span url) {
+const char *push_url_error(struct span url) {
     struct span origin = push_url_origin(url);
     if (origin.n == 0 || origin.p[origin.n - 1] == '/')
         return "must begin with https:// or http:// and a host";
@@ -148,7 +154,6 @@ static void check_headers(const struct json *headers, struct field_errors *error
 struct push_policy push_policy_read(const struct json *push, struct field_errors *errors) {
     static const char *const names[] = {"url",     "secrets", "timeout_seconds",
                                         "headers", "format",  NULL};
-    static const char *const formats[] = {"raw", "pubsub", "pubsub_unwrapped", NULL};
     if (!json_is(push, JSON_OBJECT)) {
         field_error_add(errors, "", "push", "wrong_type", "must be an object or null");
         return (struct push_policy){0};
@@ -163,7 +168,7 @@ struct push_policy push_policy_read(const struct json *push, struct field_errors
         .secrets = field_get(&f, "secrets"),
         .headers = field_get(&f, "headers"),
     };
-    const char *error = url_error(p.url);
+    const char *error = push_url_error(p.url);
     if (field_get(&f, "url") == NULL)
         field_error_add(errors, "push.", "url", "required", "is required");
     else if (error != NULL && errors->count == 0)

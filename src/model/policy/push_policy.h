@@ -11,7 +11,14 @@
 #define PUSH_MASK "***"
 #define PUSH_GONE_REASON "the push endpoint answered 410 Gone"
 
-enum push_format { PUSH_RAW, PUSH_PUBSUB, PUSH_PUBSUB_UNWRAPPED };
+enum push_format {
+    PUSH_RAW,
+    /* These follow Pub/Sub's rules for responses. */
+    PUSH_PUBSUB,           /* a JSON envelope */
+    PUSH_PUBSUB_UNWRAPPED, /* the payload, with attributes and metadata as headers */
+    PUSH_PUBSUB_PAYLOAD,   /* only the payload */
+};
+const char *push_format_name(enum push_format format);
 
 /* Borrows from the JSON. Each secret and header value is a string, or an object that names a secret. */
 struct push_policy {
@@ -37,6 +44,8 @@ struct span push_policy_mask(struct span extensions, bool hides_path, struct buf
 /* The reverse, with the values of `current`. Adds an error for a mask without a value, or if the URL's origin changes. */
 struct span push_policy_unmask(struct span extensions, struct span current, struct buf *storage,
                                struct field_errors *errors);
+/* Returns NULL, or a static description that begins with a verb. */
+const char *push_url_error(struct span url);
 /* The scheme, host and port, as written. */
 struct span push_url_origin(struct span url);
 

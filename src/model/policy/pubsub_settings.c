@@ -1,0 +1,95 @@
+#include "model/policy/pubsub_settings.h"
+
+#include "model/predicate/attribute_filter.h"
+
+enum { IMMEDIATE_RETRIES = 20, TEXT_BYTES_MAX = 1024 };
+
+static bool is_string_map(const struct json *v, size_t count_max, size_t bytes_max) {
+    bool is_valid = json_is(v, JSON_OBJECT) && json_count(v) <= count_max;
+    for (size_t i = 0; is_valid && i < json_count(v); i++) {
+        size_t key_bytes = json_name_at(v, i).n;
+        const struct json *value = json_member_at(v, i);
+        is_valid = key_bytes > 0 && key_bytes <= bytes_max && json_is(value, JSON_STRING) &&
+                   json_string(value).n <= bytes_max;
+    }
+    return is_valid;
+}
+
+static const char *check_labels(const struct json *v) {
+    return is_string_map(v, PUBSUB_LABELS_MAX, PUBSUB_LABEL_BYTES_MAX)
+               ? NULL
+               : "must map at most 64 keys of 1 to 128 bytes to strings of up to 128";
+}
+
+static const char *check_oidc_token(const struct json *v) {
+    return is_string_map(v, 2, TEXT_BYTES_MAX)
+               ? NULL
+               : "must have the strings service_account_email and audience, of up to 1024 bytes";
+}
+
+static const struct protocol_field subscription_fields[] = {
+    {"exactly_once", "exactly_once", .kind = JSON_BOOL},
+    {"retain_acked", "retain_acked", .kind = JSON_BOOL},
+    {"detached", "detached", .kind = JSON_BOOL},
+    /* As they were given, because a client compares them with its configuration. The binding and the policy take precedence. */
+    {"filter", "filter", JSON_STRING, .max = ATTRIBUTE_FILTER_BYTES_MAX},
+    {"min_backoff_ms", "min_backoff_ms", JSON_INTEGER, 0, PUBSUB_BACKOFF_MS_MAX, NULL},
+    {"max_backoff_ms", "max_backoff_ms", JSON_INTEGER, 0, PUBSUB_BACKOFF_MS_MAX, NULL},
+    /* These have no effect. */
+    {"expiration_seconds", "expiration_seconds", JSON_INTEGER, 0, INT32_MAX, NULL}, /* 0: never */
+    {"labels", "labels", JSON_OBJECT, .check = check_labels},
+    {"push_attributes", "push_attributes", JSON_OBJECT, .check = check_labels},
+    {"oidc_token", "oidc_token", JSON_OBJECT, .check = check_oidc_token},
+    {0},
+};
+
+static const struct protocol_field topic_fields[] = {
+    {"labels", "labels", JSON_OBJECT, .check = check_labels},
+    {"retention_seconds", "retention_seconds", JSON_INTEGER, PUBSUB_RETENTION_SECONDS_MIN,
+     PUBSUB_RETENTION_SECONDS_MAX, NULL},
+    {0},
+};
+
+const struct protocol_schema pubsub_schema = {.name = "pubsub", .fields = subscription_fields};
+const struct protocol_schema pubsub_topic_schema = {.name = "pubsub", .fields = topic_fields};
+
+static struct backoff doubling(uint32_t zeros, int64_t min_ms, int64_t max_ms) {
+    struct backoff b = policy_default().backoff;
+    b.kind = BACKOFF_LIST;
+    b.list_count = zeros;
+    for (int64_t ms = min_ms; ms<max_ms; ms = ms> 0 ? 2 * ms : 1000)
+        b.list_seconds[b.list_count++] = (uint32_t)((ms + 999) / 1000);
+    b.list_seconds[b.list_count++] = (uint32_t)((max_ms + 999) / 1000);
+    return b;
+}
+
+/* Without a delay, a short outage would use up all attempts. */
+struct backoff pubsub_default_backoff(void) {
+    return doubling(IMMEDIATE_RETRIES, 1000, PUBSUB_BACKOFF_MS_MAX);
+}
+
+struct backoff pubsub_backoff(int64_t min_ms, int64_t max_ms) {
+    return doubling(0, min_ms, max_ms);
+}
+
+const char *pubsub_field_of(const char *field, const struct policy *p) {
+    const struct backoff immediate = pubsub_default_backoff();
+    const struct {
+        const char *field, *source;
+    } table[] = {
+        {"lease_seconds", "ack_deadline_seconds"},
+        {"ttl_seconds", "message_retention_duration"},
+        {"max_retries",
+         p->max_retries == LIMIT_POLICY_RETRIES ? "CreateSubscription" : "dead_letter_policy"},
+        {"dead_letter_topic", "dead_letter_policy"},
+        {"backoff", backoff_equal(&p->backoff, &immediate) ? "CreateSubscription" : "retry_policy"},
+        {"order", "enable_message_ordering"},
+        {"rewind", "enable_message_ordering"},
+        {"push", "push_config"},
+    };
+    for (size_t i = 0; i < sizeof table / sizeof *table; i++) {
+        if (strcmp(field, table[i].field) == 0)
+            return table[i].source;
+    }
+    return NULL;
+}

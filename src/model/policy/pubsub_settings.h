@@ -1,0 +1,22 @@
+/* The settings that only Pub/Sub reads (protocol_settings.h): those of a queue that is a subscription, and those of a topic. Pure
+ * functions; any thread. */
+#pragma once
+
+#include "model/policy/policy.h"
+#include "model/policy/protocol_settings.h"
+
+#define PUBSUB_LABELS_MAX 64
+#define PUBSUB_LABEL_BYTES_MAX 128
+#define PUBSUB_RETENTION_SECONDS_MIN 600
+#define PUBSUB_RETENTION_SECONDS_MAX (31 * 86400)
+#define PUBSUB_BACKOFF_MS_MAX 600000
+
+extern const struct protocol_schema pubsub_schema, pubsub_topic_schema;
+
+/* The backoff of a subscription without a retry policy. */
+struct backoff pubsub_default_backoff(void);
+/* The backoff of a retry policy: it doubles from the minimum to the maximum, rounded up to whole seconds. */
+struct backoff pubsub_backoff(int64_t min_ms, int64_t max_ms);
+
+/* The subscription field that sets a policy field, or NULL. */
+const char *pubsub_field_of(const char *field, const struct policy *p);

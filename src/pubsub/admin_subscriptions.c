@@ -1,0 +1,262 @@
+/* The calls that manage subscriptions. */
+#include "pubsub/admin.h"
+
+#include "base/mem.h"
+#include "engine/routing/topics.h"
+#include "model/predicate/binding_filter.h"
+#include "pubsub/data.h"
+#include "pubsub/subscription_draft.h"
+#include "pubsub/subscription_view.h"
+#include "push/push.h"
+
+#include <stdlib.h>
+
+/* Call after a subscription was created, changed or deleted. */
+static void notify(struct rpc *c, struct span queue) {
+    push_refresh(c->service->push, queue);
+    pubsub_consumers_refresh(c->pubsub, queue);
+}
+
+static void reply_subscription(struct rpc *c, struct span queue) {
+    struct pubsub_subscription s;
+    if (pubsub_subscription_load(c->service, queue, &s))
+        rpc_reply(c, pubsub_subscription_describe(c, &s));
+    else
+        (void)pubsub_fail_not_found(c, queue);
+}
+
+void pubsub_get_subscription(struct rpc *c) {
+    const Ps__NameRequest *request = c->request;
+    struct pubsub_subscription s;
+    if (pubsub_subscription_resolve(c, request->name, ACTION_INSPECT, &s))
+        rpc_reply(c, pubsub_subscription_describe(c, &s));
+}
+
+/* -- creating -------------------------------------------------------------------------------- */
+
+static bool create(struct rpc *c, struct span queue, struct span topic,
+                   const struct queue_config *config) {
+    const Ps__Subscription *request = c->request;
+    const struct act act = rpc_act(c);
+    struct buf arguments;
+    buf_init(&arguments, SIZE_MAX);
+    binding_filter_add(&arguments, pb_span(request->filter));
+    const struct binding_new binding = {
+        .source = topic, .destination = queue, .arguments = buf_span(&arguments)};
+    enum err e = engine_subscription_create(c->service->engine, c->now, &binding, config, &act);
+    buf_release(&arguments);
+    if (e == ERR_NOT_EMPTY)
+        return rpc_fail(c, GRPC_FAILED_PRECONDITION,
+                        "A deleted subscription of this name still holds dead letters, and had "
+                        "another value for enable_message_ordering. Choose another name, or "
+                        "remove them with nixie queues NAME --delete --discard.");
+    return rpc_check(c, e);
+}
+
+static void on_create_cancelled(struct rpc *c) {
+    (void)c;
+}
+
+void pubsub_create_subscription(struct rpc *c) {
+    static const struct rpc_hooks hooks = {.cancelled = on_create_cancelled,
+                                           .step = pubsub_create_subscription};
+    const Ps__Subscription *request = c->request;
+    struct scoped_name name;
+    struct exchange_view topic;
+    struct queue_amqp_view existing;
+    if (!pubsub_name_parse(c, request->name, RESOURCE_SUBSCRIPTION, &name))
+        return;
+    const struct span queue = scoped_span(&name);
+    if (!rpc_authorize(c, ACTION_DECLARE, queue) || !rpc_authorize(c, ACTION_ROUTE_TO, queue) ||
+        !pubsub_topic_resolve(c, request->topic, ACTION_CONSUME, &topic))
+        return;
+    if (engine_queue_amqp(c->service->engine, queue, &existing) == OK) {
+        (void)pubsub_fail_exists(c, queue);
+        return;
+    }
+    /* The backlog of a deleted subscription of this name is removed in steps. */
+    if (!engine_queue_is_free(c->service->engine, queue)) {
+        if (c->user == NULL)
+            rpc_defer(c, &hooks, c);
+        rpc_continue(c);
+        return;
+    }
+    struct subscription_draft draft;
+    struct queue_config config;
+    draft_init(&draft, c, queue, NULL);
+    if (draft_apply(&draft, request, NULL) && draft_finish(&draft, &config) &&
+        pubsub_project_ensure(c, queue) && create(c, queue, topic.name, &config)) {
+        notify(c, queue);
+        reply_subscription(c, queue);
+    }
+    draft_release(&draft);
+}
+
+/* -- changing -------------------------------------------------------------------------------- */
+
+static bool save(struct rpc *c, struct subscription_draft *draft) {
+    const struct act act = rpc_act(c);
+    struct queue_config config;
+    bool is_created;
+    if (!draft_finish(draft, &config) ||
+        !rpc_check(c, engine_queue_configure(c->service->engine, c->now, draft->queue, &config,
+                                             &act, &is_created)))
+        return false;
+    notify(c, draft->queue);
+    return true;
+}
+
+static bool update(struct rpc *c, const struct pubsub_subscription *s,
+                   const Ps__Subscription *fields, const Ps__FieldMask *mask) {
+    struct subscription_draft draft;
+    draft_init(&draft, c, scoped_span(&s->name), &s->queue);
+    bool is_saved = draft_apply(&draft, fields, mask) && save(c, &draft);
+    draft_release(&draft);
+    return is_saved;
+}
+
+void pubsub_update_subscription(struct rpc *c) {
+    const Ps__UpdateSubscriptionRequest *request = c->request;
+    const Ps__Subscription *fields = request->subscription;
+    struct pubsub_subscription s;
+    if (pubsub_subscription_resolve(c, fields != NULL ? fields->name : pb_str(""), ACTION_CONFIGURE,
+                                    &s) &&
+        draft_check_mask(c, request->update_mask) && update(c, &s, fields, request->update_mask))
+        reply_subscription(c, scoped_span(&s.name));
+}
+
+void pubsub_modify_push_config(struct rpc *c) {
+    const Ps__ModifyPushConfigRequest *request = c->request;
+    Ps__Subscription fields = PS__SUBSCRIPTION__INIT;
+    Ps__FieldMask mask = PS__FIELD_MASK__INIT;
+    ProtobufCBinaryData path = pb_str("push_config");
+    fields.push_config = request->push_config;
+    mask.paths = &path;
+    mask.n_paths = 1;
+    struct pubsub_subscription s;
+    if (pubsub_subscription_resolve(c, request->subscription, ACTION_CONFIGURE, &s) &&
+        update(c, &s, &fields, &mask))
+        rpc_reply(c, NULL);
+}
+
+/* -- deleting and detaching ------------------------------------------------------------------ */
+
+void pubsub_delete_subscription(struct rpc *c) {
+    const Ps__NameRequest *request = c->request;
+    const struct act act = rpc_act(c);
+    struct pubsub_subscription s;
+    if (!pubsub_subscription_resolve(c, request->name, ACTION_CONFIGURE, &s))
+        return;
+    enum err e = engine_queue_vacate(c->service->engine, c->now, scoped_span(&s.name), &act);
+    if (e == ERR_IN_USE) {
+        (void)rpc_fail(c, GRPC_FAILED_PRECONDITION,
+                       "The queue belongs to a source. Remove it with nixie source remove.");
+    } else if (rpc_check(c, e)) {
+        notify(c, scoped_span(&s.name));
+        rpc_reply(c, NULL);
+    }
+}
+
+struct detachment {
+    struct scoped_name queue;
+    struct purge purge;
+};
+
+static void on_detach_cancelled(struct rpc *c) {
+    free(c->user);
+}
+
+static void purge_backlog(struct rpc *c) {
+    struct detachment *d = c->user;
+    const struct act act = rpc_act(c);
+    enum err e = engine_queue_purge_some(c->service->engine, c->now, scoped_span(&d->queue), &act,
+                                         &d->purge);
+    if (e == OK && !d->purge.is_over) {
+        rpc_continue(c);
+        return;
+    }
+    free(d);
+    if (rpc_check(c, e))
+        rpc_reply(c, NULL);
+}
+
+static bool unsubscribe(struct rpc *c, struct span queue) {
+    struct engine *e = c->service->engine;
+    const struct act act = rpc_act(c);
+    for (struct binding_new b; engine_oldest_binding(e, queue, &b);) {
+        const struct subscription none = {.topic = pb_span(rpc_copy(c, b.source)), .queue = queue};
+        bool existed;
+        if (!rpc_check(c, engine_subscribe(e, c->now, &none, &act, &existed)))
+            return false;
+    }
+    return true;
+}
+
+/* Each step can be repeated, so a retry completes an interrupted call. */
+void pubsub_detach_subscription(struct rpc *c) {
+    static const struct rpc_hooks hooks = {.cancelled = on_detach_cancelled, .step = purge_backlog};
+    const Ps__NameRequest *request = c->request;
+    struct pubsub_subscription s;
+    if (!pubsub_subscription_resolve(c, request->name, ACTION_CONFIGURE, &s))
+        return;
+    struct subscription_draft draft;
+    draft_init(&draft, c, scoped_span(&s.name), &s.queue);
+    draft_set_detached(&draft);
+    bool is_detached = save(c, &draft) && unsubscribe(c, scoped_span(&s.name));
+    draft_release(&draft);
+    if (!is_detached)
+        return;
+    struct detachment *d = mem_alloc(sizeof *d);
+    *d = (struct detachment){.queue = s.name, .purge.scope = PURGE_ALL};
+    rpc_defer(c, &hooks, d);
+    purge_backlog(c);
+}
+
+/* -- listing --------------------------------------------------------------------------------- */
+
+struct subscription_list {
+    struct pubsub_page page;
+    Ps__Subscription *subscriptions[PUBSUB_PAGE_MAX];
+    struct span last_id;
+};
+
+static bool list_subscription(void *ctx, const struct queue_view *q) {
+    struct subscription_list *list = ctx;
+    struct rpc *c = list->page.call;
+    struct pubsub_subscription s;
+    if (pubsub_page_shows(&list->page, q->name) &&
+        pubsub_subscription_load(c->service, q->name, &s) && pubsub_page_add(&list->page, 0)) {
+        list->subscriptions[list->page.count - 1] = pubsub_subscription_describe(c, &s);
+        list->last_id = resource_id(q->name);
+    }
+    return !list->page.has_more;
+}
+
+/* The page token is the id of the last subscription. */
+void pubsub_list_subscriptions(struct rpc *c) {
+    const Ps__ListRequest *request = c->request;
+    struct subscription_list list = {0};
+    if (!pubsub_page_begin(c, &list.page) ||
+        !pubsub_project_parse(c, request->parent, &list.page.prefix))
+        return;
+    struct span token = pb_span(request->page_token);
+    if (token.n > LIMIT_QUEUE_NAME || (token.n > 0 && token.p[0] < 'A')) {
+        (void)rpc_fail(c, GRPC_INVALID_ARGUMENT, "page_token is invalid.");
+        return;
+    }
+    /* Ids begin with a letter, so starting at "A" skips the "//" of other vhosts. */
+    struct buf after;
+    buf_init(&after, SIZE_MAX);
+    buf_add_span(&after, scoped_span(&list.page.prefix));
+    buf_add_span(&after, token.n > 0 ? token : span_str("A"));
+    const struct queue_range range = {.prefix = scoped_span(&list.page.prefix),
+                                      .after = buf_span(&after)};
+    engine_queues_in(c->service->engine, &range, list_subscription, &list);
+    buf_release(&after);
+    Ps__ListSubscriptionsResponse response = PS__LIST_SUBSCRIPTIONS_RESPONSE__INIT;
+    response.subscriptions = list.subscriptions;
+    response.n_subscriptions = list.page.count;
+    if (list.page.has_more)
+        response.next_page_token = pb_bytes(list.last_id);
+    rpc_reply(c, &response);
+}

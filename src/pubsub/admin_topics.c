@@ -1,0 +1,258 @@
+/* The calls that manage topics. */
+#include "pubsub/admin.h"
+
+#include "base/json_merge.h"
+#include "engine/routing/topics.h"
+#include "model/topic.h"
+#include "pubsub/subscription.h"
+
+static const char *const mutable_fields[] = {
+    "labels",          "message_retention_duration",     "message_storage_policy", "kms_key_name",
+    "schema_settings", "ingestion_data_source_settings", "message_transforms",     NULL};
+
+/* -- settings -------------------------------------------------------------------------------- */
+
+static int64_t retention_ms(const struct json *settings) {
+    const struct json *seconds = json_get(settings, "retention_seconds");
+    return json_is(seconds, JSON_INTEGER) ? 1000 * json_integer(seconds) : 0;
+}
+
+int64_t pubsub_topic_retention_ms(const struct exchange_view *topic) {
+    struct json *protocols = topic_protocols_parse(topic->arguments);
+    int64_t ms = retention_ms(json_get(protocols, "pubsub"));
+    json_free(protocols);
+    return ms;
+}
+
+static Ps__Topic *describe(struct rpc *c, const struct exchange_view *x) {
+    struct json *protocols = topic_protocols_parse(x->arguments);
+    const struct json *settings = json_get(protocols, "pubsub");
+    Ps__Topic *t = rpc_alloc(c, sizeof *t);
+    ps__topic__init(t);
+    t->name = pubsub_name_format(c, x->name, RESOURCE_TOPIC);
+    t->labels = pubsub_labels_of(c, json_get(settings, "labels"), &t->n_labels);
+    if (retention_ms(settings) > 0)
+        t->message_retention_duration = pubsub_duration_new(c, retention_ms(settings));
+    json_free(protocols);
+    return t;
+}
+
+static bool is_supported(struct rpc *c, const Ps__Topic *t, const Ps__FieldMask *mask) {
+    const Ps__StoragePolicy *storage = t->message_storage_policy;
+    const struct {
+        const char *field;
+        bool is_set;
+    } features[] = {
+        {"message_storage_policy", storage != NULL && storage->n_allowed_persistence_regions > 0},
+        {"kms_key_name", t->kms_key_name.len > 0},
+        {"schema_settings", t->schema_settings != NULL},
+        {"ingestion_data_source_settings", t->ingestion_data_source_settings != NULL},
+        {"message_transforms", t->n_message_transforms > 0},
+        {"tags", t->n_tags > 0},
+    };
+    for (size_t i = 0; i < sizeof features / sizeof *features; i++) {
+        if (!pubsub_refuse_if(c, features[i].is_set && pubsub_mask_has(mask, features[i].field),
+                              features[i].field))
+            return false;
+    }
+    return true;
+}
+
+static bool edit_settings(struct rpc *c, const Ps__Topic *t, const Ps__FieldMask *mask,
+                          struct buf *settings, struct buf *value) {
+    if (pubsub_mask_has(mask, "labels")) {
+        if (!pubsub_labels_read(c, "labels", t->labels, t->n_labels, value))
+            return false;
+        json_set_member(settings, "labels", buf_span(value));
+    }
+    if (pubsub_mask_has(mask, "message_retention_duration")) {
+        int64_t seconds = 0;
+        if (t->message_retention_duration != NULL &&
+            !pubsub_retention_read(c, t->message_retention_duration, &seconds))
+            return false;
+        buf_clear(value);
+        if (seconds > 0)
+            buf_add_i64(value, seconds);
+        json_set_member(settings, "retention_seconds", buf_span(value));
+    }
+    return true;
+}
+
+/* Applies the masked fields to the topic's arguments. */
+static bool edit_arguments(struct rpc *c, const Ps__Topic *t, const Ps__FieldMask *mask,
+                           struct buf *arguments) {
+    struct buf settings, value;
+    buf_init(&settings, SIZE_MAX);
+    buf_init(&value, SIZE_MAX);
+    struct json *protocols = topic_protocols_parse(buf_span(arguments));
+    if (json_is(json_get(protocols, "pubsub"), JSON_OBJECT))
+        json_dump(json_get(protocols, "pubsub"), &settings);
+    bool is_valid = is_supported(c, t, mask) && edit_settings(c, t, mask, &settings, &value);
+    if (is_valid)
+        topic_protocols_set(arguments, "pubsub", buf_span(&settings));
+    json_free(protocols);
+    buf_release(&settings);
+    buf_release(&value);
+    return is_valid && (arguments->n <= LIMIT_ARGUMENTS ||
+                        rpc_fail(c, GRPC_INVALID_ARGUMENT,
+                                 "The topic's labels must together be less than %d bytes as JSON.",
+                                 LIMIT_ARGUMENTS));
+}
+
+/* -- one topic ------------------------------------------------------------------------------- */
+
+/* RabbitMQ's predeclared exchanges, which every vhost has. */
+static bool is_reserved(struct span topic) {
+    struct span id = resource_id(topic);
+    return id.n >= 4 && memcmp(id.p, "amq.", 4) == 0;
+}
+
+static bool check_not_reserved(struct rpc *c, struct span topic) {
+    return !is_reserved(topic) ||
+           rpc_fail(c, GRPC_INVALID_ARGUMENT, "Topic ids that begin with amq. are reserved.");
+}
+
+static void reply_topic(struct rpc *c, struct span name) {
+    struct exchange_view x;
+    if (rpc_check(c, engine_exchange(c->service->engine, name, &x)))
+        rpc_reply(c, describe(c, &x));
+}
+
+void pubsub_create_topic(struct rpc *c) {
+    const Ps__Topic *t = c->request;
+    struct scoped_name scoped;
+    struct exchange_view existing;
+    if (!pubsub_name_parse(c, t->name, RESOURCE_TOPIC, &scoped))
+        return;
+    struct exchange_new x = {
+        .name = scoped_span(&scoped), .type = EXCHANGE_FANOUT, .durable = true};
+    if (!rpc_authorize(c, ACTION_DECLARE, x.name) || !check_not_reserved(c, x.name))
+        return;
+    if (engine_exchange(c->service->engine, x.name, &existing) == OK) {
+        (void)pubsub_fail_exists(c, x.name);
+        return;
+    }
+    struct buf arguments;
+    buf_init(&arguments, SIZE_MAX);
+    if (edit_arguments(c, t, NULL, &arguments) && pubsub_project_ensure(c, x.name)) {
+        const struct act act = rpc_act(c);
+        x.arguments = buf_span(&arguments);
+        if (rpc_check(c, engine_topic_create(c->service->engine, c->now, &x, &act)))
+            reply_topic(c, x.name);
+    }
+    buf_release(&arguments);
+}
+
+void pubsub_get_topic(struct rpc *c) {
+    const Ps__NameRequest *request = c->request;
+    struct exchange_view x;
+    if (pubsub_topic_resolve(c, request->name, ACTION_INSPECT, &x))
+        rpc_reply(c, describe(c, &x));
+}
+
+void pubsub_update_topic(struct rpc *c) {
+    const Ps__UpdateTopicRequest *request = c->request;
+    struct exchange_view x;
+    if (!pubsub_topic_resolve(c, request->topic != NULL ? request->topic->name : pb_str(""),
+                              ACTION_CONFIGURE, &x) ||
+        !check_not_reserved(c, x.name) ||
+        !pubsub_mask_check(c, request->update_mask, mutable_fields))
+        return;
+    const struct span name = pb_span(rpc_copy(c, x.name));
+    const struct act act = rpc_act(c);
+    struct buf arguments;
+    buf_init(&arguments, SIZE_MAX);
+    buf_add_span(&arguments, x.arguments);
+    if (edit_arguments(c, request->topic, request->update_mask, &arguments) &&
+        rpc_check(c, engine_topic_configure(c->service->engine, c->now, name, buf_span(&arguments),
+                                            &act)))
+        reply_topic(c, name);
+    buf_release(&arguments);
+}
+
+void pubsub_delete_topic(struct rpc *c) {
+    const Ps__NameRequest *request = c->request;
+    struct exchange_view x;
+    if (!pubsub_topic_resolve(c, request->name, ACTION_CONFIGURE, &x) ||
+        !check_not_reserved(c, x.name))
+        return;
+    const struct span name = pb_span(rpc_copy(c, x.name));
+    const struct act act = rpc_act(c);
+    if (rpc_check(c, engine_topic_delete(c->service->engine, c->now, name, false, &act)))
+        rpc_reply(c, NULL);
+}
+
+/* -- lists ----------------------------------------------------------------------------------- */
+
+struct topic_list {
+    struct pubsub_page page;
+    Ps__Topic *topics[PUBSUB_PAGE_MAX];
+};
+
+static bool list_topic(void *ctx, const struct exchange_view *x) {
+    struct topic_list *list = ctx;
+    struct pubsub_page *page = &list->page;
+    struct span prefix = span_of(x->name.p, x->name.n - resource_id(x->name).n);
+    if (x->number > page->after && span_equal(prefix, scoped_span(&page->prefix)) &&
+        !is_reserved(x->name) && pubsub_page_shows(page, x->name) &&
+        pubsub_page_add(page, x->number))
+        list->topics[page->count - 1] = describe(page->call, x);
+    return !page->has_more;
+}
+
+void pubsub_list_topics(struct rpc *c) {
+    const Ps__ListRequest *request = c->request;
+    struct topic_list list;
+    if (!pubsub_page_begin_numbered(c, &list.page) ||
+        !pubsub_project_parse(c, request->parent, &list.page.prefix))
+        return;
+    engine_exchanges(c->service->engine, list_topic, &list);
+    Ps__ListTopicsResponse response = PS__LIST_TOPICS_RESPONSE__INIT;
+    response.topics = list.topics;
+    response.n_topics = list.page.count;
+    response.next_page_token = pubsub_page_token(&list.page);
+    rpc_reply(c, &response);
+}
+
+struct name_list {
+    struct pubsub_page page;
+    struct span queues[PUBSUB_PAGE_MAX];
+};
+
+/* A queue of another protocol can have several bindings from the topic. */
+static bool is_listed(const struct name_list *list, struct span queue) {
+    for (size_t i = 0; i < list->page.count; i++) {
+        if (span_equal(list->queues[i], queue))
+            return true;
+    }
+    return false;
+}
+
+static bool list_subscriber(void *ctx, uint64_t number, const struct binding_new *b) {
+    struct name_list *list = ctx;
+    struct pubsub_page *page = &list->page;
+    struct pubsub_subscription s;
+    if (!b->to_exchange && pubsub_page_shows(page, b->destination) &&
+        pubsub_subscription_load(page->call->service, b->destination, &s) &&
+        !is_listed(list, b->destination) && pubsub_page_add(page, number))
+        list->queues[page->count - 1] = b->destination;
+    return !page->has_more;
+}
+
+void pubsub_list_topic_subscriptions(struct rpc *c) {
+    const Ps__ListRequest *request = c->request;
+    struct exchange_view x;
+    struct name_list list;
+    if (!pubsub_topic_resolve(c, request->parent, ACTION_INSPECT, &x) ||
+        !pubsub_page_begin_numbered(c, &list.page))
+        return;
+    engine_topic_bindings(c->service->engine, x.name, list.page.after, list_subscriber, &list);
+    Ps__ListTopicSubscriptionsResponse response = PS__LIST_TOPIC_SUBSCRIPTIONS_RESPONSE__INIT;
+    ProtobufCBinaryData names[PUBSUB_PAGE_MAX];
+    for (size_t i = 0; i < list.page.count; i++)
+        names[i] = pubsub_name_format(c, list.queues[i], RESOURCE_SUBSCRIPTION);
+    response.subscriptions = names;
+    response.n_subscriptions = list.page.count;
+    response.next_page_token = pubsub_page_token(&list.page);
+    rpc_reply(c, &response);
+}
