@@ -102,6 +102,8 @@ bool span_is_utf8(struct span s) {
                 break;
             i += sizeof words[0];
         }
+        while (i < s.n && s.p[i] < 0x80)
+            i++;
         if (i == s.n)
             return true;
         size_t length = utf8_sequence(s.p + i, s.n - i);

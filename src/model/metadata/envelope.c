@@ -229,10 +229,14 @@ static void get_deaths(struct reader *r, struct envelope *v) {
         r->is_bad = true;
 }
 
-enum err envelope_unpack(struct span packed, struct envelope *ret) {
+void envelope_init(struct envelope *v) {
     /* Not the arrays: an envelope is large, most have one key and no death. */
-    ret->exchange = ret->properties = ret->expiration = span_of(NULL, 0);
-    ret->flags = ret->key_count = ret->bcc_count = ret->death_count = 0;
+    v->exchange = v->properties = v->expiration = span_of(NULL, 0);
+    v->flags = v->key_count = v->bcc_count = v->death_count = 0;
+}
+
+enum err envelope_unpack(struct span packed, struct envelope *ret) {
+    envelope_init(ret);
     if (packed.n == 0)
         return OK;
 

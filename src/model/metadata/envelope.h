@@ -47,6 +47,9 @@ struct envelope {
     uint8_t death_count;
 };
 
+/* Makes it empty. An initializer would also clear the arrays, which take 18 KB. */
+void envelope_init(struct envelope *v);
+
 /* Appends the packed form (nothing for an envelope of nothing); the largest one has
  * ENVELOPE_BYTES_MAX + properties.n bytes. Nothing in it depends on the queue that holds it, so that
  * it may move with the message. */

@@ -64,7 +64,11 @@ void metadata_pack(const struct metadata *m, uint8_t priority, struct buf *out) 
     struct buf list;
     buf_init(&list, SIZE_MAX);
     metadata_add_property_list(m, priority, &list);
-    envelope_pack(out, &(struct envelope){.properties = buf_span(&list), .flags = m->flags});
+    struct envelope v;
+    envelope_init(&v);
+    v.properties = buf_span(&list);
+    v.flags = m->flags;
+    envelope_pack(out, &v);
     buf_release(&list);
 }
 

@@ -97,10 +97,18 @@ static struct span skip(struct span text, size_t n) {
     return span_of(text.p + n, text.n - n);
 }
 
-/* The text before the first `separator`, or all of it. */
+/* The text before the first `separator`, or all of it. On a few lines, memmem spends most of its time on setup. */
 static struct span before(struct span text, const char *separator) {
-    const uint8_t *found = text.n > 0 ? memmem(text.p, text.n, separator, strlen(separator)) : NULL;
-    return found != NULL ? span_of(text.p, (size_t)(found - text.p)) : text;
+    const struct span wanted = span_str(separator);
+    for (size_t at = 0; at < text.n; at++) {
+        const uint8_t *found = memchr(text.p + at, wanted.p[0], text.n - at);
+        if (found == NULL)
+            break;
+        at = (size_t)(found - text.p);
+        if (starts_with(skip(text, at), wanted))
+            return span_of(text.p, at);
+    }
+    return text;
 }
 
 /* The text after the first `separator`; p is NULL if there is none. */

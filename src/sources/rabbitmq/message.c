@@ -179,7 +179,10 @@ void rabbit_message_init(struct rabbit_message *m, const struct rabbit_delivery 
     buf_init(&m->envelope, SIZE_MAX);
     buf_init(&m->text, SIZE_MAX);
     struct source_record *r = &m->record;
-    struct envelope v = {.exchange = d->exchange, .keys = {d->routing_key}, .key_count = 1};
+    struct envelope v;
+    envelope_init(&v);
+    v.exchange = d->exchange;
+    v.keys[v.key_count++] = d->routing_key;
     struct content_head c;
     if (content_head_read(d->header, &c) != OK) {
         c = (struct content_head){0};
