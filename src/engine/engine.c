@@ -25,6 +25,7 @@ struct engine *engine_new(uint64_t seed) {
     buf_init(&e->onward, SIZE_MAX);
     buf_init(&e->facts, SIZE_MAX);
     buf_init(&e->grouping, SIZE_MAX);
+    buf_init(&e->headers, SIZE_MAX);
     buf_init(&e->provenance, SIZE_MAX);
     buf_init(&e->scoped, SIZE_MAX);
     e->emptied_seen = e->clean_frames_seen = UINT64_MAX;
@@ -50,6 +51,7 @@ void engine_free(struct engine *e) {
     buf_release(&e->onward);
     buf_release(&e->facts);
     buf_release(&e->grouping);
+    buf_release(&e->headers);
     buf_release(&e->provenance);
     decoding_free(e->decoding);
     free(e->copies);

@@ -27,6 +27,7 @@ struct engine {
     struct buf masked_payload, masked_headers; /* of engine_mask */
     struct buf scoped;                         /* a name */
     struct buf grouping;                       /* the fingerprint of a death, by group_by */
+    struct buf headers;                        /* of message_headers */
     struct buf provenance;                     /* of a letter from a source */
     struct decoding *decoding; /* engine/sources/schemas.c; NULL until it is needed */
     struct letter_upgrade upgrade;
@@ -249,6 +250,9 @@ struct record_event read_claim(struct engine *e, uint64_t position, struct buf *
  * read: its p is NULL. (read.c) */
 void view_slot(struct engine *e, const struct slot *s, size_t payload_most,
                struct message_view *ret);
+/* The same, but headers that are stored only in the envelope are not converted to JSON. */
+void view_stored(struct engine *e, const struct slot *s, size_t payload_most,
+                 struct message_view *ret);
 /* Reads a message's whole image. */
 void read_message(struct engine *e, const struct slot *s, struct buf *into,
                   struct record_message *ret);

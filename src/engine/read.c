@@ -1,4 +1,5 @@
 #include "base/mem.h"
+#include "engine/dead_letters/envelopes.h"
 #include "engine/dead_letters/error_report.h"
 #include "engine/dead_letters/letter_source.h"
 #include "engine/dead_letters/retention.h"
@@ -85,8 +86,8 @@ static enum state state_of(const struct engine *e, const struct slot *s) {
     return l && l->is_parked ? STATE_PARKED : (enum state)s->state;
 }
 
-void view_slot(struct engine *e, const struct slot *s, size_t payload_most,
-               struct message_view *ret) {
+void view_stored(struct engine *e, const struct slot *s, size_t payload_most,
+                 struct message_view *ret) {
     const struct extra *x = slot_extra(&e->st, s);
     const struct queue *q = queue_at(&e->st, s->queue);
     enum discard_reason why = s->state == STATE_DISCARDED ? read_discard(e, x) : DISCARD_NONE;
@@ -141,6 +142,15 @@ void view_slot(struct engine *e, const struct slot *s, size_t payload_most,
         view_holder(e, x, ret);
 }
 
+void view_slot(struct engine *e, const struct slot *s, size_t payload_most,
+               struct message_view *ret) {
+    view_stored(e, s, payload_most, ret);
+    if (ret->provenance.n > 0)
+        ret->headers = message_headers(e, &(struct record_message){.headers = ret->headers,
+                                                                   .envelope = ret->envelope,
+                                                                   .provenance = ret->provenance});
+}
+
 void engine_message_holder(struct engine *e, struct message_view *m) {
     uint32_t i = m->state == STATE_PROCESSING ? slot_find(&e->st, m->id) : 0;
     uint64_t at = i ? slot_extra(&e->st, slot_at(&e->st, i))->history : 0;
@@ -169,6 +179,14 @@ enum err engine_letter(struct engine *e, uint64_t id, struct message_view *ret) 
     enum err r = find_anywhere(e, id, &i);
     if (r == OK)
         view_slot(e, slot_at(&e->st, i), SIZE_MAX, ret);
+    return r;
+}
+
+enum err engine_letter_stored(struct engine *e, uint64_t id, struct message_view *ret) {
+    uint32_t i;
+    enum err r = find_anywhere(e, id, &i);
+    if (r == OK)
+        view_stored(e, slot_at(&e->st, i), SIZE_MAX, ret);
     return r;
 }
 

@@ -211,7 +211,7 @@ static bool read_claimed(struct dispatch *d, struct message_view *ret) {
     const struct dispatch_config *c = &d->target->config;
     struct engine *e = d->target->all->service->engine;
     if (c->select != NULL)
-        return engine_letter(e, d->id, ret) == OK;
+        return engine_letter_stored(e, d->id, ret) == OK;
     enum err err = c->streams_payloads
                        ? engine_message_in_parts(e, c->queue, d->id, ret, &d->payload)
                        : engine_message(e, c->queue, d->id, ret);

@@ -2,7 +2,6 @@
 #include "sources/batch.h"
 
 #include "base/limits.h"
-#include "model/metadata/value.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -84,13 +83,6 @@ static void add_content(struct buf *out, const struct source_record *r, struct s
     item->payload = add_bytes(out, r->value);
 
     size_t start = out->n;
-    if (metadata.headers.n > 0 && metadata.headers.n <= LIMIT_HEADERS_OF_AMQP)
-        headers_to_json(metadata.headers, NULL, out);
-    if (out->n - start > LIMIT_HEADERS_OF_AMQP)
-        out->n = start; /* only the JSON view is dropped */
-    item->headers.n = out->n - start;
-
-    start = out->n;
     if (r->envelope.n > 0)
         buf_add_span(out, r->envelope);
     else
@@ -202,9 +194,9 @@ bool source_batch_seal(struct source_batch *batch) {
     const uint8_t *at = batch->item_bytes.p;
     for (size_t i = 0; i < batch->intake.count; i++) {
         struct source_item *t = &items[i];
-        struct span *const spans[] = {&t->key,         &t->payload,     &t->headers, &t->envelope,
-                                      &t->provenance,  &t->error_class, &t->error,   &t->detail,
-                                      &t->fingerprint, &t->identity,    &t->sent_id};
+        struct span *const spans[] = {&t->key,         &t->payload, &t->envelope, &t->provenance,
+                                      &t->error_class, &t->error,   &t->detail,   &t->fingerprint,
+                                      &t->identity,    &t->sent_id};
         at = place(at, spans, sizeof spans / sizeof spans[0]);
         at = place(at, (struct span *const[]){&t->checkpoint.name, &t->checkpoint.value}, 2);
     }

@@ -2,6 +2,7 @@
  * rules, the breaker (a failure while it is not closed costs no attempt), the limits. A death is one
  * frame: the cause group when it is new or has something new to say, the message, and where its
  * queue names a target, the move there. */
+#include "engine/dead_letters/envelopes.h"
 #include "engine/dead_letters/error_report.h"
 #include "engine/dead_letters/letter_source.h"
 #include "engine/guard.h"
@@ -346,6 +347,7 @@ static struct span keep_fact(struct engine *e, struct span text, size_t most) {
 static void read_facts(struct engine *e, const struct slot *s, struct record_event *ret) {
     struct record_message m;
     read_message_head(e, s, &e->message, &m);
+    m.headers = message_headers(e, &m);
     if (!told_may_hold(m.headers))
         return;
     struct json_error error;

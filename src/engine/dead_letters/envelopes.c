@@ -1,6 +1,8 @@
 #include "engine/dead_letters/envelopes.h"
 
+#include "model/metadata/metadata.h"
 #include "model/metadata/properties.h"
+#include "model/metadata/value.h"
 
 #include <assert.h>
 #include <string.h>
@@ -14,6 +16,17 @@ static void pack_anew(struct engine *e, const struct envelope *v, struct record_
     buf_add_span(&e->onward, buf_span(&packed));
     buf_release(&packed);
     m->envelope = buf_span(&e->onward);
+}
+
+struct span message_headers(struct engine *e, const struct record_message *m) {
+    if (m->headers.n > 0 || m->provenance.n == 0)
+        return m->headers;
+    struct span list = metadata_unpack(m->envelope).headers;
+    buf_clear(&e->headers);
+    if (list.n > 0 && list.n <= LIMIT_HEADERS_OF_AMQP)
+        headers_to_json(list, NULL, &e->headers);
+    return e->headers.n > 0 && e->headers.n <= LIMIT_HEADERS_OF_AMQP ? buf_span(&e->headers)
+                                                                     : m->headers;
 }
 
 void change_headers(struct engine *e, struct record_message *m, struct span headers) {

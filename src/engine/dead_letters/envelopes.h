@@ -3,6 +3,9 @@
 
 #include "engine/engine_int.h"
 
+/* The headers as a JSON object, or empty. A message from a source stores them only in its envelope; they are then
+ * converted, and valid until the next call. */
+struct span message_headers(struct engine *e, const struct record_message *m);
 /* A copy gets other headers (a JSON object as text, or empty): in its properties, too, where all else
  * stays as the client wrote it. */
 void change_headers(struct engine *e, struct record_message *m, struct span headers);

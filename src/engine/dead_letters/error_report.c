@@ -1,5 +1,6 @@
 #include "engine/dead_letters/error_report.h"
 
+#include "engine/dead_letters/envelopes.h"
 #include "engine/masking.h"
 #include "model/fingerprint/group_by.h"
 #include "model/policy/policy_extensions.h"
@@ -104,7 +105,7 @@ struct failure_facts error_group_by(struct engine *e, const struct slot *s,
                              .first_origin = stored.first_origin,
                              .trail = stored.trail,
                              .source = slot_source(&e->st, s),
-                             .headers = stored.headers,
+                             .headers = message_headers(e, &stored),
                              .payload = stored.payload};
     return error_group_by_content(e, &m, facts);
 }

@@ -36,8 +36,9 @@ static bool is_letter(struct engine *e, uint64_t id, const struct letter_new *l)
     if (!slot || queue_at(&e->st, slot_at(&e->st, slot)->queue)->dropping)
         return false;
     read_message(e, slot_at(&e->st, slot), &e->message, &m);
-    return m.created_at == l->created_at && (m.is_emptied || (span_equal(m.payload, l->payload) &&
-                                                              span_equal(m.headers, l->headers)));
+    return m.created_at == l->created_at &&
+           (m.is_emptied ||
+            (span_equal(m.payload, l->payload) && span_equal(message_headers(e, &m), l->headers)));
 }
 
 /* The id that it had when it was accepted. */

@@ -233,8 +233,10 @@ enum err engine_edit(struct engine *e, int64_t now, struct span queue, uint64_t 
         change_payload(e, &copy, edit->payload);
         outbound_mark_complete(e, &copy);
     }
-    if (edit->has_headers)
+    if (edit->has_headers) {
+        copy.headers = message_headers(e, &copy);
         change_headers(e, &copy, edit->headers);
+    }
     if (to)
         copy_to(e, s, &copy, to, now);
     else

@@ -15,6 +15,7 @@
 
 #include <assert.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* -- does it match? -------------------------------------------------------------------------- */
 
@@ -263,14 +264,17 @@ static enum verdict ask(void *ctx, const struct filter_term *t) {
 /* True when the filter's answer had to come from the disk: counted against the walk's reads. */
 static bool matches_on_disk(struct engine *e, struct look *k, struct walk *w, filter_ask *ask_it) {
     struct message_view v;
-    view_slot(e, k->slot, LIMIT_PAYLOAD_ESCAPED, &v); /* a larger one can't be judged */
+    if (filter_has(w->query.filter, WORD_HEADER) || filter_has(w->query.filter, WORD_TRACE))
+        view_slot(e, k->slot, LIMIT_PAYLOAD_ESCAPED, &v); /* a larger one can't be judged */
+    else
+        view_stored(e, k->slot, LIMIT_PAYLOAD_ESCAPED, &v);
     if (v.state == STATE_PROCESSING) {
         engine_message_holder(e, &v);
         v.worker = v.holder;
         v.worker_version = v.holder_version;
     }
     w->reads++;
-    w->read_bytes += v.payload.n + v.headers.n + v.detail.n + 512;
+    w->read_bytes += v.payload.n + MAX(v.headers.n, v.envelope.n) + v.detail.n + 512;
     if (filter_has(w->query.filter, WORD_PAYLOAD) || filter_has(w->query.filter, WORD_TEXT))
         engine_decode(e, &v);
     engine_mask(e, &v);

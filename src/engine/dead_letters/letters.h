@@ -137,6 +137,8 @@ bool engine_letters_some(struct engine *e, struct letter_search *s);
 
 /* The message of an id in any queue; else as engine_message. */
 enum err engine_letter(struct engine *e, uint64_t id, struct message_view *ret) MUST_CHECK;
+/* The same, but `headers` is empty if they are stored only in the envelope. */
+enum err engine_letter_stored(struct engine *e, uint64_t id, struct message_view *ret) MUST_CHECK;
 
 /* The highest dead_seq given out; a fence of this moment. */
 uint64_t engine_fence(const struct engine *e);

@@ -378,6 +378,7 @@ static bool send_patched(struct engine *e, struct job *j, uint32_t slot, const s
     const struct slot *s = slot_at(&e->st, slot);
     struct record_message copy;
     read_message(e, s, &e->message, &copy);
+    copy.headers = message_headers(e, &copy);
     if (patch_apply(j->image.patch, copy.headers, copy.payload, &e->texts[0], &e->texts[1]) != OK) {
         skip(e, j, s->id, SKIP_UNPATCHABLE);
         return false;

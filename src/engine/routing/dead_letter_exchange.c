@@ -2,6 +2,7 @@
  * ordinary rules, to all queues found, in the frame of its death. Where none is found it stays. */
 #include "engine/engine_int.h"
 
+#include "engine/dead_letters/envelopes.h"
 #include "model/metadata/properties.h"
 #include "model/scope.h"
 
@@ -77,7 +78,7 @@ bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now, enum
     struct routes *r = &e->routed;
     r->n = 0;
     const struct message_keys keys = {
-        .keys = v.keys, .count = v.key_count, .headers = m->headers, .deaths = &v};
+        .keys = v.keys, .count = v.key_count, .headers = message_headers(e, m), .deaths = &v};
     if (x)
         route(&e->st, x, &keys, r);
     if (as != REASON_REJECTED)

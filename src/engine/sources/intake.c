@@ -1,5 +1,6 @@
 /* Stores a batch of a source. A frame's size must be known before it begins, so each item is planned first.
  * Identities share the table of the topics' idempotency keys, which expire and outlive their messages. */
+#include "engine/dead_letters/envelopes.h"
 #include "engine/dead_letters/error_report.h"
 #include "engine/routing/topic_keys.h"
 #include "engine/sources/sources_int.h"
@@ -102,8 +103,10 @@ static struct failure_facts cause_of(const struct frame *f, const struct source_
     struct failure_facts facts = facts_of(f, item);
     if (f->queue->extensions == NULL)
         return facts;
+    const struct record_message stored = {.envelope = item->envelope,
+                                          .provenance = item->provenance};
     struct message_view content = {
-        .queue = f->name, .headers = item->headers, .payload = item->payload};
+        .queue = f->name, .headers = message_headers(f->engine, &stored), .payload = item->payload};
     facts.fingerprint.n = 0;
     facts = error_group_by_content(f->engine, &content, facts);
     return facts.fingerprint.n > 0 ? facts : facts_of(f, item);
@@ -151,10 +154,9 @@ static size_t plan_link(const struct frame *f, const struct source_item *item, s
 /* Returns an upper bound of the item's records. */
 static size_t plan_item(struct frame *f, const struct source_item *item, struct plan *p) {
     *p = (struct plan){.same_cause = p};
-    size_t bytes =
-        topic_key_bytes() +
-        log_record_bytes(STATE_RECORD_BYTES, item->key.n + item->payload.n + item->headers.n +
-                                                 item->envelope.n + item->provenance.n);
+    size_t bytes = topic_key_bytes() +
+                   log_record_bytes(STATE_RECORD_BYTES, item->key.n + item->payload.n +
+                                                            item->envelope.n + item->provenance.n);
     if (item->reason == REASON_NONE)
         return bytes;
     bytes += log_record_bytes(STATE_RECORD_BYTES, item->error_class.n + item->error.n +
@@ -191,7 +193,7 @@ static uint32_t append_cause(const struct frame *f, const struct source_item *it
 static void set_content(struct record_message *m, const struct source_item *item) {
     m->key = item->key;
     m->payload = item->payload;
-    m->headers = item->headers;
+    m->headers = (struct span){0}; /* see message_headers */
     m->envelope = item->envelope;
     m->provenance = item->provenance;
 }

@@ -43,7 +43,7 @@ enum err engine_source_remove(struct engine *e, int64_t now, struct span name,
 /* -- storing (intake.c) ------------------------------------------------------------------------ */
 
 struct source_item {
-    struct span key, payload, headers, envelope, provenance;
+    struct span key, payload, envelope, provenance;      /* the headers are in the envelope */
     struct span error_class, error, detail, fingerprint; /* UTF-8, within their limits */
     struct span identity, sent_id;                       /* as in sources/connector.h */
     enum reason reason;                                  /* REASON_NONE: a message for workers */

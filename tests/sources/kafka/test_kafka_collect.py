@@ -167,6 +167,21 @@ def test_topic_that_is_recreated_behind_prefetched_records(kafka, server):
     assert sorted(received) == sorted(new)
 
 
+def test_headers_are_stored_once_and_work_like_any_others(kafka, server):
+    topic, dlt, tenant = kafka.create_topic(), kafka.create_topic(), unique("tenant")
+    kafka.produce(dlt, [{"value": "{}", "headers": [("tenant", tenant), ("only-here", tenant[::-1]), ("n", n), *spring(topic)]} for n in "12"])
+    source = KafkaSource(server, kafka, {"originals": "none"}, {"group_by": "header.tenant"}, dead=[dlt], allow=[topic]).add()
+    first, _ = source.letters(2)
+    assert first["headers"]["tenant"] == tenant and tenant in str(source.call("GET", f"/groups?q=queue:{source.name}"))
+    assert sum(path.read_bytes().count(tenant[::-1].encode()) for path in server.data.rglob("*") if path.is_file()) == 2
+    assert [m["id"] for m in source.call("GET", f"/dead?q=queue:{source.name}%20header.n:1")["letters"]] == [first["id"]]
+    source.call("POST", f"{source.queue_path}/messages/{first['id']}/edit", {"headers": {"tenant": tenant, "n": "edited"}})
+    source.redrive(patch=[{"op": "set", "path": "header.n", "value": "patched"}])
+    source.wait_status(sent=2)
+    sent = [dict(record.headers()) for record in kafka.records(topic)]
+    assert [(h["tenant"].decode(), h["n"], "only-here" in h) for h in sent] == [(tenant, b"edited", False), (tenant, b"patched", True)]
+
+
 def test_only_the_exact_original_is_fetched(kafka, server):
     topic, forbidden, dlt = (kafka.create_topic() for _ in range(3))
     kafka.produce(forbidden, ["confidential"])
