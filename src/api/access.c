@@ -7,18 +7,6 @@
 
 /* -- authentication -------------------------------------------------------------------------- */
 
-struct span bearer_token(const struct request *r) {
-    static const char scheme[] = "Bearer ";
-    const size_t n = sizeof scheme - 1;
-    struct span given = r->authorization;
-    if (given.n < n || strncasecmp((const char *)given.p, scheme, n) != 0)
-        return span_of(NULL, 0);
-    given = span_of(given.p + n, given.n - n);
-    while (given.n > 0 && *given.p == ' ')
-        given = span_of(given.p + 1, given.n - 1);
-    return given;
-}
-
 static bool check_origin(const struct service *s, const struct request *r, struct reply *reply) {
     const struct origin_rules rules = {.asks_for_token = s->identities->token != NULL,
                                        .names = s->names};

@@ -5,8 +5,6 @@
 #include "api/front.h"
 #include "api/route.h"
 
-/* The token in the Authorization header; empty if there is none. */
-struct span bearer_token(const struct request *r);
 /* Checks the origin and the token or session cookie. A public route passes with PRINCIPAL_NONE. False
  * when the reply is set (400, 401, 403). */
 bool request_authenticate(const struct api *api, const struct request *r, struct reply *reply,

@@ -1,4 +1,5 @@
 core_sources += files(
+  'arena.c',
   'base64.c',
   'bytes.c',
   'clock.c',
@@ -17,8 +18,8 @@ core_sources += files(
   'logging.c',
   'mem.c',
   'notify.c',
-  'percent.c',
   'number.c',
+  'percent.c',
   'rng.c',
   'secrets.c',
   'setting.c',

@@ -1,3 +1,8 @@
 core_sources += files(
+  'gzip.c',
+  'request.c',
+  'response.c',
+  'session.c',
   'status.c',
+  'wire.c',
 )

@@ -31,6 +31,7 @@
 enum {
     REQUESTS_PER_TURN = 16, /* of one connection, then the others */
     REFUSED_MAX = 64, /* connections over the limit that are still told so; more are just closed */
+    HTTP2_PREFACE_BYTES = 24,
     COPIED_MAX = 64 * 1024,   /* a larger body is not copied behind its head */
     KEEP_BYTES = 1024 * 1024, /* a buffer that grew larger is freed after its request */
 };
@@ -59,6 +60,7 @@ struct connection {
     bool
         /* the first byte of a request has come: the request's deadline runs, not the idle one */
         has_begun;
+    bool has_replied;
     bool is_refused;              /* over the limit of connections */
     struct reply_options options; /* of the reply to come */
     struct later *later;
@@ -211,6 +213,7 @@ static void reply(struct connection *k, const struct reply *r) {
     struct http_server *h = k->server;
     bool is_apart = r->is_held && conn_out_pending(k->conn) > 0; /* H1 */
 
+    k->has_replied = true;
     if (r->closes || h->is_draining)
         k->options.keeps_alive = false;
     h->reply_counts[r->status / 100]++;
@@ -498,8 +501,25 @@ static bool on_opened(struct conn *c, void *listener_ctx) {
     return true;
 }
 
+static void on_closed(struct conn *c, enum close_reason reason);
+
+static bool is_http2(const struct connection *k) {
+    if (k->has_replied || k->phase != PHASE_READING || k->server->http2.adopt == NULL)
+        return false;
+    struct span in = conn_in(k->conn);
+    return in.n >= 4 && memcmp(in.p, "PRI ", 4) == 0;
+}
+
 static void on_readable(struct conn *c) {
     struct connection *k = conn_user(c);
+    if (is_http2(k)) {
+        if (conn_in(c).n <= HTTP2_PREFACE_BYTES) /* a real client follows it with its settings */
+            return;
+        const struct http2_server *http2 = &k->server->http2;
+        on_closed(c, CLOSE_DONE);
+        http2->adopt(http2->self, c);
+        return;
+    }
     if (k->phase == PHASE_READING)
         connection_run(k);
     else

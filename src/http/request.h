@@ -74,6 +74,8 @@ struct span request_headers(const struct request *r);
 bool request_next_header(struct span *rest, struct span *ret_name, struct span *ret_value);
 /* The first header of that name; p is NULL when there is none. */
 struct span request_header(const struct request *r, const char *name);
+/* The token in the Authorization header; empty if there is none. */
+struct span bearer_token(const struct request *r);
 
 struct request_parser;
 

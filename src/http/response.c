@@ -80,8 +80,12 @@ static const char *phrase_of(unsigned status) {
         return "431 Request Header Fields Too Large";
     case 500:
         return "500 Internal Server Error";
+    case 501:
+        return "501 Not Implemented";
     case 503:
         return "503 Service Unavailable";
+    case 504:
+        return "504 Gateway Timeout";
     case 507:
         return "507 Insufficient Storage";
     default:

@@ -51,6 +51,12 @@ struct http_guest {
 };
 #define HTTP_GUESTS 4
 
+/* Takes over a connection whose unread input begins with the HTTP/2 preface, and adds it to connection_count. */
+struct http2_server {
+    void (*adopt)(void *self, struct conn *c); /* NULL: the preface is a malformed request */
+    void *self;
+};
+
 struct http_limits {
     size_t body_bytes_max; /* of a request */
     struct budget *bodies; /* NULL: the total size of bodies has no limit */
@@ -66,6 +72,7 @@ struct http_server {
     void *self;
     struct http_guest guests[HTTP_GUESTS];
     unsigned guest_count;
+    struct http2_server http2;
     struct http_limits limits;
     bool is_draining;
     struct connection *connections; /* all of them */

@@ -61,6 +61,10 @@ void conn_set_user(struct conn *c, void *user) {
     c->user = user;
 }
 
+void conn_set_protocol(struct conn *c, const struct protocol *protocol) {
+    c->protocol = protocol;
+}
+
 struct loop *conn_loop(const struct conn *c) {
     return c->loop;
 }

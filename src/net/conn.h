@@ -62,6 +62,8 @@ struct protocol {
 
 void *conn_user(const struct conn *c);
 void conn_set_user(struct conn *c, void *user);
+/* Hands the connection to another protocol, whose opened() is not called. */
+void conn_set_protocol(struct conn *c, const struct protocol *protocol);
 struct loop *conn_loop(const struct conn *c);
 
 /* -- input ----------------------------------------------------------------------------------- */

@@ -97,7 +97,7 @@ static int choose_alpn(SSL *ssl, const unsigned char **out, unsigned char *out_b
                        const unsigned char *in, unsigned in_bytes, void *ctx) {
     (void)ssl;
     (void)ctx;
-    static const unsigned char ours[] = "\x08http/1.1";
+    static const unsigned char ours[] = "\x08http/1.1\x02h2"; /* HTTP/2 serves only gRPC */
     unsigned char *chosen = NULL;
     if (SSL_select_next_proto(&chosen, out_bytes, ours, sizeof ours - 1, in, in_bytes) !=
         OPENSSL_NPN_NEGOTIATED)

@@ -1,6 +1,7 @@
 /* The front end's life cycle (service/front.h). It shares the HTTP port. */
+#include "pubsub/data.h"
 #include "pubsub/pubsub.h"
-#include "pubsub/state.h"
+#include "pubsub/transport.h"
 
 #include "base/mem.h"
 #include "wire/pubsub/resource.h"
@@ -47,11 +48,59 @@ static void *start(struct service *s, const void *settings) {
     load_settings(s, settings);
     struct pubsub *p = mem_alloc(sizeof *p);
     p->service = s;
+    p->streams = pull_streams_new(s);
+    p->server = rpc_server_new(p);
     return p;
 }
 
+static void reauthorize(void *self) {
+    rpc_server_reauthorize(((struct pubsub *)self)->server);
+}
+
+static void serve(void *self) {
+    pull_streams_serve(((struct pubsub *)self)->streams);
+}
+
+static int64_t turn(void *self, int64_t now) {
+    (void)now;
+    rpc_server_turn(((struct pubsub *)self)->server);
+    return TIME_NEVER;
+}
+
+static bool is_busy(const void *self) {
+    const struct pubsub *p = self;
+    return rpc_server_is_busy(p->server) || pull_streams_are_busy(p->streams);
+}
+
+static void drain(void *self) {
+    rpc_server_drain(((struct pubsub *)self)->server);
+}
+
+/* The HTTP server counts the REST calls. */
+static unsigned inflight(const void *self) {
+    unsigned count = 0;
+    const struct rpc_server *s = ((const struct pubsub *)self)->server;
+    for (const struct rpc_call *c = LIST_FIRST(&s->calls); c != NULL; c = LIST_NEXT(c, link))
+        count += c->stream != NULL;
+    return count;
+}
+
+static unsigned gauges(const void *self, struct gauge gauges[FRONT_GAUGES]) {
+    const struct rpc_server *s = ((const struct pubsub *)self)->server;
+    gauges[0] = (struct gauge){"nixie_pubsub_connections", "Open gRPC connections.",
+                               grpc_server_connections(s->grpc)};
+    gauges[1] =
+        (struct gauge){"nixie_pubsub_streams", "Open StreamingPull calls.", s->stream_count};
+    gauges[2] =
+        (struct gauge){"nixie_pubsub_calls", "Other Pub/Sub calls in progress.", s->unary_count};
+    return 3;
+}
+
 static void release(void *self) {
-    free(self);
+    struct pubsub *p = self;
+    rpc_server_free(p->server);
+    pull_streams_free(p->streams);
+    free(p);
 }
 
 const struct front pubsub_front = {
@@ -62,5 +111,12 @@ const struct front pubsub_front = {
     .settings_free = free,
     .start = start,
     .reload = reload,
+    .reauthorize = reauthorize,
+    .serve = serve,
+    .turn = turn,
+    .is_busy = is_busy,
+    .drain = drain,
+    .inflight = inflight,
+    .gauges = gauges,
     .free = release,
 };

@@ -1,6 +1,9 @@
 core_sources += files(
-  'pubsub/resource.c',
+  'pubsub/codec.c',
+  'pubsub/json_read.c',
+  'pubsub/json_write.c',
   'pubsub/message.c',
+  'pubsub/resource.c',
   'sqs/attributes.c',
   'sqs/md5.c',
   'sqs/sign.c',

@@ -1,0 +1,23 @@
+#include "grpc/gzip.h"
+
+#define ZLIB_CONST
+#include <zlib.h>
+
+enum { GZIP_WINDOW_BITS = 16 + MAX_WBITS, STEP_BYTES = 64 * 1024 };
+
+enum err gzip_inflate(struct span in, size_t bytes_max, struct buf *out) {
+    z_stream z = {.next_in = in.p, .avail_in = (uInt)in.n};
+    if (inflateInit2(&z, GZIP_WINDOW_BITS) != Z_OK)
+        return ERR_MEMORY_FULL;
+    int result = Z_OK;
+    while (result == Z_OK && out->n <= bytes_max) {
+        z.next_out = buf_reserve(out, STEP_BYTES);
+        z.avail_out = STEP_BYTES;
+        result = inflate(&z, Z_NO_FLUSH);
+        out->n += STEP_BYTES - z.avail_out;
+        if (result == Z_STREAM_END && z.avail_in > 0) /* another member follows */
+            result = inflateReset(&z);
+    }
+    inflateEnd(&z);
+    return out->n > bytes_max ? ERR_TOO_LARGE : result == Z_STREAM_END ? OK : ERR_INVALID;
+}

@@ -1,0 +1,7 @@
+/* gzip decompression with a size limit. Any thread. */
+#pragma once
+
+#include "base/bytes.h"
+
+/* Appends the content. ERR_TOO_LARGE if `out` would exceed `bytes_max`; ERR_INVALID if the input is damaged or incomplete. */
+enum err gzip_inflate(struct span in, size_t bytes_max, struct buf *out) MUST_CHECK;
