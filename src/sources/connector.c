@@ -43,3 +43,10 @@ bool source_fail(struct source_context *context, const char *format, ...) {
     memcpy(context->error, text, sizeof text);
     return false;
 }
+
+void source_delivery_settle(struct source_delivery *d, enum source_outcome outcome,
+                            struct span result) {
+    d->outcome = outcome;
+    result = span_cut_utf8(result.n > 0 ? result : span_str(""), sizeof d->result - 1);
+    snprintf(d->result, sizeof d->result, "%.*s", (int)result.n, result.p);
+}

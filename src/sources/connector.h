@@ -139,6 +139,10 @@ struct source_delivery {
     char result[SOURCE_TEXT_MAX];
 };
 
+/* Sets the outcome, and as much of the result as fits. */
+void source_delivery_settle(struct source_delivery *d, enum source_outcome outcome,
+                            struct span result);
+
 struct skip_request;
 
 /* Findings for the operator, from probe() and plan(). */

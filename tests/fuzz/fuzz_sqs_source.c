@@ -19,7 +19,7 @@ static void check_redrive(const struct source_record *record) {
     bool has_mark = sqs_message_write(&d, true, &w);
     json_end(&w, '}');
     struct json *entry = json_parse(buf_span(&text), &error);
-    assert(span_equal(sqs_text(entry, "MessageBody"), record->value));
+    assert(span_equal(member_text(entry, "MessageBody"), record->value));
     assert(has_mark ==
            (json_get(json_get(entry, "MessageAttributes"), SOURCE_REDRIVE_HEADER) != NULL));
     json_free(entry);

@@ -31,6 +31,7 @@ fuzz_targets = [
   'properties',
   'push',
   'protobuf',
+  'pubsub_source',
   'pulsar',
   'request',
   'rules',

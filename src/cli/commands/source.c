@@ -26,7 +26,7 @@ static const struct option_spec options[] = {
     {.name = "dead",
      .value = "PATTERN",
      .list = &given.dead,
-     .help = "dead-letter topics or queues to collect; * is a wildcard; repeatable"},
+     .help = "dead-letter topics, queues or subscriptions to collect; * is a wildcard; repeatable"},
     {.name = "allow",
      .value = "PATTERN",
      .list = &given.allow,
@@ -301,7 +301,7 @@ static int run(struct cli *cli, char **args) {
 
 const struct command source_command = {
     .name = "source",
-    .summary = "Collect dead letters from Kafka, Pulsar, RabbitMQ or SQS",
+    .summary = "Collect dead letters from Kafka, Pulsar, RabbitMQ, SQS or Pub/Sub",
     .usage = "add|list|show|pause|resume|remove|stalls|skip [NAME] [URL] [options]",
     .help =
         "A source fills the queue of its name from another broker, and nixie redrive sends the collected\n"
@@ -312,6 +312,7 @@ const struct command source_command = {
     .examples =
         "  nixie source add orders kafka://b1:9092,b2:9092 --dead 'orders*-dlt' --allow 'orders*'\n"
         "  nixie source add emails kafka://b1:9092 --live emails --group mailer\n"
+        "  nixie source add billing pubsub://my-project --dead billing-dead --option credentials=gcp\n"
         "  nixie source skip orders --group billing --topic orders --partition 3\n"
         "  nixie source list\n",
     .args_min = 1,

@@ -5,7 +5,6 @@
 #include "sources/sqs/members.h"
 #include "wire/sqs/sign.h"
 
-#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -14,9 +13,7 @@
 #define REGION_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789-"
 #define HOST_CHARACTERS REGION_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZ._:[]"
 #define SILENCE_SECONDS_MAX (SQS_POLL_SECONDS + 20L)
-#define REQUEST_SECONDS_MAX 120L
 #define REPLY_BYTES_MAX (32 * 1024 * 1024) /* ten messages of 1 MiB, tripled by JSON escapes */
-#define STOP_CHECK_MS 100
 
 struct endpoint {
     bool uses_tls;
@@ -24,12 +21,13 @@ struct endpoint {
 };
 
 struct sqs_client {
-    struct source_context *context;
+    struct rest_client rest; /* first */
     struct endpoint endpoint;
-    CURL *prototype;
-    CURLM *multi;
-    char error[CURL_ERROR_SIZE];
 };
+
+static const struct endpoint *endpoint_of(const struct rest_request *r) {
+    return &((const struct sqs_client *)r->client)->endpoint;
+}
 
 /* -- the endpoint ---------------------------------------------------------------------------- */
 
@@ -70,23 +68,15 @@ struct credentials {
     struct span key, secret, token;
 };
 
-/* Adds a header to the request and, if it is signed, to the canonical request. */
-static void add_header(struct sqs_request *r, const char *prefix, struct span value,
+/* Adds a header to the request and to the canonical request. */
+static void add_header(struct rest_request *r, const char *prefix, struct span value,
                        struct buf *canonical) {
-    struct buf line;
-    buf_init(&line, SIZE_MAX);
-    buf_add_str(&line, prefix);
-    buf_add_span(&line, value);
-    buf_add_byte(&line, '\0');
-    r->headers = curl_slist_append(r->headers, (const char *)line.p);
-    assert(r->headers != NULL);
-    if (canonical != NULL)
-        buf_printf(canonical, "%s\n", (const char *)line.p);
-    buf_release(&line);
+    rest_request_add_header(r, prefix, value);
+    buf_printf(canonical, "%s%.*s\n", prefix, (int)value.n, value.p);
 }
 
-static void sign(struct sqs_request *r, const struct credentials *credentials) {
-    const struct endpoint *e = &r->client->endpoint;
+static void sign(struct rest_request *r, const struct credentials *credentials) {
+    const struct endpoint *e = endpoint_of(r);
     const time_t now = clock_now_ms() / 1000;
     char stamp[20], scope[128], names[80];
     struct tm tm;
@@ -113,28 +103,23 @@ static void sign(struct sqs_request *r, const struct credentials *credentials) {
     buf_clear(&text);
     buf_add_span(&text, credentials->key);
     buf_printf(&text, "/%s, SignedHeaders=%s, Signature=%s", scope, names, signature.text);
-    add_header(r, "authorization: AWS4-HMAC-SHA256 Credential=", buf_span(&text), NULL);
+    rest_request_add_header(r, "authorization: AWS4-HMAC-SHA256 Credential=", buf_span(&text));
     buf_release(&text);
 }
 
-static bool is_visible_ascii(struct span s) {
-    for (size_t i = 0; i < s.n; i++)
-        if (s.p[i] <= ' ' || s.p[i] > '~')
-            return false;
-    return true;
-}
-
 /* Reads the secret for every request, because temporary credentials expire. */
-static bool authenticate(struct sqs_request *r) {
+static bool authenticate(struct rest_request *r) {
     struct source_context *context = r->client->context;
     struct buf text;
     struct json_error error;
     buf_init(&text, SIZE_MAX);
     bool ok = source_secret(context, "credentials", &text);
     struct json *json = ok ? json_parse(buf_span(&text), &error) : NULL;
-    const struct credentials c = {sqs_text(json, "AccessKeyId"), sqs_text(json, "SecretAccessKey"),
-                                  sqs_text(json, "SessionToken")};
-    if (c.key.n > 0 && c.secret.n > 0 && is_visible_ascii(c.key) && is_visible_ascii(c.token))
+    const struct credentials c = {member_text(json, "AccessKeyId"),
+                                  member_text(json, "SecretAccessKey"),
+                                  member_text(json, "SessionToken")};
+    if (c.key.n > 0 && c.secret.n > 0 && rest_is_visible_ascii(c.key) &&
+        rest_is_visible_ascii(c.token))
         sign(r, &c);
     else if (ok)
         ok = source_fail(
@@ -150,128 +135,60 @@ static bool authenticate(struct sqs_request *r) {
 
 struct sqs_client *sqs_client_new(struct source_context *context) {
     struct sqs_client *c = mem_alloc(sizeof *c);
-    c->context = context;
-    if (read_endpoint(context, &c->endpoint)) {
-        char url[sizeof c->endpoint.host + 16];
-        snprintf(url, sizeof url, "%s://%s/", c->endpoint.uses_tls ? "https" : "http",
-                 c->endpoint.host);
-        c->prototype = transport_new(context, url, c->error);
-    }
-    if (c->prototype == NULL) {
-        free(c);
-        return NULL;
-    }
-    curl_easy_setopt(c->prototype, CURLOPT_TIMEOUT, REQUEST_SECONDS_MAX);
-    curl_easy_setopt(c->prototype, CURLOPT_LOW_SPEED_LIMIT, 1L);
-    curl_easy_setopt(c->prototype, CURLOPT_LOW_SPEED_TIME, SILENCE_SECONDS_MAX);
-    c->multi = curl_multi_init();
-    assert(c->multi != NULL);
-    return c;
+    if (read_endpoint(context, &c->endpoint) && rest_client_init(&c->rest, context))
+        return c;
+    free(c);
+    return NULL;
 }
 
 void sqs_client_free(struct sqs_client *c) {
-    curl_multi_cleanup(c->multi);
-    transport_free(c->prototype);
+    rest_client_release(&c->rest);
     free(c);
 }
 
-static void finish(const CURLMsg *message) {
-    char *pointer = NULL;
-    curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &pointer);
-    struct sqs_request *r = (void *)pointer;
-    r->is_done = true;
-    r->code = message->data.result;
-    if (r->code == CURLE_OK) {
-        /* One damaged body must not make the others unreadable; its MD5 reveals it. */
-        struct json_error error;
-        r->reply = json_parse_lossy(buf_span(&r->received), &error);
-        curl_easy_getinfo(r->curl, CURLINFO_RESPONSE_CODE, &r->status);
-    } else if (r->code == CURLE_WRITE_ERROR) {
-        snprintf(r->error, sizeof r->error, "the reply to %s exceeds %d bytes", r->action,
-                 REPLY_BYTES_MAX);
-    }
-    buf_release(&r->received);
-}
-
 void sqs_client_run(struct sqs_client *c, int wait_ms) {
-    const int64_t deadline = clock_awake_ms() + wait_ms;
-    for (;;) {
-        int count;
-        curl_multi_perform(c->multi, &count);
-        for (const CURLMsg *m; (m = curl_multi_info_read(c->multi, &count)) != NULL; wait_ms = 0)
-            finish(m);
-        int64_t left_ms = deadline - clock_awake_ms();
-        if (wait_ms == 0 || left_ms <= 0)
-            return;
-        curl_multi_poll(c->multi, NULL, 0, (int)left_ms, NULL);
-    }
+    rest_client_run(&c->rest, wait_ms);
 }
 
 /* -- requests -------------------------------------------------------------------------------- */
 
-struct sqs_request *sqs_request_new(struct sqs_client *c, const char *action,
-                                    const char *queue_url) {
-    struct sqs_request *r = mem_alloc(sizeof *r);
-    r->client = c;
-    r->action = action;
-    buf_init(&r->body, SIZE_MAX);
-    buf_init(&r->received, REPLY_BYTES_MAX);
-    json_writer_init(&r->parameters, &r->body);
+struct rest_request *sqs_request_new(struct sqs_client *c, const char *action,
+                                     const char *queue_url) {
+    struct rest_request *r = rest_request_new(&c->rest, action, REPLY_BYTES_MAX);
     json_begin(&r->parameters, '{');
     if (queue_url != NULL)
-        sqs_put_text(&r->parameters, "QueueUrl", span_str(queue_url));
+        member_put_text(&r->parameters, "QueueUrl", span_str(queue_url));
     return r;
 }
 
-void sqs_request_free(struct sqs_request *r) {
-    if (r == NULL)
-        return;
-    if (r->curl != NULL)
-        curl_multi_remove_handle(r->client->multi, r->curl);
-    curl_easy_cleanup(r->curl);
-    curl_slist_free_all(r->headers);
-    buf_release(&r->body);
-    buf_release(&r->received);
-    json_free(r->reply);
-    free(r);
-}
-
-void sqs_request_start(struct sqs_request *r) {
+void sqs_request_start(struct rest_request *r) {
+    const struct endpoint *e = endpoint_of(r);
+    char url[sizeof e->host + 16];
+    snprintf(url, sizeof url, "%s://%s/", e->uses_tls ? "https" : "http", e->host);
     json_end(&r->parameters, '}');
-    if (!authenticate(r)) {
-        memcpy(r->error, r->client->context->error, sizeof r->error);
-        r->is_done = true;
-        return;
-    }
-    add_header(r, "Expect:", span_str(""), NULL);
-    r->curl = curl_easy_duphandle(r->client->prototype);
-    assert(r->curl != NULL);
-    curl_easy_setopt(r->curl, CURLOPT_PRIVATE, r);
-    curl_easy_setopt(r->curl, CURLOPT_ERRORBUFFER, r->error);
-    transport_set_output(r->curl, &r->received);
-    curl_easy_setopt(r->curl, CURLOPT_HTTPHEADER, r->headers);
-    curl_easy_setopt(r->curl, CURLOPT_POSTFIELDS, r->body.p);
-    curl_easy_setopt(r->curl, CURLOPT_POSTFIELDSIZE, (long)r->body.n);
-    curl_multi_add_handle(r->client->multi, r->curl);
+    if (authenticate(r))
+        rest_request_start(r, url, SILENCE_SECONDS_MAX);
+    else
+        rest_request_fail(r);
 }
 
 /* The part after '#' in "com.amazonaws.sqs#QueueDoesNotExist". */
-static struct span error_code(const struct sqs_request *r) {
-    struct span type = sqs_text(r->reply, "__type");
+static struct span error_code(const struct rest_request *r) {
+    struct span type = member_text(r->reply, "__type");
     const uint8_t *hash = type.n > 0 ? memchr(type.p, '#', type.n) : NULL;
     return hash != NULL ? span_of(hash + 1, type.n - (size_t)(hash + 1 - type.p)) : type;
 }
 
 /* Only the first line: after a signature error, AWS quotes the request with its session token. */
-static struct span error_message(const struct sqs_request *r) {
-    struct span text = sqs_text(r->reply, json_get(r->reply, "message") ? "message" : "Message");
+static struct span error_message(const struct rest_request *r) {
+    struct span text = member_text(r->reply, json_get(r->reply, "message") ? "message" : "Message");
     if (text.n == 0)
         return span_str("no details");
     const uint8_t *end = memchr(text.p, '\n', text.n);
     return span_cut_utf8(end != NULL ? span_of(text.p, (size_t)(end - text.p)) : text, 350);
 }
 
-bool sqs_request_check(const struct sqs_request *r) {
+bool sqs_request_check(const struct rest_request *r) {
     struct source_context *context = r->client->context;
     if (r->status == 200 && json_is(r->reply, JSON_OBJECT))
         return true;
@@ -285,22 +202,21 @@ bool sqs_request_check(const struct sqs_request *r) {
                        message.p);
 }
 
-bool sqs_request_run(struct sqs_request *r) {
+bool sqs_request_run(struct rest_request *r) {
     sqs_request_start(r);
-    while (!r->is_done)
-        sqs_client_run(r->client, STOP_CHECK_MS);
+    rest_request_wait(r);
     return sqs_request_check(r);
 }
 
-bool sqs_request_has_error(const struct sqs_request *r, const char *code) {
+bool sqs_request_has_error(const struct rest_request *r, const char *code) {
     return span_equal_str(error_code(r), code);
 }
 
-bool sqs_request_lacks_queue(const struct sqs_request *r) {
+bool sqs_request_lacks_queue(const struct rest_request *r) {
     return sqs_request_has_error(r, "QueueDoesNotExist") ||
            sqs_request_has_error(r, "AWS.SimpleQueueService.NonExistentQueue");
 }
 
-bool sqs_request_is_rejected(const struct sqs_request *r) {
+bool sqs_request_is_rejected(const struct rest_request *r) {
     return r->status >= 400 && r->status < 500;
 }

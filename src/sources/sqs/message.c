@@ -20,9 +20,9 @@ static bool read_attributes(const struct json *all, struct attributes *a) {
     attributes_reserve(a, all);
     for (size_t i = 0; i < json_count(all); i++) {
         const struct json *v = json_member_at(all, i);
-        struct span name = json_name_at(all, i), type = sqs_text(v, "DataType");
+        struct span name = json_name_at(all, i), type = member_text(v, "DataType");
         bool is_binary = attribute_type_is(type, "Binary");
-        struct span value = sqs_text(v, is_binary ? "BinaryValue" : "StringValue");
+        struct span value = member_text(v, is_binary ? "BinaryValue" : "StringValue");
         if (name.n > UINT8_MAX || type.n == 0 || value.p == NULL ||
             (is_binary && !attributes_decode(a, value, &value)))
             return false;
@@ -35,7 +35,7 @@ static bool read_attributes(const struct json *all, struct attributes *a) {
 static bool read_metadata(struct sqs_message *m, const struct json *element) {
     struct attributes a;
     attributes_init(&a);
-    a.trace = sqs_text(json_get(element, "Attributes"), "AWSTraceHeader");
+    a.trace = member_text(json_get(element, "Attributes"), "AWSTraceHeader");
     bool ok = read_attributes(json_get(element, "MessageAttributes"), &a);
     if (ok) {
         attributes_put_headers(&a, &m->raw);
@@ -55,7 +55,7 @@ static bool read_metadata(struct sqs_message *m, const struct json *element) {
 }
 
 static bool is_body_intact(const struct json *element) {
-    struct span body = sqs_text(element, "Body"), expected = sqs_text(element, "MD5OfBody");
+    struct span body = member_text(element, "Body"), expected = member_text(element, "MD5OfBody");
     char actual[MD5_TEXT];
     if (body.p == NULL)
         return false;
@@ -64,7 +64,7 @@ static bool is_body_intact(const struct json *element) {
 }
 
 static struct span attribute_text(const struct json *element, const char *name) {
-    return sqs_text(json_get(json_get(element, "MessageAttributes"), name), "StringValue");
+    return member_text(json_get(json_get(element, "MessageAttributes"), name), "StringValue");
 }
 
 static void read_failure(struct sqs_message *m, const struct json *element) {
@@ -76,7 +76,7 @@ static void read_failure(struct sqs_message *m, const struct json *element) {
     r->redrive_mark = attribute_text(element, SOURCE_REDRIVE_HEADER);
     r->sent_id = r->identity;
     struct span queue;
-    if (queue_of_arn(sqs_text(json_get(element, "Attributes"), "DeadLetterQueueSourceArn"),
+    if (queue_of_arn(member_text(json_get(element, "Attributes"), "DeadLetterQueueSourceArn"),
                      &queue)) {
         r->origin.topic = queue;
         r->origin.dialect = span_str("sqs");
@@ -108,16 +108,16 @@ static void keep_unreadable(struct sqs_message *m, const struct json *element, c
 void sqs_message_init(struct sqs_message *m, const struct json *element, const char *queue,
                       bool is_live) {
     const struct json *system = json_get(element, "Attributes");
-    *m = (struct sqs_message){.record = {.key = sqs_text(system, "MessageGroupId"),
-                                         .value = sqs_text(element, "Body"),
+    *m = (struct sqs_message){.record = {.key = member_text(system, "MessageGroupId"),
+                                         .value = member_text(element, "Body"),
                                          .origin = SOURCE_ORIGIN_UNKNOWN,
                                          .is_dead = !is_live}};
     buf_init(&m->table, SIZE_MAX);
     buf_init(&m->envelope, SIZE_MAX);
     buf_init(&m->raw, SIZE_MAX);
     struct source_record *r = &m->record;
-    if (sqs_text(element, "MessageId").n <= SOURCE_IDENTITY_MAX)
-        r->identity = r->origin.message_id = sqs_text(element, "MessageId");
+    if (member_text(element, "MessageId").n <= SOURCE_IDENTITY_MAX)
+        r->identity = r->origin.message_id = member_text(element, "MessageId");
     r->origin.timestamp = sqs_number(system, "SentTimestamp");
     bool has_metadata = read_metadata(m, element);
     if (is_live) {
@@ -157,12 +157,12 @@ const char *sqs_message_refusal(const struct source_record *record) {
 static void put_attribute(struct json_writer *w, const struct attribute *a) {
     attribute_put_name(w, a->name);
     json_begin(w, '{');
-    sqs_put_text(w, "DataType", a->type);
+    member_put_text(w, "DataType", a->type);
     if (attribute_type_is(a->type, "Binary")) {
         json_name(w, "BinaryValue");
         json_put_base64(w, a->value);
     } else {
-        sqs_put_text(w, "StringValue", a->value);
+        member_put_text(w, "StringValue", a->value);
     }
     json_end(w, '}');
 }
@@ -195,12 +195,13 @@ static bool put_attributes(struct json_writer *w, const struct attributes *a, st
 
 bool sqs_message_write(const struct source_delivery *d, bool wants_mark, struct json_writer *w) {
     const struct source_record *r = &d->record;
-    sqs_put_text(w, "MessageBody", r->value);
+    member_put_text(w, "MessageBody", r->value);
     if (r->key.n > 0 || sqs_name_is_fifo(d->topic))
-        sqs_put_text(w, "MessageGroupId", r->key.n > 0 ? r->key : span_str(SOURCE_REDRIVE_HEADER));
+        member_put_text(w, "MessageGroupId",
+                        r->key.n > 0 ? r->key : span_str(SOURCE_REDRIVE_HEADER));
     /* With its first deduplication id, or with none, SQS would confirm the message and drop it. */
     if (sqs_name_is_fifo(d->topic))
-        sqs_put_text(w, "MessageDeduplicationId", d->mark);
+        member_put_text(w, "MessageDeduplicationId", d->mark);
 
     struct buf headers, envelope;
     buf_init(&headers, SIZE_MAX);

@@ -25,18 +25,18 @@ static struct sqs_queue queue_from_url(struct span url) {
 }
 
 bool sqs_queue_find(struct sqs_client *c, struct span name, struct sqs_queue *ret) {
-    struct sqs_request *r = sqs_request_new(c, "GetQueueUrl", NULL);
-    sqs_put_text(&r->parameters, "QueueName", name);
+    struct rest_request *r = sqs_request_new(c, "GetQueueUrl", NULL);
+    member_put_text(&r->parameters, "QueueName", name);
     bool ok = sqs_request_run(r) || sqs_request_lacks_queue(r) ||
               sqs_request_has_error(r, "InvalidParameterValue");
     if (ok)
-        *ret = queue_from_url(sqs_text(r->reply, "QueueUrl"));
-    sqs_request_free(r);
+        *ret = queue_from_url(member_text(r->reply, "QueueUrl"));
+    rest_request_free(r);
     return ok;
 }
 
 bool sqs_queue_count(struct sqs_client *c, struct sqs_queue *q) {
-    struct sqs_request *r = sqs_request_new(c, "GetQueueAttributes", q->url);
+    struct rest_request *r = sqs_request_new(c, "GetQueueAttributes", q->url);
     sqs_put_all(&r->parameters, "AttributeNames");
     bool ok = sqs_request_run(r) || sqs_request_is_rejected(r);
     const struct json *attributes = json_get(r->reply, "Attributes");
@@ -44,8 +44,8 @@ bool sqs_queue_count(struct sqs_client *c, struct sqs_queue *q) {
             in_flight = sqs_number(attributes, "ApproximateNumberOfMessagesNotVisible"),
             delayed = sqs_number(attributes, "ApproximateNumberOfMessagesDelayed");
     q->messages = visible < 0 || in_flight < 0 || delayed < 0 ? -1 : visible + in_flight + delayed;
-    q->has_redrive_policy = sqs_text(attributes, "RedrivePolicy").n > 0;
-    sqs_request_free(r);
+    q->has_redrive_policy = member_text(attributes, "RedrivePolicy").n > 0;
+    rest_request_free(r);
     return ok;
 }
 
@@ -72,14 +72,14 @@ static bool add_if_matching(struct discovery *d, const char *pattern, struct sqs
 
 /* Reads the page that `token` names, and replaces the token with that of the next page. */
 static bool add_page(struct discovery *d, const char *pattern, struct buf *token) {
-    struct sqs_request *r = sqs_request_new(d->client, "ListQueues", NULL);
-    sqs_put_number(&r->parameters, "MaxResults", PAGE_QUEUES);
+    struct rest_request *r = sqs_request_new(d->client, "ListQueues", NULL);
+    member_put_number(&r->parameters, "MaxResults", PAGE_QUEUES);
     if (pattern[0] != '*')
-        sqs_put_text(&r->parameters, "QueueNamePrefix", span_of(pattern, strcspn(pattern, "*")));
+        member_put_text(&r->parameters, "QueueNamePrefix", span_of(pattern, strcspn(pattern, "*")));
     if (token->n > 0)
-        sqs_put_text(&r->parameters, "NextToken", buf_span(token));
+        member_put_text(&r->parameters, "NextToken", buf_span(token));
     bool ok = sqs_request_run(r);
-    const struct json *urls = sqs_array(r->reply, "QueueUrls");
+    const struct json *urls = member_array(r->reply, "QueueUrls");
     for (size_t i = 0; ok && i < json_count(urls); i++) {
         if (!json_is(json_at(urls, i), JSON_STRING))
             continue;
@@ -87,8 +87,8 @@ static bool add_page(struct discovery *d, const char *pattern, struct buf *token
         ok = add_if_matching(d, pattern, &q);
     }
     buf_clear(token);
-    buf_add_span(token, sqs_text(r->reply, "NextToken"));
-    sqs_request_free(r);
+    buf_add_span(token, member_text(r->reply, "NextToken"));
+    rest_request_free(r);
     return ok;
 }
 

@@ -29,7 +29,7 @@ enum {
 };
 
 struct poll {
-    struct sqs_request *request; /* NULL: unused */
+    struct rest_request *request; /* NULL: unused */
     struct sqs_queue queue;
     size_t requested, taken; /* messages */
     int64_t turn_ends_at;
@@ -128,9 +128,9 @@ static void start_poll(struct reader *r, struct poll *p, size_t wanted) {
     struct json_writer *w = &p->request->parameters;
     sqs_put_all(w, "AttributeNames");
     sqs_put_all(w, "MessageAttributeNames");
-    sqs_put_number(w, "MaxNumberOfMessages", p->requested);
-    sqs_put_number(w, "VisibilityTimeout", r->visibility_seconds);
-    sqs_put_number(w, "WaitTimeSeconds", r->queues.count < POLLS ? SQS_POLL_SECONDS : 1);
+    member_put_number(w, "MaxNumberOfMessages", p->requested);
+    member_put_number(w, "VisibilityTimeout", r->visibility_seconds);
+    member_put_number(w, "WaitTimeSeconds", r->queues.count < POLLS ? SQS_POLL_SECONDS : 1);
     sqs_request_start(p->request);
 }
 
@@ -182,7 +182,7 @@ static void take_messages(struct reader *r, struct poll *p, const struct json *m
             continue;
         }
         sqs_begin_entry(&w, n++);
-        sqs_put_text(&w, "ReceiptHandle", sqs_text(element, "ReceiptHandle"));
+        member_put_text(&w, "ReceiptHandle", member_text(element, "ReceiptHandle"));
         json_end(&w, '}');
     } while (*wanted > 0 && n < SQS_BATCH_ENTRIES && p->taken < json_count(messages) &&
              !source_batch_is_full(batch));
@@ -191,7 +191,7 @@ static void take_messages(struct reader *r, struct poll *p, const struct json *m
 }
 
 /* After a failed request: one deleted or forbidden queue must not stop the others. */
-static bool suspend_queue(struct reader *r, const struct sqs_request *failed, const char *name) {
+static bool suspend_queue(struct reader *r, const struct rest_request *failed, const char *name) {
     if (!sqs_request_is_rejected(failed) || r->queues.count == 1)
         return false;
     size_t i = sqs_queues_index(&r->queues, name);
@@ -205,7 +205,7 @@ static bool finish_poll(struct reader *r, struct poll *p, size_t *wanted,
                         struct source_batch *batch) {
     if (!sqs_request_check(p->request) && !suspend_queue(r, p->request, p->queue.name))
         return false;
-    const struct json *messages = sqs_array(p->request->reply, "Messages");
+    const struct json *messages = member_array(p->request->reply, "Messages");
     size_t i = sqs_queues_index(&r->queues, p->queue.name);
     if (json_count(messages) > 0 && i < r->queues.count && r->queues.items[i].messages == 0)
         r->states[i].is_counted = false;
@@ -213,7 +213,7 @@ static bool finish_poll(struct reader *r, struct poll *p, size_t *wanted,
         take_messages(r, p, messages, wanted, batch);
     if (p->taken < json_count(messages))
         return true;
-    sqs_request_free(p->request);
+    rest_request_free(p->request);
     p->request = NULL;
     if (p->taken > 0 && *wanted > 0 && clock_awake_ms() < p->turn_ends_at)
         start_poll(r, p, *wanted);
@@ -259,16 +259,16 @@ bool sqs_reader_receive(void *reader, struct source_demand demand, int wait_ms,
 
 static bool delete_messages(struct reader *r, const char *url, const char *entries) {
     const char *name = strrchr(url, '/') + 1;
-    struct sqs_request *request = sqs_request_new(r->client, "DeleteMessageBatch", url);
+    struct rest_request *request = sqs_request_new(r->client, "DeleteMessageBatch", url);
     json_name(&request->parameters, "Entries");
     json_put_raw(&request->parameters, span_str(entries));
     bool ok = sqs_request_run(request) || suspend_queue(r, request, name);
-    if (json_count(sqs_array(request->reply, "Failed")) > 0) {
+    if (json_count(member_array(request->reply, "Failed")) > 0) {
         source_fail(r->context,
                     "SQS did not delete a stored message, which will be received again");
         warn(r, name);
     }
-    sqs_request_free(request);
+    rest_request_free(request);
     size_t i = sqs_queues_index(&r->queues, name);
     if (i < r->queues.count)
         r->states[i].is_counted = false;
@@ -297,7 +297,7 @@ void sqs_reader_progress(void *reader, struct source_progress *ret) {
 void sqs_reader_close(void *reader) {
     struct reader *r = reader;
     for (size_t i = 0; i < POLLS; i++)
-        sqs_request_free(r->polls[i].request);
+        rest_request_free(r->polls[i].request);
     sqs_client_free(r->client);
     free(r);
 }

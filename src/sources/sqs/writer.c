@@ -7,7 +7,6 @@
 #include "sources/sqs/message.h"
 #include "sources/sqs/queues.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 /* With room for attribute types and marks below 256 KiB, the limit of some compatible servers. */
@@ -19,36 +18,32 @@ struct writer {
     struct sqs_queue queue; /* the last destination */
 };
 
-static void settle(struct source_delivery *d, enum source_outcome outcome, struct span result) {
-    d->outcome = outcome;
-    result = span_cut_utf8(result.n > 0 ? result : span_str(""), sizeof d->result - 1);
-    snprintf(d->result, sizeof d->result, "%.*s", (int)result.n, result.p);
-}
-
-static const struct json *find_entry(const struct sqs_request *r, const char *list, size_t index) {
-    const struct json *entries = sqs_array(r->reply, list);
+static const struct json *find_entry(const struct rest_request *r, const char *list, size_t index) {
+    const struct json *entries = member_array(r->reply, list);
     for (size_t i = 0; i < json_count(entries); i++)
         if (sqs_number(json_at(entries, i), "Id") == (int64_t)index)
             return json_at(entries, i);
     return NULL;
 }
 
-static void settle_entry(const struct sqs_request *r, size_t index, bool has_mark,
+static void settle_entry(const struct rest_request *r, size_t index, bool has_mark,
                          struct source_delivery *d) {
     const struct json *sent = find_entry(r, "Successful", index),
                       *failed = find_entry(r, "Failed", index);
     if (failed != NULL) {
         const struct json *fault = json_get(failed, "SenderFault");
-        settle(d, json_is(fault, JSON_BOOL) && json_bool(fault) ? SOURCE_REFUSED : SOURCE_RETRY,
-               sqs_text(failed, sqs_text(failed, "Message").n > 0 ? "Message" : "Code"));
+        source_delivery_settle(
+            d, json_is(fault, JSON_BOOL) && json_bool(fault) ? SOURCE_REFUSED : SOURCE_RETRY,
+            member_text(failed, member_text(failed, "Message").n > 0 ? "Message" : "Code"));
     } else if (sent != NULL) {
-        settle(d, SOURCE_SENT, has_mark ? span_str("") : sqs_text(sent, "MessageId"));
+        source_delivery_settle(d, SOURCE_SENT,
+                               has_mark ? span_str("") : member_text(sent, "MessageId"));
     } else {
-        settle(d, SOURCE_RETRY, span_str("SQS did not confirm the message"));
+        source_delivery_settle(d, SOURCE_RETRY, span_str("SQS did not confirm the message"));
     }
 }
 
-static bool is_permanent(const struct sqs_request *r) {
+static bool is_permanent(const struct rest_request *r) {
     static const char *const codes[] = {"AccessDenied",
                                         "AccessDeniedException",
                                         "KmsAccessDenied",
@@ -65,7 +60,7 @@ static bool is_permanent(const struct sqs_request *r) {
 
 static void send_request(struct writer *w, struct source_delivery *d, size_t count,
                          bool wants_mark) {
-    struct sqs_request *r = sqs_request_new(w->client, "SendMessageBatch", w->queue.url);
+    struct rest_request *r = sqs_request_new(w->client, "SendMessageBatch", w->queue.url);
     bool has_mark[SQS_BATCH_ENTRIES];
     json_name(&r->parameters, "Entries");
     json_begin(&r->parameters, '[');
@@ -80,10 +75,10 @@ static void send_request(struct writer *w, struct source_delivery *d, size_t cou
         if (ok)
             settle_entry(r, i, has_mark[i], &d[i]);
         else
-            settle(&d[i], is_permanent(r) ? SOURCE_REFUSED : SOURCE_RETRY,
-                   span_str(w->context->error));
+            source_delivery_settle(&d[i], is_permanent(r) ? SOURCE_REFUSED : SOURCE_RETRY,
+                                   span_str(w->context->error));
     }
-    sqs_request_free(r);
+    rest_request_free(r);
 }
 
 /* The number of leading deliveries that can share a request; at least one. */
@@ -106,7 +101,7 @@ static bool send_batch(struct writer *w, struct source_delivery *d, size_t count
         return false;
     if (w->queue.url[0] == '\0') {
         for (size_t i = 0; i < count; i++)
-            settle(&d[i], SOURCE_REFUSED, span_str("the queue does not exist"));
+            source_delivery_settle(&d[i], SOURCE_REFUSED, span_str("the queue does not exist"));
         return true;
     }
     send_request(w, d, count, true);
@@ -126,7 +121,7 @@ bool sqs_writer_send(void *writer, struct source_delivery *deliveries, size_t co
         const char *refusal = sqs_message_refusal(&deliveries[i].record);
         n = refusal != NULL ? 1 : batch_length(&deliveries[i], count - i);
         if (refusal != NULL)
-            settle(&deliveries[i], SOURCE_REFUSED, span_str(refusal));
+            source_delivery_settle(&deliveries[i], SOURCE_REFUSED, span_str(refusal));
         else if (!send_batch(writer, &deliveries[i], n))
             return false;
     }

@@ -55,9 +55,15 @@ export function AddSourceDialog() {
       submit={submit}
     >
       <Input name="queue" label="Name" required data-focus help="Also the name of its queue." />
-      <Input name="url" label="Broker URL" required placeholder="kafka://broker1:9092,broker2:9092" />
+      <Input
+        name="url"
+        label="Broker URL"
+        required
+        placeholder="kafka://broker1:9092,broker2:9092"
+        help="kafka://HOSTS, pulsar://HOST, amqp://HOST, sqs://HOST or pubsub://PROJECT."
+      />
       <div className="fields">
-        <Input name="dead" label="Collect from" placeholder="orders*-dlt" help="Dead-letter topics or queues." />
+        <Input name="dead" label="Collect from" placeholder="orders*-dlt" help="Dead-letter topics, queues or subscriptions." />
         <Input name="allow" label="Allow redrives to" placeholder="orders*" help="Separate patterns with commas." />
       </div>
       <details>

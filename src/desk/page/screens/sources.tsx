@@ -111,7 +111,7 @@ const View = ({ sources }: { sources: Source[] }) => (
         />
       }
     >
-      A source fills the queue of its name from Kafka, Pulsar, RabbitMQ or Amazon SQS.
+      A source fills the queue of its name from Kafka, Pulsar, RabbitMQ, Amazon SQS or Google Cloud Pub/Sub.
     </PageHeader>
     {sources.length === 0 && (
       <Card>

@@ -1,0 +1,199 @@
+#include "sources/pubsub/message.h"
+
+#include "base/clock.h"
+#include "base/glob.h"
+#include "base/number.h"
+#include "model/metadata/told.h"
+#include "model/metadata/value.h"
+#include "sources/members.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#define DEAD_LETTER "CloudPubSubDeadLetterSource"
+
+enum { ATTRIBUTES_MAX = 100, MESSAGE_ID_BYTES_MAX = 80 };
+
+/* -- reading --------------------------------------------------------------------------------- */
+
+/* RFC 3339 in UTC, as Pub/Sub writes it. Returns -1 for any other text. */
+static int64_t read_time(struct span text) {
+    char plain[TIME_TEXT_SIZE - 1];
+    int64_t ms;
+    if (text.n <= sizeof plain || text.p[10] != 'T')
+        return -1;
+    memcpy(plain, text.p, sizeof plain);
+    plain[10] = ' ';
+    if (time_parse(span_of(plain, sizeof plain), &ms) != OK)
+        return -1;
+    size_t i = sizeof plain + (text.p[sizeof plain] == '.');
+    for (int64_t unit = 100; i < text.n && isdigit(text.p[i]); i++, unit /= 10)
+        ms += (text.p[i] - '0') * unit;
+    const struct span zone = span_of(text.p + i, text.n - i);
+    return span_equal_str(zone, "Z") || span_equal_str(zone, "+00:00") ? ms : -1;
+}
+
+static bool read_content(struct pulled_message *m, const struct json *message) {
+    const struct json *data = json_get(message, "data"),
+                      *attributes = json_get(message, "attributes");
+    if (!json_is(message, JSON_OBJECT) || (attributes != NULL && !json_is(attributes, JSON_OBJECT)))
+        return false;
+    for (size_t i = 0; i < json_count(attributes); i++) {
+        const struct json *v = json_member_at(attributes, i);
+        if (!json_is(v, JSON_STRING))
+            return false;
+        const struct typed_header h = {json_name_at(attributes, i),
+                                       {.type = VALUE_STRING, .bytes = json_string(v)}};
+        typed_header_encode(&h, &m->headers);
+    }
+    m->record.metadata.headers = buf_span(&m->headers);
+    return data == NULL ||
+           (json_is(data, JSON_STRING) && base64_decode(json_string(data), &m->value) == OK);
+}
+
+/* Ids are unique within a topic. The time tells them apart after a restart of an emulator. */
+static void set_identity(struct pulled_message *m, struct span id,
+                         const struct remote_subscription *from) {
+    if (id.n == 0 || id.n > MESSAGE_ID_BYTES_MAX)
+        return;
+    snprintf(m->identity, sizeof m->identity, "%.*s %" PRId64 " %s", (int)id.n, id.p,
+             m->record.origin.timestamp,
+             from->topic.text[0] != '\0' ? from->topic.text : from->name.text);
+    m->record.identity = span_str(m->identity);
+    m->record.origin.message_id = id;
+}
+
+static struct resource_name read_failed_in(const struct json *attributes, const char *project) {
+    struct span owner = member_text(attributes, DEAD_LETTER "SubscriptionProject"),
+                id = member_text(attributes, DEAD_LETTER "Subscription");
+    struct buf name;
+    buf_init(&name, SIZE_MAX);
+    if (owner.n > 0) {
+        buf_add_str(&name, "projects/");
+        buf_add_span(&name, owner);
+        buf_add_str(&name, "/" PUBSUB_SUBSCRIPTIONS "/");
+    }
+    buf_add_span(&name, id);
+    const struct resource_name result =
+        pubsub_name_read(project, PUBSUB_SUBSCRIPTIONS, buf_span(&name));
+    buf_release(&name);
+    return result;
+}
+
+static void read_failure(struct pulled_message *m, const struct json *attributes,
+                         const char *project) {
+    struct source_record *r = &m->record;
+    const struct told_failure failure = told_read(attributes);
+    r->error_class = failure.error_class;
+    r->error = failure.error.n > 0 ? failure.error
+                                   : member_text(attributes, DEAD_LETTER "DeliveryErrorMessage");
+    r->detail = failure.detail;
+    r->died_at = r->origin.timestamp > 0 ? r->origin.timestamp : 0;
+    r->redrive_mark = member_text(attributes, SOURCE_REDRIVE_HEADER);
+    r->origin.needs_target = true;
+    m->failed_in = read_failed_in(attributes, project);
+    if (m->failed_in.text[0] == '\0')
+        return;
+    uint64_t attempts;
+    if (number_parse(member_text(attributes, DEAD_LETTER "DeliveryCount"), INT32_MAX, &attempts))
+        r->origin.attempts = (int64_t)attempts;
+    r->origin.timestamp = read_time(member_text(attributes, DEAD_LETTER "TopicPublishTime"));
+    r->origin.consumer = span_str(m->failed_in.text);
+    r->origin.dialect = span_str("pubsub");
+    r->reason = REASON_DELIVERY_LIMIT;
+}
+
+static void keep_unreadable(struct pulled_message *m, const struct json *message) {
+    struct source_record *r = &m->record;
+    if (message != NULL)
+        json_dump_exact(message, &m->value);
+    r->is_dead = r->origin.is_incomplete = true;
+    r->reason = REASON_PERMANENT;
+    r->error_class = span_str("UnreadableRecord");
+    r->error = span_str("the data is not base64, or an attribute is not a string");
+    r->origin.note = span_str("The payload is the message as Pull returned it.");
+}
+
+void pulled_message_init(struct pulled_message *m, const struct json *message, const char *project,
+                         const struct remote_subscription *from) {
+    *m = (struct pulled_message){
+        .record = {.origin = SOURCE_ORIGIN_UNKNOWN, .is_dead = !from->is_live}};
+    buf_init(&m->value, SIZE_MAX);
+    buf_init(&m->headers, SIZE_MAX);
+    struct source_record *r = &m->record;
+    if (member_text(message, "orderingKey").n > 0)
+        r->key = member_text(message, "orderingKey");
+    r->origin.timestamp = read_time(member_text(message, "publishTime"));
+    set_identity(m, member_text(message, "messageId"), from);
+    if (from->is_live) {
+        r->origin.topic = span_str(from->topic.text);
+        r->origin.consumer = span_str(from->name.text);
+    } else {
+        r->origin.read_from = span_str(from->name.text);
+        read_failure(m, json_get(message, "attributes"), project);
+    }
+    if (!read_content(m, message))
+        keep_unreadable(m, message);
+    r->value = m->value.n > 0 ? buf_span(&m->value) : span_str("");
+}
+
+void pulled_message_release(struct pulled_message *m) {
+    buf_release(&m->value);
+    buf_release(&m->headers);
+}
+
+/* -- writing --------------------------------------------------------------------------------- */
+
+/* Pub/Sub reserves the prefix "goog", which its own clients use for tracing and delivery counts. */
+static bool is_stale(struct span name) {
+    return span_equal_str(name, SOURCE_REDRIVE_HEADER) || told_is_failure_header(name) ||
+           glob_match(span_str("CloudPubSubDeadLetter*"), name) ||
+           (name.n >= 4 && strncasecmp((const char *)name.p, "goog", 4) == 0);
+}
+
+/* An edit can add headers of other types, which are sent as JSON text. */
+static void put_attribute(struct json_writer *w, const struct typed_header *h,
+                          struct buf *scratch) {
+    buf_clear(scratch);
+    member_put_name(w, h->name);
+    if (h->value.type == VALUE_STRING && span_is_utf8(h->value.bytes)) {
+        json_put_string(w, h->value.bytes);
+        return;
+    }
+    value_to_json(&h->value, scratch);
+    json_put_string(w, buf_span(scratch));
+}
+
+static void put_attributes(struct json_writer *w, struct span headers, struct span mark) {
+    bool *is_omitted = headers_find_omitted(headers);
+    struct buf scratch;
+    struct typed_header h;
+    size_t count = 0;
+    buf_init(&scratch, SIZE_MAX);
+    json_name(w, "attributes");
+    json_begin(w, '{');
+    for (size_t i = 0; typed_header_next(&headers, &h); i++) {
+        if (is_omitted[i] || is_stale(h.name))
+            continue;
+        put_attribute(w, &h, &scratch);
+        count++;
+    }
+    if (count < ATTRIBUTES_MAX)
+        member_put_text(w, SOURCE_REDRIVE_HEADER, mark);
+    json_end(w, '}');
+    buf_release(&scratch);
+    free(is_omitted);
+}
+
+void pubsub_delivery_write(const struct source_delivery *d, struct json_writer *w) {
+    json_begin(w, '{');
+    json_name(w, "data");
+    json_put_base64(w, d->record.value);
+    put_attributes(w, d->record.metadata.headers, d->mark);
+    if (d->record.key.n > 0)
+        member_put_text(w, "orderingKey", d->record.key);
+    json_end(w, '}');
+}

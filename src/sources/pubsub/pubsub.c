@@ -1,0 +1,39 @@
+#include "sources/pubsub/pubsub.h"
+
+#include "sources/pubsub/client.h"
+#include "sources/pubsub/reader.h"
+#include "sources/pubsub/report.h"
+#include "sources/pubsub/writer.h"
+
+static const struct source_option options[] = {
+    {"credentials", "key file of a service account, in JSON", true},
+    {"token", "access token, instead of a key file", true},
+    {"endpoint", "URL of a regional endpoint, an emulator or another Nixie", false},
+    TRANSPORT_OPTIONS,
+    {0},
+};
+
+static bool check(struct source_context *context) {
+    if (context->config->group != NULL)
+        return source_fail(context,
+                           "Pub/Sub has no consumer groups; name subscriptions in dead or live");
+    return pubsub_client_check(context);
+}
+
+const struct connector pubsub_connector = {
+    .name = "pubsub",
+    .schemes = {"pubsub"},
+    .options = options,
+    .removes_records = true,
+    .check = check,
+    .probe = pubsub_probe,
+    .reader_open = pubsub_reader_open,
+    .receive = pubsub_reader_receive,
+    .acknowledge = pubsub_reader_acknowledge,
+    .progress = pubsub_reader_progress,
+    .reader_close = pubsub_reader_close,
+    .writer_open = pubsub_writer_open,
+    .send = pubsub_writer_send,
+    .writer_close = pubsub_writer_close,
+    .plan = pubsub_plan,
+};

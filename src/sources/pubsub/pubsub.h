@@ -1,0 +1,6 @@
+/* The source connector for Google Cloud Pub/Sub (docs/source-pubsub.md). */
+#pragma once
+
+#include "sources/connector.h"
+
+extern const struct connector pubsub_connector;

@@ -1,0 +1,285 @@
+/* 1. A message is acknowledged only once it is durable. If its deadline passes first or the
+ *    acknowledgement fails, Pub/Sub delivers it again, and the runner recognizes its identity.
+ * 2. Every delivery counts towards a dead-letter policy, so a Pull starts only on demand, and its reply is
+ *    kept until there is room for it.
+ * 3. A subscription has at most one Pull, so its messages are stored in the order of delivery. */
+#include "sources/pubsub/reader.h"
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "sources/members.h"
+#include "sources/pubsub/message.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+enum {
+    DISCOVERY_MS = 30000,
+    REDISCOVERY_MS = 5000, /* while a name matches nothing */
+    EMPTY_PULL_MS = 250,   /* between the starts of empty Pulls */
+    SUSPEND_MS = 10000,
+    WARNING_MS = 60000,
+    ORIGINS_MAX = 128,
+};
+
+struct pull {
+    struct rest_request *request; /* or NULL */
+    size_t taken;                 /* messages of its reply */
+    size_t limit;                 /* of messages per request, lowered after an unreadable reply */
+    int64_t next_at;
+};
+
+/* A subscription that has dead-lettered a message. */
+struct origin {
+    struct resource_name subscription, topic;
+};
+
+struct reader {
+    struct source_context *context;
+    struct pubsub_client client;
+    struct remote_subscriptions subscriptions;
+    struct pull pulls[PUBSUB_SUBSCRIPTIONS_MAX]; /* one for each */
+    size_t first_served;
+    struct origin origins[ORIGINS_MAX]; /* a ring, emptied by each discovery */
+    size_t origin_count;
+    int64_t discovery_at, warning_ends_at;
+    char warning[SOURCE_TEXT_MAX];
+};
+
+/* Reports the last error without stopping the reader. */
+static void warn(struct reader *r, const char *subscription) {
+    snprintf(r->warning, sizeof r->warning, "%.80s: %.420s", subscription, r->context->error);
+    r->warning_ends_at = clock_awake_ms() + WARNING_MS;
+}
+
+/* -- subscriptions --------------------------------------------------------------------------- */
+
+static bool discover(struct reader *r) {
+    struct remote_subscriptions found;
+    struct pull pulls[PUBSUB_SUBSCRIPTIONS_MAX];
+    if (!pubsub_subscriptions_discover(&r->client, &found))
+        return false;
+    for (size_t i = 0; i < PUBSUB_SUBSCRIPTIONS_MAX; i++)
+        pulls[i] = (struct pull){.limit = PUBSUB_BATCH_MESSAGES};
+    for (size_t old = 0; old < r->subscriptions.count; old++) {
+        size_t i = pubsub_subscriptions_index(&found, &r->subscriptions.items[old].name);
+        if (i < found.count)
+            pulls[i] = r->pulls[old];
+        else
+            rest_request_free(r->pulls[old].request);
+    }
+    r->subscriptions = found;
+    memcpy(r->pulls, pulls, sizeof pulls);
+    r->origin_count = 0;
+    r->discovery_at = clock_awake_ms() + (found.unmatched != NULL ? REDISCOVERY_MS : DISCOVERY_MS);
+    return true;
+}
+
+/* NULL after source_fail(). */
+static const struct origin *find_origin(struct reader *r, const struct resource_name *name) {
+    for (size_t i = 0; i < MIN(r->origin_count, ORIGINS_MAX); i++)
+        if (pubsub_name_equal(&r->origins[i].subscription, name))
+            return &r->origins[i];
+    struct remote_subscription s;
+    if (!pubsub_subscription_get(&r->client, name, &s))
+        return NULL;
+    struct origin *origin = &r->origins[r->origin_count++ % ORIGINS_MAX];
+    *origin = (struct origin){*name, s.topic};
+    return origin;
+}
+
+/* A dead letter names the subscription where it failed, but not that subscription's topic. */
+static bool set_topic(struct reader *r, struct pulled_message *m) {
+    if (m->failed_in.text[0] == '\0')
+        return true;
+    const struct origin *found = find_origin(r, &m->failed_in);
+    if (found == NULL)
+        return false;
+    struct source_origin *origin = &m->record.origin;
+    origin->topic = span_str(found->topic.text);
+    origin->needs_target = origin->topic.n == 0;
+    if (origin->needs_target && origin->note.n == 0)
+        origin->note = span_str(
+            "The subscription or its topic was deleted, or the credentials may not view it.");
+    return true;
+}
+
+/* -- pulls ----------------------------------------------------------------------------------- */
+
+static void start_pull(struct reader *r, size_t index, size_t wanted) {
+    struct pull *p = &r->pulls[index];
+    p->request = pubsub_request_new(&r->client, "Pull");
+    p->taken = 0;
+    p->next_at = clock_awake_ms() + EMPTY_PULL_MS;
+    json_begin(&p->request->parameters, '{');
+    member_put_number(&p->request->parameters, "maxMessages", MIN(wanted, p->limit));
+    json_end(&p->request->parameters, '}');
+    pubsub_request_start(&r->client, p->request, PUBSUB_SUBSCRIPTIONS,
+                         &r->subscriptions.items[index].name, ":pull");
+}
+
+static bool take_message(struct reader *r, const struct remote_subscription *from,
+                         const struct json *received, struct source_batch *batch,
+                         struct json_writer *ack_ids) {
+    struct pulled_message m;
+    pulled_message_init(&m, json_get(received, "message"), r->client.project, from);
+    bool ok = set_topic(r, &m);
+    if (ok && source_batch_add(batch, &m.record)) {
+        json_put_string(ack_ids, member_text(received, "ackId"));
+    } else if (ok) {
+        source_fail(
+            r->context,
+            "a message is too large to store whole and remains in the broker; save and remove it there");
+        warn(r, from->name.text);
+    }
+    pulled_message_release(&m);
+    return ok;
+}
+
+/* The receipt is a subscription's name and a JSON array of ack ids, each terminated by a NUL. The call ends
+ * after one look-up of an origin, so that it takes a bounded time. */
+static bool take_messages(struct reader *r, size_t index, const struct json *messages,
+                          size_t *wanted, struct source_batch *batch) {
+    const struct remote_subscription *from = &r->subscriptions.items[index];
+    struct pull *p = &r->pulls[index];
+    struct buf *receipt = source_batch_receipt(batch);
+    struct json_writer w;
+    const size_t origin_count = r->origin_count;
+    buf_add(receipt, from->name.text, strlen(from->name.text) + 1);
+    json_writer_init(&w, receipt);
+    json_begin(&w, '[');
+    do {
+        if (!take_message(r, from, json_at(messages, p->taken++), batch, &w))
+            return false;
+    } while (--*wanted > 0 && p->taken < json_count(messages) && !source_batch_is_full(batch) &&
+             r->origin_count == origin_count);
+    json_end(&w, ']');
+    buf_add_byte(receipt, '\0');
+    return true;
+}
+
+/* One forbidden subscription, or one unreadable message, must not stop the others. */
+static bool recover(struct reader *r, size_t index) {
+    struct pull *p = &r->pulls[index];
+    const struct rest_request *failed = p->request;
+    if (failed->status == 504 || failed->code == CURLE_OPERATION_TIMEDOUT)
+        return true; /* no messages; discovery notices an unreachable server */
+    if (failed->status == 200 || failed->code == CURLE_WRITE_ERROR)
+        p->limit = 1;
+    else if (pubsub_request_is_rejected(failed) && r->subscriptions.count > 1)
+        p->next_at = clock_awake_ms() + SUSPEND_MS;
+    else
+        return false;
+    warn(r, r->subscriptions.items[index].name.text);
+    return true;
+}
+
+static bool finish_pull(struct reader *r, size_t index, size_t *wanted,
+                        struct source_batch *batch) {
+    struct pull *p = &r->pulls[index];
+    if (!pubsub_request_finish(p->request) && !recover(r, index))
+        return false;
+    const struct json *messages = member_array(p->request->reply, "receivedMessages");
+    if (p->taken < json_count(messages) && *wanted > 0 && !source_batch_is_full(batch) &&
+        !take_messages(r, index, messages, wanted, batch))
+        return false;
+    if (p->taken < json_count(messages))
+        return true;
+    rest_request_free(p->request);
+    p->request = NULL;
+    if (p->taken > 0) {
+        p->limit = MIN(2 * p->limit, PUBSUB_BATCH_MESSAGES);
+        p->next_at = 0;
+    }
+    return true;
+}
+
+/* -- the interface --------------------------------------------------------------------------- */
+
+void *pubsub_reader_open(struct source_context *context, const struct source_position *positions,
+                         size_t count) {
+    (void)positions, (void)count;
+    struct reader *r = mem_alloc(sizeof *r);
+    r->context = context;
+    if (!pubsub_client_init(&r->client, context)) {
+        free(r);
+        return NULL;
+    }
+    if (discover(r))
+        return r;
+    pubsub_reader_close(r);
+    return NULL;
+}
+
+static size_t *demand_for(struct source_demand *demand, const struct remote_subscription *s) {
+    return s->is_live ? &demand->live : &demand->dead;
+}
+
+bool pubsub_reader_receive(void *reader, struct source_demand demand, int wait_ms,
+                           struct source_batch *batch) {
+    struct reader *r = reader;
+    const int64_t now = clock_awake_ms();
+    if (now >= r->discovery_at && !discover(r))
+        return false;
+    for (size_t i = 0; i < r->subscriptions.count; i++) {
+        const struct pull *p = &r->pulls[i];
+        size_t wanted = *demand_for(&demand, &r->subscriptions.items[i]);
+        if (wanted > 0 && p->request == NULL && now >= p->next_at)
+            start_pull(r, i, wanted);
+        if (wanted > 0 && p->request != NULL && p->request->is_done)
+            wait_ms = 0;
+    }
+    rest_client_run(&r->client.rest, wait_ms);
+    r->first_served++;
+    for (size_t turn = 0; turn < r->subscriptions.count; turn++) {
+        size_t i = (r->first_served + turn) % r->subscriptions.count;
+        const struct rest_request *request = r->pulls[i].request;
+        if (request != NULL && request->is_done &&
+            !finish_pull(r, i, demand_for(&demand, &r->subscriptions.items[i]), batch))
+            return false;
+    }
+    return true;
+}
+
+/* With exactly-once delivery, Pub/Sub rejects ack ids whose deadline has passed. */
+static bool acknowledge(struct reader *r, const char *subscription, const char *ack_ids) {
+    const struct resource_name name =
+        pubsub_name_read(r->client.project, PUBSUB_SUBSCRIPTIONS, span_str(subscription));
+    struct rest_request *request = pubsub_request_new(&r->client, "Acknowledge");
+    buf_printf(&request->body, "{\"ackIds\":%s}", ack_ids);
+    pubsub_request_start(&r->client, request, PUBSUB_SUBSCRIPTIONS, &name, ":acknowledge");
+    bool ok = pubsub_request_finish(request) || pubsub_request_is_rejected(request);
+    if (pubsub_request_is_rejected(request))
+        warn(r, subscription);
+    rest_request_free(request);
+    return ok;
+}
+
+bool pubsub_reader_acknowledge(void *reader, struct span receipt) {
+    for (const char *name = (const char *)receipt.p, *end = name + receipt.n; name < end;) {
+        const char *ack_ids = name + strlen(name) + 1;
+        if (strcmp(ack_ids, "[]") != 0 && !acknowledge(reader, name, ack_ids))
+            return false;
+        name = ack_ids + strlen(ack_ids) + 1;
+    }
+    return true;
+}
+
+void pubsub_reader_progress(void *reader, struct source_progress *ret) {
+    const struct reader *r = reader;
+    *ret = (struct source_progress){.lag = -1};
+    if (clock_awake_ms() < r->warning_ends_at)
+        memcpy(ret->warning, r->warning, sizeof ret->warning);
+    else if (r->subscriptions.unmatched != NULL)
+        snprintf(ret->warning, sizeof ret->warning, "no subscription matches %s",
+                 r->subscriptions.unmatched);
+}
+
+void pubsub_reader_close(void *reader) {
+    struct reader *r = reader;
+    for (size_t i = 0; i < r->subscriptions.count; i++)
+        rest_request_free(r->pulls[i].request);
+    pubsub_client_release(&r->client);
+    free(r);
+}

@@ -1,0 +1,12 @@
+/* The reader of the Pub/Sub connector; sources/connector.h describes the calls. */
+#pragma once
+
+#include "sources/connector.h"
+
+void *pubsub_reader_open(struct source_context *context, const struct source_position *positions,
+                         size_t count);
+bool pubsub_reader_receive(void *reader, struct source_demand demand, int wait_ms,
+                           struct source_batch *batch);
+bool pubsub_reader_acknowledge(void *reader, struct span receipt);
+void pubsub_reader_progress(void *reader, struct source_progress *ret);
+void pubsub_reader_close(void *reader);

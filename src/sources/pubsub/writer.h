@@ -1,0 +1,8 @@
+/* The writer of the Pub/Sub connector; sources/connector.h describes the calls. */
+#pragma once
+
+#include "sources/connector.h"
+
+void *pubsub_writer_open(struct source_context *context);
+bool pubsub_writer_send(void *writer, struct source_delivery *deliveries, size_t count);
+void pubsub_writer_close(void *writer);

@@ -1,0 +1,49 @@
+/* Concurrent HTTP requests with JSON replies, for connectors. One thread at a time. */
+#pragma once
+
+#include "sources/transport.h"
+
+struct rest_client {
+    struct source_context *context;
+    CURL *prototype;
+    CURLM *multi;
+    char error[CURL_ERROR_SIZE];
+};
+
+struct rest_request {
+    struct rest_client *client;
+    const char *action;            /* for error texts */
+    struct json_writer parameters; /* writes to `body` */
+    struct buf body;               /* a request without one is a GET */
+
+    bool is_done;
+    CURLcode code;
+    long status;                 /* of a complete HTTP reply, else 0 */
+    struct json *reply;          /* NULL unless it is JSON */
+    char error[SOURCE_TEXT_MAX]; /* if the status is 0 */
+
+    /* Private. */
+    CURL *curl;
+    struct curl_slist *headers;
+    struct buf received;
+};
+
+bool rest_client_init(struct rest_client *c, struct source_context *context);
+void rest_client_release(struct rest_client *c); /* after its requests */
+/* Advances all requests, until one of them is done or wait_ms have passed. */
+void rest_client_run(struct rest_client *c, int wait_ms);
+
+/* A reply over the maximum ends the request with CURLE_WRITE_ERROR. */
+struct rest_request *rest_request_new(struct rest_client *c, const char *action,
+                                      size_t reply_bytes_max);
+void rest_request_free(struct rest_request *r); /* cancels it; accepts NULL */
+/* `prefix` includes the colon. The value must not contain control characters. */
+void rest_request_add_header(struct rest_request *r, const char *prefix, struct span value);
+/* The request fails if the server is silent for that long. */
+void rest_request_start(struct rest_request *r, const char *url, long silence_seconds);
+/* Instead of starting it: ends the request with the error of the last source_fail(). */
+void rest_request_fail(struct rest_request *r);
+void rest_request_wait(struct rest_request *r);
+
+/* True if a credential can be sent in a header as it is. */
+bool rest_is_visible_ascii(struct span s);
