@@ -68,6 +68,10 @@ static void view_letter(const struct engine *e, const struct slot *s, const stru
     v->is_outbound = x->is_outbound;
     v->is_letter = slot_is_letter(s, l);
     v->source = slot_source(&e->st, s);
+    if (l->dead_seq) {
+        v->death.reason = (enum reason)x->reason;
+        v->death.at = l->died_at;
+    }
     if (!v->is_letter && s->state != STATE_DISCARDED)
         return;
     v->reason = (enum reason)x->reason;
