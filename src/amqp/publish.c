@@ -311,6 +311,7 @@ static bool read_message(struct channel *c, const struct publication *p, struct 
     struct content_head without;
     const struct content_head *content = read_deaths(c, p, v, &without);
     v->flags = 0;
+    v->native = span_of(NULL, 0);
     v->exchange = p->exchange;
     v->expiration = content_text(p->content, PLACE_EXPIRATION);
     if (!read_keys(c, p, v) || !read_list(c, content, &v->properties))

@@ -1,4 +1,11 @@
 core_sources += files(
+  'amqp1/frame_read.c',
+  'amqp1/frame_write.c',
+  'amqp1/from_model.c',
+  'amqp1/message.c',
+  'amqp1/reader.c',
+  'amqp1/to_model.c',
+  'amqp1/writer.c',
   'pubsub/codec.c',
   'pubsub/json_read.c',
   'pubsub/json_write.c',

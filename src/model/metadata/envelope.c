@@ -1,14 +1,14 @@
 /* The packed form, smallest for what is usual (one key, the default exchange, no death):
  *
  *   flags (1)  [exchange]  [key count (1)]  [bcc count (1)]  keys  [expiration]
- *   [death count (1), deaths]  properties, up to the end
+ *   [death count (1), deaths]  [native length, native]  properties, up to the end
  *   death: flags and reason (1)  count  at  queue  [exchange]  [key count (1)]  keys  [expiration]
  *
  * A text is its length (1) and its bytes, count and at are LEB128, what is in brackets is there when
- * its flag is set.
+ * its flag is set. The flag of `native`, whose length is LEB128, is the top bit of the key count.
  *
  * E1 There is one form of an envelope: a flag is set exactly when what it stands for is not empty (a
- *    key count: not 1), numbers are as short as they can be. What is read and packed again is the same
+ *    key count: not 1, or flagged), numbers are as short as they can be. What is read and packed again is the same
  *    bytes. */
 #include "model/metadata/envelope.h"
 
@@ -23,6 +23,8 @@ enum {
     HAS_DEATHS = 1 << 4,
     PUBLIC_FLAGS = ENVELOPE_NULL_PAYLOAD | ENVELOPE_EMPTY_KEY | ENVELOPE_HEADER_LIST
 };
+
+enum { KEY_COUNT_HAS_NATIVE = 1 << 7 };
 
 enum {
     DEATH_REASON = 0x0f,
@@ -102,7 +104,7 @@ static void put_death(struct buf *out, const struct death *d) {
 
 static bool is_nothing(const struct envelope *v) {
     return v->exchange.n == 0 && v->key_count == 0 && v->properties.n == 0 &&
-           v->expiration.n == 0 && v->death_count == 0 && v->flags == 0;
+           v->expiration.n == 0 && v->death_count == 0 && v->flags == 0 && v->native.n == 0;
 }
 
 void envelope_pack(struct buf *out, const struct envelope *v) {
@@ -111,14 +113,15 @@ void envelope_pack(struct buf *out, const struct envelope *v) {
     if (is_nothing(v))
         return;
     unsigned flags = (v->exchange.n > 0 ? HAS_EXCHANGE : 0U) |
-                     (v->key_count != 1 ? HAS_KEY_COUNT : 0U) | (v->bcc_count > 0 ? HAS_BCC : 0U) |
+                     (v->key_count != 1 || v->native.n > 0 ? HAS_KEY_COUNT : 0U) |
+                     (v->bcc_count > 0 ? HAS_BCC : 0U) |
                      (v->expiration.n > 0 ? HAS_EXPIRATION : 0U) |
                      (v->death_count > 0 ? HAS_DEATHS : 0U) | v->flags;
     buf_add_byte(out, (uint8_t)flags);
     if (flags & HAS_EXCHANGE)
         put_text(out, v->exchange);
     if (flags & HAS_KEY_COUNT)
-        buf_add_byte(out, v->key_count);
+        buf_add_byte(out, v->key_count | (v->native.n > 0 ? KEY_COUNT_HAS_NATIVE : 0));
     if (flags & HAS_BCC)
         buf_add_byte(out, v->bcc_count);
     put_texts(out, v->keys, v->key_count);
@@ -130,6 +133,9 @@ void envelope_pack(struct buf *out, const struct envelope *v) {
     for (unsigned i = 0; i < v->death_count; i++)
         put_death(out, v->deaths + i);
     assert(out->n - before <= ENVELOPE_DEATHS_BYTES);
+    if (v->native.n > 0)
+        put_number(out, v->native.n);
+    buf_add_span(out, v->native);
     buf_add_span(out, v->properties);
 }
 
@@ -231,8 +237,19 @@ static void get_deaths(struct reader *r, struct envelope *v) {
 
 void envelope_init(struct envelope *v) {
     /* Not the arrays: an envelope is large, most have one key and no death. */
-    v->exchange = v->properties = v->expiration = span_of(NULL, 0);
+    v->exchange = v->properties = v->expiration = v->native = span_of(NULL, 0);
     v->flags = v->key_count = v->bcc_count = v->death_count = 0;
+}
+
+static struct span get_native(struct reader *r) {
+    uint64_t n = get_number(r);
+    if (n == 0 || n > r->rest.n) {
+        r->is_bad = true;
+        return span_of(NULL, 0);
+    }
+    struct span s = span_of(r->rest.p, n);
+    r->rest = span_of(r->rest.p + n, r->rest.n - n);
+    return s;
 }
 
 enum err envelope_unpack(struct span packed, struct envelope *ret) {
@@ -247,10 +264,12 @@ enum err envelope_unpack(struct span packed, struct envelope *ret) {
     bool has_count = flags & HAS_KEY_COUNT;
     if (has_count)
         key_count = get_byte(&r);
+    bool has_native = key_count & KEY_COUNT_HAS_NATIVE;
+    key_count &= KEY_COUNT_HAS_NATIVE - 1;
     if (flags & HAS_BCC)
         bcc_count = get_byte(&r);
-    if (key_count > ENVELOPE_KEYS || (has_count && key_count == 1) || bcc_count > key_count ||
-        ((flags & HAS_BCC) && bcc_count == 0))
+    if (key_count > ENVELOPE_KEYS || (has_count && key_count == 1 && !has_native) ||
+        bcc_count > key_count || ((flags & HAS_BCC) && bcc_count == 0))
         return ERR_CORRUPT;
     for (unsigned i = 0; i < key_count; i++)
         ret->keys[i] = get_text(&r);
@@ -260,6 +279,8 @@ enum err envelope_unpack(struct span packed, struct envelope *ret) {
     ret->expiration = get_text_if(&r, flags & HAS_EXPIRATION);
     if (flags & HAS_DEATHS)
         get_deaths(&r, ret);
+    if (has_native)
+        ret->native = get_native(&r);
     ret->properties = r.rest;
     if (r.is_bad || is_nothing(ret))
         return ERR_CORRUPT;

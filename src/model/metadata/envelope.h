@@ -42,6 +42,8 @@ struct envelope {
     /* The property list of AMQP 0-9-1 (flags, then values), without the header BCC and without
      * `expiration`; empty: no property. The headers' table is in it, exactly as it came. */
     struct span properties;
+    /* What only the sender's protocol can express (wire/amqp1/stored.h); from record format 3. */
+    struct span native;
     struct span expiration; /* of this life: removed when it is dead-lettered; empty = none */
     struct death deaths[ENVELOPE_DEATHS]; /* the newest first */
     uint8_t death_count;
@@ -51,7 +53,7 @@ struct envelope {
 void envelope_init(struct envelope *v);
 
 /* Appends the packed form (nothing for an envelope of nothing); the largest one has
- * ENVELOPE_BYTES_MAX + properties.n bytes. Nothing in it depends on the queue that holds it, so that
+ * ENVELOPE_BYTES_MAX + properties.n + native.n bytes. Nothing in it depends on the queue that holds it, so that
  * it may move with the message. */
 #define ENVELOPE_BYTES_MAX ((ENVELOPE_KEYS + 4) * 256 + ENVELOPE_DEATHS_BYTES)
 void envelope_pack(struct buf *out, const struct envelope *v);

@@ -70,6 +70,39 @@ bool properties_read(struct span wire, struct properties *ret) {
     return !r.is_bad && r.rest.n == 0;
 }
 
+static void put_text(const struct properties *p, enum property which, struct span text,
+                     struct buf *out) {
+    if (!(p->has & which))
+        return;
+    assert(text.n <= UINT8_MAX);
+    buf_add_byte(out, (uint8_t)text.n);
+    buf_add_span(out, text);
+}
+
+void properties_write(const struct properties *p, struct buf *out) {
+    be_add16(out, (uint16_t)p->has);
+    put_text(p, PROPERTY_CONTENT_TYPE, p->content_type, out);
+    put_text(p, PROPERTY_CONTENT_ENCODING, p->content_encoding, out);
+    if (p->has & PROPERTY_HEADERS) {
+        be_add32(out, (uint32_t)p->headers.n);
+        buf_add_span(out, p->headers);
+    }
+    if (p->has & PROPERTY_DELIVERY_MODE)
+        buf_add_byte(out, p->delivery_mode);
+    if (p->has & PROPERTY_PRIORITY)
+        buf_add_byte(out, p->priority);
+    put_text(p, PROPERTY_CORRELATION_ID, p->correlation_id, out);
+    put_text(p, PROPERTY_REPLY_TO, p->reply_to, out);
+    put_text(p, PROPERTY_EXPIRATION, p->expiration, out);
+    put_text(p, PROPERTY_MESSAGE_ID, p->message_id, out);
+    if (p->has & PROPERTY_TIMESTAMP)
+        be_add64(out, p->timestamp);
+    put_text(p, PROPERTY_TYPE, p->type, out);
+    put_text(p, PROPERTY_USER_ID, p->user_id, out);
+    put_text(p, PROPERTY_APP_ID, p->app_id, out);
+    put_text(p, PROPERTY_CLUSTER_ID, p->cluster_id, out);
+}
+
 bool properties_have_headers(struct span wire) {
     return wire.n >= 2 && (be_get16(wire.p) & PROPERTY_HEADERS) != 0;
 }

@@ -37,6 +37,8 @@ struct properties {
 /* Reads a whole list; an empty one is a list of none. False when it makes no sense: it ends early or
  * late, or has flags that basic has not. */
 bool properties_read(struct span wire, struct properties *ret);
+/* Appends the list of the properties in p->has. Texts have at most 255 bytes. */
+void properties_write(const struct properties *p, struct buf *out);
 bool properties_have_headers(struct span wire);
 
 /* Appends the list as it is when its headers, shown as the JSON text `shown`, are changed to `wanted`

@@ -1,0 +1,282 @@
+#include "wire/amqp1/stored.h"
+
+#include "base/limits.h"
+#include "model/metadata/envelope.h"
+#include "model/metadata/header_table.h"
+#include "model/metadata/value.h"
+#include "wire/amqp1/writer.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+static struct span header_list_of_json(struct span text, struct buf *memory) {
+    struct json_error error;
+    struct json *object = json_parse(text, &error);
+    assert(json_is(object, JSON_OBJECT));
+    buf_clear(memory);
+    table_wire_from_json(object, memory);
+    json_free(object);
+    return span_of(memory->p + 4, memory->n - 4); /* without the length */
+}
+
+void amqp1_stored_read(struct amqp1_converter *c, const struct message_view *m,
+                       struct envelope *ret_envelope, struct amqp1_stored *ret) {
+    bool is_valid = envelope_unpack(m->envelope, ret_envelope) == OK &&
+                    properties_read(ret_envelope->properties, &ret->properties);
+    assert(is_valid);
+    if (!(ret->properties.has & PROPERTY_HEADERS) && m->headers.n > 0)
+        ret->properties.headers = header_list_of_json(m->headers, &c->list);
+    struct span native = ret_envelope->native;
+    bool is_read = native.n > 0 && native.p[0] <= BODY_ENCODED &&
+                   amqp1_message_read(span_of(native.p + 1, native.n - 1), &ret->sections);
+    ret->form = is_read ? (enum body_form)native.p[0] : BODY_DATA;
+    if (!is_read)
+        ret->sections = (struct amqp1_message){0};
+    ret->is_native = is_read;
+}
+
+/* -- values ---------------------------------------------------------------------------------- */
+
+static void put_value(const struct value *v, unsigned depth, struct buf *out);
+
+static void put_container(const struct value *v, unsigned depth, struct buf *out) {
+    bool is_map = v->type == VALUE_TABLE;
+    size_t mark = is_map ? amqp1_begin_map(out) : amqp1_begin_list(out);
+    uint32_t count = 0;
+    struct typed_header h;
+    for (struct span rest = v->bytes;
+         is_map ? typed_header_next(&rest, &h) : value_next(&rest, &h.value);) {
+        if (is_map)
+            amqp1_put_string(out, h.name);
+        put_value(&h.value, depth + 1, out);
+        count += is_map ? 2 : 1;
+    }
+    amqp1_end_counted(out, mark, count);
+}
+
+static void put_decimal(const struct value *v, struct buf *out) {
+    struct buf text;
+    buf_init(&text, SIZE_MAX);
+    decimal_format(v, &text);
+    amqp1_put_string(out, buf_span(&text));
+    buf_release(&text);
+}
+
+static void put_value(const struct value *v, unsigned depth, struct buf *out) {
+    switch (depth < AMQP1_DEPTH_MAX ? v->type : VALUE_NULL) {
+    case VALUE_NULL:
+        amqp1_put_null(out);
+        break;
+    case VALUE_BOOLEAN:
+        amqp1_put_bool(out, v->integer != 0);
+        break;
+    case VALUE_INT32:
+        amqp1_put_int(out, (int32_t)v->integer);
+        break;
+    case VALUE_INT64:
+        amqp1_put_long(out, v->integer);
+        break;
+    case VALUE_FLOAT:
+        amqp1_put_float(out, (float)v->real);
+        break;
+    case VALUE_DOUBLE:
+        amqp1_put_double(out, v->real);
+        break;
+    case VALUE_DECIMAL:
+        put_decimal(v, out);
+        break;
+    case VALUE_TIMESTAMP:
+        amqp1_put_timestamp(out, (int64_t)((uint64_t)v->integer * 1000));
+        break;
+    case VALUE_STRING:
+    case VALUE_BINARY:
+        if (v->type == VALUE_STRING && span_is_utf8(v->bytes))
+            amqp1_put_string(out, v->bytes);
+        else
+            amqp1_put_binary(out, v->bytes);
+        break;
+    case VALUE_ARRAY:
+    case VALUE_TABLE:
+        put_container(v, depth, out);
+        break;
+    }
+}
+
+/* -- sections -------------------------------------------------------------------------------- */
+
+static void put_header(const struct message_view *m, const struct amqp1_stored *s,
+                       uint32_t delivery_count, struct buf *out) {
+    struct amqp1_value fields[AMQP1_TTL + 1];
+    amqp1_list_fields(&s->sections.header, fields, AMQP1_TTL + 1);
+    amqp1_put_descriptor(out, AMQP1_HEADER);
+    size_t mark = amqp1_begin_list(out);
+    if (s->is_native)
+        amqp1_put_encoded(out, fields[AMQP1_DURABLE].encoded);
+    else
+        amqp1_put_bool(out, true);
+    if (fields[AMQP1_PRIORITY].type == AMQP1_NULL && m->priority > 0)
+        amqp1_put_ubyte(out, m->priority);
+    else
+        amqp1_put_encoded(out, fields[AMQP1_PRIORITY].encoded);
+    if (m->ttl_ms > 0)
+        amqp1_put_uint(out, m->ttl_ms < UINT32_MAX ? (uint32_t)m->ttl_ms : UINT32_MAX);
+    else
+        amqp1_put_encoded(out, fields[AMQP1_TTL].encoded);
+    amqp1_put_null(out);
+    amqp1_put_uint(out, delivery_count);
+    amqp1_end_counted(out, mark, AMQP1_HEADER_FIELDS);
+}
+
+static void put_annotations(const struct amqp1_stored *s, const struct amqp1_additions *a,
+                            struct buf *out) {
+    const struct amqp1_value added = amqp1_decode(a->annotations);
+    if (added.count + s->sections.annotations.count == 0)
+        return;
+    amqp1_put_descriptor(out, AMQP1_MESSAGE_ANNOTATIONS);
+    size_t mark = amqp1_begin_map(out);
+    uint32_t count = added.count;
+    buf_add_span(out, added.bytes);
+    struct amqp1_items entries = amqp1_items_of(&s->sections.annotations);
+    for (struct amqp1_value key, value; amqp1_next_entry(&entries, &key, &value);) {
+        if (a->is_reserved != NULL && a->is_reserved(amqp1_text(&key)))
+            continue;
+        buf_add(out, key.encoded.p, key.encoded.n + value.encoded.n);
+        count += 2;
+    }
+    amqp1_end_counted(out, mark, count);
+}
+
+/* A field as it was sent over AMQP 1.0, else the model's text for it, else null. */
+static void put_property(const struct amqp1_value *field, struct span text,
+                         void (*put)(struct buf *, struct span), struct buf *out) {
+    if (field->type == AMQP1_NULL && text.n > 0 && span_is_utf8(text))
+        put(out, text);
+    else
+        amqp1_put_encoded(out, field->encoded);
+}
+
+static void put_properties(const struct message_view *m, const struct amqp1_stored *s,
+                           struct span default_id, struct buf *out) {
+    const struct properties *p = &s->properties;
+    const struct span texts[AMQP1_PROPERTY_FIELDS] = {
+        [AMQP1_MESSAGE_ID] = p->message_id.n > 0 ? p->message_id : default_id,
+        [AMQP1_SUBJECT] = p->type,
+        [AMQP1_REPLY_TO] = p->reply_to,
+        [AMQP1_CORRELATION_ID] = p->correlation_id,
+        [AMQP1_CONTENT_TYPE] = p->content_type,
+        [AMQP1_CONTENT_ENCODING] = p->content_encoding,
+        [AMQP1_GROUP_ID] = m->key,
+    };
+    struct amqp1_items fields = amqp1_items_of(&s->sections.properties);
+    amqp1_put_descriptor(out, AMQP1_PROPERTIES);
+    size_t mark = amqp1_begin_list(out);
+    for (unsigned i = 0; i < AMQP1_PROPERTY_FIELDS; i++) {
+        struct amqp1_value field;
+        (void)amqp1_next(&fields, &field);
+        bool is_symbol = i == AMQP1_CONTENT_TYPE || i == AMQP1_CONTENT_ENCODING;
+        if (i == AMQP1_ABSOLUTE_EXPIRY_TIME && m->expires_at > 0)
+            amqp1_put_timestamp(out, m->expires_at);
+        else if (i == AMQP1_CREATION_TIME && field.type == AMQP1_NULL && p->timestamp > 0 &&
+                 p->timestamp <= LIMIT_TIME_MS / 1000)
+            amqp1_put_timestamp(out, (int64_t)p->timestamp * 1000);
+        else
+            put_property(&field, texts[i], is_symbol ? amqp1_put_symbol : amqp1_put_string, out);
+    }
+    amqp1_end_counted(out, mark, AMQP1_PROPERTY_FIELDS);
+}
+
+/* The header list is authoritative: the original value is used only if no edit has changed the header. */
+static bool put_original(struct amqp1_converter *c, const struct amqp1_stored *s,
+                         const struct table_item *item, struct buf *out) {
+    struct amqp1_value original;
+    if (!amqp1_map_find(&s->sections.application_properties, item->key, &original))
+        return false;
+    buf_clear(&c->value);
+    (void)amqp1_value_to_model(&original, &c->value);
+    if (c->value.p[0] != item->letter ||
+        !span_equal(span_of(c->value.p + 1, c->value.n - 1), item->value))
+        return false;
+    buf_add_span(out, original.encoded);
+    return true;
+}
+
+static void put_application_properties(struct amqp1_converter *c, const struct amqp1_stored *s,
+                                       struct span additions, struct buf *out) {
+    const struct amqp1_value added = amqp1_decode(additions);
+    struct span rest = s->properties.headers;
+    if (rest.n + added.count == 0)
+        return;
+    bool *omitted = headers_find_omitted(rest); /* a map has unique keys */
+    amqp1_put_descriptor(out, AMQP1_APPLICATION_PROPERTIES);
+    size_t mark = amqp1_begin_map(out);
+    uint32_t count = added.count;
+    struct table_item item;
+    for (size_t i = 0; table_next(&rest, &item); i++) {
+        struct amqp1_value replacement;
+        struct typed_header h;
+        if (omitted[i] || amqp1_map_find(&added, item.key, &replacement))
+            continue;
+        amqp1_put_string(out, item.key);
+        if (!put_original(c, s, &item, out) && typed_header_next(&item.whole, &h))
+            put_value(&h.value, 1, out);
+        count += 2;
+    }
+    buf_add_span(out, added.bytes);
+    amqp1_end_counted(out, mark, count);
+    free(omitted);
+}
+
+static void put_data(struct span bytes, struct buf *out) {
+    amqp1_put_descriptor(out, AMQP1_DATA);
+    amqp1_put_binary(out, bytes);
+}
+
+static bool put_parts(const struct amqp1_value *lengths, struct span payload, struct buf *out) {
+    size_t start = out->n;
+    struct amqp1_items items = amqp1_items_of(lengths);
+    struct amqp1_value length;
+    while (amqp1_next(&items, &length) && length.number <= payload.n) {
+        put_data(span_of(payload.p, length.number), out);
+        payload = span_of(payload.p + length.number, payload.n - length.number);
+    }
+    if (payload.n > 0 || length.type != AMQP1_NULL)
+        out->n = start;
+    return out->n > start;
+}
+
+/* A payload that no longer fits its form, because it was edited, becomes one data section. */
+static void put_body(const struct amqp1_stored *s, struct span payload, struct buf *out) {
+    struct amqp1_message body;
+    if (s->form == BODY_BINARY || (s->form == BODY_STRING && span_is_utf8(payload))) {
+        amqp1_put_descriptor(out, AMQP1_VALUE);
+        (s->form == BODY_STRING ? amqp1_put_string : amqp1_put_binary)(out, payload);
+    } else if (s->form == BODY_ENCODED && payload.n > 0 && amqp1_message_read(payload, &body) &&
+               body.encoded_body.n == payload.n) {
+        buf_add_span(out, payload);
+    } else if (payload.n == 0
+                   ? s->form != BODY_NONE
+                   : s->form != BODY_PARTS || !put_parts(&s->sections.body, payload, out)) {
+        put_data(payload, out);
+    }
+}
+
+static void put_map_section(uint64_t descriptor, struct span map, struct buf *out) {
+    if (map.n == 0)
+        return;
+    amqp1_put_descriptor(out, descriptor);
+    buf_add_span(out, map);
+}
+
+void amqp1_from_model(struct amqp1_converter *c, const struct message_view *m,
+                      const struct amqp1_additions *additions, struct buf *out) {
+    struct envelope envelope;
+    struct amqp1_stored s;
+    amqp1_stored_read(c, m, &envelope, &s);
+    put_header(m, &s, additions->delivery_count, out);
+    put_map_section(AMQP1_DELIVERY_ANNOTATIONS, additions->delivery_annotations, out);
+    put_annotations(&s, additions, out);
+    put_properties(m, &s, additions->message_id, out);
+    put_application_properties(c, &s, additions->application_properties, out);
+    put_body(&s, m->payload, out);
+    put_map_section(AMQP1_FOOTER, s.sections.footer.encoded, out);
+}
