@@ -131,9 +131,9 @@ bool pubsub_request_is_rejected(const struct rest_request *r) {
                                 member_text(json_get(r->reply, "error"), "status").n > 0);
 }
 
-bool pubsub_list_subscriptions(struct pubsub_client *c, const struct resource_name *topic,
-                               bool (*visit)(void *ctx, const struct json *item), void *ctx,
-                               long *ret_rejection) {
+bool pubsub_client_list(struct pubsub_client *c, const struct resource_name *topic,
+                        bool (*visit)(void *ctx, const struct json *item), void *ctx,
+                        long *ret_rejection) {
     struct buf suffix;
     buf_init(&suffix, SIZE_MAX);
     buf_printf(&suffix, "%s?pageSize=1000", topic != NULL ? "/" PUBSUB_SUBSCRIPTIONS : "");

@@ -33,6 +33,6 @@ bool pubsub_request_is_rejected(const struct rest_request *r);
 
 /* Calls `visit` for every subscription of a topic, as a string, or with NULL of the project, as an object.
  * If the server rejects the listing, succeeds with its HTTP status in *ret_rejection, which is otherwise 0. */
-bool pubsub_list_subscriptions(struct pubsub_client *c, const struct resource_name *topic,
-                               bool (*visit)(void *ctx, const struct json *item), void *ctx,
-                               long *ret_rejection);
+bool pubsub_client_list(struct pubsub_client *c, const struct resource_name *topic,
+                        bool (*visit)(void *ctx, const struct json *item), void *ctx,
+                        long *ret_rejection);

@@ -61,7 +61,7 @@ static bool count_item(void *count, const struct json *item) {
 static bool review_uncollected(struct survey *s, const struct resource_name *topic) {
     size_t count = 0;
     long rejection;
-    if (!pubsub_list_subscriptions(&s->client, topic, count_item, &count, &rejection))
+    if (!pubsub_client_list(&s->client, topic, count_item, &count, &rejection))
         return false;
     if (rejection == 404)
         source_report_note(s->report, true, "The dead-letter topic %s does not exist.",
@@ -108,7 +108,7 @@ static bool survey_project(struct survey *s) {
             "The server's variable PUBSUB_EMULATOR_HOST directs this source to %s, without credentials.",
             s->client.endpoint);
     if (!pubsub_subscriptions_discover(&s->client, &s->matched) ||
-        !pubsub_list_subscriptions(&s->client, NULL, review_policy, s, &rejection))
+        !pubsub_client_list(&s->client, NULL, review_policy, s, &rejection))
         return false;
     if (rejection != 0)
         source_report_note(s->report, true, "The dead-letter policies were not checked: %s",
@@ -195,8 +195,8 @@ static bool plan_target(struct pubsub_client *c, const struct source_origin *tar
                              pubsub_name_read(c->project, PUBSUB_SUBSCRIPTIONS, target->consumer),
                          .others = {.max = SIZE_MAX}};
     long rejection = 404;
-    bool ok = a.topic.text[0] == '\0' ||
-              pubsub_list_subscriptions(c, &a.topic, add_to_audience, &a, &rejection);
+    bool ok =
+        a.topic.text[0] == '\0' || pubsub_client_list(c, &a.topic, add_to_audience, &a, &rejection);
     report_others(&a);
     buf_release(&a.others);
     if (!ok)

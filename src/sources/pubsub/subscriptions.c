@@ -72,7 +72,7 @@ static bool add_if_matching(void *ctx, const struct json *resource) {
 static bool add_pattern(struct discovery *d) {
     if (strchr(d->pattern, '*') != NULL) {
         long rejection;
-        return pubsub_list_subscriptions(d->client, NULL, add_if_matching, d, &rejection) &&
+        return pubsub_client_list(d->client, NULL, add_if_matching, d, &rejection) &&
                rejection == 0;
     }
     /* This needs no permission to list subscriptions. */
