@@ -210,6 +210,13 @@ class Call:
         return response
 
 
+class Draining(h2.connection.H2ConnectionStateMachine):
+    """HTTP/2 lets calls finish after GOAWAY, but h2 would reject their frames."""
+
+    def process_input(self, input_):
+        return [] if input_ == h2.connection.ConnectionInputs.RECV_GOAWAY else super().process_input(input_)
+
+
 class Client:
     """One HTTP/2 connection, opened on first use and again after it was lost. `tls` is an SSLContext."""
 
@@ -228,6 +235,7 @@ class Client:
             self.tls.set_alpn_protocols(["h2"])
             self.socket = self.tls.wrap_socket(self.socket, server_hostname="localhost")
         self.h2 = h2.connection.H2Connection(h2.config.H2Configuration(header_encoding="utf-8"))
+        self.h2.state_machine = Draining()
         self.h2.initiate_connection()
         self.h2.update_settings({h2.settings.SettingCodes.INITIAL_WINDOW_SIZE: self.window})
         self.h2.increment_flow_control_window(2**30)

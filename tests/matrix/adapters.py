@@ -10,6 +10,7 @@ import json
 
 import pika
 
+from lib.pubsub import Client as PubsubClient
 from lib.sqs import Raw
 from lib.webhooks import Endpoint, eventually
 
@@ -39,6 +40,8 @@ def b64(data):
 
 
 class Adapter:
+    is_sampled = False  # True keeps the matrix small: see is_tested in features.py
+
     def __init__(self, node):
         self.node = node
 
@@ -212,6 +215,55 @@ class Sqs(Adapter):
         self.call("ChangeMessageVisibility", QueueUrl=queue, ReceiptHandle=delivery.receipt, VisibilityTimeout=0)
 
 
+class PubSub(Adapter):
+    """Publishes through a topic that has the queue's name."""
+
+    name = "Pub/Sub"
+    is_sampled = True
+    STRINGS = Unsupported("attributes are strings")
+    produces = {"priority": Unsupported("Pub/Sub has no priorities"), "key": "`ordering_key`", "delay": Unsupported("Pub/Sub has no delays"),
+                "ttl": Unsupported("Pub/Sub sets retention per subscription"), "headers": STRINGS, "nested": STRINGS,
+                "properties": "`Nixie.*` attributes"}
+    consumes = {"headers": Unsupported("numbers arrive as text, and bytes in base64"),
+                "nested": Unsupported("values arrive as JSON text, and null ones are omitted"),
+                "properties": "`Nixie.*` attributes", "failure": "Nack", "error": "Nack"}
+
+    def __init__(self, node):
+        super().__init__(node)
+        self.client = PubsubClient(node.server)
+        self.topics = set()
+
+    def close(self):
+        self.client.close()
+
+    def send(self, queue, body, key=None, headers=None, properties=None):
+        topic = f"projects/default/topics/{queue}"
+        if queue not in self.topics:
+            self.topics.add(queue)
+            self.client.call("CreateTopic", name=topic)
+            self.node.call("PUT", f"/topics/{queue}/subscriptions/{queue}")
+        attributes = {k: str(v) for k, v in (headers or {}).items()} | {Sqs.ATTRIBUTES[k]: v for k, v in (properties or {}).items()}
+        self.client.call("Publish", topic=topic, messages=[{"data": body, "ordering_key": key, "attributes": attributes}])
+
+    def call(self, method, queue, **fields):
+        return self.client.call(method, subscription=f"projects/default/subscriptions/{queue}", **fields)
+
+    def receive(self, queue):
+        received = self.call("Pull", queue, max_messages=1, return_immediately=True)["received_messages"]
+        if not received:
+            return None
+        m = received[0]["message"]
+        headers = {name: int(value) if value.isdigit() else value for name, value in m["attributes"].items()}
+        properties = {name: headers.pop(attribute) for name, attribute in Sqs.ATTRIBUTES.items() if attribute in headers}
+        return Delivery(m["data"].decode(), headers, properties, m, received[0]["ack_id"])
+
+    def ack(self, queue, delivery):
+        self.call("Acknowledge", queue, ack_ids=[delivery.receipt])
+
+    def fail(self, queue, delivery):
+        self.call("ModifyAckDeadline", queue, ack_ids=[delivery.receipt], ack_deadline_seconds=0)
+
+
 class Push(Adapter):
     """Only consumes. The scenarios pull one message at a time, so each `receive` turns push on for one free slot."""
 
@@ -256,5 +308,5 @@ class Push(Adapter):
         self.respond(queue, delivery, 500)
 
 
-ADAPTERS = [Http, Amqp, Sqs]
+ADAPTERS = [Http, Amqp, Sqs, PubSub]
 CONSUMERS = [*ADAPTERS, Push]

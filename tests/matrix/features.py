@@ -3,9 +3,10 @@ import collections
 import decimal
 import json
 
-from matrix.adapters import Unsupported
+from matrix.adapters import Http, Unsupported
+from matrix.places import PLACES
 
-Feature = collections.namedtuple("Feature", "title scenario produces consumes")
+Feature = collections.namedtuple("Feature", "title scenario produces consumes is_basic")
 FEATURES = []
 
 HEADERS = {"text": "grüß", "digits": "7", "count": 7, "large": 2**53 + 1, "bytes": b"\0\xff"}
@@ -13,16 +14,27 @@ NESTED = {"null": None, "empty": "", "flag": True, "list": [1, "a", b"\xff"], "t
 PRICE = {"price": decimal.Decimal("1.25")}
 
 
-def feature(title, produces=None, consumes=None):
+def feature(title, produces=None, consumes=None, is_basic=False):
     """`produces` and `consumes` name the capability that the scenario needs from each adapter."""
     def register(scenario):
-        FEATURES.append(Feature(title, scenario, produces, consumes))
+        FEATURES.append(Feature(title, scenario, produces, consumes, is_basic))
         return scenario
     return register
 
 
 def supports(capabilities, name):
     return name is None or not isinstance(capabilities[name], Unsupported)
+
+
+def is_tested(feature, producer, consumer, place):
+    """A sampled adapter meets itself in every place. In the default place it meets HTTP, and other protocols for basic features."""
+    if not (supports(producer.produces, feature.produces) and supports(consumer.consumes, feature.consumes)):
+        return False
+    if place.only_for is not None:
+        return producer is consumer is place.only_for and feature.title not in place.excluded
+    if producer is consumer or not (producer.is_sampled or consumer.is_sampled):
+        return True
+    return place is PLACES[0] and (Http in (producer, consumer) or feature.is_basic)
 
 
 def properties_for(c):
@@ -94,7 +106,15 @@ def queue_ttl(c):
     check_expiry(c)
 
 
-@feature("Header types", produces="headers", consumes="headers")
+@feature("Text headers", is_basic=True)
+def text_headers(c):
+    """Headers with text values arrive unchanged"""
+    headers = {"text": "grüß", "json": '{"a": "\\n"}'}
+    c.send("x", headers=headers)
+    assert c.consume().headers == headers
+
+
+@feature("Header types", produces="headers", consumes="headers", is_basic=True)
 def header_types(c):
     """Strings, integers and bytes keep their type and value, and decimals keep their digits"""
     c.send("x", headers=HEADERS | PRICE)
@@ -103,14 +123,14 @@ def header_types(c):
     assert str(received["price"]) == "1.25"
 
 
-@feature("Structured headers", produces="nested", consumes="nested")
+@feature("Structured headers", produces="nested", consumes="nested", is_basic=True)
 def structured_headers(c):
     """Tables, arrays, booleans, nulls and empty values arrive unchanged and in order"""
     c.send("x", headers=NESTED)
     assert list(c.consume().headers.items()) == list(NESTED.items())
 
 
-@feature("Standard properties", produces="properties", consumes="properties")
+@feature("Standard properties", produces="properties", consumes="properties", is_basic=True)
 def properties(c):
     """The message id, correlation id and content type reach the consumer, filters and `nixie show`"""
     sent = properties_for(c)
@@ -123,7 +143,7 @@ def properties(c):
     assert json.loads(c.node.cli("show", c.queue, sent["message_id"]))["message"]["payload"] == "wanted"
 
 
-@feature("Delivery limit", consumes="failure")
+@feature("Delivery limit", consumes="failure", is_basic=True)
 def delivery_limit(c):
     """A message that reaches the limit becomes a dead letter of its source queue"""
     c.send("poison")
@@ -172,7 +192,7 @@ def edit(c):
     assert c.drain() == c.drain(c.storage) == []
 
 
-@feature("Redrive")
+@feature("Redrive", is_basic=True)
 def redrive(c):
     """The message returns to its source queue unchanged, with a new set of attempts"""
     send_full_message(c)

@@ -17,6 +17,9 @@ feature below is tested with every combination of producer protocol, consumer pr
 
 A combination is excluded only if a protocol cannot express the feature. Those cases are marked **No**.
 
+Fewer combinations are tested for {sampled}: with the same protocol in every location, and in the default location with HTTP. With
+the other protocols, the tests cover headers, properties, the delivery limit and redrive.
+
 {features}
 
 ## Producers
@@ -46,6 +49,7 @@ def support_table(side, adapters):
 
 def render():
     return TEMPLATE.format(places="\n".join(f"- {p.description}" for p in PLACES),
+                           sampled=" and ".join(a.name for a in ADAPTERS if a.is_sampled),
                            features=table(["Feature", "Tested behavior"], [[f.title, f.scenario.__doc__] for f in FEATURES]),
                            producers=support_table("produces", ADAPTERS), consumers=support_table("consumes", CONSUMERS))
 

@@ -2,7 +2,7 @@
 import collections
 import json
 
-from matrix.adapters import Amqp, Sqs
+from matrix.adapters import Amqp, PubSub, Sqs
 
 DELIVERY_LIMIT = 2
 
@@ -32,10 +32,21 @@ def redrive_policy(node, queue, storage):
     call("CreateQueue", QueueName=queue, Attributes={"RedrivePolicy": policy})
 
 
-Place = collections.namedtuple("Place", "create storage_suffix description")
+def dead_letter_topic(node, queue, storage):
+    call, project = node.adapter(PubSub).client.call, "projects/default"
+    topic, source = f"{project}/topics/{storage}", f"{project}/topics/{queue}-source"
+    call("CreateTopic", name=topic)
+    call("CreateTopic", name=source)
+    call("CreateSubscription", name=f"{project}/subscriptions/{storage}", topic=topic, ack_deadline_seconds=300)
+    call("CreateSubscription", name=f"{project}/subscriptions/{queue}", topic=source, ack_deadline_seconds=300,
+         dead_letter_policy={"dead_letter_topic": topic, "max_delivery_attempts": DELIVERY_LIMIT})
+
+
+Place = collections.namedtuple("Place", "create storage_suffix description only_for excluded", defaults=[None, ()])
 PLACES = [
     Place(in_place, "", "The queue where the message failed (the default)"),
     Place(dead_target, "-dlq", "A dead-letter queue named by `dead_target` in the queue policy"),
     Place(exchange, "-dlq", "A queue behind an AMQP dead-letter exchange"),
     Place(redrive_policy, "-dlq", "A dead-letter queue named by an SQS `RedrivePolicy`"),
+    Place(dead_letter_topic, "-dlq", "A subscription of a Pub/Sub dead-letter topic (tested with Pub/Sub clients; `nixie dump` omits topics)", PubSub, ["Dump and apply"]),
 ]

@@ -6,13 +6,13 @@ import pytest
 from matrix import manual
 from matrix.adapters import ADAPTERS, CONSUMERS
 from matrix.cell import Cell
-from matrix.features import FEATURES, supports
+from matrix.features import FEATURES, is_tested
 from matrix.places import PLACES
 
 CELLS = [pytest.param(feature, producer, consumer, place,
                       id="-".join(part.__name__ for part in (feature.scenario, producer, consumer, place.create)))
          for feature, producer, consumer, place in itertools.product(FEATURES, ADAPTERS, CONSUMERS, PLACES)
-         if supports(producer.produces, feature.produces) and supports(consumer.consumes, feature.consumes)]
+         if is_tested(feature, producer, consumer, place)]
 
 
 @pytest.mark.parametrize("feature, producer, consumer, place", CELLS)

@@ -4,6 +4,8 @@ import itertools
 import pytest
 
 from lib.pubsub import Client
+from lib.server import Server
+from pubsub.data_plane import Bench
 
 numbers = itertools.count(1)
 
@@ -27,3 +29,18 @@ def live_pubsub(live):
 def project():
     """The name of a project that no other test uses."""
     return f"projects/p{next(numbers)}"
+
+
+@pytest.fixture(scope="session")
+def shared_bench(tmp_path_factory):
+    with Server(tmp_path_factory.mktemp("bench") / "data") as server:
+        yield Bench(server)
+
+
+@pytest.fixture
+def bench(shared_bench):
+    """On a shared server whose clock only moves forward. The test's streams end with it."""
+    yield shared_bench
+    shared_bench.api.check_conservation()
+    shared_bench.api.queues.clear()
+    shared_bench.close()

@@ -5,6 +5,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "model/metadata/metadata.h"
+#include "model/metadata/value.h"
 #include "wire/pubsub/resource.h"
 
 #include <assert.h>
@@ -171,11 +172,26 @@ static void add_header(struct pubsub_message *m, struct span name, const struct 
     }
 }
 
-static void add_properties(struct pubsub_message *m, struct span envelope) {
-    const struct metadata meta = metadata_unpack(envelope);
+/* The JSON view writes 1.25 as 125e-2, so decimals come from the header list, which has the same order. Advances
+ * the list past `name`, and returns false if that header is no decimal. */
+static bool add_decimal(struct pubsub_message *m, struct span name, struct span *list) {
+    struct typed_header h;
+    do {
+        if (!typed_header_next(list, &h))
+            return false;
+    } while (!span_equal(h.name, name));
+    if (h.value.type != VALUE_DECIMAL)
+        return false;
+    size_t start = m->bytes.n;
+    decimal_format(&h.value, &m->bytes);
+    add_attribute(m, name, appended(m, start));
+    return true;
+}
+
+static void add_properties(struct pubsub_message *m, const struct metadata *meta) {
     for (size_t i = 0; i < STANDARD_PROPERTY_COUNT; i++)
-        if (meta.properties[i].n > 0 && json_get(m->headers, property_names[i]) == NULL)
-            add_attribute(m, span_str(property_names[i]), keep_text(m, meta.properties[i]));
+        if (meta->properties[i].n > 0 && json_get(m->headers, property_names[i]) == NULL)
+            add_attribute(m, span_str(property_names[i]), keep_text(m, meta->properties[i]));
 }
 
 /* The queue where a moved dead letter failed, or an empty span for any other message. */
@@ -218,12 +234,14 @@ static void add_attributes(struct pubsub_message *m, const struct message_view *
     size_t max = headers + STANDARD_PROPERTY_COUNT + (is_letter ? SOURCE_ATTRIBUTES : 0);
     m->entries = mem_grow(NULL, max * (sizeof(Ps__Entry) + sizeof(Ps__Entry *)));
     m->wire.attributes = (Ps__Entry **)(void *)(m->entries + max);
+    struct metadata meta = metadata_unpack(v->envelope);
     for (size_t i = 0; i < headers; i++) {
         struct span name = json_name_at(m->headers, i);
-        if (!is_letter || !has_prefix(name, SOURCE_ATTRIBUTE))
+        bool is_replaced = is_letter && has_prefix(name, SOURCE_ATTRIBUTE);
+        if (!is_replaced && !add_decimal(m, name, &meta.headers))
             add_header(m, name, json_member_at(m->headers, i));
     }
-    add_properties(m, v->envelope);
+    add_properties(m, &meta);
     if (is_letter)
         add_source(m, v, root);
 }
@@ -234,11 +252,11 @@ void pubsub_message_init(struct pubsub_message *m, const struct message_view *vi
     struct span source = source_of(view);
     *m = (struct pubsub_message){.wire = PS__PUBSUB_MESSAGE__INIT,
                                  .delivery_attempt = view->retry_count + 1};
-    /* Base64 takes at most four times the bytes, and rewritten JSON three times. */
+    /* Base64 and decimals take at most six times their stored bytes, and rewritten JSON three times. */
     size_t texts = view->key.n + view->envelope.n + (source.n > 0 ? source.n + root.n : 0);
     buf_init(&m->bytes, SIZE_MAX);
     const uint8_t *reserved =
-        buf_reserve(&m->bytes, view->payload.n + 3 * view->headers.n + 4 * texts + NUMBERS_BYTES);
+        buf_reserve(&m->bytes, view->payload.n + 3 * view->headers.n + 6 * texts + NUMBERS_BYTES);
     if (view->headers.n > 0)
         m->headers = json_parse(view->headers, &(struct json_error){0});
     add_attributes(m, view, root);

@@ -1,0 +1,106 @@
+"""Dead-letter topics."""
+from lib.client import at
+from pubsub.data_plane import Bench, texts
+
+SOURCE = "CloudPubSubDeadLetterSource"
+
+
+def policy(topic, attempts=5):
+    return {"dead_letter_policy": {"dead_letter_topic": topic.name, "max_delivery_attempts": attempts}}
+
+
+def exhaust(s, attempts=5):
+    """Returns the message."""
+    for attempt in range(1, attempts + 1):
+        [received] = s.pull()
+        assert received["delivery_attempt"] == attempt
+        s.nack(received)
+    assert s.pull() == []
+    return received["message"]
+
+
+def test_every_subscription_of_the_dead_letter_topic_gets_the_letter(start):
+    bench = Bench(start())
+    dead = bench.topic(project="operations")
+    readers = [dead.subscribe(**policy(bench.topic())), dead.subscribe()]
+    s = bench.subscription(**policy(dead))
+    s.publish("poison", attributes={"a": "b", SOURCE + "Subscription": "forged"}, ordering_key="k")
+    bench.advance(7)
+    original = exhaust(s)
+    bench.restart()
+    [first], [second] = (reader.pull() for reader in readers)
+    letter = first["message"]
+    assert letter == second["message"] and first["delivery_attempt"] == 1
+    assert (letter["data"], letter["ordering_key"], letter["publish_time"]) == (b"poison", "k", original["publish_time"] + 7)
+    assert letter["attributes"] == {
+        "a": "b", SOURCE + "DeliveryCount": "5", SOURCE + "Subscription": s.id, SOURCE + "SubscriptionProject": "shop",
+        SOURCE + "TopicPublishTime": at(0).replace(" ", "T") + ".000+00:00"}
+    readers[0].nack(first)
+    assert [r["message"] for r in readers[0].pull()] == [letter]
+    bench.close()
+
+
+def test_a_redrive_reaches_only_the_subscription_that_failed(bench):
+    dead, topic = bench.topic(), bench.topic()
+    reader, failing, healthy = dead.subscribe(), topic.subscribe(**policy(dead)), topic.subscribe()
+    topic.publish("x", attributes={"a": "b"})
+    healthy.ack(*healthy.pull())
+    original = exhaust(failing)
+    [letter] = failing.queue.letters()
+    failing.queue.replay(letter)
+    assert healthy.pull() == reader.pull() == []
+    assert exhaust(failing) == original
+    assert texts(reader.pull()) == ["x"]
+
+
+def test_each_failure_of_a_message_has_its_own_id(bench):
+    dead, topic = bench.topic(), bench.topic()
+    reader, failing = dead.subscribe(), [topic.subscribe(**policy(dead)) for _ in range(2)]
+    ids = topic.publish("x")
+    for s in failing:
+        exhaust(s)
+    ids += [r["message"]["message_id"] for r in reader.pull()]
+    assert len(set(ids)) == 3 and all(int(i) < 2**63 for i in ids)
+
+
+def test_a_letter_without_a_reader_stays_with_its_attached_error(bench):
+    s = bench.subscription(**policy(bench.topic(), attempts=1))
+    s.publish("x")
+    [received] = s.pull()
+    report = {"receipt": received["ack_id"], "error_class": "KeyError", "error": "no customer"}
+    assert bench.api.post(s.queue.path + "/errors", report).status == 204
+    s.nack(received)
+    [group] = s.queue.groups()
+    assert "KeyError" in group["title"] and [letter["payload"] for letter in s.queue.letters()] == ["x"]
+
+
+def test_a_message_past_its_retention_is_not_forwarded(bench):
+    dead = bench.topic()
+    reader, s = dead.subscribe(), bench.subscription(message_retention_duration=600, **policy(dead))
+    s.publish("x")
+    bench.advance(601)
+    assert reader.pull() == s.pull() == []
+    assert len(s.queue.letters("reason:expired")) == 1
+
+
+def test_the_subscriptions_own_topic_can_be_its_dead_letter_topic(bench):
+    topic = bench.topic()
+    s = topic.subscribe(**policy(topic))
+    topic.publish("x")
+    other = topic.subscribe()
+    exhaust(s)
+    assert texts(other.pull()) == ["x"]
+
+
+def test_a_message_that_crashes_its_worker_does_not_take_others_along(bench):
+    dead = bench.topic()
+    reader, s = dead.subscribe(), bench.subscription(**policy(dead, attempts=2))
+    s.publish("poison", "innocent")
+    stream = s.stream()
+    stream.take(2)
+    bench.advance(10)
+    assert texts(stream.settled()) == ["poison"]
+    bench.advance(10)
+    assert texts(stream.settled()) == ["innocent"]
+    [letter] = reader.pull()
+    assert (letter["message"]["data"], letter["message"]["attributes"][SOURCE + "DeliveryCount"]) == (b"poison", "2")
