@@ -17,6 +17,7 @@ core_sources += files(
   'doctor/doctor.c',
   'doctor/doctor_push.c',
   'doctor/doctor_resources.c',
+  'doctor/doctor_subscription.c',
   'filter/filter.c',
   'filter/filter_parse.c',
   'filter/filter_queue.c',

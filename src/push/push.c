@@ -24,6 +24,8 @@ enum {
     RETRY_AFTER_SECONDS_MAX = 3600,
     GONE_RETRY_MS = 60000, /* if the queue cannot be paused */
     HOLD_LOGGED_MS = 60000,
+    PUBSUB_PAUSE_MS_MIN = 100,
+    PUBSUB_PAUSE_MS_MAX = 60000,
     SWEEP_MS = 1000,
 };
 
@@ -37,9 +39,10 @@ struct endpoint {
     struct json *document;     /* parsed from them; NULL once the queue no longer pushes */
     struct push_policy policy; /* borrows from the document */
     struct push_template template;
-    bool is_template_current, has_timed_out;
+    bool is_template_current, has_timed_out, has_dead_letter_policy;
     uint32_t calls_max;
     int64_t held_until;
+    int64_t pause_ms; /* of the Pub/Sub formats: the last pause; 0 after a success */
 };
 
 struct delivery {
@@ -104,14 +107,25 @@ static void update_window(struct endpoint *e) {
 
 /* -- responses -------------------------------------------------------------------------------- */
 
+/* Pub/Sub accepts only some of the 2xx statuses. */
+static void apply_pubsub_statuses(struct webhook_result *r) {
+    if (r->status == 203 || (r->status > 204 && r->status < 300)) {
+        snprintf(r->error_class, sizeof r->error_class, "Http%d", r->status);
+        snprintf(r->error, sizeof r->error,
+                 "the receiver answered %d; only 200, 201, 202 and 204 acknowledge", r->status);
+    }
+}
+
 static struct dispatch_outcome outcome_of(struct push *p, struct push_request *request) {
-    const struct webhook_result *r = &request->call.result;
+    struct webhook_result *r = &request->call.result;
+    if (request->format != PUSH_RAW)
+        apply_pubsub_statuses(r);
     buf_clear(&p->detail);
     if (r->is_cancelled || r->error_class[0] == '\0')
         return (struct dispatch_outcome){.result = r->is_cancelled ? DISPATCH_RELEASED
                                                                    : DISPATCH_SUCCEEDED};
     push_request_detail(request, &p->detail);
-    bool is_throttled = r->status == 429 || r->status == 503;
+    bool is_throttled = request->format == PUSH_RAW && (r->status == 429 || r->status == 503);
     return (struct dispatch_outcome){
         .result = DISPATCH_FAILED,
         .delay_ms = is_throttled ? 1000 * MIN(r->retry_after_seconds, RETRY_AFTER_SECONDS_MAX) : 0,
@@ -139,6 +153,16 @@ static enum dispatch_result pause_queue(struct endpoint *e, int64_t now, int64_t
     return DISPATCH_RELEASED;
 }
 
+/* As in Pub/Sub, failures slow the whole queue. Those of concurrent calls count once. */
+static void pace_pubsub(struct endpoint *e, int64_t now, enum dispatch_result result) {
+    if (result == DISPATCH_SUCCEEDED) {
+        e->pause_ms = e->held_until = 0;
+    } else if (result == DISPATCH_FAILED && e->held_until <= now) {
+        e->pause_ms = MIN(MAX(2 * e->pause_ms, PUBSUB_PAUSE_MS_MIN), PUBSUB_PAUSE_MS_MAX);
+        e->held_until = now + e->pause_ms;
+    }
+}
+
 static void delivery_free(struct delivery *d) {
     push_request_release(&d->request);
     free(d);
@@ -151,7 +175,9 @@ static void on_response(struct webhook_call *call) {
     struct dispatch_outcome outcome = outcome_of(d->push, &d->request);
     /* The response of a former URL says nothing about the present one. */
     bool is_current = !d->push->is_stopping && span_equal_str(e->policy.url, call->url);
-    if (call->result.status == 410)
+    if (d->request.format != PUSH_RAW && is_current)
+        pace_pubsub(e, now, outcome.result);
+    if (d->request.format == PUSH_RAW && call->result.status == 410)
         outcome.result = is_current ? pause_queue(e, now, d->claimed_at) : DISPATCH_RELEASED;
     if (is_current) {
         if (outcome.delay_ms >= HOLD_LOGGED_MS && e->held_until <= now)
@@ -217,7 +243,10 @@ static void send_message(void *ctx, int64_t now, struct dispatch *dispatch,
     d->endpoint = e;
     d->dispatch = dispatch;
     d->claimed_at = m->updated_at;
-    push_request_init(&d->request, template, m, engine_identity(p->service->engine).log_id);
+    const struct push_context context = {.salt = engine_identity(p->service->engine).log_id,
+                                         .root_project = p->service->pubsub_project,
+                                         .has_dead_letter_policy = e->has_dead_letter_policy};
+    push_request_init(&d->request, template, m, &context);
     d->request.payload = dispatch_take_payload(dispatch);
     d->request.call.done = on_response;
     if (m->payload.n < LIMIT_BODY_AT_ONCE) {
@@ -284,7 +313,7 @@ static void load_policy(struct endpoint *e, struct span extensions) {
     const struct push_policy policy =
         push_policy_read(json_get(document, "push"), &(struct field_errors){0});
     if (!span_equal(policy.url, e->policy.url)) {
-        e->held_until = 0;
+        e->held_until = e->pause_ms = 0;
         e->has_timed_out = false;
     }
     json_free(e->document);
@@ -305,6 +334,8 @@ void push_refresh(struct push *p, struct span queue) {
     struct span extensions = is_push ? q.texts->extensions : span_str("");
     if (!span_equal(extensions, buf_span(&e->extensions)))
         load_policy(e, extensions);
+    e->has_dead_letter_policy =
+        is_push && (q.effective->dead_topic.is_set || q.texts->target.n > 0);
     if (is_push)
         e->calls_max = q.policy->processing_max > 0
                            ? (uint32_t)MIN(q.policy->processing_max, SERVER_CALLS_MAX)
@@ -367,7 +398,9 @@ const char *push_test(struct push *p, struct span queue, push_test_done *done, v
                                        .payload = span_str("{\"type\":\"nixie.test\"}")};
         struct test_call *t = mem_alloc(sizeof *t);
         *t = (struct test_call){.push = p, .done = done, .ctx = ctx};
-        push_request_init(&t->request, template, &m, (uint64_t)clock_monotonic_us());
+        const struct push_context context = {.salt = (uint64_t)clock_monotonic_us(),
+                                             .root_project = p->service->pubsub_project};
+        push_request_init(&t->request, template, &m, &context);
         push_request_finish(&t->request);
         t->request.call.done = on_test_response;
         webhook_client_add(p->client, &t->request.call);

@@ -8,6 +8,8 @@
 #include "log/log_part.h"
 #include "model/metadata/metadata.h"
 #include "push/signature.h"
+#include "wire/pubsub/message.h"
+#include "wire/pubsub/resource.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -15,7 +17,7 @@
 
 enum {
     JSON_PARSE_BYTES_MAX = 16 * 1024 * 1024, /* a parsed tree takes ten times as much */
-    MESSAGE_HEADERS_MAX = 100,               /* Pub/Sub's limit on attributes */
+    MESSAGE_HEADERS_MAX = 128,
     HEADER_BYTES_MAX = 64 * 1024,
     REDACTED_BYTES_MIN = 6,
     PUBLISH_TIME_SIZE = 32,
@@ -100,60 +102,64 @@ static void add_trace(struct push_request *r, const struct json *headers) {
 
 /* -- Pub/Sub's formats ------------------------------------------------------------------------- */
 
-/* Attributes are strings, so other values become their JSON text. */
-static struct span attribute_of(const struct json *v, struct buf *scratch) {
-    if (json_is(v, JSON_STRING))
-        return json_string(v);
-    buf_clear(scratch);
-    json_dump(v, scratch);
-    return buf_span(scratch);
-}
+struct pubsub_push {
+    struct pubsub_message message; /* without its data */
+    struct buf subscription;
+    char publish_time[PUBLISH_TIME_SIZE];
+};
 
-static void format_publish_time(int64_t ms, char ret[static PUBLISH_TIME_SIZE]) {
-    char text[TIME_TEXT_SIZE];
-    time_format(ms, text);
-    snprintf(ret, PUBLISH_TIME_SIZE, "%.10sT%.8s.%03dZ", text, text + 11, (int)(ms % 1000));
-}
-
-static void add_unwrapped(struct push_request *r, const struct message_view *m,
-                          const struct json *headers, struct buf *scratch) {
-    char time[PUBLISH_TIME_SIZE];
-    format_publish_time(m->created_at, time);
-    add_number(r, "x-goog-pubsub-message-id", message_first_id(m));
-    add_header(r, "x-goog-pubsub-publish-time", span_str(time));
-    add_optional(r, "x-goog-pubsub-subscription-name", m->queue);
-    add_optional(r, "x-goog-pubsub-ordering-key", m->key);
-    for (size_t i = 0; i < json_count(headers) && i < MESSAGE_HEADERS_MAX; i++) {
-        const char *name = (const char *)json_name_at(headers, i).p;
-        if (push_header_name_is_allowed(span_str(name)) && strcasecmp(name, "authorization") != 0)
-            add_optional(r, name, attribute_of(json_member_at(headers, i), scratch));
+static void add_unwrapped(struct push_request *r, const struct pubsub_push *p) {
+    const Ps__PubsubMessage *m = &p->message.wire;
+    add_header(r, "x-goog-pubsub-message-id", pb_span(m->message_id));
+    add_header(r, "x-goog-pubsub-publish-time", span_str(p->publish_time));
+    add_optional(r, "x-goog-pubsub-subscription-name", buf_span(&p->subscription));
+    add_optional(r, "x-goog-pubsub-ordering-key", pb_span(m->ordering_key));
+    for (size_t i = 0; i < m->n_attributes && i < MESSAGE_HEADERS_MAX; i++) {
+        struct span key = pb_span(m->attributes[i]->key);
+        char name[PUBSUB_ATTRIBUTE_KEY_MAX + 1];
+        snprintf(name, sizeof name, "%.*s", (int)key.n, (const char *)key.p);
+        if (push_header_name_is_allowed(key) && strcasecmp(name, "authorization") != 0)
+            add_optional(r, name, pb_span(m->attributes[i]->value));
     }
 }
 
-static void add_member(struct buf *out, struct span name, struct span value) {
-    struct json_writer w;
-    json_add_name(name, out);
-    json_writer_init(&w, out);
-    json_put_string(&w, value);
+static void begin_wrapper(struct buf *out, const struct pubsub_push *p, bool has_attempt) {
+    const Ps__PubsubMessage *m = &p->message.wire;
+    buf_add_byte(out, '{');
+    if (has_attempt)
+        buf_printf(out, "\"deliveryAttempt\":%" PRId32, p->message.delivery_attempt);
+    json_add_string(span_str("subscription"), buf_span(&p->subscription), out);
+    buf_add_str(out, ",\"message\":{\"attributes\":{");
+    for (size_t i = 0; i < m->n_attributes; i++)
+        json_add_string(pb_span(m->attributes[i]->key), pb_span(m->attributes[i]->value), out);
+    buf_add_byte(out, '}');
+    json_add_string(span_str("messageId"), pb_span(m->message_id), out);
+    json_add_string(span_str("message_id"), pb_span(m->message_id), out);
+    json_add_string(span_str("publishTime"), span_str(p->publish_time), out);
+    json_add_string(span_str("publish_time"), span_str(p->publish_time), out);
+    if (m->ordering_key.len > 0)
+        json_add_string(span_str("orderingKey"), pb_span(m->ordering_key), out);
+    buf_add_str(out, ",\"data\":\"");
 }
 
-static void begin_wrapper(struct buf *out, const struct message_view *m, const struct json *headers,
-                          struct buf *scratch) {
-    char time[PUBLISH_TIME_SIZE];
-    format_publish_time(m->created_at, time);
-    buf_printf(out, "{\"deliveryAttempt\":%" PRIu32, m->deliveries - m->deliveries_before);
-    add_member(out, span_str("subscription"), m->queue);
-    buf_add_str(out, ",\"message\":{\"attributes\":{");
-    for (size_t i = 0; i < json_count(headers); i++)
-        add_member(out, json_name_at(headers, i),
-                   attribute_of(json_member_at(headers, i), scratch));
-    buf_printf(out, "},\"messageId\":\"%" PRIu64 "\",\"message_id\":\"%" PRIu64 "\"",
-               message_first_id(m), message_first_id(m));
-    add_member(out, span_str("publishTime"), span_str(time));
-    add_member(out, span_str("publish_time"), span_str(time));
-    if (m->key.n > 0 && span_is_utf8(m->key))
-        add_member(out, span_str("orderingKey"), m->key);
-    buf_add_str(out, ",\"data\":\"");
+static void add_pubsub(struct push_request *r, struct message_view m,
+                       const struct push_context *context) {
+    struct pubsub_push p;
+    char seconds[TIME_TEXT_SIZE];
+    m.payload = span_of(NULL, 0);
+    pubsub_message_init(&p.message, &m, context->root_project);
+    buf_init(&p.subscription, SIZE_MAX);
+    resource_format(m.queue, RESOURCE_SUBSCRIPTION, context->root_project, &p.subscription);
+    int64_t ms = pb_timestamp_ms(p.message.wire.publish_time);
+    time_format(ms, seconds);
+    snprintf(p.publish_time, sizeof p.publish_time, "%.10sT%.8s.%03dZ", seconds, seconds + 11,
+             (int)(ms % 1000));
+    if (r->format == PUSH_PUBSUB)
+        begin_wrapper(&r->wrapper, &p, context->has_dead_letter_policy);
+    else
+        add_unwrapped(r, &p);
+    buf_release(&p.subscription);
+    pubsub_message_release(&p.message);
 }
 
 static void wrap_body(struct push_request *r) {
@@ -167,11 +173,12 @@ static void wrap_body(struct push_request *r) {
 /* -- the request ------------------------------------------------------------------------------ */
 
 void push_request_init(struct push_request *r, const struct push_template *t,
-                       const struct message_view *m, uint64_t salt) {
+                       const struct message_view *m, const struct push_context *context) {
     webhook_call_init(&r->call, t->call.url, &t->call.origin);
     r->call.timeout_ms = t->call.timeout_ms;
     memcpy(r->keys, t->keys, sizeof r->keys);
     r->key_count = t->key_count;
+    r->format = t->format;
     r->policy_header_bytes = t->call.headers.n;
     r->payload = NULL;
     buf_init(&r->wrapper, SIZE_MAX);
@@ -180,7 +187,8 @@ void push_request_init(struct push_request *r, const struct push_template *t,
         buf_add_span(&r->call.body, m->payload);
     /* The creation time distinguishes an imported message from a local one with the same first id. */
     snprintf(r->id, sizeof r->id, "msg_%016" PRIx64 "_%" PRIu64,
-             hash64(span_str("webhook-id"), salt ^ (uint64_t)m->created_at), message_first_id(m));
+             hash64(span_str("webhook-id"), context->salt ^ (uint64_t)m->created_at),
+             message_first_id(m));
 
     struct buf scratch;
     buf_init(&scratch, SIZE_MAX);
@@ -195,10 +203,8 @@ void push_request_init(struct push_request *r, const struct push_template *t,
     struct json *headers =
         m->headers.n > 0 ? json_parse(m->headers, &(struct json_error){0}) : NULL;
     add_trace(r, headers);
-    if (t->format == PUSH_PUBSUB)
-        begin_wrapper(&r->wrapper, m, headers, &scratch);
-    else if (t->format == PUSH_PUBSUB_UNWRAPPED)
-        add_unwrapped(r, m, headers, &scratch);
+    if (t->format == PUSH_PUBSUB || t->format == PUSH_PUBSUB_UNWRAPPED)
+        add_pubsub(r, *m, context);
     json_free(headers);
     buf_release(&scratch);
 }

@@ -23,6 +23,7 @@ struct push_request {
     struct webhook_call call;
     struct push_key keys[PUSH_SECRETS_MAX];
     size_t key_count;
+    enum push_format format;
     size_t policy_header_bytes; /* at the start of call.headers */
     struct log_part
         *payload;       /* optional: set by the caller if the message's payload was not read */
@@ -30,9 +31,15 @@ struct push_request {
     char id[48];
 };
 
-/* Copies everything that it needs. The webhook id is derived from `salt` and the message. Loop thread. */
+struct push_context {
+    uint64_t salt;               /* the webhook id is derived from it and the message */
+    struct span root_project;    /* wire/pubsub/resource.h */
+    bool has_dead_letter_policy; /* Pub/Sub reports the delivery attempt only then */
+};
+
+/* Copies everything that it needs. Loop thread. */
 void push_request_init(struct push_request *r, const struct push_template *t,
-                       const struct message_view *m, uint64_t salt);
+                       const struct message_view *m, const struct push_context *context);
 /* Does the work that grows with the payload: reading, encoding and signing. Any thread. */
 void push_request_finish(struct push_request *r);
 void push_request_release(struct push_request *r);

@@ -248,6 +248,12 @@ static enum doctor_target look_at_target(struct round *d, const struct patient *
     return target.paused_at != 0 ? TARGET_PAUSED : TARGET_FINE;
 }
 
+static bool is_unbound(const struct engine *e, const struct dead_topic *topic) {
+    struct exchange_view x;
+    return topic->is_own &&
+           (engine_exchange(e, topic->name, &x) != OK || (x.bindings == 0 && !x.has_alternate));
+}
+
 static int64_t later(int64_t a, int64_t b) {
     return a > b ? a : b;
 }
@@ -322,6 +328,7 @@ static void check_patient(struct round *d, const struct patient *p) {
     s.is_asked = q.waiting > 0 || q.count[STATE_PROCESSING] > 0; /* or asks when it is done */
     s.is_paused = q.paused_at != 0;
     s.is_endpoint_gone = span_equal_str(q.pause_reason, PUSH_GONE_REASON);
+    s.is_dead_topic_unbound = is_unbound(d->engine, &q.effective->dead_topic);
     s.expired = q.dead_by[REASON_EXPIRED];
     s.soonest_expiry = q.soonest_expiry;
     s.durations = q.durations;

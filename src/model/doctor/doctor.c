@@ -2,6 +2,7 @@
 
 #include "base/number.h"
 #include "model/doctor/doctor_push.h"
+#include "model/doctor/doctor_subscription.h"
 #include "model/policy/rules.h"
 
 #include <assert.h>
@@ -217,7 +218,7 @@ static void check_keeping(struct check *c) {
 static void check_retries(struct check *c) {
     unsigned retries = c->q->policy->max_retries;
     const struct attempt_limit limit = attempt_limit_of(c->q->policy);
-    if (retries > 1 && limit.count <= RETRIES_SENSIBLE)
+    if ((retries > 1 && limit.count <= RETRIES_SENSIBLE) || doctor_retries_like_pubsub(c->q))
         return;
     if (retries <= 1) {
         buf_add_str(&c->fact, "max_retries is 1: failed messages are never retried");
@@ -549,6 +550,7 @@ void doctor_check_queue(const struct doctor_queue *q, doctor_found *found, void 
     if ((use != USE_DELAY && !is_temporary) || has_letters)
         check_care(&c);
     doctor_check_push(q, found, ctx);
+    doctor_check_subscription(q, found, ctx);
     check_sharer(&c);
     check_release(&c);
 }

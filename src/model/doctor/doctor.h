@@ -97,9 +97,10 @@ struct doctor_state {
     int64_t asked_at; /* a worker last asked for work; or start of the server, or of the queue */
     bool is_asked;    /* a worker waits for work right now, or has some */
     bool is_paused, is_endpoint_gone;
-    bool is_temporary;      /* exclusive or auto-delete: it ends with its consumer */
-    uint64_t expired;       /* dead letters with that reason */
-    int64_t soonest_expiry; /* 0 = never */
+    bool is_dead_topic_unbound; /* its dead_letter_topic is missing or has no binding */
+    bool is_temporary;          /* exclusive or auto-delete: it ends with its consumer */
+    uint64_t expired;           /* dead letters with that reason */
+    int64_t soonest_expiry;     /* 0 = never */
     /* of attempts: [n] took up to 2^n ms; DOCTOR_ATTEMPT_BUCKETS, or NULL */
     const uint64_t *durations;
     uint64_t at_limit;    /* letters sent again as often as redrive_limit allows; as counted */

@@ -22,6 +22,10 @@ void doctor_check_push(const struct doctor_queue *q, doctor_found *found, void *
     struct json *extensions = push_policy_parse(q->texts->extensions);
     if (extensions == NULL)
         return;
+    /* A Pub/Sub push subscription has its own retry policy, and by default no circuit breaker. */
+    bool is_webhook =
+        push_policy_read(json_get(extensions, "push"), &(struct field_errors){0}).format ==
+        PUSH_RAW;
     json_free(extensions);
     const struct {
         bool applies;
@@ -29,10 +33,11 @@ void doctor_check_push(const struct doctor_queue *q, doctor_found *found, void *
         enum severity severity;
         const char *fact, *fix;
     } checks[] = {
-        {doctor_horizon_ms(q->policy) < HORIZON_MS_MIN, "D70", SEVERITY_WARN,
+        {is_webhook && doctor_horizon_ms(q->policy) < HORIZON_MS_MIN, "D70", SEVERITY_WARN,
          "webhooks are retried for less than an hour, which an outage of the endpoint can exceed",
          "remove max_retries and backoff from the policy to use the push defaults"},
-        {!has_alert(q, ALERT_BREAKER_OPENED), "D71", SEVERITY_WARN,
+        {(is_webhook || q->policy->breaker.is_on) && !has_alert(q, ALERT_BREAKER_OPENED), "D71",
+         SEVERITY_WARN,
          "if the push endpoint disappears, delivery can stop without a dead letter or an alert",
          "add an alert of kind breaker_opened"},
         {q->state != NULL && q->state->is_endpoint_gone, "D72", SEVERITY_CRITICAL,
