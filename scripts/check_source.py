@@ -42,7 +42,7 @@ MAY_INCLUDE = {
             "backup", "push", "sources", "pubsub/pubsub.h"},
     "http": {"base", "net"},
     "api": PROTOCOL | {"alerts/alerts.h", "engine/upkeep.h", "history/history.h", "http", "log/log_copy.h", "service/cluster.h",
-                       "service/session.h", "push/push.h", "engine/storage/lineage.h", "sources"},
+                       "service/session.h", "push/push.h", "engine/storage/lineage.h", "sources", "wire/pubsub"},
     "amqp": PROTOCOL | {"wire/amqp"},
     "sqs": PROTOCOL | {"http", "wire/sqs"},
     "grpc": {"base", "http", "net"},

@@ -131,7 +131,8 @@ void write_binding(struct json_writer *w, const struct binding_new *b) {
     struct buf key;
     buf_init(&key, SIZE_MAX);
     binding_properties_key(b, &key);
-    view_text(w, "source", local_name(b->source));
+    bool is_local = span_equal(vhost_of(b->source), vhost_of(b->destination));
+    view_text(w, "source", is_local ? local_name(b->source) : b->source);
     view_vhost_name(w, "vhost", vhost_of(b->destination));
     view_text(w, "destination", local_name(b->destination));
     view_str(w, "destination_type", b->to_exchange ? "exchange" : "queue");

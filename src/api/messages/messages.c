@@ -3,9 +3,12 @@
 #include "api/messages/story.h"
 #include "api/parts.h"
 #include "api/view.h"
+#include "base/json_merge.h"
 #include "model/arn.h"
 #include "model/metadata/metadata.h"
+#include "model/policy/pubsub_settings.h"
 #include "model/policy/sqs_settings.h"
+#include "wire/pubsub/message.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -170,14 +173,33 @@ void handle_message(struct call *c) {
         reply_error(&c->reply, e);
 }
 
-static void reply_with_sqs_id(struct call *c, const struct message_view *m) {
+/* The id and the attributes that a subscriber receives. */
+static void view_as_pubsub(struct json_writer *w, struct message_view m, struct span root_project) {
+    struct pubsub_message converted;
+    m.payload = span_of(NULL, 0);
+    pubsub_message_init(&converted, &m, root_project);
+    const Ps__PubsubMessage *wire = &converted.wire;
+    view_text(w, "pubsub_message_id", pb_span(wire->message_id));
+    json_name(w, "pubsub_attributes");
+    json_begin(w, '{');
+    for (size_t i = 0; i < wire->n_attributes; i++)
+        json_add_string(pb_span(wire->attributes[i]->key), pb_span(wire->attributes[i]->value),
+                        w->out);
+    json_end(w, '}');
+    pubsub_message_release(&converted);
+}
+
+static void reply_with_protocol_ids(struct call *c, const struct message_view *m) {
     struct json_writer w;
     json_writer_init(&w, c->reply.body);
     json_begin(&w, '{');
     view_message_members(m, VIEW_DETAIL, c->now, &w);
     struct queue_view q;
-    if (engine_queue_brief(call_engine(c), m->queue, &q) == OK &&
-        protocol_settings_has(q.protocols, &sqs_schema)) {
+    struct span protocols =
+        engine_queue_brief(call_engine(c), m->queue, &q) == OK ? q.protocols : span_of(NULL, 0);
+    if (protocol_settings_has(protocols, &pubsub_schema))
+        view_as_pubsub(&w, *m, c->service->pubsub_project);
+    if (protocol_settings_has(protocols, &sqs_schema)) {
         char uuid[MESSAGE_UUID_SIZE];
         message_uuid_write(m->created_at, message_first_id(m), uuid);
         view_str(&w, "sqs_message_id", uuid);
@@ -190,7 +212,7 @@ void handle_any_message(struct call *c) {
     if (message_of(c, (struct span){0}, c->id, &m) == OK &&
         (call_permits(c, ACTION_READ, m.queue) ||
          (m.source.n > 0 && call_permits(c, ACTION_READ, m.source))))
-        reply_with_sqs_id(c, &m);
+        reply_with_protocol_ids(c, &m);
     else
         reply_problem(&c->reply, 404, problem_of(ERR_NO_MESSAGE).title,
                       "there is no message of that id in any queue");

@@ -7,11 +7,15 @@
 
 #include "alerts/alerts.h"
 #include "api/queues/attention.h"
+#include "engine/routing/topics.h"
 #include "model/policy/alert.h"
 #include "model/policy/policy_report.h"
+#include "model/policy/pubsub_settings.h"
 #include "model/policy/push_policy.h"
+#include "model/predicate/binding_filter.h"
 #include "push/push.h"
 #include "service/long_poll.h"
+#include "wire/pubsub/resource.h"
 
 #include <inttypes.h>
 
@@ -99,6 +103,23 @@ static void put_retry_waits(const struct policy *p, struct json_writer *w) {
     json_end(w, ']');
 }
 
+static void put_subscription(struct call *c, const struct queue_view *q, struct json_writer *w) {
+    struct buf *text = &c->api->scratch;
+    if (protocol_settings_has(q->protocols, &pubsub_schema)) {
+        buf_clear(text);
+        resource_format(q->name, RESOURCE_SUBSCRIPTION, c->service->pubsub_project, text);
+        view_text(w, "pubsub_subscription", buf_span(text));
+    }
+    struct binding_new b;
+    if (!engine_oldest_binding(call_engine(c), q->name, &b) ||
+        !call_permits(c, ACTION_INSPECT, b.source))
+        return;
+    view_text(w, "topic", b.source);
+    buf_clear(text);
+    binding_filter_split(b.arguments, text, NULL);
+    view_text_or_null(w, "filter", buf_span(text));
+}
+
 void handle_queue_effective(struct call *c) {
     struct queue_view q;
     enum err e = engine_queue_brief(call_engine(c), c->queue, &q);
@@ -111,6 +132,7 @@ void handle_queue_effective(struct call *c) {
     json_begin(&w, '{');
     view_text(&w, "queue", q.name);
     put_retry_waits(q.policy, &w);
+    put_subscription(c, &q, &w);
     json_name(&w, "settings");
     json_begin(&w, '[');
     struct buf storage;

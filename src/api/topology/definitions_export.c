@@ -29,7 +29,7 @@
 enum { SLICE_US = 1000, NEXT_TURN_MS = 1 };
 
 enum kind { VHOST, POLICY, QUEUE, EXCHANGE, BINDING };
-enum { TEXTS = 5 };
+enum { TEXTS = 6 };
 
 /* One thing, copied. */
 struct entry {
@@ -168,19 +168,20 @@ static bool has_filter(const struct binding_new *b) {
 }
 
 static void copy_binding(void *ctx, const struct binding_new *b) {
-    struct span vhost, source, destination;
+    struct span vhost, source_vhost, source, destination;
     struct queue_amqp_view amqp = {0};
-    scope_split(b->source, &vhost, &source);
+    scope_split(b->source, &source_vhost, &source);
     scope_split(b->destination, &vhost, &destination);
-    const struct span texts[] = {vhost, source, destination, b->key, b->arguments};
+    const struct span texts[] = {vhost, source, destination, b->key, b->arguments, source_vhost};
     if (!is_wanted(ctx, vhost) || source.n == 0 ||
         (!b->to_exchange && !is_kept(ctx, b->destination, &amqp)))
         return;
-    const struct entry e = {
-        .kind = BINDING,
-        .thing = {.to_exchange = b->to_exchange,
-                  .is_refused = is_refused(ctx, b, amqp.type) || has_filter(b)}};
-    add(ctx, e, texts, 5);
+    const struct entry e = {.kind = BINDING,
+                            .thing = {.to_exchange = b->to_exchange,
+                                      .is_refused = is_refused(ctx, b, amqp.type) ||
+                                                    has_filter(b) ||
+                                                    !span_equal(vhost, source_vhost)}};
+    add(ctx, e, texts, 6);
 }
 
 /* A piece of it. False when there is more. */
@@ -307,6 +308,8 @@ static void put_binding(struct export *x, const struct entry *e) {
     json_begin(w, '{');
     view_text(w, "source", text_at(x, e, 1));
     view_vhost_name(w, "vhost", text_at(x, e, 0));
+    if (!span_equal(text_at(x, e, 5), text_at(x, e, 0))) /* a subscription in another project */
+        view_vhost_name(w, "source_vhost", text_at(x, e, 5));
     view_text(w, "destination", text_at(x, e, 2));
     view_str(w, "destination_type", e->thing.to_exchange ? "exchange" : "queue");
     view_text(w, "routing_key", text_at(x, e, 3));

@@ -355,13 +355,14 @@ void import_binding(struct import *im, const struct json *item) {
     const struct fields f = begin(im, item);
     struct binding_new b;
     struct span vhost = import_vhost_of(im, item);
+    struct span source_vhost = field_string(&f, "source_vhost", LIMIT_QUEUE_NAME);
     binding_read(&b, &f, &im->texts);
     if (b.source.n == 0 && im->errors.count == 0)
         return; /* every queue is bound to the default exchange */
     struct span name = b.destination;
     const char *kind = b.to_exchange ? "binding of exchange" : "binding of queue";
     if (!is_good(im, kind, name, vhost, &im->destination) ||
-        !is_good(im, kind, b.source, vhost, &im->source))
+        !is_good(im, kind, b.source, source_vhost.n > 0 ? source_vhost : vhost, &im->source))
         return;
     report_void_arguments(im, kind, name, vhost, json_get(item, "arguments"));
     struct span source = b.source;

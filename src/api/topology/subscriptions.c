@@ -64,7 +64,7 @@ static void subscribe(struct call *c, const struct subscription *s) {
     struct span topic_vhost, queue_vhost, name;
     scope_split(s->topic, &topic_vhost, &name);
     scope_split(s->queue, &queue_vhost, &name);
-    if (!span_equal(topic_vhost, queue_vhost))
+    if (s->key_count > 0 && !span_equal(topic_vhost, queue_vhost))
         field_error_add(&c->api->errors, "", "queue", "conflict",
                         "must be in the vhost of the topic");
     struct act act;

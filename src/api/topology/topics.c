@@ -3,6 +3,8 @@
 #include "api/access.h"
 #include "api/parameters.h"
 #include "api/view.h"
+#include "base/json_merge.h"
+#include "model/policy/protocol_settings.h"
 #include "model/scope.h"
 #include "model/topic.h"
 
@@ -101,6 +103,13 @@ static void view_topic(struct json_writer *w, const struct exchange_view *x) {
     view_number(w, "idempotency_window_seconds", (uint64_t)window_seconds(x));
     view_flag(w, "internal", x->internal);
     view_number(w, "bindings", x->bindings);
+    struct json *protocols = topic_protocols_parse(x->arguments);
+    if (protocols != NULL) {
+        json_name(w, "protocols");
+        json_put_raw(w, span_str(""));
+        json_dump(protocols, w->out);
+    }
+    json_free(protocols);
     json_end(w, '}');
 }
 
@@ -145,8 +154,35 @@ static struct span arguments_of(const struct exchange_new *x, int64_t window, st
     return buf_span(out);
 }
 
+/* `protocols` replaces the protocol settings, unless it is NULL. Returns false if the reply is set. */
+static bool save_topic(struct call *c, struct exchange_new x, bool exists,
+                       const struct json *protocols, const struct act *act) {
+    struct buf arguments, value;
+    buf_init(&arguments, SIZE_MAX);
+    buf_init(&value, SIZE_MAX);
+    buf_add_span(&arguments, x.arguments);
+    if (json_count(protocols) > 0)
+        json_dump(protocols, &value);
+    if (protocols != NULL)
+        json_set_member(&arguments, TOPIC_PROTOCOLS_ARGUMENT, buf_span(&value));
+    bool is_change = exists && !arguments_equal(x.arguments, buf_span(&arguments));
+    bool is_permitted = !is_change || call_require(c, ACTION_CONFIGURE, x.name);
+    enum err e = OK;
+    x.arguments = buf_span(&arguments);
+    if (!exists)
+        e = engine_topic_create(call_engine(c), c->now, &x, act);
+    else if (is_change && is_permitted)
+        e = engine_topic_configure(call_engine(c), c->now, x.name, x.arguments, act);
+    buf_release(&arguments);
+    buf_release(&value);
+    if (e != OK)
+        reply_error(&c->reply, e);
+    return is_permitted && e == OK;
+}
+
 static void put_topic(struct call *c, const struct json *body) {
-    static const char *const names[] = {"type", "delayed", "idempotency_window_seconds", NULL};
+    static const char *const names[] = {"type", "delayed", "idempotency_window_seconds",
+                                        "protocols", NULL};
     static const char *const types[] = {[EXCHANGE_DIRECT] = "direct",
                                         [EXCHANGE_FANOUT] = "fanout",
                                         [EXCHANGE_TOPIC] = "topic",
@@ -163,6 +199,9 @@ static void put_topic(struct call *c, const struct json *body) {
     x.is_delayed = field_bool(&f, "delayed", old.is_delayed);
     int64_t window = field_int(&f, "idempotency_window_seconds", 1, TOPIC_WINDOW_SECONDS_MAX,
                                window_seconds(&old));
+    const struct json *protocols = field_get(&f, "protocols");
+    if (protocols != NULL)
+        protocol_settings_check_topic(protocols, f.errors);
     fields_known(&f, names);
     struct act act;
     if (!call_topic_act(c, &act, NULL) || (!exists && !check_not_reserved(c)))
@@ -173,12 +212,9 @@ static void put_topic(struct call *c, const struct json *body) {
                       "the topic has other settings, which cannot be changed");
         return;
     }
-    x.arguments = arguments_of(&x, window, &c->api->policy);
-    enum err e = exists ? OK : engine_topic_create(call_engine(c), c->now, &x, &act);
-    if (e != OK) {
-        reply_error(&c->reply, e);
+    x.arguments = exists ? old.arguments : arguments_of(&x, window, &c->api->policy);
+    if (!save_topic(c, x, exists, protocols, &act))
         return;
-    }
     c->reply.status = exists ? 200 : 201;
     handle_topic(c);
 }

@@ -13,7 +13,7 @@
 
 struct dump {
     uint64_t queues;
-    bool has_amqp;
+    bool has_topology;
 };
 
 static bool print(void *ctx, const struct json *queue) {
@@ -33,7 +33,8 @@ static bool print(void *ctx, const struct json *queue) {
         buf_add_str(&text, "    protocols:\n");
         yaml_add_object(protocols, 6, &text);
     }
-    d->has_amqp |= json_is(json_get(queue, "amqp"), JSON_OBJECT);
+    d->has_topology |=
+        json_is(json_get(queue, "amqp"), JSON_OBJECT) || json_get(protocols, "pubsub") != NULL;
     (void)fwrite(text.p, 1, text.n, stdout);
     buf_release(&text);
     return true;
@@ -46,7 +47,7 @@ static int dump_policies(struct remote *r, char **queues) {
         (void)puts("queues: {}");
     if (code < 0)
         code = sources_dump(r, queues);
-    if (code < 0 && d.has_amqp)
+    if (code < 0 && d.has_topology)
         cli_note(
             r->cli,
             "exchanges, bindings and pattern policies are not included: export them with nixie dump --rabbitmq");

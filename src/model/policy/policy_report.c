@@ -1,5 +1,6 @@
 #include "model/policy/policy_report.h"
 
+#include "model/policy/pubsub_settings.h"
 #include "model/policy/sqs_settings.h"
 #include "model/rabbitmq/rabbitmq_policy.h"
 
@@ -11,6 +12,7 @@ static const struct {
     [POLICY_FROM_DEFAULT] = {"default", NULL},
     [POLICY_FROM_QUEUE] = {"queue", NULL},
     [POLICY_FROM_SQS] = {"sqs", "SQS"},
+    [POLICY_FROM_PUBSUB] = {"pubsub", "Pub/Sub"},
     [POLICY_FROM_AMQP] = {"amqp", "AMQP"},
     [POLICY_FROM_PATTERN] = {"pattern", "the pattern policy"},
 };
@@ -35,7 +37,7 @@ struct report {
     void (*f)(void *ctx, const struct reported_setting *s);
     void *ctx;
     struct json *own, *defaults;
-    bool is_sqs;
+    bool is_sqs, is_pubsub;
     struct buf value; /* of the next setting */
 };
 
@@ -63,6 +65,8 @@ static void report_field(struct report *r, const char *name, const char *field) 
     if (fallback == NULL || !argument_is_same(v, fallback)) {
         const char *attribute = r->is_sqs ? sqs_attribute_of(field, r->from->policy) : NULL;
         s.origin = attribute ? POLICY_FROM_SQS : POLICY_FROM_QUEUE;
+        if (!attribute && r->is_pubsub && (attribute = pubsub_field_of(field, r->from->policy)))
+            s.origin = POLICY_FROM_PUBSUB;
         s.source = span_str(attribute ? attribute : field);
     }
     json_dump(v, &r->value);
@@ -151,7 +155,8 @@ void policy_report(const struct policy_sources *from,
                        .ctx = ctx,
                        .own = policy_tree(from->policy, *from->texts),
                        .defaults = policy_tree(&defaults, no_texts),
-                       .is_sqs = protocol_settings_has(from->protocols, &sqs_schema)};
+                       .is_sqs = protocol_settings_has(from->protocols, &sqs_schema),
+                       .is_pubsub = protocol_settings_has(from->protocols, &pubsub_schema)};
     buf_init(&r.value, SIZE_MAX);
     report_field(&r, "max_attempts", attempt_limit_of(from->policy).name);
     for (size_t i = 0; i < json_count(r.own); i++) {

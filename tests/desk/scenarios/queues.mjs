@@ -120,3 +120,32 @@ export async function settingsKeepThePushEndpoint(ui, api) {
   await ui.sees(/Pushed to https:..shop.invalid.new/);
   assert.deepEqual((await api.get('/queues/hooks')).policy.push, { ...policy.push, url: 'https://shop.invalid/new' });
 }
+
+export async function pubsubSubscription(ui, api) {
+  const [topic, dead, billing] = ['topics/orders', 'topics/failed', 'subscriptions/billing'].map((name) => `projects/shop/${name}`);
+  await api.put(`/v1/${topic}`);
+  await api.put(`/v1/${dead}`);
+  await api.put('/v1/projects/shop/subscriptions/review', { topic: dead });
+  await api.put(`/v1/${billing}`, {
+    topic,
+    filter: 'attributes.kind = "<b>"',
+    deadLetterPolicy: { deadLetterTopic: dead, maxDeliveryAttempts: 1 },
+  });
+  await api.post(`/v1/${topic}:publish`, { messages: [{ data: btoa('hello'), attributes: { kind: '<b>' } }] });
+  const pull = async (name) => (await api.post(`/v1/${name}:pull`, { maxMessages: 1 })).receivedMessages[0];
+  const nack = (name, { ackId }) => api.post(`/v1/${name}:modifyAckDeadline`, { ackIds: [ackId], ackDeadlineSeconds: 0 });
+  const first = await pull(billing);
+  await nack(billing, first);
+  const letter = await pull('projects/shop/subscriptions/review');
+
+  await ui.open(`queue/${encodeURIComponent('//shop/billing')}`);
+  await ui.sees(/Dead-letter topic \/\/shop\/failed Queue \/\/shop\/review/);
+  await ui.sees(new RegExp(`Pub/Sub name ${billing} Topic //shop/orders Filter attributes.kind = "<b>".*Ack deadline 10 s`));
+  await ui.follow('//shop/orders');
+  await ui.sees(/1 binding.*billing Any attributes.kind = "<b>"/);
+  await ui.open(`queue/${encodeURIComponent('//shop/review')}`);
+  await ui.sees(/Retry delays None for the first 20, then 1 s, 2 s/);
+  await ui.open(`letter/${first.message.messageId}`);
+  await ui.sees(new RegExp(`Pub/Sub message ID ${letter.message.messageId}.*CloudPubSubDeadLetterSourceSubscription billing`));
+  await ui.sees(/kind.*<b>/);
+}

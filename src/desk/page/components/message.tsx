@@ -86,6 +86,8 @@ export function Timeline({ message, attempts, omitted }: { message: Message; att
   );
 }
 
+const PUBSUB_SOURCE = 'CloudPubSubDeadLetterSource';
+
 const Members = ({ of, labels }: { of: object; labels?: Record<string, string> }) => (
   <>
     {Object.entries(of).map(([name, value]) => (
@@ -100,6 +102,10 @@ export function Properties({ message }: { message: Message }) {
   const { key, key_base64, priority, publish_id, origin_id, death, job, parent_id } = message;
   const { deaths = [], ...properties } = message.properties ?? {};
   const { read_from, timestamp_ms, ...origin } = message.source ?? {};
+  const protocolIds = { 'SQS MessageId': message.sqs_message_id, 'Pub/Sub message ID': message.pubsub_message_id };
+  // The other attributes are the headers and properties.
+  const sourceAttributes = Object.entries(message.pubsub_attributes ?? {}).filter(([name]) => name.startsWith(PUBSUB_SOURCE));
+  const labels = Object.fromEntries([...Object.entries(protocolIds), ...sourceAttributes].map(([name]) => [name, name]));
   const expiry = death ? death.expires_at : message.expires_at;
   return (
     <Card title="Properties">
@@ -107,7 +113,8 @@ export function Properties({ message }: { message: Message }) {
         <Fact label={message.source_queue ? 'Stored in' : 'Queue'}>
           <QueueLink name={message.queue} />
         </Fact>
-        <Members of={{ key, key_base64, priority, publish_id, origin_id, 'SQS MessageId': message.sqs_message_id, ...properties }} />
+        <Members of={{ key, key_base64, priority, publish_id, origin_id, ...protocolIds, ...properties }} labels={labels} />
+        <Members of={Object.fromEntries(sourceAttributes)} labels={labels} />
         <Members of={origin} labels={typeof message.source?.offset === 'string' ? { offset: 'Broker message ID' } : {}} />
         <Fact label="Published">{timestamp_ms != null && <Time at={timestamp_ms} exact />}</Fact>
         <Fact label="Collected from">

@@ -10,7 +10,7 @@ type Settings = Schema['Policy'] & { max_attempts: number; dead_topic?: string |
 
 const BINDINGS_MAX = 10;
 const WAITS_MAX = 5;
-const ORIGINS = { default: 'default', queue: 'queue policy', sqs: 'SQS attribute', amqp: 'AMQP argument', pattern: 'pattern policy' };
+const ORIGINS = { default: 'default', queue: 'queue policy', sqs: 'SQS attribute', pubsub: 'Pub/Sub', amqp: 'AMQP argument', pattern: 'pattern policy' };
 const ORDERS = {
   none: 'None',
   block: 'One message per key at a time',
@@ -24,11 +24,19 @@ const inVhostOf = (queue: string, name: string) => (/^\/\/.[^/]*\//.exec(queue)?
 export async function loadPolicy(queue: string) {
   const effective = await get('/queues/{queue}/effective', { queue });
   const settings = Object.fromEntries(effective.settings.map(({ name, value }) => [name, value])) as Settings;
-  settings.dead_topic &&= inVhostOf(queue, settings.dead_topic);
+  if (!settings.dead_letter_topic) settings.dead_topic &&= inVhostOf(queue, settings.dead_topic);
   const bindings = settings.dead_topic
     ? await optional(get('/topics/{key}/subscriptions', { key: settings.dead_topic, limit: BINDINGS_MAX }))
     : null;
   return { effective, settings, bindings };
+}
+
+function describeWaits(waits: number[]) {
+  const immediate = waits.findIndex((wait) => wait > 0);
+  const start = immediate > 1 ? immediate : 0;
+  const shown = waits.slice(start, start + WAITS_MAX).map((wait) => duration(wait));
+  const list = `${shown.join(', ')}${waits.length > start + WAITS_MAX ? ', …' : ''} (${duration(sum(waits))} in total)`;
+  return start > 0 ? `None for the first ${start}, then ${list}` : list;
 }
 
 type Props = Loaded<typeof loadPolicy>;
@@ -40,15 +48,12 @@ export function PolicyCard({ effective, settings }: Props) {
   return (
     <Card title="Settings in effect">
       <Facts>
+        <Fact label="Pub/Sub name">{effective.pubsub_subscription && <code>{effective.pubsub_subscription}</code>}</Fact>
+        <Fact label="Topic">{effective.topic && <a href={href('topic', effective.topic)}>{effective.topic}</a>}</Fact>
+        <Fact label="Filter">{effective.filter && <code>{effective.filter}</code>}</Fact>
         <Fact label="Pushed to">{settings.push && <code>{settings.push.url}</code>}</Fact>
         <Fact label="Attempts">Up to {count(settings.max_attempts, 'attempt')}</Fact>
-        <Fact label="Retry delays">
-          {sum(waits) > 0 &&
-            `${waits
-              .slice(0, WAITS_MAX)
-              .map((wait) => duration(wait))
-              .join(', ')}${waits.length > WAITS_MAX ? ', …' : ''} (${duration(sum(waits))} in total)`}
-        </Fact>
+        <Fact label="Retry delays">{sum(waits) > 0 && describeWaits(waits)}</Fact>
         <Fact label="Rules">
           {settings.rules?.map((rule, index) => (
             <div key={index}>
@@ -56,13 +61,13 @@ export function PolicyCard({ effective, settings }: Props) {
             </div>
           ))}
         </Fact>
-        <Fact label="Lease">{duration(settings.lease_seconds!)}</Fact>
+        <Fact label={effective.pubsub_subscription ? 'Ack deadline' : 'Lease'}>{duration(settings.lease_seconds!)}</Fact>
         <Fact label="Time to live">{ttl_seconds != null && duration(ttl_seconds)}</Fact>
         <Fact label="Dead letters">
           Kept {retention?.dead_seconds ? `for ${duration(retention.dead_seconds)}` : 'indefinitely'}; up to{' '}
           {count(settings.redrive_limit!, 'redrive')}
         </Fact>
-        <Fact label="Ordering">{ORDERS[settings.order!]}</Fact>
+        <Fact label="Ordering">{ORDERS[settings.order!]}{settings.rewind && settings.order === 'batch' && '; a failure redelivers the rest of the batch'}</Fact>
         <Fact label="Circuit breaker">
           {breaker ? `Opens for ${duration(breaker.open_seconds!)} when ${percent(breaker.share!)} fail` : 'Off'}
         </Fact>
@@ -107,7 +112,7 @@ export function DeadLetterRoute({ effective: { queue }, settings, bindings }: Pr
         {topic != null ? (
           <li>
             <Box
-              kind={`Dead-letter exchange${key ? `, routing key ${key}` : ''}`}
+              kind={`Dead-letter ${settings.dead_letter_topic ? 'topic' : 'exchange'}${key ? `, routing key ${key}` : ''}`}
               name={topic || 'Default exchange'}
               link={topic && href('topic', topic)}
             />

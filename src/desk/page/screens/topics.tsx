@@ -59,6 +59,7 @@ export const Topic = defineScreen(loadTopic, ({ topic, type, bindings, subscript
             cell: (b) =>
               type === 'fanout' ? 'Any' : <code>{type === 'headers' ? plain(b.headers) : (b.routing_key ?? b.routing_key_base64)}</code>,
           },
+          subscriptions.some((b) => b.filter) && { title: 'Filter', className: 'grow', cell: (b) => b.filter && <code>{b.filter}</code> },
         ]}
       />
       <Pager next={next} />
