@@ -197,7 +197,7 @@ def test_the_doctor_reports_no_ordinary_setting(shop, client):
 
 
 def test_the_root_project_holds_the_queues_of_other_protocols(start, tmp_path):
-    assert "must consist of" in refused(tmp_path / "unused", "--pubsub-project", "a/b")[1]
+    assert "must consist of" in refused(tmp_path / "unused", "--pubsub-project", "a/b")[2]
     server = start("--pubsub-project", "shop")
     client = HttpClient(server, now=T0)
     assert client.put("/topics/events", {}).status == 201
