@@ -4,6 +4,7 @@ bench_programs = [
   'fsync_probe',
   'kafka_probe',
   'null_peer',
+  'pubsub_load',
   'redis_peer',
   'sqs_load',
 ]
