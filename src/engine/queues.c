@@ -265,9 +265,7 @@ static struct record_queue image_of_deleted(const struct queue *q, int64_t now,
     if (q->effective.is_push)
         r.texts.extensions = policy_extensions_without(q->extensions, "push", storage);
     r.extras = (struct span){0};
-    r.amqp = (struct record_queue_amqp){.settings = queue_settings_none(),
-                                        .expired = r.amqp.expired,
-                                        .max_length = r.amqp.max_length};
+    r.amqp = queue_undeclared(q);
     r.paused_at = 0;
     r.paused_by = r.pause_reason = (struct span){0};
     r.breaker = BREAKER_CLOSED;
@@ -291,7 +289,7 @@ enum err engine_queue_vacate(struct engine *e, int64_t now, struct span queue,
     if (!q)
         return ERR_NO_QUEUE;
     const struct record_queue r = queue_image(q);
-    if (has_source(e, queue) && !r.amqp.exclusive)
+    if (has_source(e, queue) && !queue_is_exclusive(q))
         return ERR_IN_USE;
     buf_clear(&e->result);
     buf_printf(&e->result, "%s unfinished messages discarded",

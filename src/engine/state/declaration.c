@@ -26,6 +26,16 @@ struct record_queue_amqp queue_declaration(const struct queue *q) {
     return q->amqp ? q->amqp->image : (struct record_queue_amqp){.settings = queue_settings_none()};
 }
 
+struct record_queue_amqp queue_undeclared(const struct queue *q) {
+    const struct record_queue_amqp d = queue_declaration(q);
+    return (struct record_queue_amqp){
+        .settings = queue_settings_none(), .expired = d.expired, .max_length = d.max_length};
+}
+
+bool queue_is_exclusive(const struct queue *q) {
+    return q->amqp && q->amqp->image.exclusive;
+}
+
 bool queue_is_declared(const struct queue *q) {
     return q->amqp && q->amqp->image.is_declared;
 }
