@@ -11,7 +11,7 @@
 #define COMMIT_INTERVAL_MS 200
 #define NOTICE_MS 3600000
 #define PARTITIONS_MAX 10000
-#define UNVERIFIED_MAX 262144 /* records; each takes 16 bytes */
+#define UNVERIFIED_MAX 1000000 /* records; each takes 16 bytes */
 
 /* The opaque of its handle. */
 struct topic {

@@ -35,6 +35,17 @@ def test_attempts_survive_a_crash_and_a_dead_letter_parks_its_key(kafka, server)
     assert kafka.end_offset(topic) == 3  # the redrive stayed in the queue
 
 
+def test_the_breaker_stops_delivery_and_the_records_wait(kafka, server):
+    topic = kafka.create_topic()
+    kafka.produce(topic, ["first", "second"])
+    source = KafkaSource(server, kafka, policy={"breaker": {"min_outcomes": 1, "open_seconds": 3600}}, live=[topic], group=unique()).add()
+    source.messages("pending", 2)
+    source.settle(source.claim(), "fail", error="down")
+    assert source.call("POST", source.queue_path + "/claim")["message"] is None
+    source.call("POST", source.queue_path + "/resume")
+    assert source.claim()["payload"] in ("first", "second")
+
+
 def test_amqp_worker_receives_records(kafka, start):
     topic, server = kafka.create_topic(), start(test_clock=False, amqp="127.0.0.1:0")
     kafka.produce(topic, [{"value": b"\xff", "headers": [("tenant", "a")]}])
