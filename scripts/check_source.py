@@ -18,7 +18,8 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 VERBS = {"engine/backlog.h", "engine/dead_letters/late_success.h", "engine/masking.h", "engine/tokens.h",
          "engine/happened.h", "engine/dead_letters/letters.h", "engine/messages.h", "engine/queues.h", "engine/routing/topology.h",
          "engine/routing/topics.h", "engine/routing/topology_walk.h", "engine/dead_letters/retention.h",
-         "engine/sources/schemas.h", "engine/sources/sources.h", "engine/storage/memory.h", "engine/routing/vhosts.h"}
+         "engine/sources/schemas.h", "engine/sources/sources.h", "engine/storage/memory.h", "engine/routing/vhosts.h",
+         "engine/seek/archive.h", "engine/seek/seek.h"}
 PROTOCOL = VERBS | {"base", "model", "net", "service/barrier.h", "service/failures.h", "service/front.h", "service/identity.h", "service/receipt.h",
                     "service/connections.h", "service/credit.h", "service/long_poll.h", "service/settler.h", "service/unsettled.h",
                     "service/service.h", "service/setting.h", "service/settings.h", "service/subscribers.h", "service/principal.h"}

@@ -212,6 +212,7 @@ void handle_cluster_lead(struct call *c);
 
 /* queues.c */
 void handle_queue_pause(struct call *c);
+void handle_seek(struct call *c);
 void handle_queue_resume(struct call *c);
 void handle_parked(struct call *c);
 void handle_key_park(struct call *c);

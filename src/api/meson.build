@@ -72,6 +72,7 @@ core_sources += files(
   'queues/queue_settings.c',
   'queues/queues.c',
   'queues/ranking.c',
+  'queues/seek.c',
   'queues/workers.c',
   'topology/definitions.c',
   'topology/definitions_export.c',

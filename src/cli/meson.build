@@ -57,6 +57,7 @@ core_sources += files(
   'commands/push.c',
   'commands/queues.c',
   'commands/redrive.c',
+  'commands/seek.c',
   'commands/settle.c',
   'commands/show.c',
   'commands/stats.c',

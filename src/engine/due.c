@@ -8,6 +8,7 @@
 #include "engine/rewind.h"
 #include "engine/routing/topic_keys.h"
 #include "engine/routing/unrouted.h"
+#include "engine/seek/seek_int.h"
 #include "engine/sources/sources_int.h"
 #include "engine/storage/space.h"
 #include "engine/upkeep.h"
@@ -295,6 +296,8 @@ static bool queue_due(struct engine *e, struct queue *q, int64_t now, uint32_t b
         *ret_done = queue_empty_some(e, q, budget);
         return true;
     }
+    if (queue_expires_at(q) <= now)
+        return archive_expire(e, q, now);
     if (q->backlog_change.is_pending && q->backlog_resume_at <= now) {
         (void)backlog_resume(e, q, now);
         *ret_done = budget;

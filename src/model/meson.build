@@ -36,6 +36,7 @@ core_sources += files(
   'metadata/trace.c',
   'metadata/value.c',
   'policy/alert.c',
+  'policy/archive_policy.c',
   'policy/effective_policy.c',
   'policy/plan.c',
   'policy/policy.c',

@@ -38,6 +38,7 @@
     TASK("Stop and restart deliveries")                                                            \
     X(pause)                                                                                       \
     X(resume)                                                                                      \
+    X(seek)                                                                                        \
     X(park)                                                                                        \
     X(unpark)                                                                                      \
     TASK("Investigate dead letters")                                                               \

@@ -77,8 +77,11 @@ bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now, enum
                              : NULL;
     struct routes *r = &e->routed;
     r->n = 0;
-    const struct message_keys keys = {
-        .keys = v.keys, .count = v.key_count, .headers = message_headers(e, m), .deaths = &v};
+    const struct message_keys keys = {.keys = v.keys,
+                                      .count = v.key_count,
+                                      .headers = message_headers(e, m),
+                                      .deaths = &v,
+                                      .is_dead_letter = true};
     if (x)
         route(&e->st, x, &keys, r);
     if (as != REASON_REJECTED)

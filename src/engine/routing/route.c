@@ -122,18 +122,22 @@ static const struct json *headers_of(struct routes *r, const struct message_keys
     return r->headers;
 }
 
-/* False if the binding's filter rejects the message. */
+/* False if the binding's filter rejects the message. An archive does not count as a route either. */
 static bool follow(const struct engine_state *st, struct routes *r, const struct binding *b,
                    const struct message_keys *m) {
     if (b->filter &&
         !predicate_matches(
             b->filter, &(struct predicate_input){.headers = headers_of(r, m), .deaths = m->deaths}))
         return false;
-    if (b->to_exchange)
+    if (b->to_exchange) {
         add_exchange(r, exchange_at(st, b->to));
-    else
-        add_queue(r, queue_at(st, b->to));
-    return true;
+        return true;
+    }
+    struct queue *q = queue_at(st, b->to);
+    bool is_archive = q->effective.archive.is_set;
+    if (!is_archive || !m->is_dead_letter)
+        add_queue(r, q);
+    return !is_archive;
 }
 
 static bool any_topic(const struct message_keys *m, struct span pattern) {

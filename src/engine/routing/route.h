@@ -9,6 +9,7 @@ struct message_keys {
     size_t count;
     struct span headers;           /* JSON, or empty */
     const struct envelope *deaths; /* that are headers, too; NULL = none */
+    bool is_dead_letter;           /* it skips archives, which would let it expire */
 };
 
 /* What was found, and memory for finding it. Zeros are an empty one. */

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "engine/dead_letters/vacate.h"
+#include "engine/seek/archive.h"
 #include "model/policy/policy_extensions.h"
 #include "model/predicate/binding_filter.h"
 
@@ -62,9 +63,12 @@ enum err engine_topic_configure(struct engine *e, int64_t now, struct span topic
 
 enum err engine_topic_delete(struct engine *e, int64_t now, struct span topic, bool if_unused,
                              const struct act *act) {
-    enum err err = exchange_by_name(&e->st, topic)
-                       ? engine_exchange_delete(e, now, topic, if_unused)
-                       : ERR_NO_EXCHANGE;
+    const struct exchange *x = exchange_by_name(&e->st, topic);
+    if (x && if_unused && x->from > 0)
+        return ERR_IN_USE;
+    enum err err = engine_topic_retain(e, now, topic, 0, act);
+    if (err == OK)
+        err = engine_exchange_delete(e, now, topic, false);
     if (err == OK)
         audit(e, now, AUDIT_TOPIC_DELETED, topic, (struct span){0}, act);
     return err;

@@ -269,6 +269,11 @@ void queue_plan_dead(struct queue *q, int64_t died_at) {
         q->dead_trim_next_at = over_at; /* the walk may have passed it */
 }
 
+int64_t queue_expires_at(const struct queue *q) {
+    int64_t at = q->effective.archive.expires_at;
+    return at && !q->deleted_at && !q->dropping ? at : TIME_NEVER;
+}
+
 /* Upkeep is due at once when the queue is being emptied or there are too many succeeded messages,
  * else when the next walk over them is, or over the dead ones, or the oldest of the idempotency keys,
  * or the breaker's or the rate's time. */
@@ -292,6 +297,8 @@ void queue_plan_upkeep(struct engine_state *st, struct queue *q) {
         at = q->backlog_resume_at;
     if (q->deferred_from && q->deferred_resume_at < at)
         at = q->deferred_resume_at;
+    if (q->effective.archive.expires_at && queue_expires_at(q) < at)
+        at = queue_expires_at(q);
     if (queue_has_keys_to_follow(q))
         at = INT64_MIN;
     if (at != TIME_NEVER)

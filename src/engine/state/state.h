@@ -270,8 +270,9 @@ struct queue {
     bool on_over_list;    /* to be looked at for its length */
     bool on_expires_list; /* its time to live without a use has changed */
     bool on_unrouted_list;
-    uint64_t unrouted; /* pending, and wait for a route (unrouted.h) */
-    uint32_t routed;   /* the routing that found it last (route.c) */
+    bool is_seeking, is_being_copied; /* engine/seek/; not durable */
+    uint64_t unrouted;                /* pending, and wait for a route (unrouted.h) */
+    uint32_t routed;                  /* the routing that found it last (route.c) */
     /* the trial that came by last, and what came to it by that (publish.c) */
     uint64_t trial, tried, tried_bytes;
     struct queue_amqp *amqp; /* private to declaration.c */
@@ -542,6 +543,8 @@ void slot_detach(struct engine_state *st, uint32_t i);
 /* Pending whose time has come: it is ready from now on. Kept whose key's window is over: ordinary
  * retention. */
 void slot_end_aside(struct engine_state *st, uint32_t i);
+/* When an archive is deleted, or TIME_NEVER. */
+int64_t queue_expires_at(const struct queue *q);
 void queue_plan_upkeep(struct engine_state *st, struct queue *q);
 /* A letter that died at that time is there: retention may be due for it. */
 void queue_plan_dead(struct queue *q, int64_t died_at);

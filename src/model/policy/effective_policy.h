@@ -4,6 +4,7 @@
 #pragma once
 
 #include "model/message.h"
+#include "model/policy/archive_policy.h"
 #include "model/policy/policy.h"
 
 #include <stdbool.h>
@@ -85,6 +86,7 @@ struct effective_policy {
     bool discards_evicted;       /* expired and dropped messages leave no dead letter */
     bool is_transient;           /* the queue is deleted when the server starts */
     struct dead_topic dead_topic;
+    struct archive_policy archive;
     /* Only for model/policy/policy_report.h: */
     uint8_t origins[COMPILED_COUNT]; /* enum policy_origin */
     uint16_t implied;                /* a bit for each setting that follows from the queue's type */

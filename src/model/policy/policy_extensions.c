@@ -38,6 +38,14 @@ static void rewind_check(const struct json *value, struct field_errors *errors) 
 }
 
 void policy_extensions_compile(const struct json *members, struct effective_policy *p) {
+    const struct archive_policy archive = archive_policy_read(policy_extension(members, "archive"));
+    if (archive.is_set) { /* no pattern policy may drop or forward its messages */
+        effective_policy_reset(p);
+        p->archive = archive;
+        p->discards_evicted = true;
+        p->origins[COMPILED_DISCARDS] = POLICY_FROM_QUEUE;
+        return;
+    }
     const struct json *rewinds = policy_extension(members, "rewind");
     p->rewinds = json_is(rewinds, JSON_BOOL) && json_bool(rewinds) && p->base.order == ORDER_BATCH;
     struct span topic = policy_dead_letter_topic(members);
@@ -59,6 +67,7 @@ static const struct extension {
     {"push", push_policy_check},
     {"dead_letter_topic", dead_letter_topic_check},
     {"rewind", rewind_check},
+    {"archive", archive_policy_check},
     {NULL, NULL},
 };
 static_assert(sizeof extensions / sizeof *extensions <= POLICY_EXTENSIONS_MAX + 1, "the names fit");

@@ -1,0 +1,73 @@
+#include "engine/seek/seek_int.h"
+
+#define GONE_ONE_BYTES 64 /* the record that removes one message */
+
+void scan_begin_step(struct scan *s) {
+    s->work = 0;
+    s->bytes = 0;
+}
+
+const struct slot *scan_next(struct engine *e, const struct queue *q, struct scan *s) {
+    if (s->is_done || s->work >= LIMIT_TICK_MESSAGES || s->bytes >= LIMIT_WALK_BYTES)
+        return NULL;
+    uint64_t id;
+    size_t n;
+    engine_list(e, span_of(q->name, q->name_bytes),
+                &(struct list){.state = -1, .limit = 1, .passed = s->passed}, &id, &n);
+    const struct slot *slot = n > 0 ? slot_at(&e->st, slot_find(&e->st, id)) : NULL;
+    s->is_done = !slot || slot_arrival(&e->st, slot) > s->fence;
+    if (s->is_done)
+        return NULL;
+    s->passed = slot_arrival(&e->st, slot);
+    s->work++;
+    s->bytes += slot_record_bytes(slot);
+    return slot;
+}
+
+size_t copy_frame_bytes(const struct slot *s) {
+    return slot_record_bytes(s) + STATE_RECORD_BYTES + GONE_ONE_BYTES;
+}
+
+static void make_copy(const struct engine *e, int64_t now, const struct slot *s,
+                      const struct record_message *old, const struct queue *to,
+                      struct record_message *ret) {
+    const struct extra *x = slot_extra(&e->st, s);
+    bool is_own = s->queue == to->place;
+    bool is_scheduled = s->state == STATE_PENDING && s->deliveries == 0 && x->next_at > now;
+    const struct message_new m = {.payload = old->payload,
+                                  .headers = old->headers,
+                                  .key = old->key,
+                                  .envelope = old->envelope,
+                                  .max_retries = is_own ? (uint8_t)s->max_retries : 0,
+                                  .priority = s->priority,
+                                  .delay_ms = is_scheduled ? x->next_at - now : 0,
+                                  .ttl_ms = -1};
+    message_for(e, to, now, &m, ret);
+    ret->created_at = old->created_at;
+    ret->publish_id = message_publish_id(old);
+    if (ret->image.is_ordered)
+        ret->image.order_rank = ret->publish_id;
+    /* These select the masks that apply to it. */
+    ret->origin = old->origin;
+    ret->first_origin = old->first_origin;
+    ret->trail = old->trail;
+    if (is_own && x->idempotency_until > now) {
+        ret->idempotency_hash = old->idempotency_hash;
+        ret->idempotency_until = x->idempotency_until;
+    }
+}
+
+int64_t copy_message(struct engine *e, int64_t now, const struct slot *s, const struct queue *to) {
+    struct record_message old, copy;
+    read_message(e, s, &e->message, &old);
+    make_copy(e, now, s, &old, to, &copy);
+    log_frame_begin(e->log, copy_frame_bytes(s));
+    if (s->queue == to->place) {
+        enum gone_cause cause = slot_is_unfinished(s) ? GONE_CLEARED : GONE_KEPT_LONG_ENOUGH;
+        append_gone(e, &(struct record_gone){
+                           .queue = to->number, .cause = cause, .count = 1, .ids = &old.id});
+    }
+    append_message(e, &copy);
+    log_frame_end(e->log);
+    return old.created_at;
+}

@@ -1,0 +1,313 @@
+/* A seek has up to three phases: it lists the messages of the snapshot, resets the queue's own messages, and copies those
+ * that the queue lacks from the archive. Each step plans, audits, and then writes. */
+#include "engine/seek/seek.h"
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "engine/seek/seek_int.h"
+#include "engine/storage/memory.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+enum phase { PHASE_LIST_SNAPSHOT, PHASE_RESET_QUEUE, PHASE_COPY_ARCHIVE, PHASE_DONE };
+
+struct known {
+    uint64_t publish_id;
+    uint32_t next;
+    bool is_present; /* in the queue */
+};
+
+struct seek {
+    struct engine *engine;
+    uint64_t queue, archive; /* numbers; archive 0 = none */
+    /* The target: the snapshot's first_id, or else a time. */
+    uint64_t first_id;
+    int64_t time;
+    int64_t restores_from; /* older succeeded messages stay */
+    enum phase phase;
+    struct scan scan;
+    struct seek_progress progress;
+    struct act act;
+    struct span description; /* for the audit log */
+    char *texts;
+    /* The messages of the snapshot, and those that the queue keeps. Index 0 is unused. */
+    struct known *known;
+    uint32_t known_cap;
+    struct hash_index by_publish_id;
+};
+
+struct plan {
+    const struct slot *discards[LIMIT_TICK_MESSAGES], *copies[LIMIT_TICK_MESSAGES];
+    uint32_t discard_count, copy_count;
+    uint64_t added, added_bytes; /* to the queue's unfinished messages */
+    size_t log_bytes;
+};
+static_assert(LIMIT_TICK_MESSAGES <= RECORD_GONE_IDS, "one record holds a step's discards");
+
+/* -- known messages ---------------------------------------------------------------------------- */
+
+static uint64_t known_hash(void *ctx, uint32_t i) {
+    const struct known *k = &((struct seek *)ctx)->known[i];
+    return hash64(span_of(&k->publish_id, sizeof k->publish_id), 0);
+}
+
+static uint32_t *known_link(void *ctx, uint32_t i) {
+    return &((struct seek *)ctx)->known[i].next;
+}
+
+static struct known *known_find(const struct seek *s, uint64_t id) {
+    uint32_t i = hash_index_first(&s->by_publish_id, hash64(span_of(&id, sizeof id), 0));
+    while (i && s->known[i].publish_id != id)
+        i = s->known[i].next;
+    return i ? &s->known[i] : NULL;
+}
+
+static struct known *known_add(struct seek *s, uint64_t id) {
+    struct known *k = known_find(s, id);
+    if (k)
+        return k;
+    uint32_t i = s->by_publish_id.count + 1;
+    if (i >= s->known_cap) {
+        s->known_cap = s->known_cap ? 2 * s->known_cap : 64;
+        s->known = mem_grow(s->known, s->known_cap * sizeof *s->known);
+    }
+    s->known[i] = (struct known){.publish_id = id};
+    hash_index_add(&s->by_publish_id, i);
+    return &s->known[i];
+}
+
+/* -- planning ---------------------------------------------------------------------------------- */
+
+static bool is_wanted(const struct seek *s, const struct record_message *m) {
+    uint64_t id = message_publish_id(m);
+    return s->first_id ? id >= s->first_id || known_find(s, id) : m->created_at >= s->time;
+}
+
+static enum err plan_copy(const struct seek *s, const struct queue *q, const struct slot *slot,
+                          struct plan *p) {
+    if (copy_frame_bytes(slot) > log_frame_bytes_max(s->engine->log))
+        return ERR_TOO_LARGE;
+    p->copies[p->copy_count++] = slot;
+    p->log_bytes += copy_frame_bytes(slot);
+    if (slot->queue == q->place && slot_is_unfinished(slot))
+        return OK;
+    if (slot->queue != q->place && engine_memory_is_full(s->engine))
+        return ERR_MEMORY_FULL;
+    p->added++;
+    p->added_bytes += slot->payload_bytes;
+    return intake_of(q, p->added, p->added_bytes) == INTAKE_TAKES ? OK : ERR_QUEUE_FULL;
+}
+
+static enum err plan_own(struct seek *s, const struct queue *q, const struct slot *slot,
+                         const struct record_message *m, struct plan *p) {
+    const struct extra *x = slot_extra(&s->engine->st, slot);
+    bool is_succeeded = slot->state == STATE_SUCCEEDED;
+    bool is_protected = !is_succeeded && x->letter; /* K3 */
+    if (is_succeeded && (m->is_emptied || x->is_outbound || m->created_at < s->restores_from))
+        return OK;
+    if (!is_wanted(s, m)) {
+        if (!is_succeeded && !is_protected)
+            p->discards[p->discard_count++] = slot;
+        return OK;
+    }
+    if (s->archive)
+        known_add(s, message_publish_id(m))->is_present = true;
+    return is_protected || slot->deliveries == 0 ? OK : plan_copy(s, q, slot, p);
+}
+
+/* True if the queue would receive the message if it were published now. */
+static bool is_routed(struct seek *s, const struct queue *q, const struct queue *archive,
+                      const struct record_message *m) {
+    struct engine *e = s->engine;
+    struct exchange *topic = queue_topic(&e->st, archive);
+    struct envelope v;
+    if (!topic || envelope_unpack(m->envelope, &v) != OK)
+        return false;
+    if (v.key_count == 0)
+        v.keys[v.key_count++] = (struct span){0};
+    const struct message_keys keys = {
+        .keys = v.keys, .count = v.key_count, .headers = m->headers, .deaths = &v};
+    route(&e->st, topic, &keys, &e->published);
+    s->scan.work += (uint32_t)(topic->from / 16);
+    return q->routed == e->published.routing;
+}
+
+static enum err plan_archived(struct seek *s, const struct queue *q, const struct queue *archive,
+                              const struct slot *slot, const struct record_message *m,
+                              struct plan *p) {
+    const struct known *k = known_find(s, message_publish_id(m));
+    if (!is_wanted(s, m) || (k && k->is_present) || !is_routed(s, q, archive, m))
+        return OK;
+    return plan_copy(s, q, slot, p);
+}
+
+static enum err plan_step(struct seek *s, const struct queue *q, const struct queue *source,
+                          struct plan *p) {
+    struct engine *e = s->engine;
+    enum err err = OK;
+    scan_begin_step(&s->scan);
+    for (const struct slot *slot; err == OK && (slot = scan_next(e, source, &s->scan));) {
+        struct record_message m;
+        read_message_head(e, slot, &e->message, &m);
+        if (s->phase == PHASE_RESET_QUEUE)
+            err = plan_own(s, q, slot, &m, p);
+        else if (slot->state != STATE_PENDING)
+            continue;
+        else if (s->phase == PHASE_LIST_SNAPSHOT)
+            (void)known_add(s, message_publish_id(&m));
+        else
+            err = plan_archived(s, q, source, slot, &m, p);
+    }
+    return err;
+}
+
+/* -- writing ----------------------------------------------------------------------------------- */
+
+static void emit_audit(struct engine *e, struct audit_entry entry, enum audit_action action,
+                       uint32_t count) {
+    if (count == 0)
+        return;
+    entry.action = action;
+    entry.count = count;
+    log_frame_begin(e->log, audit_bytes(&entry));
+    append_audit(e, &entry);
+    log_frame_end(e->log);
+}
+
+static enum err write_step(struct seek *s, int64_t now, const struct queue *q,
+                           const struct plan *p) {
+    struct engine *e = s->engine;
+    if (p->discard_count + p->copy_count == 0)
+        return OK;
+    struct audit_entry entry = entry_about(q, now, AUDIT_DISCARD, 0, &s->act, "");
+    entry.result = s->description;
+    size_t bytes = p->log_bytes + 2 * audit_bytes(&entry) + RECORD_GONE_META_MAX + LOG_STATE_ROOM;
+    if (!log_has_room(e->log, p->copy_count > 0 ? LOG_USE_ACCEPT : LOG_USE_REMOVE, bytes))
+        return ERR_DISK_FULL;
+    emit_audit(e, entry, AUDIT_DISCARD, p->discard_count);
+    emit_audit(e, entry, AUDIT_REPLAY, p->copy_count);
+    struct record_gone gone = {.queue = q->number, .cause = GONE_CLEARED, .ids = e->ids};
+    for (uint32_t i = 0; i < p->discard_count; i++)
+        gone_add(e, &gone, p->discards[i]);
+    gone_end(e, &gone);
+    for (uint32_t i = 0; i < p->copy_count; i++)
+        (void)copy_message(e, now, p->copies[i], q);
+    s->progress.discarded += p->discard_count;
+    s->progress.restored += p->copy_count;
+    (void)relieve(e, now);
+    return OK;
+}
+
+/* -- the operation ----------------------------------------------------------------------------- */
+
+static bool is_subscribed(const struct engine_state *st, const struct queue *q,
+                          const struct exchange *topic) {
+    for (const struct binding *b = NULL; topic && (b = queue_next_binding(st, q, b));)
+        if (b->source == topic->place)
+            return true;
+    return false;
+}
+
+/* The oldest archive of the queue's topic that is not a snapshot, or NULL. */
+static const struct queue *find_retention(const struct engine_state *st, const struct queue *q) {
+    const struct exchange *topic = queue_topic(st, q);
+    const struct queue *found = NULL;
+    for (uint32_t i = topic ? topic->first : 0; i; i = binding_at(st, i)->next) {
+        const struct binding *b = binding_at(st, i);
+        const struct queue *a = b->to_exchange ? NULL : queue_at(st, b->to);
+        if (a && a != q && a->effective.archive.is_set && !a->effective.archive.first_id &&
+            (!found || a->number < found->number))
+            found = a;
+    }
+    return found;
+}
+
+static int64_t restores_from(const struct seek_request *r, const struct queue *archive,
+                             int64_t now) {
+    if (r->snapshot.n > 0 || !r->ignores_succeeded)
+        return INT64_MIN;
+    if (!archive)
+        return TIME_NEVER;
+    return archive->effective.base.ttl_ms ? now - archive->effective.base.ttl_ms : INT64_MIN;
+}
+
+static void keep_texts(struct seek *s, const struct seek_request *r) {
+    struct buf *text = &s->engine->result;
+    char time[TIME_TEXT_SIZE];
+    time_format(r->time, time);
+    buf_clear(text);
+    buf_add_str(text, "seek to ");
+    buf_add_span(text, r->snapshot.n > 0 ? r->snapshot : span_str(time));
+    const struct act act = act_cut(&r->act);
+    struct span texts[] = {act.actor, act.reason, buf_span(text)};
+    s->texts = spans_keep(texts, sizeof texts / sizeof *texts);
+    s->act = (struct act){.actor = texts[0], .reason = texts[1]};
+    s->description = texts[2];
+}
+
+enum err engine_seek_begin(struct engine *e, int64_t now, const struct seek_request *r,
+                           struct seek **ret) {
+    struct queue *q = queue_in_use(&e->st, r->queue);
+    if (!q)
+        return ERR_NO_QUEUE;
+    bool is_snapshot = r->snapshot.n > 0;
+    const struct queue *archive =
+        is_snapshot ? snapshot_find(&e->st, now, r->snapshot) : find_retention(&e->st, q);
+    if (is_snapshot && !archive)
+        return ERR_NO_QUEUE;
+    if (is_snapshot && (archive == q || !is_subscribed(&e->st, q, queue_topic(&e->st, archive))))
+        return ERR_REFUSED;
+    if (q->is_seeking || q->is_being_copied)
+        return ERR_IN_USE;
+    if (!log_allows_format(e->log, 3))
+        return ERR_OLD_NODE;
+    struct seek *s = *ret = mem_alloc(sizeof *s);
+    *s = (struct seek){.engine = e,
+                       .queue = q->number,
+                       .archive = archive ? archive->number : 0,
+                       .first_id = archive ? archive->effective.archive.first_id : 0,
+                       .time = r->time,
+                       .restores_from = restores_from(r, archive, now),
+                       .phase = is_snapshot ? PHASE_LIST_SNAPSHOT : PHASE_RESET_QUEUE,
+                       .scan = {.fence = e->st.next_id - 1}};
+    keep_texts(s, r);
+    hash_index_init(&s->by_publish_id, s, known_hash, known_link);
+    q->is_seeking = true;
+    return OK;
+}
+
+enum err engine_seek_step(struct seek *s, int64_t now, struct seek_progress *ret) {
+    assert(s->phase != PHASE_DONE);
+    const struct engine_state *st = &s->engine->st;
+    const struct queue *q = queue_in_use_by_number(st, s->queue);
+    const struct queue *archive = queue_in_use_by_number(st, s->archive);
+    struct plan plan = {0};
+    enum err err = !q || (s->archive && !archive)
+                       ? ERR_NO_QUEUE
+                       : plan_step(s, q, s->phase == PHASE_RESET_QUEUE ? q : archive, &plan);
+    if (err == OK)
+        err = write_step(s, now, q, &plan);
+    if (err == OK && s->scan.is_done) {
+        s->phase = s->archive ? s->phase + 1 : PHASE_DONE;
+        s->scan = (struct scan){.fence = s->scan.fence};
+    }
+    s->progress.is_done = s->phase == PHASE_DONE;
+    *ret = s->progress;
+    return err;
+}
+
+void engine_seek_free(struct seek *s) {
+    if (!s)
+        return;
+    struct queue *q = queue_by_number(&s->engine->st, s->queue);
+    if (q) {
+        q->is_seeking = false;
+        if (q->ready > 0)
+            queue_wake(&s->engine->st, q);
+    }
+    hash_index_release(&s->by_publish_id);
+    free(s->known);
+    free(s->texts);
+    free(s);
+}

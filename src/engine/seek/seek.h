@@ -1,0 +1,40 @@
+/* Seeking: resetting a queue's backlog to a time or to a snapshot. The rules of engine/engine.h apply.
+ *
+ * K1 Messages before the target are discarded. The others become pending, if the queue or an archive of its topic
+ *    (engine/seek/archive.h) still has them.
+ * K2 A message is restored as a new message with the old publish id and creation time, in the frame that removes the old one.
+ *    So it is counted as accepted again, and no earlier receipt fits it.
+ * K3 A seek neither removes nor repeats a dead letter that the queue stores, or one that was redriven and has not succeeded.
+ * K4 A seek is not atomic, but repeating an interrupted one completes it. It ignores messages that arrive after its start.
+ * K5 The queue delivers nothing during a seek, so that each key restarts in order. */
+#pragma once
+
+#include "base/err.h"
+#include "model/triage.h"
+
+struct engine;
+struct seek;
+
+struct seek_request {
+    struct span queue;
+    struct span snapshot; /* the name of its queue; empty selects `time` */
+    int64_t time;         /* of the first message to deliver */
+    bool
+        ignores_succeeded; /* with `time`: restore only messages within the retention of the topic */
+    struct act act;
+};
+
+struct seek_progress {
+    uint64_t discarded, restored;
+    bool is_done;
+};
+
+/* Changes nothing yet. The caller frees the result. ERR_NO_QUEUE (also for the snapshot), ERR_IN_USE (the queue is in a
+ * seek, or a snapshot of it is being created), ERR_REFUSED (the snapshot is of another topic), ERR_OLD_NODE. */
+enum err engine_seek_begin(struct engine *e, int64_t now, const struct seek_request *r,
+                           struct seek **ret) MUST_CHECK;
+/* Does a bounded amount of work. *ret has the totals so far, also after an error, which ends the seek: ERR_NO_QUEUE,
+ * ERR_QUEUE_FULL, ERR_TOO_LARGE, ERR_DISK_FULL, ERR_MEMORY_FULL. */
+enum err engine_seek_step(struct seek *s, int64_t now, struct seek_progress *ret) MUST_CHECK;
+/* Resumes deliveries. Accepts NULL. */
+void engine_seek_free(struct seek *s);
