@@ -1,0 +1,152 @@
+"""Pub/Sub projects for the tests of sources, through the REST API of a server on loopback."""
+import base64
+import contextlib
+import http.client
+import http.server
+import itertools
+import json
+import threading
+
+from lib.collector import Collector
+from lib.observe import eventually
+
+ATTEMPTS = 5
+projects = itertools.count()
+
+
+def exchange(port, method, path, body=None, headers=None):
+    """Returns the status and the JSON of the reply."""
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=120)) as connection:
+        connection.request(method, path, None if body is None else json.dumps(body), {"Content-Type": "application/json", **(headers or {})})
+        reply = connection.getresponse()
+        return reply.status, json.loads(reply.read() or "{}")
+
+
+def data_of(message):
+    return base64.b64decode(message.get("data", ""))
+
+
+class PubSubBroker:
+    """A new project whose subscription `work` dead-letters to `dlq`. Each has a topic of the same name."""
+
+    def __init__(self, server):
+        self.server, self.project = server, f"project-{next(projects)}"
+        self.url, self.secrets, self.options = f"pubsub://{self.project}", {}, {"endpoint": f"http://127.0.0.1:{server.port}"}
+        self.dlq = self.declare("work-dlq")
+        self.work = self.declare("work", deadLetterPolicy=self.policy(self.dlq), ackDeadlineSeconds=600)
+
+    def path(self, name):
+        return f"projects/{self.project}/{name}"
+
+    def call(self, method, name, body=None):
+        status, reply = exchange(self.server.port, method, "/v1/" + self.path(name), body)
+        assert status == 200, reply
+        return reply
+
+    def policy(self, topic):
+        return {"deadLetterTopic": self.path(f"topics/{topic}"), "maxDeliveryAttempts": ATTEMPTS}
+
+    def subscribe(self, name, topic, **members):
+        self.call("PUT", f"subscriptions/{name}", {"topic": self.path(f"topics/{topic}"), "ackDeadlineSeconds": 2, **members})
+        return name
+
+    def declare(self, name, **members):
+        self.call("PUT", f"topics/{name}", {})
+        return self.subscribe(name, name, **members)
+
+    def delete(self, topic):
+        self.call("DELETE", f"topics/{topic}")
+
+    def put(self, topic, bodies, **members):
+        messages = [{"data": base64.b64encode(body if isinstance(body, bytes) else body.encode()).decode(), **members} for body in bodies]
+        return self.call("POST", f"topics/{topic}:publish", {"messages": messages})["messageIds"]
+
+    def poll(self, subscription, count=1000):
+        reply = self.call("POST", f"subscriptions/{subscription}:pull", {"maxMessages": count, "returnImmediately": True})
+        return reply.get("receivedMessages", [])
+
+    def receive(self, subscription, count, verb="acknowledge"):
+        """Acknowledges the messages or, with modifyAckDeadline, fails them."""
+        messages = []
+
+        def step():
+            if received := self.poll(subscription, count - len(messages)):
+                self.call("POST", f"subscriptions/{subscription}:{verb}", {"ackIds": [r["ackId"] for r in received]})
+                messages.extend(r["message"] for r in received)
+            return len(messages) == count
+        eventually(step, 120)
+        return messages
+
+    def take(self, subscription, count):
+        return [data_of(message).decode() for message in self.receive(subscription, count)]
+
+    def fail(self, count, subscription="work"):
+        messages = self.receive(subscription, count * ATTEMPTS, "modifyAckDeadline")
+        assert not self.poll(subscription)  # the emulator forwards them now
+        return messages[:count]
+
+    def was_never_delivered(self, subscription):
+        return {r["deliveryAttempt"] for r in self.poll(subscription)} == {1}
+
+    def restart(self):
+        self.server.http = f"127.0.0.1:{self.server.port}"
+        self.server.start()
+
+
+class NixieBroker(PubSubBroker):
+    def depth(self, subscription):
+        counts = exchange(self.server.port, "GET", f"/queues/%2F%2F{self.project}%2F{subscription}")[1]["counts"]
+        return counts["pending"] + counts["processing"]
+
+
+class PubSubCollector(Collector):
+    def wait(self, **expected):
+        """Pub/Sub does not report a backlog."""
+        super().wait(**{**expected, "lag": None})
+
+    def notes(self, **members):
+        report = self.call("PUT", "/sources/orders?dry_run=true", self.definition(**members))
+        return "\n".join(note["message"] for note in report["notes"])
+
+
+class ProxyHandler(http.server.BaseHTTPRequestHandler):
+    def forward(self, body):
+        return exchange(self.server.target, self.command, self.path, body)
+
+    def do_POST(self):
+        text = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.body = text.decode() if self.path == "/token" else json.loads(text or "null")
+        self.action = self.path.partition("?")[0].replace(":", "/").rpartition("/")[2]
+        self.server.requests.append(self)
+        status, reply = self.server.hooks.get(self.action, lambda body, forward: forward(body))(self.body, self.forward)
+        text = reply if isinstance(reply, bytes) else json.dumps(reply).encode()
+        self.send_response_only(status)
+        self.send_header("Content-Length", len(text))
+        self.end_headers()
+        self.wfile.write(text)
+
+    do_GET = do_POST
+
+
+class PubSubProxy(http.server.ThreadingHTTPServer):
+    """Injects faults: hooks[action](body, forward) returns (status, reply). The action is the last word of the path."""
+
+    request_queue_size = 64
+
+    def __init__(self, target, tls=None):
+        super().__init__(("127.0.0.1", 0), ProxyHandler)
+        self.target, self.hooks, self.requests = target, {}, []
+        self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self.server_port}"
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_side=True, do_handshake_on_connect=False)
+        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+
+    def bodies(self, action):
+        return [request.body for request in self.requests if request.action == action]
+
+    def handle_error(self, request, client_address):
+        """Long polls outlive their clients."""
+
+    def server_close(self):
+        self.shutdown()
+        super().server_close()

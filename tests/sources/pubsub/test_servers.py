@@ -1,0 +1,154 @@
+"""The Pub/Sub connector against Nixie, and against Google's emulator."""
+import pathlib
+import re
+import shutil
+import subprocess
+import time
+import types
+
+import pytest
+
+from lib.collector import QueueBrokerTests, numbered
+from lib.kafka import free_ports
+from lib.observe import eventually
+from lib.pubsub_broker import ATTEMPTS, PubSubBroker, PubSubCollector, data_of
+from lib.server import run
+from lib.source_client import bytes_of
+
+
+class PubSubTests:
+    test_round_trip_with_a_second_death = QueueBrokerTests.test_round_trip_with_a_second_death
+    test_a_letter_without_an_origin_goes_to_the_chosen_queue = QueueBrokerTests.test_a_letter_without_an_origin_goes_to_the_chosen_queue
+    test_a_pattern_collects_every_matching_queue = QueueBrokerTests.test_a_pattern_collects_every_matching_queue
+    test_a_live_pattern_does_not_give_dead_letters_to_workers = QueueBrokerTests.test_a_live_pattern_does_not_give_dead_letters_to_workers
+
+    def test_a_letter_keeps_its_content_and_origin(self, nixie, broker):
+        attributes, key = {"city": "Zürich", 'a"b': "", "n": "42"}, "k" * 1024
+        broker.put(broker.work, [b"\x00\xff"], attributes=attributes, orderingKey=key)
+        broker.fail(1)
+        letter, = nixie.collect(1)
+        assert (bytes_of(letter, "payload"), letter["key"], letter["reason"]) == (b"\x00\xff", key, "delivery_limit")
+        assert attributes.items() <= letter["headers"].items()
+        source = letter["source"]
+        assert (source["topic"], source["consumer"], source["attempts"]) == (broker.work, broker.work, ATTEMPTS)
+        assert source["read_from"]["topic"] == broker.dlq and abs(source["timestamp_ms"] / 1000 - time.time()) < 600
+        nixie.redrive()
+        message, = broker.receive(broker.work, 1)
+        assert message["attributes"].pop("nixie-redrive")
+        assert (data_of(message), message["attributes"], message["orderingKey"]) == (b"\x00\xff", attributes, key)
+
+    def test_the_plan_names_every_other_subscription(self, nixie, broker):
+        others = [broker.subscribe(f"other-{i}-" + "x" * 100, broker.work) for i in range(12)]
+        broker.put(broker.work, ["a"])
+        broker.fail(1)
+        nixie.collect(1)
+        plan = str(nixie.redrive(dry_run=True)["warnings"])
+        assert sorted(re.findall(r"other-\d+-x+", plan)) == sorted(others) and "Letters of work that are sent to work also reach" in plan
+        nixie.redrive()
+        assert broker.take(others[0], 2) == ["a", "a"]
+
+        broker.call("PUT", "topics/unread", {})
+        broker.fail(1)
+        nixie.wait(collected=2)
+        assert "would discard the letters" in str(nixie.redrive(dry_run=True, topic="unread"))
+
+    def test_the_connection_test_warns_of_mistakes(self, nixie, broker):
+        assert nixie.notes() == "Other readers of these subscriptions will not receive the messages that Nixie pulls."
+        broker.call("PUT", "topics/unread", {})
+        broker.subscribe("careless", broker.work, deadLetterPolicy=broker.policy("unread"))
+        broker.subscribe("elsewhere", broker.work, deadLetterPolicy=broker.policy(broker.declare("other-dlq")))
+        broker.put(broker.work, ["a"])
+        notes = nixie.notes(dead=[broker.dlq, broker.work, broker.declare("plain"), "misspelt"], allow=["nothing"])
+        for text in ["unread has no subscription, so Pub/Sub discards", "does not collect the dead-letter topic other-dlq",
+                     "work may be a work subscription, because it has its own", "plain may be a work subscription, because no",
+                     "No subscription matches misspelt", "`allow` does not match its topic work"]:
+            assert text in notes
+        assert broker.was_never_delivered(broker.work)
+
+    def test_a_letter_of_a_deleted_subscription_needs_a_topic(self, nixie, broker):
+        broker.put(broker.work, ["a"])
+        broker.fail(1)
+        broker.call("DELETE", f"subscriptions/{broker.work}")
+        source = nixie.collect(1)[0]["source"]
+        assert (source["topic"], source["consumer"], source["needs_topic"]) == (None, broker.work, True) and "deleted" in source["note"]
+
+    def test_the_command_line_with_the_endpoint_from_the_environment(self, start, broker):
+        server = start(test_clock=False, env={"PUBSUB_EMULATOR_HOST": f"127.0.0.1:{broker.server.port}"})
+        address = ["--server", f"http://127.0.0.1:{server.port}"]
+        broker.put(broker.work, ["a"])
+        broker.fail(1)
+        added = run("source", "add", "orders", broker.url, "--dead", broker.dlq, "--allow", broker.work, *address)
+        assert added.returncode == 0 and "PUBSUB_EMULATOR_HOST" in added.stdout + added.stderr, added
+        eventually(lambda: "delivery_limit" in run("groups", "orders", *address).stdout)
+        assert run("redrive", "orders", "--all", "--sample", "0", "--yes", "--no-wait", *address).returncode == 0
+        assert broker.take(broker.work, 1) == ["a"]
+
+
+class TestNixie(PubSubTests):
+    test_a_letter_stays_dead_if_its_queue_is_gone = QueueBrokerTests.test_a_letter_stays_dead_if_its_queue_is_gone
+    test_equal_messages_are_all_kept = QueueBrokerTests.test_equal_messages_are_all_kept
+    test_live_consumption_is_bounded = QueueBrokerTests.test_live_consumption_is_bounded
+    test_killing_nixie_loses_nothing = QueueBrokerTests.test_killing_nixie_loses_nothing
+    test_killing_the_broker_loses_nothing = QueueBrokerTests.test_killing_the_broker_loses_nothing
+    test_a_hung_broker_blocks_neither_clients_nor_shutdown = QueueBrokerTests.test_a_hung_broker_blocks_neither_clients_nor_shutdown
+
+    def test_a_live_key_keeps_its_order(self, nixie, broker):
+        ordered = broker.declare("ordered", enableMessageOrdering=True, ackDeadlineSeconds=600)
+        broker.put(ordered, numbered(25), orderingKey="k")
+        nixie.add(live=[ordered], backlog=4)
+        assert [(m["key"], m["payload"]) for m in nixie.work(25)] == [("k", body) for body in numbered(25)]
+
+    def test_an_oversized_message_stays_in_the_broker(self, start, tmp_path, broker):
+        nixie = PubSubCollector(start, tmp_path, broker, "--payload-max", "64K", "--segment-bytes", "1M")
+        assert "stays in Pub/Sub" in nixie.notes()
+        broker.put(broker.dlq, ["before", "x" * 900000, "after"])
+        assert [m["source"].get("incomplete") for m in nixie.collect(3)] == [None, True, None]
+        eventually(lambda: "remains in the broker" in str(nixie.status()["warning"]) and broker.depth(broker.dlq) == 1)
+
+    def test_a_subscription_of_another_project(self, nixie, broker):
+        other = PubSubBroker(broker.server)
+        other.subscribe("foreign", other.work, deadLetterPolicy=broker.policy(broker.dlq), ackDeadlineSeconds=600)
+        other.put(other.work, ["a"])
+        other.fail(1, "foreign")
+        source = nixie.collect(1)[0]["source"]
+        assert (source["topic"], source["consumer"]) == (other.path("topics/work"), other.path("subscriptions/foreign"))
+        nixie.redrive()
+        assert other.take("foreign", 1) == ["a"]
+
+    def test_a_redriven_message_that_fails_in_two_subscriptions_makes_two_letters(self, nixie, broker):
+        broker.put(broker.work, ["a"])
+        broker.fail(1)
+        nixie.collect(1)
+        broker.subscribe("second", broker.work, deadLetterPolicy=broker.policy(broker.dlq), ackDeadlineSeconds=600)
+        nixie.redrive()
+        broker.fail(1)
+        broker.fail(1, "second")
+        nixie.wait(collected=3)
+        assert [(m["source"]["consumer"], m["redrive_count"]) for m in nixie.letters()] == [("work", 1), ("second", 1)]
+
+
+def emulator_jar():
+    gcloud = shutil.which("gcloud")
+    jars = sorted(pathlib.Path(gcloud).resolve().parents[1].glob("platform/pubsub-emulator/lib/*-all.jar")) if gcloud else []
+    if not jars or not shutil.which("java"):
+        pytest.skip("Google's Pub/Sub emulator is not installed")
+    return jars[-1]
+
+
+class TestEmulator(PubSubTests):
+    @pytest.fixture(scope="class")
+    def emulator(self, tmp_path_factory):
+        log, (port,) = tmp_path_factory.mktemp("emulator") / "log", free_ports(1)
+        command = ["setpriv", "--pdeathsig", "KILL", "java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
+                   "-jar", emulator_jar(), "--host=127.0.0.1", f"--port={port}"]
+        with log.open("w") as output, subprocess.Popen(command, stdout=output, stderr=output) as process:
+            try:
+                eventually(lambda: "Server started" in log.read_text() or process.poll() is not None, 240)
+                assert process.poll() is None, log.read_text()
+                yield types.SimpleNamespace(process=process, port=port)
+            finally:
+                process.kill()
+
+    @pytest.fixture
+    def broker(self, emulator):
+        return PubSubBroker(emulator)
