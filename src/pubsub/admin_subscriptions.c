@@ -2,6 +2,7 @@
 #include "pubsub/admin.h"
 
 #include "base/mem.h"
+#include "engine/backlog.h"
 #include "engine/routing/topics.h"
 #include "model/predicate/binding_filter.h"
 #include "pubsub/data.h"
@@ -94,23 +95,47 @@ void pubsub_create_subscription(struct rpc *c) {
 
 /* -- changing -------------------------------------------------------------------------------- */
 
-static bool save(struct rpc *c, struct subscription_draft *draft) {
+static bool save(struct rpc *c, struct span queue, const struct queue_config *config) {
     const struct act act = rpc_act(c);
-    struct queue_config config;
     bool is_created;
-    if (!draft_finish(draft, &config) ||
-        !rpc_check(c, engine_queue_configure(c->service->engine, c->now, draft->queue, &config,
-                                             &act, &is_created)))
+    if (!rpc_check(c, engine_queue_configure(c->service->engine, c->now, queue, config, &act,
+                                             &is_created)))
         return false;
-    notify(c, draft->queue);
+    notify(c, queue);
     return true;
+}
+
+static void on_update_cancelled(struct rpc *c) {
+    (void)c; /* the engine completes what was begun */
+}
+
+static void repeat_call(struct rpc *c) {
+    c->method->handle(c);
+}
+
+/* A new limit of attempts and a new retention also apply to the backlog. If that takes further steps, returns
+ * false and repeats the call. */
+static bool update_backlog(struct rpc *c, const struct subscription_draft *draft) {
+    static const struct rpc_hooks hooks = {.cancelled = on_update_cancelled, .step = repeat_call};
+    struct backlog_update *progress = c->user != NULL ? c->user : rpc_alloc(c, sizeof *progress);
+    if (!rpc_check(c, engine_backlog_update(c->service->engine, c->now, draft->queue,
+                                            &draft->policy, progress)))
+        return false;
+    if (progress->is_done)
+        return true;
+    if (c->user == NULL)
+        rpc_defer(c, &hooks, progress);
+    rpc_continue(c);
+    return false;
 }
 
 static bool update(struct rpc *c, const struct pubsub_subscription *s,
                    const Ps__Subscription *fields, const Ps__FieldMask *mask) {
     struct subscription_draft draft;
     draft_init(&draft, c, scoped_span(&s->name), &s->queue);
-    bool is_saved = draft_apply(&draft, fields, mask) && save(c, &draft);
+    struct queue_config config;
+    bool is_saved = draft_apply(&draft, fields, mask) && draft_finish(&draft, &config) &&
+                    update_backlog(c, &draft) && save(c, draft.queue, &config);
     draft_release(&draft);
     return is_saved;
 }
@@ -202,7 +227,9 @@ void pubsub_detach_subscription(struct rpc *c) {
     struct subscription_draft draft;
     draft_init(&draft, c, scoped_span(&s.name), &s.queue);
     draft_set_detached(&draft);
-    bool is_detached = save(c, &draft) && unsubscribe(c, scoped_span(&s.name));
+    struct queue_config config;
+    bool is_detached = draft_finish(&draft, &config) && save(c, draft.queue, &config) &&
+                       unsubscribe(c, scoped_span(&s.name));
     draft_release(&draft);
     if (!is_detached)
         return;

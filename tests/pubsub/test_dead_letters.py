@@ -104,3 +104,16 @@ def test_a_message_that_crashes_its_worker_does_not_take_others_along(bench):
     assert texts(stream.settled()) == ["innocent"]
     [letter] = reader.pull()
     assert (letter["message"]["data"], letter["message"]["attributes"][SOURCE + "DeliveryCount"]) == (b"poison", "2")
+
+
+def test_a_new_policy_and_retention_apply_to_the_backlog(bench):
+    dead = bench.topic()
+    reader, s = dead.subscribe(), bench.subscription()
+    s.publish(*["x"] * 1000)
+    s.publish("expires")
+    bench.rpc.call("UpdateSubscription", subscription={"name": s.name, "message_retention_duration": 600, **policy(dead, attempts=1)},
+                   update_mask=["dead_letter_policy", "message_retention_duration"])
+    s.nack(*s.pull())
+    assert len(reader.pull()) == 1000
+    bench.advance(600)
+    assert s.pull() == []
