@@ -26,6 +26,7 @@ static void visit(void *self, const struct connection_visitor *visitor) {
         if (s->phase != OPEN)
             continue;
         const struct connection_info info = {
+            .protocol = "AMQP 0-9-1",
             .peer = conn_peer(s->conn),
             .vhost = session_vhost(s),
             .user = span_str(s->user),
@@ -54,6 +55,7 @@ static unsigned count_consumers(void *self, struct span queue) {
 }
 
 void directory_register(struct amqp *a) {
-    a->directory = (struct connection_directory){visit, count_consumers, a};
-    a->service->connections = &a->directory;
+    a->directory = (struct connection_directory){
+        .visit = visit, .count_consumers = count_consumers, .self = a};
+    connections_register(a->service, &a->directory);
 }

@@ -27,7 +27,7 @@ static void forget_scheduled(struct amqp *a) {
 }
 
 void amqp_work_release(struct amqp *a) {
-    a->service->connections = NULL;
+    connections_unregister(a->service, &a->directory);
     settler_free(a->settler);
     forget_scheduled(a);
     for (unsigned i = 0; i < a->queues.bucket_count; i++) {

@@ -398,6 +398,7 @@ struct rpc_server *rpc_server_new(struct pubsub *p) {
     TAILQ_INIT(&s->ready);
     s->grpc = grpc_server_new(s->service->http, &pubsub_grpc_handler, s);
     rest_register(s);
+    rpc_directory_register(s);
     return s;
 }
 
@@ -405,6 +406,7 @@ void rpc_server_free(struct rpc_server *s) {
     run_ready(s); /* closing the connections has abandoned all calls */
     assert(LIST_EMPTY(&s->calls));
     barrier_cancel(&s->service->barrier, &s->backlog);
+    connections_unregister(s->service, &s->directory);
     grpc_server_free(s->grpc);
     arena_release(&s->scratch);
     free(s);

@@ -15,6 +15,7 @@ void pubsub_consumers_refresh(struct pubsub *p, struct span queue);
 
 struct pull_streams *pull_streams_new(struct service *s);
 void pull_streams_free(struct pull_streams *all); /* all calls have ended */
+unsigned pull_streams_count(struct service *service, struct span queue);
 /* The hooks `serve` and `is_busy` of service/front.h. */
 void pull_streams_serve(struct pull_streams *all);
 bool pull_streams_are_busy(const struct pull_streams *all);

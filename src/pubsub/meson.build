@@ -8,6 +8,7 @@ core_sources += files(
   'call.c',
   'data_methods.c',
   'deliveries.c',
+  'directory.c',
   'front.c',
   'grpc.c',
   'names.c',

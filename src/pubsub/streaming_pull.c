@@ -299,15 +299,29 @@ static void on_writable(struct rpc *c) {
 
 /* -- opening --------------------------------------------------------------------------------- */
 
+static struct stream_group *group_find(struct service *s, struct span queue) {
+    const struct queue *watched = engine_watched(s->engine, queue);
+    return watched != NULL
+               ? (struct stream_group *)subscribers_find(&s->subscribers, watched, on_queue_ready)
+               : NULL;
+}
+
+unsigned pull_streams_count(struct service *service, struct span queue) {
+    const struct stream_group *g = group_find(service, queue);
+    unsigned count = 0;
+    for (const struct pull_stream *s = g != NULL ? TAILQ_FIRST(&g->all) : NULL; s != NULL;
+         s = TAILQ_NEXT(s, in_all))
+        count++;
+    return count;
+}
+
 /* Finds or creates it. NULL: the call has ended. */
 static struct stream_group *group_for(struct rpc *c, const struct scoped_name *name) {
     struct subscribers *subscribers = &c->service->subscribers;
-    const struct queue *watched = engine_watched(c->service->engine, scoped_span(name));
-    struct subscriber *found =
-        watched != NULL ? subscribers_find(subscribers, watched, on_queue_ready) : NULL;
-    if (found != NULL)
-        return (struct stream_group *)found;
-    struct stream_group *g = mem_alloc(sizeof *g);
+    struct stream_group *g = group_find(c->service, scoped_span(name));
+    if (g != NULL)
+        return g;
+    g = mem_alloc(sizeof *g);
     g->subscriber = (struct subscriber){.take = on_queue_ready, .is_group = true};
     g->owner = c->pubsub->streams;
     g->name = *name;

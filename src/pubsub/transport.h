@@ -78,6 +78,7 @@ void rpc_server_drain(struct rpc_server *s);
 
 extern const struct grpc_handler pubsub_grpc_handler;
 void rest_register(struct rpc_server *s);
+void rpc_directory_register(struct rpc_server *s);
 
 /* Applies the Host and origin rules, and authenticates the token. On failure, *ret_text says why. */
 enum grpc_code rpc_authenticate(struct service *s, const struct request *head,

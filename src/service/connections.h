@@ -3,9 +3,12 @@
 
 #include "base/bytes.h"
 
+struct service;
+
 struct connection_info {
-    const char *peer;  /* "127.0.0.1:5555" */
-    struct span vhost; /* as in scoped names */
+    const char *protocol; /* "AMQP 0-9-1" */
+    const char *peer;     /* "127.0.0.1:5555" */
+    struct span vhost;    /* as in scoped names */
     struct span user, name, client;
     int64_t connected_at;
     uint32_t channels, channel_max, frame_max, heartbeat_seconds;
@@ -31,4 +34,11 @@ struct connection_directory {
     void (*visit)(void *self, const struct connection_visitor *visitor);
     unsigned (*count_consumers)(void *self, struct span queue);
     void *self;
+    struct connection_directory *next;
 };
+
+/* Each front end with long-lived connections registers one directory. */
+void connections_register(struct service *s, struct connection_directory *d);
+void connections_unregister(struct service *s, const struct connection_directory *d);
+void connections_visit(const struct service *s, const struct connection_visitor *visitor);
+unsigned connections_count_consumers(const struct service *s, struct span queue);

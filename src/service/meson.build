@@ -1,6 +1,7 @@
 core_sources += files(
   'barrier.c',
   'commits.c',
+  'connections.c',
   'dispatcher.c',
   'failures.c',
   'identity.c',

@@ -65,7 +65,7 @@ struct service {
     struct dispatcher *dispatcher;
     struct sources *sources;
     struct push *push;
-    const struct connection_directory *connections; /* service/connections.h; NULL without AMQP */
+    struct connection_directory *connections;             /* a list; service/connections.h */
     struct service_listener listeners[SERVICE_LISTENERS]; /* unused entries have port 0 */
     struct alerts *alerts;                                /* NULL: none are told */
     struct history *history;

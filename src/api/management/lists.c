@@ -176,21 +176,16 @@ static void add_consumer(void *ctx, const struct consumer_info *c) {
     end_object(ctx, w);
 }
 
-static void visit(const struct listing *l, const struct connection_visitor *visitor) {
-    const struct connection_directory *d = l->service->connections;
-    if (d != NULL)
-        d->visit(d->self, visitor);
-}
-
 static uint64_t walk_connections(struct listing *l, uint64_t cursor) {
     (void)cursor;
-    visit(l, &(struct connection_visitor){.connection = add_connection, .ctx = l});
+    connections_visit(l->service,
+                      &(struct connection_visitor){.connection = add_connection, .ctx = l});
     return 0;
 }
 
 static uint64_t walk_consumers(struct listing *l, uint64_t cursor) {
     (void)cursor;
-    visit(l, &(struct connection_visitor){.consumer = add_consumer, .ctx = l});
+    connections_visit(l->service, &(struct connection_visitor){.consumer = add_consumer, .ctx = l});
     return 0;
 }
 

@@ -26,8 +26,7 @@ static void write_arguments(struct json_writer *w, struct span arguments) {
 /* -- queues ----------------------------------------------------------------------------------- */
 
 unsigned management_consumers(const struct service *s, struct span queue) {
-    return s->connections != NULL ? s->connections->count_consumers(s->connections->self, queue)
-                                  : 0;
+    return connections_count_consumers(s, queue);
 }
 
 /* Sums the previous and the current minute. */
@@ -160,7 +159,7 @@ void write_connection(struct json_writer *w, const struct connection_info *c) {
     view_str(w, "name", c->peer);
     view_vhost_name(w, "vhost", c->vhost);
     write_peer(w, c);
-    view_str(w, "protocol", "AMQP 0-9-1");
+    view_str(w, "protocol", c->protocol);
     view_str(w, "state", c->is_blocked ? "blocked" : "running");
     view_flag(w, "ssl", c->is_tls);
     view_number(w, "connected_at", (uint64_t)c->connected_at);
