@@ -15,7 +15,8 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 # -- who may include whom (ARCHITECTURE.md) --------------------------------------------------------
 # A folder means all its headers, a path just that one. Every folder may include its own. A folder within another that
 # is listed goes by its own line alone.
-VERBS = {"engine/backlog.h", "engine/dead_letters/late_success.h", "engine/masking.h", "engine/tokens.h",
+VERBS = {"engine/dead_letters/letter_leases.h", "engine/key_locks.h", "engine/lookup.h", "engine/transaction.h",
+         "engine/backlog.h", "engine/dead_letters/late_success.h", "engine/masking.h", "engine/tokens.h",
          "engine/happened.h", "engine/dead_letters/letters.h", "engine/messages.h", "engine/queues.h", "engine/routing/topology.h",
          "engine/routing/topics.h", "engine/routing/topology_walk.h", "engine/dead_letters/retention.h",
          "engine/sources/schemas.h", "engine/sources/sources.h", "engine/storage/memory.h", "engine/routing/vhosts.h",

@@ -1,8 +1,9 @@
 /* Transactions, and the switch to confirms. Commit does the publishings in their order, then the
- * acknowledgements; each is as durable as it would be alone, and commit-ok comes when all are on disk.
- * A crash in the middle may leave some done: AMQP promises no more. What can't be done is found before
+ * acknowledgements, in one frame of the log, and commit-ok comes when that is on disk. A transaction that does
+ * not fit one frame or one loop iteration is done all the same, but is not atomic. What can't be done is found before
  * anything is: each publishing is tried when it comes, and all of them together at the commit. */
 #include "amqp/front.h"
+#include "engine/transaction.h"
 #include "wire/amqp/content.h"
 
 #include "base/mem.h"
@@ -144,21 +145,36 @@ static enum published_how publish_kept(struct channel *c, const struct kept *k,
 }
 
 /* What would come of all of it; a channel that failed has no transaction any more. */
-static enum published_how try_all(struct channel *c, const struct tx *t) {
-    struct publish_trial trial = {0};
+static enum published_how try_all(struct channel *c, const struct tx *t,
+                                  struct publish_trial *trial) {
     enum published_how how = PUBLISH_DONE;
     for (size_t i = 0; how == PUBLISH_DONE && i < t->kept_count; i++)
-        how = publish_kept(c, &t->kept[i], &trial);
+        how = publish_kept(c, &t->kept[i], trial);
     if (how == PUBLISH_REFUSED)
         channel_fail(c, CODE_PRECONDITION_FAILED, AMQP_TX_COMMIT_METHOD,
                      "a queue is full and refuses: nothing of the transaction was done");
     return how;
 }
 
+static void reserve_frame(struct channel *c, const struct tx *t, size_t bytes) {
+    struct service *s = c->session->amqp->service;
+    settler_flush(c->session->amqp->settler); /* other channels' outcomes are not reserved for */
+    for (size_t i = 0; i < t->settle_count; i++) {
+        const struct delivery *d = &t->settles[i].delivery;
+        const struct settle item = {.action = t->settles[i].action, .id = d->id};
+        bytes += engine_settle_bytes(s->engine, service_now(s), d->source->name, &item);
+    }
+    enum err e = engine_transaction_begin(s->engine, bytes, t->kept_count > 0);
+    assert(e == OK || e == ERR_TOO_LARGE || e == ERR_DISK_FULL);
+}
+
 static enum published_how publish_all(struct channel *c, struct tx *t) {
-    enum published_how how = t->is_tried ? PUBLISH_DONE : try_all(c, t);
+    struct publish_trial trial = {0};
+    enum published_how how = t->is_tried ? PUBLISH_DONE : try_all(c, t, &trial);
     if (how != PUBLISH_DONE)
         return how;
+    if (!t->is_tried)
+        reserve_frame(c, t, trial.room);
     t->is_tried = true;
     while (how == PUBLISH_DONE && t->done < t->kept_count) {
         how = publish_kept(c, &t->kept[t->done], NULL);
@@ -187,12 +203,14 @@ static void finish_commit(struct channel *c, struct tx *t) {
 }
 
 static void commit(struct channel *c) {
+    struct engine *engine = c->session->amqp->service->engine;
     struct tx *t = need(c);
     enum published_how how = publish_all(c, t);
     if (how == PUBLISH_DONE)
         finish_commit(c, t);
     else if (how == PUBLISH_WAITS)
         session_wait_for_room(c);
+    engine_transaction_end(engine);
 }
 
 void tx_again(struct channel *c) {

@@ -264,6 +264,8 @@ static void put_rare(struct json_writer *w, const struct message_view *m, unsign
         view_number(w, "priority", priority);
     if (m->state == STATE_PENDING && m->available_at > now)
         view_time_as(w, "available_at", m->available_at, flags);
+    if (m->is_deferred && (flags & VIEW_EXACT) == 0)
+        view_flag(w, "deferred", true);
     if (m->state == STATE_PENDING && m->is_unroutable)
         view_flag(w, "unroutable", true);
     if (m->expires_at != 0)

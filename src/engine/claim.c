@@ -1,5 +1,7 @@
 #include "engine/guard.h"
+#include "engine/key_locks.h"
 #include "engine/park.h"
+#include "engine/settle.h"
 
 #include "base/mem.h"
 #include "engine/state/pause_bypass.h"
@@ -66,8 +68,8 @@ static void hand_out_again(struct engine *e, const struct slot *s, int64_t now, 
     emit_state(e, &r);
 }
 
-static void hand_out(struct engine *e, struct slot *s, int64_t now, int64_t lease_ms,
-                     const struct claim *claim, bool in_company) {
+void hand_out(struct engine *e, struct slot *s, int64_t now, int64_t lease_ms,
+              const struct claim *claim, bool in_company) {
     if (slot_is_fresh(s))
         hand_out_first(e, s, now, lease_ms, claim, in_company);
     else
@@ -177,8 +179,10 @@ static bool is_turn_of_lower(const struct queue *q) {
  * then the line whose turn it is. Else the first in line: no retry goes when the budget is spent, and none of
  * those behind, while there is another. */
 static uint32_t first_ready(const struct engine *e, const struct queue *q, int64_t now,
-                            uint32_t last) {
+                            const struct key_lock *lock, uint32_t last) {
     const struct engine_state *st = &e->st;
+    if (lock)
+        return q->paused_at ? 0 : line_claimable(st, q, lock->hash, last);
     if (q->paused_at)
         return pause_bypass_next(st, q);
     if (q->effective.base.order == ORDER_BATCH) {
@@ -203,10 +207,10 @@ static uint32_t first_ready(const struct engine *e, const struct queue *q, int64
 
 /* The next one that may go: those that may not any more die on the way, and those whose key is parked are held where
  * nobody had looked yet, which is read: *reads more of them. 0 = none, or no room to let them die. */
-static uint32_t next_ready(struct engine *e, struct queue *q, int64_t now, uint32_t last,
-                           uint32_t *reads) {
+static uint32_t next_ready(struct engine *e, struct queue *q, int64_t now,
+                           const struct key_lock *lock, uint32_t last, uint32_t *reads) {
     uint32_t i;
-    while ((i = first_ready(e, q, now, last)) &&
+    while ((i = first_ready(e, q, now, lock, last)) &&
            log_has_room(e->log, LOG_USE_CLAIM, LOG_DEATH_ROOM)) {
         if (q->breaker == BREAKER_HALF_OPEN && !q->paused_at && !slot_at(&e->st, i)->held)
             i = breaker_select_probe(e, q, i); /* a held message continues its key's batch */
@@ -237,6 +241,12 @@ static bool has_second(struct engine *e, struct queue *q, int64_t now, const str
            !slot_extra(&e->st, slot_at(&e->st, first))->is_alone;
 }
 
+static int64_t lease_of(const struct queue *q, int64_t now, const struct claim *claim) {
+    if (claim->lock)
+        return claim->lock->until - now;
+    return claim->lease_ms ? claim->lease_ms : q->effective.base.lease_ms;
+}
+
 void engine_follow_claims(struct engine *e, claim_told *told, void *ctx) {
     e->st.holders = (struct holders){.told = told, .ctx = ctx};
 }
@@ -247,7 +257,7 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
     size_t n = 0, bytes = 0, record_bytes = 0;
     struct queue *q = queue_in_use(&e->st, queue);
     *ret_n = 0;
-    if (!q)
+    if (!q || (claim->lock && !engine_key_is_held(e, now, claim->lock)))
         return OK;
     if (q->effective.is_push != claim->is_push)
         return ERR_PUSH_QUEUE;
@@ -256,15 +266,15 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
     note_claimer(q, now, claim->worker_version);
     breaker_due(e, q, now);
 
-    int64_t lease_ms = claim->lease_ms ? claim->lease_ms : q->effective.base.lease_ms;
+    int64_t lease_ms = lease_of(q, now, claim);
     size_t record_bytes_max = claim->record_bytes_max ? claim->record_bytes_max : RECORDS_MOST;
     bool in_company = false;
     e->run = 0;
     uint32_t last = 0, reads = (uint32_t)claim->count + LIMIT_JOB_READS;
     while (n < claim->count && breaker_allows(q, 1) > 0 && limits_allow(q, now, 1) > 0) {
-        uint32_t i = next_ready(e, q, now, last, &reads);
+        uint32_t i = next_ready(e, q, now, claim->lock, last, &reads);
         if (!i) {
-            if (n == 0 && q->ready > 0 && reads > 0 && !q->paused_at)
+            if (n == 0 && q->ready > 0 && reads > 0 && !q->paused_at && !claim->lock)
                 return ERR_DISK_FULL;
             break;
         }
@@ -301,5 +311,7 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
 
 struct claim_info engine_claim_info(const struct engine *e, uint64_t id) {
     const struct slot *s = slot_at(&e->st, slot_find(&e->st, id));
-    return (struct claim_info){.lease = s->deliveries, .payload_bytes = s->payload_bytes};
+    uint32_t token = letter_lease_of(&e->st, s).token;
+    return (struct claim_info){.lease = token ? token : (uint32_t)s->deliveries,
+                               .payload_bytes = s->payload_bytes};
 }

@@ -96,6 +96,9 @@ static bool message_due(struct engine *e, uint32_t i, int64_t now) {
     case SET_KEPT:
         slot_end_aside(&e->st, i);
         return true;
+    case SET_DEAD_ASIDE:
+        letter_lease_set(&e->st, i, (struct letter_lease){0});
+        return true;
     case SET_PROCESSING:
         if (!x->is_outbound && lease_ends_at(e, s) > now) {
             timers_set(&e->st.timers, i, lease_ends_at(e, s));
@@ -256,7 +259,7 @@ uint32_t queue_empty_some(struct engine *e, struct queue *q, uint32_t most) {
     struct engine_state *st = &e->st;
     uint32_t n = 0;
     for (enum set set = 0; set < SET_COUNT && n == 0; set++) {
-        if (!q->dropping && (set == SET_DEAD || set == SET_DISCARDED))
+        if (!q->dropping && (set == SET_DEAD || set == SET_DEAD_ASIDE || set == SET_DISCARDED))
             continue;
         struct record_gone gone = {.queue = q->number, .ids = e->ids};
         gone.cause = set == SET_SUCCEEDED || set == SET_KEPT ? GONE_KEPT_LONG_ENOUGH

@@ -352,10 +352,15 @@ enum err find_letter(const struct engine *e, struct span queue, uint64_t id, uin
     if (r != OK)
         return r;
     const struct slot *s = slot_at(&e->st, *ret_slot);
-    if (!slot_is_letter(s, slot_letter(&e->st, s)))
+    if (!slot_is_letter(s, slot_letter(&e->st, s)) || letter_lease_of(&e->st, s).token)
         return ERR_WRONG_STATE;
     return goes_with_queue(queue_at(&e->st, s->queue), s->state != STATE_DEAD) ? ERR_NO_MESSAGE
                                                                                : OK;
+}
+
+static bool keeps_deferral(enum event event) {
+    return event == EVENT_NONE || event == EVENT_CLAIMED || event == EVENT_RELEASED ||
+           event == EVENT_FAILED || event == EVENT_LEASE_EXPIRED;
 }
 
 struct record_state change_of(const struct engine *e, const struct slot *s, int64_t now,
@@ -370,6 +375,8 @@ struct record_state change_of(const struct engine *e, const struct slot *s, int6
     };
     r.image.updated_at = now;
     r.image.is_excused = false; /* until its worker says so again */
+    if (r.image.is_deferred)
+        r.image.is_deferred = keeps_deferral(event);
     struct letter_image *l = &r.image.letter;
     /* What a cancelled job left over is nobody's. */
     if (l->job_part == JOB_PART_REMAINING) {

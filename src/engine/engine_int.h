@@ -58,6 +58,7 @@ struct engine {
     uint64_t clean_frames_seen; /* frames in the log's statistics after the last step */
     uint64_t segments_left;     /* to compact before giving up, unless something else is written */
     struct space_losses space_losses;
+    bool is_committing;      /* engine_commit has admitted the current operations */
     bool is_lossless;        /* engine_disable_losses */
     uint64_t clean_end_seen; /* log_end at the last step: the pace follows what was appended */
     uint64_t *ids;           /* RECORD_GONE_IDS, for removals and selections */

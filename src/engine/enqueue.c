@@ -82,9 +82,12 @@ void message_for(const struct engine *e, const struct queue *q, int64_t now,
     };
     set_ttl(ret, q, now,
             smaller_ttl(m->ttl_max_ms > 0 ? m->ttl_max_ms : -1, ttl_ms > 0 ? ttl_ms : -1));
-    if (ret->image.expires_at && ret->image.expires_at <= ret->image.next_at)
+    if (ret->image.expires_at &&
+        (ret->image.expires_at <= ret->image.next_at || q->effective.ttl_starts_when_due))
         ret->image.expires_at += delay_ms; /* else nobody could ever take it */
     take_place(&ret->image, q, ret->id, ret->key);
+    if (q->effective.requires_key) /* so that a scheduled message does not block its key */
+        ret->image.order_rank = (uint64_t)(now + delay_ms);
     take_crowd(e, q, ret);
 }
 

@@ -50,8 +50,9 @@ bool relieve(struct engine *e, int64_t now) {
     struct queue *q;
     const uint64_t end = log_end(e->log);
     for (unsigned n = 0; (q = state_over(&e->st)); n++) {
-        if (n == LIMIT_TICK_MESSAGES || log_end(e->log) - end > LIMIT_RELIEVE_BYTES ||
-            is_disk_behind(e) || !log_has_room(e->log, LOG_USE_SETTLE, LOG_DEATH_ROOM))
+        if (e->is_committing || n == LIMIT_TICK_MESSAGES ||
+            log_end(e->log) - end > LIMIT_RELIEVE_BYTES || is_disk_behind(e) ||
+            !log_has_room(e->log, LOG_USE_SETTLE, LOG_DEATH_ROOM))
             return false;
         die_of_length(e, slot_at(&e->st, head_of(&e->st, q)), now);
     }

@@ -9,6 +9,7 @@
 #include <stdbool.h>
 
 struct engine;
+struct key_lock; /* model/key_lock.h */
 
 /* -- producing ------------------------------------------------------------------------------- */
 
@@ -40,6 +41,7 @@ struct claim {
     bool is_busy;        /* the worker holds other messages: it gets none that has to go alone */
     bool is_one_per_key; /* takes no batch of a key, even with `order: batch` */
     bool is_push;        /* must match the queue's policy, else ERR_PUSH_QUEUE */
+    const struct key_lock *lock; /* or NULL: takes only its key, and replaces lease_ms */
     /* Set when the message given goes alone, or one that waits for a worker that is not busy is next; or
      * NULL. */
     bool *ret_alone;
@@ -76,6 +78,7 @@ enum settle_action {
     SETTLE_EXTEND,
     SETTLE_RETURN, /* AMQP's requeue: as release, but dead at once when it was tried too often */
     SETTLE_REJECT, /* dead at once with reason rejected, by its receiver */
+    SETTLE_DEFER,  /* pending without a TTL, until engine_claim_deferred or engine_hurry */
 };
 
 /* How a message came back (SETTLE_RETURN). */
@@ -83,6 +86,11 @@ enum tried {
     WAS_TRIED = 0, /* its receiver gave it back, or ended with nothing else in hand */
     WAS_BUFFERED, /* its receiver ended in order and held others, or we ended: nobody began with it */
     MAY_BE_POISON, /* it came back with others, any of which may be why */
+};
+
+/* Replaces the JSON headers and the envelope of a message. */
+struct amendment {
+    struct span headers, envelope;
 };
 
 struct settle {
@@ -102,10 +110,12 @@ struct settle {
     bool is_generic;  /* fail: the front end supplied the texts, so a known error replaces them */
     bool is_delay_minimum; /* fail: the backoff applies if it is longer than delay_ms */
     struct span error, error_class, detail, fingerprint; /* fail; cut to their limits */
+    const struct amendment *amendment; /* or NULL; ignored by succeed, extend and is_late */
 };
 
 /* Settles n (1..LIMIT_BATCH) items in order, each OK or an error in ret_results: ERR_NO_MESSAGE,
- * ERR_WRONG_STATE, ERR_STALE_LEASE. Returns ERR_NO_QUEUE, ERR_DISK_FULL, ERR_TOO_LARGE for the
+ * ERR_WRONG_STATE, ERR_STALE_LEASE; ERR_OLD_NODE (defer); ERR_TOO_LARGE, ERR_DISK_FULL (an amendment);
+ * ERR_REFUSED (engine/dead_letters/letter_leases.h). Returns ERR_NO_QUEUE, ERR_DISK_FULL, ERR_TOO_LARGE for the
  * whole. */
 enum err engine_settle(struct engine *e, int64_t now, struct span queue, const struct settle *items,
                        size_t n, enum err *ret_results) MUST_CHECK;
@@ -122,7 +132,7 @@ enum err engine_attach_error(struct engine *e, int64_t now, struct span queue,
  * (manual). ERR_WRONG_STATE, also when a worker has it. */
 enum err engine_cancel(struct engine *e, int64_t now, struct span queue, uint64_t id,
                        enum discard_reason why, const struct act *act) MUST_CHECK;
-/* One that waits for its time, scheduled or as a retry, is due now. ERR_WRONG_STATE. */
+/* One that waits for its time, scheduled or as a retry, or that was deferred, is due now. ERR_WRONG_STATE. */
 enum err engine_hurry(struct engine *e, int64_t now, struct span queue, uint64_t id,
                       const struct act *act) MUST_CHECK;
 
@@ -171,7 +181,14 @@ bool engine_message_matches(struct engine *e, uint64_t id, struct message_search
 bool message_search_is_used_up(const struct message_search *s);
 
 /* The reason why a message is pending. A retry and a scheduled message are ready once they are due. */
-enum pending_kind { PENDING_ANY, PENDING_READY, PENDING_RETRY, PENDING_SCHEDULED, PENDING_HELD };
+enum pending_kind {
+    PENDING_ANY,
+    PENDING_READY,
+    PENDING_RETRY,
+    PENDING_SCHEDULED,
+    PENDING_HELD,
+    PENDING_DEFERRED
+};
 
 struct list {
     int state;              /* enum state, or -1 for all that are not discarded */

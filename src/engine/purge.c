@@ -23,11 +23,19 @@ static void select_set(const struct engine_state *st, const struct queue *q, enu
     }
 }
 
+static uint32_t next_dead(const struct engine_state *st, const struct queue *q, uint64_t after) {
+    uint32_t a = set_after(st, q, SET_DEAD, 0, after);
+    uint32_t b = set_after(st, q, SET_DEAD_ASIDE, 0, after);
+    if (!a || !b)
+        return a ? a : b;
+    return slot_arrival(st, slot_at(st, a)) < slot_arrival(st, slot_at(st, b)) ? a : b;
+}
+
 /* Returns true when all dead letters have been examined. */
 static bool select_expired(const struct engine_state *st, const struct queue *q, uint64_t *cursor,
                            struct step *step) {
     for (uint32_t n = 0; n < LIMIT_JOB_LOOKS && step->count < RECORD_GONE_IDS; n++) {
-        uint32_t i = set_after(st, q, SET_DEAD, 0, *cursor);
+        uint32_t i = next_dead(st, q, *cursor);
         if (!i || q->dead_by[REASON_EXPIRED] == 0)
             return true;
         *cursor = slot_arrival(st, slot_at(st, i));

@@ -66,6 +66,8 @@ static void view_letter(const struct engine *e, const struct slot *s, const stru
     v->job_part = (enum job_part)l->job_part;
     v->edited_to = l->edited_to;
     v->is_outbound = x->is_outbound;
+    if (s->state == STATE_DEAD)
+        v->lease_expires_at = letter_lease_of(&e->st, s).until;
     v->is_letter = slot_is_letter(s, l);
     v->source = slot_source(&e->st, s);
     if (l->dead_seq) {
@@ -107,6 +109,9 @@ void view_stored(struct engine *e, const struct slot *s, size_t payload_most,
         .max_retries = (uint8_t)s->max_retries,
         .priority = (uint8_t)s->priority,
         .deliveries = (uint32_t)s->deliveries,
+        .sequence = slot_arrival(&e->st, s),
+        .tries = tries_of(&e->st, s),
+        .is_deferred = x->is_deferred,
         .generation = (uint32_t)e->st.identity.generation,
         .created_at = m.created_at,
         .updated_at = (int64_t)s->updated_at,
@@ -132,9 +137,9 @@ void view_stored(struct engine *e, const struct slot *s, size_t payload_most,
         .discard_reason = why,
         .is_held = s->held,
     };
-    if (s->state == STATE_PENDING && x->is_retry)
+    if (s->state == STATE_PENDING && x->is_retry && !x->is_deferred)
         ret->retry_after = x->next_at;
-    else if (s->state == STATE_PENDING && s->aside)
+    else if (s->state == STATE_PENDING && s->aside && !x->is_deferred)
         ret->available_at = x->next_at;
     else if (s->state == STATE_PROCESSING)
         ret->lease_expires_at = x->next_at;
@@ -351,6 +356,7 @@ static bool set_wanted(enum set set, const struct list *list) {
         [SET_KEPT] = STATE_SUCCEEDED,        [SET_DEAD] = STATE_DEAD,
         [SET_PARKED] = STATE_PARKED,         [SET_DISCARDED] = STATE_DISCARDED,
         [SET_HELD] = STATE_PENDING,          [SET_UNSENT] = STATE_PROCESSING,
+        [SET_DEAD_ASIDE] = STATE_DEAD,
     };
     return (state < 0 && set != SET_DISCARDED) || (set == SET_HELD && state == STATE_PARKED) ||
            state == state_of[set];
@@ -425,8 +431,11 @@ static uint32_t runs_next(const struct engine *e, struct run *runs, size_t *n) {
 /* Held ones are pending or parked. */
 static bool is_listed(const struct engine *e, const struct slot *s, const struct list *list) {
     const int state = list->state;
+    const struct extra *x = slot_extra(&e->st, s);
+    if (list->kind == PENDING_DEFERRED)
+        return x->is_deferred;
     if (list->kind == PENDING_RETRY || list->kind == PENDING_SCHEDULED)
-        return slot_extra(&e->st, s)->is_retry == (list->kind == PENDING_RETRY);
+        return !x->is_deferred && x->is_retry == (list->kind == PENDING_RETRY);
     return state < 0 || slot_set(s) != SET_HELD || (int)state_of(e, s) == state;
 }
 

@@ -1,3 +1,5 @@
+#include "engine/settle.h"
+
 #include "engine/guard.h"
 #include "engine/rewind.h"
 #include "engine/routing/unrouted.h"
@@ -44,6 +46,16 @@ void release_message(struct engine *e, struct slot *s, int64_t now, int64_t dela
     breaker_exempt_delivery(q, &r);
     emit_state(e, &r);
     breaker_probe_back(e, q);
+}
+
+static void defer(struct engine *e, const struct slot *s, int64_t now) {
+    struct record_state r = change_of(e, s, now, EVENT_RELEASED);
+    r.image.state = STATE_PENDING;
+    r.image.is_deferred = true;
+    r.image.next_at = r.image.expires_at = 0;
+    r.image.in_company = false;
+    emit_state(e, &r);
+    breaker_probe_back(e, queue_at(&e->st, s->queue));
 }
 
 /* One whose lease has run out is in work again, by the same delivery. */
@@ -95,18 +107,75 @@ static bool accepts_late(const struct engine *e, const struct queue *q, const st
            (!l || item->lease > l->deliveries_before);
 }
 
-static enum err settle_one(struct engine *e, int64_t now, struct queue *q,
-                           const struct settle *item) {
-    uint32_t i = slot_find(&e->st, item->id);
-    struct slot *s = i ? slot_at(&e->st, i) : NULL;
-    if (s && is_from_lost_history(e, s, item))
-        return s->queue == q->place ? ERR_STALE_LEASE : ERR_NO_MESSAGE;
+static enum err check_message(struct engine *e, const struct queue *q, const struct slot *s,
+                              const struct settle *item) {
     if (!s || s->queue != q->place)
         return ERR_NO_MESSAGE;
+    if (is_from_lost_history(e, s, item))
+        return ERR_STALE_LEASE;
     if (s->extra && extra_at(&e->st, s->extra)->is_outbound)
         return ERR_WRONG_STATE;
     if (q->effective.rewinds && rewind_is_provisional(e, s))
         return item->lease ? ERR_STALE_LEASE : ERR_WRONG_STATE;
+    return OK;
+}
+
+static enum err check_lease(const struct engine *e, const struct slot *s,
+                            const struct settle *item) {
+    if (s->state == STATE_PROCESSING) {
+        if (item->lease && item->lease != s->deliveries)
+            return ERR_STALE_LEASE;
+    } else if (!item->lease || item->lease != letter_lease_of(&e->st, s).token) {
+        return item->lease ? ERR_STALE_LEASE : ERR_WRONG_STATE;
+    } else if (item->action == SETTLE_REJECT) {
+        return ERR_REFUSED;
+    }
+    return item->action == SETTLE_DEFER && !log_allows_format(e->log, 3) ? ERR_OLD_NODE : OK;
+}
+
+enum err settle_check(struct engine *e, const struct queue *q, const struct settle *item) {
+    uint32_t i = slot_find(&e->st, item->id);
+    const struct slot *s = i ? slot_at(&e->st, i) : NULL;
+    enum err err = check_message(e, q, s, item);
+    return err != OK ? err : check_lease(e, s, item);
+}
+
+static void settle_delivery(struct engine *e, struct slot *s, int64_t now,
+                            const struct settle *item) {
+    uint32_t successor = rewind_successor(e, s);
+    switch (item->action) {
+    case SETTLE_SUCCEED:
+        succeed_in_order(e, s, now);
+        return;
+    case SETTLE_FAIL:
+        fail(e, s, now, item);
+        break;
+    case SETTLE_RELEASE:
+        release_message(e, s, now, item->delay_ms);
+        break;
+    case SETTLE_EXTEND:
+        extend(e, s, now, item);
+        return;
+    case SETTLE_RETURN:
+        return_message(e, s, now, item);
+        break;
+    case SETTLE_DEFER:
+        defer(e, s, now);
+        break;
+    case SETTLE_REJECT:
+        reject_message(e, s, now, item);
+        break;
+    }
+    rewind_after_failure(e, successor, now);
+}
+
+static enum err settle_one(struct engine *e, int64_t now, struct queue *q,
+                           const struct settle *item) {
+    uint32_t i = slot_find(&e->st, item->id);
+    struct slot *s = i ? slot_at(&e->st, i) : NULL;
+    enum err err = check_message(e, q, s, item);
+    if (err != OK)
+        return err;
     bool is_late = item->is_late && accepts_late(e, q, s, item);
     bool waits = s->state == STATE_PENDING && !is_unrouted(s, slot_extra(&e->st, s));
     if (is_late && item->action == SETTLE_SUCCEED && (s->state == STATE_PROCESSING || waits)) {
@@ -119,32 +188,16 @@ static enum err settle_one(struct engine *e, int64_t now, struct queue *q,
         extend(e, s, now, item);
         return OK;
     }
-    if (item->lease && item->lease != s->deliveries)
-        return ERR_STALE_LEASE;
-    if (s->state != STATE_PROCESSING)
-        return item->lease ? ERR_STALE_LEASE : ERR_WRONG_STATE;
-    uint32_t successor = rewind_successor(e, s);
-    switch (item->action) {
-    case SETTLE_SUCCEED:
-        succeed_in_order(e, s, now);
-        return OK;
-    case SETTLE_FAIL:
-        fail(e, s, now, item);
-        break;
-    case SETTLE_RELEASE:
-        release_message(e, s, now, item->delay_ms);
-        break;
-    case SETTLE_EXTEND:
-        extend(e, s, now, item);
-        return OK;
-    case SETTLE_RETURN:
-        return_message(e, s, now, item);
-        break;
-    case SETTLE_REJECT:
-        reject_message(e, s, now, item);
-        break;
-    }
-    rewind_after_failure(e, successor, now);
+    err = check_lease(e, s, item);
+    if (err == OK && item->amendment && item->action != SETTLE_SUCCEED &&
+        item->action != SETTLE_EXTEND)
+        err = amend_message(e, s, item->amendment);
+    if (err != OK)
+        return err;
+    if (s->state == STATE_DEAD)
+        settle_letter(e, i, now, item);
+    else
+        settle_delivery(e, s, now, item);
     return OK;
 }
 

@@ -186,29 +186,70 @@ static void make_room(struct log *log, size_t bytes) {
         begin_segment(log);
 }
 
-/* Reopens the previous frame if it may take `bytes` more. Messages that were written as one batch would
- * otherwise grow by a frame header each when compaction copies them. */
-static bool frame_reopen(struct log *log, size_t bytes) {
-    if (!log->merge_from || log->merge_from == log->end)
-        return false;
+size_t log_previous_frame_bytes(const struct log *log) {
+    return FRAME_HEADER_BYTES + le_get32(log->frame_before + 4);
+}
+
+/* Moves the previous frame to a larger chunk if its own has no room for `bytes` more. */
+static void reopen_previous(struct log *log, size_t bytes) {
     struct chunk *c = log->filling.last;
-    size_t before = FRAME_HEADER_BYTES + le_get32(log->frame_before + 4);
-    if (before + bytes > MERGED_FRAME_BYTES || c->cap - c->n < bytes ||
-        offset_of(log, log->end) + bytes + FRAME_HEADER_BYTES > log->segment_bytes)
-        return false;
+    size_t before = log_previous_frame_bytes(log);
     assert(log->frame_before + before == c->p + c->n);
     c->n -= before;
     log->end -= before;
     log->stats.frames--;
     log->frame = log->frame_before;
     log->frame_bytes_max = before + bytes;
+    if (c->cap - c->n < before + bytes)
+        log->frame = memcpy(chunk_new(log, log->end, 2 * before + bytes)->p, log->frame, before);
+}
+
+static bool segment_fits(const struct log *log, size_t bytes) {
+    return offset_of(log, log->end) + bytes + FRAME_HEADER_BYTES <= log->segment_bytes;
+}
+
+/* Reopens the previous frame if it may take `bytes` more. Messages that were written as one batch would
+ * otherwise grow by a frame header each when compaction copies them. */
+static bool frame_reopen(struct log *log, size_t bytes) {
+    if (!log->merge_from || log->merge_from == log->end)
+        return false;
+    const struct chunk *c = log->filling.last;
+    if (log_previous_frame_bytes(log) + bytes > MERGED_FRAME_BYTES || c->cap - c->n < bytes ||
+        !segment_fits(log, bytes))
+        return false;
+    reopen_previous(log, bytes);
     return true;
+}
+
+/* The first frame of a transaction makes room for all of them. */
+static bool transaction_reopen(struct log *log, size_t bytes) {
+    if (log->transaction.has_frame && segment_fits(log, bytes)) {
+        reopen_previous(log, bytes);
+        return true;
+    }
+    log->transaction.has_frame = false;
+    make_room(log, FRAME_HEADER_BYTES + log->transaction.reserved);
+    return false;
+}
+
+bool log_transaction_begin(struct log *log, enum log_use use, size_t bytes) {
+    assert(!log->frame && !log->transaction.reserved);
+    assert(bytes > 0 && bytes <= log_frame_bytes_max(log));
+    if (!log_has_room(log, use, bytes))
+        return false;
+    log->transaction.reserved = bytes;
+    return true;
+}
+
+void log_transaction_end(struct log *log) {
+    log->transaction = (struct log_transaction){0};
 }
 
 void log_frame_begin(struct log *log, size_t bytes_max) {
     assert(!log->frame);
     assert(bytes_max <= log_frame_bytes_max(log));
-    if (frame_reopen(log, bytes_max))
+    if (log->transaction.reserved ? transaction_reopen(log, bytes_max)
+                                  : frame_reopen(log, bytes_max))
         return;
     size_t bytes = FRAME_HEADER_BYTES + bytes_max;
     make_room(log, bytes);
@@ -253,6 +294,7 @@ void log_frame_end(struct log *log) {
     if (body == 0)
         return;
     log->frame_before = frame;
+    log->transaction.has_frame = log->transaction.reserved > 0;
     log->filling.last->n += FRAME_HEADER_BYTES + body;
     log->end += FRAME_HEADER_BYTES + body;
     log->stats.frames++;
@@ -444,7 +486,7 @@ static void take_drops(struct log *log) {
 }
 
 bool log_batch_take(struct log *log) {
-    assert(!log->frame);
+    assert(!log->frame && !log->transaction.reserved);
     /* One is under way to the others at a time: what waits makes the next one larger. */
     if (log->batch_out || log->confirmed < log->taken_end)
         return false;

@@ -162,6 +162,11 @@ size_t log_record_bytes(size_t meta_bytes, size_t data_bytes);
 /* Ends the frame: it is now part of the stream, whole. An empty frame leaves nothing. */
 void log_frame_end(struct log *log);
 
+/* Until log_transaction_end, all frames are merged into one, and log_has_room grants `bytes` to any use. Frames beyond
+ * `bytes` are merged too, unless the segment is full. False, and no transaction, if there is no room for that use. */
+bool log_transaction_begin(struct log *log, enum log_use use, size_t bytes) MUST_CHECK;
+void log_transaction_end(struct log *log);
+
 /* Adds to the end of the meta of the record there, which has no data. False: it was not done, because
  * another record or a commit came after it, or its meta would be longer than that. */
 bool log_record_grow(struct log *log, uint64_t position, struct span more, size_t meta_bytes_max);

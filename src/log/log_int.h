@@ -76,6 +76,10 @@ struct log {
     uint64_t clean_position;
     uint64_t clean_passed; /* no live record is left below this position */
     uint64_t merge_from;   /* small frames from this position on are merged; 0 = none are */
+    struct log_transaction {
+        size_t reserved; /* 0 = none is open */
+        bool has_frame;  /* it is frame_before */
+    } transaction;
     struct log_demand demand;
     bool is_stalled;
     uint64_t skipped; /* left unused at the ends of segments */
@@ -181,3 +185,6 @@ enum err log_allocate(struct log *log) MUST_CHECK;
  * needed at first: 0 or -errno. */
 int log_allocate_file(struct log *log, int handle);
 int log_allocate_first(struct log *log, int handle);
+
+/* With its header; only until the next batch is taken. */
+size_t log_previous_frame_bytes(const struct log *log);

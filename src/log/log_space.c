@@ -87,7 +87,14 @@ static uint64_t advance_of(const struct log *log, enum log_use use, size_t bytes
     return (is_divisible ? SMALL_FRAME_BYTES : left) + SEGMENT_HEADER_BYTES + framed;
 }
 
+static bool is_reserved(const struct log *log, size_t bytes) {
+    size_t used = log->transaction.has_frame ? log_previous_frame_bytes(log) : 0;
+    return used + bytes <= log->transaction.reserved;
+}
+
 bool log_has_room(const struct log *log, enum log_use use, size_t bytes) {
+    if (log->transaction.reserved && is_reserved(log, bytes))
+        return true;
     uint64_t advance = advance_of(log, use, bytes);
     if (advance > log_room(log))
         return false;

@@ -17,6 +17,7 @@ core_sources += files(
   'log_tail.c',
   'log_thread.c',
   'record.c',
+  'record_key_state.c',
   'record_queue.c',
   'record_run.c',
   'record_source.c',

@@ -21,6 +21,7 @@ enum {
     HAS_ARRIVAL = 128,
     HAS_ALL = 255
 };
+#define IS_DEFERRED 64U /* in the byte of the state */
 
 #define JOB_PARTS (JOB_PART_OPEN + 1U)
 static void letter_put(struct out *o, const struct letter_image *l) {
@@ -52,7 +53,7 @@ static struct letter_image letter_get(struct in *in) {
 }
 
 static void image_put(struct out *o, const struct message_image *m) {
-    put8(o, m->state | (unsigned)m->crowd << 4);
+    put8(o, m->state | (unsigned)m->crowd << 4 | (m->is_deferred ? IS_DEFERRED : 0U));
     put8(o, m->reason);
     put8(o, m->retry_count);
     put8(o, m->max_retries);
@@ -80,12 +81,13 @@ static void image_put(struct out *o, const struct message_image *m) {
 
 /* `*m` must be zeroed: absent fields are not written. */
 static void image_get(struct in *in, struct message_image *m) {
-    unsigned state = get_up_to(in, CROWD_MOST << 4 | STATE_DISCARDED);
+    unsigned state = get_up_to(in, IS_DEFERRED | CROWD_MOST << 4 | STATE_DISCARDED);
     if ((state & 15) > STATE_DISCARDED)
         in->bad = true;
     else
         m->state = state & 15;
-    m->crowd = state >> 4;
+    m->crowd = state >> 4 & CROWD_MOST;
+    m->is_deferred = (state & IS_DEFERRED) != 0;
     m->reason = get_up_to(in, REASON_MANUAL);
     m->retry_count = get8(in);
     m->max_retries = get8(in);

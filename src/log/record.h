@@ -45,6 +45,7 @@ enum record_type {
     RECORD_TOPIC_KEY = 29,          /* format 3: an idempotency key of a topic */
     RECORD_TOPIC_KEYS_EXPIRED = 30, /* format 3: removes the keys that expire by a given time */
     RECORD_SOURCE = 33,             /* format 3: the definition or a position of a source */
+    RECORD_KEY_STATE = 40,          /* format 3: the state of a key */
 };
 
 #define RECORD_META_MAX 2048 /* of all but RECORD_GONE and RECORD_JOB_LETTERS */
@@ -151,7 +152,8 @@ struct message_image {
     int64_t first_failed_at; /* 0 = it never failed */
     bool is_alone;           /* near its limit after a lease that ran out: handed out alone */
     bool in_company;         /* processing: it was not the only one of its claim */
-    bool is_excused; /* processing: its worker is being stopped: the end of its lease counts not */
+    bool is_excused;  /* processing: its worker is being stopped: the end of its lease counts not */
+    bool is_deferred; /* format 3: only a claim by sequence number takes it */
     bool is_unroutable;  /* dead: its queue's dead-letter exchange led nowhere */
     bool is_ordered;     /* it stands in its key's line: */
     uint64_t order_key;  /* hash of the key */
@@ -513,6 +515,17 @@ struct record_source {
 size_t record_source_put(uint8_t meta[static RECORD_META_MAX], const struct record_source *r);
 enum err record_source_get(struct span meta, struct span data,
                            struct record_source *ret) MUST_CHECK;
+
+/* Its data is the state. */
+struct record_key_state {
+    uint64_t queue;
+    int64_t updated_at; /* 0 removes the state */
+    struct span key, state;
+};
+#define RECORD_KEY_STATE_META_MAX (21 + LIMIT_KEY)
+size_t record_key_state_put(uint8_t meta[static RECORD_META_MAX], const struct record_key_state *r);
+enum err record_key_state_get(struct span meta, struct span data,
+                              struct record_key_state *ret) MUST_CHECK;
 
 size_t record_token_put(uint8_t meta[static RECORD_META_MAX], const struct token *t);
 enum err record_token_get(struct span meta, struct token *ret) MUST_CHECK;

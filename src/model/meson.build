@@ -47,6 +47,7 @@ core_sources += files(
   'policy/pubsub_settings.c',
   'policy/push_policy.c',
   'policy/rules.c',
+  'policy/servicebus_settings.c',
   'policy/sqs_settings.c',
   'predicate/attribute_filter.c',
   'predicate/binding_filter.c',

@@ -141,19 +141,21 @@ struct letter_place {
 /* A message as it is now. */
 struct message_view {
     uint64_t id;
+    uint64_t sequence; /* its position in the queue: the id, unless it came from another queue */
     struct span queue;
     enum state state;
     enum reason reason;
     uint8_t retry_count, max_retries, priority;
     uint32_t deliveries;
-    uint32_t generation;        /* of the log, for lease tokens (model/log_identity.h) */
+    uint32_t tries;      /* deliveries that count against the limit, including one in progress */
+    uint32_t generation; /* of the log, for lease tokens (model/log_identity.h) */
     uint32_t deliveries_before; /* it was last sent again, or on to this queue */
     int64_t created_at, updated_at;
     int64_t retry_after;  /* 0 = none */
     int64_t available_at; /* 0 = now */
     int64_t expires_at;   /* 0 = never */
     int64_t ttl_ms;       /* its time to live, which starts anew when it is sent again; 0 = none */
-    int64_t lease_expires_at; /* 0 = not processing */
+    int64_t lease_expires_at; /* 0 = neither processing nor a leased dead letter */
     int64_t died_at;          /* 0 = not dead or discarded */
     int64_t first_failed_at;  /* since ever; 0 = never */
     struct span payload, headers, key;
@@ -196,6 +198,7 @@ struct message_view {
         int64_t at;
     } death;
     bool is_held;                    /* pending: waits behind the head of its key */
+    bool is_deferred;                /* only a claim by sequence number takes it */
     bool is_outbound;                /* redriven to a broker (engine/sources/outbound.c) */
     struct span provenance;          /* a packed source_origin (model/source_record.h), or empty */
     struct decoded_payload *decoded; /* set by engine_decode, or NULL */

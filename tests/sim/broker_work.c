@@ -313,6 +313,7 @@ static void settle_as(struct broker_run *r, struct broker_queue *q, struct broke
     case SETTLE_RETURN:
         give_back(r, x, item->tells, item->tried);
         return;
+    case SETTLE_DEFER:
     case SETTLE_REJECT:
         x->retry_count++;
         broker_die(r, x, REASON_REJECTED, true);

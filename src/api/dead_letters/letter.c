@@ -63,6 +63,10 @@ static void refuse(struct call *c, enum err e, const struct verb *verb) {
         reply_problem(&c->reply, 409, "cannot be sent", "%s", refusal);
     else if (!is_told || engine_message_in_parts(call_engine(c), c->queue, c->id, &m, NULL) != OK)
         reply_error(&c->reply, e);
+    else if (e == ERR_WRONG_STATE && m.state == STATE_DEAD && m.lease_expires_at != 0)
+        reply_problem(&c->reply, p.status, p.title,
+                      "a consumer of dead letters holds message %" PRIu64 "; retry after its lease",
+                      m.id);
     else if (e == ERR_WRONG_STATE)
         reply_problem(&c->reply, p.status, p.title, "message %" PRIu64 " is %s: %s", m.id,
                       message_status_name(&m), verb->needs);

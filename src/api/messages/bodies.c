@@ -293,6 +293,7 @@ static const char *const *names_of(enum settle_action action, bool is_item) {
     case SETTLE_EXTEND:
         return extend + skipped;
     case SETTLE_RETURN:
+    case SETTLE_DEFER:
     case SETTLE_REJECT:
         break; /* not over HTTP */
     }
@@ -327,6 +328,7 @@ static struct settle read_settle(const struct fields *f, enum settle_action acti
         s.is_stopping = field_bool(f, "stopping", false);
         break;
     case SETTLE_RETURN:
+    case SETTLE_DEFER:
     case SETTLE_REJECT:
         break; /* not over HTTP */
     }

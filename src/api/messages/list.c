@@ -50,7 +50,7 @@ static int read_status(struct span value, struct field_errors *errors) {
 static void read_query(struct call *c, struct listing *l) {
     static const char *const names[] = {"status",  "limit", "offset", "after", "q",
                                         "preview", "kind",  "moved",  NULL};
-    static const char *const kinds[] = {"ready", "retry", "scheduled", "held", NULL};
+    static const char *const kinds[] = {"ready", "retry", "scheduled", "held", "deferred", NULL};
     struct span values[8];
     struct field_errors *errors = &c->api->errors;
     query_read(c->request->query, names, values, &c->api->scratch, errors);

@@ -52,6 +52,7 @@ static enum state state_after(struct call *c, const struct settle *s) {
         break;
     case SETTLE_RELEASE:
     case SETTLE_RETURN:
+    case SETTLE_DEFER:
     case SETTLE_REJECT:
         break;
     }

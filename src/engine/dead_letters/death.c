@@ -64,6 +64,7 @@ static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, 
     struct failure_facts grouped = error_group_by(e, s, *reported);
     const struct failure_facts *facts = &grouped;
     struct queue *q = queue_at(&e->st, s->queue);
+    r->image.is_deferred = false;
     struct target target;
     target_begin(&target);
     target_find(e, q, s, now, facts->reason, &target);

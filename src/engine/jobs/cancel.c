@@ -99,7 +99,7 @@ enum err engine_hurry(struct engine *e, int64_t now, struct span queue, uint64_t
         entry_about(queue_at(&e->st, s->queue), now, AUDIT_HURRY, id, &who, "due now");
     struct record_state r = change_of(e, s, now, EVENT_NONE);
     r.image.next_at = now; /* not 0: it has waited, and no length limit may take it */
-    r.image.is_retry = false;
+    r.image.is_retry = r.image.is_deferred = false;
     err = emit_state_audited(e, LOG_USE_OPTIONAL, &r, &entry);
     if (err == OK)
         (void)relieve(e, now);

@@ -61,6 +61,10 @@ bool selection_add(struct selection *sel, const struct slot *s, const struct let
         r->counts.skipped[SKIP_OTHER_JOB]++;
         return false;
     }
+    if (letter_lease_of(st, s).token) {
+        r->counts.skipped[SKIP_TAKEN]++;
+        return false;
+    }
     if (r->kind == JOB_REDRIVE) {
         r->redriven_before += l->redrive_count > 0;
         r->at_limit += at_limit;

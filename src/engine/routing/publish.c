@@ -69,7 +69,8 @@ static void add_copy(struct batch *b, const struct copy *c) {
 }
 
 static bool lacks_memory(const struct batch *b) {
-    return !b->request->messages[0].ignores_memory_max && engine_memory_is_full(b->engine);
+    return !b->request->messages[0].ignores_memory_max && !b->engine->is_committing &&
+           engine_memory_is_full(b->engine);
 }
 
 /* Does not create a queue for a batch that is certain to be refused. */
@@ -266,7 +267,7 @@ static void reserve_deaths(struct batch *b) {
         moves += c->move_bytes;
         target_release(&a.target);
     }
-    if (b->bytes + moves <= log_frame_bytes_max(b->engine->log)) {
+    if (b->bytes + moves <= log_frame_bytes_max(b->engine->log) && !b->engine->is_committing) {
         b->bytes += moves;
         return;
     }
@@ -286,8 +287,9 @@ static enum err admit(struct batch *b) {
     bool has_deaths = false;
     for (struct copy *c = b->copies; c < b->copies + b->count; c++) {
         const struct queue *q = c->queue;
-        c->intake =
-            p->trial && q->watchers > 0 ? INTAKE_TAKES : intake_of(q, q->tried, q->tried_bytes);
+        c->intake = p->trial && !trial->is_strict && q->watchers > 0
+                        ? INTAKE_TAKES
+                        : intake_of(q, q->tried, q->tried_bytes);
         if (c->intake == INTAKE_TAKES)
             continue;
         if (p->is_partial ? p->consumers_first && q->watchers > 0 : is_refused(c)) {

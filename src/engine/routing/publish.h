@@ -22,6 +22,7 @@ struct enqueued {
 struct publish_trial {
     uint64_t number;
     size_t room;
+    bool is_strict; /* waiting consumers do not count as room */
 };
 
 /* The queues, by number, that a large fan-out has yet to reach. Starts zeroed. */

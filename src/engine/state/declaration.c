@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "engine/state/state.h"
 #include "model/policy/policy_extensions.h"
+#include "model/policy/servicebus_settings.h"
 #include "model/rabbitmq/rabbitmq_policy.h"
 
 #include <stdlib.h>
@@ -77,6 +78,7 @@ void queue_compile_policy(struct engine_state *st, struct queue *q, const struct
         a->merged = rabbitmq_policy_compile(&sources, &q->effective);
     }
     policy_extensions_compile(q->extensions, &q->effective);
+    servicebus_settings_compile(q->extras, &q->effective);
     if (q->effective.idle_expiry_ms != idle_expiry_ms)
         queue_note_expires(st, q);
     queue_note_length(st, q);

@@ -8,7 +8,8 @@
  * joins behind the others. A line with a redriven message starts no batch while another is in flight.
  *
  * A person may park a key: then nobody of its line goes, whoever the head is. In a queue without order those of
- * the key that are pending stand in a line as long as they are held for that, in the order of being found. */
+ * the key that are pending stand in a line as long as they are held for that, in the order of being found. A deferred
+ * message leaves its line. The messages of a locked key are held, and its holder takes them by line_claimable. */
 #include "engine/state/state.h"
 
 #include "base/mem.h"
@@ -84,6 +85,15 @@ const struct line *line_of(const struct engine_state *st, const struct slot *s) 
     return p && p->line ? &st->lines[p->line] : NULL;
 }
 
+const struct line *line_of_key(const struct engine_state *st, const struct queue *q, uint64_t key) {
+    uint32_t i = line_find(st, q->place, key);
+    return i ? &st->lines[i] : NULL;
+}
+
+const struct line_place *line_place_at(const struct engine_state *st, uint32_t i) {
+    return place_at(st, i);
+}
+
 /* -- what the queue counts of a line --------------------------------------------------------- */
 
 static void uncount(struct engine_state *st, uint32_t i) {
@@ -128,6 +138,9 @@ static void turn_leave(struct engine_state *st, uint32_t i) {
 
 static void follow_turn(struct engine_state *st, uint32_t i) {
     const struct line *l = &st->lines[i];
+    const struct queue *q = queue_at(st, l->queue);
+    if (q->key_table)
+        key_wake(q, l->key);
     bool is_ready = l->first && !l->has_dead_head &&
                     slot_set(slot_at(st, place_at(st, l->first)->slot)) == SET_READY;
     if (is_ready && !l->has_turn)
@@ -255,7 +268,7 @@ static bool belongs(const struct engine_state *st, const struct slot *s) {
     switch ((enum state)s->state) {
     case STATE_PENDING:
     case STATE_PROCESSING:
-        return true;
+        return s->by_hand || !slot_extra(st, s)->is_deferred;
     case STATE_DEAD:
         /* One that was edited has its copy in its place. */
         return queue_at(st, s->queue)->effective.base.order == ORDER_PARK && l->edited_to == 0;
@@ -281,7 +294,7 @@ void line_follow(struct engine_state *st, uint32_t slot) {
         line = line_need(st, s->queue, p->key);
     uncount(st, line);
     bool was_in = p->line != 0;
-    count_as(&st->lines[line], p, counted_state(st, s));
+    count_as(&st->lines[line], p, is_wanted ? counted_state(st, s) : STATE_COUNT);
     const struct letter *l = slot_letter(st, s);
     count_redriven(&st->lines[line], p, is_wanted && l && l->redrive_count > 0 && !l->dead_seq);
     if (is_wanted && !was_in)
@@ -301,7 +314,10 @@ bool line_holds(const struct engine_state *st, const struct slot *s) {
     bool in_batches = goes_in_batches(st, s);
     if (in_batches && s->aside)
         return false; /* first it waits for its time */
-    if (parked_key_find(queue_at(st, s->queue), p->key))
+    if (slot_extra(st, s)->is_deferred)
+        return false;
+    const struct queue *q = queue_at(st, s->queue);
+    if (parked_key_find(q, p->key) || (q->key_table && key_is_locked(q, p->key)))
         return true;
     /* While it is detached its line still counts it as what it was. */
     uint32_t line = p->line ? p->line : line_find(st, s->queue, p->key);
@@ -326,6 +342,18 @@ uint32_t line_neighbor(const struct engine_state *st, const struct slot *s, bool
     const struct line_place *p = slot_line_place(st, s);
     uint32_t i = !p ? 0 : is_after ? p->behind : p->before;
     return i && !place_at(st, i)->is_placeholder ? place_at(st, i)->slot : 0;
+}
+
+uint32_t line_claimable(const struct engine_state *st, const struct queue *q, uint64_t key,
+                        uint32_t last) {
+    const struct line *l = line_of_key(st, q, key);
+    if (!l || l->is_parked || l->pending == 0 || l->processing >= LIMIT_BATCH)
+        return 0;
+    uint32_t i = last ? slot_line_place(st, slot_at(st, last))->behind : l->first;
+    while (i && place_at(st, i)->counted_as == STATE_PROCESSING)
+        i = place_at(st, i)->behind;
+    uint32_t slot = i ? place_at(st, i)->slot : 0;
+    return slot && slot_set(slot_at(st, slot)) == SET_HELD ? slot : 0;
 }
 
 void line_review(struct engine_state *st, uint32_t slot) {

@@ -16,7 +16,7 @@ enum set slot_set(const struct slot *s) {
     case STATE_SUCCEEDED:
         return s->aside ? SET_KEPT : SET_SUCCEEDED;
     case STATE_DEAD:
-        return SET_DEAD;
+        return s->aside ? SET_DEAD_ASIDE : SET_DEAD;
     case STATE_PARKED:
         return SET_PARKED;
     case STATE_DISCARDED:
@@ -33,6 +33,8 @@ static int64_t timer_at(const struct slot *s, const struct extra *x) {
     case SET_HELD:
         return x->expires_at;
     case SET_WAITING:
+        if (x->is_deferred)
+            return 0;
         return x->expires_at && x->expires_at < x->next_at ? x->expires_at : x->next_at;
     case SET_PROCESSING:
         return x->next_at;
@@ -41,6 +43,7 @@ static int64_t timer_at(const struct slot *s, const struct extra *x) {
     case SET_DISCARDED:
         return x->next_at < x->idempotency_until ? x->idempotency_until : x->next_at;
     case SET_DEAD:
+    case SET_DEAD_ASIDE: /* letter_lease_set starts the timer of a lease */
     case SET_SUCCEEDED:
     case SET_PARKED:
     case SET_UNSENT:
@@ -59,7 +62,7 @@ bool slot_is_letter(const struct slot *s, const struct letter *l) {
 }
 
 bool slot_has_deferred_move(const struct engine_state *st, const struct slot *s) {
-    return s->state == STATE_DEAD && slot_extra(st, s)->next_at && !slot_letter(st, s)->edited_to;
+    return s->state == STATE_DEAD && slot_extra(st, s)->next_at && !s->aside;
 }
 
 static struct letter_set *set_of_letter(struct group *g, const struct slot *s) {
@@ -85,6 +88,7 @@ static void enter_group(struct engine_state *st, struct queue *q, const struct s
     }
     if (s->state == STATE_DEAD) {
         q->dead_by[extra_at(st, s->extra)->reason]++;
+        st->letter_arrivals += !s->aside;
         if (slot_has_deferred_move(st, s) &&
             (!q->deferred_from || slot_arrival(st, s) < q->deferred_from))
             q->deferred_from = slot_arrival(st, s);
@@ -117,6 +121,7 @@ static void leave_group(struct engine_state *st, struct queue *q, const struct s
     }
     if (s->state == STATE_DEAD) {
         q->dead_by[extra_at(st, s->extra)->reason]--;
+        extra_at(st, s->extra)->next = 0; /* its lease */
     } else if (slot_is_moved_letter(s, l)) {
         q->moved_letters--;
     } else if (g && s->state == STATE_DISCARDED) {
@@ -199,6 +204,10 @@ void slot_attach_again(struct engine_state *st, uint32_t i, bool was_on_time) {
     const struct letter *l = slot_letter(st, s);
     if (l && x->is_outbound && s->state == STATE_PROCESSING)
         s->aside = x->next_at == 0;
+    if (l && s->state == STATE_DEAD)
+        s->aside = x->next || x->is_deferred || l->edited_to;
+    else if (x->is_deferred && s->state == STATE_PENDING)
+        s->aside = 1;
     s->behind = l && l->job_part == JOB_PART_OPEN;
     s->again = x->retry_count > 0;
     s->returned = s->deliveries > (l ? l->deliveries_before : 0);

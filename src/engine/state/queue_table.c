@@ -146,6 +146,7 @@ static void queue_destroy(struct queue *q) {
     free(q->name);
     free(q->pause_texts);
     parked_keys_release(q);
+    key_table_release(q);
     free(q->claimers);
     free(q->texts_memory);
     rules_free(q->rules);
@@ -157,6 +158,7 @@ static void queue_destroy(struct queue *q) {
 
 void queue_remove(struct engine_state *st, struct queue *q) {
     queue_unpark_all(st, q);
+    key_table_clear(st, q);
     queue_keep_unseen(st, q);
     queue_leave_order(st, q);
     keys_leave(st, q);

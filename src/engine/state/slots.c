@@ -190,6 +190,7 @@ struct message_image slot_image(const struct engine_state *st, const struct slot
         .in_company = x->in_company,
         .is_excused = x->is_excused,
         .is_unroutable = x->is_unroutable,
+        .is_deferred = x->is_deferred,
         .arrival = x->arrival,
         .crowd = (enum crowd)s->crowd,
         .is_ordered = p != NULL,

@@ -244,6 +244,12 @@ static void take_totals(struct queue *q, const struct record_queue *r) {
     q->redriven_died = r->redriven_died;
 }
 
+static void follow_letters(struct engine_state *st, const struct queue *q, enum set set) {
+    for (uint32_t i = set_first(st, q, set); i;
+         i = set_after(st, q, set, 0, slot_arrival(st, slot_at(st, i))))
+        line_follow(st, i);
+}
+
 void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t position,
                  size_t bytes) {
     struct queue *q = queue_of_record(st, r->queue);
@@ -279,9 +285,10 @@ void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t
     if ((lets_more || has_new_limits) && q->ready > 0)
         queue_wake(st, q);
     /* While the log is read letters may come before it: whether they hold their keys is known now. */
-    for (uint32_t i = orders_anew ? set_first(st, q, SET_DEAD) : 0; i;
-         i = set_after(st, q, SET_DEAD, 0, slot_arrival(st, slot_at(st, i))))
-        line_follow(st, i);
+    if (orders_anew) {
+        follow_letters(st, q, SET_DEAD);
+        follow_letters(st, q, SET_DEAD_ASIDE);
+    }
     /* The same of those that wait. */
     for (unsigned k = 0; orders_anew && k < 2; k++) {
         enum set set = k ? SET_WAITING : SET_HELD;
@@ -303,6 +310,7 @@ void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t
     if (q->dropping || q->deleted_at) {
         queue_lose_bindings(st, q);
         queue_unpark_all(st, q);
+        key_table_clear(st, q);
     }
     queue_take_settings(st, q);
     st->live_bytes += bytes - q->image_bytes;
@@ -371,7 +379,8 @@ static void take_image(struct engine_state *st, uint32_t i, const struct message
     s->untried = m->untried;
     bool plain = m->next_at == 0 && m->expires_at == 0 && m->retry_count == 0 &&
                  m->first_failed_at == 0 && !m->has_letter && !m->is_ordered && !m->is_alone &&
-                 !m->in_company && !m->is_excused && !m->is_unroutable && !m->arrival && !crowd;
+                 !m->in_company && !m->is_excused && !m->is_unroutable && !m->is_deferred &&
+                 !m->arrival && !crowd;
     if (plain && !s->extra)
         return;
     struct extra *x = slot_need_extra(st, s);
@@ -385,6 +394,7 @@ static void take_image(struct engine_state *st, uint32_t i, const struct message
     x->in_company = m->in_company;
     x->is_excused = m->is_excused;
     x->is_unroutable = m->is_unroutable;
+    x->is_deferred = m->is_deferred;
     x->arrival = m->arrival;
     if (m->has_letter)
         take_letter(st, i, &m->letter);
@@ -443,8 +453,10 @@ void apply_message(struct engine_state *st, const struct record_message *r, uint
 
     uint32_t i = slot_find(st, r->id);
     bool was_on_time = false; /* its wait was over: it does not begin again */
+    struct letter_lease lease = {0};
     if (i) {
         assert(r->how == MESSAGE_CARRIED || r->how == MESSAGE_MOVED);
+        lease = letter_lease_of(st, slot_at(st, i));
         was_on_time = r->how == MESSAGE_CARRIED && !slot_at(st, i)->aside;
         slot_detach(st, i);
     } else {
@@ -478,6 +490,8 @@ void apply_message(struct engine_state *st, const struct record_message *r, uint
     }
     hold_by_hand(st, i, r->key);
     slot_attach_again(st, i, was_on_time);
+    if (lease.token && r->how == MESSAGE_CARRIED)
+        letter_lease_set(st, i, lease);
 }
 
 static void remember(struct engine_state *st, struct slot *s, enum event event, bool is_error,
@@ -676,6 +690,8 @@ enum err apply_record(struct engine_state *st, const struct log_record *r) {
         return e;
     case RECORD_PARKED_KEY:
         return apply_parked_key_record(st, r);
+    case RECORD_KEY_STATE:
+        return apply_key_state_record(st, r);
     case RECORD_TOPIC_KEY:
     case RECORD_TOPIC_KEYS_EXPIRED:
         return apply_topic_key_record(st, r);

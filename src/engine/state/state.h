@@ -39,6 +39,8 @@
 #include "engine/state/group_table.h"
 #include "engine/state/holders.h"
 #include "engine/state/key_holds.h"
+#include "engine/state/key_table.h"
+#include "engine/state/letter_lease.h"
 #include "engine/state/parked_keys.h"
 #include "engine/state/renumbered.h"
 #include "engine/state/seen.h"
@@ -54,7 +56,7 @@
 struct slot {
     uint64_t id : 53;
     uint64_t state : 3;
-    /* pending: waits for its time; succeeded: kept for its idempotency key; processing: unsent */
+    /* In SET_WAITING, SET_KEPT, SET_UNSENT or SET_DEAD_ASIDE, according to its state */
     uint64_t aside : 1;
     /* ready: redriven by a job that still counts on it: goes behind all others, but for its share */
     uint64_t behind : 1;
@@ -91,7 +93,7 @@ struct extra {
     uint32_t timer;  /* place in the heap */
     uint32_t letter; /* 0 = none */
     uint32_t line;   /* its place in the line of its key, or its crowd; 0 = none */
-    uint32_t next;   /* of the free ones; in processing: who has it (holders.h), 0 = nobody says */
+    uint32_t next;   /* of the free ones; processing: see holders.h; dead: see letter_lease.h */
     uint8_t retry_count, reason;
     uint8_t destination; /* see destination_cache_add */
     bool is_retry : 1;
@@ -101,6 +103,7 @@ struct extra {
     bool is_excused : 1;
     bool is_unroutable : 1;
     bool is_outbound : 1;
+    bool is_deferred : 1;
 };
 
 /* A message of an ordered queue in the line of its key: while it is pending or in processing, and,
@@ -170,15 +173,16 @@ enum lane {
 
 enum set {
     SET_READY,   /* pending, by (lane, priority, id) */
-    SET_WAITING, /* pending, for a time */
+    SET_WAITING, /* pending, for a time or deferred */
     SET_PROCESSING,
     SET_SUCCEEDED,
     SET_KEPT, /* succeeded, for its idempotency key */
     SET_DEAD,
     SET_PARKED,
     SET_DISCARDED,
-    SET_HELD,   /* pending, behind the head of its key */
-    SET_UNSENT, /* outbound, and not yet confirmed by the broker */
+    SET_HELD,       /* pending, behind the head of its key */
+    SET_UNSENT,     /* outbound, and not yet confirmed by the broker */
+    SET_DEAD_ASIDE, /* dead and not claimable: leased, deferred or replaced by an edited copy */
     SET_COUNT,
 };
 
@@ -303,6 +307,7 @@ struct queue {
     uint64_t held, parked;    /* pending: that may not go; of them, behind a dead head or by hand */
     uint64_t parked_keys;     /* whose head is dead */
     struct parked_keys *hand; /* what people parked, or NULL */
+    struct hash_table *key_table; /* of struct key_entry, or NULL */
     /* Lines whose head is ready, in the order of their turns; not durable. */
     uint32_t first_turn, last_turn;
     struct guard *guard;            /* what was seen lately; not durable; NULL = nothing */
@@ -366,7 +371,8 @@ struct engine_state {
 
     struct group **groups; /* by place; 0 is unused */
     uint32_t group_count, group_cap, live_groups;
-    uint64_t emptied_groups; /* how often one became empty */
+    uint64_t letter_arrivals; /* how often a letter entered SET_DEAD; not durable */
+    uint64_t emptied_groups;  /* how often one became empty */
     uint32_t *free_groups;
     uint32_t free_group_count, free_group_cap;
     struct hash_index groups_by_number, groups_by_key, groups_by_source;
@@ -569,6 +575,12 @@ void line_clear(struct engine_state *st, uint32_t slot); /* it leaves its key fo
 struct line_place *slot_line_place(const struct engine_state *st,
                                    const struct slot *s);                        /* or NULL */
 const struct line *line_of(const struct engine_state *st, const struct slot *s); /* or NULL */
+const struct line *line_of_key(const struct engine_state *st, const struct queue *q,
+                               uint64_t key); /* or NULL */
+const struct line_place *line_place_at(const struct engine_state *st, uint32_t i);
+/* The slot that the holder of the key's lock may claim after `last` (0: at first), or 0. */
+uint32_t line_claimable(const struct engine_state *st, const struct queue *q, uint64_t key,
+                        uint32_t last);
 void lines_release(struct engine_state *st);
 /* Held, or let go: moves the slot between sets. */
 void slot_set_held(struct engine_state *st, uint32_t i, bool held);
@@ -579,7 +591,7 @@ void line_take_in(struct engine_state *st, uint32_t slot, uint64_t key);
 uint32_t line_taken_in(const struct engine_state *st, const struct queue *q, uint64_t key);
 /* How many of the key are pending. */
 uint64_t line_pending(const struct engine_state *st, const struct queue *q, uint64_t key);
-/* A person parked the key, or does so no more. */
+/* The key was parked, unparked, locked or unlocked. */
 void line_reconsider(struct engine_state *st, const struct queue *q, uint64_t key);
 
 /* -- crowds (crowds.c): how many unfinished messages a key has in a fair queue ------------------ */

@@ -1,6 +1,7 @@
 /* Cleaning: the live records of the oldest segment are appended again at the tail, then the segment
  * goes (L5). Records of state need no look: whatever they say of a living message is in its image
  * when that is carried, and an image is never younger than its changes. */
+#include "engine/key_state.h"
 #include "engine/park.h"
 #include "engine/routing/topic_keys.h"
 #include "engine/sources/sources_int.h"
@@ -214,6 +215,8 @@ static enum err carry_if_live(struct engine *e, const struct log_record *r) {
         }
     } else if (r->type == RECORD_SOURCE) {
         err = source_relocate(e, r);
+    } else if (r->type == RECORD_KEY_STATE) {
+        err = key_state_relocate(e, r);
     } else if (r->type == RECORD_TOKEN) {
         err = token_relocate(e, r);
     } else if (r->type == RECORD_ENGINE && e->st.engine_position == r->position) {

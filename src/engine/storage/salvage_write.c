@@ -88,6 +88,8 @@ static void write_queue(struct salvage *v, struct engine *to, const struct queue
     for (uint32_t i = 0; q->hand && i < q->hand->count; i++)
         if (q->hand->keys[i].position)
             copy_record(v, to, q->hand->keys[i].position);
+    for (const struct key_entry *k = NULL; (k = key_entry_next(q, k));)
+        copy_record(v, to, k->position);
 }
 
 /* Of two exchanges with one name, the older one was deleted by a lost record. */

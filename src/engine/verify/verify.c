@@ -31,6 +31,15 @@ static uint64_t sum_messages(const struct engine *e, const struct queue *q) {
     return sum;
 }
 
+static uint64_t sum_key_states(const struct queue *q) {
+    uint64_t sum = 0;
+    for (const struct key_entry *k = NULL; (k = key_entry_next(q, k));)
+        if (k->position)
+            sum += hash64(span_of(&k->updated_at, sizeof k->updated_at),
+                          k->link.hash + k->record_bytes);
+    return sum;
+}
+
 static uint64_t sum_spans(const struct span *spans, size_t n, uint64_t sum) {
     for (size_t i = 0; i < n; i++)
         sum = hash64(spans[i], sum);
@@ -81,7 +90,7 @@ uint64_t engine_checksum(const struct engine *e) {
         record_queue_spans(&image, texts);
         sum = hash64(span_of(meta, record_queue_put(meta, &image)), sum);
         sum = sum_spans(texts, QUEUE_SPANS, sum);
-        uint64_t messages = sum_messages(e, q);
+        uint64_t messages = sum_messages(e, q) + sum_key_states(q);
         sum = hash64(span_of(&messages, sizeof messages), sum);
     }
     for (size_t i = 0; i < e->st.tokens.count; i++)
@@ -117,6 +126,9 @@ static bool verify_set(const struct engine *e, const struct queue *q, enum set s
             return complain(c, "message %llu is not in the index", (unsigned long long)s->id);
         if (s->state == STATE_PROCESSING && x->next_at && !x->timer)
             return complain(c, "message %llu has a lease without an end",
+                            (unsigned long long)s->id);
+        if (s->state == STATE_DEAD && !x->next != !x->timer)
+            return complain(c, "the lease of dead letter %llu does not match its timer",
                             (unsigned long long)s->id);
         r->count[s->state]++;
         r->ready += set == SET_READY;
@@ -155,6 +167,8 @@ static bool verify_queue(const struct engine *e, const struct queue *q, struct r
         return complain(c, "queue %.*s: the equation of conservation does not hold",
                         (int)q->name_bytes, q->name);
     all->live_bytes += r.live_bytes + q->image_bytes;
+    for (const struct key_entry *k = NULL; (k = key_entry_next(q, k));)
+        all->live_bytes += k->record_bytes;
     all->succeeded_bytes += r.succeeded_bytes;
     all->messages += r.messages;
     all->timers += r.timers + (q->timer != 0);

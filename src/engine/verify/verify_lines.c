@@ -17,7 +17,8 @@ struct sums {
 static bool stands(const struct engine *e, const struct slot *s) {
     const struct letter *l = slot_letter(&e->st, s);
     bool parks = queue_at(&e->st, s->queue)->effective.base.order == ORDER_PARK;
-    return s->state == STATE_PENDING || s->state == STATE_PROCESSING ||
+    bool is_unfinished = s->state == STATE_PENDING || s->state == STATE_PROCESSING;
+    return (is_unfinished && (s->by_hand || !slot_extra(&e->st, s)->is_deferred)) ||
            (s->state == STATE_DEAD && parks && l && !l->edited_to);
 }
 
@@ -91,9 +92,9 @@ static bool check_slot(const struct engine *e, const struct recount *r, uint32_t
     bool is_head = r->head[p->line] == i;
     bool in_batches = queue_at(&e->st, s->queue)->effective.base.order == ORDER_BATCH;
     bool is_by_hand = s->by_hand || parked_key_find(queue_at(&e->st, s->queue), l->key) != NULL;
-    bool waits =
-        s->state == STATE_PENDING && !waits_in_batch(e, s) &&
-        (is_by_hand || !is_head || ((!in_batches || l->redriven) && r->processing[p->line] > 0));
+    bool waits = s->state == STATE_PENDING && !waits_in_batch(e, s) &&
+                 (is_by_hand || key_is_locked(queue_at(&e->st, s->queue), l->key) || !is_head ||
+                  ((!in_batches || l->redriven) && r->processing[p->line] > 0));
     const struct slot *head = slot_at(&e->st, r->head[p->line]);
     bool has_dead_head = head->state == STATE_DEAD || is_placeholder(e, p->line, head);
     bool is_parked = has_dead_head || is_by_hand;

@@ -85,6 +85,10 @@ struct effective_policy {
     bool failures_are_returns;   /* returns_max also limits failures and expired leases */
     bool discards_evicted;       /* expired and dropped messages leave no dead letter */
     bool is_transient;           /* the queue is deleted when the server starts */
+    bool ttl_starts_when_due;    /* a delay does not count against the TTL */
+    bool requires_key;           /* consumers lock a key first (engine/key_locks.h) */
+    bool deduplicates_by_id;     /* for front ends: a sender's message id is the idempotency key */
+    uint32_t message_bytes_max;  /* for front ends: the size limit of a message; 0 = none */
     struct dead_topic dead_topic;
     struct archive_policy archive;
     /* Only for model/policy/policy_report.h: */

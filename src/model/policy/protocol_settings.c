@@ -3,6 +3,7 @@
 #include "base/json_merge.h"
 #include "base/limits.h"
 #include "model/policy/pubsub_settings.h"
+#include "model/policy/servicebus_settings.h"
 #include "model/policy/sqs_settings.h"
 
 #include <assert.h>
@@ -10,7 +11,8 @@
 
 #define FIELDS_MAX 32
 
-static const struct protocol_schema *const schemas[] = {&sqs_schema, &pubsub_schema};
+static const struct protocol_schema *const schemas[] = {&sqs_schema, &pubsub_schema,
+                                                        &servicebus_schema};
 enum { SCHEMAS = sizeof schemas / sizeof schemas[0] };
 
 static const struct protocol_schema *const topic_schemas[] = {&pubsub_topic_schema};

@@ -1,0 +1,79 @@
+#include "engine/dead_letters/letter_leases.h"
+
+#include "engine/settle.h"
+
+#include <assert.h>
+
+/* A token is random, so that it is unlikely to be valid again after a restart. It is never a delivery count, nor
+ * UINT32_MAX, which stands for a malformed receipt. */
+static uint32_t new_token(struct engine *e) {
+    return UINT32_C(1) << 31 | (uint32_t)(rng_u64(&e->rng) >> 34);
+}
+
+/* A change that is not an event of the letter's history. */
+static struct record_state silent_change(const struct engine *e, const struct slot *s) {
+    return change_of(e, s, (int64_t)s->updated_at, EVENT_NONE);
+}
+
+void lease_letter(struct engine *e, uint32_t slot, int64_t until) {
+    struct record_state r = silent_change(e, slot_at(&e->st, slot));
+    if (r.job_was == JOB_PART_REMAINING) {
+        r.image.letter.job_part = JOB_PART_NONE;
+        emit_state(e, &r);
+    }
+    letter_lease_set(&e->st, slot, (struct letter_lease){new_token(e), until});
+}
+
+enum err engine_claim_letters(struct engine *e, int64_t now, struct span queue,
+                              const struct claim *claim, uint64_t *ret_ids, size_t *ret_n) {
+    assert(claim->count > 0 && claim->count <= LIMIT_BATCH);
+    const struct queue *q = queue_in_use(&e->st, queue);
+    size_t n = 0, bytes = 0;
+    for (uint32_t i; q && n < claim->count && (i = set_first(&e->st, q, SET_DEAD));) {
+        const struct slot *s = slot_at(&e->st, i);
+        bytes += slot_record_bytes(s);
+        if (n > 0 && bytes > claim->bytes_max)
+            break;
+        if (!log_has_room(e->log, LOG_USE_REMOVE, LOG_STATE_ROOM)) {
+            if (n == 0)
+                return ERR_DISK_FULL;
+            break;
+        }
+        lease_letter(e, i,
+                     now + (claim->lease_ms > 0 ? claim->lease_ms : q->effective.base.lease_ms));
+        ret_ids[n++] = s->id;
+    }
+    *ret_n = n;
+    return OK;
+}
+
+uint64_t engine_letter_arrivals(const struct engine *e) {
+    return e->st.letter_arrivals;
+}
+
+void settle_letter(struct engine *e, uint32_t slot, int64_t now, const struct settle *item) {
+    const struct slot *s = slot_at(&e->st, slot);
+    struct letter_lease lease = {0};
+    struct record_state r;
+    if (item->action == SETTLE_SUCCEED) {
+        r = change_of(e, s, now, EVENT_SUCCEEDED);
+        r.image.state = STATE_SUCCEEDED;
+        r.image.next_at = 0;
+        r.image.letter.group = 0;
+        r.image.letter.job_part = JOB_PART_NONE;
+        emit_state(e, &r);
+        return;
+    }
+    if (item->action == SETTLE_DEFER) {
+        r = silent_change(e, s);
+        r.image.is_deferred = true;
+        emit_state(e, &r);
+        return;
+    }
+    if (item->action == SETTLE_EXTEND) {
+        int64_t lease_ms = queue_at(&e->st, s->queue)->effective.base.lease_ms;
+        lease =
+            (struct letter_lease){item->lease, now + (item->lease_ms ? item->lease_ms : lease_ms)};
+    }
+    letter_lease_set(&e->st, slot, lease);
+}

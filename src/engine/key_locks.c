@@ -1,0 +1,216 @@
+#include "engine/key_locks.h"
+
+#include "base/mem.h"
+#include "engine/key_state.h"
+#include "engine/storage/memory.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+/* -- locks ----------------------------------------------------------------------------------- */
+
+static enum err find_ordered(const struct engine *e, struct span queue, struct queue **ret) {
+    *ret = queue_in_use(&e->st, queue);
+    return !*ret                                         ? ERR_NO_QUEUE
+           : (*ret)->effective.base.order == ORDER_BATCH ? OK
+                                                         : ERR_WRONG_STATE;
+}
+
+static void take_lock(struct engine *e, int64_t now, struct queue *q, uint64_t hash,
+                      struct key_lock *lock) {
+    lock->queue = q->number;
+    lock->hash = hash;
+    lock->until = now + q->effective.base.lease_ms;
+    key_set_lock(&e->st, q, hash, lock);
+}
+
+enum err engine_key_lock(struct engine *e, int64_t now, struct span queue, struct span key,
+                         struct key_lock *lock) {
+    struct queue *q;
+    enum err err = find_ordered(e, queue, &q);
+    if (err != OK)
+        return err;
+    uint64_t hash = hash64(key, q->number);
+    const struct line *l = line_of_key(&e->st, q, hash);
+    if (key_is_locked(q, hash) || (l && l->processing > 0))
+        return ERR_IN_USE;
+    take_lock(e, now, q, hash, lock);
+    return OK;
+}
+
+static struct span read_key(struct engine *e, const struct line *l) {
+    struct record_message m;
+    read_message_but(e, slot_at(&e->st, line_place_at(&e->st, l->first)->slot), 0, &e->message, &m);
+    return m.key;
+}
+
+enum err engine_key_lock_next(struct engine *e, int64_t now, struct span queue,
+                              struct key_lock *lock, struct span *ret_key) {
+    struct queue *q;
+    enum err err = find_ordered(e, queue, &q);
+    if (err != OK)
+        return err;
+    uint32_t i = q->paused_at ? 0 : q->first_turn;
+    while (i && e->st.lines[i].processing > 0)
+        i = e->st.lines[i].turn_behind;
+    if (!i)
+        return ERR_NO_MESSAGE;
+    *ret_key = read_key(e, &e->st.lines[i]);
+    take_lock(e, now, q, e->st.lines[i].key, lock);
+    return OK;
+}
+
+/* NULL if the lock is not registered any more. */
+static struct queue *queue_of_lock(const struct engine *e, const struct key_lock *lock) {
+    struct queue *q = queue_by_number(&e->st, lock->queue);
+    const struct key_entry *k = q ? key_entry_find(q, lock->hash) : NULL;
+    return k && k->lock == lock ? q : NULL;
+}
+
+bool engine_key_is_held(const struct engine *e, int64_t now, const struct key_lock *lock) {
+    return now < lock->until && queue_of_lock(e, lock);
+}
+
+static enum err settle_all(struct engine *e, int64_t now, const struct queue *q, uint64_t hash,
+                           const struct settle *outcome) {
+    const struct line *l = line_of_key(&e->st, q, hash);
+    size_t count = !l ? 0 : l->processing < LIMIT_BATCH ? l->processing : LIMIT_BATCH;
+    if (count == 0)
+        return OK;
+    struct settle *items = mem_alloc(count * sizeof *items);
+    size_t n = 0;
+    for (uint32_t i = l->first; i && n < count; i = line_place_at(&e->st, i)->behind) {
+        const struct line_place *p = line_place_at(&e->st, i);
+        if (p->counted_as != STATE_PROCESSING)
+            continue;
+        items[n] = *outcome;
+        items[n++].id = slot_at(&e->st, p->slot)->id;
+    }
+    enum err results[LIMIT_BATCH];
+    enum err err = engine_settle(e, now, span_of(q->name, q->name_bytes), items, n, results);
+    free(items);
+    return err;
+}
+
+enum err engine_key_renew(struct engine *e, int64_t now, struct key_lock *lock) {
+    if (!engine_key_is_held(e, now, lock))
+        return ERR_STALE_LEASE;
+    const struct queue *q = queue_of_lock(e, lock);
+    enum err err = settle_all(e, now, q, lock->hash, &(struct settle){.action = SETTLE_EXTEND});
+    if (err == OK)
+        lock->until = now + q->effective.base.lease_ms;
+    return err;
+}
+
+void engine_key_unlock(struct engine *e, int64_t now, struct key_lock *lock,
+                       const struct settle *outcome) {
+    struct queue *q = queue_of_lock(e, lock);
+    if (!q)
+        return;
+    if (outcome) {
+        enum err err = settle_all(e, now, q, lock->hash, outcome);
+        assert(err == OK || err == ERR_DISK_FULL);
+    }
+    key_set_lock(&e->st, q, lock->hash, NULL);
+}
+
+/* -- states ---------------------------------------------------------------------------------- */
+
+static void emit_key_state(struct engine *e, const struct record_key_state *r) {
+    uint8_t meta[RECORD_META_MAX];
+    size_t n = record_key_state_put(meta, r), bytes = log_record_bytes(n, r->state.n);
+    log_frame_begin(e->log, bytes);
+    uint64_t position = log_record_append(e->log, RECORD_KEY_STATE, span_of(meta, n), &r->state, 1);
+    log_frame_end(e->log);
+    apply_key_state(&e->st, r, position, bytes);
+}
+
+static struct record_key_state read_state(struct engine *e, const struct key_entry *k) {
+    struct span meta, data;
+    struct record_key_state r;
+    (void)log_record_read(e->log, k->position, k->record_bytes, &e->message, &meta, &data);
+    enum err err = record_key_state_get(meta, data, &r);
+    assert(err == OK);
+    return r;
+}
+
+static const struct key_entry *find_state(const struct queue *q, struct span key) {
+    const struct key_entry *k = q ? key_entry_find(q, hash64(key, q->number)) : NULL;
+    return k && k->position ? k : NULL;
+}
+
+enum err engine_key_state_put(struct engine *e, int64_t now, struct span queue, struct span key,
+                              const struct span *state) {
+    const struct queue *q = queue_in_use(&e->st, queue);
+    if (!q)
+        return ERR_NO_QUEUE;
+    bool exists = find_state(q, key) != NULL;
+    if (!state && !exists)
+        return OK;
+    struct record_key_state r = {.queue = q->number, .key = key};
+    if (state) {
+        r.state = *state;
+        r.updated_at = now;
+    }
+    size_t bytes = LOG_STATE_ROOM + r.state.n;
+    if (key.n > LIMIT_KEY || r.state.n > KEY_STATE_BYTES_MAX || bytes > log_frame_bytes_max(e->log))
+        return ERR_TOO_LARGE;
+    if (!log_allows_format(e->log, 3))
+        return ERR_OLD_NODE;
+    if (!exists && engine_memory_is_full(e))
+        return ERR_MEMORY_FULL;
+    if (!log_has_room(e->log, state ? LOG_USE_OPTIONAL : LOG_USE_REMOVE, bytes))
+        return ERR_DISK_FULL;
+    emit_key_state(e, &r);
+    return OK;
+}
+
+bool engine_key_state(struct engine *e, struct span queue, struct span key, struct span *ret) {
+    const struct key_entry *k = find_state(queue_in_use(&e->st, queue), key);
+    if (k)
+        *ret = read_state(e, k).state;
+    return k != NULL;
+}
+
+enum err key_state_relocate(struct engine *e, const struct log_record *r) {
+    struct record_key_state state;
+    enum err err = record_key_state_get(r->meta, r->data, &state);
+    const struct key_entry *k =
+        err == OK ? find_state(queue_by_number(&e->st, state.queue), state.key) : NULL;
+    if (k && k->position == r->position) {
+        state = read_state(e, k); /* the scan leaves large data unread */
+        emit_key_state(e, &state);
+    }
+    return err;
+}
+
+/* -- listing --------------------------------------------------------------------------------- */
+
+static struct span read_state_key(struct engine *e, const struct key_entry *k) {
+    size_t head_bytes = log_record_bytes(RECORD_KEY_STATE_META_MAX, 0);
+    if (k->record_bytes <= head_bytes)
+        return read_state(e, k).key;
+    struct span meta, data;
+    struct record_key_state r;
+    (void)log_record_read_front(e->log, k->position, head_bytes, &e->message, &meta, &data);
+    enum err err = record_key_state_get(meta, data, &r);
+    assert(err == OK);
+    return r.key;
+}
+
+void engine_keys(struct engine *e, struct span queue, const struct key_list *list,
+                 void (*f)(void *ctx, struct span key), void *ctx) {
+    const struct queue *q = queue_in_use(&e->st, queue);
+    if (!q)
+        return;
+    uint64_t seen = 0, end = list->skip + list->count;
+    for (const struct key_entry *k = NULL; seen < end && (k = key_entry_next(q, k));)
+        if (k->position && k->updated_at > list->since && seen++ >= list->skip)
+            f(ctx, read_state_key(e, k));
+    for (uint32_t i = 1; list->since == 0 && seen < end && i <= e->st.line_count; i++) {
+        const struct line *l = &e->st.lines[i];
+        const struct key_entry *k = l->queue == q->place ? key_entry_find(q, l->key) : NULL;
+        if (l->queue == q->place && !(k && k->position) && seen++ >= list->skip)
+            f(ctx, read_key(e, l));
+    }
+}

@@ -1,0 +1,172 @@
+#include "engine/lookup.h"
+
+#include "engine/key_locks.h"
+#include "engine/settle.h"
+
+#include <assert.h>
+#include <string.h>
+
+/* -- queues ---------------------------------------------------------------------------------- */
+
+static uint8_t upper(uint8_t c) {
+    return c >= 'a' && c <= 'z' ? (uint8_t)(c - 'a' + 'A') : c;
+}
+
+/* Makes `spelling` the first spelling of itself that sorts after `name`. False if there is none. */
+static bool next_spelling(uint8_t *spelling, size_t n, struct span name) {
+    size_t common = 0;
+    while (common < n && common < name.n && upper(name.p[common]) == upper(spelling[common]))
+        common++;
+    for (size_t i = common < n ? common + 1 : n; i-- > 0;) {
+        uint8_t c = upper(spelling[i]);
+        if (i < name.n && c <= name.p[i] && c >= 'A' && c <= 'Z')
+            c += 'a' - 'A';
+        if (i < name.n && c <= name.p[i])
+            continue;
+        memcpy(spelling, name.p, i);
+        spelling[i] = c;
+        while (++i < n)
+            spelling[i] = upper(spelling[i]);
+        return true;
+    }
+    return false;
+}
+
+/* Alternates between the sorted names and the sorted spellings, so it needs no index of its own. */
+static const struct queue *find_without_case(const struct engine_state *st, struct span name) {
+    uint8_t spelling[LIMIT_QUEUE_NAME];
+    for (size_t i = 0; i < name.n; i++)
+        spelling[i] = upper(name.p[i]);
+    const struct queue_place place = {.name = span_of(spelling, name.n)};
+    for (const struct queue *q; (q = queue_behind(st, &place));) {
+        struct span found = span_of(q->name, q->name_bytes);
+        size_t same = 0;
+        while (found.n == name.n && same < name.n && upper(found.p[same]) == upper(name.p[same]))
+            same++;
+        if (same == name.n && !q->deleted_at)
+            return q;
+        if (!next_spelling(spelling, name.n, found))
+            break;
+    }
+    return NULL;
+}
+
+enum err engine_queue_resolve(const struct engine *e, struct span name, struct span *ret_name) {
+    const struct queue *q = queue_in_use(&e->st, name);
+    if (!q && name.n > 0 && name.n <= LIMIT_QUEUE_NAME)
+        q = find_without_case(&e->st, name);
+    if (!q)
+        return ERR_NO_QUEUE;
+    *ret_name = span_of(q->name, q->name_bytes);
+    return OK;
+}
+
+/* -- peeking --------------------------------------------------------------------------------- */
+
+#define PEEK_CHUNK 64
+
+static uint64_t sequence_of(const struct engine_state *st, uint32_t i) {
+    return i ? slot_arrival(st, slot_at(st, i)) : UINT64_MAX;
+}
+
+static bool has_key(const struct engine_state *st, const struct slot *s, uint64_t hash) {
+    const struct line_place *p = slot_line_place(st, s);
+    return p && p->key == hash;
+}
+
+/* The next few pending messages, or the next claimable dead letter. */
+struct chunk {
+    uint64_t ids[PEEK_CHUNK];
+    size_t count, at;
+};
+
+static uint32_t chunk_head(struct engine *e, const struct queue *q, const struct peek *p,
+                           struct chunk *c) {
+    if (p->is_letters)
+        return set_after(&e->st, q, SET_DEAD, 0, p->from - 1);
+    if (c->at == c->count) {
+        c->count = list_waiting(e, q, p->from - 1, c->ids, PEEK_CHUNK);
+        c->at = 0;
+    }
+    return c->at < c->count ? slot_find(&e->st, c->ids[c->at]) : 0;
+}
+
+bool engine_peek(struct engine *e, struct span queue, struct peek *p, uint64_t *ids, size_t *n) {
+    const struct engine_state *st = &e->st;
+    const struct queue *q = queue_in_use(st, queue);
+    if (!q || p->from > LIMIT_ID)
+        return true;
+    p->from += p->from == 0;
+    uint64_t hash = p->key ? hash64(*p->key, q->number) : 0;
+    struct chunk chunk = {0};
+    for (uint32_t looked = 0; looked < LIMIT_LIST_LOOKS && *n < p->count; looked++) {
+        uint32_t i = chunk_head(e, q, p, &chunk);
+        uint32_t claimed =
+            set_after(st, q, p->is_letters ? SET_DEAD_ASIDE : SET_PROCESSING, 0, p->from - 1);
+        if (!i && !claimed)
+            return true;
+        if (sequence_of(st, claimed) < sequence_of(st, i))
+            i = claimed;
+        else
+            chunk.at++;
+        const struct slot *s = slot_at(st, i);
+        p->from = slot_arrival(st, s) + 1;
+        bool is_superseded = p->is_letters && slot_letter(st, s)->edited_to;
+        if (!is_superseded && (!p->key || has_key(st, s, hash)))
+            ids[(*n)++] = s->id;
+    }
+    return *n == p->count;
+}
+
+/* -- deferred messages ----------------------------------------------------------------------- */
+
+static const struct slot *find_deferred(const struct engine_state *st, const struct queue *q,
+                                        bool is_letter, uint64_t sequence) {
+    if (sequence == 0 || sequence > LIMIT_ID)
+        return NULL;
+    uint32_t i = set_after(st, q, is_letter ? SET_DEAD_ASIDE : SET_WAITING, 0, sequence - 1);
+    if (sequence_of(st, i) != sequence)
+        return NULL;
+    const struct slot *s = slot_at(st, i);
+    return slot_extra(st, s)->is_deferred && !letter_lease_of(st, s).token ? s : NULL;
+}
+
+static bool is_repeated(const uint64_t *sequences, size_t at) {
+    for (size_t i = 0; i < at; i++)
+        if (sequences[i] == sequences[at])
+            return true;
+    return false;
+}
+
+enum err engine_claim_deferred(struct engine *e, int64_t now, struct span queue,
+                               const struct claim *claim, bool is_letters,
+                               const uint64_t *sequences, uint64_t *ret_ids) {
+    assert(claim->count > 0 && claim->count <= LIMIT_BATCH);
+    const struct queue *q = queue_in_use(&e->st, queue);
+    if (!q)
+        return ERR_NO_QUEUE;
+    if (q->paused_at && !is_letters)
+        return ERR_WRONG_STATE;
+    size_t bytes = 0;
+    for (size_t k = 0; k < claim->count; k++) {
+        const struct slot *s = find_deferred(&e->st, q, is_letters, sequences[k]);
+        if (!s || is_repeated(sequences, k) ||
+            (claim->lock && !has_key(&e->st, s, claim->lock->hash)))
+            return ERR_NO_MESSAGE;
+        bytes += slot_record_bytes(s);
+        ret_ids[k] = s->id;
+    }
+    if (claim->count > 1 && bytes > claim->bytes_max)
+        return ERR_TOO_LARGE;
+    if (!log_has_room(e->log, LOG_USE_CLAIM, claim->count * LOG_STATE_ROOM))
+        return ERR_DISK_FULL;
+    int64_t lease_ms = claim->lease_ms > 0 ? claim->lease_ms : q->effective.base.lease_ms;
+    for (size_t k = 0; k < claim->count; k++) {
+        uint32_t i = slot_find(&e->st, ret_ids[k]);
+        if (is_letters)
+            lease_letter(e, i, now + lease_ms);
+        else
+            hand_out(e, slot_at(&e->st, i), now, lease_ms, claim, claim->count > 1);
+    }
+    return OK;
+}

@@ -1,0 +1,42 @@
+/* The settings of a Service Bus queue or subscription. Those with an equivalent are stored in the queue's policy, and the rest
+ * as its protocol settings. Pure functions; any thread. */
+#pragma once
+
+#include "model/policy/effective_policy.h"
+#include "model/policy/protocol_settings.h"
+
+/* Durations are rounded up to whole seconds when they are stored. */
+struct servicebus_settings {
+    int64_t lock_ms;
+    int64_t max_delivery_count;
+    int64_t ttl_ms; /* default and ceiling; 0 = never */
+    int64_t duplicate_window_ms;
+    int64_t max_message_kib;
+    bool requires_session, requires_duplicate_detection, dead_letters_expired;
+
+    /* The engine does not read these. */
+    int64_t max_size_mib;
+    int64_t auto_delete_idle_ms; /* 0 = never */
+    bool batched_operations, supports_ordering, partitioning, express, dead_letters_filter_errors;
+    struct span status; /* empty = Active */
+    struct span user_metadata, forward_to, forward_dead_letters_to;
+};
+
+extern const struct protocol_schema servicebus_schema;
+
+struct servicebus_settings servicebus_settings_default(void);
+/* Returns a static error message that names the setting, or NULL. */
+const char *servicebus_settings_check(const struct servicebus_settings *s);
+
+/* Reads the settings of any queue. The spans point into the result, which the caller frees with json_free. */
+struct json *servicebus_settings_read(const struct policy *p, struct span protocols,
+                                      struct servicebus_settings *ret);
+
+/* The policy from which a new queue starts: an abandoned message is ready again at once. */
+struct policy servicebus_policy_default(void);
+/* Stores checked settings in the policy, and appends the queue's `protocols` with them to `out`. */
+void servicebus_settings_write(const struct servicebus_settings *s, struct policy *p,
+                               struct span protocols, struct buf *out);
+
+/* Applies the Service Bus member of `protocols`, if there is one. */
+void servicebus_settings_compile(struct span protocols, struct effective_policy *p);
