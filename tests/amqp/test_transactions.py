@@ -1,5 +1,7 @@
 """A transaction that can't be carried out changes nothing."""
+import re
 import struct
+import urllib.request
 
 import pytest
 
@@ -74,3 +76,17 @@ def test_all_of_it_has_room_or_nothing_goes(session, n):
         assert "nothing of the transaction was done" in session.channel_closed_with(406)
         session.send(CLOSE_OK).channel()
     assert (counts(session, "tx-kept"), counts(session, "tx-full")) == ((1, 2) if n == 2 else (1, 0))
+
+
+def test_a_commit_is_one_frame_of_the_log(broker, session):
+    """Recovery applies a frame whole or not at all, which the simulators check with power losses."""
+    def frames():
+        with urllib.request.urlopen(f"http://{broker.host}:{broker.port}/metrics", timeout=30) as reply:
+            return int(re.search(rb"^nixie_log_frames_total (\d+)", reply.read(), re.M)[1])
+
+    session.send(message(1, "tx-full"), message(1, "tx-full"))
+    assert counts(session, "tx-full") == 0
+    before = frames()
+    session.send(COMMIT).method(90, 21)
+    assert frames() == before + 1
+    assert (counts(session, "tx-kept"), counts(session, "tx-full")) == (1, 2)

@@ -35,6 +35,7 @@ static enum err read_record(void *ctx, const struct log_record *r) {
     struct record_binding binding;
     struct record_pattern pattern;
     struct record_parked_key key;
+    struct record_key_state key_state;
     uint64_t segment, number, *count = ctx;
     (*count)++;
     get(record_engine_get(r->meta, &engine));
@@ -50,6 +51,7 @@ static enum err read_record(void *ctx, const struct log_record *r) {
     get(record_binding_get(r->meta, r->data, &binding));
     get(record_pattern_get(r->meta, r->data, &pattern));
     get(record_parked_key_get(r->meta, r->data, &key));
+    get(record_key_state_get(r->meta, r->data, &key_state));
     get(record_number_get(r->meta, &number));
     return OK;
 }
