@@ -117,3 +117,14 @@ def test_a_new_policy_and_retention_apply_to_the_backlog(bench):
     assert len(reader.pull()) == 1000
     bench.advance(600)
     assert s.pull() == []
+
+
+def test_any_queue_can_have_a_dead_letter_topic(bench):
+    reader, queue = bench.subscription(), bench.api.queue("plain")
+    for invalid in ({"dead_letter_topic": ""}, {"dead_letter_topic": 1}, {"dead_letter_topic": "t" * 256}, {"rewind": "yes"}):
+        queue.put(expect=422, **invalid)
+    queue.put(dead_letter_topic="//shop/" + reader.topic.name.rpartition("/")[2])
+    queue.enqueue("x")
+    queue.fail(queue.claim(), permanent=True)
+    attributes = reader.pull()[0]["message"]["attributes"]
+    assert [attributes[SOURCE + name] for name in ("Subscription", "SubscriptionProject", "DeliveryCount")] == ["plain", "default", "1"]
