@@ -196,6 +196,7 @@ def engine_reads_only_the_effective_policy():
         r"\bQUEUE_QUORUM\b": (),
         r"(?<!\br)->amqp\b": ("state/declaration.c",),
         r"\br->amqp\b": ("state/",),
+        r"\.amqp\.\w+": ("state/",),
         r"\bqueue_(declaration|merged_settings)\b": ("state/", "topology.c"),
     }
     for name in tree("src/engine/*.[ch]"):
