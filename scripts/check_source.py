@@ -59,7 +59,9 @@ MAY_INCLUDE = {
 FOREIGN = {
     "uv.h": "net/",
     "openssl/hmac.h": ("alerts/sign.c", "net/crypto.c", "service/session.c", "wire/sqs/sign.c"),
-    "openssl/evp.h": ("push/signature.c", "net/crypto.c", "service/identity.c", "service/principal.c"),
+    "openssl/evp.h": ("push/signature.c", "sources/pubsub/credentials.c", "net/crypto.c", "service/identity.c", "service/principal.c"),
+    "openssl/pem.h": ("net/tls.c", "sources/pubsub/credentials.c"),
+    "openssl/err.h": ("outbound/socket.c", "net/crypto.c", "net/tls.c", "sources/pubsub/credentials.c"),
     "openssl/md5.h": "wire/sqs/md5.c",
     "openssl/crypto.h": ("net/crypto.c", "service/identity.c", "service/principal.c", "service/session.c", "wire/sqs/sign.c"),
     "openssl/": ("outbound/socket.c", "net/crypto.c", "net/tls.c"),
