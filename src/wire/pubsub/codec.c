@@ -29,14 +29,16 @@ static bool check_submessage(const ProtobufCFieldDescriptor *f, const void *mess
     if (f->descriptor == &ps__duration__descriptor)
         return time_is_valid(d->seconds, d->nanos) || pb_fail(e, "%s is out of range", f->name);
     if (f->descriptor == &ps__timestamp__descriptor)
-        return (time_is_valid(t->seconds, t->nanos) && t->nanos >= 0) ||
+        return (time_is_valid(t->seconds, t->nanos) && t->nanos >= 0 &&
+                t->seconds >= PB_TIMESTAMP_MIN) ||
                pb_fail(e, "%s is out of range", f->name);
     return check_message(message, e);
 }
 
 static bool check_message(const void *message, struct pb_error *e) {
     const ProtobufCMessageDescriptor *type = ((const ProtobufCMessage *)message)->descriptor;
-    for (const ProtobufCFieldDescriptor *f = type->fields; f < type->fields + type->n_fields; f++) {
+    for (unsigned k = 0; k < type->n_fields; k++) {
+        const ProtobufCFieldDescriptor *f = &type->fields[k];
         size_t count;
         const void *values = field_values(message, f, &count);
         if (f->type == PROTOBUF_C_TYPE_BYTES && !field_is_binary(f)) {

@@ -3,7 +3,8 @@
 
 #include "wire/pubsub/codec.h"
 
-#define PB_SECONDS_MAX INT64_C(253402300799) /* the end of the year 9999 */
+#define PB_TIMESTAMP_MIN INT64_C(-62135596800) /* the start of the year 1 */
+#define PB_SECONDS_MAX INT64_C(253402300799)   /* the end of the year 9999 */
 
 static inline bool field_is_repeated(const ProtobufCFieldDescriptor *f) {
     return f->label == PROTOBUF_C_LABEL_REPEATED;
@@ -28,13 +29,12 @@ static inline size_t field_value_bytes(const ProtobufCFieldDescriptor *f) {
 /* The values of a field as an array. A singular field has one, which may be its default. */
 static inline const uint8_t *field_values(const ProtobufCMessage *m,
                                           const ProtobufCFieldDescriptor *f, size_t *ret_count) {
-    const uint8_t *values = (const uint8_t *)m + f->offset;
+    const void *values = (const uint8_t *)m + f->offset;
     *ret_count = 1;
-    if (field_is_repeated(f)) {
-        memcpy(ret_count, (const uint8_t *)m + f->quantifier_offset, sizeof *ret_count);
-        memcpy(&values, values, sizeof values);
-    }
-    return values;
+    if (!field_is_repeated(f))
+        return values;
+    memcpy(ret_count, (const uint8_t *)m + f->quantifier_offset, sizeof *ret_count);
+    return *(const void *const *)values;
 }
 
 /* Sets the error's text, and returns false. */

@@ -131,7 +131,8 @@ static bool parse_timestamp(struct span s, Ps__Timestamp *t) {
     tm.tm_mday = day;
     t->seconds = timegm(&tm) - (int64_t)sign * (hours * 3600 + minutes * 60);
     /* timegm moves a day that does not exist into another month. */
-    return s.n == 0 && tm.tm_mon == month - 1 && t->seconds <= PB_SECONDS_MAX;
+    return s.n == 0 && tm.tm_mon == month - 1 && t->seconds >= PB_TIMESTAMP_MIN &&
+           t->seconds <= PB_SECONDS_MAX;
 }
 
 static bool parse_mask(struct reader *r, struct span s, Ps__FieldMask *mask) {
