@@ -20,9 +20,6 @@ void pubsub_delete_subscription(struct rpc *c);
 void pubsub_detach_subscription(struct rpc *c);
 void pubsub_list_subscriptions(struct rpc *c);
 
-/* 0 if the topic has no message_retention_duration. */
-int64_t pubsub_topic_retention_ms(const struct exchange_view *topic);
-
 /* -- fields ---------------------------------------------------------------------------------- */
 
 /* Validates labels and appends them as a JSON object, or nothing if there are none. `field` is for the error. */

@@ -3,6 +3,7 @@
 
 #include "base/json_merge.h"
 #include "engine/routing/topics.h"
+#include "engine/seek/archive.h"
 #include "model/topic.h"
 #include "pubsub/subscription.h"
 
@@ -12,18 +13,6 @@ static const char *const mutable_fields[] = {
 
 /* -- settings -------------------------------------------------------------------------------- */
 
-static int64_t retention_ms(const struct json *settings) {
-    const struct json *seconds = json_get(settings, "retention_seconds");
-    return json_is(seconds, JSON_INTEGER) ? 1000 * json_integer(seconds) : 0;
-}
-
-int64_t pubsub_topic_retention_ms(const struct exchange_view *topic) {
-    struct json *protocols = topic_protocols_parse(topic->arguments);
-    int64_t ms = retention_ms(json_get(protocols, "pubsub"));
-    json_free(protocols);
-    return ms;
-}
-
 static Ps__Topic *describe(struct rpc *c, const struct exchange_view *x) {
     struct json *protocols = topic_protocols_parse(x->arguments);
     const struct json *settings = json_get(protocols, "pubsub");
@@ -31,8 +20,9 @@ static Ps__Topic *describe(struct rpc *c, const struct exchange_view *x) {
     ps__topic__init(t);
     t->name = pubsub_name_format(c, x->name, RESOURCE_TOPIC);
     t->labels = pubsub_labels_of(c, json_get(settings, "labels"), &t->n_labels);
-    if (retention_ms(settings) > 0)
-        t->message_retention_duration = pubsub_duration_new(c, retention_ms(settings));
+    int64_t retention_ms = engine_topic_retention_ms(c->service->engine, x->name);
+    if (retention_ms > 0)
+        t->message_retention_duration = pubsub_duration_new(c, retention_ms);
     json_free(protocols);
     return t;
 }
@@ -64,16 +54,6 @@ static bool edit_settings(struct rpc *c, const Ps__Topic *t, const Ps__FieldMask
         if (!pubsub_labels_read(c, "labels", t->labels, t->n_labels, value))
             return false;
         json_set_member(settings, "labels", buf_span(value));
-    }
-    if (pubsub_mask_has(mask, "message_retention_duration")) {
-        int64_t seconds = 0;
-        if (t->message_retention_duration != NULL &&
-            !pubsub_retention_read(c, t->message_retention_duration, &seconds))
-            return false;
-        buf_clear(value);
-        if (seconds > 0)
-            buf_add_i64(value, seconds);
-        json_set_member(settings, "retention_seconds", buf_span(value));
     }
     return true;
 }
@@ -118,6 +98,33 @@ static void reply_topic(struct rpc *c, struct span name) {
         rpc_reply(c, describe(c, &x));
 }
 
+/* The retention is stored only in the topic's archive, which this creates, changes or deletes. */
+static bool retain(struct rpc *c, struct span topic, int64_t seconds) {
+    const struct act act = rpc_act(c);
+    enum err e = engine_topic_retain(c->service->engine, c->now, topic, 1000 * seconds, &act);
+    if (e == ERR_TOO_LARGE)
+        return rpc_fail(c, GRPC_INVALID_ARGUMENT,
+                        "The topic's name is too long for message_retention_duration.");
+    return rpc_check(c, e);
+}
+
+static bool read_retention(struct rpc *c, const Ps__Topic *t, int64_t *ret_seconds) {
+    *ret_seconds = 0;
+    return t->message_retention_duration == NULL ||
+           pubsub_retention_read(c, t->message_retention_duration, ret_seconds);
+}
+
+static void create(struct rpc *c, const struct exchange_new *x, int64_t retention_seconds) {
+    struct engine *engine = c->service->engine;
+    const struct act act = rpc_act(c);
+    if (!rpc_check(c, engine_topic_create(engine, c->now, x, &act)))
+        return;
+    if (retain(c, x->name, retention_seconds))
+        reply_topic(c, x->name);
+    else
+        (void)rpc_check(c, engine_topic_delete(engine, c->now, x->name, false, &act));
+}
+
 void pubsub_create_topic(struct rpc *c) {
     const Ps__Topic *t = c->request;
     struct scoped_name scoped;
@@ -134,11 +141,11 @@ void pubsub_create_topic(struct rpc *c) {
     }
     struct buf arguments;
     buf_init(&arguments, SIZE_MAX);
-    if (edit_arguments(c, t, NULL, &arguments) && pubsub_project_ensure(c, x.name)) {
-        const struct act act = rpc_act(c);
+    int64_t seconds;
+    if (edit_arguments(c, t, NULL, &arguments) && read_retention(c, t, &seconds) &&
+        pubsub_project_ensure(c, x.name)) {
         x.arguments = buf_span(&arguments);
-        if (rpc_check(c, engine_topic_create(c->service->engine, c->now, &x, &act)))
-            reply_topic(c, x.name);
+        create(c, &x, seconds);
     }
     buf_release(&arguments);
 }
@@ -163,7 +170,10 @@ void pubsub_update_topic(struct rpc *c) {
     struct buf arguments;
     buf_init(&arguments, SIZE_MAX);
     buf_add_span(&arguments, x.arguments);
+    int64_t seconds;
     if (edit_arguments(c, request->topic, request->update_mask, &arguments) &&
+        (!pubsub_mask_has(request->update_mask, "message_retention_duration") ||
+         (read_retention(c, request->topic, &seconds) && retain(c, name, seconds))) &&
         rpc_check(c, engine_topic_configure(c->service->engine, c->now, name, buf_span(&arguments),
                                             &act)))
         reply_topic(c, name);

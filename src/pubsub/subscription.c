@@ -14,7 +14,8 @@ bool pubsub_subscription_load(struct service *s, struct span queue,
                               struct pubsub_subscription *ret) {
     struct queue_amqp_view amqp;
     if (engine_queue_amqp(s->engine, queue, &amqp) != OK || amqp.exclusive ||
-        engine_queue_brief(s->engine, queue, &ret->queue) != OK)
+        engine_queue_brief(s->engine, queue, &ret->queue) != OK ||
+        ret->queue.effective->archive.is_set)
         return false;
     const struct effective_policy *p = ret->queue.effective;
     memmove(ret->name.bytes, queue.p, queue.n);

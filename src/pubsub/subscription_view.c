@@ -1,6 +1,7 @@
 #include "pubsub/subscription_view.h"
 
 #include "engine/routing/topics.h"
+#include "engine/seek/archive.h"
 #include "model/policy/policy_report.h"
 #include "model/policy/pubsub_settings.h"
 #include "model/policy/push_policy.h"
@@ -36,7 +37,7 @@ static void describe_topic(struct rpc *c, struct span queue, const struct json *
     binding_filter_split(b.arguments, &filter, NULL);
     out->filter = rpc_copy(c, buf_span(&filter));
     buf_release(&filter);
-    int64_t retention_ms = pubsub_topic_retention_ms(&topic);
+    int64_t retention_ms = engine_topic_retention_ms(c->service->engine, topic.name);
     if (retention_ms > 0)
         out->topic_message_retention_duration = pubsub_duration_new(c, retention_ms);
 }

@@ -38,7 +38,7 @@ def test_life_cycle(pubsub, client, project):
         assert pubsub.error(method, name=name).code == "NOT_FOUND"
     entries = client.get("/audit?limit=100").json["entries"]
     actions = [e["action"] for e in entries if e["scope"] == scoped(name) and e["action"].startswith("topic")]
-    assert sorted(actions) == ["topic_changed"] * 3 + ["topic_created", "topic_deleted"]
+    assert sorted(actions) == ["topic_changed"] * 2 + ["topic_created", "topic_deleted"]
 
 
 @pytest.mark.parametrize("name", ["", "orders", "projects/p", "projects//topics/abc", "projects/a b/topics/abc", "projects/p/topics/ab",

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "engine/backlog.h"
 #include "engine/dead_letters/vacate.h"
+#include "engine/routing/topics.h"
 #include "engine/seek/seek_int.h"
 #include "engine/storage/memory.h"
 #include "model/policy/policy_extensions.h"
@@ -40,18 +41,9 @@ const struct binding *queue_next_binding(const struct engine_state *st, const st
     return i ? binding_at(st, i) : NULL;
 }
 
-struct exchange *queue_topic(const struct engine_state *st, const struct queue *q) {
-    const struct binding *oldest = NULL;
-    for (const struct binding *b = NULL; (b = queue_next_binding(st, q, b));)
-        if (!oldest || b->number < oldest->number)
-            oldest = b;
-    return oldest ? exchange_at(st, oldest->source) : NULL;
-}
-
-struct span engine_queue_topic(const struct engine *e, struct span queue) {
-    const struct queue *q = queue_in_use(&e->st, queue);
-    const struct exchange *topic = q ? queue_topic(&e->st, q) : NULL;
-    return topic ? topic->image.name : (struct span){0};
+struct exchange *queue_topic(const struct engine *e, const struct queue *q) {
+    struct binding_new b;
+    return engine_oldest_binding(e, name_of(q), &b) ? exchange_by_name(&e->st, b.source) : NULL;
 }
 
 bool archive_expire(struct engine *e, const struct queue *q, int64_t now) {
@@ -107,6 +99,23 @@ static enum err put_archive(struct engine *e, int64_t now, struct span name,
 
 /* -- a topic's retention ----------------------------------------------------------------------- */
 
+const struct queue *topic_retention(const struct engine_state *st, const struct exchange *topic) {
+    const struct queue *found = NULL;
+    for (uint32_t i = topic ? topic->first : 0; i; i = binding_at(st, i)->next) {
+        const struct binding *b = binding_at(st, i);
+        const struct queue *q = b->to_exchange ? NULL : queue_at(st, b->to);
+        if (q && q->effective.archive.is_set && !q->effective.archive.first_id &&
+            (!found || q->number < found->number))
+            found = q;
+    }
+    return found;
+}
+
+int64_t engine_topic_retention_ms(const struct engine *e, struct span topic) {
+    const struct queue *q = topic_retention(&e->st, exchange_by_name(&e->st, topic));
+    return q ? q->effective.base.ttl_ms : 0;
+}
+
 static enum err retain(struct engine *e, int64_t now, const struct exchange *topic,
                        struct span name, int64_t retention_ms, const struct act *act) {
     const struct queue *q = queue_in_use(&e->st, name);
@@ -114,7 +123,7 @@ static enum err retain(struct engine *e, int64_t now, const struct exchange *top
         return retention_ms > 0 ? ERR_IN_USE : OK;
     enum err err = OK;
     /* An unbound archive is left over from a deleted topic of the same name. */
-    if (q && (retention_ms == 0 || queue_topic(&e->st, q) != topic)) {
+    if (q && (retention_ms == 0 || queue_topic(e, q) != topic)) {
         err = engine_queue_vacate(e, now, name, act);
         q = NULL;
     }
@@ -165,7 +174,7 @@ bool engine_snapshot(const struct engine *e, int64_t now, struct span name,
     const struct queue *q = snapshot_find(&e->st, now, name);
     if (!q)
         return false;
-    const struct exchange *topic = queue_topic(&e->st, q);
+    const struct exchange *topic = queue_topic(e, q);
     *ret = (struct snapshot_view){.topic = topic ? topic->image.name : (struct span){0},
                                   .protocols = q->extras,
                                   .expires_at = q->effective.archive.expires_at};
@@ -223,7 +232,7 @@ enum err engine_snapshot_begin(struct engine *e, int64_t now, const struct snaps
     struct queue *q = queue_in_use(&e->st, request->queue);
     if (!q)
         return ERR_NO_QUEUE;
-    const struct exchange *topic = queue_topic(&e->st, q);
+    const struct exchange *topic = queue_topic(e, q);
     if (!topic)
         return ERR_NO_EXCHANGE;
     if (!can_archive(topic) || q->effective.archive.is_set)

@@ -14,7 +14,11 @@ struct snapshot_build;
 enum err engine_topic_retain(struct engine *e, int64_t now, struct span topic, int64_t retention_ms,
                              const struct act *act) MUST_CHECK;
 
-/* A snapshot holds the unfinished messages of a queue, and all that are later published to the queue's topic. */
+/* 0 if the topic has no retention, or an unlimited one. */
+int64_t engine_topic_retention_ms(const struct engine *e, struct span topic);
+
+/* A snapshot holds the unfinished messages of a queue, and all that are later published to the source of its
+ * oldest binding. */
 struct snapshot_new {
     struct span name, queue;
     struct span protocols; /* model/policy/protocol_settings.h */
@@ -43,6 +47,3 @@ bool engine_snapshot(const struct engine *e, int64_t now, struct span name,
 /* ERR_NO_QUEUE, ERR_DISK_FULL. */
 enum err engine_snapshot_update(struct engine *e, int64_t now, struct span name, int64_t expires_at,
                                 struct span protocols, const struct act *act) MUST_CHECK;
-
-/* The topic that a snapshot of the queue would follow: the source of its oldest binding. Empty if there is none. */
-struct span engine_queue_topic(const struct engine *e, struct span queue);

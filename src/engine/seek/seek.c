@@ -120,7 +120,7 @@ static enum err plan_own(struct seek *s, const struct queue *q, const struct slo
 static bool is_routed(struct seek *s, const struct queue *q, const struct queue *archive,
                       const struct record_message *m) {
     struct engine *e = s->engine;
-    struct exchange *topic = queue_topic(&e->st, archive);
+    struct exchange *topic = queue_topic(e, archive);
     struct envelope v;
     if (!topic || envelope_unpack(m->envelope, &v) != OK)
         return false;
@@ -209,20 +209,6 @@ static bool is_subscribed(const struct engine_state *st, const struct queue *q,
     return false;
 }
 
-/* The oldest archive of the queue's topic that is not a snapshot, or NULL. */
-static const struct queue *find_retention(const struct engine_state *st, const struct queue *q) {
-    const struct exchange *topic = queue_topic(st, q);
-    const struct queue *found = NULL;
-    for (uint32_t i = topic ? topic->first : 0; i; i = binding_at(st, i)->next) {
-        const struct binding *b = binding_at(st, i);
-        const struct queue *a = b->to_exchange ? NULL : queue_at(st, b->to);
-        if (a && a != q && a->effective.archive.is_set && !a->effective.archive.first_id &&
-            (!found || a->number < found->number))
-            found = a;
-    }
-    return found;
-}
-
 static int64_t restores_from(const struct seek_request *r, const struct queue *archive,
                              int64_t now) {
     if (r->snapshot.n > 0 || !r->ignores_succeeded)
@@ -252,11 +238,13 @@ enum err engine_seek_begin(struct engine *e, int64_t now, const struct seek_requ
     if (!q)
         return ERR_NO_QUEUE;
     bool is_snapshot = r->snapshot.n > 0;
-    const struct queue *archive =
-        is_snapshot ? snapshot_find(&e->st, now, r->snapshot) : find_retention(&e->st, q);
+    const struct queue *archive = is_snapshot ? snapshot_find(&e->st, now, r->snapshot)
+                                              : topic_retention(&e->st, queue_topic(e, q));
+    if (!is_snapshot && archive == q)
+        archive = NULL;
     if (is_snapshot && !archive)
         return ERR_NO_QUEUE;
-    if (is_snapshot && (archive == q || !is_subscribed(&e->st, q, queue_topic(&e->st, archive))))
+    if (is_snapshot && (archive == q || !is_subscribed(&e->st, q, queue_topic(e, archive))))
         return ERR_REFUSED;
     if (q->is_seeking || q->is_being_copied)
         return ERR_IN_USE;

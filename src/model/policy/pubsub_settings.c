@@ -45,8 +45,6 @@ static const struct protocol_field subscription_fields[] = {
 
 static const struct protocol_field topic_fields[] = {
     {"labels", "labels", JSON_OBJECT, .check = check_labels},
-    {"retention_seconds", "retention_seconds", JSON_INTEGER, PUBSUB_RETENTION_SECONDS_MIN,
-     PUBSUB_RETENTION_SECONDS_MAX, NULL},
     {0},
 };
 
