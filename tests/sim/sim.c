@@ -3,9 +3,9 @@
  * usage: sim [--world NAME] [--seed N] [--seeds COUNT] [--steps N] [--trace] [--reduce] [--control NAME]
  *            [--fixed] [--fresh-seconds S] [--until-failure]
  *
- * There are two worlds, each with its model: `queues` (what HTTP does: retries, letters, groups, jobs, guards) and `brokers` (what AMQP adds:
- * exchanges, bindings, policies by pattern, lengths, dead-lettering through exchanges). Without --world each seed is run in both, and fresh
- * ones in one after the other.
+ * There are three worlds, each with its model: `queues` (what HTTP does: retries, letters, groups, jobs, guards), `brokers` (what AMQP adds:
+ * exchanges, bindings, policies by pattern, lengths, dead-lettering through exchanges) and `subscriptions` (filters, seeks, snapshots, push).
+ * Without --world each seed is run in all of them, and fresh ones in one after the other.
  *
  * Each seed runs in a process of its own, so that a failed assert is one seed's failure. A failure prints the seed, the step and the last
  * operations; put its seed and world into tests/sim/seeds.txt, whose seeds --fixed runs for ever. --reduce then leaves out steps as long as it still
@@ -16,6 +16,7 @@
 #include "sim/broker_world.h"
 #include "sim/liveness.h"
 #include "sim/seeds.h"
+#include "sim/subscription_world.h"
 
 #include <errno.h>
 #include <getopt.h>
@@ -100,6 +101,11 @@ static const char *const control_names[CONTROL_COUNT] = {
     [CONTROL_UNROUTABLE_UNMARKED] = "unroutable-unmarked",
     [CONTROL_ROUTE_UNUSED] = "route-unused",
     [CONTROL_BINDING_FORGOTTEN] = "binding-forgotten",
+    [CONTROL_FILTER_FORGOTTEN] = "filter-forgotten",
+    [CONTROL_SEEK_RESTORES_NOTHING] = "seek-restores-nothing",
+    [CONTROL_SEEK_DELIVERS] = "seek-delivers",
+    [CONTROL_PUSH_SHARED] = "push-shared",
+    [CONTROL_RETRY_AFTER_IGNORED] = "retry-after-ignored",
     [CONTROL_COMPACTION_STOPS] = "compaction-stops",
     [CONTROL_RESERVE_SPENT] = "reserve-spent",
     [CONTROL_TIMERS_STOP] = "timers-stop",
@@ -114,7 +120,8 @@ struct options {
     int64_t fresh_ms;
 };
 
-static const struct world_kind *const worlds[] = {&world_of_queues, &world_of_brokers};
+static const struct world_kind *const worlds[] = {&world_of_queues, &world_of_brokers,
+                                                  &world_of_subscriptions};
 #define WORLDS (sizeof worlds / sizeof worlds[0])
 
 static struct report *report; /* shared with the process of a seed */
@@ -144,7 +151,9 @@ static void run_seed(const void *ctx) {
         w->kind->step(w);
     }
     report->step = steps + 1;
-    if (o->control == CONTROL_NONE || o->control >= CONTROL_LIVENESS)
+    /* That check empties every queue, which an archive does not allow. */
+    if (o->kind != &world_of_subscriptions &&
+        (o->control == CONTROL_NONE || o->control >= CONTROL_LIVENESS))
         liveness_check(w);
     w->kind->settle_all(w);
     world_free(w);
@@ -286,13 +295,21 @@ static void fixed_seeds(const struct options *o) {
             (void)one_seed(o, seeds[i].kind, seeds[i].seed);
 }
 
+static bool control_applies(int control, const struct world_kind *kind) {
+    if (control >= CONTROL_LIVENESS)
+        return kind != &world_of_subscriptions;
+    return kind == (control >= CONTROL_SUBSCRIPTIONS ? &world_of_subscriptions
+                    : control >= CONTROL_BROKERS     ? &world_of_brokers
+                                                     : &world_of_queues);
+}
+
 /* Each must be found out within a few seeds. */
 static void controls(const struct options *o, const struct world_kind *kind) {
     for (int c = CONTROL_NONE + 1; c < CONTROL_COUNT; c++) {
         struct options broken = *o;
         broken.control = (enum control)c;
         broken.kind = kind;
-        if (c < CONTROL_LIVENESS && (c >= CONTROL_BROKERS) != (kind == &world_of_brokers))
+        if (!control_applies(c, kind))
             continue;
         uint64_t seed = 1;
         while (seed <= CONTROL_SEEDS_MAX && try_seed(&broken, seed, CONTROL_STEPS))
@@ -309,13 +326,14 @@ static void controls(const struct options *o, const struct world_kind *kind) {
     }
 }
 
-/* In each world as long as in the other. */
+/* In each world as long as in the others. */
 static void fresh_seeds(const struct options *o) {
     int64_t begin = seeds_worked_us(), now = begin, spent[WORLDS] = {0};
     while (o->fresh_ms == 0 || now < begin + o->fresh_ms * 1000) {
-        size_t i = spent[1] < spent[0];
-        if (o->kind)
-            i = o->kind == worlds[1];
+        size_t i = 0;
+        for (size_t k = 1; k < WORLDS; k++)
+            if (o->kind ? o->kind == worlds[k] : spent[k] < spent[i])
+                i = k;
         bool ok = one_seed(o, worlds[i], seed_fresh());
         if (!ok && o->until_failure)
             break;

@@ -228,6 +228,8 @@ void world_crash(struct world *w, bool power) {
     if (w->watched)
         engine_unwatch(w->engine, w->watched);
     w->watched = NULL;
+    if (w->kind->before_crash)
+        w->kind->before_crash(w);
     engine_free(w->engine);
     log_free(w->log);
     if (crash_io_counts(w->disk).open_files != 0)

@@ -1,7 +1,7 @@
 /* One simulated server: an engine and its log on a disk that fails, beside a model of what they should do.
  *
- * There are two kinds of it, which share the disk, the log, committing and crashing (world.c): of queues (world_run.c) and of a broker with its
- * exchanges (broker_world.c). What follows from `live` on is the first one's.
+ * There are three kinds of it, which share the disk, the log, committing and crashing (world.c): of queues (world_run.c), of a broker with its
+ * exchanges (broker_world.c) and of subscriptions (subscription_world.h). What follows from `live` on is the first one's.
  *
  * An operation is acknowledged when the batch it went with was synced. `base` is the model after all acknowledged operations, `ops` are
  * those since, `live` is the model after all. After a restart the engine must equal `base` and a prefix of the frames of `ops`: a frame
@@ -85,7 +85,14 @@ enum control {
     CONTROL_UNROUTABLE_UNMARKED,                 /* a letter that leads nowhere is not marked */
     CONTROL_ROUTE_UNUSED,                        /* what waits for a route goes on waiting */
     CONTROL_BINDING_FORGOTTEN,                   /* it was made, and is not there */
-    /* liveness.c, in both worlds: */
+    /* subscription_steps.c, subscription_seeks.c: */
+    CONTROL_SUBSCRIPTIONS,
+    CONTROL_FILTER_FORGOTTEN = CONTROL_SUBSCRIPTIONS, /* a subscription gets every message */
+    CONTROL_SEEK_RESTORES_NOTHING, /* succeeded messages are not delivered again */
+    CONTROL_SEEK_DELIVERS,         /* deliveries continue during a seek */
+    CONTROL_PUSH_SHARED,           /* workers can claim from a queue that pushes */
+    CONTROL_RETRY_AFTER_IGNORED,   /* a throttled message waits only for its backoff */
+    /* liveness.c, in the worlds of queues and brokers: */
     CONTROL_LIVENESS,
     CONTROL_COMPACTION_STOPS = CONTROL_LIVENESS,
     CONTROL_RESERVE_SPENT,
@@ -105,6 +112,7 @@ struct report {
 
 struct world;
 struct broker_world;
+struct subscription_world;
 
 struct world_kind {
     const char *name;
@@ -112,6 +120,7 @@ struct world_kind {
     void (*release)(struct world *w);
     /* What was done up to that position is on disk, and its replies went out. */
     void (*certain)(struct world *w, uint64_t durable);
+    void (*before_crash)(struct world *w); /* releases handles of the engine; may be NULL */
     /* The next process has read a log that ends there: compares, and goes on. */
     void (*survive)(struct world *w, uint64_t end);
     void (*step)(struct world *w);
@@ -141,6 +150,7 @@ struct world {
     uint64_t capacity_until; /* step at which a small disk grows again, 0 = it is not small */
 
     struct broker_world *broker;
+    struct subscription_world *subscriptions;
     struct model live, base, scratch;
     struct op **ops;
     size_t op_count, op_cap;
