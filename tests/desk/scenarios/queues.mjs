@@ -146,6 +146,7 @@ export async function pubsubSubscription(ui, api) {
   await ui.open(`queue/${encodeURIComponent('//shop/review')}`);
   await ui.sees(/Retry delays None for the first 20, then 1 s, 2 s/);
   await ui.open(`letter/${first.message.messageId}`);
-  await ui.sees(new RegExp(`Pub/Sub message ID ${letter.message.messageId}.*CloudPubSubDeadLetterSourceSubscription billing`));
+  await ui.sees(new RegExp(`Pub/Sub message ID ${letter.message.messageId}.*Source subscription billing Source project shop`));
+  await ui.sees(/Enqueued in \/\/shop\/billing/);
   await ui.sees(/kind.*<b>/);
 }

@@ -79,14 +79,22 @@ export function Timeline({ message, attempts, omitted }: { message: Message; att
   return (
     <Card title="History" aside={omitted > 0 && <small>{count(omitted, 'attempt')} not retained</small>}>
       <ol className="timeline">
-        <Event title={`Enqueued in ${death?.origin.queue ?? message.queue}`} at={death?.first_enqueued_at ?? message.created_at} />
+        <Event
+          title={`Enqueued in ${death?.origin.queue ?? message.origin_queue ?? message.queue}`}
+          at={death?.first_enqueued_at ?? message.created_at}
+        />
         {events}
       </ol>
     </Card>
   );
 }
 
-const PUBSUB_SOURCE = 'CloudPubSubDeadLetterSource';
+const SOURCE_ATTRIBUTES = {
+  Subscription: 'Source subscription',
+  SubscriptionProject: 'Source project',
+  DeliveryCount: 'Source deliveries',
+  TopicPublishTime: 'Source publish time',
+};
 
 const Members = ({ of, labels }: { of: object; labels?: Record<string, string> }) => (
   <>
@@ -102,10 +110,13 @@ export function Properties({ message }: { message: Message }) {
   const { key, key_base64, priority, publish_id, origin_id, death, job, parent_id } = message;
   const { deaths = [], ...properties } = message.properties ?? {};
   const { read_from, timestamp_ms, ...origin } = message.source ?? {};
+  const attributes = message.pubsub_attributes ?? {};
   const protocolIds = { 'SQS MessageId': message.sqs_message_id, 'Pub/Sub message ID': message.pubsub_message_id };
   // The other attributes are the headers and properties.
-  const sourceAttributes = Object.entries(message.pubsub_attributes ?? {}).filter(([name]) => name.startsWith(PUBSUB_SOURCE));
-  const labels = Object.fromEntries([...Object.entries(protocolIds), ...sourceAttributes].map(([name]) => [name, name]));
+  const sourceAttributes = Object.entries(SOURCE_ATTRIBUTES).map(([name, label]) => [
+    label,
+    attributes[`CloudPubSubDeadLetterSource${name}`],
+  ]);
   const expiry = death ? death.expires_at : message.expires_at;
   return (
     <Card title="Properties">
@@ -113,8 +124,8 @@ export function Properties({ message }: { message: Message }) {
         <Fact label={message.source_queue ? 'Stored in' : 'Queue'}>
           <QueueLink name={message.queue} />
         </Fact>
-        <Members of={{ key, key_base64, priority, publish_id, origin_id, ...protocolIds, ...properties }} labels={labels} />
-        <Members of={Object.fromEntries(sourceAttributes)} labels={labels} />
+        <Members of={{ key, key_base64, priority, publish_id, origin_id, ...protocolIds, ...properties }} />
+        <Members of={Object.fromEntries(sourceAttributes)} />
         <Members of={origin} labels={typeof message.source?.offset === 'string' ? { offset: 'Broker message ID' } : {}} />
         <Fact label="Published">{timestamp_ms != null && <Time at={timestamp_ms} exact />}</Fact>
         <Fact label="Collected from">
@@ -122,8 +133,12 @@ export function Properties({ message }: { message: Message }) {
         </Fact>
         {deaths.map(({ queue, reason, count: times, exchange, routing_keys }, index) => (
           <Fact key={index} label="x-death">
-            {REASONS[reason]} in {queue} ({count(times, 'time')}). Exchange <code>{exchange || '(default)'}</code>, routing key{' '}
-            <code>{routing_keys.map(plain).join(', ')}</code>
+            {REASONS[reason]} in {queue} ({count(times, 'time')}). Exchange <code>{exchange || '(default)'}</code>
+            {routing_keys.some(Boolean) && (
+              <>
+                , routing key <code>{routing_keys.map(plain).join(', ')}</code>
+              </>
+            )}
           </Fact>
         ))}
         <Fact label="Trace ID">

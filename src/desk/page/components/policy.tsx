@@ -10,7 +10,14 @@ type Settings = Schema['Policy'] & { max_attempts: number; dead_topic?: string |
 
 const BINDINGS_MAX = 10;
 const WAITS_MAX = 5;
-const ORIGINS = { default: 'default', queue: 'queue policy', sqs: 'SQS attribute', pubsub: 'Pub/Sub', amqp: 'AMQP argument', pattern: 'pattern policy' };
+const ORIGINS = {
+  default: 'default',
+  queue: 'queue policy',
+  sqs: 'SQS attribute',
+  pubsub: 'Pub/Sub',
+  amqp: 'AMQP argument',
+  pattern: 'pattern policy',
+};
 const ORDERS = {
   none: 'None',
   block: 'One message per key at a time',
@@ -67,7 +74,10 @@ export function PolicyCard({ effective, settings }: Props) {
           Kept {retention?.dead_seconds ? `for ${duration(retention.dead_seconds)}` : 'indefinitely'}; up to{' '}
           {count(settings.redrive_limit!, 'redrive')}
         </Fact>
-        <Fact label="Ordering">{ORDERS[settings.order!]}{settings.rewind && settings.order === 'batch' && '; a failure redelivers the rest of the batch'}</Fact>
+        <Fact label="Ordering">
+          {ORDERS[settings.order!]}
+          {settings.rewind && settings.order === 'batch' && '; a failure redelivers the rest of the batch'}
+        </Fact>
         <Fact label="Circuit breaker">
           {breaker ? `Opens for ${duration(breaker.open_seconds!)} when ${percent(breaker.share!)} fail` : 'Off'}
         </Fact>

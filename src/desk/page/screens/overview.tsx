@@ -107,7 +107,7 @@ function QueueItem({ queue: { queue, attention = [], paused, counts, no_worker_s
 const Welcome = () => (
   <>
     <PageHeader title="No queues yet" actions={<Actions actions={[CREATE_QUEUE]} />}>
-      A queue is also created by its first message, over HTTP, or by a RabbitMQ or Amazon SQS client.
+      A queue is also created by its first message, over HTTP, or by a RabbitMQ, Amazon SQS or Pub/Sub client.
     </PageHeader>
     <Card title="From the command line">
       <pre>{'nixie enqueue emails hello\nnixie work emails -- cat'}</pre>
