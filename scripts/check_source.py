@@ -48,7 +48,7 @@ MAY_INCLUDE = {
     "amqp": PROTOCOL | {"wire/amqp"},
     "sqs": PROTOCOL | {"http", "wire/sqs"},
     "grpc": {"base", "http", "net"},
-    "pubsub": PROTOCOL | {"grpc", "http", "push/push.h", "wire/pubsub"},
+    "pubsub": PROTOCOL | {"alerts/alerts.h", "grpc", "http", "push/push.h", "wire/pubsub"},
     "desk": {"base", "http", "service/front.h"},
     "cli": {"base", "model"},
     "cli/guard": {"base", "cli", "sources/kafka/group.h", "sources/kafka/trial_topic.h"},

@@ -1,5 +1,6 @@
 #include "pubsub/subscription_draft.h"
 
+#include "alerts/alerts.h"
 #include "base/json_merge.h"
 #include "model/policy/policy_extensions.h"
 #include "model/policy/pubsub_settings.h"
@@ -232,6 +233,8 @@ static bool set_labels(struct subscription_draft *d, const Ps__Subscription *s) 
 /* -- push ------------------------------------------------------------------------------------ */
 
 static bool check_endpoint(struct subscription_draft *d, struct span url) {
+    if (span_equal_str(d->queue, ALERTS_QUEUE))
+        return invalid(d, "The queue of alerts cannot have a push_endpoint.");
     const char *error = push_url_error(url);
     if (error != NULL)
         return rpc_fail(d->call, GRPC_INVALID_ARGUMENT, "push_endpoint %s.", error);

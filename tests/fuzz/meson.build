@@ -33,6 +33,7 @@ fuzz_targets = [
   'properties',
   'push',
   'protobuf',
+  'pubsub_resource',
   'pubsub_source',
   'pubsub_request',
   'pulsar',

@@ -6,7 +6,7 @@ import pytest
 
 from lib.client import T0, at
 from lib.client import Client as HttpClient
-from lib.pubsub import Client
+from lib.pubsub import Client, RpcError
 from lib.server import Server
 from lib.webhooks import Endpoint, eventually
 
@@ -126,6 +126,11 @@ def test_headers_are_kept_only_for_the_same_origin(push):
         push.modify(push_endpoint=other.url)
         push.publish()
         assert other.take().headers["Authorization"] is None
+
+
+def test_the_queue_of_alerts_cannot_push(push):
+    with pytest.raises(RpcError, match="queue of alerts"):
+        push.subscribe(name="projects/default/subscriptions/nixie.alerts")
 
 
 def test_refused_endpoints(pubsub, project):

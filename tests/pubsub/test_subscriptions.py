@@ -1,4 +1,6 @@
 """The calls that manage subscriptions, and how their settings appear in the other interfaces."""
+import re
+
 import pytest
 
 from lib.client import T0, encode
@@ -153,8 +155,7 @@ def test_deleting_keeps_dead_letters_but_not_the_backlog(shop, pubsub, client, p
     assert client.patch(shop.path, {"mask": ["payload.card"]}).status == 200
     shop.publish()
     shop.nack()
-    for _ in range(12):
-        shop.publish(1000)
+    shop.publish()
     pubsub.call("DeleteSubscription", name=shop.name)
     assert code_of(shop.get) == "NOT_FOUND" and pubsub.call("ListSubscriptions", parent=project)["subscriptions"] == []
     assert code_of(shop.create, enable_message_ordering=True) == "FAILED_PRECONDITION"
@@ -166,6 +167,43 @@ def test_deleting_keeps_dead_letters_but_not_the_backlog(shop, pubsub, client, p
     assert len(shop.pull()) == 1
     actions = [e["action"] for e in client.get(f"/audit?queue={encode(shop.queue)}").json["entries"]]
     assert sorted(actions) == ["queue_changed", "queue_created", "queue_created", "queue_deleted", "subscribed", "subscribed"]
+
+
+def test_recreating_waits_until_a_large_backlog_is_gone(shop, pubsub):
+    shop.create(dead_letter_policy={"dead_letter_topic": shop.dead, "max_delivery_attempts": 1})
+    shop.publish()
+    shop.nack()
+    for _ in range(12):
+        shop.publish(1000)
+    deletion = pubsub.start("DeleteSubscription", name=shop.name)
+    shop.create()
+    deletion.result()
+    assert shop.pull() == []
+
+
+def test_letters_in_a_dead_letter_subscription_go_with_that_subscription(shop, pubsub, client):
+    review = shop.create(name=shop.name + "-dead", topic=shop.dead)["name"]
+    shop.create(dead_letter_policy={"dead_letter_topic": shop.dead, "max_delivery_attempts": 1})
+    shop.publish()
+    shop.nack()
+    pubsub.call("DeleteSubscription", name=shop.name)
+    assert client.get(shop.path + "-dead").json["dead_letters"] == 1
+    pubsub.call("DeleteSubscription", name=review)
+    [entry] = client.get(f"/audit?queue={encode(shop.queue)}-dead&action=queue_deleted").json["entries"]
+    assert entry["result"].startswith("1 unfinished")
+
+
+def test_the_queue_and_its_binding_are_one_transaction(start):
+    server = start()
+
+    def frames():
+        return int(re.search(rb"^nixie_log_frames_total (\d+)", HttpClient(server).get("/metrics").body, re.MULTILINE)[1])
+
+    with Client(server) as pubsub:
+        shop = Shop(pubsub, "projects/shop")
+        before = frames()
+        shop.create(**CHANGEABLE, **FIXED, dead_letter_policy=shop.dead_letter_policy)
+        assert frames() == before + 1
 
 
 def test_detaching(shop, pubsub, client):

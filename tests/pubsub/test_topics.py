@@ -36,7 +36,7 @@ def test_life_cycle(pubsub, client, project):
     pubsub.call("DeleteTopic", name=name)
     for method in ("GetTopic", "DeleteTopic"):
         assert pubsub.error(method, name=name).code == "NOT_FOUND"
-    entries = client.get("/audit?limit=100").json["entries"]
+    entries = client.get("/audit?limit=100&order=newest").json["entries"]
     actions = [e["action"] for e in entries if e["scope"] == scoped(name) and e["action"].startswith("topic")]
     assert sorted(actions) == ["topic_changed"] * 2 + ["topic_created", "topic_deleted"]
 
