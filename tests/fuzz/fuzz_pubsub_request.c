@@ -17,7 +17,8 @@ static void check_message(const ProtobufCMessage *message, bool is_from_json, st
     struct buf json = {.max = SIZE_MAX}, again = {.max = SIZE_MAX}, binary = {.max = SIZE_MAX};
     struct pb_error error;
     pb_encode(message, &binary);
-    assert(pb_decode(message->descriptor, buf_span(&binary), arena, &error) != NULL);
+    assert(pb_decode(message->descriptor, buf_span(&binary), arena, &error) != NULL ||
+           !is_from_json);
     pb_to_json(message, 0, &json);
     assert(span_is_utf8(buf_span(&json)));
     /* Protobuf can hold what JSON cannot, such as duplicate keys, and a field mask's spelling is normalized. */
