@@ -263,7 +263,8 @@ def test_settings_survive_a_kill_and_an_export(start, tmp_path):
     server = start()
     with Client(server) as pubsub:
         shop = Shop(pubsub, "projects/shop")
-        pubsub.call("UpdateTopic", topic={"name": shop.topic, "labels": {"a": "1"}}, update_mask=["labels"])
+        settings = {"labels": {"a": "1"}, "message_retention_duration": DAY}
+        pubsub.call("UpdateTopic", topic={"name": shop.topic, **settings}, update_mask=list(settings))
         shop.create(name="projects/team/subscriptions/all", **CHANGEABLE, **FIXED, dead_letter_policy=shop.dead_letter_policy)
         shop.create(name="projects/team/subscriptions/plain")
     expected = state(server)
