@@ -70,7 +70,7 @@ static void hand_out_again(struct engine *e, const struct slot *s, int64_t now, 
 
 void hand_out(struct engine *e, struct slot *s, int64_t now, int64_t lease_ms,
               const struct claim *claim, bool in_company) {
-    if (slot_is_fresh(s))
+    if (slot_is_fresh(&e->st, s))
         hand_out_first(e, s, now, lease_ms, claim, in_company);
     else
         hand_out_again(e, s, now, lease_ms, claim, in_company);

@@ -60,13 +60,19 @@ static void defer(struct engine *e, const struct slot *s, int64_t now) {
 
 /* One whose lease has run out is in work again, by the same delivery. */
 static void extend(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
+    const struct queue *q = queue_at(&e->st, s->queue);
+    int64_t lease_ms = item->lease_ms ? item->lease_ms : q->effective.base.lease_ms;
+    if (!item->is_stopping && slot_has_no_story(&e->st, s) && log_allows_format(e->log, 3)) {
+        emit_run(e, s->id,
+                 &(struct record_run){
+                     .queue = q->number, .event = EVENT_NONE, .at = now, .until = now + lease_ms});
+        return;
+    }
     struct record_state r = change_of(e, s, now, EVENT_NONE);
     r.image.state = STATE_PROCESSING;
     r.image.is_retry = false;
     if (r.image.letter.job_part == JOB_PART_REMAINING)
         r.image.letter.job_part = JOB_PART_NONE; /* its worker was first */
-    int64_t lease_ms =
-        item->lease_ms ? item->lease_ms : queue_at(&e->st, s->queue)->effective.base.lease_ms;
     r.image.is_excused = item->is_stopping;
     r.image.next_at = now + lease_ms;
     emit_state(e, &r);
@@ -217,9 +223,12 @@ enum err engine_settle(struct engine *e, int64_t now, struct span queue, const s
         return ERR_NO_QUEUE;
     if (!has_room_to_settle(e, items, n))
         return ERR_DISK_FULL;
-    e->run = 0;
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = 0; i < n; i++) {
+        if (i == 0 || items[i].action != items[i - 1].action ||
+            items[i].lease_ms != items[i - 1].lease_ms)
+            e->run = 0;
         ret_results[i] = settle_one(e, now, q, &items[i]);
+    }
     (void)relieve(e, now);
     return OK;
 }

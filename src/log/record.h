@@ -236,10 +236,10 @@ struct record_history {
 /* What happened at once to messages of a queue that have no other story. */
 struct record_run {
     uint64_t queue;
-    enum event event; /* EVENT_CLAIMED, EVENT_SUCCEEDED */
+    enum event event; /* EVENT_CLAIMED, EVENT_SUCCEEDED, or EVENT_NONE for an extension */
     int64_t at;
-    /* of a claim: */
     int64_t until; /* the end of the leases, 0 = there is none */
+    /* of a claim: */
     bool in_company;
     struct span worker, worker_version;
     struct span ids; /* RUN_ID_BYTES each */

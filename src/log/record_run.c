@@ -10,8 +10,9 @@ size_t record_run_put(uint8_t meta[static RECORD_META_MAX], const struct record_
     put64(&o, r->queue);
     put8(&o, r->event);
     put_time(&o, r->at);
-    if (r->event == EVENT_CLAIMED) {
+    if (r->event != EVENT_SUCCEEDED)
         put_time(&o, r->until);
+    if (r->event == EVENT_CLAIMED) {
         put8(&o, r->in_company);
         put_text(&o, r->worker);
         put_text(&o, r->worker_version);
@@ -26,12 +27,13 @@ enum err record_run_get(struct span meta, struct record_run *ret) {
     r.queue = get64(&in);
     r.event = get_up_to(&in, EVENT_COUNT - 1);
     r.at = get_time(&in);
-    if (r.event == EVENT_CLAIMED) {
+    if (r.event != EVENT_SUCCEEDED)
         r.until = get_time(&in);
+    if (r.event == EVENT_CLAIMED) {
         r.in_company = get_up_to(&in, 1);
         r.worker = get_text(&in);
         r.worker_version = get_text(&in);
-    } else if (r.event != EVENT_SUCCEEDED) {
+    } else if (r.event != EVENT_SUCCEEDED && (r.event != EVENT_NONE || r.until == 0)) {
         return ERR_CORRUPT;
     }
     r.ids = in.left;

@@ -1,6 +1,6 @@
 #include "pubsub/data.h"
 
-#include "engine/routing/publish.h"
+#include "engine/messages.h"
 #include "pubsub/names.h"
 #include "wire/pubsub/message.h"
 

@@ -33,7 +33,7 @@ struct pull_stream {
 struct stream_group {
     struct subscriber subscriber; /* first */
     struct pull_streams *owner;
-    TAILQ_HEAD(, pull_stream) all, ready;
+    TAILQ_HEAD(stream_list, pull_stream) all, ready;
     size_t ready_count;
     TAILQ_ENTRY(stream_group) in_due;
     bool is_due;
@@ -42,7 +42,7 @@ struct stream_group {
 
 struct pull_streams {
     struct service *service;
-    TAILQ_HEAD(, stream_group) due;
+    TAILQ_HEAD(group_list, stream_group) due;
     size_t due_count;
     bool is_busy; /* false if the due groups only wait for disk space */
 };

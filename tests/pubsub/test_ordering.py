@@ -37,6 +37,14 @@ def test_a_failure_brings_back_later_messages_at_no_cost(bench, failure):
     assert (texts(again), [r["delivery_attempt"] for r in again]) == (["2", "3"], [2, 1])
 
 
+def test_an_expired_batch_costs_only_its_first_message_an_attempt(bench):
+    s = ordered(bench)
+    s.publish(*"456789", ordering_key="k")
+    s.extend(5, *reversed(s.pull()))
+    bench.advance(5)
+    assert [r["delivery_attempt"] for r in s.pull()] == [2] + [1] * 8
+
+
 def test_a_key_continues_after_its_dead_letter(bench):
     s = ordered(bench)
     for _ in range(5):

@@ -101,7 +101,7 @@ static void enqueue(void) {
     if (count == MESSAGES)
         return;
     unsigned key = (unsigned)rng_below(&rng, KEYS);
-    const struct message_new m = {.key = span_of("abc" + key, 1), .delay_ms = -1, .ttl_ms = -1};
+    const struct message_new m = {.key = span_of(&"abc"[key], 1), .delay_ms = -1, .ttl_ms = -1};
     struct enqueued result;
     CHECK(engine_enqueue(rig.engine, rig.now, QUEUE, &m, 1, &result) == OK);
     model[count++] = (struct modeled){.id = result.id, .key = key};

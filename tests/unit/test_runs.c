@@ -122,7 +122,39 @@ static void a_failure_has_its_claim_before_it(void) {
     rig_end(&rig);
 }
 
+static void claims_with_a_ttl_and_extensions_share_records(void) {
+    enum { COUNT = 100 };
+    uint64_t ids[COUNT];
+    struct settle items[COUNT];
+    enum err results[COUNT];
+    struct policy policy = policy_default();
+    policy.ttl_ms = 3600000;
+    bool created;
+    rig_begin(&rig);
+    CHECK(engine_queue_put(rig.engine, rig.now, span_str(job.queue), &policy,
+                           &(struct policy_texts){0}, &(struct act){0}, &created) == OK);
+    rig_enqueue(&rig, &job, COUNT);
+    uint64_t before = log_end(rig.log);
+    rig_claim(&rig, &job, COUNT, ids);
+    for (size_t i = 0; i < COUNT; i++)
+        items[i] = (struct settle){.action = i < 90 ? SETTLE_EXTEND : SETTLE_SUCCEED,
+                                   .id = ids[i],
+                                   .lease_ms = i < 40 ? 1000 : 2000};
+    CHECK(engine_settle(rig.engine, rig.now, span_str(job.queue), items, COUNT, results) == OK);
+    CHECK(log_end(rig.log) - before < COUNT * 4 * RUN_ID_BYTES);
+    rig_restart(&rig);
+    for (size_t i = 0; i < COUNT; i++) {
+        struct message_view m;
+        CHECK(engine_message(rig.engine, span_str(job.queue), ids[i], &m) == OK);
+        CHECK(i < 90 ? m.lease_expires_at == rig.now + items[i].lease_ms &&
+                           m.expires_at == rig.now + policy.ttl_ms
+                     : m.state == STATE_SUCCEEDED);
+    }
+    rig_end(&rig);
+}
+
 int main(void) {
+    RUN(claims_with_a_ttl_and_extensions_share_records);
     RUN(round_trip);
     RUN(a_line_takes_what_is_counted);
     RUN(one_record_tells_of_many);

@@ -2,8 +2,14 @@
  * record, and each costs little. */
 #include "engine/state/state.h"
 
-bool slot_is_fresh(const struct slot *s) {
-    return s->state == STATE_PENDING && !s->extra && s->deliveries == 0;
+bool slot_is_fresh(const struct engine_state *st, const struct slot *s) {
+    if (s->state != STATE_PENDING || s->deliveries > 0)
+        return false;
+    if (!s->extra)
+        return true;
+    /* It may have a time to live or a delay. */
+    const struct extra *x = slot_extra(st, s);
+    return !x->history && !x->letter && !x->line && !x->is_unroutable && !x->is_retry;
 }
 
 bool slot_has_no_story(const struct engine_state *st, const struct slot *s) {
@@ -32,17 +38,34 @@ static void succeed(struct engine_state *st, struct slot *s, const struct record
     slot_drop_extra(st, s);
 }
 
+/* The message stays in its set. Only a salvaged log has an extension for a message in another state. */
+static void extend(struct engine_state *st, uint32_t i, const struct record_run *r) {
+    struct slot *s = slot_at(st, i);
+    if (s->state != STATE_PROCESSING || s->aside)
+        return;
+    struct extra *x = slot_need_extra(st, s);
+    s->updated_at = (uint64_t)r->at & UPDATED_AT_MOST;
+    x->next_at = r->until;
+    x->is_excused = false;
+    timers_set(&st->timers, i, r->until);
+    holder_follow(st, s, EVENT_NONE, r->at, true);
+}
+
 void apply_run(struct engine_state *st, const struct record_run *r, uint64_t position) {
     struct queue *q = queue_of_record(st, r->queue);
     size_t n = r->ids.n / RUN_ID_BYTES;
     if (r->event == EVENT_CLAIMED)
         q->deliveries += n;
-    else
+    else if (r->event == EVENT_SUCCEEDED)
         q->ledger.succeeded += n;
     for (size_t k = 0; k < n; k++) {
         uint32_t i = slot_find(st, run_id(r, k));
         if (!i) {
             st->orphans++;
+            continue;
+        }
+        if (r->event == EVENT_NONE) {
+            extend(st, i, r);
             continue;
         }
         struct slot *s = slot_at(st, i);

@@ -489,8 +489,8 @@ struct message_image slot_image(const struct engine_state *st, const struct slot
 
 /* -- what a record_run can tell (runs.c) --------------------------------------------------------- */
 
-bool slot_is_fresh(const struct slot *s); /* its first claim */
-/* In processing: its success, which leaves nothing but the slot. */
+bool slot_is_fresh(const struct engine_state *st, const struct slot *s); /* its first claim */
+/* In processing: its extension, and its success, which leaves nothing but the slot. */
 bool slot_has_no_story(const struct engine_state *st, const struct slot *s);
 
 /* -- jobs (job_table.c) ------------------------------------------------------------------------ */

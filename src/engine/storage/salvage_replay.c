@@ -185,7 +185,7 @@ static void prepare_run(struct salvage *v, const struct record_run *r) {
         const struct slot *s = find_slot(v, run_id(r, k));
         if (s == NULL) {
             note_missing(v, run_id(r, k), r->queue,
-                         r->event == EVENT_CLAIMED ? STATE_PROCESSING : STATE_SUCCEEDED);
+                         r->event == EVENT_SUCCEEDED ? STATE_SUCCEEDED : STATE_PROCESSING);
             continue;
         }
         const struct message_image old = slot_image(&v->st, s);
