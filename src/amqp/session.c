@@ -535,7 +535,14 @@ static bool on_opened(struct conn *c, void *listener_ctx) {
 }
 
 static void on_readable(struct conn *c) {
+    enum { HEADER_BYTES = 8 };
     struct session *s = conn_user(c);
+    const struct amqp_guest *guest = &s->amqp->service->amqp_guest;
+    if (s->phase == AWAIT_HEADER && guest->protocol != NULL && conn_in(c).n >= HEADER_BYTES &&
+        guest->accepts(span_of(conn_in(c).p, HEADER_BYTES))) {
+        conn_hand_over(c, guest->protocol, guest->ctx);
+        return;
+    }
     s->heard_at = loop_now(s->amqp->service->loop);
     s->amqp->service->is_streamed |= s->commit.link != NULL;
     run(s);

@@ -129,11 +129,12 @@ struct amqp1_link {
     bool is_draining;
     bool is_detached;                /* by this end; no more hooks are called */
     uint64_t peer_message_bytes_max; /* 0: no limit */
+    uint64_t
+        message_bytes_max; /* as announced; a larger message detaches the link. The owner may raise it. */
 
     uint32_t handle, delivery_count;
     bool has_sent_attach, has_received_attach;
     bool is_attach_queued; /* in the session's backlog */
-    uint64_t message_bytes_max;
     uint32_t unsettled;
     struct buf request; /* the peer's attach frame, until it is answered */
     struct amqp1_partial *partial;

@@ -498,6 +498,14 @@ void conn_transfer(struct conn *c, const struct listener_config *config) {
     conn_schedule(c);
 }
 
+void conn_hand_over(struct conn *c, const struct protocol *protocol, void *ctx) {
+    c->protocol->closed(c, CLOSE_DONE);
+    open_protocol(
+        c, &(struct listener_config){.protocol = protocol, .ctx = ctx, .in_bytes_max = c->in_max});
+    if (!c->closing)
+        conn_resume(c);
+}
+
 void conn_close(struct conn *c, enum close_reason reason) {
     if (c->closing)
         return;

@@ -115,6 +115,9 @@ void conn_close(struct conn *c, enum close_reason reason);
 /* Closes when the output was sent (bounded by a deadline of a few seconds; lingers so that the peer
  * can read an error reply). From now on the only callback is closed(), later. */
 void conn_close_after_flush(struct conn *c, enum close_reason reason);
+/* From readable(): gives the connection and its unread input to another protocol. The current one gets closed()
+ * before this returns, and must not have sent anything. */
+void conn_hand_over(struct conn *c, const struct protocol *protocol, void *ctx);
 bool conn_is_tls(const struct conn *c);
 const char *conn_peer(const struct conn *c); /* "127.0.0.1:5555", for the log */
 

@@ -55,6 +55,13 @@ struct service_listener {
 };
 #define SERVICE_LISTENERS 16
 
+/* A second protocol on the AMQP listeners, chosen by the first eight bytes of a connection. */
+struct amqp_guest {
+    const struct protocol *protocol; /* net/conn.h; NULL: there is none */
+    void *ctx;
+    bool (*accepts)(struct span header);
+};
+
 struct service {
     struct engine *engine;
     struct log *log;
@@ -69,7 +76,8 @@ struct service {
     struct service_listener listeners[SERVICE_LISTENERS]; /* unused entries have port 0 */
     struct alerts *alerts;                                /* NULL: none are told */
     struct history *history;
-    struct http_server *http;            /* of Nixie's own API: others may share its port */
+    struct http_server *http; /* of Nixie's own API: others may share its port */
+    struct amqp_guest amqp_guest;
     struct failures *failures;           /* for the log */
     const struct cluster_calls *cluster; /* NULL: it belongs to none */
     struct service_limits limits;

@@ -1,1 +1,15 @@
-core_sources += files()
+core_sources += files(
+  'access.c',
+  'address.c',
+  'cbs.c',
+  'connection.c',
+  'encode.c',
+  'errors.c',
+  'front.c',
+  'link.c',
+  'node.c',
+  'receive.c',
+  'send.c',
+  'settings.c',
+  'settle.c',
+)

@@ -4,6 +4,7 @@ core_sources += files(
   'amqp1/from_model.c',
   'amqp1/message.c',
   'amqp1/reader.c',
+  'amqp1/sas.c',
   'amqp1/to_model.c',
   'amqp1/writer.c',
   'pubsub/codec.c',

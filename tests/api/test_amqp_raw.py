@@ -28,7 +28,7 @@ def test_the_header_is_answered_with_start(raw, header):
         assert word in arguments
 
 
-@pytest.mark.parametrize("header", [b"AMQP\0\1\0\0", b"AMQP\3\1\0\0", b"AMQP\0\0\x09\2", b"AMQP\1\1\x08\0", b"GET / HTTP/1.1\r\n\r\n", b"G",
+@pytest.mark.parametrize("header", [b"AMQP\2\1\0\0", b"AMQP\0\0\x09\2", b"AMQP\1\1\x08\0", b"GET / HTTP/1.1\r\n\r\n", b"G",
                                     b"\x16\x03\x01\x02\x00\x01", b"\0\0\0\0\0\0\0\0", b"AMQq", b"A\n"])
 def test_another_protocol_is_told_what_is_spoken(raw, header):
     r = raw().send(header)

@@ -1,0 +1,154 @@
+#include "servicebus/address.h"
+
+#include "engine/lookup.h"
+#include "engine/routing/topics.h"
+#include "http/query.h"
+#include "model/ascii.h"
+
+#define SUBSCRIPTIONS "/Subscriptions/"
+#define PLAIN_QUEUES "/queues/" /* RabbitMQ's form, followed by a percent-encoded name */
+
+static struct span after(struct span s, size_t n) {
+    return span_of(s.p + n, s.n - n);
+}
+
+/* -- paths ----------------------------------------------------------------------------------- */
+
+static uint8_t lower(uint8_t c) {
+    return is_upper(c) ? (uint8_t)(c - 'A' + 'a') : c;
+}
+
+bool sb_path_equal(struct span a, struct span b) {
+    size_t same = 0;
+    while (a.n == b.n && same < a.n && lower(a.p[same]) == lower(b.p[same]))
+        same++;
+    return a.n == b.n && same == a.n;
+}
+
+static bool has_prefix(struct span s, struct span prefix) {
+    return s.n >= prefix.n && sb_path_equal(span_of(s.p, prefix.n), prefix);
+}
+
+bool sb_path_covers(struct span scope, struct span path) {
+    return scope.n == 0 ||
+           (has_prefix(path, scope) && (path.n == scope.n || path.p[scope.n] == '/'));
+}
+
+struct span sb_address_path(struct span address) {
+    size_t at = 0;
+    while (at < address.n && is_letter(address.p[at]))
+        at++;
+    if (at > 0 && has_prefix(after(address, at), span_str("://"))) {
+        const uint8_t *query = memchr(address.p, '?', address.n);
+        if (query != NULL)
+            address.n = (size_t)(query - address.p);
+        for (at += 3; at < address.n && address.p[at] != '/';)
+            at++;
+        address = after(address, at);
+    }
+    if (address.n > 0 && address.p[0] == '/')
+        address = after(address, 1);
+    if (address.n > 0 && address.p[address.n - 1] == '/')
+        address.n--;
+    return address;
+}
+
+static bool take_suffix(struct span *path, const char *text) {
+    struct span suffix = span_str(text);
+    if (path->n <= suffix.n || !sb_path_equal(after(*path, path->n - suffix.n), suffix))
+        return false;
+    path->n -= suffix.n;
+    return true;
+}
+
+/* -- entities -------------------------------------------------------------------------------- */
+
+static void set_entity(struct sb_entity *entity, enum sb_entity_kind kind, struct span name) {
+    entity->kind = kind;
+    entity->name = span_of(memcpy(entity->name_text, name.p, name.n), name.n);
+}
+
+struct search {
+    struct span wanted, found;
+};
+
+static bool match_topic(void *ctx, const struct exchange_view *x) {
+    struct search *s = ctx;
+    if (sb_path_equal(x->name, s->wanted))
+        s->found = x->name;
+    return s->found.n == 0;
+}
+
+/* The stored name, or empty. */
+static struct span find_topic(const struct engine *e, struct span name) {
+    struct search s = {.wanted = name};
+    struct exchange_view x;
+    if (engine_exchange(e, name, &x) == OK)
+        return x.name;
+    engine_exchanges(e, match_topic, &s);
+    return s.found;
+}
+
+static bool match_binding(void *ctx, uint64_t number, const struct binding_new *b) {
+    (void)number;
+    struct search *s = ctx;
+    if (!b->to_exchange && sb_path_equal(b->destination, s->wanted))
+        s->found = b->destination;
+    return s->found.n == 0;
+}
+
+/* A subscription is the queue with its whole path as the name, or else a queue that is bound to the topic. */
+static void find_entity(const struct engine *e, struct span path, struct sb_entity *ret) {
+    const struct span marker = span_str(SUBSCRIPTIONS);
+    size_t at = 1;
+    while (at < path.n && !has_prefix(after(path, at), marker))
+        at++;
+    ret->is_subscription = at < path.n;
+    struct span name;
+    if (engine_queue_resolve(e, path, &name) == OK) {
+        set_entity(ret, SB_QUEUE, name);
+        return;
+    }
+    struct span topic = find_topic(e, ret->is_subscription ? span_of(path.p, at) : path);
+    if (topic.n > 0 && !ret->is_subscription) {
+        set_entity(ret, SB_TOPIC, topic);
+    } else if (topic.n > 0) {
+        struct search s = {.wanted = after(path, at + marker.n)};
+        engine_topic_bindings(e, topic, 0, match_binding, &s);
+        if (s.found.n > 0)
+            set_entity(ret, SB_QUEUE, s.found);
+    }
+}
+
+static void find_plain_queue(const struct engine *e, struct span encoded, struct sb_entity *ret) {
+    struct buf decoded;
+    struct span name;
+    buf_init(&decoded, SIZE_MAX);
+    if (percent_decode(encoded, false, &decoded) &&
+        engine_queue_resolve(e, buf_span(&decoded), &name) == OK)
+        set_entity(ret, SB_QUEUE, name);
+    buf_release(&decoded);
+}
+
+bool sb_entity_resolve(const struct engine *e, struct span address, struct sb_entity *ret,
+                       struct sb_error *error) {
+    struct span path = sb_address_path(address);
+    if (path.n == 0 || path.n > SB_PATH_BYTES_MAX || !span_is_utf8(path) ||
+        memchr(path.p, 0, path.n) != NULL)
+        return sb_fail(error, SB_ARGUMENT_ERROR, "An address must be a text of 1 to %d bytes.",
+                       SB_PATH_BYTES_MAX);
+    *ret = (struct sb_entity){0};
+    path = ret->path = span_of(memcpy(ret->path_text, path.p, path.n), path.n);
+    ret->is_management = take_suffix(&path, "/$management");
+    ret->is_dead_letter = take_suffix(&path, "/$DeadLetterQueue");
+    ret->is_transfer = ret->is_dead_letter && take_suffix(&path, "/$Transfer");
+    ret->name = path;
+    find_entity(e, path, ret);
+    size_t prefix_bytes = strlen(PLAIN_QUEUES) - 1; /* the path lacks the first slash */
+    if (ret->kind == SB_NO_ENTITY && has_prefix(address, span_str(PLAIN_QUEUES)) &&
+        path.n > prefix_bytes)
+        find_plain_queue(e, after(path, prefix_bytes), ret);
+    if (ret->kind == SB_TOPIC && ret->is_dead_letter)
+        ret->kind = SB_NO_ENTITY;
+    return true;
+}

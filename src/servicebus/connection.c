@@ -1,0 +1,335 @@
+/* Invariants:
+ * C1 A connection is freed only in on_closed, which no handler of a frame causes.
+ * C2 Output is empty, or `commit` waits, or the connection is dirty.
+ * C3 Reading pauses for the disk (`stall`), the body budget, or unread output. The end of each calls resume(). */
+#include "servicebus/connection.h"
+
+#include "base/mem.h"
+#include "service/failures.h"
+#include "servicebus/link.h"
+#include "servicebus/settle.h"
+
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define CONNECTION_OF(pointer, member)                                                             \
+    ((struct sb_connection *)(void *)((char *)(pointer)-offsetof(struct sb_connection, member)))
+
+enum {
+    IDLE_TIMEOUT_MS = 240000,
+    AUTHENTICATION_MS = 20000, /* from the open frame to the first token */
+    OUTPUT_KEEP_BYTES = 512 * 1024,
+};
+
+/* -- output ---------------------------------------------------------------------------------- */
+
+void sb_connection_touch(struct sb_connection *c) {
+    if (!c->is_dirty)
+        LIST_INSERT_HEAD(&c->sb->dirty, c, in_dirty);
+    c->is_dirty = true;
+}
+
+static void untouch(struct sb_connection *c) {
+    if (c->is_dirty)
+        LIST_REMOVE(c, in_dirty);
+    c->is_dirty = false;
+}
+
+static size_t unsent_bytes(const struct sb_connection *c) {
+    return c->amqp.out.n + conn_out_pending(c->conn);
+}
+
+bool sb_connection_has_output(struct sb_connection *c) {
+    return amqp1_output(&c->amqp)->n > 0;
+}
+
+bool sb_connection_is_congested(struct sb_connection *c) {
+    bool is_congested = unsent_bytes(c) > CONN_OUT_HIGH;
+    c->is_starved |= is_congested;
+    return is_congested;
+}
+
+static bool must_pause(const struct sb_connection *c) {
+    return c->stall.link != NULL || reservation_is_waiting(&c->reservation) ||
+           unsent_bytes(c) > LIMIT_AMQP_PRESSED + c->sb->service->limits.payload_bytes_most;
+}
+
+static void resume(struct sb_connection *c) {
+    if (c->is_starved && unsent_bytes(c) <= CONN_OUT_HIGH) {
+        c->is_starved = false;
+        sb_links_wake(c);
+        loop_again(c->sb->service->loop);
+    }
+    if (c->is_paused && !must_pause(c)) {
+        c->is_paused = false;
+        conn_resume(c->conn);
+    }
+}
+
+static void send_durable(struct sb_connection *c, size_t n) {
+    struct buf *out = &c->amqp.out;
+    if (n == 0)
+        return;
+    conn_write(c->conn, span_of(out->p, n));
+    buf_consume(out, n);
+    c->seen_bytes -= n;
+    c->waiting_bytes = 0;
+    if (out->n == 0 && out->cap > OUTPUT_KEEP_BYTES)
+        buf_release(out);
+}
+
+static void flush(struct sb_connection *c) {
+    struct service *s = c->sb->service;
+    const struct buf *out = amqp1_output(&c->amqp);
+    untouch(c);
+    if (out->n > c->seen_bytes) {
+        c->seen_bytes = out->n;
+        c->seen_position = service_position(s);
+    }
+    if (out->n > 0 && service_is_committed(s, c->seen_position)) {
+        barrier_cancel(&s->barrier, &c->commit);
+        send_durable(c, out->n);
+    } else if (out->n > 0 && c->commit.link == NULL) {
+        c->waiting_bytes = out->n;
+        service_wait(s, &c->commit);
+    }
+    if (out->n == 0 && c->amqp.phase == AMQP1_CLOSED)
+        conn_close_after_flush(c->conn, CLOSE_DONE);
+    else
+        resume(c);
+}
+
+static void on_commit(struct barrier_waiter *w) {
+    struct sb_connection *c = CONNECTION_OF(w, commit);
+    send_durable(c, c->waiting_bytes);
+    flush(c);
+}
+
+/* A connection that flush() touches again goes to the front, and waits for the next iteration. */
+void sb_connections_flush(struct servicebus *sb) {
+    for (struct sb_connection *c = LIST_FIRST(&sb->dirty), *next; c != NULL; c = next) {
+        next = LIST_NEXT(c, in_dirty);
+        flush(c);
+    }
+}
+
+void sb_connection_close(struct sb_connection *c, const char *condition, const char *description) {
+    amqp1_close(&c->amqp, condition, description);
+    sb_connection_touch(c);
+    loop_again(c->sb->service->loop);
+}
+
+/* -- authentication -------------------------------------------------------------------------- */
+
+void sb_connection_log_failure(struct sb_connection *c, const char *what,
+                               const struct sb_error *error) {
+    struct service *s = c->sb->service;
+    const struct sb_grant *grant = c->access.grants;
+    const struct failed_request f = {
+        .protocol = "servicebus",
+        .peer = conn_peer(c->conn),
+        .user = grant != NULL ? principal_name(s, &grant->principal) : span_of(NULL, 0),
+        .what = span_str(what),
+        .why = span_str(error->description),
+        .code = (unsigned)sb_error_status(error),
+        .is_warning = error->condition == SB_UNAUTHORIZED || sb_error_status(error) == 503,
+    };
+    failures_tell(s->failures, loop_now(s->loop), &f);
+}
+
+void sb_connection_reauthorize(struct sb_connection *c) {
+    bool needs_deadline = !sb_access_is_authenticated(c->sb, &c->access);
+    if (c->amqp.phase == AMQP1_OPENED && needs_deadline != c->has_deadline) {
+        c->has_deadline = needs_deadline;
+        conn_set_deadline(c->conn, needs_deadline ? AUTHENTICATION_MS : 0);
+    }
+}
+
+/* PLAIN's response is an unused identity, the name and the password, separated by NULs. */
+static bool on_authenticate(struct amqp1_connection *amqp, struct span mechanism,
+                            struct span response) {
+    struct sb_connection *c = amqp->user;
+    if (!span_equal_str(mechanism, "PLAIN"))
+        return true;
+    const uint8_t *first = response.n > 0 ? memchr(response.p, 0, response.n) : NULL;
+    size_t rest = first != NULL ? response.n - (size_t)(first + 1 - response.p) : 0;
+    const uint8_t *second = rest > 0 ? memchr(first + 1, 0, rest) : NULL;
+    if (second != NULL) {
+        struct span name = span_of(first + 1, (size_t)(second - first - 1));
+        if (sb_access_add_password(c->sb, &c->access, name, span_of(second + 1, rest - name.n - 1)))
+            return true;
+    }
+    sb_connection_log_failure(c, "login", &(struct sb_error){SB_UNAUTHORIZED, "login was refused"});
+    return false;
+}
+
+static void on_amqp_opened(struct amqp1_connection *amqp, const struct amqp1_open *peer) {
+    struct sb_connection *c = amqp->user;
+    const struct amqp1_value properties = amqp1_decode(peer->properties);
+    const struct amqp1_value product = amqp1_map_get(&properties, "product");
+    const struct amqp1_value version = amqp1_map_get(&properties, "version");
+    if (amqp1_is_text(&product))
+        snprintf(c->client, sizeof c->client, "%.*s %.*s", SB_TEXT(product.bytes),
+                 SB_TEXT(amqp1_text(&version)));
+    if (!span_is_utf8(span_str(c->client)))
+        c->client[0] = '\0';
+    conn_set_deadline(c->conn, 0);
+    sb_connection_reauthorize(c);
+    loop_timer_start(&c->tick, 0);
+}
+
+/* -- input ----------------------------------------------------------------------------------- */
+
+static void reserve_partial(struct sb_connection *c) {
+    size_t bytes = c->amqp.partial_bytes;
+    if (bytes > LIMIT_BODY_UNRESERVED || c->reservation.wanted > 0)
+        reservation_resize(&c->reservation, bytes > LIMIT_BODY_UNRESERVED ? bytes : 0);
+}
+
+static void receive(struct sb_connection *c) {
+    struct service *s = c->sb->service;
+    struct span in = conn_in(c->conn);
+    size_t offered = in.n;
+    unsigned frames = 0;
+    bool was_open = c->amqp.phase == AMQP1_OPENED;
+    if (c->stall.link == NULL && service_is_behind(s))
+        service_wait(s, &c->stall);
+    while (!(c->is_paused = must_pause(c)) && frames < LIMIT_AMQP_FRAMES) {
+        if (c->amqp.partial_bytes == 0)
+            c->partial_since = loop_now(s->loop);
+        if (!amqp1_receive(&c->amqp, &in))
+            break;
+        frames++;
+        reserve_partial(c);
+    }
+    sb_completions_flush(c->sb);
+    sb_connection_touch(c);
+    bool is_closed = c->amqp.phase == AMQP1_CLOSED;
+    conn_consume(c->conn, is_closed ? offered : offered - in.n);
+    if (is_closed && was_open && !c->amqp.is_closed_by_peer) {
+        struct sb_error error;
+        sb_fail(&error, SB_DECODE_ERROR, "%s", c->amqp.description);
+        sb_connection_log_failure(c, "connection", &error);
+    }
+    if (c->is_paused)
+        conn_pause(c->conn);
+    else if (frames == LIMIT_AMQP_FRAMES && in.n > 0)
+        conn_resume(c->conn);
+    else if (conn_is_ended(c->conn))
+        sb_connection_close(c, NULL, NULL);
+}
+
+static void on_readable(struct conn *conn) {
+    struct sb_connection *c = conn_user(conn);
+    c->sb->service->is_streamed |= c->commit.link != NULL;
+    receive(c);
+}
+
+/* What the client sent before it left still counts. */
+static void on_ended(struct conn *conn) {
+    struct sb_connection *c = conn_user(conn);
+    if (!c->is_paused || conn_in(conn).n == 0)
+        receive(c);
+    if (conn_in(conn).n == 0)
+        sb_connection_close(c, NULL, NULL);
+}
+
+static void on_drained(struct conn *conn) {
+    resume(conn_user(conn));
+}
+
+static void on_stall(struct barrier_waiter *w) {
+    resume(CONNECTION_OF(w, stall));
+}
+
+static void on_reserved(void *ctx) {
+    struct sb_connection *c = ctx;
+    sb_connection_touch(c); /* flush() resumes it */
+    loop_again(c->sb->service->loop);
+}
+
+static void on_tick(struct loop_timer *t) {
+    struct sb_connection *c = CONNECTION_OF(t, tick);
+    struct service *s = c->sb->service;
+    int64_t now = loop_now(s->loop);
+    bool waits_for_server = c->stall.link != NULL || reservation_is_waiting(&c->reservation);
+    if (waits_for_server)
+        c->partial_since = now;
+    if (reservation_is_contended(&c->reservation) &&
+        now - c->partial_since > s->limits.request_timeout_ms)
+        amqp1_close(&c->amqp, "amqp:connection:forced", "a message was incomplete for too long");
+    loop_timer_start(t, amqp1_tick(&c->amqp, now, waits_for_server));
+    sb_connection_touch(c);
+    loop_again(s->loop);
+}
+
+static void on_expired(struct conn *conn) {
+    sb_connection_close(conn_user(conn), "amqp:unauthorized-access",
+                        "the client did not authenticate in time");
+}
+
+/* -- life ------------------------------------------------------------------------------------ */
+
+static bool on_opened(struct conn *conn, void *listener_ctx) {
+    static const char *const mechanisms[] = {"MSSBCBS", "PLAIN", "ANONYMOUS", NULL};
+    static const struct amqp1_hooks hooks = {.authenticate = on_authenticate,
+                                             .opened = on_amqp_opened,
+                                             .attached = sb_link_on_attached,
+                                             .flow = sb_link_on_flow,
+                                             .message = sb_link_on_message,
+                                             .outcome = sb_link_on_outcome,
+                                             .detached = sb_link_on_detached};
+    struct servicebus *sb = listener_ctx;
+    struct service *s = sb->service;
+    if (sb->is_draining || sb->connection_count >= s->limits.connections_max)
+        return false;
+    struct sb_connection *c = mem_alloc(sizeof *c);
+    const struct amqp1_config config = {.hooks = &hooks,
+                                        .container_id = span_str("nixie"),
+                                        .idle_timeout_ms = IDLE_TIMEOUT_MS,
+                                        .mechanisms = mechanisms};
+    amqp1_connection_init(&c->amqp, &config, c);
+    c->sb = sb;
+    c->conn = conn;
+    c->access.is_local = sb_peer_is_local(conn_peer(conn));
+    c->commit.done = on_commit;
+    c->stall.done = on_stall;
+    c->reservation = (struct reservation){
+        .budget = &s->bodies, .class = BUDGET_LARGE, .granted = on_reserved, .ctx = c};
+    loop_timer_init(s->loop, &c->tick, on_tick);
+    LIST_INSERT_HEAD(&sb->connections, c, in_all);
+    sb->connection_count++;
+    conn_set_user(conn, c);
+    conn_set_in_max(conn, LIMIT_AMQP_UNREAD);
+    /* A client may write for as long as it likes before it reads; must_pause() is the limit. */
+    conn_set_out_hold(conn, CONN_OUT_MAX);
+    conn_set_deadline(conn, LIMIT_AMQP_HANDSHAKE_MS);
+    return true;
+}
+
+static void on_closed(struct conn *conn, enum close_reason reason) {
+    (void)reason;
+    struct sb_connection *c = conn_user(conn);
+    struct service *s = c->sb->service;
+    amqp1_connection_release(&c->amqp);
+    reservation_resize(&c->reservation, 0);
+    untouch(c);
+    barrier_cancel(&s->barrier, &c->commit);
+    barrier_cancel(&s->barrier, &c->stall);
+    loop_timer_close(&c->tick);
+    sb_access_release(&c->access);
+    LIST_REMOVE(c, in_all);
+    c->sb->connection_count--;
+    free(c);
+}
+
+const struct protocol sb_protocol = {
+    .name = "servicebus",
+    .opened = on_opened,
+    .readable = on_readable,
+    .ended = on_ended,
+    .drained = on_drained,
+    .expired = on_expired,
+    .closed = on_closed,
+};

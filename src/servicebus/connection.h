@@ -1,0 +1,45 @@
+/* A client connection: it joins a socket to the AMQP 1.0 state machine. All output waits until the log is
+ * durable up to where it ended when the output was written. Loop thread. */
+#pragma once
+
+#include "amqp1/connection.h"
+#include "net/conn.h"
+#include "servicebus/access.h"
+
+struct sb_connection {
+    struct amqp1_connection amqp;
+    struct servicebus *sb;
+    struct conn *conn;
+    struct sb_access access;
+    LIST_HEAD(, sb_link) links;
+
+    /* Private to connection.c. */
+    LIST_ENTRY(sb_connection) in_all, in_dirty;
+    bool is_dirty, is_paused, is_starved, has_deadline;
+    struct barrier_waiter commit, stall;
+    size_t waiting_bytes; /* the front of the output that `commit` waits for */
+    size_t seen_bytes;    /* the front of the output that needs no more than `seen_position` */
+    uint64_t seen_position;
+    struct reservation reservation; /* for incomplete messages */
+    int64_t partial_since;
+    struct loop_timer tick;
+    char client[LIMIT_WORKER + 1]; /* product and version */
+};
+
+extern const struct protocol sb_protocol; /* its listener context is the struct servicebus */
+
+/* Call it after writing to a connection outside the handling of its own input. */
+void sb_connection_touch(struct sb_connection *c);
+/* True if so much output waits that no message should be delivered. Its links get `flow` when that ends. */
+bool sb_connection_is_congested(struct sb_connection *c);
+/* Closes it after the pending output. Links are freed later, so callers may go on using them. */
+void sb_connection_close(struct sb_connection *c, const char *condition, const char *description);
+/* Call it when its grants changed. */
+void sb_connection_reauthorize(struct sb_connection *c);
+/* Reports a failed request to the server's log. */
+void sb_connection_log_failure(struct sb_connection *c, const char *what,
+                               const struct sb_error *error);
+bool sb_connection_has_output(struct sb_connection *c);
+
+/* At the end of a loop iteration: sends the output of the touched connections, or makes it wait. */
+void sb_connections_flush(struct servicebus *sb);

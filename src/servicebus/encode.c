@@ -1,0 +1,142 @@
+#include "servicebus/encode.h"
+
+#include "base/be.h"
+#include "base/number.h"
+#include "model/metadata/metadata.h"
+#include "service/receipt.h"
+#include "wire/amqp1/writer.h"
+
+enum { MESSAGE_ACTIVE, MESSAGE_DEFERRED, MESSAGE_SCHEDULED };
+
+/* -- lock tokens ----------------------------------------------------------------------------- */
+
+static void reorder(const uint8_t *from, enum sb_token_form form, uint8_t *to) {
+    static const uint8_t swapped[] = {3, 2, 1, 0, 5, 4, 7, 6};
+    for (size_t i = 0; i < AMQP1_UUID_BYTES; i++)
+        to[i] = from[form == SB_TOKEN_TAG && i < sizeof swapped ? swapped[i] : i];
+}
+
+void sb_lock_write(const struct sb_lock *lock, enum sb_token_form form,
+                   uint8_t ret[static AMQP1_UUID_BYTES]) {
+    uint8_t uuid[AMQP1_UUID_BYTES];
+    be_put32(uuid, (uint32_t)(lock->id >> 32));
+    be_put32(uuid + 4, (uint32_t)lock->id);
+    be_put32(uuid + 8, lock->lease);
+    be_put32(uuid + 12, lock->generation);
+    reorder(uuid, form, ret);
+}
+
+struct sb_lock sb_lock_read(const uint8_t *token, enum sb_token_form form) {
+    uint8_t uuid[AMQP1_UUID_BYTES];
+    reorder(token, form, uuid);
+    uint32_t lease = be_get32(uuid + 8); /* 0 would match any holder */
+    return (struct sb_lock){be_get64(uuid), lease != 0 ? lease : RECEIPT_NONE, be_get32(uuid + 12)};
+}
+
+/* -- messages -------------------------------------------------------------------------------- */
+
+/* Programs send received messages again, with these annotations still in them. */
+static bool is_broker_annotation(struct span name) {
+    static const char *const names[] = {"x-opt-sequence-number", "x-opt-enqueue-sequence-number",
+                                        "x-opt-enqueued-time",   "x-opt-locked-until",
+                                        "x-opt-message-state",   "x-opt-deadletter-source",
+                                        "x-opt-lock-token"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        if (span_equal_str(name, names[i]))
+            return true;
+    return false;
+}
+
+static void add_lock_token(const struct sb_lock *lock, struct buf *out) {
+    uint8_t token[AMQP1_UUID_BYTES];
+    sb_lock_write(lock, SB_TOKEN_UUID, token);
+    size_t mark = amqp1_begin_map(out);
+    amqp1_put_symbol(out, span_str("x-opt-lock-token"));
+    amqp1_put_uuid(out, token);
+    amqp1_end_counted(out, mark, 2);
+}
+
+static void add_annotations(const struct message_view *m, bool is_locked, int64_t now,
+                            struct buf *out) {
+    bool is_scheduled = m->state == STATE_PENDING && m->deliveries == 0 && m->available_at > now;
+    size_t mark = amqp1_begin_map(out);
+    amqp1_put_symbol(out, span_str("x-opt-sequence-number"));
+    amqp1_put_long(out, (int64_t)m->sequence);
+    amqp1_put_symbol(out, span_str("x-opt-enqueued-time"));
+    /* The SDKs compute the expiry from it, and a TTL starts when a message is due or redriven. */
+    amqp1_put_timestamp(out, m->expires_at > 0 && m->ttl_ms > 0 ? m->expires_at - m->ttl_ms
+                                                                : m->created_at);
+    amqp1_put_symbol(out, span_str("x-opt-message-state"));
+    amqp1_put_int(out, m->is_deferred ? MESSAGE_DEFERRED
+                       : is_scheduled ? MESSAGE_SCHEDULED
+                                      : MESSAGE_ACTIVE);
+    if (is_locked) {
+        amqp1_put_symbol(out, span_str("x-opt-locked-until"));
+        amqp1_put_timestamp(out, m->lease_expires_at);
+    }
+    if (m->source.n > 0) {
+        amqp1_put_symbol(out, span_str("x-opt-deadletter-source"));
+        amqp1_put_string(out, m->source);
+    }
+    amqp1_end_counted(out, mark, 2 * (3U + is_locked + (m->source.n > 0)));
+}
+
+static void add_death(const struct message_view *m, struct buf *out) {
+    enum reason reason = m->death.reason;
+    struct span name = m->error_class, description = m->error;
+    if (reason == REASON_EXPIRED) {
+        name = span_str("TTLExpiredException");
+        description = span_str("The message expired and was dead lettered.");
+    } else if (reason == REASON_MAX_RETRIES || reason == REASON_DELIVERY_LIMIT ||
+               reason == REASON_LEASE_EXPIRED) {
+        name = span_str("MaxDeliveryCountExceeded");
+        description = span_str(
+            "Message could not be consumed after the maximum number of delivery attempts.");
+    } else if (reason != REASON_REJECTED && name.n == 0) {
+        name = span_str(reason_name(reason));
+    } else if (span_equal_str(description, "rejected")) { /* the engine's placeholder */
+        description.n = 0;
+    }
+    size_t mark = amqp1_begin_map(out);
+    if (name.n > 0) {
+        amqp1_put_string(out, span_str("DeadLetterReason"));
+        amqp1_put_string(out, name);
+    }
+    if (description.n > 0) {
+        amqp1_put_string(out, span_str("DeadLetterErrorDescription"));
+        amqp1_put_string(out, description);
+    }
+    amqp1_end(out, mark);
+}
+
+/* Failed deliveries so far. Neither the current one nor one that dead-lettered the message counts. */
+static uint32_t delivery_count_of(const struct message_view *m) {
+    bool has_uncounted =
+        m->state == STATE_PROCESSING || (m->state == STATE_DEAD && m->reason == REASON_REJECTED);
+    return m->tries - (has_uncounted && m->tries > 0);
+}
+
+void sb_message_encode(struct servicebus *sb, const struct message_view *m,
+                       const struct sb_lock *lock, struct buf *out) {
+    struct buf *maps = &sb->additions;
+    buf_clear(maps);
+    if (lock != NULL)
+        add_lock_token(lock, maps);
+    size_t annotations_at = maps->n;
+    add_annotations(m, lock != NULL, service_now(sb->service), maps);
+    size_t properties_at = maps->n;
+    if (m->state == STATE_DEAD || m->source.n > 0)
+        add_death(m, maps);
+    char id[32];
+    number_put_hex((uint64_t)m->created_at, 16, id);
+    number_put_hex(message_first_id(m), 16, id + 16);
+    const struct amqp1_additions additions = {
+        .delivery_count = delivery_count_of(m),
+        .delivery_annotations = span_of(maps->p, annotations_at),
+        .annotations = span_of(maps->p + annotations_at, properties_at - annotations_at),
+        .is_reserved = is_broker_annotation,
+        .application_properties = span_of(maps->p + properties_at, maps->n - properties_at),
+        .message_id = span_of(id, sizeof id),
+    };
+    amqp1_from_model(&sb->converter, m, &additions, out);
+}

@@ -1,0 +1,147 @@
+#include "servicebus/link.h"
+
+#include "base/mem.h"
+#include "servicebus/node.h"
+#include "servicebus/receive.h"
+#include "servicebus/send.h"
+#include "servicebus/settle.h"
+
+#include <stdlib.h>
+
+enum { UNAUTHENTICATED_LINKS_MAX = 16 };
+
+static void link_free(struct sb_link *l) {
+    sb_completions_flush(l->sb);
+    if (l->type != NULL && l->type->release != NULL)
+        l->type->release(l);
+    LIST_REMOVE(l, in_connection);
+    l->sb->link_count--;
+    free(l);
+}
+
+void sb_link_close(struct sb_link *l, const struct sb_error *error) {
+    struct amqp1_link *amqp = l->amqp;
+    const struct amqp1_error reason = sb_error_to_amqp(error);
+    sb_connection_touch(l->connection);
+    link_free(l);
+    amqp1_detach(amqp, &reason);
+}
+
+bool sb_link_require(const struct sb_link *l, enum action action, struct sb_error *error) {
+    return sb_access_require(l->sb, &l->connection->access, action, &l->entity, error);
+}
+
+/* -- attach ---------------------------------------------------------------------------------- */
+
+static unsigned count_links(const struct sb_connection *c, unsigned max) {
+    unsigned n = 0;
+    for (const struct sb_link *l = LIST_FIRST(&c->links); l != NULL && n < max;
+         l = LIST_NEXT(l, in_connection))
+        n++;
+    return n;
+}
+
+/* Sets the entity and the type. */
+static bool route(struct sb_link *l, const struct amqp1_attach *attach, struct sb_error *error) {
+    bool is_sender = attach->role == AMQP1_SENDER;
+    const struct amqp1_terminus *terminus = is_sender ? &attach->target : &attach->source;
+    if (!sb_access_is_authenticated(l->sb, &l->connection->access) &&
+        count_links(l->connection, UNAUTHENTICATED_LINKS_MAX + 1) > UNAUTHENTICATED_LINKS_MAX)
+        return sb_fail(error, SB_UNAUTHORIZED,
+                       "Unauthorized access. Put a token before opening more links.");
+    if (terminus->kind == AMQP1_COORDINATOR)
+        return sb_fail(error, SB_NOT_IMPLEMENTED, "Transactions are not supported.");
+    if (terminus->is_dynamic || terminus->address.n == 0)
+        return sb_fail(
+            error, SB_NOT_IMPLEMENTED,
+            "A link needs an address: dynamic nodes and anonymous senders are not supported.");
+    if (!sb_entity_resolve(l->sb->service->engine, terminus->address, &l->entity, error))
+        return false;
+    if (sb_path_equal(l->entity.path, span_str("$cbs")))
+        l->type = is_sender ? &sb_cbs_requests : &sb_cbs_replies;
+    else if (l->entity.is_management)
+        return sb_fail(error, SB_NOT_IMPLEMENTED, "Management operations are not supported.");
+    else
+        l->type = is_sender ? &sb_sender : &sb_receiver;
+    return l->type->action == ACTION_NONE || sb_link_require(l, l->type->action, error);
+}
+
+void sb_link_on_attached(struct amqp1_link *amqp, const struct amqp1_attach *attach) {
+    struct sb_link *l = mem_alloc(sizeof *l);
+    l->amqp = amqp;
+    l->connection = amqp->session->connection->user;
+    l->sb = l->connection->sb;
+    LIST_INSERT_HEAD(&l->connection->links, l, in_connection);
+    l->sb->link_count++;
+    amqp->user = l;
+    struct sb_error error;
+    if (!route(l, attach, &error) || !l->type->attach(l, attach, &error)) {
+        sb_connection_log_failure(l->connection, "attach", &error);
+        sb_link_close(l, &error);
+    } else if (amqp->role == AMQP1_RECEIVER) {
+        amqp1_grant(amqp, SB_CREDIT, false);
+    }
+}
+
+void sb_link_on_detached(struct amqp1_link *amqp, const struct amqp1_error *error) {
+    (void)error;
+    link_free(amqp->user);
+}
+
+/* -- traffic --------------------------------------------------------------------------------- */
+
+void sb_link_on_flow(struct amqp1_link *amqp) {
+    struct sb_link *l = amqp->user;
+    if (amqp->role == AMQP1_SENDER)
+        l->type->flow(l);
+    else if (amqp->credit < SB_CREDIT / 2)
+        amqp1_grant(amqp, SB_CREDIT, false);
+}
+
+void sb_link_on_message(struct amqp1_link *amqp, const struct amqp1_delivery *d) {
+    struct sb_link *l = amqp->user;
+    struct amqp1_state state = {.outcome = AMQP1_ACCEPTED, .transaction = d->transaction};
+    struct sb_error error;
+    if (!l->type->message(l, d, &state, &error)) {
+        sb_connection_log_failure(l->connection, "send", &error);
+        if (d->is_settled) { /* there is no other way to report it */
+            sb_link_close(l, &error);
+            return;
+        }
+        state.outcome = AMQP1_REJECTED;
+        state.error = sb_error_to_amqp(&error);
+    }
+    if (!d->is_settled)
+        amqp1_settle(amqp, d->id, &state);
+    sb_link_on_flow(amqp);
+}
+
+void sb_link_on_outcome(struct amqp1_link *amqp, const struct amqp1_outcome *o) {
+    struct sb_link *l = amqp->user;
+    l->type->outcome(l, o);
+}
+
+void sb_links_wake(struct sb_connection *c) {
+    for (struct sb_link *l = LIST_FIRST(&c->links), *next; l != NULL; l = next) {
+        next = LIST_NEXT(l, in_connection);
+        if (l->amqp->role == AMQP1_SENDER)
+            l->type->flow(l);
+    }
+}
+
+/* After an expiry the condition is one that every SDK answers by reconnecting with a new token. */
+void sb_links_reauthorize(struct sb_connection *c) {
+    unsigned grants = c->access.grant_count;
+    bool is_revoked = sb_access_renew(c->sb, &c->access);
+    bool has_expired = !is_revoked && c->access.grant_count < grants;
+    for (struct sb_link *l = LIST_FIRST(&c->links), *next; l != NULL; l = next) {
+        next = LIST_NEXT(l, in_connection);
+        struct sb_error error;
+        if (l->type->action == ACTION_NONE || sb_link_require(l, l->type->action, &error))
+            continue;
+        if (has_expired)
+            sb_fail(&error, SB_DETACH_FORCED, "The link was closed because its token has expired.");
+        sb_link_close(l, &error);
+    }
+    sb_connection_reauthorize(c);
+}

@@ -1,0 +1,145 @@
+#include "servicebus/settle.h"
+
+#define REASON_PROPERTY "DeadLetterReason"
+#define DESCRIPTION_PROPERTY "DeadLetterErrorDescription"
+
+static struct settle item_of(const struct sb_lock *lock) {
+    return (struct settle){.action = SETTLE_SUCCEED,
+                           .id = lock->id,
+                           .lease = lock->lease,
+                           .has_token = true,
+                           .generation = lock->generation,
+                           .delay_ms = -1};
+}
+
+/* -- completions without an answer ------------------------------------------------------------- */
+
+void sb_completions_flush(struct servicebus *sb) {
+    if (sb->completing == NULL)
+        return;
+    enum err results[SB_COMPLETIONS_MAX];
+    struct sb_error error;
+    struct sb_link *l = sb->completing;
+    enum err e = engine_settle(sb->service->engine, service_now(sb->service), l->entity.name,
+                               sb->completions, sb->completion_count, results);
+    sb->completing = NULL;
+    sb->completion_count = 0;
+    if (!sb_check(&error, e, l->entity.path))
+        sb_connection_log_failure(l->connection, "complete", &error);
+}
+
+void sb_complete_later(struct sb_link *l, const struct sb_lock *lock) {
+    struct servicebus *sb = l->sb;
+    if (sb->completing != l || sb->completion_count == SB_COMPLETIONS_MAX)
+        sb_completions_flush(sb);
+    sb->completing = l;
+    sb->completions[sb->completion_count++] = item_of(lock);
+}
+
+/* -- settlements ----------------------------------------------------------------------------- */
+
+/* These two become the dead letter's error, so that causes group and a redriven message is clean. */
+static bool is_death_property(struct span name) {
+    return span_equal_str(name, REASON_PROPERTY) || span_equal_str(name, DESCRIPTION_PROPERTY);
+}
+
+static bool changes_properties(const struct sb_settlement *s) {
+    struct amqp1_items entries = amqp1_items_of(&s->properties);
+    for (struct amqp1_value key, value; amqp1_next_entry(&entries, &key, &value);)
+        if (s->action != SB_DEAD_LETTER || !is_death_property(amqp1_text(&key)))
+            return true;
+    return false;
+}
+
+static struct span valid_text(struct span text) {
+    return span_is_utf8(text) ? text : span_of(NULL, 0);
+}
+
+struct sb_settlement sb_settlement_of(const struct amqp1_state *state) {
+    if (state->outcome == AMQP1_MODIFIED)
+        return (struct sb_settlement){.action = state->undeliverable_here ? SB_DEFER : SB_ABANDON,
+                                      .properties = amqp1_decode(state->annotations)};
+    if (state->outcome != AMQP1_REJECTED)
+        return (struct sb_settlement){.action = state->outcome == AMQP1_ACCEPTED ? SB_COMPLETE
+                                                                                 : SB_RELEASE};
+    struct sb_settlement s = {.action = SB_DEAD_LETTER,
+                              .properties = amqp1_decode(state->error.info)};
+    const struct amqp1_value reason = amqp1_map_get(&s.properties, REASON_PROPERTY);
+    const struct amqp1_value description = amqp1_map_get(&s.properties, DESCRIPTION_PROPERTY);
+    bool is_plain = !span_equal_str(state->error.condition, "com.microsoft:dead-letter");
+    s.reason = amqp1_is_text(&reason) || !is_plain ? amqp1_text(&reason) : state->error.condition;
+    s.description = amqp1_is_text(&description) ? description.bytes : state->error.description;
+    return s;
+}
+
+bool sb_settle_prepare(struct servicebus *sb, const struct sb_entity *entity,
+                       const struct sb_lock *lock, const struct sb_settlement *s,
+                       struct amendment *amendment, struct settle *ret, struct sb_error *error) {
+    *ret = item_of(lock);
+    if (s->action == SB_ABANDON) {
+        ret->action = SETTLE_FAIL;
+        ret->is_generic = true;
+        ret->error = span_str("abandoned");
+    } else if (s->action == SB_DEFER) {
+        ret->action = SETTLE_DEFER;
+    } else if (s->action == SB_RELEASE) {
+        ret->action = SETTLE_RETURN;
+        ret->tried = WAS_BUFFERED;
+    } else if (s->action == SB_DEAD_LETTER) {
+        if (entity->is_dead_letter)
+            return sb_fail(error, SB_NOT_ALLOWED,
+                           "A message in a dead-letter queue cannot be dead-lettered.");
+        ret->action = SETTLE_REJECT;
+        ret->error_class = valid_text(s->reason);
+        ret->error = valid_text(s->description);
+    }
+    if (s->action == SB_COMPLETE || !changes_properties(s))
+        return true;
+    struct message_view m;
+    if (!sb_check(error, engine_message(sb->service->engine, entity->name, lock->id, &m),
+                  entity->path))
+        return false;
+    const char *invalid = amqp1_change_properties(
+        &sb->converter, &m, &s->properties, s->action == SB_DEAD_LETTER ? is_death_property : NULL,
+        &amendment->headers, &amendment->envelope);
+    ret->amendment = amendment;
+    return invalid == NULL || sb_fail(error, SB_ARGUMENT_ERROR, "%s", invalid);
+}
+
+bool sb_settle(struct servicebus *sb, const struct sb_entity *entity, const struct sb_lock *lock,
+               const struct sb_settlement *s, struct sb_error *error) {
+    struct amendment amendment;
+    struct settle item;
+    enum err result = OK;
+    if (!sb_settle_prepare(sb, entity, lock, s, &amendment, &item, error))
+        return false;
+    enum err e = engine_settle(sb->service->engine, service_now(sb->service), entity->name, &item,
+                               1, &result);
+    return sb_check(error, e != OK ? e : result, entity->path);
+}
+
+/* The answer is an outcome of the same kind; the SDKs take any other for a failure. */
+void sb_settle_outcome(struct sb_link *l, const struct amqp1_outcome *o) {
+    const struct amqp1_state *state = o->state;
+    const struct sb_lock lock = sb_lock_read(o->tag.p, SB_TOKEN_TAG);
+    if (o->is_settled && state->outcome == AMQP1_ACCEPTED && state->transaction.p == NULL) {
+        sb_complete_later(l, &lock);
+        return;
+    }
+    sb_completions_flush(l->sb);
+    const struct sb_settlement s = sb_settlement_of(state);
+    struct amqp1_state answer = {.outcome = state->outcome,
+                                 .transaction = state->transaction,
+                                 .delivery_failed = state->delivery_failed,
+                                 .undeliverable_here = state->undeliverable_here};
+    struct sb_error error;
+    if (state->transaction.p != NULL
+            ? !sb_fail(&error, SB_UNKNOWN_TRANSACTION, "The transaction was not declared.")
+            : !sb_settle(l->sb, &l->entity, &lock, &s, &error)) {
+        sb_connection_log_failure(l->connection, "settle", &error);
+        answer.outcome = AMQP1_REJECTED;
+        answer.error = sb_error_to_amqp(&error);
+    }
+    if (!o->is_settled)
+        amqp1_settle(l->amqp, o->id, &answer);
+}

@@ -1,0 +1,31 @@
+/* Settling locked messages, by a disposition or by their lock token. Loop thread. */
+#pragma once
+
+#include "servicebus/encode.h"
+#include "servicebus/link.h"
+
+enum sb_action { SB_COMPLETE, SB_ABANDON, SB_DEFER, SB_DEAD_LETTER, SB_RELEASE };
+
+struct sb_settlement {
+    enum sb_action action;
+    struct span reason, description; /* of SB_DEAD_LETTER; may be empty */
+    struct amqp1_value properties;   /* a map to merge into the application properties, or null */
+};
+
+/* Spans point into the state. */
+struct sb_settlement sb_settlement_of(const struct amqp1_state *state);
+
+/* Translates a settlement for the engine. If it changes properties, ret->amendment is `amendment`, whose spans
+ * point into sb->converter. */
+bool sb_settle_prepare(struct servicebus *sb, const struct sb_entity *entity,
+                       const struct sb_lock *lock, const struct sb_settlement *s,
+                       struct amendment *amendment, struct settle *ret,
+                       struct sb_error *error) MUST_CHECK;
+bool sb_settle(struct servicebus *sb, const struct sb_entity *entity, const struct sb_lock *lock,
+               const struct sb_settlement *s, struct sb_error *error) MUST_CHECK;
+
+/* The `outcome` hook of receivers. */
+void sb_settle_outcome(struct sb_link *l, const struct amqp1_outcome *o);
+/* Completes a message without an answer, no later than the next sb_completions_flush. If that fails, its lock expires. */
+void sb_complete_later(struct sb_link *l, const struct sb_lock *lock);
+void sb_completions_flush(struct servicebus *sb);

@@ -1,0 +1,38 @@
+/* The state of the Service Bus front end, shared by its files. Loop thread. */
+#pragma once
+
+#include "engine/messages.h"
+#include "service/service.h"
+#include "wire/amqp1/convert.h"
+
+#include <sys/queue.h>
+
+#define SB_COMPLETIONS_MAX 256
+
+struct sb_connection;
+struct sb_link;
+struct sb_settings;
+
+struct servicebus {
+    struct service *service;
+    const struct sb_settings *settings;
+    bool is_draining;
+
+    LIST_HEAD(, sb_connection) connections;
+    LIST_HEAD(, sb_connection) dirty; /* have output or a state change for sb_connections_flush */
+    unsigned connection_count, link_count;
+
+    /* Receivers that no queue wakes: those of dead letters, and those that found the disk full. */
+    TAILQ_HEAD(, sb_link) polled;
+    uint64_t letter_arrivals;
+    int64_t retry_at;
+
+    /* Completions of one link that need no answer. They reach the engine together. */
+    struct sb_link *completing;
+    size_t completion_count;
+    struct settle completions[SB_COMPLETIONS_MAX];
+
+    /* Scratch memory. */
+    struct amqp1_converter converter;
+    struct buf message, additions, reply_body;
+};
