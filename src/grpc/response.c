@@ -28,8 +28,7 @@ static nghttp2_nv static_field(const char *name, const char *value) {
 static size_t put_head(nghttp2_nv *fields) {
     fields[0] = static_field(":status", "200");
     fields[1] = static_field("content-type", "application/grpc");
-    fields[2] = static_field("grpc-accept-encoding", "gzip");
-    return 3;
+    return 2;
 }
 
 static size_t put_status(const struct grpc_stream *s, nghttp2_nv *fields) {
@@ -145,6 +144,9 @@ void grpc_stream_release(struct grpc_stream *s, uint64_t position) {
         bool is_status_only = s->is_finished && position == 0;
         if (is_status_only)
             n += put_status(s, fields + n);
+        if (is_status_only &&
+            s->code == GRPC_UNIMPLEMENTED) /* required if the encoding is the cause */
+            fields[n++] = static_field("grpc-accept-encoding", "gzip");
         nghttp2_submit_response(s->session->h2, s->id, fields, n, is_status_only ? NULL : &data);
     } else if (s->is_deferred) {
         nghttp2_session_resume_data(s->session->h2, s->id);

@@ -178,7 +178,7 @@ static void free_call(struct rpc_call *c) {
     barrier_cancel(&c->rpc.service->barrier, &c->output);
     loop_timer_close(&c->timer);
     LIST_REMOVE(c, link);
-    (*count_of(c))--;
+    *count_of(c) -= c->is_admitted;
     server_of(c)->retained_bytes -= c->retained_bytes;
     arena_release(&c->arena);
     buf_release(&c->text);
@@ -202,7 +202,6 @@ struct rpc_call *rpc_call_new(struct rpc_server *s, const struct rpc_transport *
     buf_init(&c->text, SIZE_MAX);
     buf_init(&c->info, SIZE_MAX);
     LIST_INSERT_HEAD(&s->calls, c, link);
-    (*count_of(c))++;
     return c;
 }
 
@@ -215,11 +214,13 @@ bool rpc_call_admit(struct rpc_call *c, const struct request *head) {
     if (r->service->draining)
         return rpc_fail(r, GRPC_UNAVAILABLE, "the server is shutting down");
     /* Streams are counted apart, so that they cannot starve the acknowledgements of their messages. */
-    if (*count_of(c) > r->service->limits.inflight_max)
+    if (*count_of(c) >= r->service->limits.inflight_max)
         return rpc_fail(r, GRPC_UNAVAILABLE, "too many calls are in progress (inflight-max)");
     if (r->method != NULL && !principal_has_role_for(r->service, &r->principal, r->method->action))
         return rpc_fail(r, GRPC_PERMISSION_DENIED, "the token's roles do not permit %s",
                         strrchr(r->method->path, '/') + 1);
+    c->is_admitted = true;
+    (*count_of(c))++;
     return true;
 }
 

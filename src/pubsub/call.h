@@ -4,8 +4,8 @@
  *    call (rpc_reply, rpc_fail) or keeps it (rpc_defer).
  * C2 Output is encoded at once, and sent in order when everything recorded before it is durable.
  * C3 No hook is called from inside an rpc_ function, or after the call has ended.
- * C4 An ended call, with its request and rpc_alloc memory, stays readable until control returns to the event loop. Ending it again,
- *    or sending on it, does nothing. */
+ * C4 An ended call, with its request and rpc_alloc memory, stays readable until the current handler or hook returns. Ending it
+ *    again, or sending on it, does nothing. */
 #pragma once
 
 #include "grpc/status.h"

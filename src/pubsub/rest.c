@@ -155,7 +155,11 @@ static void *decode_request(struct rpc_call *c, const struct request *r,
 
 static bool find_route(const struct request *r, struct rest_route *ret_route) {
     const size_t n = sizeof REST_PREFIX - 1;
-    return route_rest(method_name(r->method), span_of(r->path.p + n, r->path.n - n), ret_route);
+    /* Java's HTTP client cannot send PATCH. */
+    bool is_patch = r->method == METHOD_POST &&
+                    span_equal_str(request_header(r, "X-HTTP-Method-Override"), "PATCH");
+    return route_rest(method_name(is_patch ? METHOD_PATCH : r->method),
+                      span_of(r->path.p + n, r->path.n - n), ret_route);
 }
 
 static void run(struct rpc_call *c, const struct request *r, const struct rest_route *route) {

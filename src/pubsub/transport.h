@@ -30,7 +30,7 @@ struct rpc_call {
     LIST_ENTRY(rpc_call) link;
     TAILQ_ENTRY(rpc_call) ready_link;
     const struct rpc_hooks *hooks; /* NULL until it is deferred */
-    bool has_request, is_ended, is_ready, has_overflowed;
+    bool is_admitted, has_request, is_ended, is_ready, has_overflowed;
     char peer[64];
 
     struct arena arena;

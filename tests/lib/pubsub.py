@@ -217,6 +217,14 @@ class Draining(h2.connection.H2ConnectionStateMachine):
         return [] if input_ == h2.connection.ConnectionInputs.RECV_GOAWAY else super().process_input(input_)
 
 
+class Connection(h2.connection.H2Connection):
+    def _receive_goaway_frame(self, goaway):
+        """The base class refuses all later frames, although open streams may still finish."""
+        event = h2.events.ConnectionTerminated()
+        event.error_code, event.last_stream_id = goaway.error_code, goaway.last_stream_id
+        return [], [event]
+
+
 class Client:
     """One HTTP/2 connection, opened on first use and again after it was lost. `tls` is an SSLContext."""
 
@@ -234,7 +242,7 @@ class Client:
         if self.tls:
             self.tls.set_alpn_protocols(["h2"])
             self.socket = self.tls.wrap_socket(self.socket, server_hostname="localhost")
-        self.h2 = h2.connection.H2Connection(h2.config.H2Configuration(header_encoding="utf-8"))
+        self.h2 = Connection(h2.config.H2Configuration(header_encoding="utf-8"))
         self.h2.state_machine = Draining()
         self.h2.initiate_connection()
         self.h2.update_settings({h2.settings.SettingCodes.INITIAL_WINDOW_SIZE: self.window})

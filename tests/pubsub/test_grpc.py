@@ -183,15 +183,11 @@ def test_shutdown_sends_goaway_and_a_retryable_status(start):
     with Client(server) as c:
         subscribe(c)
         stream = open_stream(c)
-        # h2 refuses all frames after a GOAWAY, so they are read here.
         server.terminate()
-        data, frames = c.socket.makefile("rb").read(), {}
-        while data:
-            end = 9 + int.from_bytes(data[:3], "big")
-            frames[data[3], int.from_bytes(data[5:9], "big")] = data[9:end]
-            data = data[end:]
-        assert frames[7, 0] == struct.pack(">II", stream.id, 0)
-        assert ("grpc-status", "14") in c.h2.decoder.decode(frames[1, stream.id])
+        assert failure(stream).message == "the server is shutting down" and stream.headers["grpc-status"] == "14"
+        while c.socket:
+            c.read()
+        assert (c.goaway.error_code, c.goaway.last_stream_id) == (0, stream.id)
     server.stop()
 
 
@@ -229,6 +225,21 @@ def test_uploads_wait_for_the_body_budget_without_blocking_the_connection(start)
         uploads[0].cancel()
         uploads[2].write(request[200_000:], end=True)
         assert len(uploads[2].result()["message_ids"]) == 1
+
+
+def test_unread_responses_are_limited(start):
+    server = start(test_clock=False)
+    with Client(server, window=0) as c, Client(server) as publisher:
+        subscribe(publisher)
+        request = frame(encode("PublishRequest", {"topic": TOPIC, "messages": [{"data": bytes(9_900_000)}]}), True)
+        for _ in range(8):
+            call = publisher.open("Publish", GZIP)
+            call.write(request, end=True)
+            call.result()
+        pulls = [c.start("Pull", subscription=SUBSCRIPTION, max_messages=1) for _ in range(8)]
+        assert failure(pulls[7]).code == "RESOURCE_EXHAUSTED"
+        c.ping()
+        assert not any(call.is_ended for call in pulls[:7])
 
 
 # -- access -------------------------------------------------------------------------------------------------------------------

@@ -75,7 +75,7 @@ def test_an_update_mask_in_the_body_or_the_query(pubsub, subscription):
     change = {"subscription": {"ackDeadlineSeconds": 30, "labels": {"a": "b"}}}
     s = pubsub.rest("PATCH", f"{subscription}?updateMask=labels", change)[1]
     assert (s["ackDeadlineSeconds"], s["labels"]) == (10, {"a": "b"})
-    s = pubsub.rest("PATCH", subscription, {**change, "updateMask": "labels,ackDeadlineSeconds"})[1]
+    s = pubsub.rest("POST", subscription, {**change, "updateMask": "labels,ackDeadlineSeconds"}, {"X-HTTP-Method-Override": "PATCH"})[1]
     assert s["ackDeadlineSeconds"] == 30
 
 
