@@ -53,8 +53,8 @@ struct grpc_session {
     struct conn *conn;
     nghttp2_session *h2;
     LIST_ENTRY(grpc_session) link, dirty_link;
-    LIST_HEAD(, grpc_stream) streams;
-    TAILQ_HEAD(, grpc_stream) blocked; /* waiting for `writable` */
+    LIST_HEAD(stream_list, grpc_stream) streams;
+    TAILQ_HEAD(stream_queue, grpc_stream) blocked; /* waiting for `writable` */
     unsigned stream_count;
     bool is_dirty, is_paused, is_closing;
     int64_t opened_at, active_at;
@@ -74,8 +74,8 @@ struct grpc_server {
     void *self;
     nghttp2_session_callbacks *callbacks;
     nghttp2_option *options;
-    LIST_HEAD(, grpc_session) sessions;
-    LIST_HEAD(session_list, grpc_session) dirty;
+    LIST_HEAD(session_list, grpc_session) sessions;
+    struct session_list dirty;
     unsigned session_count;
     size_t unreserved_bytes;
 };

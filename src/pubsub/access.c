@@ -23,15 +23,15 @@ enum grpc_code rpc_authenticate(struct service *s, const struct request *head,
     return ret_principal->kind != PRINCIPAL_NONE ? GRPC_OK : GRPC_UNAUTHENTICATED;
 }
 
-bool rpc_authorize(struct rpc *c, enum action action, struct span resource) {
-    return authorize(c->service, &c->principal, action, resource) ||
-           rpc_fail(c, GRPC_PERMISSION_DENIED, "the token does not permit %s on %.*s",
-                    strrchr(c->method->path, '/') + 1,
+bool rpc_authorize(struct rpc *r, enum action action, struct span resource) {
+    return authorize(r->service, &r->principal, action, resource) ||
+           rpc_fail(r, GRPC_PERMISSION_DENIED, "the token does not permit %s on %.*s",
+                    strrchr(r->method->path, '/') + 1,
                     RPC_SPAN(resource.n > 0 ? resource : span_str("the whole server")));
 }
 
-struct act rpc_act(const struct rpc *c) {
-    return (struct act){.actor = principal_name(c->service, &c->principal)};
+struct act rpc_act(const struct rpc *r) {
+    return (struct act){.actor = principal_name(r->service, &r->principal)};
 }
 
 /* The SDKs retry RESOURCE_EXHAUSTED, ABORTED, INTERNAL and UNAVAILABLE, so a permanent error must not map to them. */
@@ -81,6 +81,6 @@ static enum grpc_code code_of(enum err e) {
     return GRPC_INTERNAL;
 }
 
-bool rpc_check(struct rpc *c, enum err e) {
-    return e == OK || rpc_fail(c, code_of(e), "%s", err_text(e));
+bool rpc_check(struct rpc *r, enum err e) {
+    return e == OK || rpc_fail(r, code_of(e), "%s", err_text(e));
 }

@@ -344,6 +344,7 @@ void rpc_set_consumer(struct rpc *r, struct span queue, struct span client_id, u
 static void run_ready(struct rpc_server *s) {
     for (unsigned n = s->ready_count; n > 0 && !TAILQ_EMPTY(&s->ready); n--) {
         struct rpc_call *c = TAILQ_FIRST(&s->ready);
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it does not see TAILQ_REMOVE change the head */
         make_unready(c);
         if (c->is_ended) {
             if (c->client != NULL)

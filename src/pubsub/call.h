@@ -64,39 +64,39 @@ struct rpc {
 /* -- ending a call --------------------------------------------------------------------------- */
 
 /* Ends the call with OK. `response` is any generated message. NULL means Empty for a unary call, and no message for a stream. */
-void rpc_reply(struct rpc *c, const void *response);
+void rpc_reply(struct rpc *r, const void *response);
 /* Ends the call with an error. Returns false. */
-bool rpc_fail(struct rpc *c, enum grpc_code code, const char *format, ...)
+bool rpc_fail(struct rpc *r, enum grpc_code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* The same with a google.rpc.ErrorInfo. gRPC clients accept about 8 KiB of trailers, which is 5 KiB of `info`. */
-void rpc_fail_with_info(struct rpc *c, enum grpc_code code, const char *text,
+void rpc_fail_with_info(struct rpc *r, enum grpc_code code, const char *text,
                         const Ps__ErrorInfo *info);
 /* True if `e` is OK. Otherwise ends the call with the status for `e`. */
-bool rpc_check(struct rpc *c, enum err e);
+bool rpc_check(struct rpc *r, enum err e);
 /* The arguments for "%.*s". */
 #define RPC_SPAN(s) (int)(s).n, (const char *)(s).p
 
 /* -- access ---------------------------------------------------------------------------------- */
 
 /* A handler calls this for each queue or topic that it uses, by scoped name. False: the call ended with PERMISSION_DENIED. */
-bool rpc_authorize(struct rpc *c, enum action action, struct span resource) MUST_CHECK;
-struct act rpc_act(const struct rpc *c); /* for the audit log */
+bool rpc_authorize(struct rpc *r, enum action action, struct span resource) MUST_CHECK;
+struct act rpc_act(const struct rpc *r); /* for the audit log */
 
 /* Zeroed memory with the lifetime of c->request, for building a response. */
-void *rpc_alloc(struct rpc *c, size_t bytes);
-ProtobufCBinaryData rpc_copy(struct rpc *c, struct span bytes);
+void *rpc_alloc(struct rpc *r, size_t bytes);
+ProtobufCBinaryData rpc_copy(struct rpc *r, struct span bytes);
 
 /* -- calls that outlive their handler -------------------------------------------------------- */
 
-void rpc_defer(struct rpc *c, const struct rpc_hooks *hooks, void *user);
+void rpc_defer(struct rpc *r, const struct rpc_hooks *hooks, void *user);
 /* Calls the `step` hook once, in a later loop iteration, when everything recorded so far is durable. */
-void rpc_continue(struct rpc *c);
+void rpc_continue(struct rpc *r);
 /* Real time until the client's deadline, or INT64_MAX. At the deadline the call is cancelled. */
-int64_t rpc_remaining_ms(const struct rpc *c);
+int64_t rpc_remaining_ms(const struct rpc *r);
 
 /* Sends a response on a stream. Keep-alives and confirmations may be sent while the stream is not writable. */
-void rpc_send(struct rpc *c, const void *response);
+void rpc_send(struct rpc *r, const void *response);
 /* False while the client or the disk is behind. The `writable` hook follows. */
-bool rpc_is_writable(struct rpc *c);
+bool rpc_is_writable(struct rpc *r);
 /* Lists a stream among the consumers of a queue. Borrows the spans until the call ends. */
-void rpc_set_consumer(struct rpc *c, struct span queue, struct span client_id, uint32_t prefetch);
+void rpc_set_consumer(struct rpc *r, struct span queue, struct span client_id, uint32_t prefetch);

@@ -55,8 +55,8 @@ struct rpc_server {
     struct pubsub *pubsub;
     struct service *service;
     struct grpc_server *grpc;
-    LIST_HEAD(, rpc_call) calls;
-    TAILQ_HEAD(, rpc_call) ready;
+    LIST_HEAD(rpc_list, rpc_call) calls;
+    TAILQ_HEAD(rpc_queue, rpc_call) ready;
     unsigned unary_count, stream_count, ready_count;
     size_t retained_bytes;
     struct arena scratch;          /* rpc_alloc for streams; released in each turn */
