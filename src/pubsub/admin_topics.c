@@ -160,8 +160,11 @@ void pubsub_get_topic(struct rpc *c) {
 void pubsub_update_topic(struct rpc *c) {
     const Ps__UpdateTopicRequest *request = c->request;
     struct exchange_view x;
-    if (!pubsub_topic_resolve(c, request->topic != NULL ? request->topic->name : pb_str(""),
-                              ACTION_CONFIGURE, &x) ||
+    if (request->topic == NULL) {
+        (void)rpc_fail(c, GRPC_INVALID_ARGUMENT, "topic is required.");
+        return;
+    }
+    if (!pubsub_topic_resolve(c, request->topic->name, ACTION_CONFIGURE, &x) ||
         !check_not_reserved(c, x.name) ||
         !pubsub_mask_check(c, request->update_mask, mutable_fields))
         return;
