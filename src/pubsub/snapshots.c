@@ -98,7 +98,7 @@ struct creation {
 };
 
 static void creation_cancelled(struct rpc *c) {
-    engine_snapshot_free(((struct creation *)c->user)->build, c->now);
+    engine_snapshot_free(((struct creation *)c->user)->build);
 }
 
 static void creation_step(struct rpc *c) {
@@ -109,7 +109,7 @@ static void creation_step(struct rpc *c) {
         rpc_continue(c);
         return;
     }
-    engine_snapshot_free(creation->build, c->now);
+    engine_snapshot_free(creation->build);
     if (rpc_check(c, e))
         reply_snapshot(c, &creation->snapshot);
 }

@@ -201,7 +201,7 @@ static void begin_snapshot(struct world *w) {
                         engine_snapshot_begin(w->engine, w->now, &request, &k->build), want);
     if (want != OK)
         return;
-    queue_forget(s, target); /* an incomplete one from before a crash */
+    queue_forget(s, target); /* an incomplete one */
     subscription_checkpoint(w);
     s->queues[target] = (struct subscription_queue){.serial = ++k->serials,
                                                     .first_tag = w->next_tag,
@@ -237,16 +237,9 @@ static void fill_snapshot(struct world *w) {
     subscription_checkpoint(w);
 }
 
-/* Deletes the snapshot if it is incomplete. */
-static void end_snapshot(struct world *w) {
-    struct subscription_world *k = w->subscriptions;
-    const struct subscription_queue *q = &k->live.queues[k->build_target];
-    engine_snapshot_free(k->build, w->now);
+static void end_snapshot(struct subscription_world *k) {
+    engine_snapshot_free(k->build);
     k->build = NULL;
-    if (q->serial == k->build_serial && !q->is_complete) {
-        queue_forget(&k->live, k->build_target);
-        subscription_checkpoint(w);
-    }
 }
 
 void step_snapshot(struct world *w) {
@@ -264,7 +257,7 @@ void step_snapshot(struct world *w) {
         if (exists)
             fill_snapshot(w);
     }
-    end_snapshot(w);
+    end_snapshot(k);
 }
 
 void step_archives(struct world *w) {
@@ -288,6 +281,5 @@ void seeks_abandon(struct world *w) {
     struct subscription_world *k = w->subscriptions;
     for (int queue = 0; queue < SUBSCRIPTIONS; queue++)
         end_seek(&k->seeks[queue]);
-    if (k->build != NULL)
-        end_snapshot(w);
+    end_snapshot(k);
 }

@@ -227,6 +227,13 @@ static enum err make_name_free(struct engine *e, int64_t now, const struct snaps
     return engine_queue_vacate(e, now, request->name, &request->act);
 }
 
+/* If the disk is full, it stays until it expires. */
+static void delete_incomplete(const struct snapshot_build *b, int64_t now) {
+    const struct queue *snapshot = queue_in_use_by_number(&b->engine->st, b->snapshot);
+    enum err err = snapshot ? engine_queue_vacate(b->engine, now, name_of(snapshot), &b->act) : OK;
+    (void)err;
+}
+
 enum err engine_snapshot_begin(struct engine *e, int64_t now, const struct snapshot_new *request,
                                struct snapshot_build **ret) {
     struct queue *q = queue_in_use(&e->st, request->queue);
@@ -261,11 +268,13 @@ enum err engine_snapshot_begin(struct engine *e, int64_t now, const struct snaps
     b->act = (struct act){.actor = texts[0], .reason = texts[1]};
     q->is_being_copied = true;
     err = bind_snapshot(e, now, q, topic, request->name);
-    if (err == OK)
-        *ret = b;
-    else
-        engine_snapshot_free(b, now);
-    return err;
+    if (err != OK) {
+        delete_incomplete(b, now);
+        engine_snapshot_free(b);
+        return err;
+    }
+    *ret = b;
+    return OK;
 }
 
 static enum err copy_to_snapshot(struct snapshot_build *b, int64_t now, const struct slot *s,
@@ -287,9 +296,7 @@ enum err engine_snapshot_step(struct snapshot_build *b, int64_t now, bool *ret_d
     struct engine *e = b->engine;
     const struct queue *q = queue_in_use_by_number(&e->st, b->queue);
     const struct queue *snapshot = queue_in_use_by_number(&e->st, b->snapshot);
-    if (!q || !snapshot)
-        return ERR_NO_QUEUE;
-    enum err err = OK;
+    enum err err = q && snapshot ? OK : ERR_NO_QUEUE;
     scan_begin_step(&b->scan);
     for (const struct slot *s; err == OK && (s = scan_next(e, q, &b->scan));)
         if (slot_is_unfinished(s) && !slot_extra(&e->st, s)->is_outbound)
@@ -302,21 +309,17 @@ enum err engine_snapshot_step(struct snapshot_build *b, int64_t now, bool *ret_d
     }
     if (err == OK)
         *ret_done = b->scan.is_done;
+    else
+        delete_incomplete(b, now);
     return err;
 }
 
-void engine_snapshot_free(struct snapshot_build *b, int64_t now) {
+void engine_snapshot_free(struct snapshot_build *b) {
     if (!b)
         return;
     struct queue *q = queue_by_number(&b->engine->st, b->queue);
     if (q)
         q->is_being_copied = false;
-    const struct queue *snapshot = queue_in_use_by_number(&b->engine->st, b->snapshot);
-    if (snapshot && snapshot->effective.archive.is_incomplete) {
-        /* If the disk is full, it stays until it expires. */
-        enum err ignored = engine_queue_vacate(b->engine, now, name_of(snapshot), &b->act);
-        (void)ignored;
-    }
     free(b->texts);
     free(b);
 }

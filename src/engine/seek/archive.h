@@ -31,10 +31,10 @@ struct snapshot_new {
  * taken), ERR_NO_EXCHANGE (the queue has no topic), ERR_IN_USE (as in engine_seek_begin), and as above. */
 enum err engine_snapshot_begin(struct engine *e, int64_t now, const struct snapshot_new *request,
                                struct snapshot_build **ret) MUST_CHECK;
-/* Copies a bounded number of messages. ERR_NO_QUEUE, ERR_TOO_LARGE, ERR_DISK_FULL, ERR_MEMORY_FULL. */
+/* Copies a bounded number of messages. An error deletes the snapshot: ERR_NO_QUEUE, ERR_TOO_LARGE, ERR_DISK_FULL, ERR_MEMORY_FULL. */
 enum err engine_snapshot_step(struct snapshot_build *b, int64_t now, bool *ret_done) MUST_CHECK;
-/* Deletes the snapshot unless it is complete. Accepts NULL. */
-void engine_snapshot_free(struct snapshot_build *b, int64_t now);
+/* Writes nothing, so it is safe after a loss of leadership. An incomplete snapshot expires within an hour. Accepts NULL. */
+void engine_snapshot_free(struct snapshot_build *b);
 
 struct snapshot_view {
     struct span topic; /* empty if it was deleted */
