@@ -104,7 +104,7 @@ def test_every_route_answers_with_a_status_it_names(api, client, queue):
 # 503, 507) are provoked in their own test files.
 ELSEWHERE = {"401", "403", "408", "411", "413", "414", "431", "503", "507", "400"}
 # Under the test clock a discard has ended before anyone can change it.
-TOO_QUICK = {("patch", "/discards/{}"): {"200"}}
+TOO_QUICK = {("patch", "/discards/{}"): {"200"}, ("post", "/queues/{}/seek"): {"409"}}
 # These need a cluster: tests/cluster.
 OF_A_CLUSTER = {("get", "/cluster"): {"200"}, ("post", "/cluster/lead"): {"202", "409", "422"}}
 # This needs a broker: tests/sources.
@@ -288,6 +288,14 @@ def provoke_breaker(client, queue):
         _, reply = result = one("post", "/queues/{queue}/" + route, body)
         assert reply.json["breaker"]["state"] == "open"
         yield result
+
+
+def provoke_seek(client, queue):
+    one = requester(client, queue)
+    yield one("post", "/queues/{queue}/seek", {"time": "now"})
+    queue.enqueue("x")
+    for body in {"time": "now"}, {}:
+        yield one("post", "/queues/{queue}/seek", body)
 
 
 def provoke_tokens(client):
@@ -538,6 +546,7 @@ def test_every_status_it_names_really_happens(api, client, queue):
                                                              provoke_settings(client, client.queue(queue.name + "-settings")),
                                                              provoke_sources(client, client.queue(queue.name + "-sources")),
                                                              provoke_scans(client, client.queue(queue.name + "-scans")),
+                                                             provoke_seek(client, client.queue(queue.name + "-seek")),
                                                              provoke_breaker(client, client.queue(queue.name + "-breaker"))):
         happened.setdefault((method, plain(template)), set()).add(status)
         assert status in named[method, plain(template)], (method, template, status, reply)

@@ -261,3 +261,16 @@ def test_a_large_backlog_survives_crashes_and_compaction(start):
     bench.server.stop()
     checked = run("log", "check", bench.server.data)
     assert checked.returncode == 0, checked.stdout + checked.stderr
+
+
+def test_a_dump_has_the_retention_but_no_snapshots(start):
+    source, target = Bench(start()), Bench(start())
+    s = source.subscription(filter="attributes:k")
+    retain(s.topic, 600)
+    snapshot_of(s)
+    definitions, policies = source.cli("dump", "--rabbitmq"), source.cli("dump")
+    assert "snapshot:" not in definitions + policies
+    target.cli("import-rabbitmq", "-", stdin=definitions)
+    target.cli("apply", "-", "--yes", stdin=policies)
+    copy = target.rpc.call("GetSubscription", name=s.name)
+    assert (copy["filter"], copy["topic_message_retention_duration"]) == ("attributes:k", 600)

@@ -5,6 +5,7 @@
 #include "engine/routing/topics.h"
 #include "model/predicate/binding_filter.h"
 
+#include <assert.h>
 #include <stdio.h>
 
 enum { FILTERS = 4, KEYS = 5, COPIES_TO_PUBLISH = 100, CLAIM_MAX = 3, RETRY_AFTER_MS = 5000 };
@@ -194,6 +195,7 @@ static void claim(struct world *w, int queue, bool is_call) {
         struct message_copy *c = copy_find(s, queue, ids[i]);
         if (c == NULL || !is_deliverable(w, c))
             world_fail(w, "claim: message %llu is not deliverable", (unsigned long long)ids[i]);
+        assert(c != NULL);
         c->state = STATE_PROCESSING;
         k->leases[k->lease_count++] = (struct lease){.id = c->id,
                                                      .position = log_end(w->log),

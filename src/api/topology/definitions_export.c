@@ -112,6 +112,9 @@ static bool copy_policy(void *ctx, const struct pattern_policy *p) {
 /* Queues that the server named are for the client that asked: RabbitMQ takes none, nor do we. HTTP makes
  * queues named as if they were of a vhost that nobody made. */
 static bool is_kept(const struct export *x, struct span scoped, struct queue_amqp_view *ret) {
+    struct queue_view q;
+    if (engine_queue_brief(x->engine, scoped, &q) == OK && q.effective->archive.first_id != 0)
+        return false; /* a snapshot is meaningless without its messages */
     struct span vhost, name;
     scope_split(scoped, &vhost, &name);
     return !is_reserved(name) && is_wanted(x, vhost) && engine_vhost_is_there(x->engine, vhost) &&

@@ -18,6 +18,8 @@ struct dump {
 
 static bool print(void *ctx, const struct json *queue) {
     struct dump *d = ctx;
+    if (json_get(json_get(json_get(queue, "policy"), "archive"), "first_id") != NULL)
+        return true; /* a snapshot is meaningless without its messages */
     struct buf text;
     buf_init(&text, TEXT_BYTES_MAX);
     if (d->queues++ == 0)
