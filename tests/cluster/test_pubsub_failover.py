@@ -33,7 +33,8 @@ def test_pubsub_survives_a_failover(cluster):
         for topic in TOPIC, DEAD:
             eventually(lambda topic=topic: succeeds(pubsub, "CreateTopic", name=topic, labels={"team": "shop"}))
         settings = pubsub.call("CreateSubscription", name=BILLING, topic=TOPIC, filter="NOT attributes:test", labels={"team": "billing"},
-                               enable_exactly_once_delivery=True, dead_letter_policy={"dead_letter_topic": DEAD, "max_delivery_attempts": 1})
+                               enable_exactly_once_delivery=True,
+                               dead_letter_policy={"dead_letter_topic": DEAD, "max_delivery_attempts": 1})
 
         def publish(orders):
             return pubsub.call("Publish", topic=TOPIC, messages=[{"data": b"%d" % n} for n in orders])["message_ids"]

@@ -14,10 +14,10 @@ ATTEMPTS = 5
 projects = itertools.count()
 
 
-def exchange(port, method, path, body=None, headers=None):
+def exchange(port, method, path, body=None):
     """Returns the status and the JSON of the reply."""
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=120)) as connection:
-        connection.request(method, path, None if body is None else json.dumps(body), {"Content-Type": "application/json", **(headers or {})})
+        connection.request(method, path, None if body is None else json.dumps(body), {"Content-Type": "application/json"})
         reply = connection.getresponse()
         return reply.status, json.loads(reply.read() or "{}")
 

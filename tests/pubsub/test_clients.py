@@ -81,7 +81,8 @@ class Operator:
 
     def call(self, method, path, body=None):
         with contextlib.closing(self.connect()) as connection:
-            connection.request(method, path, body and json.dumps(body), {"Authorization": f"Bearer {TOKEN}", "Content-Type": "application/json"})
+            headers = {"Authorization": f"Bearer {TOKEN}", "Content-Type": "application/json"}
+            connection.request(method, path, body and json.dumps(body), headers)
             return json.load(connection.getresponse())
 
     def queue(self, name):

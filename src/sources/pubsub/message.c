@@ -1,13 +1,13 @@
 #include "sources/pubsub/message.h"
 
-#include "base/clock.h"
 #include "base/glob.h"
 #include "base/number.h"
 #include "model/metadata/told.h"
 #include "model/metadata/value.h"
 #include "sources/members.h"
+#include "wire/pubsub/json.h"
+#include "wire/pubsub/message.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,25 +15,14 @@
 
 #define DEAD_LETTER "CloudPubSubDeadLetterSource"
 
-enum { ATTRIBUTES_MAX = 100, MESSAGE_ID_BYTES_MAX = 80 };
+enum { MESSAGE_ID_BYTES_MAX = 80 };
 
 /* -- reading --------------------------------------------------------------------------------- */
 
-/* RFC 3339 in UTC, as Pub/Sub writes it. Returns -1 for any other text. */
+/* -1 if it is invalid or before 1970. */
 static int64_t read_time(struct span text) {
-    char plain[TIME_TEXT_SIZE - 1];
-    int64_t ms;
-    if (text.n <= sizeof plain || text.p[10] != 'T')
-        return -1;
-    memcpy(plain, text.p, sizeof plain);
-    plain[10] = ' ';
-    if (time_parse(span_of(plain, sizeof plain), &ms) != OK)
-        return -1;
-    size_t i = sizeof plain + (text.p[sizeof plain] == '.');
-    for (int64_t unit = 100; i < text.n && isdigit(text.p[i]); i++, unit /= 10)
-        ms += (text.p[i] - '0') * unit;
-    const struct span zone = span_of(text.p + i, text.n - i);
-    return span_equal_str(zone, "Z") || span_equal_str(zone, "+00:00") ? ms : -1;
+    Ps__Timestamp t = PS__TIMESTAMP__INIT;
+    return pb_parse_timestamp(text, &t) && t.seconds >= 0 ? pb_timestamp_ms(&t) : -1;
 }
 
 static bool read_content(struct pulled_message *m, const struct json *message) {
@@ -181,7 +170,7 @@ static void put_attributes(struct json_writer *w, struct span headers, struct sp
         put_attribute(w, &h, &scratch);
         count++;
     }
-    if (count < ATTRIBUTES_MAX)
+    if (count < PUBSUB_ATTRIBUTES_MAX)
         member_put_text(w, SOURCE_REDRIVE_HEADER, mark);
     json_end(w, '}');
     buf_release(&scratch);

@@ -18,6 +18,8 @@ void *pb_from_json(const ProtobufCMessageDescriptor *type, struct span text, uns
 /* Sets a singular field, such as "topic.name", from a URL's decoded path or query. */
 bool pb_set_field(void *message, struct span path, struct span value, struct arena *arena,
                   struct pb_error *ret_error) MUST_CHECK;
+/* Parses a time in RFC 3339 format into an initialized timestamp. */
+bool pb_parse_timestamp(struct span s, Ps__Timestamp *t) MUST_CHECK;
 
 /* Appends a JSON object. Defaults are omitted, and invalid UTF-8 becomes U+FFFD. */
 void pb_to_json(const void *message, unsigned flags, struct buf *out);

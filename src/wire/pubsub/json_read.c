@@ -114,7 +114,7 @@ static bool take_part(struct span *s, size_t digits, uint64_t max, char separato
     return ok && (separator == '\0' || skip(s, separator));
 }
 
-static bool parse_timestamp(struct span s, Ps__Timestamp *t) {
+bool pb_parse_timestamp(struct span s, Ps__Timestamp *t) {
     struct tm tm = {0};
     int month, day, hours = 0, minutes = 0;
     if (!take_part(&s, 4, 9999, '-', &tm.tm_year) || !take_part(&s, 2, 12, '-', &month) ||
@@ -203,7 +203,7 @@ static bool parse_message(struct reader *r, const ProtobufCFieldDescriptor *f, s
     if (f->descriptor == &ps__duration__descriptor)
         return parse_duration(s, *value) || fail_value(r, f, "a duration such as \"1.5s\"");
     if (f->descriptor == &ps__timestamp__descriptor)
-        return parse_timestamp(s, *value) || fail_value(r, f, "a time in RFC 3339 format");
+        return pb_parse_timestamp(s, *value) || fail_value(r, f, "a time in RFC 3339 format");
     if (f->descriptor == &ps__field_mask__descriptor)
         return parse_mask(r, s, *value) || fail_value(r, f, "fewer paths");
     return fail_value(r, f, "an object");

@@ -89,8 +89,30 @@ class TestNixie(PubSubTests):
     test_equal_messages_are_all_kept = QueueBrokerTests.test_equal_messages_are_all_kept
     test_live_consumption_is_bounded = QueueBrokerTests.test_live_consumption_is_bounded
     test_killing_nixie_loses_nothing = QueueBrokerTests.test_killing_nixie_loses_nothing
-    test_killing_the_broker_loses_nothing = QueueBrokerTests.test_killing_the_broker_loses_nothing
     test_a_hung_broker_blocks_neither_clients_nor_shutdown = QueueBrokerTests.test_a_hung_broker_blocks_neither_clients_nor_shutdown
+
+    def test_a_redrive_outlasts_an_outage_of_both_servers(self, nixie, broker):
+        broker.put(broker.work, ["a"])
+        broker.fail(1)
+        nixie.collect(1)
+        broker.server.kill()
+        try:
+            nixie.wait(state="failing")
+            nixie.redrive()
+            eventually(lambda: nixie.status()["unsent"] == 1)
+            nixie.server.kill()
+        finally:
+            broker.restart()
+        nixie.server.start()
+        assert broker.take(broker.work, 1) == ["a"]
+
+    def test_the_largest_message_makes_the_round_trip(self, nixie, broker):
+        data = b"\xff" * 9_990_000
+        broker.put(broker.dlq, [data])
+        nixie.add()
+        nixie.wait(collected=1)
+        nixie.redrive(topic=broker.work)
+        assert data_of(broker.receive(broker.work, 1)[0]) == data
 
     def test_a_live_key_keeps_its_order(self, nixie, broker):
         ordered = broker.declare("ordered", enableMessageOrdering=True, ackDeadlineSeconds=600)

@@ -31,7 +31,8 @@ const [billing] = await orders.createSubscription('billing', { deadLetterPolicy:
 const [shipping] = await orders.createSubscription('shipping', { enableMessageOrdering: true, enableExactlyOnceDelivery: true });
 
 const publisher = pubsub.topic('orders', { messageOrdering: true });
-const publish = (n) => publisher.publishMessage({ data: Buffer.from(`${n}`), attributes: { city: 'Zürich' }, orderingKey: `customer-${n % 3}` });
+const publish = (n) =>
+  publisher.publishMessage({ data: Buffer.from(`${n}`), attributes: { city: 'Zürich' }, orderingKey: `customer-${n % 3}` });
 await Promise.all(Array.from({ length: Number(count) }, (_, i) => publish(i + 1)));
 billing.on('message', bill);
 shipping.on('message', ship);
