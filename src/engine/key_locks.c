@@ -139,27 +139,35 @@ static const struct key_entry *find_state(const struct queue *q, struct span key
     return k && k->position ? k : NULL;
 }
 
-enum err engine_key_state_put(struct engine *e, int64_t now, struct span queue, struct span key,
-                              const struct span *state) {
+enum err key_state_check(const struct engine *e, struct span queue, struct span key,
+                         const struct span *state) {
     const struct queue *q = queue_in_use(&e->st, queue);
     if (!q)
         return ERR_NO_QUEUE;
-    bool exists = find_state(q, key) != NULL;
-    if (!state && !exists)
+    if (!state)
         return OK;
+    if (key.n > LIMIT_KEY || state->n > KEY_STATE_BYTES_MAX ||
+        LOG_STATE_ROOM + state->n > log_frame_bytes_max(e->log))
+        return ERR_TOO_LARGE;
+    if (!log_allows_format(e->log, 3))
+        return ERR_OLD_NODE;
+    return !find_state(q, key) && !e->is_committing && engine_memory_is_full(e) ? ERR_MEMORY_FULL
+                                                                                : OK;
+}
+
+enum err engine_key_state_put(struct engine *e, int64_t now, struct span queue, struct span key,
+                              const struct span *state) {
+    enum err err = key_state_check(e, queue, key, state);
+    const struct queue *q = queue_in_use(&e->st, queue);
+    if (err != OK || (!state && !find_state(q, key)))
+        return err;
     struct record_key_state r = {.queue = q->number, .key = key};
     if (state) {
         r.state = *state;
         r.updated_at = now;
     }
-    size_t bytes = LOG_STATE_ROOM + r.state.n;
-    if (key.n > LIMIT_KEY || r.state.n > KEY_STATE_BYTES_MAX || bytes > log_frame_bytes_max(e->log))
-        return ERR_TOO_LARGE;
-    if (!log_allows_format(e->log, 3))
-        return ERR_OLD_NODE;
-    if (!exists && engine_memory_is_full(e))
-        return ERR_MEMORY_FULL;
-    if (!log_has_room(e->log, state ? LOG_USE_OPTIONAL : LOG_USE_REMOVE, bytes))
+    if (!log_has_room(e->log, state ? LOG_USE_OPTIONAL : LOG_USE_REMOVE,
+                      LOG_STATE_ROOM + r.state.n))
         return ERR_DISK_FULL;
     emit_key_state(e, &r);
     return OK;

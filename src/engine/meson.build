@@ -60,6 +60,7 @@ core_sources += files(
   'routing/topology_walk.c',
   'routing/unrouted.c',
   'routing/vhosts.c',
+  'state/apply_record.c',
   'state/audit_table.c',
   'state/by_name.c',
   'state/causes.c',

@@ -115,7 +115,7 @@ static bool accepts_late(const struct engine *e, const struct queue *q, const st
 
 static enum err check_message(struct engine *e, const struct queue *q, const struct slot *s,
                               const struct settle *item) {
-    if (!s || s->queue != q->place)
+    if (s->queue != q->place)
         return ERR_NO_MESSAGE;
     if (is_from_lost_history(e, s, item))
         return ERR_STALE_LEASE;
@@ -141,7 +141,9 @@ static enum err check_lease(const struct engine *e, const struct slot *s,
 
 enum err settle_check(struct engine *e, const struct queue *q, const struct settle *item) {
     uint32_t i = slot_find(&e->st, item->id);
-    const struct slot *s = i ? slot_at(&e->st, i) : NULL;
+    if (!i)
+        return ERR_NO_MESSAGE;
+    const struct slot *s = slot_at(&e->st, i);
     enum err err = check_message(e, q, s, item);
     return err != OK ? err : check_lease(e, s, item);
 }
@@ -178,7 +180,9 @@ static void settle_delivery(struct engine *e, struct slot *s, int64_t now,
 static enum err settle_one(struct engine *e, int64_t now, struct queue *q,
                            const struct settle *item) {
     uint32_t i = slot_find(&e->st, item->id);
-    struct slot *s = i ? slot_at(&e->st, i) : NULL;
+    if (!i)
+        return ERR_NO_MESSAGE;
+    struct slot *s = slot_at(&e->st, i);
     enum err err = check_message(e, q, s, item);
     if (err != OK)
         return err;

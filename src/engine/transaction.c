@@ -1,6 +1,8 @@
 #include "engine/transaction.h"
 
 #include "base/mem.h"
+#include "engine/key_locks.h"
+#include "engine/key_state.h"
 #include "engine/settle.h"
 
 #include <assert.h>
@@ -83,6 +85,17 @@ static enum err check_settles(struct engine *e, int64_t now, const struct transa
     return OK;
 }
 
+static enum err check_states(const struct engine *e, const struct transaction *t, size_t *bytes) {
+    for (size_t i = 0; i < t->state_count; i++) {
+        const struct key_state_change *c = &t->states[i];
+        enum err err = key_state_check(e, c->queue, c->key, c->removes ? NULL : &c->state);
+        if (err != OK)
+            return err;
+        *bytes += LOG_STATE_ROOM + c->state.n;
+    }
+    return OK;
+}
+
 /* Nothing can fail here: the log space is reserved, and is_committing lifts the limits that were checked. */
 static void perform(struct engine *e, int64_t now, const struct transaction *t,
                     struct enqueued *results) {
@@ -97,6 +110,12 @@ static void perform(struct engine *e, int64_t now, const struct transaction *t,
         /* In a queue that rewinds, a failure also returns the later messages of its key. */
         assert(err == OK && (result == OK || result == ERR_STALE_LEASE));
     }
+    for (size_t i = 0; i < t->state_count; i++) {
+        const struct key_state_change *c = &t->states[i];
+        enum err err =
+            engine_key_state_put(e, now, c->queue, c->key, c->removes ? NULL : &c->state);
+        assert(err == OK);
+    }
     e->is_committing = false;
 }
 
@@ -108,7 +127,9 @@ enum err engine_commit(struct engine *e, int64_t now, const struct transaction *
     if (err == OK)
         err = check_publishes(e, now, t, results, &bytes);
     if (err == OK)
-        err = engine_transaction_begin(e, bytes, t->publish_count > 0);
+        err = check_states(e, t, &bytes);
+    if (err == OK)
+        err = engine_transaction_begin(e, bytes, t->publish_count + t->state_count > 0);
     if (err == OK) {
         perform(e, now, t, results);
         engine_transaction_end(e);

@@ -9,14 +9,21 @@ struct queue_settle {
     struct settle item; /* not is_late */
 };
 
+struct key_state_change {
+    struct span queue, key, state;
+    bool removes;
+};
+
 struct transaction {
     const struct publish *publishes; /* not is_partial, and without a trial */
     size_t publish_count;
     const struct queue_settle *settles;
-    size_t settle_count; /* at most LIMIT_BATCH */
+    size_t settle_count;                   /* at most LIMIT_BATCH */
+    const struct key_state_change *states; /* engine/key_locks.h */
+    size_t state_count;
 };
 
-/* Performs all publishes, then all settlements, or returns the first error of any of them and changes nothing.
+/* Performs all publishes, then the settlements and states, or returns the first error of any and changes nothing.
  * ERR_TOO_LARGE if they might not fit one frame; ERR_NO_QUEUE, since no queue is created. */
 enum err engine_commit(struct engine *e, int64_t now, const struct transaction *t) MUST_CHECK;
 

@@ -12,6 +12,7 @@ struct sb_connection {
     struct conn *conn;
     struct sb_access access;
     LIST_HEAD(, sb_link) links;
+    LIST_HEAD(, sb_transaction) transactions;
 
     /* Private to connection.c. */
     LIST_ENTRY(sb_connection) in_all, in_dirty;

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "servicebus/receive.h"
+#include "servicebus/session.h"
 #include "servicebus/settings.h"
 
 #include <assert.h>
@@ -19,8 +20,10 @@ static void *start(struct service *s, const void *settings) {
     struct servicebus *sb = mem_alloc(sizeof *sb);
     sb->service = s;
     sb->settings = settings;
-    sb->retry_at = TIME_NEVER;
+    sb->retry_at = sb->sessions_due_at = TIME_NEVER;
     TAILQ_INIT(&sb->polled);
+    TAILQ_INIT(&sb->woken_sessions);
+    TAILQ_INIT(&sb->transactions);
     amqp1_converter_init(&sb->converter);
     buf_init(&sb->message, SIZE_MAX);
     buf_init(&sb->additions, SIZE_MAX);
@@ -57,6 +60,7 @@ static void reauthorize(void *self) {
 
 static void serve(void *self) {
     sb_receivers_poll(self);
+    sb_sessions_serve(self);
 }
 
 static int64_t turn(void *self, int64_t now) {
@@ -65,12 +69,12 @@ static int64_t turn(void *self, int64_t now) {
     sb_connections_flush(sb);
     if (sb->message.cap + sb->reply_body.cap + sb->converter.payload.cap > SCRATCH_KEEP_BYTES)
         release_scratch(sb);
-    return sb->retry_at;
+    return sb->retry_at < sb->sessions_due_at ? sb->retry_at : sb->sessions_due_at;
 }
 
 static bool is_busy(const void *self) {
     const struct servicebus *sb = self;
-    return !LIST_EMPTY(&sb->dirty) || sb_receivers_are_due(sb);
+    return !LIST_EMPTY(&sb->dirty) || sb_receivers_are_due(sb) || !TAILQ_EMPTY(&sb->woken_sessions);
 }
 
 static void drain(void *self) {

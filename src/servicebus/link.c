@@ -1,10 +1,12 @@
 #include "servicebus/link.h"
 
 #include "base/mem.h"
+#include "servicebus/management.h"
 #include "servicebus/node.h"
 #include "servicebus/receive.h"
 #include "servicebus/send.h"
 #include "servicebus/settle.h"
+#include "servicebus/transaction.h"
 
 #include <stdlib.h>
 
@@ -41,6 +43,16 @@ static unsigned count_links(const struct sb_connection *c, unsigned max) {
     return n;
 }
 
+/* A client sends via another entity only to share a transaction with it, and here any entities may share one. */
+static struct span address_of(const struct amqp1_attach *attach) {
+    if (attach->role != AMQP1_SENDER)
+        return attach->source.address;
+    const struct amqp1_value properties = amqp1_decode(attach->properties);
+    const struct amqp1_value destination =
+        amqp1_map_get(&properties, "com.microsoft:transfer-destination-address");
+    return amqp1_is_text(&destination) ? destination.bytes : attach->target.address;
+}
+
 /* Sets the entity and the type. */
 static bool route(struct sb_link *l, const struct amqp1_attach *attach, struct sb_error *error) {
     bool is_sender = attach->role == AMQP1_SENDER;
@@ -49,18 +61,20 @@ static bool route(struct sb_link *l, const struct amqp1_attach *attach, struct s
         count_links(l->connection, UNAUTHENTICATED_LINKS_MAX + 1) > UNAUTHENTICATED_LINKS_MAX)
         return sb_fail(error, SB_UNAUTHORIZED,
                        "Unauthorized access. Put a token before opening more links.");
-    if (terminus->kind == AMQP1_COORDINATOR)
-        return sb_fail(error, SB_NOT_IMPLEMENTED, "Transactions are not supported.");
+    if (terminus->kind == AMQP1_COORDINATOR) {
+        l->type = &sb_coordinator;
+        return true;
+    }
     if (terminus->is_dynamic || terminus->address.n == 0)
         return sb_fail(
             error, SB_NOT_IMPLEMENTED,
             "A link needs an address: dynamic nodes and anonymous senders are not supported.");
-    if (!sb_entity_resolve(l->sb->service->engine, terminus->address, &l->entity, error))
+    if (!sb_entity_resolve(l->sb->service->engine, address_of(attach), &l->entity, error))
         return false;
     if (sb_path_equal(l->entity.path, span_str("$cbs")))
         l->type = is_sender ? &sb_cbs_requests : &sb_cbs_replies;
     else if (l->entity.is_management)
-        return sb_fail(error, SB_NOT_IMPLEMENTED, "Management operations are not supported.");
+        l->type = is_sender ? &sb_management_requests : &sb_management_replies;
     else
         l->type = is_sender ? &sb_sender : &sb_receiver;
     return l->type->action == ACTION_NONE || sb_link_require(l, l->type->action, error);

@@ -31,7 +31,8 @@ struct sb_link {
     LIST_ENTRY(sb_link) in_connection;
 
     /* Of a receiver. */
-    bool deletes; /* receive-and-delete */
+    bool deletes;               /* receive-and-delete */
+    struct sb_session *session; /* or NULL */
     bool is_polled;
     TAILQ_ENTRY(sb_link) in_polled;
     uint32_t worker;

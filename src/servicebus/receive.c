@@ -1,4 +1,4 @@
-/* R1 A receiver that can take a message waits: as a subscriber of its queue, or in sb->polled.
+/* R1 A receiver that can take a message waits: as a subscriber of its queue, in sb->polled, or for its session's wake.
  * R2 One that cannot (no credit, session window or output space) need not wait, because on_flow is called when
  *    that changes. A drain that is cut short by these stays pending. */
 #include "servicebus/receive.h"
@@ -6,6 +6,7 @@
 #include "engine/dead_letters/letter_leases.h"
 #include "engine/queues.h"
 #include "engine/routing/topology.h"
+#include "servicebus/session.h"
 #include "servicebus/settle.h"
 
 #include <assert.h>
@@ -66,6 +67,7 @@ static enum err deliver_some(struct sb_link *l, uint32_t count, size_t *ret_n) {
     const struct claim claim = {.count = count < CLAIM_MESSAGES ? count : CLAIM_MESSAGES,
                                 .bytes_max = CLAIM_BYTES,
                                 .worker = span_str(l->worker_name),
+                                .lock = sb_session_lock(l),
                                 .holder = l->worker};
     uint64_t ids[CLAIM_MESSAGES];
     *ret_n = 0;
@@ -96,7 +98,7 @@ static bool check_queue(struct sb_link *l) {
 static void wait_again(struct sb_link *l, enum err e) {
     struct service *s = l->sb->service;
     struct sb_error error;
-    if (e == OK && room_of(l) == 0)
+    if (e == OK && (l->session != NULL || room_of(l) == 0))
         return;
     if (e == OK && !l->entity.is_dead_letter)
         e = subscribers_add(&s->subscribers, service_now(s), l->entity.name, &l->subscriber);
@@ -108,9 +110,11 @@ static void wait_again(struct sb_link *l, enum err e) {
         sb_link_close(l, &error);
 }
 
-/* Dead letters and drains cannot wait for the queue to offer messages. */
+/* Dead letters, sessions and drains cannot wait for the queue to offer messages. */
 static void on_flow(struct sb_link *l) {
-    bool claims_now = l->entity.is_dead_letter || l->amqp->is_draining;
+    bool claims_now = l->entity.is_dead_letter || l->session != NULL || l->amqp->is_draining;
+    if (l->session != NULL && sb_session_lock(l) == NULL)
+        return;
     if (l->subscriber.at != NULL && !claims_now && l->amqp->credit > 0)
         return;
     stop_waiting(l);
@@ -183,8 +187,7 @@ static bool check_source(const struct sb_link *l, const struct amqp1_attach *att
         return sb_check(error, ERR_PUSH_QUEUE, l->entity.path);
     const struct amqp1_value filters = amqp1_decode(attach->source.filter);
     struct amqp1_value session;
-    bool wants_session =
-        amqp1_map_find(&filters, span_str("com.microsoft:session-filter"), &session);
+    bool wants_session = amqp1_map_find(&filters, span_str(SB_SESSION_FILTER), &session);
     bool has_sessions = q.effective->requires_key && !l->entity.is_dead_letter;
     if (has_sessions && !wants_session)
         return sb_fail(
@@ -193,7 +196,7 @@ static bool check_source(const struct sb_link *l, const struct amqp1_attach *att
     if (wants_session && !has_sessions)
         return sb_fail(error, SB_NOT_ALLOWED,
                        "A session receiver needs an entity that requires sessions.");
-    return filters.count == 0 ||
+    return filters.count == (wants_session ? 2 : 0) ||
            sb_fail(error, SB_NOT_IMPLEMENTED, "Filters on a link are not supported.");
 }
 
@@ -227,13 +230,18 @@ static bool on_attach(struct sb_link *l, const struct amqp1_attach *attach,
     l->deletes = attach->send_mode == AMQP1_SEND_SETTLED;
     l->subscriber.take = on_offer;
     join_workers(l, attach);
+    const struct amqp1_value filters = amqp1_decode(attach->source.filter);
+    struct amqp1_value session;
+    if (amqp1_map_find(&filters, span_str(SB_SESSION_FILTER), &session))
+        return sb_session_attach(l, attach, &session, error);
     amqp1_accept(l->amqp, l->sb->service->limits.payload_bytes_most, span_of(NULL, 0),
                  span_of(NULL, 0));
     return true;
 }
 
-/* Locks outlive the link. */
+/* Locks outlive the link, except in a session. */
 static void on_release(struct sb_link *l) {
+    sb_session_release(l);
     stop_waiting(l);
     workers_leave(&l->sb->service->workers, l->worker);
 }

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "engine/queues.h"
 #include "engine/transaction.h"
+#include "servicebus/transaction.h"
 #include "wire/amqp1/writer.h"
 
 #include <stdlib.h>
@@ -169,7 +170,7 @@ static bool on_message(struct sb_link *l, const struct amqp1_delivery *d, struct
                        struct sb_error *error) {
     (void)state;
     if (d->transaction.p != NULL)
-        return sb_fail(error, SB_UNKNOWN_TRANSACTION, "The transaction was not declared.");
+        return sb_transaction_send(l, d, error);
     if (d->format == 0) { /* without copying it into a batch */
         struct message_new m;
         struct enqueued result;
@@ -185,13 +186,11 @@ static bool on_message(struct sb_link *l, const struct amqp1_delivery *d, struct
 
 static bool on_attach(struct sb_link *l, const struct amqp1_attach *attach,
                       struct sb_error *error) {
-    const struct amqp1_value requested = amqp1_decode(attach->properties);
+    (void)attach;
     struct intake intake;
     if (l->entity.is_subscription || l->entity.is_dead_letter)
         return sb_fail(error, SB_NOT_ALLOWED,
                        "Messages cannot be sent to a subscription or a dead-letter queue.");
-    if (amqp1_map_get(&requested, "com.microsoft:transfer-destination-address").type != AMQP1_NULL)
-        return sb_fail(error, SB_NOT_IMPLEMENTED, "Sending via another entity is not supported.");
     if (!read_intake(l->sb, &l->entity, &intake, error))
         return false;
     struct buf *properties = &l->sb->additions;

@@ -1,5 +1,7 @@
 #include "servicebus/settle.h"
 
+#include "servicebus/transaction.h"
+
 #define REASON_PROPERTY "DeadLetterReason"
 #define DESCRIPTION_PROPERTY "DeadLetterErrorDescription"
 
@@ -134,7 +136,7 @@ void sb_settle_outcome(struct sb_link *l, const struct amqp1_outcome *o) {
                                  .undeliverable_here = state->undeliverable_here};
     struct sb_error error;
     if (state->transaction.p != NULL
-            ? !sb_fail(&error, SB_UNKNOWN_TRANSACTION, "The transaction was not declared.")
+            ? !sb_transaction_settle(l, state->transaction, &lock, &s, &error)
             : !sb_settle(l->sb, &l->entity, &lock, &s, &error)) {
         sb_connection_log_failure(l->connection, "settle", &error);
         answer.outcome = AMQP1_REJECTED;

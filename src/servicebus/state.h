@@ -11,7 +11,9 @@
 
 struct sb_connection;
 struct sb_link;
+struct sb_session;
 struct sb_settings;
+struct sb_transaction;
 
 struct servicebus {
     struct service *service;
@@ -31,6 +33,14 @@ struct servicebus {
     struct sb_link *completing;
     size_t completion_count;
     struct settle completions[SB_COMPLETIONS_MAX];
+
+    LIST_HEAD(, sb_session) sessions;
+    TAILQ_HEAD(sb_session_queue, sb_session) woken_sessions;
+    int64_t sessions_due_at;
+
+    TAILQ_HEAD(, sb_transaction) transactions; /* open ones, oldest first */
+    size_t transaction_bytes;
+    uint32_t transactions_declared;
 
     /* Scratch memory. */
     struct amqp1_converter converter;

@@ -32,7 +32,7 @@ static void create(struct rig *r, const char *queue, bool requires_session) {
     configure(r, queue, &settings, servicebus_policy_default());
 }
 
-static uint64_t send(struct rig *r, const char *key, int64_t delay_ms, int64_t ttl_ms) {
+static uint64_t enqueue(struct rig *r, const char *key, int64_t delay_ms, int64_t ttl_ms) {
     const struct message_new m = {.key = s(key), .delay_ms = delay_ms, .ttl_ms = ttl_ms};
     struct enqueued done;
     CHECK(engine_enqueue(r->engine, r->now, s("q"), &m, 1, &done) == OK);
@@ -127,10 +127,10 @@ static void the_ttl_is_a_ceiling_and_starts_when_due(void) {
         settings.ttl_ms = 10000;
         settings.dead_letters_expired = keeps;
         configure(&r, "q", &settings, servicebus_policy_default());
-        uint64_t deferred = send(&r, "", -1, -1);
+        uint64_t deferred = enqueue(&r, "", -1, -1);
         settle(&r, claim_one(&r, NULL), SETTLE_DEFER);
-        (void)send(&r, "", -1, 99000);
-        (void)send(&r, "", 4000, -1);
+        (void)enqueue(&r, "", -1, 99000);
+        (void)enqueue(&r, "", 4000, -1);
         advance(&r, 10000);
         CHECK_EQ(look(&r, "q").count[STATE_PENDING], 2);
         advance(&r, 4000);
@@ -203,8 +203,8 @@ static void a_locked_key_belongs_to_its_holder(void) {
     struct rig r;
     rig_begin(&r);
     create(&r, "q", true);
-    uint64_t scheduled = send(&r, "a", 5000, -1), first = send(&r, "a", -1, -1);
-    uint64_t other = send(&r, "b", -1, -1);
+    uint64_t scheduled = enqueue(&r, "a", 5000, -1), first = enqueue(&r, "a", -1, -1);
+    uint64_t other = enqueue(&r, "b", -1, -1);
     struct key_lock lock = {.wake = count_wake}, second = lock;
     struct span key;
     CHECK(engine_key_lock_next(r.engine, r.now, s("q"), &lock, &key) == OK);

@@ -7,6 +7,7 @@
 #include "engine/dead_letters/letter_leases.h"
 #include "engine/key_locks.h"
 #include "engine/lookup.h"
+#include "engine/storage/salvage.h"
 #include "engine/transaction.h"
 #include "model/policy/servicebus_settings.h"
 
@@ -159,7 +160,7 @@ static void step_claim(struct world *w, bool is_letter) {
         m->state = STATE_DEAD;
     const struct claim claim = {.count = 1, .lock = key >= 0 ? &w->locks[key] : NULL};
     uint64_t id = 0;
-    size_t n;
+    size_t n = 0;
     CHECK((is_letter ? engine_claim_letters : engine_claim)(
               w->rig.engine, w->rig.now, s(queues[queue]), &claim, &id, &n) == OK);
     CHECK_EQ(id, m ? m->id : 0);
@@ -199,6 +200,8 @@ struct plan {
     struct amendment amendments[MESSAGES];
     struct publish publishes[MESSAGES];
     struct queue_settle settles[MESSAGES];
+    char state_text[TEXT_BYTES];
+    struct key_state_change state;
     struct transaction transaction;
     bool is_refused;
 };
@@ -245,6 +248,15 @@ static void step_transaction(struct world *w) {
         else if (m->id && m->lease && p.transaction.settle_count < 3 &&
                  pick(w, m->until ? 2 : 60) == 0)
             plan_settle(w, &p, m);
+    }
+    if (pick(w, 4) == 0) {
+        unsigned key = pick(w, KEYS);
+        w->model.key_states[key] = ++w->version;
+        p.state = (struct key_state_change){.queue = s(queues[KEYED]),
+                                            .key = s(keys[key]),
+                                            .state = text_of(w->version, p.state_text)};
+        p.transaction.states = &p.state;
+        p.transaction.state_count = 1;
     }
     uint64_t frames = log_stats(w->rig.log).frames;
     enum err e = engine_commit(w->rig.engine, w->rig.now, &p.transaction);
@@ -365,6 +377,42 @@ static void step(struct world *w) {
         continue;
 }
 
+/* -- salvage of the undamaged log -------------------------------------------------------------- */
+
+static bool salvage_read(void *ctx, uint64_t position, struct buf *out, struct log_record *ret) {
+    struct log *log = ctx;
+    *ret = (struct log_record){.position = position, .bytes = log_record_size(log, position)};
+    ret->type = log_record_read(log, position, ret->bytes, out, &ret->meta, &ret->data);
+    return true;
+}
+
+static bool salvage_flush(void *ctx) {
+    (void)ctx;
+    return true;
+}
+
+static enum err salvage_take(void *ctx, const struct log_record *r) {
+    return salvage_record(ctx, r);
+}
+
+static void check_salvage(struct rig *r) {
+    struct salvage *v = salvage_new(
+        &(struct salvage_io){.ctx = r->log, .read = salvage_read, .flush = salvage_flush});
+    const struct log_config config = {.io = &crash_io_table, .io_ctx = r->disk};
+    struct log_findings findings;
+    struct log_trouble error;
+    CHECK(log_check(&config, &(struct log_reader){v, salvage_take}, &findings, &error) == OK);
+    struct rig copy;
+    rig_begin(&copy);
+    CHECK(salvage_write(v, copy.engine, r->now));
+    rig_restart(&copy);
+    CHECK(engine_checksum(copy.engine) == engine_checksum(r->engine));
+    rig_end(&copy);
+    salvage_free(v);
+}
+
+/* -- runs ------------------------------------------------------------------------------------ */
+
 static void create_queue(struct rig *r, int queue) {
     struct servicebus_settings settings = servicebus_settings_default();
     settings.lock_ms = LEASE_MS;
@@ -404,6 +452,7 @@ static void run_seed(uint64_t seed) {
     }
     CHECK(log_oldest(w.rig.log) > 1);
     rig_restart(&w.rig);
+    check_salvage(&w.rig);
     rig_end(&w.rig);
 }
 

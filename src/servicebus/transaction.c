@@ -1,0 +1,266 @@
+#include "servicebus/transaction.h"
+
+#include "base/be.h"
+#include "base/mem.h"
+#include "engine/transaction.h"
+
+#include <stdlib.h>
+
+enum {
+    TIMEOUT_MS = 120000,
+    REQUEST_BYTES_MAX = 4096,
+    OPEN_MAX = 1000,                   /* of one connection */
+    OPERATIONS_MAX = LIMIT_BATCH,      /* messages, settlements and states of one transaction */
+    BYTES_MAX = 32 * 1024 * 1024,      /* of one transaction */
+    ALL_BYTES_MAX = 256 * 1024 * 1024, /* of the server */
+};
+
+enum operation_kind { OPERATION_SEND, OPERATION_SETTLE, OPERATION_SET_STATE };
+
+struct operation {
+    STAILQ_ENTRY(operation) link;
+    enum operation_kind kind;
+    char *memory; /* of the spans below, except for the batch's */
+    struct sb_batch batch;
+    struct publish publish;
+    struct queue_settle settle;
+    struct amendment amendment;
+    struct key_state_change state;
+};
+
+struct sb_transaction {
+    uint8_t id[8];
+    struct sb_link *coordinator;
+    int64_t expires_at;
+    bool has_failed;
+    size_t operation_count, bytes;
+    STAILQ_HEAD(, operation) operations;
+    LIST_ENTRY(sb_transaction) in_connection;
+    TAILQ_ENTRY(sb_transaction) in_all; /* oldest first */
+};
+
+static void operation_free(struct operation *o) {
+    sb_batch_release(&o->batch);
+    free(o->memory);
+    free(o);
+}
+
+static void transaction_free(struct servicebus *sb, struct sb_transaction *t) {
+    for (struct operation *o = STAILQ_FIRST(&t->operations), *next; o != NULL; o = next) {
+        next = STAILQ_NEXT(o, link);
+        operation_free(o);
+    }
+    sb->transaction_bytes -= t->bytes;
+    LIST_REMOVE(t, in_connection);
+    TAILQ_REMOVE(&sb->transactions, t, in_all);
+    free(t);
+}
+
+static void expire(struct servicebus *sb) {
+    for (struct sb_transaction *t = TAILQ_FIRST(&sb->transactions), *next;
+         t != NULL && t->expires_at <= service_now(sb->service); t = next) {
+        next = TAILQ_NEXT(t, in_all);
+        transaction_free(sb, t);
+    }
+}
+
+static struct sb_transaction *find(const struct sb_link *l, struct span id,
+                                   struct sb_error *error) {
+    expire(l->sb);
+    for (struct sb_transaction *t = LIST_FIRST(&l->connection->transactions); t != NULL;
+         t = LIST_NEXT(t, in_connection))
+        if (span_equal(id, span_of(t->id, sizeof t->id)))
+            return t;
+    sb_fail(error, SB_UNKNOWN_TRANSACTION,
+            "The transaction was not declared, or was rolled back after %d seconds.",
+            TIMEOUT_MS / 1000);
+    return NULL;
+}
+
+/* -- operations ------------------------------------------------------------------------------ */
+
+/* Takes ownership of the operation. */
+static bool add(struct sb_transaction *t, struct operation *o, size_t count, size_t bytes,
+                struct sb_error *error) {
+    struct servicebus *sb = t->coordinator->sb;
+    bytes += sizeof *o;
+    if (t->operation_count + count > OPERATIONS_MAX || t->bytes + bytes > BYTES_MAX) {
+        sb_fail(error, SB_QUOTA_EXCEEDED, "A transaction may have %d operations and %d bytes.",
+                OPERATIONS_MAX, BYTES_MAX);
+    } else if (sb->transaction_bytes + bytes > ALL_BYTES_MAX) {
+        sb_fail(error, SB_SERVER_BUSY, "Open transactions hold too much memory.");
+    } else {
+        STAILQ_INSERT_TAIL(&t->operations, o, link);
+        t->operation_count += count;
+        t->bytes += bytes;
+        sb->transaction_bytes += bytes;
+        return true;
+    }
+    operation_free(o);
+    t->has_failed = true;
+    return false;
+}
+
+static struct operation *operation_new(enum operation_kind kind) {
+    struct operation *o = mem_alloc(sizeof *o);
+    o->kind = kind;
+    return o;
+}
+
+bool sb_transaction_send(struct sb_link *l, const struct amqp1_delivery *d,
+                         struct sb_error *error) {
+    struct sb_transaction *t = find(l, d->transaction, error);
+    if (t == NULL)
+        return false;
+    struct operation *o = operation_new(OPERATION_SEND);
+    bool is_valid = sb_batch_add_delivery(l->sb, &l->entity, &o->batch, d, error);
+    if (!is_valid || o->batch.count == 0) {
+        t->has_failed |= !is_valid;
+        operation_free(o);
+        return is_valid;
+    }
+    o->publish = sb_publish_of(&l->entity, o->batch.messages, o->batch.count);
+    o->memory = spans_keep(o->publish.queue.n > 0 ? &o->publish.queue : &o->publish.topic, 1);
+    size_t bytes = 0;
+    for (const struct message_new *m = o->batch.messages; m < o->batch.messages + o->batch.count;
+         m++)
+        bytes += m->payload.n + m->headers.n + m->envelope.n;
+    return add(t, o, o->batch.count, bytes, error);
+}
+
+bool sb_transaction_settle(struct sb_link *l, struct span id, const struct sb_lock *lock,
+                           const struct sb_settlement *s, struct sb_error *error) {
+    struct sb_transaction *t = find(l, id, error);
+    if (t == NULL)
+        return false;
+    struct operation *o = operation_new(OPERATION_SETTLE);
+    struct settle *item = &o->settle.item;
+    if (!sb_settle_prepare(l->sb, &l->entity, lock, s, &o->amendment, item, error)) {
+        t->has_failed = true;
+        operation_free(o);
+        return false;
+    }
+    struct span spans[] = {l->entity.name, item->error_class, item->error, o->amendment.headers,
+                           o->amendment.envelope};
+    enum { SPANS = sizeof spans / sizeof spans[0] };
+    o->memory = spans_keep(spans, SPANS);
+    o->settle.queue = spans[0];
+    item->error_class = spans[1];
+    item->error = spans[2];
+    o->amendment = (struct amendment){spans[3], spans[4]};
+    return add(t, o, 1, spans_bytes(spans, SPANS), error);
+}
+
+bool sb_transaction_set_state(struct sb_link *l, struct span id, struct span session,
+                              const struct span *state, struct sb_error *error) {
+    struct sb_transaction *t = find(l, id, error);
+    if (t == NULL)
+        return false;
+    struct operation *o = operation_new(OPERATION_SET_STATE);
+    struct span spans[] = {l->entity.name, session, state != NULL ? *state : span_of(NULL, 0)};
+    enum { SPANS = sizeof spans / sizeof spans[0] };
+    o->memory = spans_keep(spans, SPANS);
+    o->state = (struct key_state_change){
+        .queue = spans[0], .key = spans[1], .state = spans[2], .removes = state == NULL};
+    return add(t, o, 1, spans_bytes(spans, SPANS), error);
+}
+
+/* -- the coordinator ------------------------------------------------------------------------- */
+
+static bool commit(struct servicebus *sb, const struct sb_transaction *t, struct sb_error *error) {
+    if (t->has_failed)
+        return sb_fail(error, SB_NOT_ALLOWED,
+                       "The transaction was rolled back, because one of its operations failed.");
+    size_t max = t->operation_count + 1;
+    struct publish *publishes = mem_alloc(max * sizeof *publishes);
+    struct queue_settle *settles = mem_alloc(max * sizeof *settles);
+    struct key_state_change *states = mem_alloc(max * sizeof *states);
+    struct transaction all = {.publishes = publishes, .settles = settles, .states = states};
+    for (const struct operation *o = STAILQ_FIRST(&t->operations); o != NULL;
+         o = STAILQ_NEXT(o, link)) {
+        if (o->kind == OPERATION_SEND)
+            publishes[all.publish_count++] = o->publish;
+        else if (o->kind == OPERATION_SETTLE)
+            settles[all.settle_count++] = o->settle;
+        else
+            states[all.state_count++] = o->state;
+    }
+    sb_completions_flush(sb);
+    enum err e = engine_commit(sb->service->engine, service_now(sb->service), &all);
+    free(publishes);
+    free(settles);
+    free(states);
+    return sb_check(error, e, span_str("an entity of the transaction"));
+}
+
+static bool declare(struct sb_link *l, const struct amqp1_value *fields, struct amqp1_state *state,
+                    struct sb_error *error) {
+    struct servicebus *sb = l->sb;
+    if (amqp1_list_field(fields, 0).type != AMQP1_NULL)
+        return sb_fail(error, SB_NOT_IMPLEMENTED, "Distributed transactions are not supported.");
+    expire(sb);
+    unsigned open = 0;
+    for (const struct sb_transaction *t = LIST_FIRST(&l->connection->transactions); t != NULL;
+         t = LIST_NEXT(t, in_connection))
+        open++;
+    if (open >= OPEN_MAX)
+        return sb_fail(error, SB_QUOTA_EXCEEDED, "A connection may have %d open transactions.",
+                       OPEN_MAX);
+    struct sb_transaction *t = mem_alloc(sizeof *t);
+    /* The time keeps an id from before a restart from naming another transaction. */
+    be_put32(t->id, (uint32_t)service_now(sb->service));
+    be_put32(t->id + 4, ++sb->transactions_declared);
+    t->coordinator = l;
+    t->expires_at = service_now(sb->service) + TIMEOUT_MS;
+    STAILQ_INIT(&t->operations);
+    LIST_INSERT_HEAD(&l->connection->transactions, t, in_connection);
+    TAILQ_INSERT_TAIL(&sb->transactions, t, in_all);
+    *state = (struct amqp1_state){.outcome = AMQP1_DECLARED,
+                                  .transaction = span_of(t->id, sizeof t->id)};
+    return true;
+}
+
+static bool discharge(struct sb_link *l, const struct amqp1_value *fields, struct sb_error *error) {
+    const struct amqp1_value id = amqp1_list_field(fields, 0), fail = amqp1_list_field(fields, 1);
+    if (id.type != AMQP1_BINARY || (fail.type != AMQP1_BOOLEAN && fail.type != AMQP1_NULL))
+        return sb_fail(error, SB_DECODE_ERROR, "The discharge is malformed.");
+    struct sb_transaction *t = find(l, id.bytes, error);
+    if (t == NULL)
+        return false;
+    bool is_done = fail.number != 0 || commit(l->sb, t, error);
+    transaction_free(l->sb, t);
+    return is_done;
+}
+
+static bool on_message(struct sb_link *l, const struct amqp1_delivery *d, struct amqp1_state *state,
+                       struct sb_error *error) {
+    struct amqp1_message m;
+    if (amqp1_message_read(d->message, &m) && m.body.type == AMQP1_DESCRIBED) {
+        const struct amqp1_value fields = amqp1_unwrap(&m.body);
+        if (m.body.number == AMQP1_DECLARE)
+            return declare(l, &fields, state, error);
+        if (m.body.number == AMQP1_DISCHARGE)
+            return discharge(l, &fields, error);
+    }
+    return sb_fail(error, SB_DECODE_ERROR, "A coordinator accepts only declare and discharge.");
+}
+
+static bool on_attach(struct sb_link *l, const struct amqp1_attach *attach,
+                      struct sb_error *error) {
+    (void)attach;
+    (void)error;
+    amqp1_accept(l->amqp, REQUEST_BYTES_MAX, span_of(NULL, 0), span_of(NULL, 0));
+    return true;
+}
+
+static void on_release(struct sb_link *l) {
+    for (struct sb_transaction *t = LIST_FIRST(&l->connection->transactions), *next; t != NULL;
+         t = next) {
+        next = LIST_NEXT(t, in_connection);
+        if (t->coordinator == l)
+            transaction_free(l->sb, t);
+    }
+}
+
+const struct sb_link_type sb_coordinator = {
+    .attach = on_attach, .message = on_message, .release = on_release};

@@ -1,0 +1,17 @@
+/* Transactions (docs/decisions/0081-transactions.md). A client declares and discharges them over a coordinator link. They
+ * belong to its connection, and buffer their operations until the commit. Loop thread. */
+#pragma once
+
+#include "servicebus/send.h"
+#include "servicebus/settle.h"
+
+extern const struct sb_link_type sb_coordinator;
+
+/* These add an operation on the link's entity to the transaction `id`. If one fails, so does the commit. */
+bool sb_transaction_send(struct sb_link *l, const struct amqp1_delivery *d,
+                         struct sb_error *error) MUST_CHECK;
+bool sb_transaction_settle(struct sb_link *l, struct span id, const struct sb_lock *lock,
+                           const struct sb_settlement *s, struct sb_error *error) MUST_CHECK;
+/* `state` NULL removes it. */
+bool sb_transaction_set_state(struct sb_link *l, struct span id, struct span session,
+                              const struct span *state, struct sb_error *error) MUST_CHECK;
