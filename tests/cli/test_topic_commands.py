@@ -13,7 +13,7 @@ def test_example_of_the_manual(start):
     for line in example.splitlines():
         done = run(*shlex.split(line)[1:], "-o", "table", "--server", f"http://{server.host}:{server.port}")
         assert done.returncode == 0, done.stderr
-    assert [row.split() for row in done.stdout.splitlines()[1:]] == [["billing", "#", "{}"], ["shipping-eu", "eu.*", "{}"]]
+    assert [row.split() for row in done.stdout.splitlines()[1:]] == [["billing", "#", "{}", "-"], ["shipping-eu", "eu.*", "{}", "-"]]
 
 
 def test_lifecycle(cli):
