@@ -68,20 +68,22 @@ def add_line(table: Table, line: str, rates: tuple[list[float], list[float]], ta
               f">= {target:g}", statistics.median(ratios) >= target)
 
 
-def compare_with_emulator(settings: Any, table: Table, nixie: Any, batch: int, messages: int) -> None:
-    """The emulator gets a tenth of the messages, so that both runs take about as long."""
-    with Emulator(settings) as emulator:
-        warm_until_level(settings.quick, lambda: pubsub_rate(settings, emulator, messages // 10, batch))
-        rates = pairs(settings, lambda: pubsub_rate(settings, nixie, messages, batch),
-                      lambda: pubsub_rate(settings, emulator, messages // 10, batch))
+def compare_with_emulator(settings: Any, table: Table, nixie: Any, emulator: Emulator, batch: int, messages: int) -> None:
+    """The emulator gets fewer messages, so that both runs take about as long."""
+    def peer() -> float:
+        return pubsub_rate(settings, emulator, messages // 25, batch)
+
+    warm_until_level(settings.quick, peer)
+    rates = pairs(settings, lambda: pubsub_rate(settings, nixie, messages, batch), peer)
     add_line(table, f"cycles, batches of {batch}; peer: Google's emulator, in memory", rates, 5)
 
 
 def point_pubsub(settings: Any, table: Table) -> None:
-    messages = settings.scaled(500000)
+    messages = settings.scaled(300000)
     with NixieAmqp(settings) as nixie:
         warm_until_level(settings.quick, lambda: pubsub_rate(settings, nixie, messages // 5, BATCH))
         rates = pairs(settings, lambda: pubsub_rate(settings, nixie, messages, BATCH), lambda: amqp_rate(settings, nixie, messages))
         add_line(table, f"cycles, batches of {BATCH}; peer: Nixie's AMQP", rates, 0.5)
-        compare_with_emulator(settings, table, nixie, BATCH, messages)
-        compare_with_emulator(settings, table, nixie, 1, messages // 5)
+        with Emulator(settings) as emulator:
+            compare_with_emulator(settings, table, nixie, emulator, BATCH, messages)
+            compare_with_emulator(settings, table, nixie, emulator, 1, messages // 3)

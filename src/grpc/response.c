@@ -91,6 +91,9 @@ static int send_data(nghttp2_session *h2, nghttp2_frame *frame, const uint8_t *h
     if (conn_out_pending(session->conn) > CONN_OUT_HIGH)
         return NGHTTP2_ERR_WOULDBLOCK;
     struct buf *out = conn_out(session->conn);
+    if (out->cap - out->n < FRAME_HEADER_BYTES + n) /* grow once, not by doubling */
+        buf_reserve(out,
+                    session->unsent_bytes < CONN_OUT_HIGH ? session->unsent_bytes : CONN_OUT_HIGH);
     buf_add(out, header, FRAME_HEADER_BYTES);
     if (n > 0)
         buf_add(out, s->out.p + (s->sent - s->out_position), n);

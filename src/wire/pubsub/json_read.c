@@ -4,6 +4,7 @@
 #include "wire/pubsub/fields.h"
 
 #include <ctype.h>
+#include <math.h>
 #include <time.h>
 
 enum { NAME_BYTES = 64 };
@@ -259,7 +260,7 @@ static bool read_value(struct reader *r, const ProtobufCFieldDescriptor *f, cons
     if (json_is(v, JSON_INTEGER))
         return set_integer(r, f, json_integer(v), value);
     double real = json_is(v, JSON_REAL) ? json_number(v) : 0.5;
-    if (real > -0x1p53 && real < 0x1p53 && real == (double)(int64_t)real)
+    if (fabs(real) < 1e15 && real == (double)(int64_t)real)
         return set_integer(r, f, (int64_t)real, value);
     return fail_value(r, f, "an integer");
 }
