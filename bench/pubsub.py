@@ -13,6 +13,9 @@ from harness import PAYLOAD_BYTES, START_SECONDS_MAX, Server, Table, Trouble, co
 
 WINDOW = 512
 BATCH = 64
+# The emulator sends at most 2,000 messages per second on a stream, so it takes many streams to keep it busy.
+# Batch size, streams, and the messages of a run for Nixie and for the emulator:
+EMULATOR_LINES = ((BATCH, 64, 300000, 100000), (1, 64, 100000, 15000), (BATCH, 1, 300000, 3000))
 names = itertools.count()
 
 
@@ -47,11 +50,12 @@ class Emulator(Server):
         super().stop()
 
 
-def pubsub_rate(settings: Any, server: Any, messages: int, batch: int) -> float:
+def pubsub_rate(settings: Any, server: Any, messages: int, batch: int, streams: int = 1) -> float:
     program = settings.build / "bench/pubsub_load"
     cpu = server.cpu_seconds()
-    result = json.loads(run(program, server.address.rpartition(":")[2], f"cycles{next(names)}", messages, PAYLOAD_BYTES, WINDOW, batch))
-    note(f"{server.name}, batches of {batch}: {count(result['messages_per_second'])} cycles/s, "
+    port = server.address.rpartition(":")[2]
+    result = json.loads(run(program, port, f"cycles{next(names)}", messages, PAYLOAD_BYTES, WINDOW, batch, streams))
+    note(f"{server.name}, batch size {batch}, stream count {streams}: {count(result['messages_per_second'])} cycles/s, "
          f"{(server.cpu_seconds() - cpu) / messages * 1e6:.1f} us of CPU time each; the client was {result['generator_busy']:.0%} busy")
     return float(result["messages_per_second"])
 
@@ -68,14 +72,15 @@ def add_line(table: Table, line: str, rates: tuple[list[float], list[float]], ta
               f">= {target:g}", statistics.median(ratios) >= target)
 
 
-def compare_with_emulator(settings: Any, table: Table, nixie: Any, emulator: Emulator, batch: int, messages: int) -> None:
-    """The emulator gets fewer messages, so that both runs take about as long."""
+def compare_with_emulator(settings: Any, table: Table, nixie: Any, emulator: Emulator, line: tuple[int, int, int, int]) -> None:
+    batch, streams, messages, peer_messages = line
+
     def peer() -> float:
-        return pubsub_rate(settings, emulator, messages // 25, batch)
+        return pubsub_rate(settings, emulator, settings.scaled(peer_messages), batch, streams)
 
     warm_until_level(settings.quick, peer)
-    rates = pairs(settings, lambda: pubsub_rate(settings, nixie, messages, batch), peer)
-    add_line(table, f"cycles, batches of {batch}; peer: Google's emulator, in memory", rates, 5)
+    rates = pairs(settings, lambda: pubsub_rate(settings, nixie, settings.scaled(messages), batch, streams), peer)
+    add_line(table, f"cycles, batch size {batch}, stream count {streams}; peer: Google's emulator, in memory", rates, 5)
 
 
 def point_pubsub(settings: Any, table: Table) -> None:
@@ -83,7 +88,7 @@ def point_pubsub(settings: Any, table: Table) -> None:
     with NixieAmqp(settings) as nixie:
         warm_until_level(settings.quick, lambda: pubsub_rate(settings, nixie, messages // 5, BATCH))
         rates = pairs(settings, lambda: pubsub_rate(settings, nixie, messages, BATCH), lambda: amqp_rate(settings, nixie, messages))
-        add_line(table, f"cycles, batches of {BATCH}; peer: Nixie's AMQP", rates, 0.5)
+        add_line(table, f"cycles, batch size {BATCH}, stream count 1; peer: Nixie's AMQP", rates, 0.5)
         with Emulator(settings) as emulator:
-            compare_with_emulator(settings, table, nixie, emulator, BATCH, messages)
-            compare_with_emulator(settings, table, nixie, emulator, 1, messages // 3)
+            for line in EMULATOR_LINES:
+                compare_with_emulator(settings, table, nixie, emulator, line)

@@ -1,9 +1,9 @@
 /* pubsub_load: how many messages per second complete a Pub/Sub cycle over gRPC.
  *
- *   pubsub_load PORT NAME MESSAGES SIZE WINDOW BATCH
+ *   pubsub_load PORT NAME MESSAGES SIZE WINDOW BATCH STREAMS
  *
  * It creates the topic and subscription NAME on 127.0.0.1. One connection keeps WINDOW messages unconfirmed, in Publish calls of BATCH.
- * Another has a StreamingPull with WINDOW as its flow control. Like the SDKs, it answers each response with a ModifyAckDeadline call
+ * Another has STREAMS StreamingPulls, each with WINDOW as flow control. Like the SDKs, it answers each response with a ModifyAckDeadline call
  * and an Acknowledge call. The run ends when every acknowledgement is confirmed. Prints JSON. */
 #include "base/be.h"
 #include "base/clock.h"
@@ -35,12 +35,12 @@ struct client {
 struct call {
     struct buf request;
     size_t sent;
+    struct deframer deframer;
     bool is_stream, is_ok;
     uint64_t *counter, amount; /* added when the call succeeds */
 };
 
 static struct client publisher, subscriber;
-static struct deframer deframer;
 static char topic[300], subscription[300];
 static uint64_t confirmed, acknowledged, extended, created;
 
@@ -70,11 +70,12 @@ static nghttp2_nv field(const char *name, const char *value) {
                         NGHTTP2_NV_FLAG_NO_COPY_NAME | NGHTTP2_NV_FLAG_NO_COPY_VALUE};
 }
 
-/* A call without a counter is the stream. */
+/* A call without a counter is a stream. */
 static void start_call(struct client *client, const char *path, struct span message,
                        uint64_t *counter, uint64_t amount) {
     struct call *c = mem_alloc(sizeof *c);
     *c = (struct call){.is_stream = counter == NULL, .counter = counter, .amount = amount};
+    deframer_reset(&c->deframer);
     buf_init(&c->request, GRPC_PREFIX_BYTES + message.n);
     buf_add_byte(&c->request, 0);
     be_add32(&c->request, (uint32_t)message.n);
@@ -142,12 +143,12 @@ static void on_response(struct span response) {
 static int on_data(nghttp2_session *h2, uint8_t flags, int32_t id, const uint8_t *data, size_t n,
                    void *ctx) {
     (void)flags, (void)ctx;
-    const struct call *c = nghttp2_session_get_stream_user_data(h2, id);
+    struct call *c = nghttp2_session_get_stream_user_data(h2, id);
     struct span input = span_of(data, n), message;
     while (c->is_stream && input.n > 0) {
-        if (deframer_next(&deframer, &input, UINT32_MAX, &message) == DEFRAMED_MESSAGE) {
+        if (deframer_next(&c->deframer, &input, UINT32_MAX, &message) == DEFRAMED_MESSAGE) {
             on_response(message);
-            deframer.prefix_bytes = deframer.partial.n = 0;
+            c->deframer.prefix_bytes = c->deframer.partial.n = 0;
         }
     }
     return 0;
@@ -228,7 +229,7 @@ static void exchange(void) {
 
 /* -- the run --------------------------------------------------------------------------------- */
 
-static void subscribe(const char *name, uint64_t window) {
+static void subscribe(const char *name, uint64_t window, uint64_t streams) {
     snprintf(topic, sizeof topic, "projects/bench/topics/%s", name);
     snprintf(subscription, sizeof subscription, "projects/bench/subscriptions/%s", name);
     Ps__Topic t = PS__TOPIC__INIT;
@@ -244,7 +245,8 @@ static void subscribe(const char *name, uint64_t window) {
     start_call(&subscriber, SUBSCRIBER "CreateSubscription", encode(&s), &created, 1);
     while (created < 2)
         exchange();
-    start_call(&subscriber, SUBSCRIBER "StreamingPull", encode(&pull), NULL, 0);
+    for (uint64_t i = 0; i < streams; i++)
+        start_call(&subscriber, SUBSCRIBER "StreamingPull", encode(&pull), NULL, 0);
 }
 
 static void encode_batch(uint64_t size, uint64_t batch, struct buf *out) {
@@ -267,15 +269,14 @@ static uint64_t argument(const char *text, uint64_t max) {
 }
 
 int main(int argc, char **argv) {
-    require(argc == 7, "usage: pubsub_load PORT NAME MESSAGES SIZE WINDOW BATCH");
+    require(argc == 8, "usage: pubsub_load PORT NAME MESSAGES SIZE WINDOW BATCH STREAMS");
     uint64_t port = argument(argv[1], UINT16_MAX), messages = argument(argv[3], UINT32_MAX);
     uint64_t window = argument(argv[5], 100000);
     uint64_t batch = argument(argv[6], window < BATCH_MAX ? window : BATCH_MAX);
     struct buf request = {.max = SIZE_MAX};
-    deframer_reset(&deframer);
     client_open(&publisher, port);
     client_open(&subscriber, port);
-    subscribe(argv[2], window);
+    subscribe(argv[2], window, argument(argv[7], 100));
     encode_batch(argument(argv[4], 1 << 20), batch, &request);
 
     int64_t began_us = clock_monotonic_us();
