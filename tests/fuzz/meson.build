@@ -1,5 +1,7 @@
 # One target a grammar: NAME here is fuzz_NAME.c, with the corpus in corpus/NAME/.
 fuzz_targets = [
+  'amqp1_codec',
+  'amqp1_session',
   'amqp_content',
   'amqp_frame',
   'amqp_session',

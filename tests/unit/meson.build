@@ -4,6 +4,8 @@ unit_tests = [
   'alert',
   'alert_address',
   'alert_sign',
+  'amqp1_codec',
+  'amqp1_connection',
   'amqp_content',
   'amqp_frame',
   'amqp_table',

@@ -253,9 +253,8 @@ static void put_body(const struct amqp1_stored *s, struct span payload, struct b
     } else if (s->form == BODY_ENCODED && payload.n > 0 && amqp1_message_read(payload, &body) &&
                body.encoded_body.n == payload.n) {
         buf_add_span(out, payload);
-    } else if (payload.n == 0
-                   ? s->form != BODY_NONE
-                   : s->form != BODY_PARTS || !put_parts(&s->sections.body, payload, out)) {
+    } else if (s->form == BODY_PARTS ? !put_parts(&s->sections.body, payload, out)
+                                     : s->form != BODY_NONE || payload.n > 0) {
         put_data(payload, out);
     }
 }
