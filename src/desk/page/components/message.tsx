@@ -14,6 +14,7 @@ export const isDead = ({ status, death }: Message) => status === 'dead' || (stat
 export function MessageBadge({ message }: { message: Message }) {
   const { status } = message;
   if (isDead(message)) return <Badge tone="bad">Dead</Badge>;
+  if (status === 'pending' && message.deferred) return <Badge tone="info">Deferred</Badge>;
   if (status === 'pending')
     return <Badge tone="info">{message.retry_after ? 'Retrying' : message.available_at ? 'Scheduled' : 'Pending'}</Badge>;
   if (status === 'processing') return <Badge tone="info">In progress</Badge>;

@@ -141,7 +141,7 @@ function actionsOf({ message, queue, payload, tree, parked, original, copy }: Da
       },
     status === 'discarded' && { name: 'undo', label: 'Restore', shortcut: 'u', dialog: <RestoreDialog queue={queue} id={id} /> },
     isWaiting &&
-      Boolean(message.retry_after ?? message.available_at) && {
+      Boolean(message.retry_after ?? message.available_at ?? message.deferred) && {
         name: 'hurry',
         label: 'Deliver now',
         dialog: <DeliverNowDialog queue={queue} id={id} />,

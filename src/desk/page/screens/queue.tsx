@@ -35,6 +35,7 @@ const TABS: Record<string, { label: string; params: Params; timeLabel?: string; 
   work: { label: 'In progress', params: { status: 'processing' }, timeLabel: 'Lease ends', time: (m) => m.lease_expires_at },
   retry: { label: 'Retrying', params: { status: 'pending', kind: 'retry' }, timeLabel: 'Next attempt', time: (m) => m.retry_after },
   scheduled: { label: 'Scheduled', params: { status: 'pending', kind: 'scheduled' }, timeLabel: 'Due', time: (m) => m.available_at },
+  deferred: { label: 'Deferred', params: { status: 'pending', kind: 'deferred' } },
   held: { label: 'Behind a key', params: { status: 'pending', kind: 'held' } },
   parked: { label: 'Parked', params: { status: 'parked' } },
 };
@@ -115,7 +116,7 @@ function actionsOf({ queue, parkedKeys }: Data, id?: string): (Action | false)[]
   ];
 }
 
-function Messages({ tab, page }: Data) {
+function Messages({ queue, tab, page }: Data) {
   if (!page)
     return (
       <Card title="Messages">
@@ -123,8 +124,10 @@ function Messages({ tab, page }: Data) {
       </Card>
     );
   const { params, timeLabel = 'Enqueued', time = (m) => m.created_at } = TABS[tab];
+  const canDefer = tab === 'deferred' || queue.protocols?.servicebus != null;
+  const tabs = Object.fromEntries(Object.entries(TABS).filter(([name]) => name !== 'deferred' || canDefer));
   return (
-    <Card title="Messages" aside={<Tabs parameter="show" current={tab} tabs={TABS} />}>
+    <Card title="Messages" aside={<Tabs parameter="show" current={tab} tabs={tabs} />}>
       <FilterBox placeholder="Text, or key:acme payload.order:4711" error={page.error} />
       {page.result && (
         <Table
@@ -144,7 +147,7 @@ function Messages({ tab, page }: Data) {
               className: 'number wide',
               cell: (m) => (
                 <>
-                  {(tab === 'retry' || tab === 'scheduled') && <RowAction name="hurry" id={m.id} label="Deliver now" />}
+                  {['retry', 'scheduled', 'deferred'].includes(tab) && <RowAction name="hurry" id={m.id} label="Deliver now" />}
                   <RowAction name="cancel" id={m.id} label="Cancel" />
                 </>
               ),
