@@ -1,5 +1,6 @@
 # Programs of `make bench`: NAME here is NAME.c.
 bench_programs = [
+  'amqp1_load',
   'dead',
   'fsync_probe',
   'kafka_probe',

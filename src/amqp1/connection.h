@@ -87,12 +87,12 @@ struct amqp1_connection {
     enum amqp1_phase phase;
     bool is_closed_by_peer;               /* with a close frame */
     char condition[64], description[256]; /* why it was closed, by either end; or empty */
-    size_t partial_bytes;                 /* of incomplete incoming messages */
+    uint32_t session_count, link_count;
+    size_t partial_bytes; /* of incomplete incoming messages */
 
     struct amqp1_config config;
     struct buf out;
     struct id_table local_sessions, remote_sessions; /* by channel */
-    uint32_t link_count;
     size_t backlog_bytes;
     uint32_t peer_frame_bytes_max, peer_idle_timeout_ms;
     uint16_t peer_channel_max;

@@ -122,6 +122,7 @@ static struct amqp1_session *session_new(struct amqp1_connection *c, int64_t rem
     s->peer_handle_max = AMQP1_SESSION_LINKS_MAX - 1;
     buf_init(&s->backlog, SIZE_MAX);
     id_table_set(&c->local_sessions, channel, s);
+    c->session_count++;
     struct amqp1_frame f = {.kind = AMQP1_BEGIN,
                             .begin = {.remote_channel = remote_channel,
                                       .incoming_window = AMQP1_WINDOW,
@@ -168,6 +169,7 @@ void amqp1_session_free(struct amqp1_session *s, const struct amqp1_error *error
     (void)amqp1_output(c); /* `accepting` may point to this session */
     amqp1_write(c, &(struct amqp1_frame){.kind = AMQP1_END, .channel = s->channel}, &c->out);
     id_table_set(&c->local_sessions, s->channel, NULL);
+    c->session_count--;
     id_table_release(&s->local_links);
     id_table_release(&s->remote_links);
     c->backlog_bytes -= s->backlog.n;

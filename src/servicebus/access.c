@@ -198,6 +198,12 @@ bool sb_access_add_password(struct servicebus *sb, struct sb_access *a, struct s
 
 /* -- authorization --------------------------------------------------------------------------- */
 
+struct span sb_access_name(const struct servicebus *sb, const struct sb_access *a) {
+    if (a->grants != NULL)
+        return principal_name(sb->service, &a->grants->principal);
+    return is_unverified(sb, a) ? guest.user : span_str("");
+}
+
 bool sb_access_is_authenticated(const struct servicebus *sb, const struct sb_access *a) {
     return a->grants != NULL || is_unverified(sb, a);
 }

@@ -35,6 +35,8 @@ bool sb_access_add_password(struct servicebus *sb, struct sb_access *a, struct s
 /* Removes the grants that are no longer valid. True if one of them was revoked, not merely expired. */
 bool sb_access_renew(struct servicebus *sb, struct sb_access *a);
 
+/* The name of the newest credential, or empty. */
+struct span sb_access_name(const struct servicebus *sb, const struct sb_access *a);
 bool sb_access_is_authenticated(const struct servicebus *sb, const struct sb_access *a);
 /* The principal that may perform the action on the entity, or NULL. Valid until the grants change. */
 const struct principal *sb_access_find(const struct servicebus *sb, const struct sb_access *a,

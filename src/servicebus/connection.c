@@ -18,7 +18,8 @@
 
 enum {
     IDLE_TIMEOUT_MS = 240000,
-    AUTHENTICATION_MS = 20000, /* from the open frame to the first token */
+    AUTHENTICATION_MS = 20000,          /* from the open frame to the first token */
+    UNAUTHENTICATED_ENDPOINTS_MAX = 64, /* sessions and links before the first token */
     OUTPUT_KEEP_BYTES = 512 * 1024,
 };
 
@@ -51,8 +52,11 @@ bool sb_connection_is_congested(struct sb_connection *c) {
 }
 
 static bool must_pause(const struct sb_connection *c) {
+    size_t unsent_max = c->was_authenticated
+                            ? LIMIT_AMQP_PRESSED + c->sb->service->limits.payload_bytes_most
+                            : CONN_OUT_HIGH;
     return c->stall.link != NULL || reservation_is_waiting(&c->reservation) ||
-           unsent_bytes(c) > LIMIT_AMQP_PRESSED + c->sb->service->limits.payload_bytes_most;
+           unsent_bytes(c) > unsent_max;
 }
 
 static void resume(struct sb_connection *c) {
@@ -125,11 +129,10 @@ void sb_connection_close(struct sb_connection *c, const char *condition, const c
 void sb_connection_log_failure(struct sb_connection *c, const char *what,
                                const struct sb_error *error) {
     struct service *s = c->sb->service;
-    const struct sb_grant *grant = c->access.grants;
     const struct failed_request f = {
         .protocol = "servicebus",
         .peer = conn_peer(c->conn),
-        .user = grant != NULL ? principal_name(s, &grant->principal) : span_of(NULL, 0),
+        .user = sb_access_name(c->sb, &c->access),
         .what = span_str(what),
         .why = span_str(error->description),
         .code = (unsigned)sb_error_status(error),
@@ -140,6 +143,7 @@ void sb_connection_log_failure(struct sb_connection *c, const char *what,
 
 void sb_connection_reauthorize(struct sb_connection *c) {
     bool needs_deadline = !sb_access_is_authenticated(c->sb, &c->access);
+    c->was_authenticated |= !needs_deadline;
     if (c->amqp.phase == AMQP1_OPENED && needs_deadline != c->has_deadline) {
         c->has_deadline = needs_deadline;
         conn_set_deadline(c->conn, needs_deadline ? AUTHENTICATION_MS : 0);
@@ -202,6 +206,10 @@ static void receive(struct sb_connection *c) {
             break;
         frames++;
         reserve_partial(c);
+        if (!c->was_authenticated &&
+            c->amqp.session_count + c->amqp.link_count > UNAUTHENTICATED_ENDPOINTS_MAX)
+            amqp1_close(&c->amqp, "amqp:unauthorized-access",
+                        "too many sessions and links before the first token");
     }
     sb_completions_flush(c->sb);
     sb_connection_touch(c);
@@ -292,6 +300,7 @@ static bool on_opened(struct conn *conn, void *listener_ctx) {
     amqp1_connection_init(&c->amqp, &config, c);
     c->sb = sb;
     c->conn = conn;
+    c->connected_at = service_now(s);
     c->access.is_local = sb_peer_is_local(conn_peer(conn));
     c->commit.done = on_commit;
     c->stall.done = on_stall;

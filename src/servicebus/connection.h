@@ -11,12 +11,13 @@ struct sb_connection {
     struct servicebus *sb;
     struct conn *conn;
     struct sb_access access;
+    int64_t connected_at;
     LIST_HEAD(, sb_link) links;
     LIST_HEAD(, sb_transaction) transactions;
 
     /* Private to connection.c. */
     LIST_ENTRY(sb_connection) in_all, in_dirty;
-    bool is_dirty, is_paused, is_starved, has_deadline;
+    bool is_dirty, is_paused, is_starved, has_deadline, was_authenticated;
     struct barrier_waiter commit, stall;
     size_t waiting_bytes; /* the front of the output that `commit` waits for */
     size_t seen_bytes;    /* the front of the output that needs no more than `seen_position` */

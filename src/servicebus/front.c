@@ -2,6 +2,7 @@
 #include "servicebus/servicebus.h"
 
 #include "base/mem.h"
+#include "servicebus/directory.h"
 #include "servicebus/receive.h"
 #include "servicebus/session.h"
 #include "servicebus/settings.h"
@@ -29,6 +30,7 @@ static void *start(struct service *s, const void *settings) {
     buf_init(&sb->additions, SIZE_MAX);
     buf_init(&sb->reply_body, SIZE_MAX);
     s->amqp_guest = (struct amqp_guest){.protocol = &sb_protocol, .ctx = sb, .accepts = is_amqp1};
+    sb_directory_register(sb);
     return sb;
 }
 
@@ -43,6 +45,7 @@ static void release(void *self) {
     struct servicebus *sb = self;
     assert(LIST_EMPTY(&sb->connections));
     sb->service->amqp_guest = (struct amqp_guest){0};
+    sb_directory_unregister(sb);
     release_scratch(sb);
     free(sb);
 }

@@ -10,8 +10,6 @@
 
 #include <stdlib.h>
 
-enum { UNAUTHENTICATED_LINKS_MAX = 16 };
-
 static void link_free(struct sb_link *l) {
     sb_completions_flush(l->sb);
     if (l->type != NULL && l->type->release != NULL)
@@ -35,14 +33,6 @@ bool sb_link_require(const struct sb_link *l, enum action action, struct sb_erro
 
 /* -- attach ---------------------------------------------------------------------------------- */
 
-static unsigned count_links(const struct sb_connection *c, unsigned max) {
-    unsigned n = 0;
-    for (const struct sb_link *l = LIST_FIRST(&c->links); l != NULL && n < max;
-         l = LIST_NEXT(l, in_connection))
-        n++;
-    return n;
-}
-
 /* A client sends via another entity only to share a transaction with it, and here any entities may share one. */
 static struct span address_of(const struct amqp1_attach *attach) {
     if (attach->role != AMQP1_SENDER)
@@ -57,10 +47,6 @@ static struct span address_of(const struct amqp1_attach *attach) {
 static bool route(struct sb_link *l, const struct amqp1_attach *attach, struct sb_error *error) {
     bool is_sender = attach->role == AMQP1_SENDER;
     const struct amqp1_terminus *terminus = is_sender ? &attach->target : &attach->source;
-    if (!sb_access_is_authenticated(l->sb, &l->connection->access) &&
-        count_links(l->connection, UNAUTHENTICATED_LINKS_MAX + 1) > UNAUTHENTICATED_LINKS_MAX)
-        return sb_fail(error, SB_UNAUTHORIZED,
-                       "Unauthorized access. Put a token before opening more links.");
     if (terminus->kind == AMQP1_COORDINATOR) {
         l->type = &sb_coordinator;
         return true;

@@ -35,6 +35,8 @@ struct sb_link {
     struct sb_session *session; /* or NULL */
     bool is_polled;
     TAILQ_ENTRY(sb_link) in_polled;
+    bool is_consumer; /* in sb->consumers */
+    struct hash_link by_queue;
     uint32_t worker;
     char worker_name[LIMIT_WORKER + 1];
 

@@ -3,6 +3,7 @@ core_sources += files(
   'address.c',
   'cbs.c',
   'connection.c',
+  'directory.c',
   'encode.c',
   'errors.c',
   'front.c',

@@ -6,6 +6,7 @@
 #include "engine/dead_letters/letter_leases.h"
 #include "engine/queues.h"
 #include "engine/routing/topology.h"
+#include "servicebus/directory.h"
 #include "servicebus/session.h"
 #include "servicebus/settle.h"
 
@@ -221,6 +222,7 @@ static void join_workers(struct sb_link *l, const struct amqp1_attach *attach) {
                                    .address = span_str(conn_peer(c->conn)),
                                    .client = span_str(c->client)};
     l->worker = workers_join(&s->workers, service_now(s), &who);
+    sb_directory_add_consumer(l);
 }
 
 static bool on_attach(struct sb_link *l, const struct amqp1_attach *attach,
@@ -243,6 +245,7 @@ static bool on_attach(struct sb_link *l, const struct amqp1_attach *attach,
 static void on_release(struct sb_link *l) {
     sb_session_release(l);
     stop_waiting(l);
+    sb_directory_remove_consumer(l);
     workers_leave(&l->sb->service->workers, l->worker);
 }
 

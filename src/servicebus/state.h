@@ -2,6 +2,7 @@
 #pragma once
 
 #include "engine/messages.h"
+#include "service/connections.h"
 #include "service/service.h"
 #include "wire/amqp1/convert.h"
 
@@ -23,6 +24,8 @@ struct servicebus {
     LIST_HEAD(, sb_connection) connections;
     LIST_HEAD(, sb_connection) dirty; /* have output or a state change for sb_connections_flush */
     unsigned connection_count, link_count;
+    struct connection_directory directory;
+    struct hash_table consumers; /* the receivers of queues, by the queue's name */
 
     /* Receivers that no queue wakes: those of dead letters, and those that found the disk full. */
     TAILQ_HEAD(, sb_link) polled;

@@ -106,7 +106,7 @@ def test_links_end_with_their_token(amqp, admin):
 
 
 def test_few_links_before_a_token(amqp):
-    for _ in range(16):
+    for _ in range(63):
         amqp.sender("$cbs")
     assert not may(amqp.sender, "$cbs")
 

@@ -52,8 +52,9 @@ def test_a_message_is_unchanged_after_redrive_export_and_import(amqp, http, queu
     received.dead_letter("Reason")
 
     letter, = http.letters(f"queue:{queue.name}", exact="yes")
+    del letter["created_at"]
     copy = create_queue(http, f"{queue.name}-copy")
-    http.take_in(copy.name, [letter], new_ids=True)
+    http.take_in(copy.name, [{**letter, "created_at_ms": letter["created_at_ms"] - 1}], new_ids=True)  # else it is a known letter
     for q in (queue, copy):
         q.replay(q.list(status="dead")[0])
         assert sender_parts(amqp.receiver(q.name).receive()) == expected

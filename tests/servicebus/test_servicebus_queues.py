@@ -234,6 +234,9 @@ def test_a_deleted_queue_ends_its_links_and_stays_deleted(amqp, http, queue):
 def test_receivers_are_listed(amqp, http, queue):
     amqp.receiver(queue.name, properties={"com.microsoft:receiver-name": "billing"})
     assert [(w["worker"], w["protocol"]) for w in http.get(f"/workers?queue={queue.name}").json["workers"]] == [("billing", "servicebus")]
+    assert "AMQP 1.0" in [c["protocol"] for c in http.get("/api/connections").json]
+    assert queue.name in [c["queue"]["name"] for c in http.get("/api/consumers").json]
+    assert http.get(f"/api/queues/%2F/{queue.name}").json["consumers"] == 1
 
 
 def test_answers_survive_a_kill_and_a_stop_says_why(start):
