@@ -14,9 +14,9 @@ def add_lines(table: Table, peer: str, ours: list[Result], peers: list[Result], 
     ratios = [a[0] / b[0] for a, b in zip(ours, peers, strict=True)]
     rates = [f"{count(statistics.median(rate for rate, _ in results))}/s" for results in (ours, peers)]
     times = [f"{statistics.median(cpu for _, cpu in results):.1f} us" for results in (ours, peers)]
-    table.add("servicebus", f"AMQP 1.0 cycles, window {WINDOW}; peer: {peer}", *rates, spread(ratios), f">= {least:g} x",
+    table.add("servicebus", f"AMQP 1.0 cycles, window {WINDOW}; peer: {peer}", rates[0], rates[1], spread(ratios), f">= {least:g} x",
               statistics.median(ratios) >= least)
-    table.add("", "  processor time of the server per cycle", *times)
+    table.add("", "  processor time of the server per cycle", times[0], times[1])
 
 
 def point_servicebus(settings: Any, table: Table) -> None:
