@@ -4,9 +4,10 @@ import uuid
 import pytest
 from proton import symbol, timestamp
 
+from lib.access import SERVER_TOKEN
 from lib.client import T0, Client
 from lib.server import Server
-from lib.servicebus import Connection, Refused, create_queue, message
+from lib.servicebus import Connection, Refused, create_queue, message, sas
 from lib.servicebus_operations import T0_MS, Management, longs, move_clock, sequence, uuids
 
 ACTIVE, DEFERRED, SCHEDULED = range(3)
@@ -146,3 +147,19 @@ def test_bad_requests(node, operation, arguments, condition):
     with pytest.raises(Refused, match=condition):
         node(operation, **arguments)
     assert node.peek() == []
+
+
+def test_the_right_to_send_allows_only_scheduling(tmp_path):
+    with Server(tmp_path / "data", "--token", SERVER_TOKEN, "--amqp-user", "shop:secret", "--amqp-permission", "shop / ^$ ^q$ ^$",
+                "--servicebus-key", "Send:key:shop", amqp="127.0.0.1:0") as server:
+        create_queue(Client(server, now=T0, token=SERVER_TOKEN), "q")
+        with Connection(server) as amqp:
+            with pytest.raises(Refused, match="unauthorized-access"):
+                schedule(Management(amqp, "q"), 30, b"x")
+            assert amqp.put_token("q", sas("Send", "key")) == 202
+            node = Management(amqp, "q")
+            node("cancel-scheduled-message", sequence_numbers=longs(*schedule(node, 30, b"x")))
+            for operation in ("peek-message", "receive-by-sequence-number", "update-disposition", "renew-lock", "renew-session-lock",
+                              "get-session-state", "set-session-state", "get-message-sessions"):
+                with pytest.raises(Refused, match="unauthorized-access"):
+                    node(operation)
