@@ -6,6 +6,7 @@
 #include "engine/dead_letters/letter_leases.h"
 #include "engine/key_locks.h"
 #include "engine/lookup.h"
+#include "engine/storage/memory.h"
 #include "engine/transaction.h"
 #include "model/policy/servicebus_settings.h"
 
@@ -219,7 +220,9 @@ static void a_locked_key_belongs_to_its_holder(void) {
 
     static const char large[200 * 1024];
     struct span state = span_of(large, sizeof large);
+    engine_limit_memory(r.engine, engine_memory(r.engine).used_bytes + 1);
     CHECK(engine_key_state_put(r.engine, r.now, s("q"), s("c"), &state) == OK);
+    CHECK(engine_key_state_put(r.engine, r.now, s("q"), s("d"), &state) == ERR_MEMORY_FULL);
     CHECK(lists(&r, (struct key_list){.count = 9}, "cab"));
     CHECK(lists(&r, (struct key_list){.skip = 1, .count = 1}, "a"));
     CHECK(lists(&r, (struct key_list){.since = r.now - 1, .count = 9}, "c"));

@@ -61,6 +61,8 @@ void apply_key_state(struct engine_state *st, const struct record_key_state *r, 
     struct queue *q = queue_of_record(st, r->queue);
     struct key_entry *k = need_entry(q, hash64(r->key, q->number));
     st->live_bytes -= k->record_bytes;
+    st->key_states -= k->position != 0;
+    st->key_states += r->updated_at != 0;
     k->updated_at = r->updated_at;
     k->position = r->updated_at ? position : 0;
     k->record_bytes = r->updated_at ? bytes : 0;
@@ -79,6 +81,7 @@ enum err apply_key_state_record(struct engine_state *st, const struct log_record
 void key_table_clear(struct engine_state *st, struct queue *q) {
     for (struct key_entry *k = NULL; (k = key_entry_next(q, k));) {
         st->live_bytes -= k->record_bytes;
+        st->key_states -= k->position != 0;
         if (!k->lock)
             continue;
         k->lock->wake(k->lock);

@@ -383,7 +383,7 @@ struct engine_state {
     uint32_t line_count, line_cap, free_line;
     struct hash_index lines_by_key;
     struct key_holds key_holds;
-    uint64_t parked_keys; /* by hand, in all queues */
+    uint64_t parked_keys, key_states; /* parked by hand; with a state: in all queues */
 
     struct crowd_of_key *crowds;
     uint32_t crowd_count, crowd_cap, free_crowd;

@@ -29,7 +29,7 @@ static_assert(sizeof(struct slot) + sizeof(struct extra) + sizeof(struct letter)
 static uint64_t used_bytes(const struct engine_state *st) {
     uint64_t keys = (uint64_t)st->by_key.count + st->lines_by_key.count + st->crowds_by_key.count;
     uint64_t routes = (uint64_t)st->topology.live_exchanges + st->topology.live_bindings;
-    return st->messages * MESSAGE_BYTES + keys * KEY_BYTES +
+    return st->messages * MESSAGE_BYTES + (keys + st->key_states) * KEY_BYTES +
            (uint64_t)st->key_holds.count * KEY_HOLD_BYTES +
            (uint64_t)st->topology.keys.by_hash.count * TOPIC_KEY_BYTES +
            (uint64_t)st->live_queues * QUEUE_BYTES + routes * ROUTE_BYTES;
