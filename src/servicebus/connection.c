@@ -18,8 +18,9 @@
 
 enum {
     IDLE_TIMEOUT_MS = 240000,
-    AUTHENTICATION_MS = 20000,          /* from the open frame to the first token */
-    UNAUTHENTICATED_ENDPOINTS_MAX = 64, /* sessions and links before the first token */
+    AUTHENTICATION_MS = 20000,           /* from the open frame to the first token */
+    UNAUTHENTICATED_ENDPOINTS_MAX = 64,  /* sessions and links before the first token */
+    CONGESTED_BYTES = 2 * CONN_OUT_HIGH, /* deliveries stop here, and resume at CONN_OUT_HIGH */
     OUTPUT_KEEP_BYTES = 512 * 1024,
 };
 
@@ -46,7 +47,7 @@ bool sb_connection_has_output(struct sb_connection *c) {
 }
 
 bool sb_connection_is_congested(struct sb_connection *c) {
-    bool is_congested = unsent_bytes(c) > CONN_OUT_HIGH;
+    bool is_congested = unsent_bytes(c) > CONGESTED_BYTES;
     c->is_starved |= is_congested;
     return is_congested;
 }

@@ -12,8 +12,9 @@ enum { MESSAGE_ACTIVE, MESSAGE_DEFERRED, MESSAGE_SCHEDULED };
 
 static void reorder(const uint8_t *from, enum sb_token_form form, uint8_t *to) {
     static const uint8_t swapped[] = {3, 2, 1, 0, 5, 4, 7, 6};
-    for (size_t i = 0; i < AMQP1_UUID_BYTES; i++)
-        to[i] = from[form == SB_TOKEN_TAG && i < sizeof swapped ? swapped[i] : i];
+    memcpy(to, from, AMQP1_UUID_BYTES);
+    for (size_t i = 0; form == SB_TOKEN_TAG && i < sizeof swapped; i++)
+        to[i] = from[swapped[i]];
 }
 
 void sb_lock_write(const struct sb_lock *lock, enum sb_token_form form,

@@ -170,9 +170,10 @@ static void put_properties(const struct message_view *m, const struct amqp1_stor
     struct amqp1_items fields = amqp1_items_of(&s->sections.properties);
     amqp1_put_descriptor(out, AMQP1_PROPERTIES);
     size_t mark = amqp1_begin_list(out);
+    struct amqp1_value field = {0};
     for (unsigned i = 0; i < AMQP1_PROPERTY_FIELDS; i++) {
-        struct amqp1_value field;
-        (void)amqp1_next(&fields, &field);
+        if (field.type != AMQP1_NULL || fields.left > 0)
+            (void)amqp1_next(&fields, &field);
         bool is_symbol = i == AMQP1_CONTENT_TYPE || i == AMQP1_CONTENT_ENCODING;
         if (i == AMQP1_ABSOLUTE_EXPIRY_TIME && m->expires_at > 0)
             amqp1_put_timestamp(out, m->expires_at);

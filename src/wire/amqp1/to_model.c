@@ -148,7 +148,6 @@ static void add_section(struct buf *out, uint64_t descriptor, const struct amqp1
 static void write_native(struct amqp1_converter *c, const struct amqp1_message *m,
                          enum body_form form) {
     struct buf *out = &c->native;
-    buf_clear(out);
     buf_add_byte(out, (uint8_t)form);
     add_section(out, AMQP1_HEADER, &m->header);
     add_section(out, AMQP1_MESSAGE_ANNOTATIONS, &m->annotations);
@@ -251,6 +250,12 @@ static int64_t ttl_of(const struct amqp1_value *ttl, const struct amqp1_value *f
     return ms > 0 ? (int64_t)ms : 1;
 }
 
+/* Such a header is what a message without a native part is delivered with. */
+static bool is_merely_durable(const struct amqp1_value *header) {
+    return header[AMQP1_DURABLE].type == AMQP1_BOOLEAN && header[AMQP1_DURABLE].number == 1 &&
+           header[AMQP1_PRIORITY].type == AMQP1_NULL && header[AMQP1_TTL].type == AMQP1_NULL;
+}
+
 const char *amqp1_to_model(struct amqp1_converter *c, const struct amqp1_message *m,
                            struct message_new *ret, struct span *ret_id) {
     struct amqp1_value header[AMQP1_TTL + 1], fields[AMQP1_GROUP_ID + 1];
@@ -275,7 +280,11 @@ const char *amqp1_to_model(struct amqp1_converter *c, const struct amqp1_message
         p.priority = (uint8_t)header[AMQP1_PRIORITY].number;
     }
     enum body_form form = body_form_of(m);
-    write_native(c, m, form);
+    buf_clear(&c->native);
+    if (form != BODY_DATA ||
+        c->exact.n + m->annotations.count + m->properties.count + m->footer.count > 0 ||
+        !is_merely_durable(header))
+        write_native(c, m, form);
     struct span payload = form == BODY_PARTS     ? join_parts(c, m->encoded_body)
                           : form == BODY_ENCODED ? m->encoded_body
                                                  : m->body.bytes;
@@ -332,7 +341,9 @@ const char *amqp1_change_properties(struct amqp1_converter *c, const struct mess
     const char *error = add_headers(c, changes, is_skipped, list);
     if (error != NULL)
         return error;
-    write_native(c, &s.sections, s.form);
+    buf_clear(&c->native);
+    if (s.is_native || c->exact.n > 0)
+        write_native(c, &s.sections, s.form);
     buf_add_span(&c->native, s.sections.encoded_body);
     s.properties.has |= PROPERTY_HEADERS;
     s.properties.headers = buf_span(list);
