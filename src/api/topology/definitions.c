@@ -164,9 +164,9 @@ static const char *const of_exchange[] = {"name",      "vhost",           "type"
 static const char *const of_queue[] = {"name",      "vhost",           "type",
                                        "durable",   "auto_delete",     "exclusive",
                                        "arguments", "nixie_arguments", NULL};
-static const char *const of_binding[] = {"source",           "vhost",          "destination",
-                                         "destination_type", "routing_key",    "arguments",
-                                         "nixie_arguments",  "properties_key", NULL};
+static const char *const of_binding[] = {
+    "source",    "vhost",           "destination",    "destination_type", "routing_key",
+    "arguments", "nixie_arguments", "properties_key", "source_vhost",     NULL};
 
 /* In the order of the work: what an entry needs comes before it. */
 static const struct {
