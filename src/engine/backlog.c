@@ -166,3 +166,57 @@ struct backlog_change backlog_follow_policy(struct queue *q, const struct policy
     q->backlog_resume_at = 0;
     return c;
 }
+
+/* -- forwarded dead letters ------------------------------------------------------------------ */
+
+static enum err keep_letter(struct engine *e, const struct slot *s, int64_t now) {
+    if (!log_has_room(e->log, LOG_USE_SETTLE, LOG_STATE_ROOM))
+        return ERR_DISK_FULL;
+    struct record_state r = change_of(e, s, now, EVENT_NONE);
+    r.image.state = STATE_DEAD;
+    r.image.is_retry = true; /* for letter_is_moved */
+    r.image.is_alone = r.image.in_company = r.image.is_deferred = false;
+    r.image.next_at = 0;
+    emit_state(e, &r);
+    return OK;
+}
+
+/* Letters that consumers hold are in no set of their group. The cursor wraps, because claims continue between steps. */
+static enum err keep_claimed_letters(struct engine *e, const struct queue *q, int64_t now,
+                                     uint64_t *cursor, uint32_t budget) {
+    const struct engine_state *st = &e->st;
+    enum err err = OK;
+    for (; err == OK && budget > 0; budget--) {
+        uint32_t i = set_after(st, q, SET_PROCESSING, 0, *cursor);
+        *cursor = i ? slot_arrival(st, slot_at(st, i)) : 0;
+        if (!i)
+            break;
+        const struct letter *l = slot_letter(st, slot_at(st, i));
+        if (l && l->group && l->dead_seq)
+            err = keep_letter(e, slot_at(st, i), now);
+    }
+    return err;
+}
+
+enum err engine_backlog_keep_letters(struct engine *e, int64_t now, struct span queue,
+                                     uint64_t *cursor, bool *ret_is_done) {
+    const struct engine_state *st = &e->st;
+    const struct queue *q = queue_in_use(st, queue);
+    if (!q)
+        return ERR_NO_QUEUE;
+    uint32_t budget = LIMIT_TICK_MESSAGES;
+    uint64_t claimed = 0;
+    for (uint32_t place = q->first_group; place; place = group_at(st, place)->next_of_queue) {
+        const struct group *g = group_at(st, place);
+        claimed += g->in_flight;
+        for (uint32_t i; budget > 0 && (i = letters_first(st, &g->moved)); budget--) {
+            enum err err = keep_letter(e, slot_at(st, letter_at(st, i)->slot), now);
+            if (err != OK)
+                return err;
+        }
+    }
+    enum err err = claimed > 0 ? keep_claimed_letters(e, q, now, cursor, budget) : OK;
+    if (err == OK)
+        *ret_is_done = claimed == 0 && q->moved_letters == 0;
+    return err;
+}

@@ -1,4 +1,4 @@
-/* Applying a policy change to the messages that are already in a queue. A message copies the queue's time to live and
+/* Changing the messages that are already in a queue, in bounded steps. A message copies the queue's time to live and
  * max_retries when it is accepted, so engine_queue_put alone affects only new messages. */
 #pragma once
 
@@ -14,6 +14,12 @@
  * restart. That needs record format 3; without it, repeating the update completes it. */
 enum err engine_backlog_update(struct engine *e, int64_t now, struct span queue,
                                const struct policy *policy, struct backlog_update *u) MUST_CHECK;
+
+/* One bounded step of taking forwarded dead letters out of the backlog, so that they survive engine_queue_vacate and a
+ * purge. They become dead in this queue, and keep their owner and cause. Zero *cursor before the first step.
+ * ERR_NO_QUEUE, ERR_DISK_FULL. */
+enum err engine_backlog_keep_letters(struct engine *e, int64_t now, struct span queue,
+                                     uint64_t *cursor, bool *ret_is_done) MUST_CHECK;
 
 /* Internal to src/engine/: one step of the queue's pending change. After an error, its timer retries. */
 struct queue;

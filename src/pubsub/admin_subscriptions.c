@@ -1,16 +1,14 @@
 /* The calls that manage subscriptions. */
 #include "pubsub/admin.h"
 
-#include "base/mem.h"
 #include "engine/backlog.h"
 #include "engine/routing/topics.h"
+#include "engine/sources/sources.h"
 #include "model/predicate/binding_filter.h"
 #include "pubsub/data.h"
 #include "pubsub/subscription_draft.h"
 #include "pubsub/subscription_view.h"
 #include "push/push.h"
-
-#include <stdlib.h>
 
 /* Call after a subscription was created, changed or deleted. */
 static void notify(struct rpc *c, struct span queue) {
@@ -166,43 +164,74 @@ void pubsub_modify_push_config(struct rpc *c) {
 
 /* -- deleting and detaching ------------------------------------------------------------------ */
 
-void pubsub_delete_subscription(struct rpc *c) {
-    const Ps__NameRequest *request = c->request;
-    const struct act act = rpc_act(c);
-    struct pubsub_subscription s;
-    if (!pubsub_subscription_resolve(c, request->name, ACTION_CONFIGURE, &s))
-        return;
-    enum err e = engine_queue_vacate(c->service->engine, c->now, scoped_span(&s.name), &act);
-    if (e == ERR_IN_USE) {
-        (void)rpc_fail(c, GRPC_FAILED_PRECONDITION,
-                       "The queue belongs to a source. Remove it with nixie source remove.");
-    } else if (rpc_check(c, e)) {
-        notify(c, scoped_span(&s.name));
-        rpc_reply(c, NULL);
-    }
-}
-
-struct detachment {
+struct removal {
     struct scoped_name queue;
+    uint64_t letter_cursor;
     struct purge purge;
 };
 
-static void on_detach_cancelled(struct rpc *c) {
-    free(c->user);
+static void on_removal_cancelled(struct rpc *c) {
+    (void)c; /* each step can be repeated, so a retry completes the call */
 }
 
-static void purge_backlog(struct rpc *c) {
-    struct detachment *d = c->user;
-    const struct act act = rpc_act(c);
-    enum err e = engine_queue_purge_some(c->service->engine, c->now, scoped_span(&d->queue), &act,
-                                         &d->purge);
-    if (e == OK && !d->purge.is_over) {
+static void begin_removal(struct rpc *c, const struct pubsub_subscription *s,
+                          const struct rpc_hooks *hooks) {
+    struct removal *r = rpc_alloc(c, sizeof *r);
+    /* The cursor starts past the dead letters, so that the purge keeps the expired ones. */
+    *r = (struct removal){.queue = s->name,
+                          .purge = {.scope = PURGE_ALL, .dead_cursor = UINT64_MAX}};
+    rpc_defer(c, hooks, r);
+    hooks->step(c);
+}
+
+/* Returns false if the call has failed or needs another step. */
+static bool keep_letters(struct rpc *c, struct removal *r) {
+    bool is_done;
+    if (!rpc_check(c,
+                   engine_backlog_keep_letters(c->service->engine, c->now, scoped_span(&r->queue),
+                                               &r->letter_cursor, &is_done)))
+        return false;
+    if (!is_done)
         rpc_continue(c);
-        return;
-    }
-    free(d);
-    if (rpc_check(c, e))
+    return is_done;
+}
+
+static void delete_step(struct rpc *c) {
+    struct removal *r = c->user;
+    const struct act act = rpc_act(c);
+    const struct span queue = scoped_span(&r->queue);
+    if (keep_letters(c, r) &&
+        rpc_check(c, engine_queue_vacate(c->service->engine, c->now, queue, &act))) {
+        notify(c, queue);
         rpc_reply(c, NULL);
+    }
+}
+
+void pubsub_delete_subscription(struct rpc *c) {
+    static const struct rpc_hooks hooks = {.cancelled = on_removal_cancelled, .step = delete_step};
+    const Ps__NameRequest *request = c->request;
+    struct pubsub_subscription s;
+    struct source_view source;
+    if (!pubsub_subscription_resolve(c, request->name, ACTION_CONFIGURE, &s))
+        return;
+    if (engine_source(c->service->engine, scoped_span(&s.name), &source))
+        (void)rpc_fail(c, GRPC_FAILED_PRECONDITION,
+                       "The queue belongs to a source. Remove it with nixie source remove.");
+    else
+        begin_removal(c, &s, &hooks);
+}
+
+static void detach_step(struct rpc *c) {
+    struct removal *r = c->user;
+    const struct act act = rpc_act(c);
+    if (!keep_letters(c, r) ||
+        !rpc_check(c, engine_queue_purge_some(c->service->engine, c->now, scoped_span(&r->queue),
+                                              &act, &r->purge)))
+        return;
+    if (r->purge.is_over)
+        rpc_reply(c, NULL);
+    else
+        rpc_continue(c);
 }
 
 static bool unsubscribe(struct rpc *c, struct span queue) {
@@ -217,9 +246,8 @@ static bool unsubscribe(struct rpc *c, struct span queue) {
     return true;
 }
 
-/* Each step can be repeated, so a retry completes an interrupted call. */
 void pubsub_detach_subscription(struct rpc *c) {
-    static const struct rpc_hooks hooks = {.cancelled = on_detach_cancelled, .step = purge_backlog};
+    static const struct rpc_hooks hooks = {.cancelled = on_removal_cancelled, .step = detach_step};
     const Ps__NameRequest *request = c->request;
     struct pubsub_subscription s;
     if (!pubsub_subscription_resolve(c, request->name, ACTION_CONFIGURE, &s))
@@ -231,12 +259,8 @@ void pubsub_detach_subscription(struct rpc *c) {
     bool is_detached = draft_finish(&draft, &config) && save(c, draft.queue, &config) &&
                        unsubscribe(c, scoped_span(&s.name));
     draft_release(&draft);
-    if (!is_detached)
-        return;
-    struct detachment *d = mem_alloc(sizeof *d);
-    *d = (struct detachment){.queue = s.name, .purge.scope = PURGE_ALL};
-    rpc_defer(c, &hooks, d);
-    purge_backlog(c);
+    if (is_detached)
+        begin_removal(c, &s, &hooks);
 }
 
 /* -- listing --------------------------------------------------------------------------------- */

@@ -1,4 +1,6 @@
 """Dead-letter topics."""
+import pytest
+
 from lib.client import at
 from pubsub.data_plane import Bench, texts
 
@@ -128,3 +130,75 @@ def test_any_queue_can_have_a_dead_letter_topic(bench):
     queue.fail(queue.claim(), permanent=True)
     attributes = reader.pull()[0]["message"]["attributes"]
     assert [attributes[SOURCE + name] for name in ("Subscription", "SubscriptionProject", "DeliveryCount")] == ["plain", "default", "1"]
+
+
+REMOVALS = ["DeleteSubscription", "DetachSubscription"]
+
+
+@pytest.mark.parametrize("ordered", [False, True])
+@pytest.mark.parametrize("method", REMOVALS)
+def test_removing_a_reader_keeps_its_letters(start, method, ordered):
+    bench = Bench(start())
+    dead = bench.topic()
+    readers = [dead.subscribe(enable_message_ordering=ordered) for _ in range(2)]
+    s = bench.subscription(**policy(dead, attempts=1))
+    dead.publish("not a dead letter")
+    for _ in range(3):  # more than one step
+        s.publish(*["x"] * 700, ordering_key="k")
+        s.nack(*s.pull())
+    [group] = s.queue.groups()
+    for reader in readers:
+        held = reader.pull(5)
+        reader.nack(held[-1])
+        bench.rpc.call(method, name=reader.name)
+    bench.restart()
+    assert s.queue.groups() == [group] and group["count"] == 2100
+    for reader in readers:
+        counts = reader.queue.counts()
+        assert (counts["dead"], counts["pending"], counts["processing"]) == (2100, 0, 0)
+    for owner in (s, readers[1]):  # the original, and the second reader's copy
+        owner.queue.replay(owner.queue.letters()[0])
+        [received] = s.pull()
+        assert (received["message"]["data"], received["message"]["attributes"]) == (b"x", {})
+    bench.api.check_conservation()
+    bench.close()
+
+
+def test_kept_letters_outlast_both_subscriptions(bench):
+    dead = bench.topic()
+    reader, s = dead.subscribe(), bench.subscription(**policy(dead, attempts=1))
+    s.publish("x")
+    exhaust(s, 1)
+    for subscription in (s, reader):
+        bench.rpc.call("DeleteSubscription", name=subscription.name)
+    reader.create()
+    s.create()
+    assert reader.pull() == []
+    [letter] = s.queue.letters()
+    s.queue.replay(letter)
+    assert texts(s.pull()) == ["x"]
+
+
+@pytest.mark.parametrize("method", REMOVALS)
+def test_removing_a_subscription_keeps_its_expired_messages(bench, method):
+    s = bench.subscription(message_retention_duration=600)
+    s.publish("x")
+    bench.advance(601)
+    assert s.pull() == []
+    bench.rpc.call(method, name=s.name)
+    assert [letter["payload"] for letter in s.queue.letters()] == ["x"]
+
+
+def test_a_kept_letter_can_be_discarded_restored_and_redriven(bench):
+    dead = bench.topic()
+    reader, s = dead.subscribe(), bench.subscription(**policy(dead, attempts=1))
+    s.publish("x", "y")
+    s.nack(*s.pull())
+    bench.rpc.call("DeleteSubscription", name=reader.name)
+    letter = s.queue.letters()[0]
+    s.queue.discard(letter)
+    s.queue.undiscard(letter)
+    bench.advance(1)
+    assert len(s.queue.letters()) == 2
+    bench.cli("redrive", reader.queue_name, "--all", "--yes", "--no-wait")
+    assert sorted(texts(s.stream().take(2))) == ["x", "y"]

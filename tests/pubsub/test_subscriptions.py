@@ -181,7 +181,7 @@ def test_recreating_waits_until_a_large_backlog_is_gone(shop, pubsub):
     assert shop.pull() == []
 
 
-def test_letters_in_a_dead_letter_subscription_go_with_that_subscription(shop, pubsub, client):
+def test_the_audit_log_counts_the_letters_that_a_deletion_keeps(shop, pubsub, client):
     review = shop.create(name=shop.name + "-dead", topic=shop.dead)["name"]
     shop.create(dead_letter_policy={"dead_letter_topic": shop.dead, "max_delivery_attempts": 1})
     shop.publish()
@@ -190,7 +190,7 @@ def test_letters_in_a_dead_letter_subscription_go_with_that_subscription(shop, p
     assert client.get(shop.path + "-dead").json["dead_letters"] == 1
     pubsub.call("DeleteSubscription", name=review)
     [entry] = client.get(f"/audit?queue={encode(shop.queue)}-dead&action=queue_deleted").json["entries"]
-    assert entry["result"].startswith("1 unfinished")
+    assert entry["result"] == "0 unfinished messages discarded, 1 dead letters kept"
 
 
 def test_the_queue_and_its_binding_are_one_transaction(start):
@@ -273,7 +273,7 @@ def test_settings_survive_a_kill_and_an_export(start, tmp_path):
     assert state(server) == expected
 
     copy = start(data=tmp_path / "copy")
-    cli(copy, "import-rabbitmq", "-", stdin=cli(server, "dump", "--rabbitmq"))
+    assert b"source_vhost" not in cli(copy, "import-rabbitmq", "-", stdin=cli(server, "dump", "--rabbitmq"))
     cli(copy, "apply", "-", "--yes", stdin=cli(server, "dump"))
     assert state(copy) == expected
     assert cli(server, "apply", "-", "--dry-run", stdin=cli(server, "dump")) == b""

@@ -338,7 +338,9 @@ static struct record_state undiscarded(struct engine *e, const struct slot *s, i
                                        const struct act *who) {
     struct record_state r = change_of(e, s, now, EVENT_UNDISCARDED);
     sign(&r.event, who);
-    bool was_moved = r.image.is_retry && !r.image.letter.edited_to;
+    /* A deleted queue keeps only what is dead. */
+    bool was_moved =
+        r.image.is_retry && !r.image.letter.edited_to && !queue_at(&e->st, s->queue)->deleted_at;
     r.image.state = was_moved ? STATE_PENDING : STATE_DEAD;
     r.image.is_retry = r.image.is_retry && !was_moved;
     r.image.next_at = 0;
