@@ -261,7 +261,8 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
         return OK;
     if (q->effective.is_push != claim->is_push)
         return ERR_PUSH_QUEUE;
-    if (q->is_seeking || q->effective.archive.is_set)
+    if (q->is_seeking || q->effective.archive.is_set ||
+        (q->effective.forward_to.n > 0 && !e->is_forwarding))
         return OK;
     note_claimer(q, now, claim->worker_version);
     breaker_due(e, q, now);

@@ -6,6 +6,7 @@
 #include "engine/guard.h"
 #include "engine/park.h"
 #include "engine/rewind.h"
+#include "engine/routing/forward.h"
 #include "engine/routing/topic_keys.h"
 #include "engine/routing/unrouted.h"
 #include "engine/seek/seek_int.h"
@@ -366,7 +367,8 @@ int64_t engine_tick(struct engine *e, int64_t now) {
         done += (uint32_t)((log_end(e->log) - end) / BYTES_A_MESSAGE);
         budget -= done < budget ? done : budget;
     }
-    int64_t keys_at = topic_keys_expire(e, now);
+    int64_t keys_at = topic_keys_expire(e, now), forward_at = forward_step(e, now);
+    int64_t at = keys_at < forward_at ? keys_at : forward_at;
     bool is_rerouted = reroute(e, now);
     int64_t next = relieve_next(e, now);
     if (next != TIME_NEVER)
@@ -374,5 +376,5 @@ int64_t engine_tick(struct engine *e, int64_t now) {
     if (!is_rerouted)
         return now + BEHIND_PAUSE_MS;
     first = timers_first(&st->timers);
-    return first && first->at < keys_at ? first->at : keys_at;
+    return first && first->at < at ? first->at : at;
 }

@@ -58,7 +58,9 @@ struct engine {
     uint64_t clean_frames_seen; /* frames in the log's statistics after the last step */
     uint64_t segments_left;     /* to compact before giving up, unless something else is written */
     struct space_losses space_losses;
-    bool is_committing;      /* engine_commit has admitted the current operations */
+    bool is_committing; /* engine_commit has admitted the current operations */
+    bool is_forwarding; /* the current claim is that of forward_step */
+    int64_t forward_paused_until;
     bool is_lossless;        /* engine_disable_losses */
     uint64_t clean_end_seen; /* log_end at the last step: the pace follows what was appended */
     uint64_t *ids;           /* RECORD_GONE_IDS, for removals and selections */
@@ -380,6 +382,13 @@ void arrival_plan(struct engine *e, int64_t now, const struct queue *q, struct r
                   size_t room, struct arrival *ret);
 void arrival_append(struct engine *e, int64_t now, const struct record_message *m,
                     struct arrival *a);
+
+/* Makes a dead letter of a message that a routing rule or forwarding could not handle, in an open frame with UNROUTABLE_ROOM.
+ * `error` has at most 512 bytes. With `may_move`, it goes to the queue's dead-letter target in a later step. */
+void append_unroutable(struct engine *e, uint32_t slot, int64_t now, struct span error_class,
+                       struct span error, bool may_move);
+#define UNROUTABLE_ROOM (log_record_bytes(GROUP_ROOM, 0) + LOG_STATE_ROOM)
+#define MISSING_KEY_CLASS "Session ID is null." /* as Service Bus reports it */
 
 /* -- jobs (jobs.c) ---------------------------------------------------------------------------- */
 

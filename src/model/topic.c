@@ -1,7 +1,7 @@
 #include "model/topic.h"
 
 #include "base/json_merge.h"
-#include "model/policy/protocol_settings.h"
+#include "model/policy/servicebus_settings.h"
 
 #define DELAY_MS_MAX (LIMIT_DELAY_SECONDS * INT64_C(1000))
 
@@ -54,6 +54,19 @@ int64_t topic_idempotency_window_ms(struct span arguments) {
     int64_t seconds = is_window(v) ? json_integer(v) : TOPIC_WINDOW_SECONDS_DEFAULT;
     json_free(object);
     return seconds * 1000;
+}
+
+struct sender_limits topic_intake_of(struct span arguments) {
+    struct servicebus_settings s;
+    struct json *protocols = servicebus_topic_read(arguments, &s);
+    struct sender_limits intake = {0};
+    if (json_get(protocols, servicebus_topic_schema.name) != NULL)
+        intake = (struct sender_limits){.ttl_max_ms = s.ttl_ms <= DELAY_MS_MAX ? s.ttl_ms : 0,
+                                        .message_bytes_max = (uint32_t)s.max_message_kib * 1024,
+                                        .deduplicates_by_id = s.requires_duplicate_detection,
+                                        .refuses_sends = servicebus_refuses_sends(&s)};
+    json_free(protocols);
+    return intake;
 }
 
 /* Some clients can send only strings as headers. */

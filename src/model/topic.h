@@ -2,6 +2,7 @@
  * text, or empty. Pure functions; any thread. */
 #pragma once
 
+#include "model/policy/effective_policy.h"
 #include "model/rabbitmq/exchange.h"
 
 #define TOPIC_DELAYED_TYPE "x-delayed-message"
@@ -10,6 +11,8 @@
 #define TOPIC_PROTOCOLS_ARGUMENT "x-nixie-protocols"
 #define TOPIC_WINDOW_SECONDS_DEFAULT 3600
 #define TOPIC_WINDOW_SECONDS_MAX 604800
+
+struct sender_limits topic_intake_of(struct span arguments);
 
 /* Sets x->type and x->is_delayed from the declared type. False if it is unknown. */
 bool topic_type_read(struct exchange_new *x, struct span name) MUST_CHECK;

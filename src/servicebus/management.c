@@ -10,6 +10,7 @@ enum scope {
     SCOPE_SOURCE,   /* queues, subscriptions and their dead-letter queues */
     SCOPE_SESSIONS, /* queues and subscriptions that require sessions */
     SCOPE_TARGET,   /* queues and topics */
+    SCOPE_SUBSCRIPTION,
 };
 
 static const struct operation {
@@ -30,6 +31,9 @@ static const struct operation {
     {PREFIX "get-session-state", ACTION_CONSUME, SCOPE_SESSIONS, false, sb_get_session_state},
     {PREFIX "set-session-state", ACTION_CONSUME, SCOPE_SESSIONS, false, sb_set_session_state},
     {PREFIX "get-message-sessions", ACTION_CONSUME, SCOPE_SESSIONS, false, sb_list_sessions},
+    {PREFIX "add-rule", ACTION_CONSUME, SCOPE_SUBSCRIPTION, true, sb_add_rule},
+    {PREFIX "remove-rule", ACTION_CONSUME, SCOPE_SUBSCRIPTION, true, sb_remove_rule},
+    {PREFIX "enumerate-rules", ACTION_CONSUME, SCOPE_SUBSCRIPTION, false, sb_enumerate_rules},
 };
 
 /* -- arguments ------------------------------------------------------------------------------- */
@@ -76,10 +80,11 @@ static bool check_scope(const struct sb_link *l, const struct operation *o,
     if (entity->kind == SB_QUEUE) {
         if (engine_queue_brief(e, entity->name, &q) != OK || q.deleted_at != 0)
             return sb_fail_not_found(error, entity->path);
-        applies =
-            o->scope == SCOPE_SOURCE ||
-            (!entity->is_dead_letter &&
-             (o->scope == SCOPE_SESSIONS ? q.effective->requires_key : !entity->is_subscription));
+        applies = o->scope == SCOPE_SOURCE ||
+                  (!entity->is_dead_letter &&
+                   (o->scope == SCOPE_SESSIONS
+                        ? q.effective->requires_key
+                        : entity->is_subscription == (o->scope == SCOPE_SUBSCRIPTION)));
     }
     return applies || sb_fail(error, SB_NOT_ALLOWED, "The operation %s does not apply to '%.*s'.",
                               o->name, SB_TEXT(entity->path));

@@ -28,6 +28,11 @@ bool sb_receive_deferred(const struct sb_request *r, struct sb_reply *reply);
 bool sb_schedule(const struct sb_request *r, struct sb_reply *reply);
 bool sb_cancel_scheduled(const struct sb_request *r, struct sb_reply *reply);
 
+/* management_rules.c */
+bool sb_add_rule(const struct sb_request *r, struct sb_reply *reply);
+bool sb_remove_rule(const struct sb_request *r, struct sb_reply *reply);
+bool sb_enumerate_rules(const struct sb_request *r, struct sb_reply *reply);
+
 /* management_sessions.c */
 bool sb_renew_session_lock(const struct sb_request *r, struct sb_reply *reply);
 bool sb_get_session_state(const struct sb_request *r, struct sb_reply *reply);

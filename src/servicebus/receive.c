@@ -72,7 +72,7 @@ static enum err deliver_some(struct sb_link *l, uint32_t count, size_t *ret_n) {
                                 .holder = l->worker};
     uint64_t ids[CLAIM_MESSAGES];
     *ret_n = 0;
-    if (l->entity.is_transfer) /* nothing is forwarded, so nothing fails in transfer */
+    if (l->entity.is_transfer) /* what forwarding refuses is an ordinary dead letter */
         return OK;
     enum err e = (l->entity.is_dead_letter ? engine_claim_letters : engine_claim)(
         s->engine, service_now(s), l->entity.name, &claim, ids, ret_n);
@@ -184,6 +184,14 @@ static bool check_source(const struct sb_link *l, const struct amqp1_attach *att
     if (engine_queue_amqp(e, l->entity.name, &declared) == OK && declared.exclusive)
         return sb_fail(error, SB_NOT_ALLOWED,
                        "The queue is exclusive to an AMQP 0-9-1 connection.");
+    if (q.effective->refuses_receives && !l->entity.is_dead_letter)
+        return sb_fail(error, SB_ENTITY_DISABLED,
+                       "The messaging entity '%.*s' is currently disabled for receiving.",
+                       SB_TEXT(l->entity.path));
+    if (q.effective->forward_to.n > 0 && !l->entity.is_dead_letter)
+        return sb_fail(
+            error, SB_NOT_ALLOWED,
+            "Cannot create a message receiver on an entity with auto-forwarding enabled.");
     if (q.effective->is_push && !l->entity.is_dead_letter)
         return sb_check(error, ERR_PUSH_QUEUE, l->entity.path);
     const struct amqp1_value filters = amqp1_decode(attach->source.filter);

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "engine/queues.h"
+#include "engine/routing/topology.h"
 #include "engine/transaction.h"
 #include "servicebus/transaction.h"
 #include "wire/amqp1/writer.h"
@@ -21,16 +22,22 @@ struct intake {
 static bool read_intake(struct servicebus *sb, const struct sb_entity *to, struct intake *ret,
                         struct sb_error *error) {
     struct queue_view q;
+    struct exchange_view x;
     *ret = (struct intake){.bytes_max = sb->service->limits.payload_bytes_most};
-    if (to->kind == SB_TOPIC)
-        return true;
-    if (engine_queue_brief(sb->service->engine, to->name, &q) != OK || q.deleted_at != 0)
+    if (to->kind == SB_TOPIC
+            ? engine_exchange(sb->service->engine, to->name, &x) != OK
+            : engine_queue_brief(sb->service->engine, to->name, &q) != OK || q.deleted_at != 0)
         return sb_fail_not_found(error, to->path);
-    if (q.effective->message_bytes_max > 0 &&
-        (size_t)q.effective->message_bytes_max < ret->bytes_max)
-        ret->bytes_max = (size_t)q.effective->message_bytes_max;
-    ret->deduplicates = q.effective->deduplicates_by_id;
-    ret->requires_session = q.effective->requires_key;
+    const struct sender_limits rules =
+        to->kind == SB_TOPIC ? x.intake : effective_intake(q.effective);
+    if (rules.refuses_sends)
+        return sb_fail(error, SB_ENTITY_DISABLED,
+                       "The messaging entity '%.*s' is currently disabled for sending.",
+                       SB_TEXT(to->path));
+    if (rules.message_bytes_max > 0 && rules.message_bytes_max < ret->bytes_max)
+        ret->bytes_max = rules.message_bytes_max;
+    ret->deduplicates = rules.deduplicates_by_id;
+    ret->requires_session = to->kind != SB_TOPIC && q.effective->requires_key;
     return true;
 }
 

@@ -3,6 +3,7 @@ core_sources += files(
   'amqp1/frame_write.c',
   'amqp1/from_model.c',
   'amqp1/message.c',
+  'amqp1/native.c',
   'amqp1/reader.c',
   'amqp1/sas.c',
   'amqp1/to_model.c',

@@ -32,7 +32,7 @@ struct update {
     bool declares;
     struct queue_declare declaration;
     struct act act;
-    struct span dead_letter_topic;
+    struct span dead_letter_topic, forward_to;
     bool is_patch, is_dry_run, expires_moved;
 };
 
@@ -103,6 +103,7 @@ static bool read_update(struct call *c, const struct current *q, const struct js
     u->act.reason = parameter_text(values[0], "reason", LIMIT_AUDIT_REASON, errors);
     u->expires_moved = policy_expires_moved(document);
     u->dead_letter_topic = policy_dead_letter_topic(document);
+    u->forward_to = policy_forward_to(document);
     u->is_dry_run = parameter_flag(values[1], "dry_run", errors);
     if (!call_actor(c, &u->act.actor) || !call_is_valid(c) ||
         !queue_push_is_permitted(c, u->texts.extensions, extensions))
@@ -128,6 +129,9 @@ static bool is_permitted(struct call *c, const struct current *q, const struct u
     bool keeps_topic =
         topic != NULL && topic->is_own && span_equal(topic->name, u->dead_letter_topic);
     if (!keeps_topic && !call_require_if_named(c, ACTION_DIVERT_TO, u->dead_letter_topic))
+        return false;
+    bool keeps_forwarding = q->exists && span_equal(q->view.effective->forward_to, u->forward_to);
+    if (!keeps_forwarding && !call_require_if_named(c, ACTION_DIVERT_TO, u->forward_to))
         return false;
     bool keeps_target = q->exists && span_equal(u->texts.target, q->view.texts->target);
     return keeps_target || call_require_if_named(c, ACTION_ROUTE_TO, u->texts.target);

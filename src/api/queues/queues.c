@@ -118,6 +118,11 @@ static void put_subscription(struct call *c, const struct queue_view *q, struct 
     buf_clear(text);
     binding_filter_split(b.arguments, text, NULL);
     view_text_or_null(w, "filter", buf_span(text));
+    buf_clear(text);
+    if (binding_rules_text(b.arguments, text)) {
+        json_name(w, "rules");
+        json_put_raw(w, buf_span(text));
+    }
 }
 
 void handle_queue_effective(struct call *c) {

@@ -160,16 +160,6 @@ static bool is_refused(const struct export *x, const struct binding_new *b, enum
            (b->key.n > 0 || b->to_exchange || to == QUEUE_QUORUM);
 }
 
-/* RabbitMQ would ignore the filter and route every message. */
-static bool has_filter(const struct binding_new *b) {
-    struct buf filter;
-    buf_init(&filter, SIZE_MAX);
-    binding_filter_split(b->arguments, &filter, NULL);
-    bool has = filter.n > 0;
-    buf_release(&filter);
-    return has;
-}
-
 static void copy_binding(void *ctx, const struct binding_new *b) {
     struct span vhost, source_vhost, source, destination;
     struct queue_amqp_view amqp = {0};
@@ -179,10 +169,11 @@ static void copy_binding(void *ctx, const struct binding_new *b) {
     if (!is_wanted(ctx, vhost) || source.n == 0 ||
         (!b->to_exchange && !is_kept(ctx, b->destination, &amqp)))
         return;
+    /* RabbitMQ would ignore a filter and route every message. */
     const struct entry e = {.kind = BINDING,
                             .thing = {.to_exchange = b->to_exchange,
                                       .is_refused = is_refused(ctx, b, amqp.type) ||
-                                                    has_filter(b) ||
+                                                    binding_is_filtered(b->arguments) ||
                                                     !span_equal(vhost, source_vhost)}};
     add(ctx, e, texts, 6);
 }

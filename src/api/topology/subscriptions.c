@@ -14,6 +14,11 @@ static void view_arguments(struct json_writer *w, struct span arguments) {
     json_put_raw(w, buf_span(&headers));
     if (filter.n > 0)
         view_text(w, "filter", buf_span(&filter));
+    buf_clear(&filter);
+    if (binding_rules_text(arguments, &filter)) {
+        json_name(w, "rules");
+        json_put_raw(w, buf_span(&filter));
+    }
     buf_release(&filter);
     buf_release(&headers);
 }

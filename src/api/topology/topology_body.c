@@ -1,5 +1,6 @@
 #include "api/topology/topology_body.h"
 
+#include "base/json_merge.h"
 #include "model/expression.h"
 #include "model/predicate/attribute_filter.h"
 #include "model/predicate/binding_filter.h"
@@ -32,7 +33,7 @@ static struct span object_text(const struct fields *f, const char *name, struct 
     if (json_count(v) == 0)
         return span_of(NULL, 0);
     json_dump(v, texts);
-    if (texts->n > LIMIT_ARGUMENTS) {
+    if (texts->n > binding_arguments_max(buf_span(texts))) {
         field_error_add(f->errors, f->prefix, name, "too_long", "must be at most %d bytes of JSON",
                         LIMIT_ARGUMENTS);
         return span_of(NULL, 0);
@@ -203,11 +204,45 @@ static void check_filter(const struct fields *f, const char *field, struct span 
         field_error_add_at(f->errors, field, "bad_filter", error.at, 0, error.text);
 }
 
+static void read_rules(const struct fields *f, size_t key_count, struct buf *arguments) {
+    const struct json *array = field_get(f, "rules");
+    if (array == NULL)
+        return;
+    struct rule_error error;
+    struct routing_rules *rules = routing_rules_compile(array, &error);
+    struct buf text;
+    buf_init(&text, SIZE_MAX);
+    if (rules == NULL) {
+        buf_add_str(&text, "rules");
+        if (error.index != SIZE_MAX)
+            buf_printf(&text, "[%zu]%s%s", error.index, error.member[0] ? "." : "", error.member);
+        buf_add_byte(&text, '\0');
+        field_error_add_at(f->errors, (const char *)text.p, "bad_filter", error.cause.at, 0,
+                           error.cause.text);
+    } else if (key_count > 1 || field_get(f, "filter") != NULL) {
+        field_error_add(f->errors, "", "rules", "conflict",
+                        "cannot be combined with a filter or with several routing keys");
+    } else {
+        json_dump(array, &text);
+        if (arguments->n + text.n + sizeof BINDING_RULES_ARGUMENT + 8 > ROUTING_RULES_BYTES_MAX)
+            field_error_add(f->errors, "", "rules", "too_long",
+                            "must be less than %d bytes of JSON", ROUTING_RULES_BYTES_MAX);
+        else
+            json_set_member(arguments, BINDING_RULES_ARGUMENT, buf_span(&text));
+    }
+    routing_rules_free(rules);
+    buf_release(&text);
+}
+
 static void read_filter(struct subscription *s, const struct fields *f, struct buf *arguments) {
     struct span filter = field_string(f, "filter", ATTRIBUTE_FILTER_BYTES_MAX);
     if (json_get(field_get(f, "headers"), BINDING_FILTER_ARGUMENT) != NULL)
         field_error_add(f->errors, "headers.", BINDING_FILTER_ARGUMENT, "not_allowed",
                         "is reserved; use the member filter");
+    if (json_get(field_get(f, "headers"), BINDING_RULES_ARGUMENT) != NULL)
+        field_error_add(f->errors, "headers.", BINDING_RULES_ARGUMENT, "not_allowed",
+                        "is reserved; use the member rules");
+    read_rules(f, s->key_count, arguments);
     if (f->errors->count > 0)
         return;
     binding_filter_add(arguments, filter);
@@ -217,7 +252,7 @@ static void read_filter(struct subscription *s, const struct fields *f, struct b
 
 void subscription_read(struct subscription *s, enum exchange_type type, const struct fields *f,
                        struct buf *texts) {
-    static const char *const names[] = {"routing_keys", "headers", "filter", NULL};
+    static const char *const names[] = {"routing_keys", "headers", "filter", "rules", NULL};
     static const char *const modes[] = {"all", "any", "all-with-x", "any-with-x", NULL};
     if (f->object != NULL && !json_is(f->object, JSON_OBJECT))
         field_error_add(f->errors, "", "body", "wrong_type", "must be an object");

@@ -153,6 +153,28 @@ static struct failure_facts facts_of(const struct engine *e, const struct slot *
     };
 }
 
+void append_unroutable(struct engine *e, uint32_t slot, int64_t now, struct span error_class,
+                       struct span error, bool may_move) {
+    const struct slot *s = slot_at(&e->st, slot);
+    struct queue *q = queue_at(&e->st, s->queue);
+    struct record_state r = change_of(e, s, now, EVENT_FAILED);
+    r.event.error_class = error_class;
+    r.event.error = error;
+    if (!r.image.first_failed_at)
+        r.image.first_failed_at = now;
+    const struct failure_facts facts = facts_of(e, s, &r.event, REASON_UNROUTABLE);
+    set_dead(e, &r.image, now, facts.reason);
+    if (may_move && (q->effective.dead_topic.is_set || q->effective.texts.target.n > 0))
+        r.image.next_at = now; /* a deferred move */
+    end_note(q, false, r.image.deliveries);
+    struct group_choice choice;
+    group_choose(e, now, q, &facts, (struct span){0}, true, &choice);
+    r.image.letter.group = choice.group;
+    r.image.letter.version = choice.version;
+    group_append(e, &choice);
+    append_state(e, &r);
+}
+
 /* Replaces the texts of a generic failure with the known error, if there is one. */
 static bool use_specific_error(struct engine *e, const struct slot *s, bool is_fatal,
                                struct record_event *ev) {

@@ -77,9 +77,14 @@ bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now, enum
                              : NULL;
     struct routes *r = &e->routed;
     r->n = 0;
+    const struct message_new letter = {
+        .payload = m->payload, .headers = message_headers(e, m), .key = m->key};
     const struct message_keys keys = {.keys = v.keys,
                                       .count = v.key_count,
-                                      .headers = message_headers(e, m),
+                                      .headers = letter.headers,
+                                      .message = &letter,
+                                      .now = now,
+                                      .skips_actions = true,
                                       .deaths = &v,
                                       .is_dead_letter = true};
     if (x)

@@ -1,6 +1,7 @@
 /* A publish has three phases. Planning lists the copies: one for each message and destination queue.
  * Admission checks them against the limits of queues, memory and disk. Writing cannot fail. */
 #include "engine/engine_int.h"
+#include "engine/routing/rule_message.h"
 #include "engine/routing/topic_keys.h"
 #include "engine/storage/memory.h"
 
@@ -10,6 +11,7 @@
 #include "model/topic.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 struct copy {
@@ -20,6 +22,10 @@ struct copy {
     size_t move_bytes;                  /* reserved for moving it to a dead-letter queue */
     size_t envelope_at, envelope_bytes; /* in e->envelope; 0 bytes: the message's own */
     int64_t topic_delay_ms;             /* imposed by a delayed exchange */
+    struct changed_message *changed;    /* by a rule's action, or NULL; owned */
+    /* If there is an error, the copy is a dead letter at once. Without a rule, it lacks a required key. */
+    const char *error;
+    const struct compiled_rule *rule;
 };
 
 struct batch {
@@ -58,14 +64,24 @@ static size_t copy_bytes(const struct message_new *m, size_t envelope_bytes) {
                             m->headers.n + m->key.n + m->payload.n + envelope_bytes);
 }
 
+static const struct message_new *message_of(const struct batch *b, const struct copy *c) {
+    return c->changed ? &c->changed->message : &b->request->messages[c->message];
+}
+
 static void add_copy(struct batch *b, const struct copy *c) {
     struct engine *e = b->engine;
     if (b->count == e->copies_cap) {
         e->copies_cap = e->copies_cap ? 2 * e->copies_cap : 16;
         b->copies = e->copies = mem_grow(e->copies, e->copies_cap * sizeof *c);
     }
-    b->copies[b->count++] = *c;
-    b->bytes += c->bytes;
+    struct copy *added = &b->copies[b->count++];
+    *added = *c;
+    if (c->queue->effective.requires_key && b->topic && !c->error && message_of(b, c)->key.n == 0) {
+        added->error = "the subscription requires a session id";
+        added->rule = NULL;
+    }
+    added->bytes += b->request->trail.n + (added->error ? UNROUTABLE_ROOM : 0);
+    b->bytes += added->bytes;
 }
 
 static bool lacks_memory(const struct batch *b) {
@@ -130,12 +146,50 @@ static bool exceeds_step(size_t copies, size_t bytes_each) {
            (copies > 1 && copies * bytes_each > LIMIT_PUBLISH_BYTES);
 }
 
+/* A copy that dies on arrival is written twice. */
+static bool is_too_large_to_die(const struct batch *b, const struct copy *c) {
+    return 2 * c->bytes + LOG_DEATH_ROOM + LOG_STATE_ROOM > log_frame_bytes_max(b->engine->log);
+}
+
 static void defer(const struct routes *r, struct publish_rest *rest) {
     rest->count = r->n;
     rest->first_delayed = r->first_delayed;
     rest->queues = mem_alloc(r->n * sizeof *rest->queues);
     for (size_t i = 0; i < r->n; i++)
         rest->queues[i] = r->queues[i]->number;
+}
+
+/* `plain` is the unchanged copy, which becomes the dead letter if a rule fails. */
+static enum err plan_rule_copies(struct batch *b, const struct copy *plain,
+                                 const struct envelope *v) {
+    struct routes *r = &b->engine->published;
+    const struct message_new *m = &b->request->messages[plain->message];
+    for (size_t i = 0; i < r->rule_copy_count; i++) {
+        const struct rule_copy *found = &r->rule_copies[i];
+        struct copy c = *plain;
+        c.queue = found->queue;
+        c.rule = found->rule;
+        c.error = found->error;
+        c.topic_delay_ms = b->topic && b->topic->image.is_delayed ? topic_delay_ms(m->headers) : 0;
+        const uint64_t unique[] = {(uint64_t)b->now, b->engine->st.next_id, b->count};
+        r->fields.seed = hash64(span_of(unique, sizeof unique), 0);
+        if (!c.error)
+            c.changed = rule_message_change(c.rule, m, v, &r->fields, &c.error);
+        if (c.changed) {
+            c.envelope_bytes = 0;
+            c.bytes = copy_bytes(&c.changed->message, c.changed->message.envelope.n);
+        }
+        if (b->request->trial && c.rule->action && c.rule->action->has_new_id)
+            b->bytes +=
+                plain->bytes + LIMIT_PROPERTIES + UNROUTABLE_ROOM; /* the real run may differ */
+        if (c.error && c.queue->effective.ignores_rule_errors)
+            continue;
+        add_copy(b, &c);
+        if (b->count > LIMIT_PUBLISH_COPIES || b->bytes > LIMIT_PUBLISH_BYTES ||
+            (b->request->is_partial && is_too_large_to_die(b, &c)))
+            return ERR_TOO_LARGE;
+    }
+    return OK;
 }
 
 static enum err plan_message(struct batch *b, struct exchange *x, uint32_t message) {
@@ -152,18 +206,20 @@ static enum err plan_message(struct batch *b, struct exchange *x, uint32_t messa
     struct envelope unpacked;
     struct copy c = p->envelope ? plain_copy(m, message) : address(b, message, &unpacked);
     const struct envelope *v = p->envelope ? p->envelope : &unpacked;
-    /* A copy that dies on arrival is written twice. */
-    if (p->is_partial &&
-        2 * c.bytes + LOG_DEATH_ROOM + LOG_STATE_ROOM > log_frame_bytes_max(e->log))
+    if (p->is_partial && is_too_large_to_die(b, &c))
         return ERR_TOO_LARGE;
     struct routes *r = &e->published;
-    const struct message_keys keys = {
-        .keys = v->keys, .count = v->key_count, .headers = m->headers, .deaths = v};
+    const struct message_keys keys = {.keys = v->keys,
+                                      .count = v->key_count,
+                                      .headers = m->headers,
+                                      .deaths = v,
+                                      .message = m,
+                                      .now = b->now};
     route(&e->st, x, &keys, r);
-    b->needs_ids |= r->n == 0 && !p->is_partial && !p->trial;
+    size_t planned = b->count;
     if (!p->is_partial && b->count + r->n > LIMIT_PUBLISH_COPIES)
         return ERR_TOO_LARGE;
-    if (p->rest && exceeds_step(r->n, c.bytes)) {
+    if (p->rest && r->rule_copy_count == 0 && exceeds_step(r->n, c.bytes)) {
         if (lacks_memory(b))
             return ERR_MEMORY_FULL;
         defer(r, p->rest);
@@ -176,7 +232,9 @@ static enum err plan_message(struct batch *b, struct exchange *x, uint32_t messa
         if (b->topic || !find_duplicate(b, message, c.queue))
             add_copy(b, &c);
     }
-    return OK;
+    enum err err = plan_rule_copies(b, &c, v);
+    b->needs_ids |= r->n == 0 && b->count == planned && !p->is_partial && !p->trial;
+    return err;
 }
 
 static enum err plan_topic(struct batch *b) {
@@ -206,7 +264,16 @@ static size_t plan_rest(struct batch *b, const struct publish_rest *rest) {
 }
 
 static void base_record(const struct batch *b, const struct copy *c, struct record_message *ret) {
-    message_for(b->engine, c->queue, b->now, &b->request->messages[c->message], ret);
+    const struct message_new *m = message_of(b, c);
+    int64_t ttl_max_ms = b->topic ? b->topic->intake.ttl_max_ms : 0;
+    struct message_new limited;
+    if (ttl_max_ms > 0 && (m->ttl_max_ms == 0 || ttl_max_ms < m->ttl_max_ms)) {
+        limited = *m;
+        limited.ttl_max_ms = ttl_max_ms;
+        m = &limited;
+    }
+    message_for(b->engine, c->queue, b->now, m, ret);
+    ret->trail = b->request->trail;
 }
 
 /* Adds the fields that depend on the destination. Works in place, because the record is large. */
@@ -321,6 +388,16 @@ static void count_copy(const struct batch *b, const struct copy *c, uint64_t id)
     result->queues += !is_refused(c);
 }
 
+static void write_error(const struct batch *b, const struct copy *c, uint64_t id) {
+    char text[RULE_NAME_BYTES_MAX + 128];
+    if (c->rule)
+        snprintf(text, sizeof text, "rule %.*s: %s", (int)c->rule->name.n,
+                 (const char *)c->rule->name.p, c->error);
+    append_unroutable(b->engine, slot_find(&b->engine->st, id), b->now,
+                      span_str(c->rule ? "FilterEvaluationException" : MISSING_KEY_CLASS),
+                      span_str(c->rule ? text : c->error), true);
+}
+
 /* Appends to the open frame. Of a batch that overflows a queue, only the excess dies. */
 static void write_copy(const struct batch *b, const struct copy *c) {
     struct record_message r;
@@ -330,6 +407,8 @@ static void write_copy(const struct batch *b, const struct copy *c) {
     if (c->intake == INTAKE_TAKES ||
         (c->intake == INTAKE_KILLS && queue_fits(c->queue, 1, r.payload.n))) {
         append_message(b->engine, &r);
+        if (c->error)
+            write_error(b, c, r.id);
         return;
     }
     struct arrival a;
@@ -370,14 +449,16 @@ static void write_overflow(const struct batch *b, const struct copy *c) {
 /* Accepted copies go first, so that the dead letters of full queues cannot take their room. */
 static void write_partial(const struct batch *b) {
     struct log *log = b->engine->log;
-    size_t each = b->copies[0].bytes, per_frame = log_frame_bytes_max(log) / each;
+    size_t frame_bytes_max = log_frame_bytes_max(log);
     for (size_t i = 0; i < b->count;) {
         if (b->copies[i].intake != INTAKE_TAKES) {
             i++;
             continue;
         }
-        size_t end = b->count - i < per_frame ? b->count : i + per_frame;
-        log_frame_begin(log, (end - i) * each);
+        size_t end = i + 1, bytes = b->copies[i].bytes;
+        while (end < b->count && bytes + b->copies[end].bytes <= frame_bytes_max)
+            bytes += b->copies[end++].bytes;
+        log_frame_begin(log, bytes);
         for (; i < end; i++)
             if (b->copies[i].intake == INTAKE_TAKES)
                 write_copy(b, &b->copies[i]);
@@ -419,6 +500,7 @@ void publish_rest_release(struct publish_rest *r) {
 }
 
 static enum err resume(struct batch *b, struct publish_rest *rest) {
+    b->topic = exchange_by_name(&b->engine->st, b->request->topic);
     *b->results = rest->result;
     size_t at = plan_rest(b, rest);
     enum err err = store(b);
@@ -438,6 +520,20 @@ static bool needs_format_3(const struct publish *p) {
     return false;
 }
 
+static enum err plan_and_store(struct batch *b) {
+    enum err err = b->request->queue.n > 0 ? plan_queue(b) : plan_topic(b);
+    if (err != OK)
+        return err;
+    if (b->count > 0 && lacks_memory(b))
+        return ERR_MEMORY_FULL;
+    if (b->needs_ids && !log_has_room(b->engine->log, LOG_USE_ACCEPT, b->bytes + LOG_STATE_ROOM))
+        return ERR_DISK_FULL;
+    err = store(b);
+    if (err == OK && b->needs_ids)
+        number_unrouted(b);
+    return err;
+}
+
 enum err engine_publish(struct engine *e, int64_t now, const struct publish *p,
                         struct enqueued *ret) {
     assert(p->count > 0 && p->count <= LIMIT_BATCH);
@@ -450,16 +546,9 @@ enum err engine_publish(struct engine *e, int64_t now, const struct publish *p,
     if (!log_allows_format(e->log, 3) && needs_format_3(p))
         return ERR_OLD_NODE;
     memset(ret, 0, p->count * sizeof *ret);
-    enum err err = p->queue.n > 0 ? plan_queue(&b) : plan_topic(&b);
-    if (err != OK)
-        return err;
-    if (b.count > 0 && lacks_memory(&b))
-        return ERR_MEMORY_FULL;
-    if (b.needs_ids && !log_has_room(e->log, LOG_USE_ACCEPT, b.bytes + LOG_STATE_ROOM))
-        return ERR_DISK_FULL;
-    err = store(&b);
-    if (err == OK && b.needs_ids)
-        number_unrouted(&b);
+    enum err err = plan_and_store(&b);
+    for (size_t i = 0; p->queue.n == 0 && i < b.count; i++)
+        changed_message_free(b.copies[i].changed);
     return err;
 }
 

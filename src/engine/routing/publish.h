@@ -41,6 +41,7 @@ struct publish {
     size_t count; /* 1..LIMIT_BATCH */
     /* Optional: the envelope of a single message with routing keys, which saves unpacking it. */
     const struct envelope *envelope;
+    struct span trail; /* of a forwarded message, as in struct message_view */
 
     /* Gives up atomicity: a full queue refuses only its own copy, and the copies may span several frames.
      * Requires a single message without an idempotency key. */
@@ -55,7 +56,7 @@ struct publish {
     struct publish_trial *trial;
 };
 
-/* Stores one copy of each message in each of its queues: all in one frame, or none. `ret` has an entry for
+/* Stores one copy of each message in each of its queues, and those that routing rules add: all in one frame, or none. `ret` has an entry for
  * each message, and is undefined after an error. A message that matches no binding is dropped.
  * ERR_QUEUE_FULL, ERR_TOO_LARGE (for one frame), ERR_DISK_FULL, ERR_MEMORY_FULL, ERR_TOO_MANY_QUEUES,
  * ERR_NO_EXCHANGE, ERR_REFUSED (an internal topic), ERR_OLD_NODE (an idempotency key for a topic). */

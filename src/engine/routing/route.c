@@ -2,6 +2,7 @@
 #include "engine/routing/route.h"
 
 #include "base/mem.h"
+#include "engine/routing/rule_message.h"
 #include "model/metadata/envelope.h"
 #include "model/predicate/binding_filter.h"
 #include "model/scope.h"
@@ -12,6 +13,8 @@
 void routes_release(struct routes *r) {
     free(r->queues);
     free(r->exchanges);
+    free(r->rule_copies);
+    buf_release(&r->header_list);
     buf_release(&r->name);
 }
 
@@ -63,7 +66,7 @@ struct headers_match {
 static bool match_one(void *ctx, const char *name, const struct json *wanted) {
     struct headers_match *m = ctx;
     if (strcmp(name, "x-match") == 0 || strcmp(name, BINDING_FILTER_ARGUMENT) == 0 ||
-        (!m->with_x && strncmp(name, "x-", 2) == 0))
+        strcmp(name, BINDING_RULES_ARGUMENT) == 0 || (!m->with_x && strncmp(name, "x-", 2) == 0))
         return true;
     m->wanted++;
     struct span death;
@@ -122,6 +125,37 @@ static const struct json *headers_of(struct routes *r, const struct message_keys
     return r->headers;
 }
 
+static void add_rule_copy(struct routes *r, const struct rule_copy *c) {
+    if (r->rule_copy_count > LIMIT_PUBLISH_COPIES) /* the publish is refused */
+        return;
+    if (r->rule_copy_count == r->rule_copy_cap) {
+        r->rule_copy_cap = r->rule_copy_cap ? r->rule_copy_cap * 2 : 16;
+        r->rule_copies = mem_grow(r->rule_copies, r->rule_copy_cap * sizeof *c);
+    }
+    r->rule_copies[r->rule_copy_count++] = *c;
+}
+
+/* Returns whether the unchanged message passes. `q` gets the further copies; without it, actions and errors are ignored. */
+static bool apply_rules(struct routes *r, const struct routing_rules *rules, struct queue *q,
+                        const struct message_keys *m) {
+    if (!r->has_fields)
+        rule_message_read(m->message, m->deaths, m->now, &r->header_list, &r->fields);
+    r->has_fields = true;
+    const struct predicate_input input = {.message = &r->fields};
+    bool passes = false, reports_error = q && !q->effective.ignores_rule_errors;
+    for (const struct compiled_rule *rule = rules->items; rule < rules->items + rules->count;
+         rule++) {
+        const char *error;
+        bool matches = predicate_test(rule->filter, &input, &error);
+        if (error ? reports_error : matches && rule->action && q)
+            add_rule_copy(r, &(struct rule_copy){q, rule, error});
+        else
+            passes |= matches;
+        reports_error &= error == NULL;
+    }
+    return passes;
+}
+
 /* False if the binding's filter rejects the message. An archive does not count as a route either. */
 static bool follow(const struct engine_state *st, struct routes *r, const struct binding *b,
                    const struct message_keys *m) {
@@ -129,11 +163,16 @@ static bool follow(const struct engine_state *st, struct routes *r, const struct
         !predicate_matches(
             b->filter, &(struct predicate_input){.headers = headers_of(r, m), .deaths = m->deaths}))
         return false;
-    if (b->to_exchange) {
+    struct queue *q = b->to_exchange ? NULL : queue_at(st, b->to);
+    size_t copies = r->rule_copy_count;
+    if (b->rules && q && (q->dropping || q->effective.refuses_sends))
+        return false;
+    if (b->rules && !apply_rules(r, b->rules, m->skips_actions ? NULL : q, m))
+        return r->rule_copy_count > copies;
+    if (!q) {
         add_exchange(r, exchange_at(st, b->to));
         return true;
     }
-    struct queue *q = queue_at(st, b->to);
     bool is_archive = q->effective.archive.is_set;
     if (!is_archive || !m->is_dead_letter)
         add_queue(r, q);
@@ -231,6 +270,12 @@ static void sort_queues(struct routes *r, size_t from) {
     }
 }
 
+static int compare_rule_copies(const void *a, const void *b) {
+    const struct rule_copy *x = a, *y = b;
+    int order = compare_queues(&x->queue, &y->queue);
+    return order != 0 ? order : span_compare(x->rule->name, y->rule->name);
+}
+
 /* A number that no queue and no exchange bears. */
 static uint32_t next_routing(struct engine_state *st) {
     if (++st->topology.routing > 0)
@@ -245,9 +290,10 @@ static uint32_t next_routing(struct engine_state *st) {
 
 void route(struct engine_state *st, struct exchange *x, const struct message_keys *m,
            struct routes *r) {
-    r->n = r->exchange_count = 0;
+    r->n = r->exchange_count = r->rule_copy_count = 0;
+    r->has_fields = false;
     r->routing = next_routing(st);
-    r->name.max = SIZE_MAX;
+    r->name.max = r->header_list.max = SIZE_MAX;
     add_exchange(r, x);
     for (size_t i = 0; i < r->exchange_count; i++)
         if (!r->exchanges[i]->image.is_delayed)
@@ -258,6 +304,8 @@ void route(struct engine_state *st, struct exchange *x, const struct message_key
         if (i >= seen || r->exchanges[i]->image.is_delayed)
             visit(st, r, r->exchanges[i], m);
     sort_queues(r, r->first_delayed);
+    if (r->rule_copy_count > 1)
+        qsort(r->rule_copies, r->rule_copy_count, sizeof *r->rule_copies, compare_rule_copies);
     json_free(r->headers);
     r->headers = NULL;
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "engine/state/state.h"
+#include "model/predicate/routing_rules.h"
 
 /* What exchanges look at. */
 struct message_keys {
@@ -10,6 +11,17 @@ struct message_keys {
     struct span headers;           /* JSON, or empty */
     const struct envelope *deaths; /* that are headers, too; NULL = none */
     bool is_dead_letter;           /* it skips archives, which would let it expire */
+    /* For routing rules, which also need `deaths`, the message's envelope. */
+    const struct message_new *message;
+    int64_t now;
+    bool skips_actions; /* a rule then only selects, and no rule_copy results */
+};
+
+/* A further copy: the rule has an action, or its filter failed. */
+struct rule_copy {
+    struct queue *queue;
+    const struct compiled_rule *rule;
+    const char *error; /* static, or NULL */
 };
 
 /* What was found, and memory for finding it. Zeros are an empty one. */
@@ -18,7 +30,12 @@ struct routes {
     size_t n, cap;
     /* The queues from this index on are reached only through a delayed exchange, and sorted separately. */
     size_t first_delayed;
+    struct rule_copy *rule_copies; /* by queue, oldest first */
+    size_t rule_copy_count, rule_copy_cap;
+    struct message_fields fields; /* valid if there are rule copies */
     /* -- while it is looked for */
+    bool has_fields;
+    struct buf header_list;
     struct exchange **exchanges;
     size_t exchange_count, exchange_cap;
     uint32_t routing;

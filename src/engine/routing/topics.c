@@ -136,13 +136,69 @@ static enum err unbind_unwanted(struct engine *e, int64_t now, const struct subs
     return err;
 }
 
+/* In one frame, because two bindings with rules would both add their copies. */
+static enum err replace_binding(struct engine *e, int64_t now, const struct subscription *s,
+                                const struct binding *old, const struct act *act) {
+    if (span_equal(binding_key(old), s->keys[0]) &&
+        span_equal(binding_arguments(old), s->arguments))
+        return OK;
+    const struct record_binding r = {.binding = e->st.topology.next_binding,
+                                     .source = exchange_at(&e->st, old->source)->number,
+                                     .destination = old->destination,
+                                     .key = s->keys[0],
+                                     .arguments = s->arguments};
+    const struct audit_entry entry = topic_entry(now, AUDIT_SUBSCRIBED, s->topic, s->queue, act);
+    const uint64_t number = old->number;
+    uint8_t meta[RECORD_META_MAX];
+    size_t n = record_number_put(meta, number);
+    size_t bytes = audit_bytes(&entry) + log_record_bytes(n, 0) + binding_bytes(&r);
+    if (s->arguments.n > binding_arguments_max(s->arguments) || bytes > log_frame_bytes_max(e->log))
+        return ERR_TOO_LARGE;
+    if (!binding_filter_is_valid(s->arguments, &(struct predicate_error){0}))
+        return ERR_INVALID;
+    if (!log_allows_format(e->log, 3))
+        return ERR_OLD_NODE;
+    if (!log_has_room(e->log, LOG_USE_ACCEPT, bytes))
+        return ERR_DISK_FULL;
+    log_frame_begin(e->log, bytes);
+    append_audit(e, &entry);
+    append_binding(e, &r); /* first: its key may point into the old one */
+    append_bare(e, RECORD_BINDING_GONE, meta, n);
+    apply_binding_gone(&e->st, number);
+    log_frame_end(e->log);
+    return OK;
+}
+
+bool engine_subscription_binding(const struct engine *e, struct span topic, struct span queue,
+                                 struct binding_new *ret) {
+    const struct exchange *x = exchange_by_name(&e->st, topic);
+    const struct queue *q = queue_in_use(&e->st, queue);
+    const struct binding *oldest = NULL;
+    for (uint32_t i = x ? first_binding(&e->st, x->place, q) : 0; i;) {
+        const struct binding *b = binding_at(&e->st, i);
+        if (!oldest || b->number < oldest->number)
+            oldest = b;
+        i = next_binding(&e->st, b->next_by_destination, x->place, q);
+    }
+    if (oldest)
+        *ret = binding_view(&e->st, oldest);
+    return oldest != NULL;
+}
+
 enum err engine_subscribe(struct engine *e, int64_t now, const struct subscription *s,
                           const struct act *act, bool *ret_existed) {
     const struct exchange *x = exchange_by_name(&e->st, s->topic);
     if (!x)
         return ERR_NO_EXCHANGE;
     struct queue *q = queue_in_use(&e->st, s->queue);
-    bool existed = first_binding(&e->st, x->place, q) != 0;
+    uint32_t first = first_binding(&e->st, x->place, q);
+    const struct binding *old = first ? binding_at(&e->st, first) : NULL;
+    bool existed = old != NULL;
+    if (old && s->key_count == 1 && !next_binding(&e->st, old->next_by_destination, x->place, q) &&
+        (old->rules || binding_is_filtered(s->arguments))) {
+        *ret_existed = true;
+        return replace_binding(e, now, s, old, act);
+    }
     enum err err = s->key_count > 0 ? need_queue(e, now, s->queue, LOG_USE_ACCEPT, &q) : OK;
     uint64_t end = log_end(e->log);
     for (size_t i = 0; err == OK && i < s->key_count; i++)
@@ -186,6 +242,8 @@ static enum err emit_subscription(struct engine *e, int64_t now, const struct re
         topic_entry(now, AUDIT_SUBSCRIBED, b->source, b->destination, act)};
     size_t bytes = queue_bytes(queue) + binding_bytes(&binding) + audit_bytes(&entries[0]) +
                    audit_bytes(&entries[1]);
+    if (bytes > log_frame_bytes_max(e->log))
+        return ERR_TOO_LARGE;
     if (!log_has_room(e->log, LOG_USE_ACCEPT, bytes))
         return ERR_DISK_FULL;
     log_frame_begin(e->log, bytes);
@@ -202,7 +260,7 @@ enum err engine_subscription_create(struct engine *e, int64_t now,
                                     const struct queue_config *config, const struct act *act) {
     if (!exchange_by_name(&e->st, binding->source))
         return ERR_NO_EXCHANGE;
-    if (binding->arguments.n > LIMIT_ARGUMENTS)
+    if (binding->arguments.n > binding_arguments_max(binding->arguments))
         return ERR_TOO_LARGE;
     if (!binding_filter_is_valid(binding->arguments, &(struct predicate_error){0}))
         return ERR_INVALID;

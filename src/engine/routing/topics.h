@@ -23,7 +23,7 @@ struct subscription {
 };
 
 /* Replaces the queue's bindings from the topic, and creates the queue if there are any. Adds bindings before
- * it removes any, so an error or a crash in between loses no message. ERR_NO_EXCHANGE, and the errors of
+ * it removes any, so an error or a crash in between loses no message. A single binding is replaced in one frame. ERR_NO_EXCHANGE, and the errors of
  * engine_queue_put and engine_bind. */
 enum err engine_subscribe(struct engine *e, int64_t now, const struct subscription *s,
                           const struct act *act, bool *ret_existed) MUST_CHECK;
@@ -35,6 +35,10 @@ enum err engine_subscription_create(struct engine *e, int64_t now,
                                     const struct binding_new *binding,
                                     const struct queue_config *config,
                                     const struct act *act) MUST_CHECK;
+
+/* The oldest binding from the topic to the queue. False if there is none. */
+bool engine_subscription_binding(const struct engine *e, struct span topic, struct span queue,
+                                 struct binding_new *ret) MUST_CHECK;
 
 /* False if no binding leads to the queue. */
 bool engine_oldest_binding(const struct engine *e, struct span queue,

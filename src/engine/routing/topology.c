@@ -66,6 +66,7 @@ static struct exchange_view view_of(const struct exchange *x) {
                                   .alternate = x->alternate,
                                   .has_alternate = x->has_alternate,
                                   .bindings = x->from,
+                                  .intake = x->intake,
                                   .is_bound = x->from + x->to > 0};
 }
 
@@ -289,13 +290,10 @@ bool engine_is_bound(const struct engine *e, const struct binding_new *b) {
 }
 
 static enum err check_filter(const struct engine *e, struct span arguments) {
-    struct predicate *filter;
-    struct predicate_error error;
-    if (!binding_filter_compile(arguments, &filter, &error))
+    if (!binding_filter_is_valid(arguments, &(struct predicate_error){0}))
         return ERR_INVALID;
-    bool is_allowed = !filter || log_allows_format(e->log, 3); /* an older node would ignore it */
-    predicate_free(filter);
-    return is_allowed ? OK : ERR_OLD_NODE;
+    /* An older node would ignore it. */
+    return log_allows_format(e->log, 3) || !binding_is_filtered(arguments) ? OK : ERR_OLD_NODE;
 }
 
 enum err engine_bind(struct engine *e, int64_t now, const struct binding_new *b) {
@@ -305,7 +303,8 @@ enum err engine_bind(struct engine *e, int64_t now, const struct binding_new *b)
     enum err err = find_ends(e, b, &r);
     if (err != OK)
         return err;
-    if (r.arguments.n > LIMIT_ARGUMENTS)
+    if (r.arguments.n > binding_arguments_max(r.arguments) ||
+        binding_bytes(&r) > log_frame_bytes_max(e->log))
         return ERR_TOO_LARGE;
     if (binding_find(&e->st, &r))
         return OK;

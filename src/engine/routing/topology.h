@@ -13,6 +13,7 @@
 #include "model/doctor/doctor.h"
 #include "model/metadata/envelope.h"
 #include "model/rabbitmq/exchange.h"
+#include "model/topic.h"
 #include "model/triage.h"
 
 #include <stdbool.h>
@@ -51,7 +52,8 @@ struct exchange_view {
     struct span arguments, alternate;
     bool has_alternate; /* by its own argument, or else by a policy; the name within the vhost */
     uint64_t bindings;  /* from it */
-    bool is_bound;      /* something is bound from it, or it to another */
+    struct sender_limits intake;
+    bool is_bound; /* something is bound from it, or it to another */
 };
 /* ERR_NO_EXCHANGE */
 enum err engine_exchange(const struct engine *e, struct span name,

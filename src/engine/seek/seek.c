@@ -126,8 +126,15 @@ static bool is_routed(struct seek *s, const struct queue *q, const struct queue 
         return false;
     if (v.key_count == 0)
         v.keys[v.key_count++] = (struct span){0};
-    const struct message_keys keys = {
-        .keys = v.keys, .count = v.key_count, .headers = m->headers, .deaths = &v};
+    const struct message_new archived = {
+        .payload = m->payload, .headers = m->headers, .key = m->key};
+    const struct message_keys keys = {.keys = v.keys,
+                                      .count = v.key_count,
+                                      .headers = m->headers,
+                                      .deaths = &v,
+                                      .message = &archived,
+                                      .now = m->created_at,
+                                      .skips_actions = true};
     route(&e->st, topic, &keys, &e->published);
     s->scan.work += (uint32_t)(topic->from / 16);
     return q->routed == e->published.routing;

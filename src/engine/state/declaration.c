@@ -82,6 +82,7 @@ void queue_compile_policy(struct engine_state *st, struct queue *q, const struct
     if (q->effective.idle_expiry_ms != idle_expiry_ms)
         queue_note_expires(st, q);
     queue_note_length(st, q);
+    queue_note_forwarding(st, q);
 }
 
 const struct pattern *queue_pattern(const struct engine_state *st, const struct queue *q) {

@@ -1,6 +1,6 @@
 /* Queues that are noted by number while records are applied, for the verbs to look at when they are done:
  * those that are longer than their settings allow, whose time to live without a use has changed, and that
- * hold messages which wait for a route. */
+ * hold messages which wait for a route or are to be forwarded. */
 #include "engine/state/state.h"
 
 #include "base/mem.h"
@@ -65,6 +65,13 @@ void queue_note_expires(struct engine_state *st, struct queue *q) {
         return;
     add(&st->topology.expires, q->number);
     q->on_expires_list = true;
+}
+
+void queue_note_forwarding(struct engine_state *st, struct queue *q) {
+    if (q->effective.forward_to.n == 0 || q->on_forwarding_list)
+        return;
+    add(&st->topology.forwarding, q->number);
+    q->on_forwarding_list = true;
 }
 
 void queue_note_unrouted(struct engine_state *st, struct queue *q) {

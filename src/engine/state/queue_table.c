@@ -190,6 +190,8 @@ static bool is_at_processing_limit(const struct queue *q) {
 }
 
 void queue_wake(struct engine_state *st, struct queue *q) {
+    if (q->effective.forward_to.n > 0)
+        queue_note_forwarding(st, q);
     bool is_paused = q->paused_at && q->ready_in[LANE_BEHIND] == 0; /* a sample may bypass it */
     bool is_shut =
         (is_paused || q->breaker == BREAKER_OPEN || is_at_processing_limit(q)) && !q->dropping;

@@ -273,7 +273,7 @@ struct queue {
     bool dropping, on_woken_list;
     bool on_over_list;    /* to be looked at for its length */
     bool on_expires_list; /* its time to live without a use has changed */
-    bool on_unrouted_list;
+    bool on_unrouted_list, on_forwarding_list;
     bool is_seeking, is_being_copied; /* engine/seek/; not durable */
     uint64_t unrouted;                /* pending, and wait for a route (unrouted.h) */
     uint32_t routed;                  /* the routing that found it last (route.c) */
@@ -676,6 +676,7 @@ bool queue_is_over(const struct queue *q);
 enum lane queue_last_lane_to_lose(const struct queue *q);
 /* Notes it when it is longer than its settings allow and drops what is too much. */
 void queue_note_length(struct engine_state *st, struct queue *q);
+void queue_note_forwarding(struct engine_state *st, struct queue *q); /* if it has forward_to */
 void queue_note_expires(struct engine_state *st, struct queue *q);
 void queue_note_unrouted(struct engine_state *st, struct queue *q);
 /* One that was noted, NULL = none (left). Those that somebody waits at only when they were offered

@@ -256,6 +256,7 @@ static void binding_destroy(struct binding *b) {
     free(b->texts);
     json_free(b->wanted);
     predicate_free(b->filter);
+    routing_rules_free(b->rules);
     free(b);
 }
 
@@ -308,6 +309,8 @@ void apply_binding(struct engine_state *st, const struct record_binding *r, uint
     struct predicate_error error;
     if (!binding_filter_compile(r->arguments, &b->filter, &error))
         b->filter = NULL; /* stored by a release that gave the argument no meaning */
+    if (!binding_rules_compile(r->arguments, &b->rules, &(struct rule_error){0}))
+        b->rules = NULL;
     b->position = position;
     b->image_bytes = (uint32_t)bytes;
     st->live_bytes += bytes;
@@ -524,6 +527,7 @@ void apply_exchange(struct engine_state *st, const struct record_exchange *r, ui
     scope_split(x->image.name, &vhost, &name);
     x->is_default = name.n == 0;
     x->idempotency_window_ms = topic_idempotency_window_ms(x->image.arguments);
+    x->intake = topic_intake_of(x->image.arguments);
     exchange_take_settings(st, x);
     for (uint32_t i = is_new ? x->first : 0; i; i = binding_at(st, i)->next)
         index_by_key(st, i);
@@ -578,6 +582,7 @@ void topology_release(struct engine_state *st) {
     free(t->patterns);
     expression_memory_release(&t->expression_memory);
     free(t->over.items);
+    free(t->forwarding.items);
     free(t->over_awaited.items);
     free(t->expires.items);
     free(t->unrouted.items);

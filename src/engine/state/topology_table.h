@@ -6,6 +6,7 @@
 #include "engine/state/topic_key_table.h"
 #include "log/record.h"
 #include "model/expression.h"
+#include "model/topic.h"
 
 /* An exchange. Without an image (while the log is read) its position is 0. */
 struct exchange {
@@ -18,6 +19,7 @@ struct exchange {
     bool has_alternate;
     struct span alternate;
     int64_t idempotency_window_ms; /* derived from its arguments */
+    struct sender_limits intake;   /* the same */
     uint32_t first, last;          /* places of the bindings from it, in order of creation */
     uint64_t from, to;             /* how many there are from it, and to it */
     uint64_t losing;               /* of those from it, while a verb looks what it takes; else 0 */
@@ -38,8 +40,9 @@ struct binding {
     uint32_t image_bytes;
     uint64_t position;
     char *texts;
-    struct json *wanted;      /* the arguments, parsed when first asked for */
-    struct predicate *filter; /* compiled from the arguments, or NULL */
+    struct json *wanted;         /* the arguments, parsed when first asked for */
+    struct predicate *filter;    /* compiled from the arguments, or NULL */
+    struct routing_rules *rules; /* the same */
     uint32_t next, previous;
     uint32_t next_by_number, next_by_key, next_by_identity, next_by_destination;
 };
@@ -86,7 +89,8 @@ struct topology {
     /* Queues that may be longer than their settings say: to be looked at; and those that somebody
      * waits at, who comes first. */
     struct queue_numbers over, over_awaited;
-    struct queue_numbers expires; /* whose time to live without a use has changed */
+    struct queue_numbers expires;    /* whose time to live without a use has changed */
+    struct queue_numbers forwarding; /* that may have messages to forward */
     /* Queues with messages that wait for a route, and how far a walk over them has come since there may
      * be new ones. */
     struct queue_numbers unrouted;

@@ -89,6 +89,9 @@ struct effective_policy {
     bool requires_key;           /* consumers lock a key first (engine/key_locks.h) */
     bool deduplicates_by_id;     /* for front ends: a sender's message id is the idempotency key */
     uint32_t message_bytes_max;  /* for front ends: the size limit of a message; 0 = none */
+    bool refuses_sends, refuses_receives; /* for the Service Bus front end, rules and forwarding */
+    bool ignores_rule_errors;             /* a routing rule that fails leaves no dead letter */
+    struct span forward_to;               /* the scoped name of a queue or topic; empty = none */
     struct dead_topic dead_topic;
     struct archive_policy archive;
     /* Only for model/policy/policy_report.h: */
@@ -109,6 +112,19 @@ static inline uint8_t effective_priority(const struct effective_policy *p, uint8
     if (p->priority_levels == PRIORITY_TWO_LEVELS)
         return priority >= PRIORITY_HIGH ? PRIORITY_HIGH : 0;
     return priority < p->priority_max ? priority : p->priority_max;
+}
+
+/* What a queue or topic applies to its senders. Front ends and forwarding enforce all but the TTL. */
+struct sender_limits {
+    int64_t ttl_max_ms;         /* of a topic; 0 = none */
+    uint32_t message_bytes_max; /* 0 = none */
+    bool deduplicates_by_id, refuses_sends;
+};
+
+static inline struct sender_limits effective_intake(const struct effective_policy *p) {
+    return (struct sender_limits){.message_bytes_max = p->message_bytes_max,
+                                  .deduplicates_by_id = p->deduplicates_by_id,
+                                  .refuses_sends = p->refuses_sends};
 }
 
 static inline bool dead_topic_takes(const struct effective_policy *p, enum reason reason) {

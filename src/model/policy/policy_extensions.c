@@ -32,6 +32,18 @@ struct span policy_dead_letter_topic(const struct json *members) {
     return json_is(value, JSON_STRING) ? json_string(value) : (struct span){0};
 }
 
+static void forward_to_check(const struct json *value, struct field_errors *errors) {
+    struct span name = json_is(value, JSON_STRING) ? json_string(value) : (struct span){0};
+    if (name.n == 0 || name.n > LIMIT_QUEUE_NAME || memchr(name.p, 0, name.n) != NULL)
+        field_error_add(errors, "", "forward_to", "wrong_type",
+                        "must be a queue or topic name of 1 to %d bytes", LIMIT_QUEUE_NAME);
+}
+
+struct span policy_forward_to(const struct json *members) {
+    const struct json *value = policy_extension(members, "forward_to");
+    return json_is(value, JSON_STRING) ? json_string(value) : (struct span){0};
+}
+
 static void rewind_check(const struct json *value, struct field_errors *errors) {
     if (!json_is(value, JSON_BOOL))
         field_error_add(errors, "", "rewind", "wrong_type", "must be true or false");
@@ -48,6 +60,7 @@ void policy_extensions_compile(const struct json *members, struct effective_poli
     }
     const struct json *rewinds = policy_extension(members, "rewind");
     p->rewinds = json_is(rewinds, JSON_BOOL) && json_bool(rewinds) && p->base.order == ORDER_BATCH;
+    p->forward_to = policy_forward_to(members);
     struct span topic = policy_dead_letter_topic(members);
     if (topic.n == 0)
         return;
@@ -68,6 +81,7 @@ static const struct extension {
     {"dead_letter_topic", dead_letter_topic_check},
     {"rewind", rewind_check},
     {"archive", archive_policy_check},
+    {"forward_to", forward_to_check},
     {NULL, NULL},
 };
 static_assert(sizeof extensions / sizeof *extensions <= POLICY_EXTENSIONS_MAX + 1, "the names fit");

@@ -30,5 +30,7 @@ static inline const struct json *policy_extension(const struct json *extensions,
 bool policy_expires_moved(const struct json *members);
 /* The scoped name in `dead_letter_topic`, or an empty span. It borrows from `members`. */
 struct span policy_dead_letter_topic(const struct json *members);
-/* Applies `dead_letter_topic` and `rewind`, which take precedence over other sources. */
+/* The same for `forward_to`. */
+struct span policy_forward_to(const struct json *members);
+/* Applies `dead_letter_topic`, `forward_to` and `rewind`, which take precedence over other sources. */
 void policy_extensions_compile(const struct json *members, struct effective_policy *p);

@@ -15,7 +15,8 @@ static const struct protocol_schema *const schemas[] = {&sqs_schema, &pubsub_sch
                                                         &servicebus_schema};
 enum { SCHEMAS = sizeof schemas / sizeof schemas[0] };
 
-static const struct protocol_schema *const topic_schemas[] = {&pubsub_topic_schema};
+static const struct protocol_schema *const topic_schemas[] = {&pubsub_topic_schema,
+                                                              &servicebus_topic_schema};
 enum { TOPIC_SCHEMAS = sizeof topic_schemas / sizeof topic_schemas[0] };
 
 static const struct protocol_schema *schema_find(struct span name) {

@@ -1,6 +1,7 @@
 #include "model/policy/servicebus_settings.h"
 
 #include "base/json_merge.h"
+#include "model/topic.h"
 
 #include <string.h>
 
@@ -47,12 +48,27 @@ static const struct protocol_field fields[] = {
     FLAG("ignore_filter_errors"),
     TEXT("status", check_status),
     TEXT("user_metadata", NULL),
-    TEXT("forward_to", NULL),
-    TEXT("forward_dead_letters_to", NULL),
     {0},
 };
 
 const struct protocol_schema servicebus_schema = {.name = NAME, .fields = fields};
+
+static const struct protocol_field topic_fields[] = {
+    FLAG("duplicate_detection"),
+    NUMBER("max_message_kib", 1, MESSAGE_KIB_MAX),
+    NUMBER("ttl_seconds", 1, SECONDS_MAX),
+    NUMBER("max_size_mib", 1, INT32_MAX),
+    NUMBER("auto_delete_idle_seconds", 300, SECONDS_MAX),
+    FLAG("no_batched_operations"),
+    FLAG("no_ordering"),
+    FLAG("partitioning"),
+    FLAG("express"),
+    TEXT("status", check_status),
+    TEXT("user_metadata", NULL),
+    {0},
+};
+
+const struct protocol_schema servicebus_topic_schema = {.name = NAME, .fields = topic_fields};
 
 struct servicebus_settings servicebus_settings_default(void) {
     return (struct servicebus_settings){.lock_ms = 60000,
@@ -126,11 +142,9 @@ static int64_t delivery_count_of(const struct policy *p, const struct json *own)
     return p->deliveries_max ? p->deliveries_max : p->max_retries;
 }
 
-struct json *servicebus_settings_read(const struct policy *p, struct span protocols,
-                                      struct servicebus_settings *ret) {
+static void read_member(const struct policy *p, const struct json *own,
+                        struct servicebus_settings *ret) {
     const struct servicebus_settings defaults = servicebus_settings_default();
-    struct json *all = parse(protocols);
-    const struct json *own = json_get(all, NAME);
     *ret = (struct servicebus_settings){
         .lock_ms = p->lease_ms,
         .max_delivery_count = delivery_count_of(p, own),
@@ -149,16 +163,36 @@ struct json *servicebus_settings_read(const struct policy *p, struct span protoc
         .dead_letters_filter_errors = !get_flag(own, "ignore_filter_errors"),
         .status = get_text(own, "status"),
         .user_metadata = get_text(own, "user_metadata"),
-        .forward_to = get_text(own, "forward_to"),
-        .forward_dead_letters_to = get_text(own, "forward_dead_letters_to"),
     };
+}
+
+struct json *servicebus_settings_read(const struct policy *p, struct span protocols,
+                                      struct servicebus_settings *ret) {
+    struct json *all = parse(protocols);
+    read_member(p, json_get(all, NAME), ret);
     return all;
+}
+
+struct json *servicebus_topic_read(struct span arguments, struct servicebus_settings *ret) {
+    struct policy p = policy_default();
+    p.idempotency_window_ms = topic_idempotency_window_ms(arguments);
+    struct json *all = topic_protocols_parse(arguments);
+    read_member(&p, json_get(all, NAME), ret);
+    return all;
+}
+
+bool servicebus_refuses_sends(const struct servicebus_settings *s) {
+    return span_equal_str(s->status, "Disabled") || span_equal_str(s->status, "SendDisabled");
 }
 
 static void compile(const struct servicebus_settings *s, struct effective_policy *p) {
     p->message_bytes_max = (uint32_t)s->max_message_kib * 1024;
     p->deduplicates_by_id = s->requires_duplicate_detection;
     p->requires_key = s->requires_session;
+    p->refuses_sends = servicebus_refuses_sends(s);
+    p->refuses_receives =
+        span_equal_str(s->status, "Disabled") || span_equal_str(s->status, "ReceiveDisabled");
+    p->ignores_rule_errors = !s->dead_letters_filter_errors;
     p->ttl_starts_when_due = true;
     if (p->base.ttl_ms && (p->ttl_max_ms < 0 || p->base.ttl_ms < p->ttl_max_ms)) {
         p->ttl_max_ms = p->base.ttl_ms;
@@ -211,20 +245,20 @@ static void put_text(struct json_writer *w, const char *name, struct span text) 
     json_put_string(w, text);
 }
 
-static void write_member(const struct servicebus_settings *s, struct buf *out) {
+static void write_member(const struct servicebus_settings *s, bool is_topic, struct buf *out) {
     const struct servicebus_settings defaults = servicebus_settings_default();
     struct json_writer w;
     json_writer_init(&w, out);
     json_begin(&w, '{');
-    put_flag(&w, "requires_session", s->requires_session);
+    put_flag(&w, "requires_session", !is_topic && s->requires_session);
     put_flag(&w, "duplicate_detection", s->requires_duplicate_detection);
-    put_flag(&w, "dead_letter_expired", s->dead_letters_expired);
+    put_flag(&w, "dead_letter_expired", !is_topic && s->dead_letters_expired);
     put_number(&w, "max_message_kib", s->max_message_kib,
-               s->max_message_kib != defaults.max_message_kib);
+               is_topic || s->max_message_kib != defaults.max_message_kib);
     put_number(&w, "max_delivery_count", s->max_delivery_count,
-               s->max_delivery_count > POLICY_DELIVERIES_MAX);
+               !is_topic && s->max_delivery_count > POLICY_DELIVERIES_MAX);
     put_number(&w, "ttl_seconds", seconds_of(s->ttl_ms),
-               seconds_of(s->ttl_ms) > LIMIT_DELAY_SECONDS);
+               seconds_of(s->ttl_ms) > (is_topic ? 0 : LIMIT_DELAY_SECONDS));
     put_number(&w, "max_size_mib", s->max_size_mib, s->max_size_mib != defaults.max_size_mib);
     put_number(&w, "auto_delete_idle_seconds", seconds_of(s->auto_delete_idle_ms),
                s->auto_delete_idle_ms > 0);
@@ -232,13 +266,22 @@ static void write_member(const struct servicebus_settings *s, struct buf *out) {
     put_flag(&w, "no_ordering", !s->supports_ordering);
     put_flag(&w, "partitioning", s->partitioning);
     put_flag(&w, "express", s->express);
-    put_flag(&w, "ignore_filter_errors", !s->dead_letters_filter_errors);
+    put_flag(&w, "ignore_filter_errors", !is_topic && !s->dead_letters_filter_errors);
     if (!span_equal_str(s->status, "Active"))
         put_text(&w, "status", s->status);
     put_text(&w, "user_metadata", s->user_metadata);
-    put_text(&w, "forward_to", s->forward_to);
-    put_text(&w, "forward_dead_letters_to", s->forward_dead_letters_to);
     json_end(&w, '}');
+}
+
+void servicebus_topic_write(const struct servicebus_settings *s, struct buf *arguments) {
+    struct buf text;
+    buf_init(&text, SIZE_MAX);
+    write_member(s, true, &text);
+    topic_protocols_set(arguments, NAME, buf_span(&text));
+    buf_clear(&text);
+    buf_add_i64(&text, seconds_of(s->duplicate_window_ms));
+    json_set_member(arguments, TOPIC_WINDOW_ARGUMENT, buf_span(&text));
+    buf_release(&text);
 }
 
 void servicebus_settings_write(const struct servicebus_settings *s, struct policy *p,
@@ -256,7 +299,7 @@ void servicebus_settings_write(const struct servicebus_settings *s, struct polic
     buf_add_byte(out, '{');
     json_add_members_except(all, NAME, out);
     json_add_name(span_str(NAME), out);
-    write_member(s, out);
+    write_member(s, false, out);
     buf_add_byte(out, '}');
     json_free(all);
 }

@@ -14,15 +14,19 @@ struct servicebus_settings {
     int64_t max_message_kib;
     bool requires_session, requires_duplicate_detection, dead_letters_expired;
 
+    bool dead_letters_filter_errors;
+    struct span status; /* empty = Active */
+    /* Members of the policy's texts, which this module neither reads nor writes. */
+    struct span forward_to, forward_dead_letters_to;
+
     /* The engine does not read these. */
     int64_t max_size_mib;
     int64_t auto_delete_idle_ms; /* 0 = never */
-    bool batched_operations, supports_ordering, partitioning, express, dead_letters_filter_errors;
-    struct span status; /* empty = Active */
-    struct span user_metadata, forward_to, forward_dead_letters_to;
+    bool batched_operations, supports_ordering, partitioning, express;
+    struct span user_metadata;
 };
 
-extern const struct protocol_schema servicebus_schema;
+extern const struct protocol_schema servicebus_schema, servicebus_topic_schema;
 
 struct servicebus_settings servicebus_settings_default(void);
 /* Returns a static error message that names the setting, or NULL. */
@@ -37,6 +41,12 @@ struct policy servicebus_policy_default(void);
 /* Stores checked settings in the policy, and appends the queue's `protocols` with them to `out`. */
 void servicebus_settings_write(const struct servicebus_settings *s, struct policy *p,
                                struct span protocols, struct buf *out);
+
+/* The same for a topic and its arguments, which have no settings for locks, sessions and dead letters. */
+struct json *servicebus_topic_read(struct span arguments, struct servicebus_settings *ret);
+void servicebus_topic_write(const struct servicebus_settings *s, struct buf *arguments);
+
+bool servicebus_refuses_sends(const struct servicebus_settings *s);
 
 /* Applies the Service Bus member of `protocols`, if there is one. */
 void servicebus_settings_compile(struct span protocols, struct effective_policy *p);

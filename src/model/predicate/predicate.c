@@ -1,16 +1,23 @@
 #include "model/predicate/predicate.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "model/metadata/envelope.h"
-#include "model/metadata/value.h"
+#include "model/predicate/operators.h"
 
 #include <assert.h>
+#include <inttypes.h>
 #include <stdlib.h>
 
 struct node {
     enum predicate_op op;
     uint32_t left, right;
     uint32_t text_at, text_bytes; /* in `texts`, followed by NUL */
+    enum value_type type;         /* of a constant */
+    union {
+        int64_t integer;
+        double real;
+    };
 };
 
 struct predicate {
@@ -53,6 +60,17 @@ uint32_t predicate_add_leaf(struct predicate *p, enum predicate_op op, struct sp
     return add_node(p, n);
 }
 
+uint32_t predicate_add_constant(struct predicate *p, struct value v) {
+    assert(v.type != VALUE_FLOAT && v.type != VALUE_DECIMAL);
+    uint32_t index = predicate_add_leaf(p, PREDICATE_CONSTANT, v.bytes);
+    p->nodes[index].type = v.type;
+    if (v.type == VALUE_DOUBLE)
+        p->nodes[index].real = v.real;
+    else
+        p->nodes[index].integer = v.integer;
+    return index;
+}
+
 uint32_t predicate_add_unary(struct predicate *p, enum predicate_op op, uint32_t operand) {
     assert(op >= PREDICATE_NOT && op < PREDICATE_AND && operand < p->count);
     return add_node(p, (struct node){.op = op, .left = operand});
@@ -66,111 +84,163 @@ uint32_t predicate_add_binary(struct predicate *p, enum predicate_op op, uint32_
 
 /* -- evaluation -------------------------------------------------------------------------------- */
 
-struct evaluation {
-    const struct predicate *predicate;
-    const struct predicate_input *input;
-};
-
-static const struct value unknown = {.type = VALUE_NULL};
-
-static struct value boolean(bool b) {
-    return (struct value){.type = VALUE_BOOLEAN, .integer = b};
-}
-
-static struct value string(struct span s) {
-    return (struct value){.type = VALUE_STRING, .bytes = s};
+void evaluation_release(struct evaluation *ev) {
+    for (size_t at = 0; at < ev->texts.n; at += sizeof(void *)) {
+        void *text;
+        memcpy(&text, ev->texts.p + at, sizeof text);
+        free(text);
+    }
+    buf_release(&ev->texts);
 }
 
 static bool is_boolean(struct value v, bool b) {
     return v.type == VALUE_BOOLEAN && (v.integer != 0) == b;
 }
 
-static struct span text_of(const struct evaluation *ev, const struct node *n) {
-    return span_of(ev->predicate->texts.p + n->text_at, n->text_bytes);
+static struct span text_of(const struct predicate *p, const struct node *n) {
+    return span_of(p->texts.p + n->text_at, n->text_bytes);
 }
 
-/* Without `scratch`, only reports whether the header exists: the result is unknown if not. */
-static struct value header_text(const struct evaluation *ev, const struct node *n,
-                                struct buf *scratch) {
-    struct span name = text_of(ev, n), death;
+static struct value header_text(struct evaluation *ev, struct span name, bool needs_text) {
+    struct span death;
     if (ev->input->deaths != NULL && envelope_death_header(ev->input->deaths, name, &death))
-        return string(death);
+        return value_string(death);
     const struct json *header = json_get(ev->input->headers, (const char *)name.p);
     if (header == NULL)
-        return unknown;
+        return value_unknown();
     if (json_is(header, JSON_STRING))
-        return string(json_string(header));
-    if (scratch == NULL)
-        return boolean(true);
-    json_dump_exact(header, scratch);
-    return string(buf_span(scratch));
+        return value_string(json_string(header));
+    if (!needs_text)
+        return value_boolean(true);
+    struct buf text;
+    buf_init(&text, SIZE_MAX);
+    json_dump_exact(header, &text);
+    return value_string(evaluation_keep(ev, &text));
 }
 
-/* The result may point into `scratch`, which must be empty. Logical results do not use it. */
-static struct value evaluate(const struct evaluation *ev, uint32_t index, struct buf *scratch);
+/* A version 4 UUID. */
+static struct value new_id(struct evaluation *ev) {
+    uint64_t input[] = {ev->input->message->seed, ev->new_ids++};
+    uint64_t a = hash64(span_of(input, sizeof input), 1),
+             b = hash64(span_of(input, sizeof input), 2);
+    struct buf text;
+    buf_init(&text, SIZE_MAX);
+    buf_printf(&text, "%08" PRIx64 "-%04" PRIx64 "-4%03" PRIx64 "-%04" PRIx64 "-%012" PRIx64,
+               a >> 32, a >> 16 & 0xffff, a & 0xfff, b >> 50 | 0x8000, b & 0xffffffffffff);
+    return value_string(evaluation_keep(ev, &text));
+}
+
+static struct value evaluate_leaf(const struct predicate *p, const struct node *n,
+                                  struct evaluation *ev) {
+    if (n->op == PREDICATE_STRING)
+        return value_string(text_of(p, n));
+    if (n->op == PREDICATE_HEADER_EXISTS)
+        return value_boolean(header_text(ev, text_of(p, n), false).type != VALUE_NULL);
+    if (n->op == PREDICATE_HEADER_TEXT)
+        return header_text(ev, text_of(p, n), true);
+    if (n->op == PREDICATE_NEW_ID)
+        return new_id(ev);
+    if (n->type == VALUE_DOUBLE)
+        return (struct value){.type = n->type, .real = n->real};
+    return (struct value){.type = n->type, .integer = n->integer, .bytes = text_of(p, n)};
+}
+
+static bool find_property(struct evaluation *ev, struct value name, struct value *ret) {
+    struct span headers = ev->input->message->headers;
+    struct typed_header h;
+    if (name.type != VALUE_STRING && name.type != VALUE_NULL)
+        (void)evaluation_fail(ev, "the name of a property must be a string");
+    if (name.type != VALUE_STRING || !evaluation_spend(ev, headers.n / BYTES_PER_STEP) ||
+        !message_header_find(headers, name.bytes, &h))
+        return false;
+    *ret = h.value;
+    if (ret->type == VALUE_TIMESTAMP)
+        ret->integer = (int64_t)((uint64_t)ret->integer * 1000);
+    return true;
+}
+
+static struct value evaluate_unary(enum predicate_op op, struct value v, struct evaluation *ev) {
+    if (op == PREDICATE_NOT)
+        return v.type == VALUE_BOOLEAN ? value_boolean(v.integer == 0) : value_unknown();
+    if (op == PREDICATE_IS_TRUE)
+        return value_boolean(is_boolean(v, true));
+    if (op == PREDICATE_IS_NULL)
+        return value_boolean(v.type == VALUE_NULL);
+    if (op == PREDICATE_FIELD)
+        return ev->input->message->fields[v.integer];
+    struct value property = value_unknown();
+    bool exists = find_property(ev, v, &property);
+    return op == PREDICATE_PROPERTY ? property : value_boolean(exists);
+}
 
 /* AND and OR. One operand with the `decisive` value settles the result, even if the other is unknown. */
-static struct value connect(const struct evaluation *ev, const struct node *n, bool decisive,
-                            struct buf *scratch) {
-    struct value left = evaluate(ev, n->left, scratch);
+static struct value connect(const struct predicate *p, const struct node *n, struct value left,
+                            struct evaluation *ev) {
+    bool decisive = n->op == PREDICATE_OR;
     if (is_boolean(left, decisive))
         return left;
-    struct value right = evaluate(ev, n->right, scratch);
+    struct value right = predicate_evaluate(p, n->right, ev);
     if (is_boolean(right, decisive))
         return right;
-    return is_boolean(left, !decisive) && is_boolean(right, !decisive) ? left : unknown;
+    return is_boolean(left, !decisive) && is_boolean(right, !decisive) ? left : value_unknown();
 }
 
-static struct value compare(const struct evaluation *ev, const struct node *n) {
-    struct buf scratch[2];
-    buf_init(&scratch[0], SIZE_MAX);
-    buf_init(&scratch[1], SIZE_MAX);
-    struct value left = evaluate(ev, n->left, &scratch[0]);
-    struct value right = evaluate(ev, n->right, &scratch[1]);
-    struct value result = unknown;
-    if (left.type == VALUE_STRING && right.type == VALUE_STRING) {
-        if (n->op == PREDICATE_HAS_PREFIX && left.bytes.n > right.bytes.n)
-            left.bytes.n = right.bytes.n;
-        result = boolean(span_equal(left.bytes, right.bytes));
+static struct value is_in(const struct predicate *p, uint32_t list, struct value v,
+                          struct evaluation *ev) {
+    struct value result = value_boolean(false);
+    for (bool has_more = true; has_more; list = p->nodes[list].left) {
+        has_more = p->nodes[list].op == PREDICATE_PAIR;
+        struct value item = predicate_evaluate(p, has_more ? p->nodes[list].right : list, ev);
+        struct value equal = operator_compare(ev, PREDICATE_EQUAL, v, item);
+        if (is_boolean(equal, true))
+            return equal;
+        if (equal.type == VALUE_NULL)
+            result = equal;
     }
-    buf_release(&scratch[0]);
-    buf_release(&scratch[1]);
     return result;
 }
 
-static struct value negate(struct value v) {
-    return v.type == VALUE_BOOLEAN ? boolean(v.integer == 0) : unknown;
+static struct value evaluate_binary(const struct predicate *p, const struct node *n,
+                                    struct value left, struct evaluation *ev) {
+    assert(n->op != PREDICATE_PAIR);
+    if (n->op == PREDICATE_AND || n->op == PREDICATE_OR)
+        return connect(p, n, left, ev);
+    if (n->op == PREDICATE_IN)
+        return is_in(p, n->right, left, ev);
+    if (n->op == PREDICATE_LIKE) {
+        struct value pattern = predicate_evaluate(p, p->nodes[n->right].left, ev);
+        return operator_like(ev, left, pattern,
+                             predicate_evaluate(p, p->nodes[n->right].right, ev));
+    }
+    struct value right = predicate_evaluate(p, n->right, ev);
+    if (n->op >= PREDICATE_ADD)
+        return operator_calculate(ev, n->op, left, right);
+    if (n->op == PREDICATE_HAS_PREFIX && left.bytes.n > right.bytes.n)
+        left.bytes.n = right.bytes.n;
+    return operator_compare(ev, n->op == PREDICATE_HAS_PREFIX ? PREDICATE_EQUAL : n->op, left,
+                            right);
 }
 
-static struct value evaluate(const struct evaluation *ev, uint32_t index, struct buf *scratch) {
-    const struct node *n = &ev->predicate->nodes[index];
-    switch (n->op) {
-    case PREDICATE_STRING:
-        return string(text_of(ev, n));
-    case PREDICATE_HEADER_EXISTS:
-        return boolean(header_text(ev, n, NULL).type != VALUE_NULL);
-    case PREDICATE_HEADER_TEXT:
-        return header_text(ev, n, scratch);
-    case PREDICATE_NOT:
-        return negate(evaluate(ev, n->left, scratch));
-    case PREDICATE_IS_TRUE:
-        return boolean(is_boolean(evaluate(ev, n->left, scratch), true));
-    case PREDICATE_AND:
-    case PREDICATE_OR:
-        return connect(ev, n, n->op == PREDICATE_OR, scratch);
-    case PREDICATE_EQUAL:
-    case PREDICATE_HAS_PREFIX:
-        break;
-    }
-    return compare(ev, n);
+struct value predicate_evaluate(const struct predicate *p, uint32_t node, struct evaluation *ev) {
+    const struct node *n = &p->nodes[node];
+    if (n->op < PREDICATE_NOT)
+        return evaluate_leaf(p, n, ev);
+    struct value left = predicate_evaluate(p, n->left, ev);
+    return n->op < PREDICATE_AND ? evaluate_unary(n->op, left, ev)
+                                 : evaluate_binary(p, n, left, ev);
+}
+
+bool predicate_test(const struct predicate *p, const struct predicate_input *input,
+                    const char **ret_error) {
+    assert(p->count > 0);
+    struct evaluation ev = {.input = input};
+    bool is_true = is_boolean(predicate_evaluate(p, p->count - 1, &ev), true);
+    *ret_error = ev.error;
+    evaluation_release(&ev);
+    return is_true && *ret_error == NULL;
 }
 
 bool predicate_matches(const struct predicate *p, const struct predicate_input *input) {
-    assert(p->count > 0);
-    const struct evaluation ev = {.predicate = p, .input = input};
-    struct buf scratch;
-    buf_init(&scratch, SIZE_MAX);
-    bool matches = is_boolean(evaluate(&ev, p->count - 1, &scratch), true);
-    buf_release(&scratch);
-    return matches;
+    const char *error;
+    return predicate_test(p, input, &error);
 }

@@ -1,0 +1,8 @@
+/* Auto-forwarding: the engine consumes a queue that has `forward_to`, and publishes its messages to that queue or topic
+ * (docs/decisions/0084-forwarding.md). Internal to src/engine/. */
+#pragma once
+
+#include "engine/engine_int.h"
+
+/* Forwards a bounded number of messages. Returns when to call it again, or TIME_NEVER. */
+int64_t forward_step(struct engine *e, int64_t now);

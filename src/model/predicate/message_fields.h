@@ -1,0 +1,38 @@
+/* A message as SQL filters and actions see it: typed headers and standard fields. Pure functions; any thread. */
+#pragma once
+
+#include "model/metadata/value.h"
+
+/* The texts are in the order of a Service Bus correlation filter. */
+enum message_field {
+    FIELD_CORRELATION_ID,
+    FIELD_MESSAGE_ID,
+    FIELD_TO,
+    FIELD_REPLY_TO,
+    FIELD_LABEL,
+    FIELD_SESSION_ID,
+    FIELD_REPLY_TO_SESSION_ID,
+    FIELD_CONTENT_TYPE,
+    FIELD_TIME_TO_LIVE,
+    FIELD_ENQUEUED_TIME,
+    FIELD_SCHEDULED_TIME,
+    FIELD_SIZE,
+    FIELD_DELIVERY_COUNT,
+    FIELD_PARTITION_KEY,
+    FIELD_COUNT
+};
+#define FIELD_TEXT_COUNT FIELD_TIME_TO_LIVE
+#define FIELD_TEXT_BYTES_MAX 255
+
+/* In `fields` and in all computed values, times and durations are milliseconds. */
+struct message_fields {
+    struct span headers; /* a header list */
+    struct value fields[FIELD_COUNT];
+    uint64_t seed; /* determines the results of newid() */
+};
+
+/* The field of that name in SQL, ignoring ASCII case; -1 if there is none. */
+int message_field_parse(struct span name);
+bool names_match(struct span a, struct span b); /* ignoring ASCII case */
+/* Ignores ASCII case, but prefers an exact match. False if there is no such header. */
+bool message_header_find(struct span headers, struct span name, struct typed_header *ret);
