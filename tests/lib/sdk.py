@@ -3,12 +3,15 @@
 Each language's function takes the program's folder and a folder for its output, and returns the command. Dependencies are downloaded
 once."""
 import contextlib
+import http.server
 import os
 import re
 import shutil
 import subprocess
 import sys
+import threading
 import time
+import urllib.parse
 
 import pytest
 
@@ -31,11 +34,12 @@ def need(program):
     return shutil.which(program) or missing(program)
 
 
-def python(source, _output=None, program="main.py"):
-    """requirements.txt pins every package. The program does not see the system's packages."""
-    install(source / "requirements.txt", source / "build", sys.executable, "-m", "pip", "install", "--quiet", "--upgrade", "--no-deps",
-            "--no-compile", "--target", "build", "-r", "requirements.txt")
-    return ["env", f"PYTHONPATH={source / 'build'}", sys.executable, "-S", source / program]
+def python(source, _output=None, program="main.py", variant=""):
+    """requirements{variant}.txt pins every package. The program does not see the system's packages."""
+    requirements, packages = source / f"requirements{variant}.txt", source / f"build{variant}"
+    install(requirements, packages, sys.executable, "-m", "pip", "install", "--quiet", "--upgrade", "--no-deps", "--no-compile",
+            "--target", packages, "-r", requirements)
+    return ["env", f"PYTHONPATH={packages}", sys.executable, "-S", source / program]
 
 
 def javascript(source, _output=None):
@@ -59,6 +63,32 @@ def go(source, output):
 def java(source, output):
     need("mvn")
     return ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-cp", compile_folder(source, output), "Worker"]
+
+
+class Mock(http.server.ThreadingHTTPServer):
+    """A service that the programs call with GET. The status is 200 if the subclass's `answer(path, query)` is true, else 404."""
+    daemon_threads = True
+    request_queue_size = 64
+
+    def __init__(self):
+        super().__init__(("127.0.0.1", 0), MockHandler)
+        self.address = f"127.0.0.1:{self.server_port}"
+        self.restarted = threading.Event()  # calls that must be in flight when the server is killed wait for this
+        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+
+    def server_close(self):
+        self.restarted.set()
+        self.shutdown()
+        super().server_close()
+
+
+class MockHandler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        path, _, query = self.path.partition("?")
+        self.send_response_only(200 if self.server.answer(path, dict(urllib.parse.parse_qsl(query))) else 404)
+        self.send_header("Content-Length", "0")
+        self.send_header("Connection", "close")
+        self.end_headers()
 
 
 class Worker:

@@ -3,12 +3,10 @@ import collections
 import contextlib
 import functools
 import http.client
-import http.server
 import json
 import pathlib
 import ssl
 import subprocess
-import threading
 import urllib.parse
 
 import pytest
@@ -31,43 +29,24 @@ ATTEMPTS = 5
 IN_FLIGHT = 12  # at the kill; it is the last of its key, so it blocks no other order
 
 
-class Shop(http.server.ThreadingHTTPServer):
-    daemon_threads = True
-    request_queue_size = 64
-
+class Shop(sdk.Mock):
     def __init__(self):
-        super().__init__(("127.0.0.1", 0), ShopHandler)
-        self.address = f"127.0.0.1:{self.server_port}"
+        super().__init__()
         self.calls = collections.defaultdict(list)  # by path: (order, the rest of the query)
-        self.restarted = threading.Event()
-        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
     def orders(self, path):
         return [order for order, _ in self.calls[path]]
 
-    def process(self, path, order, query):
+    def answer(self, path, query):
+        if "order" not in query:
+            return False
+        order = int(query.pop("order"))
         self.calls[path].append((order, query))
         if order == IN_FLIGHT:
             self.restarted.wait()
         if order in FAIL_ONCE and path != "/confirmed":
             return self.orders(path).count(order) > 1
         return (path, order) != ("/bill", POISON) or self.restarted.is_set()
-
-    def server_close(self):
-        self.restarted.set()
-        self.shutdown()
-        super().server_close()
-
-
-class ShopHandler(http.server.BaseHTTPRequestHandler):
-    def do_GET(self):
-        path, _, text = self.path.partition("?")
-        query = dict(urllib.parse.parse_qsl(text))
-        is_done = "order" in query and self.server.process(path, int(query.pop("order")), query)
-        self.send_response_only(200 if is_done else 404)
-        self.send_header("Content-Length", "0")
-        self.send_header("Connection", "close")
-        self.end_headers()
 
 
 class Operator:
