@@ -275,7 +275,9 @@ void amqp1_session_receive(struct amqp1_connection *c, const struct amqp1_frame 
     if (f->kind == AMQP1_BEGIN) {
         receive_begin(c, f->channel, &f->begin);
     } else if (s == NULL) {
-        amqp1_close(c, "amqp:illegal-state", "the channel has no session");
+        /* Microsoft's Python SDK detaches some links after it has ended their session. */
+        if (f->kind != AMQP1_DETACH)
+            amqp1_close(c, "amqp:illegal-state", "the channel has no session");
     } else if (f->kind == AMQP1_TRANSFER) {
         receive_transfer(s, f);
     } else if (f->kind == AMQP1_DISPOSITION) {

@@ -112,6 +112,15 @@ def test_heartbeats(broker):
         assert raw.read()[0] is None
 
 
+def test_a_detach_after_the_end_of_its_session_is_ignored(raw, queue):
+    raw.attach_sender(queue.name)
+    raw.send(sb.END)
+    raw.expect(sb.END)
+    raw.send(sb.DETACH, uint(0))
+    raw.send(sb.CLOSE)
+    assert raw.expect(sb.CLOSE) == [None]
+
+
 def nested(depth):
     return [nested(depth - 1)] if depth else []
 
