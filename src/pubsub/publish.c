@@ -47,31 +47,75 @@ static void reply_ids(struct rpc *c, const struct enqueued *results, size_t coun
     rpc_reply(c, &response);
 }
 
+/* A request is one atomic batch if its copies fit. Otherwise it is stored in parts, one for each loop iteration. */
+struct progress {
+    size_t published, part_size;
+    struct message_new *messages; /* of the current part */
+    struct enqueued *results;
+};
+
+static enum err publish_part(struct rpc *c, struct span topic, struct progress *p) {
+    const Ps__PublishRequest *r = c->request;
+    size_t remaining = r->n_messages - p->published;
+    struct publish batch = {.topic = topic,
+                            .messages = p->messages,
+                            .count = remaining < p->part_size ? remaining : p->part_size};
+    struct buf storage;
+    buf_init(&storage, SIZE_MAX);
+    pubsub_messages_to_model(r->messages + p->published, batch.count, &storage, p->messages);
+    enum err e;
+    while ((e = engine_publish(c->service->engine, c->now, &batch, p->results + p->published)) ==
+               ERR_TOO_LARGE &&
+           batch.count > 1)
+        p->part_size = batch.count /= 2;
+    buf_release(&storage);
+    if (e == OK)
+        p->published += batch.count;
+    return e;
+}
+
+static void on_cancelled(struct rpc *c) {
+    (void)c; /* the stored parts stay */
+}
+
+static void resume(struct rpc *c);
+
+static void step(struct rpc *c, struct span topic, struct progress *p) {
+    static const struct rpc_hooks hooks = {.cancelled = on_cancelled, .step = resume};
+    const Ps__PublishRequest *r = c->request;
+    enum err e = publish_part(c, topic, p);
+    if (e == ERR_QUEUE_FULL) {
+        rpc_fail(c, GRPC_RESOURCE_EXHAUSTED, "The subscription %.*s is full. %s published.",
+                 RPC_SPAN(resource_id(engine_full_queue(c->service->engine))),
+                 p->published == 0 ? "Nothing was" : "Only some of the messages were");
+    } else if (e == ERR_TOO_LARGE) {
+        rpc_fail(c, GRPC_INVALID_ARGUMENT,
+                 "The copies of messages[%zu] for all subscriptions exceed one log segment or %d "
+                 "messages. Publish a smaller message, or raise the server's segment-bytes.",
+                 p->published, LIMIT_PUBLISH_COPIES);
+    } else if (rpc_check(c, e) && p->published == r->n_messages) {
+        reply_ids(c, p->results, r->n_messages);
+    } else if (e == OK) {
+        rpc_defer(c, &hooks, p);
+        rpc_continue(c);
+    }
+}
+
+static void resume(struct rpc *c) {
+    const Ps__PublishRequest *r = c->request;
+    struct exchange_view topic;
+    if (pubsub_topic_resolve(c, r->topic, ACTION_PRODUCE, &topic))
+        step(c, topic.name, c->user);
+}
+
 void pubsub_publish(struct rpc *c) {
     const Ps__PublishRequest *r = c->request;
-    struct engine *engine = c->service->engine;
     struct exchange_view topic;
     if (!pubsub_topic_resolve(c, r->topic, ACTION_PRODUCE, &topic) || !check_messages(c, r))
         return;
-    struct message_new *messages = rpc_alloc(c, r->n_messages * sizeof *messages);
-    struct enqueued *results = rpc_alloc(c, r->n_messages * sizeof *results);
-    struct buf storage;
-    buf_init(&storage, SIZE_MAX);
-    pubsub_messages_to_model(r->messages, r->n_messages, &storage, messages);
-    const struct publish batch = {
-        .topic = topic.name, .messages = messages, .count = r->n_messages};
-    enum err e = engine_publish(engine, c->now, &batch, results);
-    buf_release(&storage);
-    if (e == ERR_QUEUE_FULL)
-        rpc_fail(c, GRPC_RESOURCE_EXHAUSTED,
-                 "The subscription %.*s is full. Nothing was published.",
-                 RPC_SPAN(resource_id(engine_full_queue(engine))));
-    else if (e == ERR_TOO_LARGE)
-        rpc_fail(
-            c, GRPC_INVALID_ARGUMENT,
-            "The copies for all subscriptions exceed one log segment or %d messages. Publish smaller "
-            "batches, or raise the server's segment-bytes.",
-            LIMIT_PUBLISH_COPIES);
-    else if (rpc_check(c, e))
-        reply_ids(c, results, r->n_messages);
+    struct progress *p = rpc_alloc(c, sizeof *p);
+    p->part_size = r->n_messages;
+    p->messages = rpc_alloc(c, r->n_messages * sizeof *p->messages);
+    p->results = rpc_alloc(c, r->n_messages * sizeof *p->results);
+    step(c, topic.name, p);
 }

@@ -131,3 +131,21 @@ def test_a_full_disk_refuses_publishing_and_can_be_emptied(start):
         received += [r["message"]["message_id"] for r in batch]
     assert received == accepted and s.queue.counts()["processing"] == 0
     bench.close()
+
+
+def test_a_request_with_too_many_copies_is_stored_in_parts(start):
+    bench = Bench(start("--segment-bytes", "1M", "--payload-max", "100000"))
+    topic = bench.topic()
+    subscriptions = [topic.subscribe(enable_message_ordering=True) for _ in range(5)]
+    sent = [f"{i:01000}" for i in range(999)]
+    ids = topic.publish(*sent, ordering_key="k")
+    bench.restart()
+    for s in subscriptions:
+        received = s.pull()
+        assert texts(received) == sent and [r["message"]["message_id"] for r in received] == ids
+    subscriptions[0].configure(max_messages=1500)
+    with pytest.raises(RpcError, match="RESOURCE_EXHAUSTED.*Only some"):
+        topic.publish(*sent)
+    [stored] = {s.queue.counts()["pending"] for s in subscriptions}
+    assert 0 < stored <= 501
+    bench.close()
