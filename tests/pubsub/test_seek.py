@@ -274,3 +274,19 @@ def test_a_dump_has_the_retention_but_no_snapshots(start):
     target.cli("apply", "-", "--yes", stdin=policies)
     copy = target.rpc.call("GetSubscription", name=s.name)
     assert (copy["filter"], copy["topic_message_retention_duration"]) == ("attributes:k", 600)
+
+
+def test_a_letter_that_was_restored_and_redriven_returns_once(bench):
+    dead, topic = bench.topic(), bench.topic()
+    retain(topic, DAY)
+    dead.subscribe()
+    s = topic.subscribe(dead_letter_policy={"dead_letter_topic": dead.name, "max_delivery_attempts": 1})
+    target = mark(bench)
+    s.publish("x")
+    s.nack(*s.pull())
+    s.call("Seek", time=target)
+    s.queue.replay(s.queue.letters()[0])
+    assert texts(drain(s)) == ["x", "x"]
+    for _ in range(2):
+        s.call("Seek", time=target)
+        assert texts(drain(s)) == ["x"]

@@ -111,8 +111,13 @@ static enum err plan_own(struct seek *s, const struct queue *q, const struct slo
             p->discards[p->discard_count++] = slot;
         return OK;
     }
-    if (s->archive)
-        known_add(s, message_publish_id(m))->is_present = true;
+    if (s->archive) {
+        struct known *k = known_add(s, message_publish_id(m));
+        /* A dead letter that was both restored and redriven has succeeded twice. */
+        if (k->is_present && is_succeeded && m->origin.n == 0)
+            return OK;
+        k->is_present = true;
+    }
     return is_protected || slot->deliveries == 0 ? OK : plan_copy(s, q, slot, p);
 }
 
