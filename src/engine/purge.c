@@ -91,7 +91,8 @@ enum err engine_queue_purge_some(struct engine *e, int64_t now, struct span queu
     }
     if (p->scope != PURGE_EXPIRED)
         select_set(st, q, SET_READY, p->fence, &step);
-    bool is_scanned = p->scope == PURGE_READY || select_expired(st, q, &p->dead_cursor, &step);
+    bool is_scanned = p->scope == PURGE_READY || p->keeps_expired ||
+                      select_expired(st, q, &p->dead_cursor, &step);
     uint32_t discarded = step.count;
     if (discarded > 0)
         emit_audit(e, entry, &step); /* first, so that a crash cannot leave a removal unaudited */

@@ -177,9 +177,7 @@ static void on_removal_cancelled(struct rpc *c) {
 static void begin_removal(struct rpc *c, const struct pubsub_subscription *s,
                           const struct rpc_hooks *hooks) {
     struct removal *r = rpc_alloc(c, sizeof *r);
-    /* The cursor starts past the dead letters, so that the purge keeps the expired ones. */
-    *r = (struct removal){.queue = s->name,
-                          .purge = {.scope = PURGE_ALL, .dead_cursor = UINT64_MAX}};
+    *r = (struct removal){.queue = s->name, .purge = {.scope = PURGE_ALL, .keeps_expired = true}};
     rpc_defer(c, hooks, r);
     hooks->step(c);
 }

@@ -112,6 +112,7 @@ enum purge_scope {
 /* A purge discards messages without dead-lettering them. The caller sets the scope, and zeroes the rest. */
 struct purge {
     enum purge_scope scope;
+    bool keeps_expired;   /* optional, with PURGE_ALL */
     uint64_t dead_cursor; /* the arrival of the last dead letter examined */
     uint64_t fence;       /* what came later stays */
     uint64_t count;       /* removed so far */
