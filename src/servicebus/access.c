@@ -191,7 +191,7 @@ bool sb_access_add_password(struct servicebus *sb, struct sb_access *a, struct s
         if (span_equal(k->name, name) && sas_secret_equal(k->secret, password))
             g = grant_of_key(k);
     }
-    struct sb_error ignored;
+    struct sb_error ignored = {0};
     return g.principal.kind != PRINCIPAL_NONE ? add_grant(sb, a, &g, &ignored)
                                               : is_unverified(sb, a);
 }

@@ -12,8 +12,8 @@ struct sb_connection {
     struct conn *conn;
     struct sb_access access;
     int64_t connected_at;
-    LIST_HEAD(, sb_link) links;
-    LIST_HEAD(, sb_transaction) transactions;
+    LIST_HEAD(sb_link_list, sb_link) links;
+    LIST_HEAD(sb_transaction_list, sb_transaction) transactions;
 
     /* Private to connection.c. */
     LIST_ENTRY(sb_connection) in_all, in_dirty;

@@ -21,14 +21,14 @@ struct servicebus {
     const struct sb_settings *settings;
     bool is_draining;
 
-    LIST_HEAD(, sb_connection) connections;
-    LIST_HEAD(, sb_connection) dirty; /* have output or a state change for sb_connections_flush */
+    LIST_HEAD(sb_connection_list, sb_connection) connections;
+    struct sb_connection_list dirty; /* have output or a state change for sb_connections_flush */
     unsigned connection_count, link_count;
     struct connection_directory directory;
     struct hash_table consumers; /* the receivers of queues, by the queue's name */
 
     /* Receivers that no queue wakes: those of dead letters, and those that found the disk full. */
-    TAILQ_HEAD(, sb_link) polled;
+    TAILQ_HEAD(sb_link_queue, sb_link) polled;
     uint64_t letter_arrivals;
     int64_t retry_at;
 
@@ -37,11 +37,11 @@ struct servicebus {
     size_t completion_count;
     struct settle completions[SB_COMPLETIONS_MAX];
 
-    LIST_HEAD(, sb_session) sessions;
+    LIST_HEAD(sb_session_list, sb_session) sessions;
     TAILQ_HEAD(sb_session_queue, sb_session) woken_sessions;
     int64_t sessions_due_at;
 
-    TAILQ_HEAD(, sb_transaction) transactions; /* open ones, oldest first */
+    TAILQ_HEAD(sb_transaction_queue, sb_transaction) transactions; /* open ones, oldest first */
     size_t transaction_bytes;
     uint32_t transactions_declared;
 

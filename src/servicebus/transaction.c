@@ -34,7 +34,7 @@ struct sb_transaction {
     int64_t expires_at;
     bool has_failed;
     size_t operation_count, bytes;
-    STAILQ_HEAD(, operation) operations;
+    STAILQ_HEAD(operation_queue, operation) operations;
     LIST_ENTRY(sb_transaction) in_connection;
     TAILQ_ENTRY(sb_transaction) in_all; /* oldest first */
 };

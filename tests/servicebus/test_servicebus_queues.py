@@ -141,10 +141,10 @@ def test_a_plain_rejection_names_its_condition(amqp, queue):
 @pytest.mark.parametrize("keeps", [False, True])
 def test_time_to_live(amqp, http, name, keeps):
     create_queue(http, name, {"dead_letter_expired": keeps}, ttl_seconds=100)
-    amqp.sender(name).send(message(b"short", ttl=10), message(b"capped", ttl=1000))
+    amqp.sender(name).send(message(b"short", ttl=10), message(b"capped", ttl=1000, creation_time=5, expiry_time=1005))
     move_clock(http, 11)
     capped, = amqp.receiver(name).drain()
-    assert (capped.message.ttl, capped.message.expiry_time * 1000) == (100, T0_MS + 100000)
+    assert (capped.message.ttl, capped.message.creation_time * 1000, capped.message.expiry_time * 1000) == (100, T0_MS, T0_MS + 100000)
     letters = amqp.receiver(f"{name}/$DeadLetterQueue").drain()
     assert [r.properties["DeadLetterReason"] for r in letters] == ["TTLExpiredException"] * keeps
 

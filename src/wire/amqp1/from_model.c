@@ -21,8 +21,9 @@ static struct span header_list_of_json(struct span text, struct buf *memory) {
 
 void amqp1_stored_read(struct amqp1_converter *c, const struct message_view *m,
                        struct envelope *ret_envelope, struct amqp1_stored *ret) {
-    bool is_valid = envelope_unpack(m->envelope, ret_envelope) == OK &&
-                    properties_read(ret_envelope->properties, &ret->properties);
+    enum err e = envelope_unpack(m->envelope, ret_envelope);
+    assert(e == OK);
+    bool is_valid = properties_read(ret_envelope->properties, &ret->properties);
     assert(is_valid);
     if (!(ret->properties.has & PROPERTY_HEADERS) && m->headers.n > 0)
         ret->properties.headers = header_list_of_json(m->headers, &c->list);
@@ -171,12 +172,18 @@ static void put_properties(const struct message_view *m, const struct amqp1_stor
     amqp1_put_descriptor(out, AMQP1_PROPERTIES);
     size_t mark = amqp1_begin_list(out);
     struct amqp1_value field = {0};
+    bool has_sent_expiry = false;
     for (unsigned i = 0; i < AMQP1_PROPERTY_FIELDS; i++) {
         if (field.type != AMQP1_NULL || fields.left > 0)
             (void)amqp1_next(&fields, &field);
         bool is_symbol = i == AMQP1_CONTENT_TYPE || i == AMQP1_CONTENT_ENCODING;
+        /* A client that sent both times derives the TTL from their difference. */
+        if (i == AMQP1_ABSOLUTE_EXPIRY_TIME)
+            has_sent_expiry = field.type != AMQP1_NULL;
         if (i == AMQP1_ABSOLUTE_EXPIRY_TIME && m->expires_at > 0)
             amqp1_put_timestamp(out, m->expires_at);
+        else if (i == AMQP1_CREATION_TIME && has_sent_expiry && m->expires_at > 0)
+            amqp1_put_timestamp(out, m->expires_at - m->ttl_ms);
         else if (i == AMQP1_CREATION_TIME && field.type == AMQP1_NULL && p->timestamp > 0 &&
                  p->timestamp <= LIMIT_TIME_MS / 1000)
             amqp1_put_timestamp(out, (int64_t)p->timestamp * 1000);

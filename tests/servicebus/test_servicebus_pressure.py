@@ -1,0 +1,58 @@
+"""A slow disk, full memory, and a client that is slow to read."""
+import os
+import select
+import subprocess
+
+import pytest
+
+from lib.client import T0, Client
+from lib.server import ROOT
+from lib.servicebus import Connection, Refused, create_queue, message
+
+
+def test_outcomes_and_deliveries_wait_for_the_sync(start, tmp_path):
+    shim, gate = tmp_path / "shim.so", tmp_path / "gate"
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", shim, ROOT / "tests/pubsub/hold_fdatasync.c"], check=True)
+    sanitizer = ":".join(filter(None, [os.environ.get("ASAN_OPTIONS"), "verify_asan_link_order=0"]))
+    server = start(amqp="127.0.0.1:0", env={"LD_PRELOAD": str(shim), "HOLD_FDATASYNC": str(gate), "ASAN_OPTIONS": sanitizer})
+    http = Client(server, now=T0)
+    create_queue(http, "q")
+    with Connection(server) as producer, Connection(server) as consumer:
+        sender, receiver = producer.sender("q"), consumer.receiver("q")
+        receiver.link.flow(1)
+        consumer.sender("q").close()  # the server has seen the credit
+        producer.sender("q").close()
+        gate.touch()
+        try:
+            delivery = sender.start(message())
+            producer.flush()
+            for _ in range(3):  # each takes a loop iteration
+                assert http.raw("GET", "/healthz").status == 200
+            assert not select.select([producer.socket, consumer.socket], [], [], 0)[0]
+        finally:
+            gate.unlink()
+        producer.until(lambda: delivery.settled)
+        assert receiver.receive().body == b"x"
+
+
+def test_full_memory_is_a_reason_to_retry(start):
+    server = start("--memory-max", "4M", amqp="127.0.0.1:0")
+    queue = create_queue(Client(server, now=T0), "q")
+    while queue.client.post(queue.path + "/messages", [{"payload": "x"}] * 1000).status == 201:
+        pass
+    with Connection(server) as amqp:
+        with pytest.raises(Refused, match="com.microsoft:server-busy"):
+            amqp.sender("q").send(message())
+        amqp.receiver("q").receive().complete()
+
+
+@pytest.mark.parametrize("drains", [False, True])
+def test_deliveries_continue_when_the_client_has_read(amqp, queue, drains):
+    amqp.sender(queue.name).send(*[message(bytes([i]) * 200000) for i in range(40)])
+    receiver = amqp.receiver(queue.name)
+    if drains:
+        received = receiver.drain()
+    else:
+        receiver.link.flow(40)
+        received = [receiver.receive() for _ in range(40)]
+    assert [r.body for r in received] == [bytes([i]) * 200000 for i in range(40)]
