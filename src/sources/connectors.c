@@ -3,11 +3,17 @@
 #include "sources/pubsub/pubsub.h"
 #include "sources/pulsar/pulsar.h"
 #include "sources/rabbitmq/rabbitmq.h"
+#include "sources/servicebus/servicebus.h"
 #include "sources/sqs/sqs.h"
 
 static const struct connector *const connectors[] = {
-    &kafka_connector,    &pubsub_connector, &pulsar_connector,
-    &rabbitmq_connector, &sqs_connector,    NULL,
+    &kafka_connector,
+    &pubsub_connector,
+    &pulsar_connector,
+    &rabbitmq_connector,
+    &servicebus_connector,
+    &sqs_connector,
+    NULL,
 };
 
 const struct connector *connector_find(const char *url) {

@@ -42,6 +42,7 @@ fuzz_targets = [
   'request',
   'rules',
   'servers',
+  'servicebus_source',
   'session',
   'settings_file',
   'source',

@@ -301,18 +301,21 @@ static int run(struct cli *cli, char **args) {
 
 const struct command source_command = {
     .name = "source",
-    .summary = "Collect dead letters from Kafka, Pulsar, RabbitMQ, SQS or Pub/Sub",
+    .summary = "Collect dead letters from Kafka, RabbitMQ, SQS and other brokers",
     .usage = "add|list|show|pause|resume|remove|stalls|skip [NAME] [URL] [options]",
     .help =
         "A source fills the queue of its name from another broker, and nixie redrive sends the collected\n"
         "dead letters back. add first tests the connection and reports its findings. A paused source\n"
         "neither reads nor sends. remove keeps the queue. All actions need the admin role.\n\n"
+        "URL is kafka://HOSTS, pulsar://HOST, amqp://HOST (RabbitMQ), sqs://HOST, pubsub://PROJECT or\n"
+        "servicebus://HOST.\n\n"
         "stalls lists the stalled partitions of the watched Kafka groups. skip stores the next records of a\n"
         "stopped group as dead letters, and then moves its offset past them.\n",
     .examples =
         "  nixie source add orders kafka://b1:9092,b2:9092 --dead 'orders*-dlt' --allow 'orders*'\n"
         "  nixie source add emails kafka://b1:9092 --live emails --group mailer\n"
         "  nixie source add billing pubsub://my-project --dead billing-dead --option credentials=gcp\n"
+        "  nixie source add jobs servicebus://HOST --dead jobs --option connection-string=bus\n"
         "  nixie source skip orders --group billing --topic orders --partition 3\n"
         "  nixie source list\n",
     .args_min = 1,

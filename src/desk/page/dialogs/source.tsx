@@ -60,7 +60,7 @@ export function AddSourceDialog() {
         label="Broker URL"
         required
         placeholder="kafka://broker1:9092,broker2:9092"
-        help="kafka://HOSTS, pulsar://HOST, amqp://HOST, sqs://HOST or pubsub://PROJECT."
+        help="kafka://HOSTS, pulsar://HOST, amqp://HOST, sqs://HOST, pubsub://PROJECT or servicebus://HOST."
       />
       <div className="fields">
         <Input name="dead" label="Collect from" placeholder="orders*-dlt" help="Dead-letter topics, queues or subscriptions." />

@@ -111,7 +111,7 @@ const View = ({ sources }: { sources: Source[] }) => (
         />
       }
     >
-      A source fills the queue of its name from Kafka, Pulsar, RabbitMQ, Amazon SQS or Google Cloud Pub/Sub.
+      A source fills the queue of its name from Kafka, Pulsar, RabbitMQ, Amazon SQS, Google Cloud Pub/Sub or Azure Service Bus.
     </PageHeader>
     {sources.length === 0 && (
       <Card>

@@ -1,0 +1,176 @@
+/* 1. A message is locked, and completed only once it is durable. If its lock expires first or the
+ *    completion is lost, the broker delivers it again, and the runner recognizes its identity.
+ * 2. Links have credit only while there is demand, so a paused or full source locks nothing.
+ * 3. Input is handled only during bus_reader_receive, or before any link has credit, so there is always a
+ *    batch for a message.
+ * 4. An entity that cannot be read is a warning, unless none can. */
+#include "sources/servicebus/reader.h"
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "sources/servicebus/client.h"
+#include "sources/servicebus/message.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+enum {
+    CREDIT_MAX = 200, /* of all links of one kind; a lock may last only five seconds */
+    STEPS_MAX = 4096,
+    REATTACH_MS = 5000,
+    WARNING_MS = 6 * 60000, /* longer than any lock, after which the problem recurs */
+};
+
+struct receiver {
+    struct bus_link link; /* first */
+    struct bus_entity entity;
+    uint32_t generation; /* counts the attaches */
+    int64_t attach_at;
+};
+
+struct receipt {
+    uint32_t receiver, generation, delivery;
+};
+
+struct reader {
+    struct source_context *context;
+    struct bus_client *client;
+    struct bus_converter converter;
+    struct source_batch *batch;
+    char warning[SOURCE_TEXT_MAX];
+    int64_t warning_ends_at;
+    size_t count;
+    struct receiver receivers[];
+};
+
+static void warn(struct reader *r, const char *subject, const char *text) {
+    snprintf(r->warning, sizeof r->warning, "%.200s: %.300s", subject, text);
+    r->warning_ends_at = clock_awake_ms() + WARNING_MS;
+}
+
+/* -- messages -------------------------------------------------------------------------------- */
+
+static void on_message(void *reader, struct bus_link *link, const struct amqp1_delivery *d) {
+    struct reader *r = reader;
+    const struct receiver *from = (struct receiver *)link;
+    if (source_batch_is_full(r->batch)) { /* only while another link awaits an answer */
+        amqp1_report(link->amqp, d->id, &(struct amqp1_state){.outcome = AMQP1_RELEASED});
+        return;
+    }
+    const struct source_record record = bus_record_read(&r->converter, &from->entity, d->message);
+    const struct receipt receipt = {(uint32_t)(from - r->receivers), from->generation, d->id};
+    if (source_batch_add(r->batch, &record))
+        buf_add(source_batch_receipt(r->batch), &receipt, sizeof receipt);
+    else
+        warn(
+            r, link->path,
+            "a message is too large to store whole and remains in the broker; save and remove it there");
+}
+
+static void on_confirmed(void *reader, const struct amqp1_state *state) {
+    if (state->outcome == AMQP1_REJECTED)
+        warn(reader, "a stored message was not completed, and will be delivered again",
+             bus_error_of(&state->error).text);
+}
+
+/* -- links ----------------------------------------------------------------------------------- */
+
+/* The service also closes links that are merely idle. */
+static bool maintain_links(struct reader *r) {
+    bool is_any_open = r->count == 0;
+    for (struct receiver *x = r->receivers; x < r->receivers + r->count; x++) {
+        if (!x->link.is_attached && clock_awake_ms() >= x->attach_at) {
+            x->generation++;
+            x->attach_at = clock_awake_ms() + REATTACH_MS;
+            if (!bus_attach(r->client, &x->link, AMQP1_RECEIVER, span_str(x->entity.path)))
+                return false;
+        }
+        if (!bus_renew(r->client, &x->link))
+            return false;
+        is_any_open |= x->link.is_attached;
+    }
+    return is_any_open ||
+           bus_fail_link(r->context, &r->receivers[0].link, &r->receivers[0].link.error);
+}
+
+/* Credit is withdrawn by a drain, because messages may be in transit. */
+static void adjust_credit(const struct reader *r, struct source_demand demand) {
+    const struct source_config *config = r->context->config;
+    for (const struct receiver *x = r->receivers; x < r->receivers + r->count; x++) {
+        struct amqp1_link *l = x->link.amqp;
+        size_t wanted = MIN(x->entity.is_live ? demand.live : demand.dead, CREDIT_MAX),
+               links = x->entity.is_live ? config->live.count : config->dead.count;
+        uint32_t share = (uint32_t)((wanted + links - 1) / links);
+        if (!x->link.is_attached || (l->is_draining && l->credit > 0))
+            continue;
+        if (share == 0 && l->credit > 0)
+            amqp1_grant(l, l->credit, true);
+        else if (share > 0 && l->credit <= share / 2)
+            amqp1_grant(l, share, false);
+    }
+}
+
+/* -- the interface --------------------------------------------------------------------------- */
+
+void *bus_reader_open(struct source_context *context, const struct source_position *positions,
+                      size_t count) {
+    (void)positions, (void)count;
+    size_t entities = bus_entity_count(context->config);
+    struct reader *r = mem_alloc(sizeof *r + entities * sizeof r->receivers[0]);
+    r->context = context;
+    r->count = entities;
+    for (size_t i = 0; i < entities; i++)
+        r->receivers[i].entity = bus_entity_at(context->config, i);
+    bus_converter_init(&r->converter);
+    r->client = bus_client_open(
+        context,
+        (struct bus_handlers){.message = on_message, .confirmed = on_confirmed, .owner = r});
+    if (r->client != NULL && maintain_links(r))
+        return r;
+    bus_reader_close(r);
+    return NULL;
+}
+
+bool bus_reader_receive(void *reader, struct source_demand demand, int wait_ms,
+                        struct source_batch *batch) {
+    struct reader *r = reader;
+    r->batch = batch;
+    adjust_credit(r, demand);
+    bool is_idle = false;
+    for (int n = 0; n < STEPS_MAX && !is_idle && !source_batch_is_full(batch); n++)
+        if (!bus_step(r->client, n == 0 ? wait_ms : 0, &is_idle))
+            return false;
+    return maintain_links(r) && bus_flush(r->client);
+}
+
+bool bus_reader_acknowledge(void *reader, struct span receipts) {
+    struct reader *r = reader;
+    for (size_t at = 0; at < receipts.n; at += sizeof(struct receipt)) {
+        struct receipt receipt;
+        memcpy(&receipt, receipts.p + at, sizeof receipt);
+        const struct receiver *x = &r->receivers[receipt.receiver];
+        if (x->link.is_attached && x->generation == receipt.generation)
+            amqp1_report(x->link.amqp, receipt.delivery,
+                         &(struct amqp1_state){.outcome = AMQP1_ACCEPTED});
+    }
+    return bus_flush(r->client);
+}
+
+void bus_reader_progress(void *reader, struct source_progress *ret) {
+    const struct reader *r = reader;
+    *ret = (struct source_progress){.lag = -1};
+    if (clock_awake_ms() < r->warning_ends_at)
+        memcpy(ret->warning, r->warning, sizeof ret->warning);
+    for (const struct receiver *x = r->receivers; x < r->receivers + r->count; x++)
+        if (!x->link.is_attached)
+            snprintf(ret->warning, sizeof ret->warning, "%.200s: %.300s", x->link.path,
+                     x->link.error.text);
+}
+
+void bus_reader_close(void *reader) {
+    struct reader *r = reader;
+    bus_client_close(r->client);
+    bus_converter_release(&r->converter);
+    free(r);
+}

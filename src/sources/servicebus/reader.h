@@ -1,0 +1,12 @@
+/* The reader of struct connector. */
+#pragma once
+
+#include "sources/connector.h"
+
+void *bus_reader_open(struct source_context *context, const struct source_position *positions,
+                      size_t count);
+bool bus_reader_receive(void *reader, struct source_demand demand, int wait_ms,
+                        struct source_batch *batch);
+bool bus_reader_acknowledge(void *reader, struct span receipt);
+void bus_reader_progress(void *reader, struct source_progress *ret);
+void bus_reader_close(void *reader);

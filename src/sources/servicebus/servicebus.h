@@ -1,0 +1,6 @@
+/* Azure Service Bus as a source (docs/source-servicebus.md). */
+#pragma once
+
+#include "sources/connector.h"
+
+extern const struct connector servicebus_connector;

@@ -1,0 +1,53 @@
+/* Any bytes are a connection string that yields a valid token or none, and a message that becomes a record.
+ * A redriven message has the content of the original. */
+#include "sources/servicebus/credentials.h"
+#include "sources/servicebus/message.h"
+#include "wire/amqp1/sas.h"
+
+#include <assert.h>
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void check_connection_string(struct span text) {
+    struct bus_credentials c = {.lifetime_ms = 1000};
+    if (!bus_connection_string_read(text, &c) || c.token.n > 0)
+        return;
+    struct buf token;
+    struct sas_token sas;
+    buf_init(&token, SIZE_MAX);
+    bus_token_write(&c, span_str("sb://host/orders"), 5000, &token);
+    assert(token.n > SAS_TOKEN_BYTES_MAX ||
+           (sas_token_read(buf_span(&token), &sas) && sas.expires_at == 6000));
+    buf_release(&token);
+}
+
+static void check_redrive(const struct source_record *record, const struct bus_entity *from) {
+    const struct source_delivery d = {
+        .record = *record, .topic = record->origin.topic, .mark = span_str("1.1")};
+    struct bus_converter c;
+    struct buf sent;
+    bus_converter_init(&c);
+    buf_init(&sent, SIZE_MAX);
+    if (bus_delivery_write(&c, &d, false, &sent)) {
+        const struct source_record again = bus_record_read(&c, from, buf_span(&sent));
+        assert(again.identity.n == 0);
+        assert(again.origin.is_incomplete || /* the added properties exceed a limit */
+               (span_equal(again.value, record->value) && span_equal(again.key, record->key) &&
+                span_equal(again.redrive_mark, d.mark)));
+    }
+    buf_release(&sent);
+    bus_converter_release(&c);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    static const struct bus_entity errors = {.path = "errors"};
+    check_connection_string(span_of(data, size));
+    struct bus_converter c;
+    bus_converter_init(&c);
+    const struct source_record record = bus_record_read(&c, &errors, span_of(data, size));
+    assert(record.is_dead && record.identity.n < SOURCE_IDENTITY_MAX);
+    if (!record.origin.is_incomplete)
+        check_redrive(&record, &errors);
+    bus_converter_release(&c);
+    return 0;
+}
