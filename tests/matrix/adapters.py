@@ -7,10 +7,14 @@ import base64
 import dataclasses
 import decimal
 import json
+import re
 
 import pika
+from proton import symbol, timestamp
 
 from lib.pubsub import Client as PubsubClient
+from lib.servicebus import Connection, message
+from lib.servicebus_operations import T0_MS
 from lib.sqs import Raw
 from lib.webhooks import Endpoint, eventually
 
@@ -264,6 +268,58 @@ class PubSub(Adapter):
         self.call("ModifyAckDeadline", queue, ack_ids=[delivery.receipt], ack_deadline_seconds=0)
 
 
+class ServiceBus(Adapter):
+    name = "Service Bus"
+    is_sampled = True
+    produces = {"priority": "`priority` in the AMQP header", "key": "`SessionId`", "delay": "`ScheduledEnqueueTime`", "ttl": "`TimeToLive`",
+                "headers": "Application properties, with decimals as text", "nested": "Application properties",
+                "properties": "Message properties"}
+    consumes = {"headers": "Application properties, with decimals as text", "nested": "Application properties",
+                "properties": "Message properties", "failure": "Abandon", "error": "Abandon"}
+    FIELDS = dict(zip(PROPERTIES, ("id", "correlation_id", "content_type"), strict=True))
+
+    def __init__(self, node):
+        super().__init__(node)
+        self.cell, self.connection, self.links = None, None, {}
+
+    def close(self):
+        if self.connection:
+            self.connection.socket.close()
+
+    def link(self, role, queue):
+        """Each cell has a new connection, because the client sends no heartbeats."""
+        if (cell := queue.removesuffix("-dlq")) != self.cell:
+            self.close()
+            self.cell, self.connection, self.links = cell, Connection(self.node.server), {}
+        if (role, queue) not in self.links:
+            self.links[role, queue] = role(self.connection, queue)
+        return self.links[role, queue]
+
+    def send(self, queue, body, key=None, priority=None, delay=None, ttl=None, headers=None, properties=None):
+        due = delay and {symbol("x-opt-scheduled-enqueue-time"): timestamp(T0_MS + 1000 * (self.node.seconds + delay))}
+        values = headers and {k: str(v) if isinstance(v, decimal.Decimal) else v for k, v in headers.items()}
+        fields = given(group_id=key, priority=priority, ttl=ttl, annotations=due, properties=values)
+        fields |= {self.FIELDS[k]: v for k, v in (properties or {}).items()}
+        self.link(Connection.sender, queue).send(message(body.encode(), **fields))
+
+    def receive(self, queue):
+        for received in self.link(Connection.receiver, queue).drain(1):
+            m = received.message
+            properties = {name: value for name, field in self.FIELDS.items() if (value := getattr(m, field)) not in (None, "None")}
+            if re.fullmatch("[0-9a-f]{32}", m.id):  # assigned by the server
+                del properties["message_id"]
+            headers = {k: v for k, v in received.properties.items() if not k.startswith("DeadLetter")}
+            native = repr([m.id, properties, m.group_id, m.priority, m.ttl, received.properties, received.body])
+            return Delivery(received.body.decode(), headers, properties, native, received)
+        return None
+
+    def ack(self, queue, delivery):
+        delivery.receipt.complete()
+
+    def fail(self, queue, delivery):
+        delivery.receipt.abandon()
+
+
 class Push(Adapter):
     """Only consumes. The scenarios pull one message at a time, so each `receive` turns push on for one free slot."""
 
@@ -308,5 +364,5 @@ class Push(Adapter):
         self.respond(queue, delivery, 500)
 
 
-ADAPTERS = [Http, Amqp, Sqs, PubSub]
+ADAPTERS = [Http, Amqp, Sqs, PubSub, ServiceBus]
 CONSUMERS = [*ADAPTERS, Push]
