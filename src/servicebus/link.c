@@ -141,7 +141,10 @@ void sb_links_reauthorize(struct sb_connection *c) {
             continue;
         if (has_expired)
             sb_fail(&error, SB_DETACH_FORCED, "The link was closed because its token has expired.");
+        is_revoked |= !has_expired;
         sb_link_close(l, &error);
     }
+    if (is_revoked)
+        sb_transactions_fail(c);
     sb_connection_reauthorize(c);
 }

@@ -165,12 +165,19 @@ bool sb_transaction_set_state(struct sb_link *l, struct span id, struct span ses
     return add(t, o, 1, spans_bytes(spans, SPANS), error);
 }
 
+void sb_transactions_fail(const struct sb_connection *c) {
+    for (struct sb_transaction *t = LIST_FIRST(&c->transactions); t != NULL;
+         t = LIST_NEXT(t, in_connection))
+        t->has_failed = true;
+}
+
 /* -- the coordinator ------------------------------------------------------------------------- */
 
 static bool commit(struct servicebus *sb, const struct sb_transaction *t, struct sb_error *error) {
     if (t->has_failed)
-        return sb_fail(error, SB_NOT_ALLOWED,
-                       "The transaction was rolled back, because one of its operations failed.");
+        return sb_fail(
+            error, SB_NOT_ALLOWED,
+            "The transaction was rolled back, because an operation failed or access was revoked.");
     size_t max = t->operation_count + 1;
     struct publish *publishes = mem_alloc(max * sizeof *publishes);
     struct queue_settle *settles = mem_alloc(max * sizeof *settles);

@@ -15,3 +15,6 @@ bool sb_transaction_settle(struct sb_link *l, struct span id, const struct sb_lo
 /* `state` NULL removes it. */
 bool sb_transaction_set_state(struct sb_link *l, struct span id, struct span session,
                               const struct span *state, struct sb_error *error) MUST_CHECK;
+
+/* None of the connection's open transactions can commit afterwards. */
+void sb_transactions_fail(const struct sb_connection *c);
