@@ -1,10 +1,15 @@
 #include "model/doctor/doctor_subscription.h"
 
 #include "model/policy/pubsub_settings.h"
+#include "model/policy/servicebus_settings.h"
 
 bool doctor_retries_like_pubsub(const struct doctor_queue *q) {
     return q->sources != NULL && protocol_settings_has(q->sources->protocols, &pubsub_schema) &&
            attempt_limit_of(q->policy).count == LIMIT_POLICY_RETRIES;
+}
+
+bool doctor_is_servicebus(const struct doctor_queue *q) {
+    return q->sources != NULL && protocol_settings_has(q->sources->protocols, &servicebus_schema);
 }
 
 static bool wants_oidc_token(const struct policy_sources *sources) {

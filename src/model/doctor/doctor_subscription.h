@@ -1,9 +1,10 @@
-/* The doctor's checks of Pub/Sub subscriptions and dead-letter topics. */
+/* The doctor's checks of Pub/Sub subscriptions, Service Bus queues and dead-letter topics. */
 #pragma once
 
 #include "model/doctor/doctor.h"
 
 /* True if the queue has the retry settings of a subscription without a dead-letter policy, which stand for "retry forever". */
 bool doctor_retries_like_pubsub(const struct doctor_queue *q);
+bool doctor_is_servicebus(const struct doctor_queue *q);
 
 void doctor_check_subscription(const struct doctor_queue *q, doctor_found *found, void *ctx);
