@@ -44,7 +44,7 @@ MAY_INCLUDE = {
             "backup", "push", "sources", "pubsub/pubsub.h", "servicebus/servicebus.h"},
     "http": {"base", "net"},
     "api": PROTOCOL | {"alerts/alerts.h", "engine/upkeep.h", "history/history.h", "http", "log/log_copy.h", "service/cluster.h",
-                       "service/session.h", "push/push.h", "engine/storage/lineage.h", "sources", "wire/pubsub"},
+                       "service/session.h", "push/push.h", "engine/storage/lineage.h", "sources", "wire/amqp1/native.h", "wire/pubsub"},
     "amqp": PROTOCOL | {"wire/amqp"},
     "amqp1": {"base", "wire/amqp1"},
     "servicebus": PROTOCOL | {"amqp1", "http", "wire/amqp1"},

@@ -61,6 +61,7 @@ core_sources += files(
   'messages/metadata_json.c',
   'messages/preview.c',
   'messages/settle.c',
+  'messages/servicebus_view.c',
   'messages/story.c',
   'messages/waiters.c',
   'queues/attention.c',

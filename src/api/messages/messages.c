@@ -1,5 +1,6 @@
 #include "api/access.h"
 #include "api/front.h"
+#include "api/messages/servicebus_view.h"
 #include "api/messages/story.h"
 #include "api/parts.h"
 #include "api/view.h"
@@ -7,6 +8,7 @@
 #include "model/arn.h"
 #include "model/metadata/metadata.h"
 #include "model/policy/pubsub_settings.h"
+#include "model/policy/servicebus_settings.h"
 #include "model/policy/sqs_settings.h"
 #include "wire/pubsub/message.h"
 
@@ -199,6 +201,8 @@ static void reply_with_protocol_ids(struct call *c, const struct message_view *m
         engine_queue_brief(call_engine(c), m->queue, &q) == OK ? q.protocols : span_of(NULL, 0);
     if (protocol_settings_has(protocols, &pubsub_schema))
         view_as_pubsub(&w, *m, c->service->pubsub_project);
+    if (protocol_settings_has(protocols, &servicebus_schema))
+        view_as_servicebus(&w, m);
     if (protocol_settings_has(protocols, &sqs_schema)) {
         char uuid[MESSAGE_UUID_SIZE];
         message_uuid_write(m->created_at, message_first_id(m), uuid);

@@ -12,6 +12,7 @@
 #include "model/policy/policy_report.h"
 #include "model/policy/pubsub_settings.h"
 #include "model/policy/push_policy.h"
+#include "model/policy/servicebus_settings.h"
 #include "model/predicate/binding_filter.h"
 #include "push/push.h"
 #include "service/long_poll.h"
@@ -125,6 +126,23 @@ static void put_subscription(struct call *c, const struct queue_view *q, struct 
     }
 }
 
+static void put_servicebus(const struct queue_view *q, struct json_writer *w) {
+    if (!protocol_settings_has(q->protocols, &servicebus_schema))
+        return;
+    struct servicebus_settings s;
+    struct json *storage = servicebus_settings_read(q->policy, q->protocols, &s);
+    json_name(w, "servicebus");
+    json_begin(w, '{');
+    view_text(w, "status", s.status.n > 0 ? s.status : span_str("Active"));
+    view_number(w, "max_delivery_count", (uint64_t)s.max_delivery_count);
+    view_flag(w, "requires_session", s.requires_session);
+    view_flag(w, "dead_letter_expired", s.dead_letters_expired);
+    if (s.requires_duplicate_detection)
+        view_number(w, "duplicate_window_seconds", (uint64_t)s.duplicate_window_ms / 1000);
+    json_end(w, '}');
+    json_free(storage);
+}
+
 void handle_queue_effective(struct call *c) {
     struct queue_view q;
     enum err e = engine_queue_brief(call_engine(c), c->queue, &q);
@@ -138,6 +156,7 @@ void handle_queue_effective(struct call *c) {
     view_text(&w, "queue", q.name);
     put_retry_waits(q.policy, &w);
     put_subscription(c, &q, &w);
+    put_servicebus(&q, &w);
     json_name(&w, "settings");
     json_begin(&w, '[');
     struct buf storage;

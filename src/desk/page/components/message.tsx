@@ -107,6 +107,22 @@ const Members = ({ of, labels }: { of: object; labels?: Record<string, string> }
   </>
 );
 
+/** Service Bus calls the key a session ID, the type and routing key a subject, and the exchange a topic. */
+function inServiceBusTerms(members: Record<string, unknown>, { servicebus }: Message) {
+  if (!servicebus) return members;
+  const { key, type, routing_key, exchange, ...others } = members;
+  const unless = (value: unknown, shown?: string) => (value === shown ? null : value);
+  return {
+    ...servicebus,
+    key: unless(key, servicebus.session_id),
+    type: unless(type, servicebus.subject),
+    routing_key: unless(routing_key, servicebus.subject),
+    topic: exchange,
+    ...others,
+    delivery_mode: null,
+  };
+}
+
 export function Properties({ message }: { message: Message }) {
   const { key, key_base64, priority, publish_id, origin_id, death, job, parent_id } = message;
   const { deaths = [], ...properties } = message.properties ?? {};
@@ -125,7 +141,7 @@ export function Properties({ message }: { message: Message }) {
         <Fact label={message.source_queue ? 'Stored in' : 'Queue'}>
           <QueueLink name={message.queue} />
         </Fact>
-        <Members of={{ key, key_base64, priority, publish_id, origin_id, ...protocolIds, ...properties }} />
+        <Members of={inServiceBusTerms({ key, key_base64, priority, publish_id, origin_id, ...protocolIds, ...properties }, message)} />
         <Members of={Object.fromEntries(sourceAttributes)} />
         <Members of={origin} labels={typeof message.source?.offset === 'string' ? { offset: 'Broker message ID' } : {}} />
         <Fact label="Published">{timestamp_ms != null && <Time at={timestamp_ms} exact />}</Fact>

@@ -1,7 +1,7 @@
 // Shows a queue's effective settings, as the server reports them.
 import { get, optional } from '../api/client';
 import type { Schema } from '../api/types';
-import { count, duration, percent, plain, sum } from '../lib/format';
+import { count, duration, number, percent, plain, sum } from '../lib/format';
 import { href } from '../state/route';
 import { Card, Fact, Facts } from './basics';
 import type { Loaded } from './screen';
@@ -48,18 +48,58 @@ function describeWaits(waits: number[]) {
 
 type Props = Loaded<typeof loadPolicy>;
 
+function describeFilter({ sql, correlation }: Schema['RoutingRule']) {
+  if (!correlation) return sql ?? 'TRUE';
+  const { properties = {}, ...fields } = correlation;
+  const pairs = [...Object.entries(fields), ...Object.entries(properties)];
+  return pairs.map(([name, value]) => `${name} = ${JSON.stringify(value)}`).join(' AND ') || 'TRUE';
+}
+
+export function RoutingRules({ rules }: { rules: Schema['RoutingRule'][] }) {
+  if (rules.length === 0) return <>No rules, so it receives nothing</>;
+  return (
+    <>
+      {rules.map((rule) => (
+        <div key={rule.name}>
+          {rule.name}: <code>{describeFilter(rule)}</code>
+          {rule.action && (
+            <>
+              , then <code>{rule.action}</code>
+            </>
+          )}
+        </div>
+      ))}
+    </>
+  );
+}
+
+function ServiceBusFacts({ of: bus }: { of: Schema['ServiceBusQueue'] }) {
+  const window = bus.duplicate_window_seconds;
+  return (
+    <>
+      <Fact label="Status">{bus.status !== 'Active' && bus.status}</Fact>
+      <Fact label="Max delivery count">{number(bus.max_delivery_count)}</Fact>
+      <Fact label="Sessions">{bus.requires_session ? 'Required; each has one receiver at a time' : 'Off'}</Fact>
+      <Fact label="Duplicate detection">{window ? `By message ID, for ${duration(window)}` : 'Off'}</Fact>
+    </>
+  );
+}
+
 export function PolicyCard({ effective, settings }: Props) {
   const { breaker, retention, ttl_seconds } = settings;
+  const { servicebus: bus, rules, pubsub_subscription } = effective;
   const waits = effective.retry_waits_seconds ?? [];
   const configured = effective.settings.filter(({ origin }) => origin !== 'default');
   return (
     <Card title="Settings in effect">
       <Facts>
-        <Fact label="Pub/Sub name">{effective.pubsub_subscription && <code>{effective.pubsub_subscription}</code>}</Fact>
+        <Fact label="Pub/Sub name">{pubsub_subscription && <code>{pubsub_subscription}</code>}</Fact>
         <Fact label="Topic">{effective.topic && <a href={href('topic', effective.topic)}>{effective.topic}</a>}</Fact>
         <Fact label="Filter">{effective.filter && <code>{effective.filter}</code>}</Fact>
+        <Fact label="Subscription rules">{rules && <RoutingRules rules={rules} />}</Fact>
+        <Fact label="Forwarded to">{settings.forward_to}</Fact>
         <Fact label="Pushed to">{settings.push && <code>{settings.push.url}</code>}</Fact>
-        <Fact label="Attempts">Up to {count(settings.max_attempts, 'attempt')}</Fact>
+        {bus ? <ServiceBusFacts of={bus} /> : <Fact label="Attempts">Up to {count(settings.max_attempts, 'attempt')}</Fact>}
         <Fact label="Retry delays">{sum(waits) > 0 && describeWaits(waits)}</Fact>
         <Fact label="Rules">
           {settings.rules?.map((rule, index) => (
@@ -68,14 +108,16 @@ export function PolicyCard({ effective, settings }: Props) {
             </div>
           ))}
         </Fact>
-        <Fact label={effective.pubsub_subscription ? 'Ack deadline' : 'Lease'}>{duration(settings.lease_seconds!)}</Fact>
-        <Fact label="Time to live">{ttl_seconds != null && duration(ttl_seconds)}</Fact>
+        <Fact label={bus ? 'Lock duration' : pubsub_subscription ? 'Ack deadline' : 'Lease'}>{duration(settings.lease_seconds!)}</Fact>
+        <Fact label="Time to live">
+          {ttl_seconds != null && duration(ttl_seconds) + (bus ? `, then ${bus.dead_letter_expired ? 'dead-lettered' : 'discarded'}` : '')}
+        </Fact>
         <Fact label="Dead letters">
           Kept {retention?.dead_seconds ? `for ${duration(retention.dead_seconds)}` : 'indefinitely'}; up to{' '}
           {count(settings.redrive_limit!, 'redrive')}
         </Fact>
         <Fact label="Ordering">
-          {ORDERS[settings.order!]}
+          {bus?.requires_session ? 'In order within each session' : ORDERS[settings.order!]}
           {settings.rewind && settings.order === 'batch' && '; a failure redelivers the rest of the batch'}
         </Fact>
         <Fact label="Circuit breaker">
@@ -111,7 +153,7 @@ const Box = ({ kind, name, link }: { kind: string; name: string; link?: string }
   </div>
 );
 
-export function DeadLetterRoute({ effective: { queue }, settings, bindings }: Props) {
+export function DeadLetterRoute({ effective: { queue, servicebus }, settings, bindings }: Props) {
   const { dead_topic: topic, dead_routing_key: key, dead_target: target } = settings;
   return (
     <Card title="Where dead letters go">
@@ -137,7 +179,7 @@ export function DeadLetterRoute({ effective: { queue }, settings, bindings }: Pr
           </li>
         ) : (
           <li>
-            <Box kind="No dead-letter queue" name={`Kept in ${queue}`} />
+            <Box kind={servicebus ? `Received from ${queue}/$DeadLetterQueue` : 'No dead-letter queue'} name={`Kept in ${queue}`} />
           </li>
         )}
         {topic === '' && key && (

@@ -34,7 +34,7 @@ const TERMS = {
   Cause: 'A group of dead letters with the same error.',
   Redrive: 'A job that sends dead letters again.',
   Sample: 'The first messages of a redrive, which test a fix.',
-  Delayed: 'Scheduled for later, or waiting for a retry.',
+  Delayed: 'Scheduled for later, waiting for a retry, or deferred.',
   Blocked: 'Parked, or behind an earlier message with the same key.',
 };
 

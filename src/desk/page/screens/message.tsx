@@ -79,6 +79,7 @@ function Summary({ message }: { message: Message }) {
     );
   if (status === 'processing') return <>Being processed by {message.worker ?? 'a worker'}.</>;
   if (status === 'parked') return <>Held because its key is parked.</>;
+  if (status === 'pending' && message.deferred) return <>Set aside until a consumer requests it by its sequence number.</>;
   if (status === 'pending')
     return due ? (
       <>

@@ -1,6 +1,7 @@
 // Topics, which AMQP clients know as exchanges, and their bindings.
 import { get } from '../api/client';
 import { Badge, Card, PageHeader, QueueLink } from '../components/basics';
+import { RoutingRules } from '../components/policy';
 import { defineScreen } from '../components/screen';
 import { Pager, Table } from '../components/table';
 import { count, number, plain } from '../lib/format';
@@ -60,6 +61,11 @@ export const Topic = defineScreen(loadTopic, ({ topic, type, bindings, subscript
               type === 'fanout' ? 'Any' : <code>{type === 'headers' ? plain(b.headers) : (b.routing_key ?? b.routing_key_base64)}</code>,
           },
           subscriptions.some((b) => b.filter) && { title: 'Filter', className: 'grow', cell: (b) => b.filter && <code>{b.filter}</code> },
+          subscriptions.some((b) => b.rules) && {
+            title: 'Rules',
+            className: 'grow',
+            cell: (b) => b.rules && <RoutingRules rules={b.rules} />,
+          },
         ]}
       />
       <Pager next={next} />
