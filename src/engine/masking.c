@@ -188,7 +188,7 @@ bool mask_tombstone(const struct engine *e, const struct queue *q, struct buf *s
 size_t mask_links(const struct engine *e, const struct queue *q,
                   const struct record_queue *tombstone, struct record_topic_key *ret) {
     uint64_t name_id = key_hash(0, tombstone->name).lo % LIMIT_ID + 1;
-    bool is_in_trails = q->ledger.moved_out > 0;
+    bool is_in_trails = q->ledger.moved_out > 0 || q->effective.forward_to.n > 0;
     if (!log_allows_format(e->log, SOURCE_FORMAT) ||
         (!is_in_trails && follow_link(e, "heir", name_id) == 0))
         return 0;

@@ -57,6 +57,12 @@ static void add_lock_token(const struct sb_lock *lock, struct buf *out) {
     amqp1_end_counted(out, mark, 2);
 }
 
+/* The queue from which a dead letter was forwarded, or empty. A topic's further copies have only an origin. */
+static struct span source_of(const struct message_view *m) {
+    bool is_copy = m->source.n == 0 && m->death.reason != REASON_NONE && m->state != STATE_DEAD;
+    return is_copy ? m->origin : m->source;
+}
+
 static void add_annotations(const struct message_view *m, bool is_locked, int64_t now,
                             struct buf *out) {
     bool is_scheduled = m->state == STATE_PENDING && m->deliveries == 0 && m->available_at > now;
@@ -75,11 +81,11 @@ static void add_annotations(const struct message_view *m, bool is_locked, int64_
         amqp1_put_symbol(out, span_str("x-opt-locked-until"));
         amqp1_put_timestamp(out, m->lease_expires_at);
     }
-    if (m->source.n > 0) {
+    if (source_of(m).n > 0) {
         amqp1_put_symbol(out, span_str("x-opt-deadletter-source"));
-        amqp1_put_string(out, m->source);
+        amqp1_put_string(out, source_of(m));
     }
-    amqp1_end_counted(out, mark, 2 * (3U + is_locked + (m->source.n > 0)));
+    amqp1_end_counted(out, mark, 2 * (3U + is_locked + (source_of(m).n > 0)));
 }
 
 static void add_death(const struct message_view *m, struct buf *out) {
@@ -126,7 +132,7 @@ void sb_message_encode(struct servicebus *sb, const struct message_view *m,
     size_t annotations_at = maps->n;
     add_annotations(m, lock != NULL, service_now(sb->service), maps);
     size_t properties_at = maps->n;
-    if (m->state == STATE_DEAD || m->source.n > 0)
+    if (m->state == STATE_DEAD || source_of(m).n > 0)
         add_death(m, maps);
     char id[32];
     number_put_hex((uint64_t)m->created_at, 16, id);

@@ -135,7 +135,7 @@ static void set_extension(struct buf *extensions, const char *member, struct spa
 static bool draft_write(const struct sb_change *c, struct span queue, bool exists,
                         const struct servicebus_settings *s, struct draft *d) {
     struct queue_view q = {0};
-    struct servicebus_settings old;
+    struct servicebus_settings old = {0};
     if (exists && !sb_check(c->error, engine_queue_brief(c->engine, queue, &q), queue))
         return false;
     d->policy = exists ? *q.policy : servicebus_policy_default();
@@ -267,7 +267,7 @@ void sb_topics_list(struct engine *e, size_t skip, sb_visit *f, void *ctx) {
 
 bool sb_subscriptions_list(struct engine *e, struct span topic, size_t skip, sb_visit *f,
                            void *ctx) {
-    struct sb_entity found;
+    struct sb_entity found = {0};
     if (!find_topic(e, topic, &found))
         return false;
     struct name_list l = {.topic = found.name};
@@ -307,7 +307,7 @@ void sb_queues_list(struct engine *e, size_t skip, sb_visit *f, void *ctx) {
 
 bool sb_queue_put(const struct sb_change *c, struct span name, const struct servicebus_settings *s,
                   bool is_update) {
-    struct sb_entity old;
+    struct sb_entity old = {0};
     bool is_taken = find(c->engine, name, &old);
     return (is_taken || check_name(name, c->error)) &&
            check_existence(name, is_taken, is_taken && old.kind == SB_QUEUE, is_update, c->error) &&
@@ -316,7 +316,7 @@ bool sb_queue_put(const struct sb_change *c, struct span name, const struct serv
 
 bool sb_topic_put(const struct sb_change *c, struct span name, const struct servicebus_settings *s,
                   bool is_update) {
-    struct sb_entity found;
+    struct sb_entity found = {0};
     struct exchange_view x = {0};
     bool is_taken = find(c->engine, name, &found);
     bool exists =
@@ -327,7 +327,7 @@ bool sb_topic_put(const struct sb_change *c, struct span name, const struct serv
     if (starts_with(name, "amq."))
         return sb_fail(c->error, SB_ARGUMENT_ERROR,
                        "Topic names that start with amq. are reserved.");
-    struct servicebus_settings old;
+    struct servicebus_settings old = {0};
     json_free(servicebus_topic_read(x.arguments, &old));
     old.requires_session = s->requires_session;
     if (!check_settings(s, x.intake.message_bytes_max > 0 ? &old : NULL, c->error))
@@ -372,7 +372,7 @@ static enum err delete_topic(const struct sb_change *c, struct span topic) {
 }
 
 bool sb_entity_delete(const struct sb_change *c, struct span name) {
-    struct sb_entity found;
+    struct sb_entity found = {0};
     if (!find(c->engine, name, &found) || found.is_subscription ||
         (found.kind == SB_TOPIC && starts_with(name, "amq.")))
         return sb_fail_not_found(c->error, name);
@@ -384,7 +384,7 @@ bool sb_entity_delete(const struct sb_change *c, struct span name) {
 }
 
 bool sb_entity_get(struct engine *e, struct span name, sb_visit *f, void *ctx) {
-    struct sb_entity found;
+    struct sb_entity found = {0};
     struct queue_view q;
     struct exchange_view x;
     if (!find(e, name, &found) || found.is_subscription)
@@ -425,7 +425,7 @@ static bool create_subscription(const struct sb_change *c, struct span topic, st
 bool sb_subscription_put(const struct sb_change *c, struct sb_subscription which,
                          const struct servicebus_settings *s, const struct routing_rule *rule,
                          bool is_update) {
-    struct sb_entity topic, queue;
+    struct sb_entity topic = {0}, queue = {0};
     struct sb_error missing;
     if (!find_topic(c->engine, which.topic, &topic))
         return sb_fail_not_found(c->error, which.topic);
@@ -438,13 +438,13 @@ bool sb_subscription_put(const struct sb_change *c, struct sb_subscription which
 }
 
 bool sb_subscription_delete(const struct sb_change *c, struct sb_subscription which) {
-    struct sb_entity topic, queue;
+    struct sb_entity topic = {0}, queue = {0};
     return sb_subscription_find(c->engine, which, &topic, &queue, c->error) &&
            sb_check(c->error, delete_subscription(c, topic.name, queue.name), queue.path);
 }
 
 bool sb_subscription_get(struct engine *e, struct sb_subscription which, sb_visit *f, void *ctx) {
-    struct sb_entity topic, queue;
+    struct sb_entity topic = {0}, queue = {0};
     struct sb_error error;
     struct queue_view q;
     if (!sb_subscription_find(e, which, &topic, &queue, &error) ||

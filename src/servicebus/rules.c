@@ -94,6 +94,28 @@ bool sb_rules_begin(const struct routing_rule *rule, struct buf *arguments,
     return write_arguments(NULL, 0, rule != NULL ? rule : &everything, arguments, error);
 }
 
+struct binding_count {
+    struct span queue;
+    size_t found;
+};
+
+static bool count_binding(void *ctx, uint64_t number, const struct binding_new *b) {
+    (void)number;
+    struct binding_count *count = ctx;
+    count->found += !b->to_exchange && span_equal(b->destination, count->queue);
+    return true;
+}
+
+/* A rule neither subscribes a queue nor removes its routing keys. */
+static bool check_bindings(const struct sb_change *c, const struct stored_rules *old) {
+    struct binding_count count = {.queue = old->queue.name};
+    engine_topic_bindings(c->engine, old->topic.name, 0, count_binding, &count);
+    return count.found == 1 ||
+           sb_fail(c->error, SB_NOT_ALLOWED,
+                   "Rules need exactly one binding from the topic, but the queue has %zu.",
+                   count.found);
+}
+
 static bool store(const struct sb_change *c, const struct stored_rules *old, size_t index,
                   const struct routing_rule *rule) {
     struct buf arguments;
@@ -122,7 +144,7 @@ static bool change(const struct sb_change *c, struct sb_subscription which, stru
     size_t index = index_of(old.array, name);
     bool is_done;
     if ((index < json_count(old.array)) == must_exist)
-        is_done = store(c, &old, index, rule);
+        is_done = check_bindings(c, &old) && store(c, &old, index, rule);
     else if (must_exist)
         is_done = sb_fail_not_found(c->error, name);
     else

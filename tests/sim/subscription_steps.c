@@ -20,6 +20,14 @@ static const char *const filters[FILTERS] = {
     "attributes.n = \"2\" OR -attributes:odd",
 };
 
+/* The same as routing rules. A message that matches two of them still gives one copy. */
+static const char *const rules[FILTERS] = {
+    "[{\"name\":\"a\"},{\"name\":\"b\"}]",
+    "[{\"name\":\"a\",\"sql\":\"n IS NULL OR n <> '1'\"}]",
+    "[{\"name\":\"a\",\"sql\":\"odd AND (n NOT LIKE '2%' OR EXISTS (m))\"}]",
+    "[{\"name\":\"a\",\"correlation\":{\"properties\":{\"n\":\"2\"}}},{\"name\":\"b\",\"sql\":\"even\"}]",
+};
+
 bool filter_accepts(unsigned filter, uint32_t tag) {
     const bool results[FILTERS] = {true, tag % 3 != 1, tag % 2 == 1 && tag % 3 != 2,
                                    tag % 3 == 2 || tag % 2 == 0};
@@ -29,7 +37,9 @@ bool filter_accepts(unsigned filter, uint32_t tag) {
 static void subscribe(struct world *w, int queue, unsigned filter) {
     struct buf arguments;
     buf_init(&arguments, SIZE_MAX);
-    if (w->control != CONTROL_FILTER_FORGOTTEN)
+    if (w->control != CONTROL_FILTER_FORGOTTEN && w->next_tag % 2 == 1)
+        buf_printf(&arguments, "{\"" BINDING_RULES_ARGUMENT "\":%s}", rules[filter]);
+    else if (w->control != CONTROL_FILTER_FORGOTTEN)
         binding_filter_add(&arguments, span_str(filters[filter]));
     const struct subscription s = {.topic = span_str("topic"),
                                    .queue = subscription_queue_name(queue),

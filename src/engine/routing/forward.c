@@ -28,12 +28,19 @@ static const struct refusal too_many_hops = {"MaxTransferHopCountExceeded",
                             too_large = {"MessageSizeExceeded", "the message is too large"},
                             no_key = {MISSING_KEY_CLASS, "it requires a session id"};
 
-/* In a trail, a hop is an entry without a reason. */
-static unsigned hops_of(struct span trail) {
+/* Adds a hop, which is an entry without a reason, to a copy of the message's trail. After a redrive the earlier hops no longer
+ * count, but stay for their masks. False if there are too many. */
+static bool add_hop(const struct message_view *v, const struct queue *q,
+                    uint8_t trail[static TRAIL_MAX * TRAIL_ENTRY_BYTES], size_t *ret_bytes) {
     unsigned hops = 0;
-    for (size_t end = TRAIL_ENTRY_BYTES; end <= trail.n; end += TRAIL_ENTRY_BYTES)
-        hops += trail.p[end - 1] == REASON_NONE;
-    return hops;
+    if (!trail_add(v->trail, q->number, REASON_NONE, trail, ret_bytes))
+        return false;
+    for (size_t at = TRAIL_ENTRY_BYTES - 1; at < v->trail.n; at += TRAIL_ENTRY_BYTES) {
+        if (trail[at] == REASON_NONE && v->redrive_count > 0)
+            trail[at] = REASON_MANUAL;
+        hops += trail[at] == REASON_NONE;
+    }
+    return hops < HOPS_MAX;
 }
 
 /* Addresses the publish, and applies the target's rules for senders. A queue comes before a topic of that name. */
@@ -61,8 +68,7 @@ static enum err transfer(struct engine *e, const struct queue *q, const struct m
                          int64_t now, struct refusal *ret) {
     uint8_t trail[TRAIL_MAX * TRAIL_ENTRY_BYTES];
     struct publish p = {.count = 1, .trail.p = trail};
-    if (hops_of(v->trail) >= HOPS_MAX ||
-        !trail_add(v->trail, q->number, REASON_NONE, trail, &p.trail.n)) {
+    if (!add_hop(v, q, trail, &p.trail.n)) {
         *ret = too_many_hops;
         return OK;
     }

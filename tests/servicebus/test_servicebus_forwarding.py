@@ -1,0 +1,138 @@
+"""Auto-forwarding of messages and of dead letters."""
+import pytest
+from proton import symbol, timestamp
+
+from lib.client import T0, Client, encode
+from lib.server import Server
+from lib.servicebus import Connection, Refused, create_queue, message
+from lib.servicebus_operations import T0_MS, move_clock
+
+
+def receive(amqp, address):
+    receiver = amqp.receiver(address, delete=True)
+    received = receiver.receive()
+    receiver.close()
+    return received
+
+
+def create_topic(http, name, **subscriptions):
+    assert http.put(f"/topics/{name}", {"type": "fanout"}).status == 201
+    for subscription, rule in subscriptions.items():
+        queue = create_queue(http, f"{name}/Subscriptions/{subscription}")
+        assert http.put(f"/topics/{name}/subscriptions/{encode(queue.name)}", {"rules": [{"name": "r", **rule}]}).status == 201
+
+
+def test_a_message_passes_queues_and_topics(http, amqp, name):
+    last = create_queue(http, f"{name}-last")
+    create_topic(http, f"{name}-t", on={"sql": "n = 1", "action": "SET seen = TRUE"}, off={"sql": "n = 2"})
+    create_queue(http, f"{name}-t/Subscriptions/on", forward_to=last.name)
+    first = create_queue(http, name, forward_to=f"{name}-t")
+    amqp.sender(name).send(message("text", id="a", subject="s", group_id="k", ttl=100, properties={"n": 1}))
+    m = receive(amqp, last.name).message
+    assert (m.body, m.id, m.subject, m.group_id, m.ttl, m.delivery_count) == ("text", "a", "s", "k", 100, 0)
+    assert m.properties == {"n": 1, "seen": True, "RuleName": "r"}
+    assert first.counts()["pending"] == first.counts()["processing"] == 0
+    with pytest.raises(Refused, match="not-allowed.*auto-forwarding"):
+        amqp.receiver(name)
+
+
+def test_a_backlog_is_forwarded_in_order_unless_paused(http, amqp, name, queue):
+    target = create_queue(http, f"{name}-target")
+    queue.batch([{"payload": str(i)} for i in range(200)])
+    queue.pause()
+    create_queue(http, name, forward_to=target.name)
+    assert target.counts()["pending"] == 0
+    queue.resume()
+    receiver = amqp.receiver(target.name, delete=True)
+    receiver.link.flow(200)
+    assert [int(bytes(receiver.receive().body)) for _ in range(200)] == list(range(200))
+
+
+def test_a_scheduled_message_waits_at_the_source(http, amqp, name):
+    target = create_queue(http, f"{name}-target")
+    create_queue(http, name, forward_to=target.name)
+    amqp.sender(name).send(message(annotations={symbol("x-opt-scheduled-enqueue-time"): timestamp(T0_MS + 10_000)}))
+    assert target.counts()["pending"] == 0
+    move_clock(http, 10)
+    assert receive(amqp, target.name).body == b"x"
+
+
+def test_the_fifth_hop_is_a_dead_letter_that_can_be_redriven(http, amqp, name):
+    queues = [create_queue(http, f"{name}-{i}", **({"forward_to": f"{name}-{i + 1}"} if i < 5 else {})) for i in range(6)]
+    amqp.sender(queues[1].name).send(message(b"four"))
+    assert receive(amqp, queues[5].name).body == b"four"
+    amqp.sender(queues[0].name).send(message(b"five"))
+    dead = amqp.receiver(f"{queues[4].name}/$DeadLetterQueue").receive()
+    assert dead.properties["DeadLetterReason"] == "MaxTransferHopCountExceeded"
+    dead.release()
+    queues[4].replay(queues[4].letters()[0])
+    assert receive(amqp, queues[5].name).body == b"five"
+
+
+def test_a_cycle_ends(http, amqp, name):
+    create_queue(http, name, forward_to=f"{name}-b", dead_target={"queue": f"{name}-b"})
+    create_queue(http, f"{name}-b", forward_to=name)
+    amqp.sender(name).send(message())
+    assert receive(amqp, f"{name}/$DeadLetterQueue").properties["DeadLetterReason"] == "MaxTransferHopCountExceeded"
+
+
+@pytest.mark.parametrize("settings, policy, reason", [
+    (None, None, "MessagingEntityNotFound"), ({"status": "SendDisabled"}, {}, "MessagingEntityDisabled"),
+    ({}, {"max_bytes": 1000}, "QuotaExceeded"), ({"max_message_kib": 1}, {}, "MessageSizeExceeded"),
+    ({"requires_session": True}, {"order": "batch"}, "Session ID is null.")])
+def test_what_the_target_refuses_is_a_dead_letter_of_the_source(http, amqp, name, settings, policy, reason):
+    if policy is not None:
+        create_queue(http, f"{name}-target", settings, **policy)
+    create_queue(http, name, forward_to=f"{name}-target")
+    amqp.sender(name).send(message(b"x" * 2000))
+    dead = receive(amqp, f"{name}/$DeadLetterQueue")
+    assert dead.properties["DeadLetterReason"] == reason and f"{name}-target" in dead.properties["DeadLetterErrorDescription"]
+
+
+def test_the_target_detects_duplicates(http, amqp, name):
+    target = create_queue(http, f"{name}-target", {"duplicate_detection": True})
+    create_queue(http, name, forward_to=target.name)
+    amqp.sender(name).send(message(b"1", id="a"), message(b"2", id="a"), message(b"3", id="b"))
+    receiver = amqp.receiver(target.name, delete=True)
+    assert [receiver.receive().body for _ in range(2)] == [b"1", b"3"]
+
+
+def test_forwarded_dead_letters_name_their_source(http, amqp, name):
+    create_topic(http, f"{name}-t", a={}, b={"sql": "n = 1"}, c={"sql": "n = 2"})
+    create_queue(http, name, dead_letter_topic=f"{name}-t")
+    amqp.sender(name).send(message(properties={"n": 1}))
+    amqp.receiver(name).receive().dead_letter("Broken", "why")
+    for subscription in "ab":
+        dead = receive(amqp, f"{name}-t/Subscriptions/{subscription}")
+        assert dead.annotations["x-opt-deadletter-source"] == name
+        assert dead.properties == {"n": 1, "DeadLetterReason": "Broken", "DeadLetterErrorDescription": "why"}
+    assert http.queue(f"{name}-t/Subscriptions/c").all() == []
+
+
+def test_a_forwarded_message_keeps_the_mask_of_its_source(http, amqp, name):
+    target = create_queue(http, f"{name}-target")
+    source = create_queue(http, name, forward_to=target.name, mask=["header.secret"])
+    amqp.sender(name).send(message(properties={"secret": "s"}))
+    amqp.receiver(target.name).receive().release()
+    assert target.all()[0]["headers"]["secret"] != "s"
+    source.delete()
+    assert target.all()[0]["headers"]["secret"] != "s"
+
+
+def test_a_crash_neither_loses_nor_repeats_a_message(tmp_path):
+    with Server(tmp_path / "data", amqp="127.0.0.1:0") as server:
+        http = Client(server, now=T0)
+        create_queue(http, "target")
+        source = create_queue(http, "source")
+        for start in range(0, 5000, 1000):
+            source.batch([{"payload": str(i)} for i in range(start, start + 1000)])
+        create_queue(http, "source", forward_to="target")
+        server.restart(kill=True)
+        http = Client(server, now=T0)
+        found = []
+        while len(found) < 5000:
+            found += [int(m["payload"]) for m in http.queue("target").claim_many(1000)]
+        assert found == list(range(5000)) and http.queue("source").counts()["pending"] == 0
+        with Connection(server) as amqp:
+            assert amqp.receiver("target").drain() == []
+        http.check_conservation()
