@@ -76,11 +76,19 @@ static const struct queue *queue_or_heir(const struct engine *e, uint64_t number
     return queue_by_number(&e->st, name_id != 0 ? follow_link(e, "heir", name_id) : number);
 }
 
+/* Forwarding adds entries without a reason, and sets no origin. */
+static bool was_forwarded(struct span trail) {
+    for (size_t at = TRAIL_ENTRY_BYTES - 1; at < trail.n; at += TRAIL_ENTRY_BYTES)
+        if (trail.p[at] == REASON_NONE)
+            return true;
+    return false;
+}
+
 bool mask_queues_each(const struct engine *e, const struct message_view *m,
                       bool (*f)(void *ctx, struct span queue), void *ctx) {
     if (!f(ctx, m->queue) || !f(ctx, m->origin) || !f(ctx, m->source))
         return false;
-    if (m->origin.n == 0)
+    if (m->origin.n == 0 && !was_forwarded(m->trail))
         return true;
     if (!f(ctx, m->first_origin))
         return false;
@@ -94,7 +102,7 @@ bool mask_queues_each(const struct engine *e, const struct message_view *m,
     if (envelope_unpack(m->envelope, &v) != OK)
         return true;
     struct span vhost, name;
-    scope_split(m->origin, &vhost, &name);
+    scope_split(m->origin.n > 0 ? m->origin : m->queue, &vhost, &name);
     struct buf scoped;
     buf_init(&scoped, SIZE_MAX);
     bool is_complete = true;
