@@ -14,7 +14,7 @@ enum doctor_use engine_queue_use(const struct engine *e, struct span queue) {
     static const struct extra none;
     const struct engine_state *st = &e->st;
     const struct queue *q = queue_by_name(st, queue);
-    if (q && q->effective.archive.is_set)
+    if (q && (q->effective.archive.is_set || q->effective.forward_to.n > 0))
         return USE_DELAY;
     if (!q || queue_is_worked_on(q) || q->watchers > 0)
         return USE_WORK;

@@ -235,24 +235,7 @@ static void check_retries(struct check *c) {
     tell(c, "D03", SEVERITY_WARN);
 }
 
-/* Service Bus workers fail by abandoning a message, so the lock duration adds no time. */
-static void check_abandon(struct check *c) {
-    unsigned deliveries = attempt_limit_of(c->q->policy).count;
-    if (c->q->policy->breaker.is_on || deliveries > RETRIES_SENSIBLE)
-        return;
-    buf_printf(&c->fact,
-               "abandoned messages are redelivered at once, and MaxDeliveryCount is %u: a short "
-               "outage dead-letters healthy messages",
-               deliveries);
-    buf_add_str(&c->fix, "set breaker: {}, or a backoff, which also delays abandoned messages");
-    tell(c, "D04", SEVERITY_WARN);
-}
-
 static void check_horizon(struct check *c) {
-    if (doctor_is_servicebus(c->q) && mean_delay_ms(&c->q->policy->backoff, 1) == 0) {
-        check_abandon(c);
-        return;
-    }
     int64_t horizon_ms = doctor_horizon_ms(c->q->policy);
     if (c->q->policy->breaker.is_on || horizon_ms >= HORIZON_LEAST_MS)
         return;
@@ -445,8 +428,6 @@ static void check_expiry(struct check *c, const struct doctor_state *s) {
 static void check_expired(struct check *c, const struct doctor_state *s) {
     if (s->expired == 0 || c->q->policy->ttl_ms == 0 || c->q->policy->keep_dead_ms > 0)
         return;
-    if (doctor_is_servicebus(c->q)) /* it keeps them only on request, and its clients see them */
-        return;
     buf_add_str(&c->fact, "the queue keeps ");
     put_count(&c->fact, s->expired, "expired message");
     buf_add_str(&c->fact, " on disk as dead letters, with no time limit");
@@ -467,7 +448,6 @@ static void check_groups(struct check *c, const struct doctor_state *s) {
         fix_command(c, "groups", " state:open; then nixie group KEY --ack");
         tell(c, "D10", SEVERITY_WARN);
     }
-    /* A Service Bus worker cannot report an error when it abandons a message. */
     if (l->fallible >= LETTERS_LEAST && l->unnamed > l->fallible / 2 &&
         !doctor_is_servicebus(c->q)) {
         buf_printf(&c->fact, "%s of %s dead letters reported by workers have no error class",
@@ -550,7 +530,8 @@ void doctor_check_queue(const struct doctor_queue *q, doctor_found *found, void 
     check_keeping(&c);
     if ((use == USE_WORK || use == USE_UNREAD) && !is_temporary) {
         check_retries(&c);
-        check_horizon(&c);
+        if (!doctor_check_abandon(q, found, ctx))
+            check_horizon(&c);
         check_endless(&c);
     }
     if (q->state != NULL) {
@@ -561,7 +542,8 @@ void doctor_check_queue(const struct doctor_queue *q, doctor_found *found, void 
     if (q->state != NULL) {
         check_limit(&c, q->state);
         check_expiry(&c, q->state);
-        check_expired(&c, q->state);
+        if (!doctor_is_servicebus(q)) /* it keeps them only on request */
+            check_expired(&c, q->state);
         check_groups(&c, q->state);
         check_versions(&c, &q->state->letters);
         check_keys(&c, q->state->keys);

@@ -5,6 +5,9 @@
 
 /* True if the queue has the retry settings of a subscription without a dead-letter policy, which stand for "retry forever". */
 bool doctor_retries_like_pubsub(const struct doctor_queue *q);
+/* Its workers fail by abandoning a message, which carries no error and does not wait for the lock to expire. */
 bool doctor_is_servicebus(const struct doctor_queue *q);
+/* D04 for a Service Bus queue without a backoff. False for any other queue. */
+bool doctor_check_abandon(const struct doctor_queue *q, doctor_found *found, void *ctx);
 
 void doctor_check_subscription(const struct doctor_queue *q, doctor_found *found, void *ctx);
