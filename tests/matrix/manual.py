@@ -17,8 +17,8 @@ feature below is tested with every combination of producer protocol, consumer pr
 
 A combination is excluded only if a protocol cannot express the feature. Those cases are marked **No**.
 
-Fewer combinations are tested for {sampled}: with the same protocol in every location, and in the default location with HTTP. With
-the other protocols, the tests cover headers, properties, the delivery limit and redrive.
+Fewer combinations are tested for {sampled}: with the same protocol in every location, and in the default location
+with HTTP. With the other protocols, the tests cover headers, properties, the delivery limit and redrive.
 
 {features}
 

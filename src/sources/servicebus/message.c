@@ -58,7 +58,7 @@ static void read_origin(struct bus_converter *c, const struct bus_entity *from,
         return;
     snprintf(c->identity, sizeof c->identity, "%" PRId64 " %" PRId64 " %s", sequence, o->timestamp,
              from->path);
-    r->identity = span_str(c->identity);
+    r->identity = span_of(c->identity, strlen(c->identity));
     /* As text: those of a partitioned entity exceed the integers of JSON. */
     o->message_id = span_of(c->identity, strcspn(c->identity, " "));
 }

@@ -4,6 +4,7 @@ import uuid
 
 from proton import int32, symbol, timestamp, ulong
 
+from lib.client import encode
 from lib.collector import QueueBrokerTests, numbered
 from lib.observe import eventually
 from lib.server import run
@@ -97,11 +98,12 @@ def test_duplicate_detection_does_not_drop_a_redrive(nixie, broker):
 
 def test_a_letter_of_a_subscription_returns_through_its_topic(nixie, broker):
     topic = broker.work + "-events"
-    billing, audit = (broker.declare(f"{topic}/Subscriptions/{name}") for name in ("billing", "audit"))
+    billing, audit, exempt = (broker.declare(f"{topic}/Subscriptions/{name}") for name in ("billing", "audit", "exempt"))
     with broker.queue(billing) as queue:
         assert queue.client.put(f"/topics/{topic}", {"type": "fanout"}).status == 201
-        for name in billing, audit:
-            assert queue.client.put(f"/topics/{topic}/subscriptions/{name.replace('/', '%2F')}", {}).status == 201
+        for name in billing, audit, exempt:
+            own = {"rules": [{"name": "own", "sql": f"[nixie-subscription] IS NULL OR [nixie-subscription] = '{name.split('/')[-1]}'"}]}
+            assert queue.client.put(f"/topics/{topic}/subscriptions/{encode(name)}", {} if name == audit else own).status == 201
     broker.put(billing + DEAD, ["a"])
     fan_out = f"subscription billing can be redriven only to its topic {topic}. Every subscription"
     assert fan_out in nixie.notes(dead=[billing])
@@ -110,6 +112,7 @@ def test_a_letter_of_a_subscription_returns_through_its_topic(nixie, broker):
     assert fan_out in str(nixie.redrive(dry_run=True)["warnings"])
     nixie.redrive()
     assert [receive(broker, name).properties["nixie-subscription"] for name in (billing, audit)] == ["billing"] * 2
+    assert broker.depth(exempt) == 0
 
 
 def test_an_error_queue_is_read_directly(nixie, broker):
