@@ -525,7 +525,6 @@ void doctor_check_queue(const struct doctor_queue *q, doctor_found *found, void 
     struct check c;
     check_init(&c, q, found, ctx);
     enum doctor_use use = q->state != NULL ? q->state->use : USE_WORK;
-    bool has_letters = q->state != NULL && q->state->letters.letters > 0;
     bool is_temporary = q->state != NULL && q->state->is_temporary;
     check_keeping(&c);
     if ((use == USE_WORK || use == USE_UNREAD) && !is_temporary) {
@@ -550,7 +549,7 @@ void doctor_check_queue(const struct doctor_queue *q, doctor_found *found, void 
         check_redrive(&c, &q->state->redrive);
         check_clock(&c, q->state);
     }
-    if ((use != USE_DELAY && !is_temporary) || has_letters)
+    if ((use != USE_DELAY && !is_temporary) || (q->state != NULL && q->state->letters.letters > 0))
         check_care(&c);
     doctor_check_push(q, found, ctx);
     doctor_check_subscription(q, found, ctx);
