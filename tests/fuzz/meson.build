@@ -46,6 +46,7 @@ fuzz_targets = [
   'session',
   'settings_file',
   'source',
+  'sql',
   'sqs_attributes',
   'sqs_export',
   'sqs_form',
