@@ -57,8 +57,13 @@ ncurses = dependency('ncursesw')
 rdkafka = dependency('rdkafka')
 nghttp2 = dependency('libnghttp2')
 librabbitmq = get_option('amqp') ? dependency('librabbitmq') : []
-# Header only: base/hash.c inlines it.
-xxhash = dependency('libxxhash').partial_dependency(compile_args: true, includes: true)
+# base/hash.c inlines it. The library is linked only if it can select vector instructions at run time.
+xxhash = dependency('libxxhash')
+if cc.has_function('XXH3_64bits_withSeed_dispatch', dependencies: xxhash)
+  xxhash = declare_dependency(dependencies: xxhash, compile_args: '-DHAVE_XXH3_DISPATCH')
+else
+  xxhash = xxhash.partial_dependency(compile_args: true, includes: true)
+endif
 
 # llhttp: a library of its own on newer distributions; Debian 12 ships its C sources in node-llhttp.
 llhttp = dependency('libllhttp', required: false, method: 'pkg-config')

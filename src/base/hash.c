@@ -8,7 +8,17 @@
 
 #include <stdlib.h>
 
+#ifdef HAVE_XXH3_DISPATCH
+/* Uses the processor's widest vector instructions. xxh_x86dispatch.h conflicts with XXH_INLINE_ALL. */
+uint64_t XXH3_64bits_withSeed_dispatch(const void *p, size_t n, uint64_t seed);
+#define DISPATCH_BYTES_MIN 512
+#endif
+
 uint64_t hash64(struct span s, uint64_t seed) {
+#ifdef HAVE_XXH3_DISPATCH
+    if (s.n >= DISPATCH_BYTES_MIN)
+        return XXH3_64bits_withSeed_dispatch(s.p, s.n, seed);
+#endif
     return XXH3_64bits_withSeed(s.p, s.n, seed);
 }
 
