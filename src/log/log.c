@@ -36,6 +36,7 @@
 #define CHUNK_BYTES ((size_t)512 * 1024)
 #define MERGED_FRAME_BYTES ((size_t)32 * 1024)
 #define RECENT_CHUNKS_MAX 8
+#define AVERAGE_BATCHES 16
 
 void log_segment_name(char out[static LOG_NAME_BYTES], uint64_t number) {
     snprintf(out, LOG_NAME_BYTES, "segment-%016" PRIu64, number);
@@ -617,6 +618,8 @@ enum err log_batch_write(struct log *log) {
     }
     if (e == OK) {
         log->batch_bytes = log->taken_end - log->written_end;
+        log->batch_bytes_average =
+            (log->batch_bytes_average * (AVERAGE_BATCHES - 1) + log->batch_bytes) / AVERAGE_BATCHES;
         log->written_end = log->taken_end;
     }
     if (e == OK)

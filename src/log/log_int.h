@@ -105,12 +105,13 @@ struct log {
     uint64_t removed_bytes; /* what is left of the last one */
     uint64_t spare_serial;
     unsigned spares;
-    uint64_t last_segment; /* number of the newest there is */
-    uint64_t file_count;   /* segments and spares on disk */
-    uint64_t written_end;  /* of the last batch that was written */
-    uint64_t batch_bytes;  /* that it had */
-    uint64_t copied_end;   /* what the copier got */
-    int zero_handle;       /* of the spare being zeroed, -1 = none */
+    uint64_t last_segment;        /* number of the newest there is */
+    uint64_t file_count;          /* segments and spares on disk */
+    uint64_t written_end;         /* of the last batch that was written */
+    uint64_t batch_bytes;         /* that it had */
+    uint64_t batch_bytes_average; /* exponential moving average */
+    uint64_t copied_end;          /* what the copier got */
+    int zero_handle;              /* of the spare being zeroed, -1 = none */
     uint64_t zero_serial, zero_offset;
     bool is_allocated;         /* the newest segment and the spares have all their room */
     uint64_t unzeroed_segment; /* begun while they had not; its rest is zeroed before the spares */

@@ -7,8 +7,8 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
-/* A batch of this size shows that the disk's bandwidth is the limit, and zeros would compete for it. */
-#define BULK_BATCH_BYTES ((uint64_t)2 * 1024 * 1024)
+/* From this average batch size, writing the zeros takes longer than the journal commits that they save. */
+#define BULK_BATCH_BYTES ((uint64_t)32 * 1024)
 
 void log_spare_name(char out[static LOG_NAME_BYTES], uint64_t serial) {
     snprintf(out, LOG_NAME_BYTES, "spare-%016" PRIu64, serial);
@@ -207,7 +207,7 @@ static bool zero_begin(struct log *log) {
 }
 
 bool log_zero_ahead(struct log *log) {
-    if (log->batch_bytes >= BULK_BATCH_BYTES || (log->zero_handle < 0 && !zero_begin(log)))
+    if (log->batch_bytes_average >= BULK_BATCH_BYTES || (log->zero_handle < 0 && !zero_begin(log)))
         return false;
     bool is_rest = log->unzeroed_segment == log->last_segment;
     uint64_t written = log->written_end % log->segment_bytes;

@@ -159,9 +159,12 @@ static void zero_fill_pauses_during_bulk_writes(void) {
     rig_append(&rig, 100, 22000);
     rig_commit(&rig);
     CHECK(!log_between_batches(rig.log));
-    log_mark(rig.log);
-    rig_commit(&rig);
-    CHECK(log_between_batches(rig.log));
+    for (int batch = 1; batch <= 40; batch++) {
+        log_force_mark(rig.log);
+        rig_commit(&rig);
+        if (batch == 1 || batch == 40) /* one small batch does not end the pause */
+            CHECK(log_between_batches(rig.log) == (batch == 40));
+    }
     zero_all();
     rig_reopen(&rig);
     CHECK(rig_saw(&rig, 1, 100));
