@@ -9,7 +9,7 @@ size_t amendment_bytes(const struct engine *e, const struct slot *s, const struc
 
 enum err amend_message(struct engine *e, const struct slot *s, const struct amendment *a) {
     struct record_message m;
-    read_message(e, s, &e->message, &m);
+    read_message_to_rewrite(e, s, &e->message, &m);
     m.how = MESSAGE_CARRIED;
     m.queue = queue_at(&e->st, s->queue)->number;
     m.image = slot_image(&e->st, s);

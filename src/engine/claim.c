@@ -285,7 +285,7 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
             *claim->ret_alone = true;
         if (is_alone && claim->is_busy)
             break;
-        record_bytes += slot_record_bytes(s);
+        record_bytes += slot_content_bytes(s);
         if (n > 0 && (is_alone || bytes + s->payload_bytes > claim->bytes_max ||
                       record_bytes > record_bytes_max))
             break;

@@ -1,6 +1,7 @@
 #include "engine/dead_letters/letter_source.h"
 #include "engine/park.h"
 #include "engine/sources/sources_int.h"
+#include "engine/storage/shared_payloads.h"
 #include "engine/storage/space.h"
 
 #include "base/mem.h"
@@ -28,6 +29,8 @@ struct engine *engine_new(uint64_t seed) {
     buf_init(&e->headers, SIZE_MAX);
     buf_init(&e->provenance, SIZE_MAX);
     buf_init(&e->scoped, SIZE_MAX);
+    buf_init(&e->shared_head, SIZE_MAX);
+    e->shared_payload_bytes_min = SHARED_PAYLOAD_BYTES_MIN;
     e->emptied_seen = e->clean_frames_seen = UINT64_MAX;
     e->succeeded_percent = 100;
     e->ids = mem_alloc(RECORD_GONE_IDS * sizeof *e->ids);
@@ -56,6 +59,7 @@ void engine_free(struct engine *e) {
     decoding_free(e->decoding);
     free(e->copies);
     buf_release(&e->scoped);
+    buf_release(&e->shared_head);
     buf_release(&e->masked_payload);
     buf_release(&e->masked_headers);
     routes_release(&e->published);
@@ -75,7 +79,7 @@ struct log_reader engine_reader(struct engine *e) {
 }
 
 bool engine_is_whole(const struct engine *e) {
-    if (e->st.orphans)
+    if (e->st.orphans || !payloads_are_complete(&e->st.payloads))
         return false;
     for (uint32_t i = e->st.oldest_queue; i; i = queue_at(&e->st, i)->newer)
         if (!queue_at(&e->st, i)->name)
@@ -106,17 +110,21 @@ void engine_attach(struct engine *e, struct log *log) {
 
 /* -- records: written, then applied ---------------------------------------------------------- */
 
+static size_t message_meta_bytes_max(const struct record_message *r) {
+    return STATE_RECORD_BYTES + r->first_origin.n +
+           (r->shared_payload ? sizeof r->shared_payload : 0);
+}
+
 size_t message_bytes(const struct record_message *r) {
     struct span data[MESSAGE_SPANS];
     record_message_spans(r, data);
-    return log_record_bytes(STATE_RECORD_BYTES + r->first_origin.n,
-                            spans_bytes(data, MESSAGE_SPANS));
+    return log_record_bytes(message_meta_bytes_max(r), spans_bytes(data, MESSAGE_SPANS));
 }
 
 void append_message(struct engine *e, const struct record_message *r) {
     uint8_t meta[RECORD_META_MAX];
     size_t n = record_message_put(meta, r);
-    assert(n <= STATE_RECORD_BYTES + r->first_origin.n);
+    assert(n <= message_meta_bytes_max(r));
     struct span data[MESSAGE_SPANS];
     record_message_spans(r, data);
     uint64_t position =
@@ -398,9 +406,13 @@ void read_message_but(struct engine *e, const struct slot *s, size_t payload_mos
     struct span meta, data;
     size_t bytes = slot_record_bytes(s);
     bool is_whole = s->payload_bytes <= payload_most;
-    if (is_whole) /* the payload is the end of the record */
+    if (is_whole && s->is_shared) {
+        read_shared_message(e, s, into, ret);
+        return;
+    }
+    if (is_whole || s->is_shared)
         (void)log_record_read(e->log, slot_position(s), bytes, into, &meta, &data);
-    else
+    else /* the payload is the end of the record */
         (void)log_record_read_front(e->log, slot_position(s), bytes - s->payload_bytes, into, &meta,
                                     &data);
     enum err r = record_message_get(meta, data, ret);
@@ -417,6 +429,11 @@ void read_message(struct engine *e, const struct slot *s, struct buf *into,
 void read_message_head(struct engine *e, const struct slot *s, struct buf *into,
                        struct record_message *ret) {
     read_message_but(e, s, LIMIT_PAYLOAD_AT_ONCE, into, ret);
+}
+
+void read_message_to_rewrite(struct engine *e, const struct slot *s, struct buf *into,
+                             struct record_message *ret) {
+    read_message_but(e, s, s->is_shared ? 0 : SIZE_MAX, into, ret);
 }
 
 enum err event_of_record(const struct log_record *r, struct record_event *ret, size_t *ret_bytes) {

@@ -29,6 +29,7 @@ struct engine {
     struct buf grouping;                       /* the fingerprint of a death, by group_by */
     struct buf headers;                        /* of message_headers */
     struct buf provenance;                     /* of a letter from a source */
+    struct buf shared_head;                    /* of read_shared_message */
     struct decoding *decoding; /* engine/sources/schemas.c; NULL until it is needed */
     struct letter_upgrade upgrade;
     struct routes published, routed;
@@ -51,6 +52,7 @@ struct engine {
         uint64_t sweep_position;          /* log_end when the current round of eviction began */
         uint32_t sweep_queue, sweep_left; /* the queue visited last; queues left in the round */
     } memory;
+    size_t shared_payload_bytes_min; /* the simulators lower it */
     /* Cleaning */
     bool cleaning;
     unsigned succeeded_percent; /* of the room, for succeeded messages */
@@ -265,6 +267,9 @@ void read_message_but(struct engine *e, const struct slot *s, size_t payload_mos
 /* The same for whoever does not look at the payload: it may be there or not. */
 void read_message_head(struct engine *e, const struct slot *s, struct buf *into,
                        struct record_message *ret);
+/* Reads enough to write the message again: a shared payload is left unread. */
+void read_message_to_rewrite(struct engine *e, const struct slot *s, struct buf *into,
+                             struct record_message *ret);
 
 /* -- stories (story.c) ------------------------------------------------------------------------- */
 
@@ -316,11 +321,12 @@ struct target {
     size_t count;                /* 0: it stays dead where it is */
     struct queue *one;           /* of the queue's own policy: what queues points to */
     bool by_exchange;
-    uint8_t priority;   /* as it was published, or where that is not known, as it is */
-    bool is_unroutable; /* it stays because its dead-letter exchange leads nowhere */
-    bool is_full;       /* it stays because every target is at its length limit */
-    bool is_deferred;   /* it stays until there is disk space and memory (deferred_moves.h) */
-    bool is_resumed;    /* set by the caller: the death was recorded earlier */
+    uint8_t priority;    /* as it was published, or where that is not known, as it is */
+    bool is_unroutable;  /* it stays because its dead-letter exchange leads nowhere */
+    bool is_full;        /* it stays because every target is at its length limit */
+    bool shares_payload; /* its own payload becomes a shared one */
+    bool is_deferred;    /* it stays until there is disk space and memory (deferred_moves.h) */
+    bool is_resumed;     /* set by the caller: the death was recorded earlier */
     struct record_message message;
     uint8_t trail[TRAIL_MAX * TRAIL_ENTRY_BYTES];
     struct carry carry;

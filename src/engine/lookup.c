@@ -153,7 +153,7 @@ enum err engine_claim_deferred(struct engine *e, int64_t now, struct span queue,
         if (!s || is_repeated(sequences, k) ||
             (claim->lock && !has_key(&e->st, s, claim->lock->hash)))
             return ERR_NO_MESSAGE;
-        bytes += slot_record_bytes(s);
+        bytes += slot_content_bytes(s);
         ret_ids[k] = s->id;
     }
     if (claim->count > 1 && bytes > claim->bytes_max)

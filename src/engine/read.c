@@ -5,6 +5,7 @@
 #include "engine/dead_letters/retention.h"
 #include "engine/engine_int.h"
 #include "engine/masking.h"
+#include "engine/storage/shared_payloads.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -209,7 +210,7 @@ enum err engine_message_in_parts(struct engine *e, struct span queue, uint64_t i
     view_slot(e, s, LIMIT_PAYLOAD_AT_ONCE, ret);
     if (ret_payload)
         *ret_payload = s->payload_bytes > LIMIT_PAYLOAD_AT_ONCE
-                           ? log_part_new(e->log, slot_position(s), s->payload_bytes)
+                           ? log_part_new(e->log, payload_position(e, s), s->payload_bytes)
                            : NULL;
     return OK;
 }

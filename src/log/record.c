@@ -181,7 +181,7 @@ enum {
     MESSAGE_HAS_SOURCE = 16,
     MESSAGE_HAS_PROVENANCE = 32,
     MESSAGE_HAS_FIRST_ORIGIN = 64,
-    MESSAGE_MORE_MOST = 127
+    MESSAGE_HAS_SHARED_PAYLOAD = 128
 };
 
 static void source_put(struct out *o, const struct source_image *m) {
@@ -233,7 +233,8 @@ size_t record_message_put(uint8_t meta[static RECORD_META_MAX], const struct rec
                     (r->publish_id ? MESSAGE_HAS_PUBLISH_ID : 0U) |
                     (r->source.queue ? MESSAGE_HAS_SOURCE : 0U) |
                     (r->provenance.n ? MESSAGE_HAS_PROVENANCE : 0U) |
-                    (r->first_origin.n ? MESSAGE_HAS_FIRST_ORIGIN : 0U);
+                    (r->first_origin.n ? MESSAGE_HAS_FIRST_ORIGIN : 0U) |
+                    (r->shared_payload ? MESSAGE_HAS_SHARED_PAYLOAD : 0U);
     if (!more)
         return o.n;
     put8(&o, more);
@@ -248,6 +249,8 @@ size_t record_message_put(uint8_t meta[static RECORD_META_MAX], const struct rec
         put32(&o, r->provenance.n);
     if (r->first_origin.n) /* in the metadata: another data span would slow down every append */
         put_text(&o, r->first_origin);
+    if (r->shared_payload)
+        put64(&o, r->shared_payload);
     return o.n;
 }
 
@@ -285,7 +288,13 @@ enum err record_message_get(struct span meta, struct span data, struct record_me
         ret->first_origin = get_text(&in);
         in.bad |= ret->first_origin.n == 0;
     }
-    if (more > MESSAGE_MORE_MOST || (has_more && more == 0))
+    if (more & MESSAGE_HAS_SHARED_PAYLOAD) {
+        ret->shared_payload = get64(&in);
+        in.bad |= ret->shared_payload == 0;
+        ret->payload.n = payload;
+        payload = 0;
+    }
+    if (has_more && more == 0)
         in.bad = true;
     ret->trail = get_data(&in, &data, trail);
     ret->origin = get_data(&in, &data, origin);
@@ -295,7 +304,8 @@ enum err record_message_get(struct span meta, struct span data, struct record_me
         key += (data.n - key - envelope - payload) & ~(size_t)UINT8_MAX;
     ret->key = get_data(&in, &data, key);
     ret->envelope = get_data(&in, &data, envelope);
-    ret->payload = get_data(&in, &data, payload);
+    if (!ret->shared_payload)
+        ret->payload = get_data(&in, &data, payload);
     return ret->id == 0 || ret->id > LIMIT_ID ? ERR_CORRUPT : done(&in, data);
 }
 
@@ -306,7 +316,7 @@ void record_message_spans(const struct record_message *r, struct span ret[static
     ret[3] = r->headers;
     ret[4] = r->key;
     ret[5] = r->envelope;
-    ret[6] = r->payload;
+    ret[6] = r->shared_payload ? (struct span){0} : r->payload;
 }
 
 size_t record_state_put(uint8_t meta[static RECORD_META_MAX], const struct record_state *r) {

@@ -46,6 +46,8 @@ enum record_type {
     RECORD_TOPIC_KEYS_EXPIRED = 30, /* format 3: removes the keys that expire by a given time */
     RECORD_SOURCE = 33,             /* format 3: the definition or a position of a source */
     RECORD_KEY_STATE = 40,          /* format 3: the state of a key */
+    RECORD_PAYLOAD = 44,            /* format 3: a payload that several messages share */
+    RECORD_PAYLOAD_GONE = 45,       /* format 3: compaction found it without references */
 };
 
 #define RECORD_META_MAX 2048 /* of all but RECORD_GONE and RECORD_JOB_LETTERS */
@@ -214,6 +216,9 @@ struct record_message {
     struct span envelope;   /* packed (model/metadata/envelope.h), or empty */
     struct span provenance; /* format 3: a packed source_origin (model/source_record.h), or empty */
     struct span payload;
+    /* Format 3: the number of the RECORD_PAYLOAD that stores `payload`, of which this record then has only the
+     * size; 0 = none. Code that replaces the payload must clear it. */
+    uint64_t shared_payload;
     /* succeeded, and kept for its idempotency key alone: texts and payload made way */
     bool is_emptied;
     struct source_image source;

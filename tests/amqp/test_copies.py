@@ -1,4 +1,5 @@
 """A dead letter that several queues are to have goes to all of them in one transaction, or stays."""
+import pika
 import pytest
 
 from lib.brokers import NixieBroker
@@ -12,7 +13,7 @@ def broker(tmp_path_factory):
         yield b
 
 
-@pytest.mark.parametrize("copies, stays", [(2, 0), (3, 0), (4, 1), (40, 1)])
+@pytest.mark.parametrize("copies, stays", [(2, 0), (3, 0), (40, 0), (100, 1)])
 def test_all_get_it_or_none(broker, channel, queue, copies, stays):
     graves = [f"{queue}.{i}" for i in range(copies)]
     channel.exchange_declare(queue, "fanout", durable=True)
@@ -25,3 +26,19 @@ def test_all_get_it_or_none(broker, channel, queue, copies, stays):
     channel.basic_get(queue + ".work")  # an answer: the reject is done
     assert broker.counts(queue + ".work")["counts"]["dead"] == stays
     assert [broker.counts(name)["counts"]["ready"] for name in graves] == [1 - stays] * copies
+
+
+def test_a_large_body_is_stored_once_and_streamed_to_each_queue(tmp_path):
+    """Eight copies would not fit the segment."""
+    body = bytes(range(251)) * (12 * KIB)
+    names = [f"q{i}" for i in range(8)]
+    with NixieBroker(tmp_path, "--segment-bytes", "8M") as broker, pika.BlockingConnection(pika.ConnectionParameters(
+            "127.0.0.1", broker.amqp_port)) as connection:
+        channel = connection.channel()
+        channel.confirm_delivery()
+        for name in names:
+            channel.queue_declare(name, durable=True)
+            channel.queue_bind(name, "amq.fanout")
+        channel.basic_publish("amq.fanout", "", body)
+        assert len(list((tmp_path / "data").glob("segment-*"))) == 1
+        assert all(channel.basic_get(name, auto_ack=True)[2] == body for name in names)

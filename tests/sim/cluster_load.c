@@ -4,6 +4,7 @@
 #include "base/limits.h"
 #include "engine/messages.h"
 #include "engine/queues.h"
+#include "engine/routing/topology.h"
 
 #include <stdio.h>
 
@@ -40,13 +41,30 @@ static void put_queue(struct member *m, int queue) {
                             &is_new);
 }
 
+/* To all queues that exist. Payloads from 4 KiB are shared. */
+static void publish(struct member *m, const struct message_new *items, size_t n,
+                    struct enqueued *ret) {
+    const struct exchange_new x = {
+        .name = span_str("events"), .type = EXCHANGE_FANOUT, .durable = true};
+    (void)!engine_exchange_declare(m->engine, member_time(m), &x);
+    for (int i = 0; i < QUEUES; i++)
+        (void)!engine_bind(
+            m->engine, member_time(m),
+            &(struct binding_new){.source = x.name, .destination = span_str(names[i])});
+    (void)!engine_publish(m->engine, member_time(m),
+                          &(struct publish){.topic = x.name, .messages = items, .count = n}, ret);
+}
+
 static void enqueue(struct member *m, int queue) {
     struct message_new items[4];
     struct enqueued done[4];
     size_t n = 1 + rng_below(&m->c->rng, 4);
     for (size_t i = 0; i < n; i++)
         items[i] = (struct message_new){.payload = some_bytes(m->c), .delay_ms = -1, .ttl_ms = -1};
-    (void)!engine_enqueue(m->engine, member_time(m), span_str(names[queue]), items, n, done);
+    if (queue == 0 && n == 1)
+        publish(m, items, n, done);
+    else
+        (void)!engine_enqueue(m->engine, member_time(m), span_str(names[queue]), items, n, done);
 }
 
 static void claim(struct member *m, int queue) {

@@ -18,6 +18,8 @@
 /* In a vhost of their own, so that no policy of the run matches them. */
 #define BACKLOG span_str("//liveness/backlog")
 #define TARGET span_str("//liveness/target")
+#define SIBLING span_str("//liveness/sibling")
+#define TOPIC span_str("//liveness/topic")
 #define GUARDED span_str("//liveness/guarded")
 
 enum remedy {
@@ -40,6 +42,7 @@ struct server {
     bool has_begun;
     bool has_rival; /* another program takes every byte that the log releases */
     enum remedy remedy;
+    bool has_sibling;     /* the backlog shares its payloads with another queue */
     uint64_t last_poison; /* id */
 };
 
@@ -59,6 +62,7 @@ static void start(struct server *s) {
         world_fail(s->world, "liveness: cannot open the log: %s", error.text);
     engine_attach(s->engine, s->log);
     engine_keep_succeeded(s->engine, 10);
+    s->engine->shared_payload_bytes_min = 512;
     s->has_begun = false;
 }
 
@@ -145,6 +149,10 @@ static bool enqueue(struct server *s, struct span queue, size_t count, size_t by
     for (size_t i = 0; i < count; i++)
         items[i] = (struct message_new){
             .payload = span_of(filler, bytes), .max_retries = 250, .delay_ms = -1, .ttl_ms = -1};
+    if (s->has_sibling && span_equal(queue, BACKLOG) && queue_of(s, BACKLOG))
+        return engine_publish(s->engine, s->now,
+                              &(struct publish){.topic = TOPIC, .messages = items, .count = count},
+                              results) == OK;
     return engine_enqueue(s->engine, s->now, queue, items, count, results) == OK;
 }
 
@@ -234,6 +242,21 @@ static void set_dead_target(struct server *s) {
         engine_queue_put(s->engine, s->now, BACKLOG, &policy,
                          &(struct policy_texts){.target = TARGET}, &OPERATOR, &created) != OK)
         world_fail(s->world, "liveness: cannot set up the dead-letter target");
+}
+
+static void add_sibling(struct server *s) {
+    const struct span queues[] = {BACKLOG, SIBLING};
+    const struct exchange_new topic = {.name = TOPIC, .type = EXCHANGE_FANOUT, .durable = true};
+    bool ok = engine_vhost_put(s->engine, s->now, span_str("liveness"), &(struct vhost_settings){0},
+                               &OPERATOR) == OK &&
+              engine_exchange_declare(s->engine, s->now, &topic) == OK;
+    for (size_t i = 0; ok && i < 2; i++)
+        ok = enqueue(s, queues[i], 1, 10) &&
+             engine_bind(s->engine, s->now,
+                         &(struct binding_new){.source = TOPIC, .destination = queues[i]}) == OK;
+    if (!ok)
+        world_fail(s->world, "liveness: cannot set up the topic");
+    s->has_sibling = true;
 }
 
 static void fill_disk(struct server *s) {
@@ -373,6 +396,8 @@ void liveness_check(struct world *w) {
     fill_guarded_queue(&s);
     if (s.remedy == CONSUME_TARGET)
         set_dead_target(&s);
+    if (dice(w, 2))
+        add_sibling(&s);
     commit(&s);
     int64_t bytes = crash_io_counts(s.disk).bytes;
     crash_io_capacity(s.disk, (bytes > 4 * SEGMENT ? bytes : 4 * SEGMENT) +

@@ -101,6 +101,7 @@ static const char *const control_names[CONTROL_COUNT] = {
     [CONTROL_UNROUTABLE_UNMARKED] = "unroutable-unmarked",
     [CONTROL_ROUTE_UNUSED] = "route-unused",
     [CONTROL_BINDING_FORGOTTEN] = "binding-forgotten",
+    [CONTROL_PAYLOAD_FORGOTTEN] = "payload-forgotten",
     [CONTROL_FILTER_FORGOTTEN] = "filter-forgotten",
     [CONTROL_SEEK_RESTORES_NOTHING] = "seek-restores-nothing",
     [CONTROL_SEEK_DELIVERS] = "seek-delivers",

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "engine/engine_int.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -128,6 +129,12 @@ bool world_has_room(struct world *w) {
     return log_unsynced_bytes(w->log) <= UNSYNCED_MAX || world_commit(w);
 }
 
+/* Compaction does not recognize a record at another position than its entry's. */
+static void shift_payloads(struct payload_table *t, int64_t bytes) {
+    for (uint32_t i = 1; i <= t->count; i++)
+        t->items[i].position += (uint64_t)bytes;
+}
+
 void world_clean(struct world *w) {
     if (!world_has_room(w))
         return;
@@ -139,7 +146,12 @@ void world_clean(struct world *w) {
         world_crash(w, true);
         return;
     }
+    int64_t shift = w->control == CONTROL_PAYLOAD_FORGOTTEN ? LOG_RECORD_ALIGN : 0;
+    shift_payloads(&w->engine->st.payloads, shift);
     engine_clean(w->engine);
+    shift_payloads(&w->engine->st.payloads, -shift);
+    if (shift) /* before a read of the payload ends the process */
+        world_verify(w);
 }
 
 /* -- crashing and opening ---------------------------------------------------------------------------------------- */
@@ -151,7 +163,8 @@ static void try_open(struct world *w, struct log_findings *ret_found) {
         if (attempt < 3 && rng_below(&w->rng, 6) == 0)
             crash_io_die_in(w->disk, 1 + (unsigned)rng_below(&w->rng, 10));
         w->engine = engine_new(rng_u64(&w->rng));
-        engine_disable_losses(w->engine); /* liveness.c runs with them */
+        w->engine->shared_payload_bytes_min = 64; /* most payloads here are small */
+        engine_disable_losses(w->engine);         /* liveness.c runs with them */
         struct log_reader reader = engine_reader(w->engine);
         struct log_trouble trouble = {{0}};
         enum err e = log_open(&config, &reader, &w->log, ret_found, &trouble);

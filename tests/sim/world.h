@@ -85,6 +85,7 @@ enum control {
     CONTROL_UNROUTABLE_UNMARKED,                 /* a letter that leads nowhere is not marked */
     CONTROL_ROUTE_UNUSED,                        /* what waits for a route goes on waiting */
     CONTROL_BINDING_FORGOTTEN,                   /* it was made, and is not there */
+    CONTROL_PAYLOAD_FORGOTTEN, /* compaction passes over shared payloads (world.c) */
     /* subscription_steps.c, subscription_seeks.c: */
     CONTROL_SUBSCRIPTIONS,
     CONTROL_FILTER_FORGOTTEN = CONTROL_SUBSCRIPTIONS, /* a subscription gets every message */

@@ -68,8 +68,10 @@ static void batch_beyond_one_frame_stores_nothing(void) {
     begin(&r);
     const struct message_new m[] = {
         {.payload = span_of(filler, sizeof filler), .idempotency_key = s("k")},
+        {.payload = span_of(filler, sizeof filler)},
+        {.payload = span_of(filler, sizeof filler)},
         {.payload = span_of(filler, sizeof filler)}};
-    CHECK(send_batch(&r, "t", m, 2) == ERR_TOO_LARGE);
+    CHECK(send_batch(&r, "t", m, 4) == ERR_TOO_LARGE);
     CHECK(ready(&r, "a") == 0 && ready(&r, "b") == 0);
     CHECK(send_batch(&r, "t", m, 1) == OK && results[0].queues == 2);
     rig_end(&r);

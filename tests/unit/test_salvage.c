@@ -78,12 +78,17 @@ static void add_fault(struct trial *t, struct rng *rng) {
     t->faults[t->fault_count++].to = number * x.segment_bytes + to;
 }
 
-static bool is_damaged(const struct trial *t, const struct slot *s) {
+static bool has_fault(const struct trial *t, uint64_t position, size_t bytes) {
     for (unsigned i = 0; i < t->fault_count; i++)
-        if (slot_position(s) < t->faults[i].to &&
-            slot_position(s) + slot_record_bytes(s) > t->faults[i].from)
+        if (position < t->faults[i].to && position + bytes > t->faults[i].from)
             return true;
     return false;
+}
+
+static bool is_damaged(const struct trial *t, const struct slot *s) {
+    const struct shared_payload *p = slot_shared_payload(&t->world->engine->st, s);
+    return has_fault(t, slot_position(s), slot_record_bytes(s)) ||
+           (p && has_fault(t, p->position, p->record_bytes));
 }
 
 /* -- salvaging ------------------------------------------------------------------------------- */

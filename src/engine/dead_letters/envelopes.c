@@ -53,6 +53,7 @@ void change_payload(struct engine *e, struct record_message *m, struct span payl
         pack_anew(e, &v, m);
     }
     m->payload = payload;
+    m->shared_payload = 0;
 }
 
 bool forget_deaths(struct engine *e, struct record_message *m) {

@@ -171,7 +171,7 @@ void renewal_plan(struct engine *e, const struct slot *s, const struct queue *to
     *ret = (struct renewal){0};
     struct record_message *m = &ret->message;
     if (to || clear_deaths)
-        read_message(e, s, &e->message, m);
+        read_message_to_rewrite(e, s, &e->message, m);
     if (to)
         restore_publishing(e, m);
     bool has_forgotten = clear_deaths && forget_deaths(e, m);
@@ -277,7 +277,7 @@ void copy_of(struct engine *e, const struct slot *s, int64_t now, struct record_
     const struct line_place *p = s->by_hand ? NULL : slot_line_place(&e->st, s);
     const struct queue *q = queue_at(&e->st, s->queue);
     m->parent_id = m->id;
-    m->origin_id = m->publish_id = 0;
+    m->origin_id = m->publish_id = m->shared_payload = 0;
     m->trail = (struct span){0};
     m->id = e->st.next_id;
     m->queue = q->number;

@@ -31,7 +31,7 @@ enum err engine_claim_letters(struct engine *e, int64_t now, struct span queue,
     size_t n = 0, bytes = 0;
     for (uint32_t i; q && n < claim->count && (i = set_first(&e->st, q, SET_DEAD));) {
         const struct slot *s = slot_at(&e->st, i);
-        bytes += slot_record_bytes(s);
+        bytes += slot_content_bytes(s);
         if (n > 0 && bytes > claim->bytes_max)
             break;
         if (!log_has_room(e->log, LOG_USE_REMOVE, LOG_STATE_ROOM)) {

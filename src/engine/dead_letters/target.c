@@ -2,6 +2,7 @@
  * its death; without a valid target it stays dead where it died. */
 #include "engine/dead_letters/letter_source.h"
 #include "engine/storage/memory.h"
+#include "engine/storage/shared_payloads.h"
 #include "engine/storage/space.h"
 
 #include <assert.h>
@@ -87,7 +88,7 @@ void target_find(struct engine *e, const struct queue *q, const struct slot *s, 
         return;
     struct record_message *m = &t->message;
     if (s)
-        read_message(e, s, &e->message, m);
+        read_message_to_rewrite(e, s, &e->message, m);
     t->priority = s ? (uint8_t)s->priority : m->image.priority;
     bool goes =
         has_exchange ? dead_letter_find(e, q, now, reason, t) : find_by_policy(e, q, reason, t);
@@ -99,6 +100,9 @@ void target_find(struct engine *e, const struct queue *q, const struct slot *s, 
         return;
     }
     const struct queue *to = t->queues[0];
+    t->shares_payload = !m->shared_payload && payload_should_share(e, m->payload.n, t->count);
+    if (t->shares_payload) /* for the sizes; target_append assigns the number */
+        m->shared_payload = UINT64_MAX;
     size_t copies = (t->count - 1) * (message_bytes(m) + LIMIT_QUEUE_NAME + COPY_ROOM);
     m->how = MESSAGE_MOVED;
     m->moved_from = q->number;
@@ -114,6 +118,8 @@ void target_find(struct engine *e, const struct queue *q, const struct slot *s, 
         t->carry.bytes = message_bytes(m);
     /* How it died, for what has a story, and where it went. */
     size_t around = copies + LOG_STATE_ROOM + 2 * LIMIT_QUEUE_NAME;
+    if (t->shares_payload)
+        around += payload_record_bytes(m->payload.n);
     if (s && !t->is_resumed)
         around += LOG_STATE_ROOM + LIMIT_ERROR + LIMIT_DETAIL;
     t->bytes = t->carry.bytes + around;
@@ -278,6 +284,8 @@ void target_append(struct engine *e, uint32_t slot, int64_t now, const struct fa
     struct record_message *m = &t->message;
     m->image = slot_image(&e->st, s);
     struct span source = take_source(e, s, m);
+    if (t->shares_payload)
+        m->shared_payload = e->st.next_id;
     append_copies(e, now, from, facts, death, t);
     if (t->by_exchange) /* it goes behind what is in the queue already, as what is published does */
         m->image.arrival = e->st.next_id;
@@ -307,6 +315,8 @@ void target_append(struct engine *e, uint32_t slot, int64_t now, const struct fa
     m->image.letter.deliveries_before = m->image.deliveries;
     m->image.untried = 0;
     carry_append(e, m, &t->carry);
+    if (t->shares_payload)
+        append_payload(e, m->shared_payload, m->payload);
     if (death && !t->is_resumed)
         append_line(e, s, now, death);
     struct record_state r = change_of(e, s, now, EVENT_DEAD_LETTERED);

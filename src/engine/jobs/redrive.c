@@ -486,7 +486,7 @@ static bool has_room_for_next(struct engine *e, struct job *j) {
         return false;
     uint32_t i = next_letter(e, j);
     const struct slot *s = i ? slot_at(&e->st, i) : NULL;
-    size_t bytes = s ? slot_record_bytes(s) + slot_extra(&e->st, s)->history_bytes : 0;
+    size_t bytes = s ? slot_content_bytes(s) + slot_extra(&e->st, s)->history_bytes : 0;
     bool is_copy = j->image.patch.n > 0, is_ahead = j->image.counts.open >= SCARCE_OPEN_MAX;
     if (is_ahead && is_copy && engine_memory_is_full(e))
         return false;

@@ -4,6 +4,7 @@
 #include "engine/routing/rule_message.h"
 #include "engine/routing/topic_keys.h"
 #include "engine/storage/memory.h"
+#include "engine/storage/shared_payloads.h"
 
 #include "base/mem.h"
 #include "model/metadata/metadata.h"
@@ -18,6 +19,7 @@ struct copy {
     struct queue *queue;
     uint32_t message; /* index in the batch */
     enum intake intake;
+    bool is_shared;                     /* its record refers to the payload */
     size_t bytes;                       /* upper bound of its record */
     size_t move_bytes;                  /* reserved for moving it to a dead-letter queue */
     size_t envelope_at, envelope_bytes; /* in e->envelope; 0 bytes: the message's own */
@@ -39,6 +41,8 @@ struct batch {
     size_t count;
     size_t bytes;   /* of log space */
     bool needs_ids; /* for messages that match no binding */
+    /* Of the message that is being written: the number of its shared payload, 0 before its first copy. */
+    uint64_t shared_payload;
 };
 
 /* -- deduplication ----------------------------------------------------------------------------- */
@@ -141,6 +145,20 @@ static struct copy address(const struct batch *b, uint32_t message, struct envel
     return c;
 }
 
+static void exclude_payload(const struct batch *b, struct copy *c) {
+    c->bytes -= b->request->messages[c->message].payload.n / LOG_RECORD_ALIGN * LOG_RECORD_ALIGN;
+}
+
+/* Returns the size of the record that the payload moves to, or 0 if each copy contains it. */
+static size_t plan_sharing(const struct batch *b, size_t copies, struct copy *c) {
+    size_t bytes = b->request->messages[c->message].payload.n;
+    c->is_shared = payload_should_share(b->engine, bytes, copies);
+    if (!c->is_shared)
+        return 0;
+    exclude_payload(b, c);
+    return payload_record_bytes(bytes);
+}
+
 static bool exceeds_step(size_t copies, size_t bytes_each) {
     return copies > LIMIT_PUBLISH_QUEUES ||
            (copies > 1 && copies * bytes_each > LIMIT_PUBLISH_BYTES);
@@ -148,7 +166,8 @@ static bool exceeds_step(size_t copies, size_t bytes_each) {
 
 /* A copy that dies on arrival is written twice. */
 static bool is_too_large_to_die(const struct batch *b, const struct copy *c) {
-    return 2 * c->bytes + LOG_DEATH_ROOM + LOG_STATE_ROOM > log_frame_bytes_max(b->engine->log);
+    size_t bytes = c->bytes + (c->is_shared ? message_of(b, c)->payload.n : 0);
+    return 2 * bytes + LOG_DEATH_ROOM + LOG_STATE_ROOM > log_frame_bytes_max(b->engine->log);
 }
 
 static void defer(const struct routes *r, struct publish_rest *rest) {
@@ -178,6 +197,8 @@ static enum err plan_rule_copies(struct batch *b, const struct copy *plain,
         if (c.changed) {
             c.envelope_bytes = 0;
             c.bytes = copy_bytes(&c.changed->message, c.changed->message.envelope.n);
+            if (c.is_shared)
+                exclude_payload(b, &c);
         }
         if (b->request->trial && c.rule->action && c.rule->action->has_new_id)
             b->bytes +=
@@ -219,6 +240,7 @@ static enum err plan_message(struct batch *b, struct exchange *x, uint32_t messa
     size_t planned = b->count;
     if (!p->is_partial && b->count + r->n > LIMIT_PUBLISH_COPIES)
         return ERR_TOO_LARGE;
+    b->bytes += plan_sharing(b, r->n + r->rule_copy_count, &c);
     if (p->rest && r->rule_copy_count == 0 && exceeds_step(r->n, c.bytes)) {
         if (lacks_memory(b))
             return ERR_MEMORY_FULL;
@@ -254,6 +276,7 @@ static size_t plan_rest(struct batch *b, const struct publish_rest *rest) {
     struct copy c = address(b, 0, &v);
     int64_t delay_ms = topic_delay_ms(b->request->messages[0].headers);
     size_t at = rest->at;
+    b->bytes += plan_sharing(b, rest->count - at, &c);
     for (; at < rest->count && !exceeds_step(b->count + 1, c.bytes); at++) {
         c.queue = queue_by_number(&b->engine->st, rest->queues[at]);
         c.topic_delay_ms = at < rest->first_delayed ? 0 : delay_ms;
@@ -283,6 +306,8 @@ static void complete_record(const struct batch *b, const struct copy *c, struct 
     const struct message_new *m = &p->messages[c->message];
     if (c->envelope_bytes > 0)
         r->envelope = span_of(e->envelope.p + c->envelope_at, c->envelope_bytes);
+    if (c->is_shared)
+        r->shared_payload = b->shared_payload ? b->shared_payload : r->id;
     if (c->topic_delay_ms > 0) { /* as if it reached the queue that much later */
         r->image.next_at = (r->image.next_at ? r->image.next_at : b->now) + c->topic_delay_ms;
         r->image.expires_at += r->image.expires_at ? c->topic_delay_ms : 0;
@@ -398,17 +423,34 @@ static void write_error(const struct batch *b, const struct copy *c, uint64_t id
                       span_str(c->rule ? text : c->error), true);
 }
 
+/* The room that the frame of a message's first copy needs for the payload. */
+static size_t unwritten_payload_bytes(const struct batch *b, const struct copy *c) {
+    return c->is_shared && !b->shared_payload
+               ? payload_record_bytes(b->request->messages[c->message].payload.n)
+               : 0;
+}
+
+/* Appends the shared payload to the frame of its first copies. */
+static void write_payload(const struct batch *b, const struct copy *c) {
+    if (b->shared_payload &&
+        payload_by_number(&b->engine->st.payloads, b->shared_payload)->position == 0)
+        append_payload(b->engine, b->shared_payload, b->request->messages[c->message].payload);
+}
+
 /* Appends to the open frame. Of a batch that overflows a queue, only the excess dies. */
-static void write_copy(const struct batch *b, const struct copy *c) {
+static void write_copy(struct batch *b, const struct copy *c) {
     struct record_message r;
     base_record(b, c, &r);
     complete_record(b, c, &r);
     count_copy(b, c, r.id);
+    b->shared_payload = r.shared_payload;
     if (c->intake == INTAKE_TAKES ||
         (c->intake == INTAKE_KILLS && queue_fits(c->queue, 1, r.payload.n))) {
         append_message(b->engine, &r);
-        if (c->error)
+        if (c->error) {
+            write_payload(b, c); /* grouping the failure may read it */
             write_error(b, c, r.id);
+        }
         return;
     }
     struct arrival a;
@@ -416,38 +458,46 @@ static void write_copy(const struct batch *b, const struct copy *c) {
     arrival_append(b->engine, b->now, &r, &a);
 }
 
-static void write_atomic(const struct batch *b) {
+static void write_atomic(struct batch *b) {
     struct engine *e = b->engine;
     const struct copy *end = b->copies + b->count;
     log_frame_begin(e->log, b->bytes);
     for (const struct copy *c = b->copies; c < end; c++) {
-        if (find_duplicate(b, c->message, c->queue)) /* of an earlier message of this batch */
+        /* Of an earlier message of this batch. */
+        bool is_duplicate = find_duplicate(b, c->message, c->queue);
+        if (!is_duplicate)
+            write_copy(b, c);
+        if (c + 1 < end && c[1].message == c->message)
             continue;
-        write_copy(b, c);
+        write_payload(b, c);
+        b->shared_payload = 0;
         struct span key = b->request->messages[c->message].idempotency_key;
-        if (b->topic && key.n > 0 && (c + 1 == end || c[1].message != c->message))
+        if (b->topic && key.n > 0 && !is_duplicate)
             append_topic_key(e, b->now, b->topic, key, b->results[c->message].id);
     }
     log_frame_end(e->log);
 }
 
 /* A frame of its own for a copy that dies on arrival. */
-static void write_overflow(const struct batch *b, const struct copy *c) {
+static void write_overflow(struct batch *b, const struct copy *c) {
     struct engine *e = b->engine;
     struct record_message r;
     base_record(b, c, &r);
     complete_record(b, c, &r);
     struct arrival a;
-    size_t room = log_frame_bytes_max(e->log) - 2 * LOG_DEATH_ROOM - c->bytes;
+    size_t payload_bytes = unwritten_payload_bytes(b, c);
+    size_t room = log_frame_bytes_max(e->log) - 2 * LOG_DEATH_ROOM - c->bytes - payload_bytes;
     arrival_plan(e, b->now, c->queue, &r, room, &a);
-    log_frame_begin(e->log, a.bytes);
+    log_frame_begin(e->log, a.bytes + payload_bytes);
     arrival_append(e, b->now, &r, &a);
+    b->shared_payload = r.shared_payload;
+    write_payload(b, c);
     log_frame_end(e->log);
     count_copy(b, c, r.id);
 }
 
 /* Accepted copies go first, so that the dead letters of full queues cannot take their room. */
-static void write_partial(const struct batch *b) {
+static void write_partial(struct batch *b) {
     struct log *log = b->engine->log;
     size_t frame_bytes_max = log_frame_bytes_max(log);
     for (size_t i = 0; i < b->count;) {
@@ -455,13 +505,14 @@ static void write_partial(const struct batch *b) {
             i++;
             continue;
         }
-        size_t end = i + 1, bytes = b->copies[i].bytes;
+        size_t end = i + 1, bytes = b->copies[i].bytes + unwritten_payload_bytes(b, b->copies);
         while (end < b->count && bytes + b->copies[end].bytes <= frame_bytes_max)
             bytes += b->copies[end++].bytes;
         log_frame_begin(log, bytes);
         for (; i < end; i++)
             if (b->copies[i].intake == INTAKE_TAKES)
                 write_copy(b, &b->copies[i]);
+        write_payload(b, b->copies);
         log_frame_end(log);
     }
     for (const struct copy *c = b->copies; c < b->copies + b->count; c++)

@@ -20,7 +20,7 @@ const struct slot *scan_next(struct engine *e, const struct queue *q, struct sca
         return NULL;
     s->passed = slot_arrival(&e->st, slot);
     s->work++;
-    s->bytes += slot_record_bytes(slot);
+    s->bytes += slot_content_bytes(slot);
     return slot;
 }
 
@@ -43,6 +43,7 @@ static void make_copy(const struct engine *e, int64_t now, const struct slot *s,
                                   .delay_ms = is_scheduled ? x->next_at - now : 0,
                                   .ttl_ms = -1};
     message_for(e, to, now, &m, ret);
+    ret->shared_payload = old->shared_payload;
     ret->created_at = old->created_at;
     ret->publish_id = message_publish_id(old);
     if (ret->image.is_ordered)
@@ -59,7 +60,7 @@ static void make_copy(const struct engine *e, int64_t now, const struct slot *s,
 
 int64_t copy_message(struct engine *e, int64_t now, const struct slot *s, const struct queue *to) {
     struct record_message old, copy;
-    read_message(e, s, &e->message, &old);
+    read_message_to_rewrite(e, s, &e->message, &old);
     make_copy(e, now, s, &old, to, &copy);
     log_frame_begin(e->log, copy_frame_bytes(s));
     if (s->queue == to->place) {

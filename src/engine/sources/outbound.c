@@ -101,7 +101,7 @@ bool outbound_is_congested(const struct engine *e, const struct record_job *job)
 
 /* False when the selection is full afterwards. */
 static bool select_slot(struct outbound_selection *selection, const struct slot *s) {
-    size_t bytes = slot_record_bytes(s);
+    size_t bytes = slot_content_bytes(s);
     selection->ids[selection->count++] = s->id;
     selection->bytes_max -= bytes < selection->bytes_max ? bytes : selection->bytes_max;
     return selection->count < selection->count_max && selection->bytes_max > 0;

@@ -81,6 +81,9 @@ enum err apply_record(struct engine_state *st, const struct log_record *r) {
         return e;
     case RECORD_MESSAGE:
         return apply_message_record(st, r);
+    case RECORD_PAYLOAD:
+    case RECORD_PAYLOAD_GONE:
+        return apply_payload_record(st, r);
     case RECORD_STATE:
         return apply_state_record(st, r);
     case RECORD_RUN:

@@ -26,7 +26,8 @@ static inline void count(struct footprint *f, const struct engine_state *st, con
     if (s->state == STATE_PROCESSING)
         f->demand.settle_bytes += sign * SETTLE_BYTES;
     if (s->state == STATE_SUCCEEDED || s->state == STATE_DISCARDED) {
-        f->finished_bytes += sign * (s->aside ? s->payload_bytes + history : bytes);
+        uint64_t own_payload = s->is_shared ? 0 : s->payload_bytes;
+        f->finished_bytes += sign * (s->aside ? own_payload + history : bytes);
     } else if (!x->letter) {
         f->retry_history_bytes += sign * history;
         f->demand.growth.bytes +=

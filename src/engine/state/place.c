@@ -215,6 +215,8 @@ void slot_attach_again(struct engine_state *st, uint32_t i, bool was_on_time) {
     s->held = line_holds(st, s);
     q->count[s->state]++;
     q->bytes[s->state] += s->payload_bytes;
+    if (s->is_shared)
+        payload_count_reference(st, i, 1);
     if (s->state == STATE_SUCCEEDED)
         st->succeeded_bytes += slot_record_bytes(s) + x->history_bytes;
     q->unrouted += is_unrouted(s, x);
@@ -239,6 +241,8 @@ void slot_detach(struct engine_state *st, uint32_t i) {
     q->unrouted -= is_unrouted(s, slot_extra(st, s));
     q->count[s->state]--;
     q->bytes[s->state] -= s->payload_bytes;
+    if (s->is_shared)
+        payload_count_reference(st, i, -1);
     if (s->state == STATE_SUCCEEDED)
         st->succeeded_bytes -= slot_record_bytes(s) + slot_extra(st, s)->history_bytes;
     /* It was the last one that the limit allows: those who wait may have another. */

@@ -117,12 +117,14 @@ void state_init(struct engine_state *st, uint64_t seed) {
     timers_init(&st->timers, st, timer_place);
     st->timers.rank = timer_rank;
     renumbered_init(&st->renumbered, seed);
+    payload_table_init(&st->payloads);
     causes_init(st);
     topology_init(st);
 }
 
 void state_release(struct engine_state *st) {
     slots_release(st);
+    payload_table_release(&st->payloads);
     topology_release(st);
     queues_release(st);
     groups_release(st);
@@ -472,6 +474,8 @@ void apply_message(struct engine_state *st, const struct record_message *r, uint
     s->position8 = position / 8 & POSITION8_MOST;
     s->bytes8 = (uint32_t)(bytes / 8);
     s->payload_bytes = (uint32_t)r->payload.n;
+    if (r->shared_payload || s->is_shared)
+        slot_share_payload(st, i, r->shared_payload);
     if (s->extra)
         forget_story(st, extra_at(st, s->extra)); /* its lines follow, carried */
     take_image(st, i, &r->image);

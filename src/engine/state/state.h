@@ -32,6 +32,7 @@
 #include "engine/state/audit_table.h"
 #include "engine/state/by_name.h"
 #include "engine/state/causes.h"
+#include "engine/state/crowds.h"
 #include "engine/state/declaration.h"
 #include "engine/state/destinations.h"
 #include "engine/state/engine_record.h"
@@ -42,6 +43,7 @@
 #include "engine/state/key_table.h"
 #include "engine/state/letter_lease.h"
 #include "engine/state/parked_keys.h"
+#include "engine/state/payload_table.h"
 #include "engine/state/renumbered.h"
 #include "engine/state/seen.h"
 #include "engine/state/send_order.h"
@@ -65,7 +67,8 @@ struct slot {
     uint64_t returned : 1; /* ready: it was handed out here before */
     /* ready: it died, and it, or its edited copy, was sent again; or it has waited for its time */
     uint64_t stays : 1;
-    uint64_t by_hand : 1; /* pending: held because its key is parked, in a queue without order */
+    uint64_t by_hand : 1;   /* pending: held because its key is parked, in a queue without order */
+    uint64_t is_shared : 1; /* its payload is in a record of its own (payload_table.h) */
     uint64_t updated_at : 42; /* milliseconds since the epoch: until the year 2109 */
     uint64_t deliveries : 22;
     uint64_t position8 : 56; /* of its whole image in the log, / 8 */
@@ -356,6 +359,7 @@ struct engine_state {
     struct token_table ended_sessions; /* stored as tokens without roles */
     struct token_table tokens;
     struct source_table sources;
+    struct payload_table payloads;
     struct destination_cache destinations;
 
     struct slot **slot_pages;
@@ -593,15 +597,6 @@ uint32_t line_taken_in(const struct engine_state *st, const struct queue *q, uin
 uint64_t line_pending(const struct engine_state *st, const struct queue *q, uint64_t key);
 /* The key was parked, unparked, locked or unlocked. */
 void line_reconsider(struct engine_state *st, const struct queue *q, uint64_t key);
-
-/* -- crowds (crowds.c): how many unfinished messages a key has in a fair queue ------------------ */
-
-uint32_t crowd_size(const struct engine_state *st, uint64_t key);
-/* By its image it belongs to that of its key. */
-void crowd_join(struct engine_state *st, uint32_t slot, uint64_t key);
-/* It is finished, or leaves its queue. */
-void crowd_leave(struct engine_state *st, uint32_t slot);
-void crowds_release(struct engine_state *st);
 
 /* -- queues (queue_table.c) ------------------------------------------------------------------ */
 

@@ -5,6 +5,7 @@
 #include "engine/park.h"
 #include "engine/routing/topic_keys.h"
 #include "engine/sources/sources_int.h"
+#include "engine/storage/shared_payloads.h"
 #include "engine/storage/space.h"
 #include "engine/tokens.h"
 #include "engine/upkeep.h"
@@ -44,9 +45,10 @@ static enum err carry_message(struct engine *e, const struct slot *s) {
     if (is_evicted && slot_set(s) != SET_KEPT)
         return evict(e, s);
     struct record_message m;
-    read_message(e, s, &e->message, &m);
+    read_message_to_rewrite(e, s, &e->message, &m);
     if (is_evicted) { /* only its idempotency key is still needed */
         m.is_emptied = true;
+        m.shared_payload = 0;
         m.provenance = m.trail = m.origin = m.first_origin = m.headers = m.key = m.envelope =
             m.payload = (struct span){0};
     }
@@ -204,6 +206,8 @@ static enum err carry_if_live(struct engine *e, const struct log_record *r) {
             err = carry_message(e, slot_at(&e->st, i));
     } else if (r->type == RECORD_STATE || r->type == RECORD_HISTORY || r->type == RECORD_RUN) {
         return OK; /* copied with their message */
+    } else if (r->type == RECORD_PAYLOAD) {
+        err = payload_relocate(e, r);
     } else if (!has_room(e, log_record_bytes(RECORD_META_MAX, r->data.n))) {
         return ERR_DISK_FULL;
     } else if (r->type == RECORD_QUEUE) {

@@ -10,6 +10,7 @@ enum {
     MESSAGE_BYTES = 256,
     KEY_BYTES = 64,
     TOPIC_KEY_BYTES = 96,
+    SHARED_PAYLOAD_BYTES = 64,
     KEY_HOLD_BYTES = sizeof(struct key_hold) + sizeof(struct line_place),
     QUEUE_BYTES = 2048,
     ROUTE_BYTES = 256, /* an exchange or a binding */
@@ -30,6 +31,7 @@ static uint64_t used_bytes(const struct engine_state *st) {
     uint64_t keys = (uint64_t)st->by_key.count + st->lines_by_key.count + st->crowds_by_key.count;
     uint64_t routes = (uint64_t)st->topology.live_exchanges + st->topology.live_bindings;
     return st->messages * MESSAGE_BYTES + (keys + st->key_states) * KEY_BYTES +
+           (uint64_t)st->payloads.referenced * SHARED_PAYLOAD_BYTES +
            (uint64_t)st->key_holds.count * KEY_HOLD_BYTES +
            (uint64_t)st->topology.keys.by_hash.count * TOPIC_KEY_BYTES +
            (uint64_t)st->live_queues * QUEUE_BYTES + routes * ROUTE_BYTES;

@@ -29,6 +29,9 @@ bool salvage_read(struct salvage *v, uint64_t position, struct log_record *ret) 
 bool salvage_read_message(struct salvage *v, const struct slot *s,
                           struct record_message *ret) MUST_CHECK;
 
+/* After the replay: removes the messages whose shared payload is lost, and notes them as missing. */
+void salvage_drop_incomplete(struct salvage *v);
+
 /* The event before the one at `position` in a message's attempt history: `stored`, or the nearest
  * intact one if that is lost. */
 uint64_t salvage_previous_event(const struct salvage *v, uint64_t position, uint64_t stored);

@@ -267,3 +267,13 @@ void salvage_record_meta(struct salvage *v, const struct log_record *r) {
     if (m.how == MESSAGE_ACCEPTED || m.how == MESSAGE_COPIED)
         queue_of_record(&v->st, m.queue)->ledger.accepted++;
 }
+
+void salvage_drop_incomplete(struct salvage *v) {
+    for (uint32_t i = 1; i <= v->st.slot_count; i++) {
+        const struct slot *s = slot_at(&v->st, i);
+        if (!s->is_shared || slot_shared_payload(&v->st, s)->position != 0)
+            continue;
+        note_missing(v, s->id, queue_of(v, s), s->state);
+        remove_message(v, s);
+    }
+}

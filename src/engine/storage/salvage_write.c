@@ -268,6 +268,9 @@ static void write_history(struct salvage *v, struct engine *to, const struct slo
 }
 
 static void write_message(struct salvage *v, struct engine *to, const struct slot *s) {
+    const struct shared_payload *p = slot_shared_payload(&v->st, s);
+    if (p && !payload_by_number(&to->st.payloads, p->number))
+        copy_record(v, to, p->position);
     struct record_message m;
     if (!salvage_read_message(v, s, &m))
         return;
@@ -348,6 +351,7 @@ static void write_tokens(struct salvage *v, struct engine *to) {
 
 bool salvage_write(struct salvage *v, struct engine *to, int64_t now) {
     struct engine_state *st = &v->st;
+    salvage_drop_incomplete(v);
     struct record_engine counters = engine_image(st);
     counters.next_audit = st->next_audit > LIMIT_AUDIT ? st->next_audit - LIMIT_AUDIT : 1;
     if (counters.next_audit < counters.audit_floor)

@@ -1,8 +1,11 @@
 /* Slow looks at the whole state, for tests and tools. */
 #include "engine/verify/verify.h"
 
+#include "base/mem.h"
+
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* -- the checksum ---------------------------------------------------------------------------- */
@@ -15,6 +18,8 @@ static uint64_t sum_message(const struct engine *e, const struct slot *s, uint64
     const struct key_hold *hold = key_hold_of(&e->st, s);
     if (hold)
         sum = hash64(span_of(hold, offsetof(struct key_hold, slot)), sum);
+    if (s->is_shared)
+        sum += slot_shared_payload(&e->st, s)->number;
     int64_t more[2] = {slot_extra(&e->st, s)->idempotency_until, (int64_t)s->payload_bytes};
     return hash64(span_of(more, sizeof more), sum);
 }
@@ -113,6 +118,7 @@ struct recount {
     uint64_t count[STATE_COUNT];
     uint64_t bytes[STATE_COUNT];
     uint64_t ready, ready_bytes, live_bytes, succeeded_bytes, messages, timers, crowded;
+    uint64_t finished_payload_bytes;
 };
 
 static bool verify_set(const struct engine *e, const struct queue *q, enum set set,
@@ -195,8 +201,41 @@ static bool verify_names(const struct engine *e, const struct complaint *c) {
                                   (unsigned long long)n, (unsigned long long)named);
 }
 
-static bool verify_footprint(const struct engine *e, const struct complaint *c) {
-    struct footprint sum = {0};
+static bool verify_payloads(const struct engine *e, struct recount *all,
+                            const struct complaint *c) {
+    const struct payload_table *t = &e->st.payloads;
+    struct shared_payload *counts = mem_alloc((t->count + 1) * sizeof *counts);
+    for (uint32_t i = 1; i <= e->st.slot_count; i++) {
+        const struct slot *s = slot_at(&e->st, i);
+        struct shared_payload *n = &counts[s->is_shared ? t->by_slot[i] : 0];
+        n->references++;
+        n->succeeded += s->state == STATE_SUCCEEDED;
+        n->discarded += s->state == STATE_DISCARDED;
+    }
+    uint64_t oldest = e->log ? log_end(e->log) - log_bytes(e->log) : 0;
+    uint32_t referenced = 0;
+    bool holds = true;
+    for (uint32_t i = 1; i <= t->count; i++) {
+        const struct shared_payload *p = &t->items[i], *n = &counts[i];
+        holds &= p->references == n->references && p->succeeded == n->succeeded &&
+                 p->discarded == n->discarded;
+        if (n->references == 0)
+            continue;
+        holds &= p->position > oldest;
+        referenced++;
+        all->live_bytes += p->record_bytes;
+        all->succeeded_bytes += n->succeeded == n->references ? p->record_bytes : 0;
+        all->finished_payload_bytes +=
+            n->succeeded + n->discarded == n->references ? p->record_bytes : 0;
+    }
+    free(counts);
+    return (holds && referenced == t->referenced) ||
+           complain(c, "a shared payload is missing, or its references are counted wrong");
+}
+
+static bool verify_footprint(const struct engine *e, const struct recount *all,
+                             const struct complaint *c) {
+    struct footprint sum = {.finished_bytes = all->finished_payload_bytes};
     for (uint32_t i = 1; i <= e->st.slot_count; i++)
         if (slot_at(&e->st, i)->id)
             footprint_add(&sum, &e->st, slot_at(&e->st, i));
@@ -212,7 +251,7 @@ bool engine_verify(const struct engine *e, char *text, size_t text_bytes) {
             return false;
     if (!verify_names(e, &c) || !verify_letters(e, &c) || !verify_lines(e, &c))
         return false;
-    if (!verify_topology(e, &c) || !verify_footprint(e, &c))
+    if (!verify_topology(e, &c) || !verify_payloads(e, &all, &c) || !verify_footprint(e, &all, &c))
         return false;
     all.live_bytes += triage_live_bytes(e) + topology_live_bytes(e);
     for (size_t i = 0; i < e->st.tokens.count; i++)
