@@ -124,6 +124,7 @@ def test_queues_named_in_a_body_are_authorized(admin, limited, foreign):
         ("POST", "/dead", {"queue": "own", "letters": [{**letter, "origin_queue": "foreign"}], "new_ids": True}),
         ("PUT", "/queues/own", {"dead_target": {"queue": "foreign"}}),
         ("PUT", "/queues/own", {"dead_letter_topic": "foreign"}),
+        ("PUT", "/queues/own", {"forward_to": "foreign"}),
     ]:
         assert limited.call(method, path, body).status == 403, (path, body)
     assert limited.put("/queues/own-source", {"dead_target": {"queue": "exact"}}).status == 201

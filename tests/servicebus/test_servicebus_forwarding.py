@@ -3,7 +3,7 @@ import pytest
 from proton import symbol, timestamp
 
 from lib.client import T0, Client, encode
-from lib.server import Server
+from lib.server import Server, run
 from lib.servicebus import Connection, Refused, create_queue, message
 from lib.servicebus_operations import T0_MS, move_clock
 
@@ -136,3 +136,14 @@ def test_a_crash_neither_loses_nor_repeats_a_message(tmp_path):
         with Connection(server) as amqp:
             assert amqp.receiver("target").drain() == []
         http.check_conservation()
+
+
+def test_forwarding_survives_dump_and_apply(tmp_path):
+    with Server(tmp_path / "a") as server, Server(tmp_path / "b") as copy:
+        create_queue(Client(server, now=T0), "t/Subscriptions/s", {"status": "SendDisabled"}, forward_to="target")
+        dumped = run("dump", "--server", f"http://{server.host}:{server.port}").stdout
+        (tmp_path / "queues.yaml").write_text(dumped)
+        applied = run("apply", str(tmp_path / "queues.yaml"), "--yes", "--server", f"http://{copy.host}:{copy.port}")
+        assert applied.returncode == 0, applied
+        before, after = (Client(s, now=T0).queue("t/Subscriptions/s").info()["policy"] for s in (server, copy))
+        assert after == before and after["forward_to"] == "target"
