@@ -56,6 +56,7 @@ yaml = dependency('yaml-0.1')
 ncurses = dependency('ncursesw')
 rdkafka = dependency('rdkafka')
 nghttp2 = dependency('libnghttp2')
+expat = dependency('expat')
 librabbitmq = get_option('amqp') ? dependency('librabbitmq') : []
 # base/hash.c inlines it. The library is linked only if it can select vector instructions at run time.
 xxhash = dependency('libxxhash')
@@ -97,7 +98,7 @@ core_sources += vcs_tag(input: 'src/base/commit.c.in', output: 'commit.c', fallb
 
 src_include = include_directories('src')
 core_dependencies = [threads, libm, libuv, openssl, libcurl, pcre2, yaml, ncurses, librabbitmq, rdkafka, xxhash, llhttp, nghttp2,
-  pubsub_wire_dep] + sources_deps
+  expat, pubsub_wire_dep] + sources_deps
 
 # Symbols are hidden, so that ours and a shared library's of the same name never meet.
 nixie_core = static_library('nixie_core', core_sources,

@@ -2,6 +2,7 @@
 #include "servicebus/servicebus.h"
 
 #include "base/mem.h"
+#include "servicebus/admin/admin.h"
 #include "servicebus/directory.h"
 #include "servicebus/receive.h"
 #include "servicebus/session.h"
@@ -31,6 +32,7 @@ static void *start(struct service *s, const void *settings) {
     buf_init(&sb->reply_body, SIZE_MAX);
     s->amqp_guest = (struct amqp_guest){.protocol = &sb_protocol, .ctx = sb, .accepts = is_amqp1};
     sb_directory_register(sb);
+    sb_admin_register(sb);
     return sb;
 }
 

@@ -1,6 +1,11 @@
 core_sources += files(
   'access.c',
   'address.c',
+  'admin/admin.c',
+  'admin/call.c',
+  'admin/read.c',
+  'admin/target.c',
+  'admin/write.c',
   'cbs.c',
   'connection.c',
   'directory.c',

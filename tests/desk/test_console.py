@@ -5,8 +5,9 @@ import pytest
 
 from desk.conftest import HERE
 from desk.nginx import Nginx
-from lib import sqs
+from lib import servicebus, sqs
 from lib.access import SERVER_TOKEN
+from lib.atom import Atom, sql_filter
 from lib.kafka_client import unique
 from lib.server import Server, run
 
@@ -35,6 +36,20 @@ def test_access(browser, serve, scenario):
 def test_as_time_passes(browser, serve, scenario):
     client = serve(test_clock=True)
     browser.run(scenario, client, setClock=lambda time: client.get("/queues", now=time).status)
+
+
+def test_a_service_bus_subscription(browser, serve):
+    client = serve(amqp="127.0.0.1:0")
+    atom = Atom(client.server)
+    atom.create("events", "Topic")
+    atom.create("events/subscriptions/billing", "Subscription", f"<DefaultRuleDescription>{sql_filter('total < 5')}</DefaultRuleDescription>",
+                RequiresSession="true", LockDuration="PT45S", MaxDeliveryCount=4, DefaultMessageTimeToLive="PT1H")
+    atom.create("events/subscriptions/billing/rules/paid", "Rule", '<Filter i:type="CorrelationFilter"><Label>&lt;b></Label></Filter>')
+    with servicebus.Connection(client.server) as amqp:
+        amqp.sender("events").send(servicebus.message(subject="<b>", group_id="customer-7", address="ledger", id="order-1"))
+        received = amqp.receiver("events/Subscriptions/billing", filters={"com.microsoft:session-filter": "customer-7"}).receive()
+        received.defer()
+    browser.run("servicebus.subscription", client, sequence=int(received.annotations["x-opt-sequence-number"]))
 
 
 def test_outage_behind_a_proxy(browser, serve, tmp_path):
