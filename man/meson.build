@@ -11,7 +11,7 @@ install_man(files(
 commands = [
   'apply', 'attempts', 'audit', 'backup', 'balance', 'bench', 'cancel', 'claim', 'classify', 'cluster', 'completion', 'config', 'dead', 'diff',
   'discard', 'doctor', 'dump', 'edit', 'enqueue', 'export', 'extend', 'fail', 'group', 'groups', 'guard', 'help', 'hurry', 'import',
-  'import-rabbitmq', 'import-sqs', 'jobs', 'ls', 'park', 'pause', 'plan', 'policies', 'policy', 'purge',
+  'import-rabbitmq', 'import-servicebus', 'import-sqs', 'jobs', 'ls', 'park', 'pause', 'plan', 'policies', 'policy', 'purge',
   'push', 'queues', 'release', 'replay', 'resume', 'seek',
   'show', 'source', 'stats', 'succeed', 'token', 'top', 'undiscard', 'unpark', 'version', 'vhost', 'vhosts', 'workers',
   'publish', 'subscribe', 'topic', 'topics', 'unsubscribe',

@@ -43,6 +43,8 @@ fuzz_targets = [
   'rules',
   'servers',
   'servicebus_source',
+  'servicebus_admin',
+  'servicebus_config',
   'session',
   'settings_file',
   'source',

@@ -76,6 +76,8 @@
     X(vhost)                                                                                       \
     X(policies)                                                                                    \
     X(policy)                                                                                      \
+    TASK("Import Service Bus entities")                                                            \
+    X(import_servicebus)                                                                           \
     TASK("Import SQS queues")                                                                      \
     X(import_sqs)                                                                                  \
     TASK("Protect data")                                                                           \
