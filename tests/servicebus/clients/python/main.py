@@ -71,7 +71,7 @@ def create_entities(admin):
         admin.create_queue("tour")
     except ResourceExistsError as error:
         report("existing queue:", error.status_code)
-    admin.create_queue("carts", requires_session=True)
+    admin.create_queue("carts", requires_session=True, lock_duration=datetime.timedelta(minutes=5))
     admin.create_topic("events")
     for name in ("all", "large"):
         admin.create_subscription("events", name)
