@@ -316,7 +316,9 @@ void record_message_spans(const struct record_message *r, struct span ret[static
     ret[3] = r->headers;
     ret[4] = r->key;
     ret[5] = r->envelope;
-    ret[6] = r->shared_payload ? (struct span){0} : r->payload;
+    ret[6] = r->payload;
+    if (r->shared_payload)
+        ret[6].n = 0;
 }
 
 size_t record_state_put(uint8_t meta[static RECORD_META_MAX], const struct record_state *r) {
