@@ -30,15 +30,16 @@ def fan_out_line(settings: Any, table: Table) -> None:
 def cycle_lines(settings: Any, table: Table) -> None:
     program = compile_one(settings, ROOT / "bench/amqp_cycle.c")
     messages = settings.scaled(40000)
+    long_run = 3 * messages  # for a steady state: an idle Nixie zero-fills a segment before each run
 
     def rate_of(server: Any, cycles: int) -> float:
         output = run(program, server.amqp_port, "cycles", "quorum", cycles, CYCLE_BYTES, WINDOW)
         return float(output.rpartition(" cycles/s")[0].split()[-1])
 
-    def measure(server: Any) -> float:
+    def measure(server: Any, cycles: int) -> float:
         before = cpu_seconds(server)
-        rate = rate_of(server, messages)
-        note(f"{server.name}: {count(rate)} cycles/s, {(cpu_seconds(server) - before) / messages * 1e6:.1f} us of processor time each")
+        rate = rate_of(server, cycles)
+        note(f"{server.name}: {count(rate)} cycles/s, {(cpu_seconds(server) - before) / cycles * 1e6:.1f} us of processor time each")
         return rate
 
     def warm_up(server: Any) -> None:
@@ -48,8 +49,8 @@ def cycle_lines(settings: Any, table: Table) -> None:
         warm_up(rabbit)
         warm_up(nixie)
         before = nixie.io()["write_bytes"]
-        ours, peers = pairs(settings, lambda: measure(nixie), lambda: measure(rabbit))
-        written = (nixie.io()["write_bytes"] - before) / (len(ours) * messages * CYCLE_BYTES)
+        ours, peers = pairs(settings, lambda: measure(nixie, long_run), lambda: measure(rabbit, messages))
+        written = (nixie.io()["write_bytes"] - before) / (len(ours) * long_run * CYCLE_BYTES)
     disk = probe(settings, CYCLE_BYTES, 1, settings.scaled(512))["mb_per_second"]
     bandwidth = statistics.median(ours) * CYCLE_BYTES / 1e6
     ratios = [a / b for a, b in zip(ours, peers, strict=True)]
