@@ -8,16 +8,42 @@
 #include "wire/pubsub/json.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* One for each connection. */
 struct rest_client {
     struct later later; /* first */
     struct rpc_server *server;
     struct connection *connection;
-    struct rpc_call *call; /* in progress, or NULL */
+    struct rpc_call *call;     /* in progress, or NULL */
+    struct decoding *decoding; /* of the call's body in the background, or NULL */
     unsigned json_flags;
     struct buf body;
 };
+
+/* A request on its way from JSON to a message. A large one is decoded in the background, which may outlast the client. */
+struct decoding {
+    struct loop_aside aside;    /* first */
+    struct rest_client *client; /* NULL once the call is over; loop thread only */
+    struct kept_request kept;   /* holds the spans, unless `copy` does */
+    char *copy;
+    struct rest_route route;
+    struct span query, body;
+    bool is_gzip;
+    size_t bytes_max;
+
+    enum err result; /* of the size check and decompression */
+    struct arena arena;
+    void *request; /* NULL after an error */
+    struct pb_error error;
+};
+
+static void forget_call(struct rest_client *client) {
+    if (client->decoding != NULL)
+        client->decoding->client = NULL;
+    client->decoding = NULL;
+    client->call = NULL;
+}
 
 /* -- replies --------------------------------------------------------------------------------- */
 
@@ -74,7 +100,7 @@ static void finish(struct rpc_call *c) {
     r.body = &body;
     if (c->code != GRPC_OK)
         put_error(&r, c->code, buf_span(&c->text), buf_span(&c->info));
-    client->call = NULL;
+    forget_call(client);
     connection_set_later(client->connection, NULL);
     connection_answer(client->connection, &r);
     buf_release(&body);
@@ -84,28 +110,16 @@ static const struct rpc_transport transport = {.write = write_response, .finish 
 
 /* -- requests -------------------------------------------------------------------------------- */
 
-static void *decode_body(struct rpc_call *c, const struct request *r) {
-    struct span encoding = request_header(r, "Content-Encoding");
-    bool is_gzip = span_equal_str(encoding, "gzip") && r->body.n > 0;
-    size_t max = c->rpc.service->limits.body_bytes_max;
-    max = max < GRPC_MESSAGE_MAX ? max : GRPC_MESSAGE_MAX;
+static void decode_body(struct decoding *d, size_t bytes_max) {
     struct buf plain;
     buf_init(&plain, SIZE_MAX);
-    enum err e = r->body.n > max ? ERR_TOO_LARGE
-                 : is_gzip       ? gzip_inflate(r->body, max, &plain)
-                                 : OK;
-    struct pb_error error;
-    void *request = e == OK
-                        ? pb_from_json(c->rpc.method->request, is_gzip ? buf_span(&plain) : r->body,
-                                       0, &c->arena, &error)
-                        : NULL;
+    d->result = d->body.n > bytes_max ? ERR_TOO_LARGE
+                : d->is_gzip          ? gzip_inflate(d->body, bytes_max, &plain)
+                                      : OK;
+    if (d->result == OK)
+        d->request = pb_from_json(d->route.method->request, d->is_gzip ? buf_span(&plain) : d->body,
+                                  0, &d->arena, &d->error);
     buf_release(&plain);
-    if (e == ERR_TOO_LARGE)
-        rpc_fail(&c->rpc, GRPC_INVALID_ARGUMENT, "the request exceeds the limit of %zu bytes", max);
-    else if (request == NULL)
-        rpc_fail(&c->rpc, GRPC_INVALID_ARGUMENT, "%s",
-                 e == OK ? error.text : "the request is not valid gzip");
-    return request;
 }
 
 /* The parameters that all of Google's APIs accept, and that do not affect a call. */
@@ -141,16 +155,86 @@ static bool set_field(struct rpc_call *c, void *request, struct span name, struc
 }
 
 /* The query overrides the body, and the path overrides both. */
-static void *decode_request(struct rpc_call *c, const struct request *r,
-                            const struct rest_route *route) {
-    void *request = decode_body(c, r);
-    struct span query = r->query, name, value;
-    while (request != NULL && query_next(&query, &name, &value)) {
-        if (name.n > 0 && !set_field(c, request, name, value, true))
-            return NULL;
+static bool set_url_fields(struct rpc_call *c, const struct decoding *d) {
+    struct span query = d->query, name, value;
+    while (query_next(&query, &name, &value)) {
+        if (name.n > 0 && !set_field(c, d->request, name, value, true))
+            return false;
     }
-    return request != NULL && set_field(c, request, route->field, route->name, false) ? request
-                                                                                      : NULL;
+    return set_field(c, d->request, d->route.field, d->route.name, false);
+}
+
+/* The call takes over the arena. */
+static void dispatch(struct rpc_call *c, const struct decoding *d) {
+    c->arena = d->arena;
+    if (d->result == ERR_TOO_LARGE)
+        rpc_fail(&c->rpc, GRPC_INVALID_ARGUMENT, "the request exceeds the limit of %zu bytes",
+                 d->bytes_max);
+    else if (d->request == NULL)
+        rpc_fail(&c->rpc, GRPC_INVALID_ARGUMENT, "%s",
+                 d->result == OK ? d->error.text : "the request is not valid gzip");
+    if (d->request != NULL && set_url_fields(c, d))
+        rpc_call_dispatch(c, d->request);
+    else
+        arena_release(&c->arena);
+}
+
+static void await_call(struct rest_client *client) {
+    client->later.ends_with_peer = !client->call->is_ended && client->decoding == NULL;
+    connection_set_later(client->connection, &client->later);
+}
+
+static void decode_aside(struct loop_aside *a) {
+    struct decoding *d = (struct decoding *)a;
+    decode_body(d, d->bytes_max);
+}
+
+static void on_decoded(struct loop_aside *a) {
+    struct decoding *d = (struct decoding *)a;
+    struct rest_client *client = d->client;
+    if (client != NULL)
+        client->decoding = NULL;
+    if (client != NULL && !client->call->is_ended) {
+        dispatch(client->call, d);
+        await_call(client);
+    } else {
+        arena_release(&d->arena);
+    }
+    if (d->copy == NULL)
+        kept_request_release(&d->kept);
+    free(d->copy);
+    free(d);
+}
+
+static void decode_in_background(struct rest_client *client, const struct request *r,
+                                 const struct decoding *input) {
+    struct decoding *d = client->decoding = mem_alloc(sizeof *d);
+    *d = *input;
+    d->aside = (struct loop_aside){.work = decode_aside, .done = on_decoded};
+    d->client = client;
+    if (!connection_keep(client->connection, r, &d->kept)) {
+        struct span parts[] = {d->body, d->query, d->route.name};
+        d->copy = spans_keep(parts, sizeof parts / sizeof parts[0]);
+        d->body = parts[0];
+        d->query = parts[1];
+        d->route.name = parts[2];
+    }
+    loop_aside(client->server->service->loop, &d->aside);
+}
+
+static void decode_request(struct rpc_call *c, const struct request *r,
+                           const struct rest_route *route) {
+    struct decoding d = {.route = *route,
+                         .query = r->query,
+                         .body = r->body,
+                         .is_gzip = span_equal_str(request_header(r, "Content-Encoding"), "gzip") &&
+                                    r->body.n > 0,
+                         .bytes_max = MIN(c->rpc.service->limits.body_bytes_max, GRPC_MESSAGE_MAX)};
+    decode_body(&d, MIN(d.bytes_max, LIMIT_BODY_AT_ONCE));
+    if (d.result == ERR_TOO_LARGE && d.bytes_max > LIMIT_BODY_AT_ONCE)
+        decode_in_background(c->client, r, &d);
+    else
+        dispatch(c, &d);
 }
 
 static bool find_route(const struct request *r, struct rest_route *ret_route) {
@@ -170,11 +254,7 @@ static void run(struct rpc_call *c, const struct request *r, const struct rest_r
         rpc_fail(&c->rpc, GRPC_NOT_FOUND, "the Pub/Sub API has no method for %s %.*s",
                  method_name(r->method), RPC_SPAN(r->path));
     } else {
-        const void *request = decode_request(c, r, route);
-        if (request != NULL)
-            rpc_call_dispatch(c, request);
-        else
-            arena_release(&c->arena);
+        decode_request(c, r, route);
     }
 }
 
@@ -190,8 +270,7 @@ static enum outcome handle(void *user, const struct request *r, struct reply *re
     client->json_flags = 0;
     if (rpc_call_admit(c, r))
         run(c, r, &route);
-    client->later.ends_with_peer = !c->is_ended;
-    connection_set_later(client->connection, &client->later);
+    await_call(client);
     return OUTCOME_LATER;
 }
 
@@ -200,7 +279,7 @@ static enum outcome handle(void *user, const struct request *r, struct reply *re
 static void on_client_gone(struct later *l) {
     struct rest_client *client = (struct rest_client *)l;
     rpc_call_abandon(client->call);
-    client->call = NULL;
+    forget_call(client);
 }
 
 static void *opened(void *self, struct connection *k) {

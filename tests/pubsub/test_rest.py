@@ -2,6 +2,8 @@
 import base64
 import gzip
 import json
+import socket
+import struct
 
 import pytest
 
@@ -143,3 +145,25 @@ def test_a_pull_whose_client_left_takes_nothing(server, client, pubsub, topic, s
     eventually(lambda: has_calls(0))
     pubsub.call("Publish", topic=topic, messages=[{"data": b"x"}])
     assert len(pull(pubsub, subscription)) == 1
+
+
+@pytest.mark.parametrize("compress", [False, True])
+def test_a_large_body_keeps_its_errors_and_its_url(pubsub, topic, compress):
+    def post(url, text):
+        body = b" " * 200_000 + text
+        return pubsub.rest("POST", url, gzip.compress(body) if compress else body, {"Content-Encoding": "gzip"} if compress else {})
+
+    valid = b'{"messages": [{"data": "eA=="}]}'
+    assert "invalid JSON" in post(f"{topic}:publish", b"{]")[1]["error"]["message"]
+    assert post(f"{topic}:publish?unknown=1", valid)[0] == 400
+    assert post(f"{topic}-missing:publish", valid)[0] == 404
+    assert len(post(f"{topic}:publish", valid)[1]["messageIds"]) == 1
+
+
+def test_a_client_may_leave_while_its_body_is_decoded(server, pubsub, topic):
+    body = gzip.compress(b" " * 8_000_000 + b"{]", 1)
+    head = f"POST /v1/{topic}:publish HTTP/1.1\r\nHost: localhost\r\nContent-Encoding: gzip\r\nContent-Length: {len(body)}\r\n\r\n"
+    with server.connect() as s:
+        s.sendall(head.encode() + body)
+        s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    assert pubsub.rest("POST", f"{topic}:publish", body, {"Content-Encoding": "gzip"})[0] == 400
