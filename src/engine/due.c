@@ -354,7 +354,7 @@ int64_t engine_tick(struct engine *e, int64_t now) {
         if (is_disk_behind(e))
             return now + BEHIND_PAUSE_MS;
         uint32_t owner = first->owner, done = 1;
-        const uint64_t end = log_end(e->log);
+        const uint64_t end = log_end(e->log), rule_steps = e->routed.rule_steps;
         bool ok;
         if (owner & TIMER_OF_QUEUE)
             ok = queue_due(e, queue_at(st, owner & ~TIMER_OF_QUEUE), now, budget, &done);
@@ -365,6 +365,8 @@ int64_t engine_tick(struct engine *e, int64_t now) {
         if (!ok)
             return now + FULL_DISK_PAUSE_MS;
         done += (uint32_t)((log_end(e->log) - end) / BYTES_A_MESSAGE);
+        done +=
+            (uint32_t)((e->routed.rule_steps - rule_steps) * LIMIT_TICK_MESSAGES / RULE_STEPS_MAX);
         budget -= done < budget ? done : budget;
     }
     int64_t keys_at = topic_keys_expire(e, now), forward_at = forward_step(e, now);

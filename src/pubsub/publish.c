@@ -89,10 +89,11 @@ static void step(struct rpc *c, struct span topic, struct progress *p) {
                  RPC_SPAN(resource_id(engine_full_queue(c->service->engine))),
                  p->published == 0 ? "Nothing was" : "Only some of the messages were");
     } else if (e == ERR_TOO_LARGE) {
-        rpc_fail(c, GRPC_INVALID_ARGUMENT,
-                 "The copies of messages[%zu] for all subscriptions exceed one log segment or %d "
-                 "messages. Publish a smaller message, or raise the server's segment-bytes.",
-                 p->published, LIMIT_PUBLISH_COPIES);
+        rpc_fail(
+            c, GRPC_INVALID_ARGUMENT,
+            "The copies of messages[%zu] for all subscriptions exceed one log segment or %d "
+            "messages, or their rules take too many steps. Publish a smaller message, or raise the server's segment-bytes.",
+            p->published, LIMIT_PUBLISH_COPIES);
     } else if (rpc_check(c, e) && p->published == r->n_messages) {
         reply_ids(c, p->results, r->n_messages);
     } else if (e == OK) {

@@ -153,8 +153,14 @@ bool sb_publish(struct servicebus *sb, const struct sb_entity *to,
                 const struct message_new *messages, size_t count, struct enqueued *ret,
                 struct sb_error *error) {
     const struct publish p = sb_publish_of(to, messages, count);
-    return sb_check(error, engine_publish(sb->service->engine, service_now(sb->service), &p, ret),
-                    to->path);
+    enum err e = engine_publish(sb->service->engine, service_now(sb->service), &p, ret);
+    if (e == ERR_TOO_LARGE && to->kind == SB_TOPIC)
+        return sb_fail(
+            error, SB_MESSAGE_TOO_LARGE,
+            "The copies for the subscriptions of '%.*s' are too large, or their rules take "
+            "too many steps. Send smaller batches, or simplify the rules.",
+            SB_TEXT(to->path));
+    return sb_check(error, e, to->path);
 }
 
 /* A batch may exceed the size of one publish, and is still atomic. */

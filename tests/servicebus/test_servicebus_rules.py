@@ -217,3 +217,31 @@ def test_topics_and_rules_survive_a_crash_and_an_export(tmp_path):
         reply = Client(copy, now=T0).post("/definitions", http.get("/definitions").json)
         assert reply.status in (200, 204), reply
         check(copy)
+
+
+COSTLY = {"sql": "text LIKE '%" + "a" * 500 + "b'"}  # about 750,000 steps for LONG_TEXT
+LONG_TEXT = {"text": "a" * 2000}
+
+
+@pytest.mark.parametrize("rules, messages", [(100, 1), (1, 100)])
+def test_a_publish_whose_rules_take_too_long_is_refused_whole(http, topic, rules, messages):
+    queues = [subscribe(http, topic, "all", {}), subscribe(http, topic, "costly", *[COSTLY] * rules)]
+    reply = http.post(f"/topics/{topic}/messages", [{"payload": "p", "headers": LONG_TEXT}] * messages)
+    assert reply.status == 413 and "steps" in reply.json["detail"], reply
+    assert [q.all() for q in queues] == [[], []]
+    assert http.post(f"/topics/{topic}/messages", {"payload": "p", "headers": {"text": "a"}}).json["copies"] == 1
+
+
+def test_a_sender_learns_that_the_rules_take_too_long(http, amqp, topic):
+    subscribe(http, topic, "costly", *[COSTLY] * 10)
+    with pytest.raises(Refused, match="too many steps"):
+        amqp.sender(topic).send(message(b"p", properties=LONG_TEXT))
+
+
+def test_a_dead_letter_whose_rules_take_too_long_stays(http, amqp, topic):
+    others = [subscribe(http, topic, "all", {}), subscribe(http, topic, "costly", *[COSTLY] * 10)]
+    queue = create_queue(http, f"{topic}-source", dead_letter_topic=topic)
+    amqp.sender(queue.name).send(message(b"p", properties=LONG_TEXT))
+    queue.fail(queue.claim(), permanent=True)
+    assert [q.all() for q in others] == [[], []]
+    assert [bytes(r.body) for r in take(amqp, queue, "/$DeadLetterQueue")] == [b"p"]

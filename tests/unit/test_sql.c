@@ -39,7 +39,8 @@ static char run(const char *filter, const char *headers) {
         return 'S';
     const struct message_fields m = message_of(headers);
     const char *error;
-    bool matches = predicate_test(p, &(struct predicate_input){.message = &m}, &error);
+    bool matches =
+        predicate_test(p, &(struct predicate_input){.message = &m}, &(uint64_t){0}, &error);
     predicate_free(p);
     return error != NULL ? 'E' : matches ? 'T' : 'F';
 }

@@ -292,7 +292,8 @@ static void publish(struct call *c, const struct enqueue_body *body) {
         refuse_full(c);
     else if (e == ERR_TOO_LARGE)
         reply_problem(&c->reply, 413, "too large",
-                      "a publish is limited to %d copies, which together must fit one log segment",
+                      "a publish is limited to %d copies, which together must fit one log segment, "
+                      "and to 5,000,000 steps of its subscriptions' rules",
                       LIMIT_PUBLISH_COPIES);
     else
         reply_error(&c->reply, e);

@@ -86,9 +86,12 @@ bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now, enum
                                       .now = now,
                                       .skips_actions = true,
                                       .deaths = &v,
-                                      .is_dead_letter = true};
+                                      .is_dead_letter = true,
+                                      .rule_steps_end = r->rule_steps + RULE_STEPS_MAX};
     if (x)
         route(&e->st, x, &keys, r);
+    if (r->rule_steps > keys.rule_steps_end) /* it stays, rather than reach only some queues */
+        r->n = 0;
     if (as != REASON_REJECTED)
         r->n = leave_cycles_out(r, &v, vhost);
     t->by_exchange = true;

@@ -25,7 +25,8 @@ static const struct refusal too_many_hops = {"MaxTransferHopCountExceeded",
                             missing = {"MessagingEntityNotFound", "it does not exist"},
                             disabled = {"MessagingEntityDisabled", "it does not accept messages"},
                             full = {"QuotaExceeded", "it is full"},
-                            too_large = {"MessageSizeExceeded", "the message is too large"},
+                            too_large = {"MessageSizeExceeded",
+                                         "the message is too large, or too costly to route"},
                             no_key = {MISSING_KEY_CLASS, "it requires a session id"};
 
 /* Adds a hop, which is an entry without a reason, to a copy of the message's trail. After a redrive the earlier hops no longer
@@ -140,23 +141,31 @@ static enum err forward_one(struct engine *e, const struct queue *q, int64_t now
     return err;
 }
 
+struct step_end {
+    uint64_t position, rule_steps;
+};
+
+static bool is_before(const struct engine *e, struct step_end end) {
+    return log_end(e->log) < end.position && e->published.rule_steps < end.rule_steps;
+}
+
 int64_t forward_step(struct engine *e, int64_t now) {
     struct queue_numbers *waiting = &e->st.topology.forwarding;
     if (waiting->count == 0)
         return TIME_NEVER;
     if (now < e->forward_paused_until)
         return e->forward_paused_until;
-    const uint64_t end = log_end(e->log) + STEP_BYTES;
+    const struct step_end end = {log_end(e->log) + STEP_BYTES,
+                                 e->published.rule_steps + RULE_STEPS_MAX};
     unsigned attempts = 0;
     size_t visited = 0;
-    while (visited < waiting->count && attempts < STEP_MESSAGES && log_end(e->log) < end &&
+    while (visited < waiting->count && attempts < STEP_MESSAGES && is_before(e, end) &&
            !is_disk_behind(e) && now >= e->forward_paused_until) {
         struct queue *q = queue_by_number(&e->st, waiting->items[visited++]);
         if (!q)
             continue;
         enum err err = OK;
-        for (unsigned i = 0; err == OK && i < QUEUE_MESSAGES && log_end(e->log) < end;
-             i++, attempts++)
+        for (unsigned i = 0; err == OK && i < QUEUE_MESSAGES && is_before(e, end); i++, attempts++)
             err = forward_one(e, q, now);
         q->on_forwarding_list = false;
         if (err != ERR_NO_MESSAGE)

@@ -43,6 +43,7 @@ struct batch {
     bool needs_ids; /* for messages that match no binding */
     /* Of the message that is being written: the number of its shared payload, 0 before its first copy. */
     uint64_t shared_payload;
+    uint64_t rule_steps_end; /* as in struct message_keys */
 };
 
 /* -- deduplication ----------------------------------------------------------------------------- */
@@ -193,7 +194,11 @@ static enum err plan_rule_copies(struct batch *b, const struct copy *plain,
         const uint64_t unique[] = {(uint64_t)b->now, b->engine->st.next_id, b->count};
         r->fields.seed = hash64(span_of(unique, sizeof unique), 0);
         if (!c.error)
-            c.changed = rule_message_change(c.rule, m, v, &r->fields, &c.error);
+            c.changed = rule_message_change(c.rule, m, v, &r->fields, &r->rule_steps, &c.error);
+        if (r->rule_steps > b->rule_steps_end) {
+            changed_message_free(c.changed);
+            return ERR_TOO_LARGE;
+        }
         if (c.changed) {
             c.envelope_bytes = 0;
             c.bytes = copy_bytes(&c.changed->message, c.changed->message.envelope.n);
@@ -235,8 +240,11 @@ static enum err plan_message(struct batch *b, struct exchange *x, uint32_t messa
                                       .headers = m->headers,
                                       .deaths = v,
                                       .message = m,
-                                      .now = b->now};
+                                      .now = b->now,
+                                      .rule_steps_end = b->rule_steps_end};
     route(&e->st, x, &keys, r);
+    if (r->rule_steps > b->rule_steps_end)
+        return ERR_TOO_LARGE;
     size_t planned = b->count;
     if (!p->is_partial && b->count + r->n > LIMIT_PUBLISH_COPIES)
         return ERR_TOO_LARGE;
@@ -571,8 +579,20 @@ static bool needs_format_3(const struct publish *p) {
     return false;
 }
 
+/* The publishes of a trial share one limit. A commit has passed its trial, and must not fail. */
+static enum err plan_topic_within_limit(struct batch *b) {
+    struct publish_trial single = {0}, *trial = b->request->trial ? b->request->trial : &single;
+    const uint64_t start = b->engine->published.rule_steps;
+    b->rule_steps_end =
+        b->engine->is_committing ? UINT64_MAX : start + RULE_STEPS_MAX - trial->rule_steps;
+    enum err err = plan_topic(b);
+    if (err == OK)
+        trial->rule_steps += b->engine->published.rule_steps - start;
+    return err;
+}
+
 static enum err plan_and_store(struct batch *b) {
-    enum err err = b->request->queue.n > 0 ? plan_queue(b) : plan_topic(b);
+    enum err err = b->request->queue.n > 0 ? plan_queue(b) : plan_topic_within_limit(b);
     if (err != OK)
         return err;
     if (b->count > 0 && lacks_memory(b))

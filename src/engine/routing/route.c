@@ -143,10 +143,10 @@ static bool apply_rules(struct routes *r, const struct routing_rules *rules, str
     r->has_fields = true;
     const struct predicate_input input = {.message = &r->fields};
     bool passes = false, reports_error = q && !q->effective.ignores_rule_errors;
-    for (const struct compiled_rule *rule = rules->items; rule < rules->items + rules->count;
-         rule++) {
+    for (size_t i = 0; i < rules->count && r->rule_steps <= m->rule_steps_end; i++) {
+        const struct compiled_rule *rule = &rules->items[i];
         const char *error;
-        bool matches = predicate_test(rule->filter, &input, &error);
+        bool matches = predicate_test(rule->filter, &input, &r->rule_steps, &error);
         if (error ? reports_error : matches && rule->action && q)
             add_rule_copy(r, &(struct rule_copy){q, rule, error});
         else

@@ -4,6 +4,9 @@
 #include "engine/state/state.h"
 #include "model/predicate/routing_rules.h"
 
+/* Bounds the evaluation of rules: for a publish, a dead letter, and a step of background work. */
+#define RULE_STEPS_MAX 5000000
+
 /* What exchanges look at. */
 struct message_keys {
     const struct span *keys;
@@ -14,7 +17,8 @@ struct message_keys {
     /* For routing rules, which also need `deaths`, the message's envelope. */
     const struct message_new *message;
     int64_t now;
-    bool skips_actions; /* a rule then only selects, and no rule_copy results */
+    bool skips_actions;      /* a rule then only selects, and no rule_copy results */
+    uint64_t rule_steps_end; /* once routes.rule_steps exceeds it, the result is incomplete */
 };
 
 /* A further copy: the rule has an action, or its filter failed. */
@@ -33,6 +37,7 @@ struct routes {
     struct rule_copy *rule_copies; /* by queue, oldest first */
     size_t rule_copy_count, rule_copy_cap;
     struct message_fields fields; /* valid if there are rule copies */
+    uint64_t rule_steps;          /* of all routings so far */
     /* -- while it is looked for */
     bool has_fields;
     struct buf header_list;

@@ -153,7 +153,7 @@ static struct changed_message *build(const struct message_new *m, const struct e
 
 struct changed_message *rule_message_change(const struct compiled_rule *rule,
                                             const struct message_new *m, const struct envelope *v,
-                                            const struct message_fields *fields,
+                                            const struct message_fields *fields, uint64_t *steps,
                                             const char **ret_error) {
     struct message_fields after = *fields;
     struct evaluation ev = {0};
@@ -161,6 +161,7 @@ struct changed_message *rule_message_change(const struct compiled_rule *rule,
     struct changed_message *c = ev.error == NULL ? build(m, v, fields, &after) : NULL;
     if (c == NULL)
         *ret_error = ev.error != NULL ? ev.error : "the properties would exceed 128 KiB";
+    *steps += ev.steps;
     evaluation_release(&ev);
     return c;
 }

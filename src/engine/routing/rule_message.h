@@ -15,9 +15,9 @@ struct changed_message {
 };
 
 /* Runs the rule's action on a message with these fields. Returns NULL and sets *ret_error to a static text if it fails. The
- * payload is borrowed. */
+ * payload is borrowed. Adds its cost to *steps. */
 struct changed_message *rule_message_change(const struct compiled_rule *rule,
                                             const struct message_new *m, const struct envelope *v,
-                                            const struct message_fields *fields,
+                                            const struct message_fields *fields, uint64_t *steps,
                                             const char **ret_error);
 void changed_message_free(struct changed_message *c); /* accepts NULL */

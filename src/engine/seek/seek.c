@@ -1,6 +1,7 @@
 /* A seek has up to three phases: it lists the messages of the snapshot, resets the queue's own messages, and copies those
  * that the queue lacks from the archive. Each step plans, audits, and then writes. */
 #include "engine/seek/seek.h"
+#include "engine/dead_letters/envelopes.h"
 
 #include "base/clock.h"
 #include "base/mem.h"
@@ -121,37 +122,43 @@ static enum err plan_own(struct seek *s, const struct queue *q, const struct slo
     return is_protected || slot->deliveries == 0 ? OK : plan_copy(s, q, slot, p);
 }
 
-/* True if the queue would receive the message if it were published now. */
-static bool is_routed(struct seek *s, const struct queue *q, const struct queue *archive,
-                      const struct record_message *m) {
+/* Would the queue receive the message if it were published now? ERR_TOO_LARGE if the rules take too long. */
+static enum err check_route(struct seek *s, const struct queue *q, const struct queue *archive,
+                            const struct record_message *m, bool *ret_is_routed) {
     struct engine *e = s->engine;
     struct exchange *topic = queue_topic(e, archive);
     struct envelope v;
     if (!topic || envelope_unpack(m->envelope, &v) != OK)
-        return false;
+        return OK;
+    const uint64_t start = e->published.rule_steps;
     if (v.key_count == 0)
         v.keys[v.key_count++] = (struct span){0};
     const struct message_new archived = {
-        .payload = m->payload, .headers = m->headers, .key = m->key};
+        .payload = m->payload, .headers = message_headers(e, m), .key = m->key};
     const struct message_keys keys = {.keys = v.keys,
                                       .count = v.key_count,
-                                      .headers = m->headers,
+                                      .headers = archived.headers,
                                       .deaths = &v,
                                       .message = &archived,
                                       .now = m->created_at,
-                                      .skips_actions = true};
+                                      .skips_actions = true,
+                                      .rule_steps_end = start + RULE_STEPS_MAX};
     route(&e->st, topic, &keys, &e->published);
-    s->scan.work += (uint32_t)(topic->from / 16);
-    return q->routed == e->published.routing;
+    const uint64_t steps = e->published.rule_steps - start;
+    s->scan.work += (uint32_t)(topic->from / 16 + steps * LIMIT_TICK_MESSAGES / RULE_STEPS_MAX);
+    *ret_is_routed = q->routed == e->published.routing;
+    return steps > RULE_STEPS_MAX ? ERR_TOO_LARGE : OK;
 }
 
 static enum err plan_archived(struct seek *s, const struct queue *q, const struct queue *archive,
                               const struct slot *slot, const struct record_message *m,
                               struct plan *p) {
     const struct known *k = known_find(s, message_publish_id(m));
-    if (!is_wanted(s, m) || (k && k->is_present) || !is_routed(s, q, archive, m))
+    if (!is_wanted(s, m) || (k && k->is_present))
         return OK;
-    return plan_copy(s, q, slot, p);
+    bool is_routed = false;
+    enum err err = check_route(s, q, archive, m, &is_routed);
+    return err == OK && is_routed ? plan_copy(s, q, slot, p) : err;
 }
 
 static enum err plan_step(struct seek *s, const struct queue *q, const struct queue *source,

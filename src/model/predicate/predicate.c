@@ -223,6 +223,7 @@ static struct value evaluate_binary(const struct predicate *p, const struct node
 
 struct value predicate_evaluate(const struct predicate *p, uint32_t node, struct evaluation *ev) {
     const struct node *n = &p->nodes[node];
+    ev->steps++;
     if (n->op < PREDICATE_NOT)
         return evaluate_leaf(p, n, ev);
     struct value left = predicate_evaluate(p, n->left, ev);
@@ -230,11 +231,12 @@ struct value predicate_evaluate(const struct predicate *p, uint32_t node, struct
                                  : evaluate_binary(p, n, left, ev);
 }
 
-bool predicate_test(const struct predicate *p, const struct predicate_input *input,
+bool predicate_test(const struct predicate *p, const struct predicate_input *input, uint64_t *steps,
                     const char **ret_error) {
     assert(p->count > 0);
     struct evaluation ev = {.input = input};
     bool is_true = is_boolean(predicate_evaluate(p, p->count - 1, &ev), true);
+    *steps += ev.steps;
     *ret_error = ev.error;
     evaluation_release(&ev);
     return is_true && *ret_error == NULL;
@@ -242,5 +244,6 @@ bool predicate_test(const struct predicate *p, const struct predicate_input *inp
 
 bool predicate_matches(const struct predicate *p, const struct predicate_input *input) {
     const char *error;
-    return predicate_test(p, input, &error);
+    uint64_t steps = 0;
+    return predicate_test(p, input, &steps, &error);
 }

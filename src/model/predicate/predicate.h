@@ -8,7 +8,8 @@
 #include "base/json.h"
 #include "model/predicate/message_fields.h"
 
-#define PREDICATE_STEPS_MAX 1000000 /* of one evaluation; a step handles about one character */
+#define PREDICATE_STEPS_MAX                                                                        \
+    1000000 /* of one evaluation; a step is a node, or about one character */
 
 enum predicate_op {
     /* Leaves, which have a text: */
@@ -79,7 +80,7 @@ void evaluation_release(struct evaluation *ev);
 
 /* The value of a node. It is valid until the evaluation is released, and meaningless after an error. */
 struct value predicate_evaluate(const struct predicate *p, uint32_t node, struct evaluation *ev);
-/* False after a run-time error, which *ret_error then describes. Otherwise that is NULL. */
-bool predicate_test(const struct predicate *p, const struct predicate_input *input,
+/* False after a run-time error, which *ret_error then describes. Otherwise that is NULL. Adds its cost to *steps. */
+bool predicate_test(const struct predicate *p, const struct predicate_input *input, uint64_t *steps,
                     const char **ret_error);
 bool predicate_matches(const struct predicate *p, const struct predicate_input *input);
