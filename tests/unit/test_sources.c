@@ -4,6 +4,8 @@
 #include "base/le.h"
 #include "base/rng.h"
 #include "engine/routing/topology.h"
+#include "engine/seek/seek.h"
+#include "model/metadata/value.h"
 #include "sources/batch.h"
 
 #define NAME span_str("orders")
@@ -409,6 +411,36 @@ static void an_old_node_prevents_sources(void) {
     rig_end(&rig);
 }
 
+static struct message_view claim_next(void) {
+    uint64_t id = 0;
+    size_t n;
+    CHECK(engine_claim(rig.engine, rig.now, NAME, &(struct claim){.count = 1}, &id, &n) == OK);
+    return view(id);
+}
+
+static void a_seek_keeps_the_headers_and_origin_of_a_consumed_message(void) {
+    begin();
+    struct buf headers = {.max = SIZE_MAX};
+    typed_header_encode(&(struct typed_header){span_str("n"), {.type = VALUE_INT64, .integer = 1}},
+                        &headers);
+    struct source_record r = letter("work");
+    r.is_dead = false;
+    r.metadata.headers = buf_span(&headers);
+    store(r);
+    buf_release(&headers);
+    CHECK(span_equal_str(claim_next().headers, "{\"n\":1}"));
+    struct seek *seek = NULL;
+    struct seek_progress progress;
+    CHECK(engine_seek_begin(rig.engine, rig.now, &(struct seek_request){.queue = NAME}, &seek) ==
+          OK);
+    CHECK(engine_seek_step(seek, rig.now, &progress) == OK && progress.restored == 1);
+    engine_seek_free(seek);
+    const struct message_view m = claim_next();
+    CHECK(span_equal_str(m.headers, "{\"n\":1}"));
+    CHECK(span_equal(origin(m.id).topic, NAME));
+    end();
+}
+
 int main(void) {
     RUN(an_identity_outlives_its_letter_and_a_long_downtime);
     RUN(a_weak_identity_only_marks_a_redelivery);
@@ -424,5 +456,6 @@ int main(void) {
     RUN(positions_match_messages_after_power_loss_and_compaction);
     RUN(positions_match_messages_after_power_loss_between_frames);
     RUN(an_old_node_prevents_sources);
+    RUN(a_seek_keeps_the_headers_and_origin_of_a_consumed_message);
     return check_done();
 }
