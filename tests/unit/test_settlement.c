@@ -6,6 +6,7 @@
 #include "engine/dead_letters/letter_leases.h"
 #include "engine/key_locks.h"
 #include "engine/lookup.h"
+#include "engine/seek/seek.h"
 #include "engine/storage/memory.h"
 #include "engine/transaction.h"
 #include "model/policy/servicebus_settings.h"
@@ -272,6 +273,23 @@ static void a_transaction_is_one_frame_or_refused(void) {
     rig_end(&r);
 }
 
+static void the_end_of_a_seek_wakes_the_holders_of_locks(void) {
+    struct rig r;
+    rig_begin(&r);
+    create(&r, "q", true);
+    struct key_lock lock = {.wake = count_wake};
+    CHECK(engine_key_lock(r.engine, r.now, s("q"), s("a"), &lock) == OK);
+    struct seek *seek = NULL;
+    CHECK(engine_seek_begin(r.engine, r.now, &(struct seek_request){.queue = s("q")}, &seek) == OK);
+    uint64_t id = enqueue(&r, "a", -1, -1);
+    CHECK(claim_one(&r, &lock) == 0);
+    wakes = 0;
+    engine_seek_free(seek);
+    CHECK(wakes > 0 && claim_one(&r, &lock) == id);
+    engine_key_unlock(r.engine, r.now, &lock, NULL);
+    rig_end(&r);
+}
+
 int main(void) {
     RUN(names_are_found_without_case);
     RUN(settings_beyond_the_policy_are_kept);
@@ -279,5 +297,6 @@ int main(void) {
     RUN(jobs_skip_a_leased_letter);
     RUN(a_locked_key_belongs_to_its_holder);
     RUN(a_transaction_is_one_frame_or_refused);
+    RUN(the_end_of_a_seek_wakes_the_holders_of_locks);
     return check_done();
 }

@@ -312,6 +312,7 @@ void engine_seek_free(struct seek *s) {
         q->is_seeking = false;
         if (q->ready > 0)
             queue_wake(&s->engine->st, q);
+        key_wake_all(q);
     }
     hash_index_release(&s->by_publish_id);
     free(s->known);

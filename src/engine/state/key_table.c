@@ -56,6 +56,12 @@ void key_wake(const struct queue *q, uint64_t hash) {
         k->lock->wake(k->lock);
 }
 
+void key_wake_all(const struct queue *q) {
+    for (const struct key_entry *k = NULL; (k = key_entry_next(q, k));)
+        if (k->lock)
+            k->lock->wake(k->lock);
+}
+
 void apply_key_state(struct engine_state *st, const struct record_key_state *r, uint64_t position,
                      size_t bytes) {
     struct queue *q = queue_of_record(st, r->queue);

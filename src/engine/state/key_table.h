@@ -27,6 +27,7 @@ bool key_is_locked(const struct queue *q, uint64_t hash);
 void key_set_lock(struct engine_state *st, struct queue *q, uint64_t hash, struct key_lock *lock);
 /* Tells the holder of the key's lock, if there is one, that its messages have changed. */
 void key_wake(const struct queue *q, uint64_t hash);
+void key_wake_all(const struct queue *q);
 
 void apply_key_state(struct engine_state *st, const struct record_key_state *r, uint64_t position,
                      size_t bytes);
