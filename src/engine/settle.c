@@ -3,6 +3,7 @@
 #include "engine/guard.h"
 #include "engine/rewind.h"
 #include "engine/routing/unrouted.h"
+#include "model/metadata/metadata.h"
 
 #include <assert.h>
 
@@ -126,6 +127,15 @@ static enum err check_message(struct engine *e, const struct queue *q, const str
     return OK;
 }
 
+static bool amends(const struct settle *item) {
+    return item->amendment && item->action != SETTLE_SUCCEED && item->action != SETTLE_EXTEND;
+}
+
+static bool needs_format_3(const struct settle *item) {
+    return item->action == SETTLE_DEFER ||
+           (amends(item) && metadata_needs_format_3(item->amendment->envelope, (struct span){0}));
+}
+
 static enum err check_lease(const struct engine *e, const struct slot *s,
                             const struct settle *item) {
     if (s->state == STATE_PROCESSING) {
@@ -136,7 +146,7 @@ static enum err check_lease(const struct engine *e, const struct slot *s,
     } else if (item->action == SETTLE_REJECT) {
         return ERR_REFUSED;
     }
-    return item->action == SETTLE_DEFER && !log_allows_format(e->log, 3) ? ERR_OLD_NODE : OK;
+    return needs_format_3(item) && !log_allows_format(e->log, 3) ? ERR_OLD_NODE : OK;
 }
 
 enum err settle_check(struct engine *e, const struct queue *q, const struct settle *item) {
@@ -199,8 +209,7 @@ static enum err settle_one(struct engine *e, int64_t now, struct queue *q,
         return OK;
     }
     err = check_lease(e, s, item);
-    if (err == OK && item->amendment && item->action != SETTLE_SUCCEED &&
-        item->action != SETTLE_EXTEND)
+    if (err == OK && amends(item))
         err = amend_message(e, s, item->amendment);
     if (err != OK)
         return err;
