@@ -198,11 +198,13 @@ static const struct node_peer *present_leader(const struct cluster *c) {
 static void relay_to_leader(struct cluster *c) {
     const struct node_peer *p = present_leader(c);
     uint64_t sender = p != NULL ? p->sender : 0;
-    if (sender == c->leader_told)
-        return;
-    c->leader_told = sender;
-    fronts_lead_to(c->fronts, p != NULL ? p->report.doors : NULL,
-                   p != NULL ? p->report.relay_key : "");
+    if (sender != c->leader_told) {
+        c->leader_told = sender;
+        fronts_lead_to(c->fronts, p != NULL ? p->report.doors : NULL,
+                       p != NULL ? p->report.relay_key : "");
+    }
+    bool is_heard = p != NULL && !node_is_away(&c->replica.node, p);
+    fronts_set_leader_heard(c->fronts, is_heard ? p->heard_ms : 0);
 }
 
 static enum cluster_role won(struct cluster *c) {

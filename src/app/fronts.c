@@ -260,6 +260,15 @@ void fronts_stop_waiting(struct fronts *f) {
     }
 }
 
+void fronts_set_leader_heard(struct fronts *f, int64_t heard_ms) {
+    for (unsigned i = 0; i < f->count; i++) {
+        for (unsigned k = 0; k < FRONT_DOORS; k++) {
+            if (f->all[i].relays[k] != NULL)
+                relay_set_leader_heard(f->all[i].relays[k], heard_ms);
+        }
+    }
+}
+
 void fronts_lead_to(struct fronts *f, const char *addresses, const char *relay_key) {
     for (unsigned i = 0; i < f->count; i++) {
         const struct front_at_work *a = &f->all[i];

@@ -46,6 +46,8 @@ bool fronts_start(struct fronts *f, struct service *s, struct tls_context *tls);
 bool fronts_stand_by(struct fronts *f, struct service *s);
 /* Where the leader listens: what its fronts_addresses says; NULL: nobody leads now. `relay_key` is the leader's. */
 void fronts_lead_to(struct fronts *f, const char *addresses, const char *relay_key);
+/* Applies relay_set_leader_heard to all listeners. */
+void fronts_set_leader_heard(struct fronts *f, int64_t heard_ms);
 /* Apply listener_trust_relays, relay_set_fallback (to one protocol's listeners) and relay_stop_waiting. */
 void fronts_trust_relays(struct fronts *f, const char *key);
 void fronts_set_fallback(struct fronts *f, const struct listener_config *config);

@@ -51,6 +51,8 @@ struct relay {
     unsigned connecting;
     unsigned attempt_seen; /* reached another server than this one */
     int64_t wait_ms;
+    int64_t heard_ms;   /* the leader's latest report; 0: unknown */
+    bool awaits_report; /* a connection was refused since then */
     char key[FORWARDED_KEY_DIGITS + 1];
     struct listener_config fallback; /* without a protocol: none */
 };
@@ -282,6 +284,7 @@ static void on_connected(uv_connect_t *request, int status) {
     if (!ok) {
         destination_failed(&r->leader, p->attempt,
                            status != 0 ? uv_strerror(status) : "that is this server itself");
+        r->awaits_report |= status == UV_ECONNREFUSED && r->leader.is_down && r->heard_ms != 0;
         close_leader(p);
         return;
     }
@@ -309,6 +312,8 @@ static void start(struct passage *p) {
     struct relay *r = p->relay;
     if (p->state != WAITING || (r->leader.is_down && r->connecting > 0))
         return; /* one tries for all */
+    if (r->awaits_report)
+        return;
     const struct sockaddr *to = destination_address(&r->leader);
     if (to == NULL)
         return;
@@ -442,6 +447,15 @@ void relay_set_key(struct relay *r, const char *key) {
     snprintf(r->key, sizeof r->key, "%s", key);
 }
 
+void relay_set_leader_heard(struct relay *r, int64_t heard_ms) {
+    bool is_due = r->awaits_report && heard_ms != r->heard_ms;
+    r->heard_ms = heard_ms;
+    if (is_due) {
+        r->awaits_report = false;
+        start_all(r);
+    }
+}
+
 void relay_set_fallback(struct relay *r, const struct listener_config *config) {
     r->fallback = *config;
 }
@@ -464,6 +478,7 @@ void relay_to(struct relay *r, const char *address) {
     if (address == before || (address != NULL && before != NULL && strcmp(address, before) == 0))
         return;
     destination_set(&r->leader, address);
+    r->awaits_report = false;
     for (struct passage *p = r->passages; p != NULL; p = p->next) {
         if (p->state == OPEN)
             end(p, CLOSE_SHUTDOWN);

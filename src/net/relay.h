@@ -22,6 +22,10 @@ void relay_free(struct relay *r);
  * that changes, the connections that were passed on end, and those that wait go to the new leader. */
 void relay_to(struct relay *r, const char *address);
 
+/* Sets the time of the leader's latest report, on any clock; 0 if reports do not arrive. After a refused connection, the
+ * relay waits for this time to change: until then, the address may belong to a restarted node that does not lead. */
+void relay_set_leader_heard(struct relay *r, int64_t heard_ms);
+
 /* Sets the leader's key for passing on client addresses (net/forwarded.h). Empty: it does not accept them. */
 void relay_set_key(struct relay *r, const char *key);
 

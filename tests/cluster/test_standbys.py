@@ -255,6 +255,17 @@ def test_a_waiting_client_is_served_by_the_standby_that_takes_over(join):
     assert request(standby, "/queues/q/messages", {"payload": "x"})[0] == 201
 
 
+def test_a_waiting_client_is_not_relayed_to_the_restarted_leader(join):
+    leader, standby = join(), join()
+    leader.kill()
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", standby.port, timeout=30)) as waiting:
+        waiting.request("POST", "/queues/q/messages", json.dumps({"payload": "x"}))
+        wait_until(lambda: "cannot reach the leader" in standby.stderr() or standby.epochs(), "a refused connection")
+        # Like a restarted node before the election, this socket accepts connections and does not answer.
+        with socket.create_server(("127.0.0.1", leader.port)):
+            assert waiting.getresponse().status == 201
+
+
 def test_a_stopping_leader_does_not_wait_for_clients(join):
     leader, standby = join(), join()
     wait_until(lambda: [n["incomplete"] for n in request(leader, "/cluster")[1]["nodes"]] == [False, False], "a successor")
