@@ -1,5 +1,6 @@
 """What a browser gets: the files of the desk, and a session in place of the token."""
 import gzip
+import pathlib
 import re
 
 import pytest
@@ -130,3 +131,10 @@ def test_pages_of_others_have_no_use_of_it(guarded):
 def test_a_server_without_a_token_needs_none(server):
     reply = ask(server, method="POST", path="/session", body=b"{}")
     assert reply.status == 204 and reply.headers.get("set-cookie") is None
+
+
+def test_every_check_of_the_doctor_has_a_title():
+    root = pathlib.Path(__file__).parents[2]
+    documented = re.findall(r"^\| (D\d+) ", (root / "docs/doctor.md").read_text(), re.MULTILINE)
+    titled = re.findall(r"^  (D\d+): ", (root / "src/desk/page/screens/doctor.tsx").read_text(), re.MULTILINE)
+    assert documented and set(titled) == set(documented)

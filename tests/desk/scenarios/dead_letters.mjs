@@ -185,3 +185,10 @@ export async function sharedDeadLetterQueue(ui, api) {
   await ui.open('letter/1?do=discard');
   await ui.sees(/^Discard 1$/, '#yes');
 }
+
+export async function commonValuesOmitBinaryHeaders(ui, api) {
+  const { cause } = await api.deadLetters('orders', 3, { headers: { partition: '\0\0\0\u0002', tenant: 'acme' } });
+  await ui.open(`cause/${cause}`);
+  await ui.sees(/header\.tenant acme all/);
+  await ui.lacks(/header\.partition/);
+}

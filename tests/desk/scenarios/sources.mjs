@@ -14,7 +14,7 @@ export async function addPauseRemove(ui, api, { broker, topic, produce }) {
   assert.equal((await api.get('/sources')).count, 0);
   await ui.confirm('Add');
   await produce('third');
-  await ui.sees(/Running.*Lag 0 Collected 3/);
+  await ui.sees(/Running.*Lag 0 Collected 3.*Totals restart from zero/);
   await eventually(async () => {
     const open = await ui.text();
     await ui.page.reload();

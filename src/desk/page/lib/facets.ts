@@ -12,6 +12,8 @@ export interface Facet {
 
 const DEPTH_MAX = 6;
 const SHARE_MIN = 0.25;
+/** Binary values can be valid UTF-8, such as the big-endian numbers in Spring Kafka's headers. */
+const BINARY = /(?!\s)\p{Cc}/u;
 
 function* leaves(field: string, node: JsonNode | undefined, depth = 0): Generator<[string, string]> {
   if (node && !node.children) yield [field, unquote(node.source)];
@@ -36,7 +38,7 @@ export function findFacets(reply: string): Facet[] {
   const fields = new Map<string, Map<string, number>>();
   for (const letter of letters) {
     for (const [field, value] of new Map(fieldsOf(letter))) {
-      if (value === '[masked]') continue;
+      if (value === '[masked]' || BINARY.test(value)) continue;
       const counts = fields.get(field) ?? new Map<string, number>();
       fields.set(field, counts.set(value, (counts.get(value) ?? 0) + 1));
     }

@@ -55,6 +55,7 @@ function SourceCard(source: Source) {
         <Stat label="Not sent yet" value={status.unsent} />
         <Stat label="Lost" value={status.lost} tone="bad" />
       </Stats>
+      <small>Totals restart from zero with the source or the server, and when the leader changes.</small>
       <Facts>
         <Fact label="Broker">
           <code>{source.url}</code>
