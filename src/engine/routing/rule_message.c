@@ -6,7 +6,6 @@
 #include "model/metadata/properties.h"
 #include "wire/amqp1/native.h"
 
-#include <assert.h>
 #include <stdlib.h>
 
 enum { DELIVERY_MODE_PERSISTENT = 2 };
@@ -52,16 +51,6 @@ static struct value number_value(enum value_type type, int64_t n, bool is_set) {
     return (struct value){.type = is_set ? type : VALUE_NULL, .integer = is_set ? n : 0};
 }
 
-static struct span header_list_of(struct span json, struct buf *memory) {
-    struct json_error error;
-    struct json *object = json_parse(json, &error);
-    assert(json_is(object, JSON_OBJECT));
-    buf_clear(memory);
-    table_wire_from_json(object, memory);
-    json_free(object);
-    return span_of(memory->p + 4, memory->n - 4); /* without the length */
-}
-
 void rule_message_read(const struct message_new *m, const struct envelope *v, int64_t now,
                        struct buf *memory, struct message_fields *ret) {
     struct properties p = properties_of(v);
@@ -69,8 +58,8 @@ void rule_message_read(const struct message_new *m, const struct envelope *v, in
     struct amqp1_value sent[AMQP1_PROPERTY_FIELDS];
     amqp1_list_fields(&native.properties, sent, AMQP1_PROPERTY_FIELDS);
     bool has_list = p.has & PROPERTY_HEADERS || m->headers.n == 0;
-    *ret = (struct message_fields){.headers =
-                                       has_list ? p.headers : header_list_of(m->headers, memory),
+    *ret = (struct message_fields){.headers = has_list ? p.headers
+                                                       : header_list_from_json(m->headers, memory),
                                    .seed = (uint64_t)now};
     struct value *fields = ret->fields;
     for (size_t i = 0; i < FIELD_TEXT_COUNT; i++)

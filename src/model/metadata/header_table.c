@@ -179,6 +179,15 @@ void table_wire_from_json(const struct json *object, struct buf *out) {
     add_object(object, 1, out);
 }
 
+struct span header_list_from_json(struct span text, struct buf *memory) {
+    struct json_error error;
+    struct json *object = json_parse(text, &error);
+    buf_clear(memory);
+    table_wire_from_json(object, memory);
+    json_free(object);
+    return span_of(memory->p + 4, memory->n - 4);
+}
+
 /* -- changed as JSON ------------------------------------------------------------------------- */
 
 /* Members are looked for from where the last one was found: both sides have them in one order. */

@@ -27,6 +27,8 @@ void table_add_name(struct span name, struct buf *out);
  * l, others d, bool t, null V, arrays A, objects F. What is deeper than PROPERTIES_DEPTH_MAX becomes
  * V, a name of more than 255 bytes is cut. */
 void table_wire_from_json(const struct json *object, struct buf *out);
+/* The same for the text of a valid object, without the length. The result replaces the contents of `memory`. */
+struct span header_list_from_json(struct span text, struct buf *memory);
 
 /* Appends the table `wire` (checked, its length before it), which was shown as the object `shown`, as
  * it is when that is changed to `wanted`. An entry of the same value keeps its bytes, one of another

@@ -9,16 +9,6 @@
 #include <assert.h>
 #include <stdlib.h>
 
-static struct span header_list_of_json(struct span text, struct buf *memory) {
-    struct json_error error;
-    struct json *object = json_parse(text, &error);
-    assert(json_is(object, JSON_OBJECT));
-    buf_clear(memory);
-    table_wire_from_json(object, memory);
-    json_free(object);
-    return span_of(memory->p + 4, memory->n - 4); /* without the length */
-}
-
 void amqp1_stored_read(struct amqp1_converter *c, const struct message_view *m,
                        struct envelope *ret_envelope, struct amqp1_stored *ret) {
     enum err e = envelope_unpack(m->envelope, ret_envelope);
@@ -26,7 +16,7 @@ void amqp1_stored_read(struct amqp1_converter *c, const struct message_view *m,
     bool is_valid = properties_read(ret_envelope->properties, &ret->properties);
     assert(is_valid);
     if (!(ret->properties.has & PROPERTY_HEADERS) && m->headers.n > 0)
-        ret->properties.headers = header_list_of_json(m->headers, &c->list);
+        ret->properties.headers = header_list_from_json(m->headers, &c->list);
     struct span native = ret_envelope->native;
     bool is_read = native.n > 0 && native.p[0] <= BODY_ENCODED &&
                    amqp1_message_read(span_of(native.p + 1, native.n - 1), &ret->sections);
