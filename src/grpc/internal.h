@@ -1,4 +1,4 @@
-/* What the files of this folder share: session.c has the connections, request.c a stream's input, and response.c its output. */
+/* Internal declarations: session.c has the connections, request.c a stream's input, and response.c its output. */
 #pragma once
 
 #include "grpc/server.h"

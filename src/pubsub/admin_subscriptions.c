@@ -104,7 +104,7 @@ static bool save(struct rpc *c, struct span queue, const struct queue_config *co
 }
 
 static void on_update_cancelled(struct rpc *c) {
-    (void)c; /* the engine completes what was begun */
+    (void)c; /* the engine completes the update */
 }
 
 static void repeat_call(struct rpc *c) {

@@ -22,7 +22,7 @@ static void reply(struct rpc *c, const struct deliveries *d) {
     rpc_reply(c, &response);
 }
 
-/* Returns false if there are no messages, and the call goes on. */
+/* Returns false if there are no messages, and the call continues. */
 static bool try_reply(struct rpc *c, const struct pubsub_subscription *s, uint32_t worker) {
     const Ps__PullRequest *r = c->request;
     const struct claim claim = {.count = MIN((size_t)r->max_messages, LIMIT_BATCH),

@@ -235,7 +235,7 @@ static void on_readable(struct conn *conn) {
     receive(c);
 }
 
-/* What the client sent before it left still counts. */
+/* Input that arrived before the disconnect is still processed. */
 static void on_ended(struct conn *conn) {
     struct sb_connection *c = conn_user(conn);
     if (!c->is_paused || conn_in(conn).n == 0)

@@ -72,7 +72,7 @@ static enum err deliver_some(struct sb_link *l, uint32_t count, size_t *ret_n) {
                                 .holder = l->worker};
     uint64_t ids[CLAIM_MESSAGES];
     *ret_n = 0;
-    if (l->entity.is_transfer) /* what forwarding refuses is an ordinary dead letter */
+    if (l->entity.is_transfer) /* a failed forward is an ordinary dead letter */
         return OK;
     enum err e = (l->entity.is_dead_letter ? engine_claim_letters : engine_claim)(
         s->engine, service_now(s), l->entity.name, &claim, ids, ret_n);
@@ -84,7 +84,7 @@ static enum err deliver_some(struct sb_link *l, uint32_t count, size_t *ret_n) {
     return e;
 }
 
-/* Closes the link if its queue is gone. */
+/* Closes the link if its queue was deleted. */
 static bool check_queue(struct sb_link *l) {
     struct queue_view q;
     if (engine_queue_brief(l->sb->service->engine, l->entity.name, &q) == OK && q.deleted_at == 0)

@@ -13,7 +13,7 @@
 
 enum { BATCH_BYTES_MAX = 1024 * 1024 };
 
-/* What an entity demands of new messages. */
+/* An entity's requirements for new messages. */
 struct intake {
     size_t bytes_max;
     bool deduplicates, requires_session;

@@ -1,4 +1,4 @@
-/* What seeks and archives share: walking a queue, and copying its messages. Internal to src/engine/. */
+/* Scanning a queue and copying its messages, for seeks and archives. Internal to src/engine/. */
 #pragma once
 
 #include "engine/engine_int.h"

@@ -114,7 +114,7 @@ static inline uint8_t effective_priority(const struct effective_policy *p, uint8
     return priority < p->priority_max ? priority : p->priority_max;
 }
 
-/* What a queue or topic applies to its senders. Front ends and forwarding enforce all but the TTL. */
+/* The limits of a queue or topic for its senders. Front ends and forwarding enforce all but the TTL. */
 struct sender_limits {
     int64_t ttl_max_ms;         /* of a topic; 0 = none */
     uint32_t message_bytes_max; /* 0 = none */

@@ -1,4 +1,4 @@
-/* What the URL of an admin request names. Pure functions; any thread. */
+/* The resource in the URL of an admin request. Pure functions; any thread. */
 #pragma once
 
 #include "servicebus/address.h"

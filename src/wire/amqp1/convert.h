@@ -30,7 +30,7 @@ const char *amqp1_change_properties(struct amqp1_converter *c, const struct mess
                                     bool (*is_skipped)(struct span name), struct span *ret_headers,
                                     struct span *ret_envelope) MUST_CHECK;
 
-/* What a broker adds to a stored message. Zeroed, it adds nothing. */
+/* The annotations that a broker adds to a stored message. Zeroed, it adds nothing. */
 struct amqp1_additions {
     uint32_t delivery_count;
     struct span delivery_annotations;      /* an encoded map */

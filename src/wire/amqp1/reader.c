@@ -93,7 +93,7 @@ static inline bool read_fixed(struct span *in, uint8_t code, struct amqp1_value 
     return true;
 }
 
-/* What follows a format code. The code's high nibble gives the layout. */
+/* The encoding after a format code. The code's high nibble gives the layout. */
 static inline bool read_content(struct span *in, uint8_t code, struct amqp1_value *v) {
     if (type_of_code[code] == 0)
         return false;

@@ -250,7 +250,7 @@ static int64_t ttl_of(const struct amqp1_value *ttl, const struct amqp1_value *f
     return ms > 0 ? (int64_t)ms : 1;
 }
 
-/* Such a header is what a message without a native part is delivered with. */
+/* This is the default header of a message without a native part. */
 static bool is_merely_durable(const struct amqp1_value *header) {
     return header[AMQP1_DURABLE].type == AMQP1_BOOLEAN && header[AMQP1_DURABLE].number == 1 &&
            header[AMQP1_PRIORITY].type == AMQP1_NULL && header[AMQP1_TTL].type == AMQP1_NULL;

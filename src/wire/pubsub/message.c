@@ -117,7 +117,7 @@ void pubsub_messages_to_model(Ps__PubsubMessage *const *messages, size_t count, 
 
 /* -- delivery -------------------------------------------------------------------------------- */
 
-/* What was appended to m->bytes since `start`. The buffer is reserved in advance and does not move. */
+/* The data appended to m->bytes since `start`. The buffer is reserved in advance and does not move. */
 static struct span appended(const struct pubsub_message *m, size_t start) {
     return span_of(m->bytes.p + start, m->bytes.n - start);
 }
