@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "engine/key_locks.h"
 #include "engine/key_state.h"
+#include "engine/routing/forward.h"
 #include "engine/settle.h"
 
 #include <assert.h>
@@ -36,13 +37,15 @@ size_t engine_settle_bytes(struct engine *e, int64_t now, struct span queue,
            move_bytes(e, now, s, reason);
 }
 
-enum err engine_transaction_begin(struct engine *e, size_t bytes, bool has_publishes) {
+static enum err begin(struct engine *e, size_t bytes, enum log_use use) {
     bytes += SLACK_BYTES;
     if (bytes > log_frame_bytes_max(e->log))
         return ERR_TOO_LARGE;
-    return log_transaction_begin(e->log, has_publishes ? LOG_USE_ACCEPT : LOG_USE_CLAIM, bytes)
-               ? OK
-               : ERR_DISK_FULL;
+    return log_transaction_begin(e->log, use, bytes) ? OK : ERR_DISK_FULL;
+}
+
+enum err engine_transaction_begin(struct engine *e, size_t bytes, bool has_publishes) {
+    return begin(e, bytes, has_publishes ? LOG_USE_ACCEPT : LOG_USE_CLAIM);
 }
 
 void engine_transaction_end(struct engine *e) {
@@ -119,6 +122,12 @@ static void perform(struct engine *e, int64_t now, const struct transaction *t,
     e->is_committing = false;
 }
 
+static enum log_use use_of(const struct transaction *t) {
+    if (t->state_count > 0)
+        return LOG_USE_ACCEPT;
+    return t->publish_count > 0 ? publish_log_use(&t->publishes[0]) : LOG_USE_CLAIM;
+}
+
 enum err engine_commit(struct engine *e, int64_t now, const struct transaction *t) {
     assert(t->settle_count <= LIMIT_BATCH);
     struct enqueued *results = mem_grow(NULL, LIMIT_BATCH * sizeof *results);
@@ -129,7 +138,7 @@ enum err engine_commit(struct engine *e, int64_t now, const struct transaction *
     if (err == OK)
         err = check_states(e, t, &bytes);
     if (err == OK)
-        err = engine_transaction_begin(e, bytes, t->publish_count + t->state_count > 0);
+        err = begin(e, bytes, use_of(t));
     if (err == OK) {
         perform(e, now, t, results);
         engine_transaction_end(e);

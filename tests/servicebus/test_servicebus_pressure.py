@@ -46,6 +46,23 @@ def test_full_memory_is_a_reason_to_retry(start):
         amqp.receiver("q").receive().complete()
 
 
+def test_forwarding_empties_a_full_disk(start):
+    server = start("--segment-bytes", "1M", "--payload-max", "256K", "--data-max-bytes", "8M", amqp="127.0.0.1:0", test_clock=False)
+    http = Client(server)
+    create_queue(http, "target")
+    source = create_queue(http, "source", forward_to="target")
+    source.pause()
+    accepted = 0
+    while (status := http.post(source.path + "/messages", {"payload": "x" * 100000}).status) == 201:
+        accepted += 1
+    assert status == 507 and accepted > 10
+    source.resume()
+    with Connection(server) as amqp:
+        receiver = amqp.receiver("target", delete=True)
+        assert [len(receiver.receive().body) for _ in range(accepted)] == [100000] * accepted
+    http.check_conservation()
+
+
 @pytest.mark.parametrize("drains", [False, True])
 def test_deliveries_continue_when_the_client_has_read(amqp, queue, drains):
     amqp.sender(queue.name).send(*[message(bytes([i]) * 200000) for i in range(40)])

@@ -119,7 +119,7 @@ static enum err forward_one(struct engine *e, const struct queue *q, int64_t now
                                 .is_push = q->effective.is_push};
     if (q->ready == 0 || q->dropping || q->effective.forward_to.n == 0)
         return ERR_NO_MESSAGE;
-    if (!log_has_room(e->log, LOG_USE_ACCEPT, 4 * LOG_DEATH_ROOM))
+    if (!log_has_room(e->log, LOG_USE_OPTIONAL, 4 * LOG_DEATH_ROOM))
         return ERR_DISK_FULL;
     uint64_t id;
     size_t n;

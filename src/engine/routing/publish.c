@@ -1,6 +1,7 @@
 /* A publish has three phases. Planning lists the copies: one for each message and destination queue.
  * Admission checks them against the limits of queues, memory and disk. Writing cannot fail. */
 #include "engine/engine_int.h"
+#include "engine/routing/forward.h"
 #include "engine/routing/rule_message.h"
 #include "engine/routing/topic_keys.h"
 #include "engine/storage/memory.h"
@@ -408,7 +409,7 @@ static enum err admit(struct batch *b) {
             return ERR_TOO_LARGE;
     }
     trial->room += b->bytes;
-    return log_has_room(e->log, LOG_USE_ACCEPT, trial->room) ? OK : ERR_DISK_FULL;
+    return log_has_room(e->log, publish_log_use(p), trial->room) ? OK : ERR_DISK_FULL;
 }
 
 /* -- writing ----------------------------------------------------------------------------------- */
@@ -597,7 +598,8 @@ static enum err plan_and_store(struct batch *b) {
         return err;
     if (b->count > 0 && lacks_memory(b))
         return ERR_MEMORY_FULL;
-    if (b->needs_ids && !log_has_room(b->engine->log, LOG_USE_ACCEPT, b->bytes + LOG_STATE_ROOM))
+    if (b->needs_ids &&
+        !log_has_room(b->engine->log, publish_log_use(b->request), b->bytes + LOG_STATE_ROOM))
         return ERR_DISK_FULL;
     err = store(b);
     if (err == OK && b->needs_ids)
