@@ -398,8 +398,35 @@ bool sb_entity_get(struct engine *e, struct span name, sb_visit *f, void *ctx) {
 
 /* -- subscriptions --------------------------------------------------------------------------- */
 
+static bool is_bound(const struct engine *e, const struct sb_entity *topic,
+                     const struct sb_entity *queue) {
+    struct binding_new unused;
+    return engine_subscription_binding(e, topic->name, queue->name, &unused);
+}
+
+bool sb_subscription_is_unbound(const struct engine *e, struct sb_subscription which) {
+    struct sb_entity topic = {0}, queue = {0};
+    struct sb_error missing;
+    return sb_subscription_find(e, which, &topic, &queue, &missing) && !is_bound(e, &topic, &queue);
+}
+
+/* The binding comes last, so that the request can be repeated after a crash. */
+static bool adopt_queue(const struct sb_change *c, const struct servicebus_settings *s,
+                        const struct binding_new *b) {
+    const struct subscription wanted = {.topic = b->source,
+                                        .queue = b->destination,
+                                        .keys = {b->key},
+                                        .key_count = 1,
+                                        .arguments = b->arguments};
+    bool existed;
+    return put_queue(c, b->destination, true, s, NULL) &&
+           sb_check(c->error, engine_subscribe(c->engine, c->now, &wanted, &c->act, &existed),
+                    b->destination);
+}
+
+/* `unbound` is the stored name of an existing queue with the subscription's path, or empty. */
 static bool create_subscription(const struct sb_change *c, struct span topic, struct span name,
-                                const struct servicebus_settings *s,
+                                struct span unbound, const struct servicebus_settings *s,
                                 const struct routing_rule *rule) {
     struct buf queue, arguments;
     struct exchange_view x;
@@ -411,12 +438,14 @@ static bool create_subscription(const struct sb_change *c, struct span topic, st
             "A subscription's name cannot contain a slash, and its path may have at most %d bytes.",
             LIMIT_QUEUE_NAME);
     is_done = is_done && sb_check(c->error, engine_exchange(c->engine, topic, &x), topic) &&
-              sb_rules_begin(rule, &arguments, c->error) &&
-              put_queue(c, buf_span(&queue), false, s,
-                        &(struct binding_new){.source = topic,
-                                              .destination = buf_span(&queue),
-                                              .key = span_str(x.type == EXCHANGE_TOPIC ? "#" : ""),
-                                              .arguments = buf_span(&arguments)});
+              sb_rules_begin(rule, &arguments, c->error);
+    if (is_done) {
+        const struct binding_new b = {.source = topic,
+                                      .destination = unbound.n > 0 ? unbound : buf_span(&queue),
+                                      .key = span_str(x.type == EXCHANGE_TOPIC ? "#" : ""),
+                                      .arguments = buf_span(&arguments)};
+        is_done = unbound.n > 0 ? adopt_queue(c, s, &b) : put_queue(c, b.destination, false, s, &b);
+    }
     buf_release(&queue);
     buf_release(&arguments);
     return is_done;
@@ -429,12 +458,14 @@ bool sb_subscription_put(const struct sb_change *c, struct sb_subscription which
     struct sb_error missing;
     if (!find_topic(c->engine, which.topic, &topic))
         return sb_fail_not_found(c->error, which.topic);
-    bool exists = sb_subscription_find(c->engine, which, &topic, &queue, &missing);
+    bool has_queue = sb_subscription_find(c->engine, which, &topic, &queue, &missing);
+    bool exists = has_queue && is_bound(c->engine, &topic, &queue);
     if ((!exists && !check_name(which.name, c->error)) ||
         !check_existence(which.name, exists, exists, is_update, c->error))
         return false;
     return exists ? put_queue(c, queue.name, true, s, NULL)
-                  : create_subscription(c, topic.name, which.name, s, rule);
+                  : create_subscription(c, topic.name, which.name,
+                                        has_queue ? queue.name : span_str(""), s, rule);
 }
 
 bool sb_subscription_delete(const struct sb_change *c, struct sb_subscription which) {
@@ -447,7 +478,7 @@ bool sb_subscription_get(struct engine *e, struct sb_subscription which, sb_visi
     struct sb_entity topic = {0}, queue = {0};
     struct sb_error error;
     struct queue_view q;
-    if (!sb_subscription_find(e, which, &topic, &queue, &error) ||
+    if (!sb_subscription_find(e, which, &topic, &queue, &error) || !is_bound(e, &topic, &queue) ||
         engine_queue_brief(e, queue.name, &q) != OK)
         return false;
     (void)describe_queue(&q, subscription_name(topic.name, queue.name), f, ctx);

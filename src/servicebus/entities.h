@@ -58,6 +58,8 @@ struct sb_subscription {
 bool sb_subscription_put(const struct sb_change *c, struct sb_subscription which,
                          const struct servicebus_settings *s, const struct routing_rule *rule,
                          bool is_update) MUST_CHECK;
+/* True if only its queue exists, as after unsubscribing. sb_subscription_get does not find it, and creating it reuses the queue. */
+bool sb_subscription_is_unbound(const struct engine *e, struct sb_subscription which);
 bool sb_subscription_delete(const struct sb_change *c, struct sb_subscription which) MUST_CHECK;
 bool sb_subscription_get(struct engine *e, struct sb_subscription which, sb_visit *f,
                          void *ctx) MUST_CHECK;

@@ -102,6 +102,39 @@ def test_subscriptions_and_rules(atom, amqp, name):
     assert atom.delete(topic).status == 200 and atom.get(f"{topic}/subscriptions/all").status == 404
 
 
+def test_parked_messages_are_active(http, atom, name):
+    atom.create(name, "Queue")
+    http.queue(name).enqueue("x", key="k")
+    assert http.post(f"/queues/{name}/park", {"key": "k"}).status == 200
+    assert [atom.get(name)[count] for count in ("ActiveMessageCount", "ScheduledMessageCount", "MessageCount")] == ["1", "0", "1"]
+
+
+def test_a_subscription_reuses_the_queue_that_a_deleted_topic_left(http, atom, amqp, name):
+    path = f"{name}/subscriptions/s"
+    atom.create(name, "Topic")
+    atom.create(path, "Subscription")
+    amqp.sender(name).send(message())
+    assert http.delete(f"/topics/{name}?force=true").status == 204
+    atom.create(name, "Topic")
+    assert atom.get(path).status == atom.update(path, "Subscription").status == 404
+    rule = f"<DefaultRuleDescription>{sql_filter('n = 1')}</DefaultRuleDescription>"
+    assert atom.create(path.upper(), "Subscription", rule, MaxDeliveryCount=2)["MaxDeliveryCount"] == "2"
+    amqp.sender(name).send(*(message(properties={"n": n}) for n in (0, 1)))
+    assert (atom.get(path)["MessageCount"], atom.put(path, "Subscription").status) == ("2", 409)
+
+
+def test_imported_definitions_add_no_hidden_rules(start):
+    server = start()
+    http, atom = Client(server, now=T0), Atom(server)
+    atom.create("t", "Topic")
+    atom.create("t/subscriptions/s", "Subscription")
+    definitions = http.get("/definitions").json
+    assert http.post("/definitions", definitions).json["not_carried"] == []
+    assert atom.delete("t/subscriptions/s/rules/$Default").status == 200
+    [skipped] = http.post("/definitions", definitions).json["not_carried"]
+    assert "other rules" in skipped["why"] and atom.get("t")["SubscriptionCount"] == "1"
+
+
 def test_typed_values_of_a_rule(atom, name):
     values = [("string", " a<b "), ("int", "-7"), ("long", "9007199254740993"), ("double", "1.5"), ("boolean", "true"),
               ("dateTime", "2026-01-31T12:00:00.500Z"), ("duration", "P1DT2S")]
@@ -193,6 +226,13 @@ def test_a_token_is_limited_to_its_queues_and_is_audited(guarded):
     atom.create("shop-events/subscriptions/s/rules/r", "Rule")
     assert atom.delete("shop-d").status == 200
     assert sum(e["actor"] == "shop-admin" for e in admin.audit()) >= 3
+
+
+def test_reusing_a_queue_needs_the_permission_to_configure_it(guarded):
+    admin = Client(guarded, now=T0, token=SERVER_TOKEN)
+    admin.queue("bank-events/Subscriptions/left").enqueue("x")
+    atom = Atom(guarded, "Bearer " + grant(admin, "consume", name="subscriber").token)
+    assert [atom.put(f"bank-events/subscriptions/{s}", "Subscription").status for s in ("new", "left")] == [201, 401]
 
 
 def test_a_forwarding_target_may_have_its_own_signature(guarded):

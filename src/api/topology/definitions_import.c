@@ -4,6 +4,8 @@
 #include "api/view.h"
 
 #include "base/mem.h"
+#include "engine/routing/topics.h"
+#include "model/predicate/binding_filter.h"
 #include "model/scope.h"
 
 #include <assert.h>
@@ -351,6 +353,20 @@ static void report_void_arguments(struct import *im, const char *kind, struct sp
     }
 }
 
+/* A second binding would route by rules that the subscription does not show. */
+static bool has_other_rules(const struct import *im, const struct binding_new *b) {
+    struct binding_new old;
+    if (b->to_exchange || !engine_subscription_binding(im->engine, b->source, b->destination, &old))
+        return false;
+    struct buf stored = {.max = SIZE_MAX}, wanted = {.max = SIZE_MAX};
+    (void)binding_rules_text(old.arguments, &stored);
+    (void)binding_rules_text(b->arguments, &wanted);
+    bool differs = !span_equal(buf_span(&stored), buf_span(&wanted));
+    buf_release(&stored);
+    buf_release(&wanted);
+    return differs;
+}
+
 void import_binding(struct import *im, const struct json *item) {
     const struct fields f = begin(im, item);
     struct binding_new b;
@@ -377,6 +393,10 @@ void import_binding(struct import *im, const struct json *item) {
         refuse_no_queue(im, kind, name, vhost);
     else if (engine_is_bound(im->engine, &b))
         im->bindings.there++;
+    else if (has_other_rules(im, &b))
+        import_refuse(im, kind, name, &vhost,
+                      "it subscribes to '%.*s' with other rules, which are unchanged",
+                      (int)source.n, (const char *)source.p);
     else if (im->is_dry)
         im->bindings.made++;
     else

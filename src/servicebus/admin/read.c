@@ -107,7 +107,8 @@ static struct atom_runtime runtime_of(const struct admin_call *c, const struct s
     r.accessed_at = q->claimed_at;
     r.bytes = q->bytes;
     r.scheduled = q->count[STATE_PENDING] - q->ready - q->held;
-    r.active = q->count[STATE_PENDING] + q->count[STATE_PROCESSING] - r.scheduled;
+    r.active =
+        q->count[STATE_PENDING] + q->count[STATE_PROCESSING] + q->count[STATE_PARKED] - r.scheduled;
     r.dead = q->count[STATE_DEAD];
     return r;
 }

@@ -77,6 +77,9 @@ static bool put_subscription(struct admin_call *c, const struct sb_change *chang
         return fail_xml(c, &error);
     if (rule.name.n == 0)
         rule.name = span_str(SB_DEFAULT_RULE);
+    if (sb_subscription_is_unbound(change->engine, subscription_of(c)) &&
+        !admin_require(c, ACTION_CONFIGURE, c->queue))
+        return false;
     return (is_update || may_subscribe(c)) &&
            sb_subscription_put(change, subscription_of(c), s, first != NULL ? &rule : NULL,
                                is_update);
