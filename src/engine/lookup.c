@@ -1,6 +1,7 @@
 #include "engine/lookup.h"
 
 #include "engine/key_locks.h"
+#include "engine/park.h"
 #include "engine/settle.h"
 
 #include <assert.h>
@@ -125,6 +126,8 @@ static const struct slot *find_deferred(const struct engine_state *st, const str
     if (sequence == 0 || sequence > LIMIT_ID)
         return NULL;
     uint32_t i = set_after(st, q, is_letter ? SET_DEAD_ASIDE : SET_WAITING, 0, sequence - 1);
+    if (!is_letter && sequence_of(st, i) != sequence)
+        i = set_after(st, q, SET_HELD, 0, sequence - 1);
     if (sequence_of(st, i) != sequence)
         return NULL;
     const struct slot *s = slot_at(st, i);
@@ -153,6 +156,8 @@ enum err engine_claim_deferred(struct engine *e, int64_t now, struct span queue,
         if (!s || is_repeated(sequences, k) ||
             (claim->lock && !has_key(&e->st, s, claim->lock->hash)))
             return ERR_NO_MESSAGE;
+        if (!is_letters && (s->held || parked_key_of(e, s)))
+            return ERR_WRONG_STATE;
         bytes += slot_content_bytes(s);
         ret_ids[k] = s->id;
     }

@@ -204,7 +204,7 @@ bool sb_receive_deferred(const struct sb_request *r, struct sb_reply *reply) {
         return sb_fail(error, SB_MESSAGE_NOT_FOUND,
                        "A sequence number does not belong to an unlocked deferred message.");
     if (e == ERR_WRONG_STATE)
-        return sb_fail(error, SB_ENTITY_DISABLED, "The queue is paused.");
+        return sb_fail(error, SB_ENTITY_DISABLED, "The queue is paused, or the session is parked.");
     if (e == OK)
         reply_messages(l, ids, claim.count, mode == 0 ? LIST_DELETED : LIST_LOCKED, reply);
     return sb_check(error, e, l->entity.path);
@@ -228,6 +228,14 @@ static bool read_scheduled(const struct sb_request *r, struct sb_batch *b, struc
     return true;
 }
 
+/* Marks the sequence number of a message that no subscription took. Cancelling it succeeds, because a sender cannot know the
+ * rules. */
+#define WITHOUT_COPIES (UINT64_C(1) << 62)
+
+static uint64_t sequence_of(const struct enqueued *result) {
+    return result->queues > 0 || result->duplicate ? result->id : result->id | WITHOUT_COPIES;
+}
+
 bool sb_schedule(const struct sb_request *r, struct sb_reply *reply) {
     struct sb_batch b = {0};
     struct enqueued results[LIMIT_BATCH];
@@ -238,7 +246,7 @@ bool sb_schedule(const struct sb_request *r, struct sb_reply *reply) {
         size_t map = sb_reply_begin(reply, "sequence-numbers");
         size_t array = amqp1_begin_array(reply->body, AMQP1_CODE_LONG);
         for (size_t i = 0; i < b.count; i++)
-            be_add64(reply->body, results[i].id);
+            be_add64(reply->body, sequence_of(&results[i]));
         amqp1_end_counted(reply->body, array, (uint32_t)b.count);
         amqp1_end(reply->body, map);
     }
@@ -263,6 +271,8 @@ static bool was_sent_to(const struct message_view *m, const struct sb_entity *en
 static enum err cancel_copies(const struct sb_link *l, uint64_t sequence, const struct act *act) {
     struct service *s = l->sb->service;
     bool is_topic = l->entity.kind == SB_TOPIC;
+    if (is_topic && sequence / WITHOUT_COPIES == 1)
+        return OK;
     enum err e = ERR_NO_MESSAGE;
     for (uint64_t id = sequence, end = id + (is_topic ? COPY_GAP_MAX : 1); id < end; id++) {
         struct message_view m;

@@ -6,7 +6,7 @@ from proton import symbol, timestamp
 
 from lib.access import SERVER_TOKEN
 from lib.client import T0, Client
-from lib.server import Server
+from lib.server import Server, run
 from lib.servicebus import Connection, Refused, create_queue, message, sas
 from lib.servicebus_operations import T0_MS, Management, longs, move_clock, sequence, uuids
 
@@ -78,6 +78,26 @@ def test_a_cancellation_on_a_topic_reaches_its_copies_only(amqp, http, name):
             Management(amqp, other)("cancel-scheduled-message", sequence_numbers=longs(first))
     node("cancel-scheduled-message", sequence_numbers=longs(first))
     assert [[r.body for r in Management(amqp, queue.name).peek()] for queue in queues] == [[b"second"]] * 2
+
+
+def test_a_message_that_no_subscription_took_can_be_cancelled(amqp, http, name):
+    assert http.put(f"/topics/{name}", {"type": "fanout"}).status == 201
+    node = Management(amqp, name)
+    numbers = schedule(node, 30, b"first", b"second")
+    assert len(set(numbers)) == 2
+    node("cancel-scheduled-message", sequence_numbers=longs(*numbers))
+
+
+def test_a_deferred_message_is_listed_and_waits_for_its_parked_key(broker, amqp, http, queue, node):
+    amqp.sender(queue.name).send(message(group_id="k"))
+    received = amqp.receiver(queue.name).receive()
+    received.defer()
+    assert "pending (deferred)" in run("ls", queue.name, "-o", "table", "--server", f"http://127.0.0.1:{broker.port}").stdout
+    assert http.post(f"{queue.path}/park", {"key": "k"}).status == 200
+    with pytest.raises(Refused, match="entity-disabled.*parked"):
+        node.receive_deferred(sequence(received))
+    assert http.post(f"{queue.path}/unpark", {"key": "k"}).status == 200
+    assert len(node.receive_deferred(sequence(received))) == 1
 
 
 def test_a_deferred_message_comes_only_by_number(amqp, queue, node):

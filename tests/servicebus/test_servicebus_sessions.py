@@ -106,6 +106,15 @@ def test_only_a_broken_connection_counts(amqp, broker, queue):
     assert queue.letters()[0]["error_class"] == "connection_lost"
 
 
+def test_a_parked_session_keeps_its_deferred_messages(http, amqp, queue):
+    send(amqp, queue, b"a1")
+    first = accept(amqp, queue).receive()
+    first.defer()
+    assert http.post(f"{queue.path}/park", {"key": "a"}).status == 200
+    with pytest.raises(Refused, match="entity-disabled.*parked"):
+        Management(amqp, queue.name).receive_deferred(sequence(first), session_id="a")
+
+
 def test_a_deferred_message_does_not_block_its_session(amqp, queue):
     send(amqp, queue, b"a1", b"a2")
     receiver, node = accept(amqp, queue), Management(amqp, queue.name)

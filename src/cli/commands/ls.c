@@ -14,7 +14,11 @@
 /* With why it died, or who has it. */
 static void add_status(struct out *o, const struct json *message) {
     bool is_dead = reply_text(message, "reason").n > 0;
-    out_cell_pair(o, message, "status", " (", is_dead ? "reason" : "worker", ")");
+    if (json_get(message, "deferred") != NULL &&
+        span_equal_str(reply_text(message, "status"), "pending"))
+        out_cell(o, span_str("pending (deferred)"));
+    else
+        out_cell_pair(o, message, "status", " (", is_dead ? "reason" : "worker", ")");
 }
 
 static void add_retries(struct out *o, const struct json *message) {
