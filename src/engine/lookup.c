@@ -3,6 +3,7 @@
 #include "engine/key_locks.h"
 #include "engine/park.h"
 #include "engine/settle.h"
+#include "model/predicate/message_fields.h"
 
 #include <assert.h>
 #include <string.h>
@@ -41,10 +42,7 @@ static const struct queue *find_without_case(const struct engine_state *st, stru
     const struct queue_place place = {.name = span_of(spelling, name.n)};
     for (const struct queue *q; (q = queue_behind(st, &place));) {
         struct span found = span_of(q->name, q->name_bytes);
-        size_t same = 0;
-        while (found.n == name.n && same < name.n && upper(found.p[same]) == upper(name.p[same]))
-            same++;
-        if (same == name.n && !q->deleted_at)
+        if (names_match(found, name) && !q->deleted_at)
             return q;
         if (!next_spelling(spelling, name.n, found))
             break;

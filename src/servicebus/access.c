@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "http/query.h"
+#include "model/predicate/message_fields.h"
 #include "servicebus/settings.h"
 #include "wire/amqp1/sas.h"
 
@@ -60,7 +61,7 @@ static bool add_grant(struct servicebus *sb, struct sb_access *a, const struct s
     struct sb_grant **link = &a->grants;
     while (*link != NULL &&
            !(principal_equal(&(*link)->principal, &grant->principal) &&
-             (*link)->key_hash == grant->key_hash && sb_path_equal((*link)->scope, grant->scope)))
+             (*link)->key_hash == grant->key_hash && names_match((*link)->scope, grant->scope)))
         link = &(*link)->next;
     if (*link != NULL)
         remove_grant(a, link);

@@ -4,6 +4,7 @@
 #include "engine/routing/topics.h"
 #include "http/query.h"
 #include "model/ascii.h"
+#include "model/predicate/message_fields.h"
 
 #define SUBSCRIPTIONS "/Subscriptions/"
 #define PLAIN_QUEUES "/queues/" /* RabbitMQ's form, followed by a percent-encoded name */
@@ -14,19 +15,8 @@ static struct span after(struct span s, size_t n) {
 
 /* -- paths ----------------------------------------------------------------------------------- */
 
-static uint8_t lower(uint8_t c) {
-    return is_upper(c) ? (uint8_t)(c - 'A' + 'a') : c;
-}
-
-bool sb_path_equal(struct span a, struct span b) {
-    size_t same = 0;
-    while (a.n == b.n && same < a.n && lower(a.p[same]) == lower(b.p[same]))
-        same++;
-    return a.n == b.n && same == a.n;
-}
-
 static bool has_prefix(struct span s, struct span prefix) {
-    return s.n >= prefix.n && sb_path_equal(span_of(s.p, prefix.n), prefix);
+    return s.n >= prefix.n && names_match(span_of(s.p, prefix.n), prefix);
 }
 
 bool sb_path_covers(struct span scope, struct span path) {
@@ -55,7 +45,7 @@ struct span sb_address_path(struct span address) {
 
 static bool take_suffix(struct span *path, const char *text) {
     struct span suffix = span_str(text);
-    if (path->n <= suffix.n || !sb_path_equal(after(*path, path->n - suffix.n), suffix))
+    if (path->n <= suffix.n || !names_match(after(*path, path->n - suffix.n), suffix))
         return false;
     path->n -= suffix.n;
     return true;
@@ -74,7 +64,7 @@ struct search {
 
 static bool match_topic(void *ctx, const struct exchange_view *x) {
     struct search *s = ctx;
-    if (sb_path_equal(x->name, s->wanted))
+    if (names_match(x->name, s->wanted))
         s->found = x->name;
     return s->found.n == 0;
 }
@@ -92,7 +82,7 @@ static struct span find_topic(const struct engine *e, struct span name) {
 static bool match_binding(void *ctx, uint64_t number, const struct binding_new *b) {
     (void)number;
     struct search *s = ctx;
-    if (!b->to_exchange && sb_path_equal(b->destination, s->wanted))
+    if (!b->to_exchange && names_match(b->destination, s->wanted))
         s->found = b->destination;
     return s->found.n == 0;
 }

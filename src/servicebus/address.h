@@ -24,7 +24,6 @@ struct sb_entity {
 
 /* The path of a URI or bare address, without its query and its outer slashes. */
 struct span sb_address_path(struct span address);
-bool sb_path_equal(struct span a, struct span b);
 /* True if `path` is `scope` or lies below it. The empty scope covers every path. */
 bool sb_path_covers(struct span scope, struct span path);
 

@@ -3,13 +3,14 @@
 #include "base/json_merge.h"
 #include "base/mem.h"
 #include "engine/routing/topics.h"
+#include "model/predicate/message_fields.h"
 
 #include <stdlib.h>
 
 /* -- names ----------------------------------------------------------------------------------- */
 
 static bool starts_with(struct span s, const char *prefix) {
-    return s.n >= strlen(prefix) && sb_path_equal(span_of(s.p, strlen(prefix)), span_str(prefix));
+    return s.n >= strlen(prefix) && names_match(span_of(s.p, strlen(prefix)), span_str(prefix));
 }
 
 bool sb_subscription_of(struct span path, struct sb_subscription *ret) {
@@ -236,8 +237,8 @@ static void list_sort(struct name_list *l) {
 /* A queue with another name is a subscription too, under that name. */
 static struct span subscription_name(struct span topic, struct span queue) {
     struct sb_subscription parts;
-    return sb_subscription_of(queue, &parts) && sb_path_equal(parts.topic, topic) ? parts.name
-                                                                                  : queue;
+    return sb_subscription_of(queue, &parts) && names_match(parts.topic, topic) ? parts.name
+                                                                                : queue;
 }
 
 static bool add_subscription(void *ctx, uint64_t number, const struct binding_new *b) {

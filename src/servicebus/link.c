@@ -1,6 +1,7 @@
 #include "servicebus/link.h"
 
 #include "base/mem.h"
+#include "model/predicate/message_fields.h"
 #include "servicebus/management.h"
 #include "servicebus/node.h"
 #include "servicebus/receive.h"
@@ -57,7 +58,7 @@ static bool route(struct sb_link *l, const struct amqp1_attach *attach, struct s
             "A link needs an address: dynamic nodes and anonymous senders are not supported.");
     if (!sb_entity_resolve(l->sb->service->engine, address_of(attach), &l->entity, error))
         return false;
-    if (sb_path_equal(l->entity.path, span_str("$cbs")))
+    if (names_match(l->entity.path, span_str("$cbs")))
         l->type = is_sender ? &sb_cbs_requests : &sb_cbs_replies;
     else if (l->entity.is_management)
         l->type = is_sender ? &sb_management_requests : &sb_management_replies;

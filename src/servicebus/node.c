@@ -1,6 +1,7 @@
 #include "servicebus/node.h"
 
 #include "base/be.h"
+#include "model/predicate/message_fields.h"
 #include "servicebus/settle.h"
 #include "wire/amqp1/writer.h"
 
@@ -57,7 +58,7 @@ static struct sb_link *find_reply_link(const struct sb_link *requests, struct sp
         const struct amqp1_link *amqp = links->items[i];
         struct sb_link *l = amqp != NULL && !amqp->is_detached ? amqp->user : NULL;
         if (l == NULL || l->type->flow != sb_node_flow ||
-            !sb_path_equal(l->entity.path, requests->entity.path))
+            !names_match(l->entity.path, requests->entity.path))
             continue;
         if (span_equal(reply_to, buf_span(&l->reply_address)) || span_equal(reply_to, amqp->name))
             return l;

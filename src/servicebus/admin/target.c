@@ -3,6 +3,7 @@
 #include "base/number.h"
 #include "http/query.h"
 #include "model/ascii.h"
+#include "model/predicate/message_fields.h"
 
 struct span admin_api_version(struct span query) {
     struct span name, value;
@@ -17,7 +18,7 @@ struct span admin_api_version(struct span query) {
 }
 
 static bool is_keyword(struct span s, const char *word) {
-    return sb_path_equal(s, span_str(word));
+    return names_match(s, span_str(word));
 }
 
 /* Names of queues and topics may contain slashes, so a path is read from its end. */
