@@ -52,7 +52,7 @@ static int64_t with_padding(const struct log *log, struct log_growth growth) {
     return (int64_t)(growth.bytes + growth.kib_squared * 1024 / (log->segment_bytes / 1024));
 }
 
-struct log_space log_space(const struct log *log) {
+inline struct log_space log_space(const struct log *log) {
     uint64_t begin = log_oldest(log) * log->segment_bytes;
     int64_t used = (int64_t)(log->end - (log->clean_passed > begin ? log->clean_passed : begin));
     int64_t capacity = (int64_t)log->capacity, limit = (int64_t)log->bytes_max;

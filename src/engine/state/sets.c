@@ -71,8 +71,10 @@ void set_add(struct engine_state *st, struct queue *q, enum set set, uint32_t i)
 }
 
 void set_remove(struct engine_state *st, struct queue *q, enum set set, uint32_t i) {
-    const struct set_key k = {set, key(st, slot_at(st, i), set)};
-    treap_remove(&slots, st, &q->sets[set], i, &k);
+    if (!treap_remove_first(&slots, st, &q->sets[set], i)) {
+        const struct set_key k = {set, key(st, slot_at(st, i), set)};
+        treap_remove(&slots, st, &q->sets[set], i, &k);
+    }
     if (q->last[set] == i)
         q->last[set] = 0;
 }

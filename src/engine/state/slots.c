@@ -104,7 +104,7 @@ struct extra *slot_need_extra(struct engine_state *st, struct slot *s) {
     return extra_at(st, i);
 }
 
-struct letter *slot_letter(const struct engine_state *st, const struct slot *s) {
+inline struct letter *slot_letter(const struct engine_state *st, const struct slot *s) {
     uint32_t i = s->extra ? extra_at(st, s->extra)->letter : 0;
     return i ? letter_at(st, i) : NULL;
 }

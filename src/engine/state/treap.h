@@ -99,6 +99,20 @@ INLINED void treap_remove(const struct treap_kind *k, const struct engine_state 
     *link = left ? left : right;
 }
 
+/* Removes `i` if it is the first item, which takes no comparison of keys. */
+INLINED bool treap_remove_first(const struct treap_kind *k, const struct engine_state *st,
+                                uint32_t *root, uint32_t i) {
+    const struct treap_links gone = k->links(k->at(st, i));
+    if (*gone.left)
+        return false;
+    uint32_t *link = root;
+    for (; *link != i; link = k->links(k->at(st, *link)).left)
+        if (!*link)
+            return false;
+    *link = *gone.right;
+    return true;
+}
+
 INLINED uint32_t treap_first(const struct treap_kind *k, const struct engine_state *st,
                              uint32_t root) {
     uint32_t i = root;
