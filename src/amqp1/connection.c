@@ -75,8 +75,9 @@ static void set_closed(struct amqp1_connection *c, const struct amqp1_error *err
 void amqp1_close(struct amqp1_connection *c, const char *condition, const char *description) {
     if (c->phase == AMQP1_CLOSED)
         return;
-    const struct amqp1_frame f = {.kind = AMQP1_CLOSE,
-                                  .error = {span_str(condition), span_str(description)}};
+    const struct amqp1_frame f = {
+        .kind = AMQP1_CLOSE,
+        .error = {.condition = span_str(condition), .description = span_str(description)}};
     if (c->phase >= AMQP1_AWAIT_OPEN)
         amqp1_write(c, &f, amqp1_output(c));
     set_closed(c, &f.error);

@@ -13,7 +13,7 @@ size_t payload_record_bytes(size_t payload_bytes) {
 
 static void append(struct engine *e, enum record_type type, uint64_t number, struct span payload) {
     uint8_t meta[RECORD_META_MAX];
-    struct log_record r = {.type = type,
+    struct log_record r = {.type = (uint8_t)type,
                            .meta = span_of(meta, record_number_put(meta, number)),
                            .bytes = payload_record_bytes(payload.n)};
     r.position = log_record_append(e->log, r.type, r.meta, &payload, 1);
