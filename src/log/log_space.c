@@ -52,7 +52,8 @@ static int64_t with_padding(const struct log *log, struct log_growth growth) {
     return (int64_t)(growth.bytes + growth.kib_squared * 1024 / (log->segment_bytes / 1024));
 }
 
-inline struct log_space log_space(const struct log *log) {
+/* Inlined into log_has_room, which every write calls. */
+static inline struct log_space space_of(const struct log *log) {
     uint64_t begin = log_oldest(log) * log->segment_bytes;
     int64_t used = (int64_t)(log->end - (log->clean_passed > begin ? log->clean_passed : begin));
     int64_t capacity = (int64_t)log->capacity, limit = (int64_t)log->bytes_max;
@@ -67,6 +68,10 @@ inline struct log_space log_space(const struct log *log) {
         .overhead = used / OVERHEAD_DIVISOR,
         .promised = with_padding(log, log->demand.growth) + (int64_t)log->demand.settle_bytes,
     };
+}
+
+struct log_space log_space(const struct log *log) {
+    return space_of(log);
 }
 
 unsigned log_spares_wanted(const struct log *log) {
@@ -100,7 +105,7 @@ bool log_has_room(const struct log *log, enum log_use use, size_t bytes) {
         return false;
     if (use == LOG_USE_CLEAN || (use == LOG_USE_REMOVE && log->is_stalled))
         return true;
-    struct log_space s = log_space(log);
+    struct log_space s = space_of(log);
     /* The disk filled up before a small log took its reserve: consumers get the part that is allocated. */
     if (s.used + s.free == s.segment)
         return use >= LOG_USE_CLAIM && s.used + (int64_t)advance <= s.segment / LOG_BEGIN_PART;

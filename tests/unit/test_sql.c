@@ -38,7 +38,7 @@ static char run(const char *filter, const char *headers) {
     if (p == NULL)
         return 'S';
     const struct message_fields m = message_of(headers);
-    const char *error;
+    const char *error = NULL;
     bool matches =
         predicate_test(p, &(struct predicate_input){.message = &m}, &(uint64_t){0}, &error);
     predicate_free(p);
