@@ -125,12 +125,12 @@ static bool is_permitted(struct call *c, const struct current *q, const struct u
         (u->declaration.settings.has_dlx || !engine_vhost_is_there(call_engine(c), vhost)) &&
         !call_require(c, ACTION_ADMINISTER, WHOLE_SERVER))
         return false;
-    const struct dead_topic *topic = q->exists ? &q->view.effective->dead_topic : NULL;
-    bool keeps_topic =
-        topic != NULL && topic->is_own && span_equal(topic->name, u->dead_letter_topic);
+    const struct effective_policy *before = q->exists ? q->view.effective : NULL;
+    bool keeps_topic = before != NULL && before->dead_topic.is_own &&
+                       span_equal(before->dead_topic.name, u->dead_letter_topic);
     if (!keeps_topic && !call_require_if_named(c, ACTION_DIVERT_TO, u->dead_letter_topic))
         return false;
-    bool keeps_forwarding = q->exists && span_equal(q->view.effective->forward_to, u->forward_to);
+    bool keeps_forwarding = before != NULL && span_equal(before->forward_to, u->forward_to);
     if (!keeps_forwarding && !call_require_if_named(c, ACTION_DIVERT_TO, u->forward_to))
         return false;
     bool keeps_target = q->exists && span_equal(u->texts.target, q->view.texts->target);
