@@ -6,11 +6,12 @@ from .kafka import JAVA
 from .packages import install
 
 
-def compile_folder(source, classes):
+def compile_folder(source, classes, *flags):
     """Returns the class path. The dependencies are downloaded once, into the folder's build/."""
     install(source / "pom.xml", source / "build", "mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=build")
     jars = f"{source}/build/*"
-    subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", jars, "-d", classes, *source.glob("*.java")], check=True)
+    subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", *flags, "-cp", jars, "-d", classes, *source.glob("*.java")],
+                   check=True)
     return f"{classes}:{source}:{jars}"
 
 

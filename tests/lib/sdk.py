@@ -54,15 +54,17 @@ def go(source, output):
     required = re.search(r"^go 1\.(\d+)", (source / "go.mod").read_text(), re.MULTILINE)[1]
     if int(re.match(r"go1\.(\d+)", installed)[1]) < int(required):
         missing(f"Go 1.{required}")
-    done = subprocess.run([program, "build", *GO_FLAGS, "-o", output / "worker", "."], cwd=source, env=environment(),
-                          stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=480)
-    assert done.returncode == 0, done.stderr[-3000:]
+    for step in (["build", *GO_FLAGS, "-o", output / "worker"], ["vet", *GO_FLAGS]):
+        done = subprocess.run([program, *step, "."], cwd=source, env=environment(), stdin=subprocess.DEVNULL, capture_output=True,
+                              text=True, timeout=480)
+        assert done.returncode == 0, done.stderr[-3000:]
     return [output / "worker"]
 
 
 def java(source, output):
     need("mvn")
-    return ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-cp", compile_folder(source, output), "Worker"]
+    classpath = compile_folder(source, output, "-Xlint:all,-path,-classfile", "-Werror")
+    return ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-cp", classpath, "Worker"]
 
 
 class Mock(http.server.ThreadingHTTPServer):
