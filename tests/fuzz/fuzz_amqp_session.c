@@ -112,6 +112,11 @@ void conn_close_after_flush(struct conn *c, enum close_reason reason) {
     (void)reason;
     c->is_finishing = true;
 }
+void conn_hand_over(struct conn *c, const struct protocol *protocol, void *ctx) {
+    (void)protocol;
+    (void)ctx;
+    conn_close(c, CLOSE_SHUTDOWN);
+}
 bool conn_is_tls(const struct conn *c) {
     (void)c;
     return false;
