@@ -1,5 +1,5 @@
 /* Whole sessions of AMQP: lists of frames, time steps, disconnects and syncs of the disk, against the front end, the engine and a log on
- * the simulated disk. Connections and loop are made here, in memory: this file takes the place of src/net/.
+ * the simulated disk. Connections and loop are in memory: with amqp_conn.c, they replace src/net/.
  *
  * Each step is a byte that chooses what is done and bytes for its details. Checked, whatever comes in:
  * - what a client gets is whole frames; content is one header and exactly its bytes; delivery tags rise;
@@ -16,119 +16,25 @@
 #include "service/failures.h"
 #include "sim/crash_io.h"
 
+#include "fuzz/amqp_conn.h"
+
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define CONNS 3
 #define STEPS_MAX 200
-#define SEQ_MAX 512
 #define PAYLOAD_MAX 8192
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 /* -- the net, in memory -------------------------------------------------------------------------- */
 
-struct conn {
-    struct buf in, out;
-    void *user;
-    bool is_open, is_finishing, is_paused, wants_run, is_over, is_ended;
-    bool reads; /* the client takes what comes */
-    /* the client's side */
-    struct buf got;
-    uint64_t content_left;
-    bool wants_header;
-    uint64_t tags[8], confirmed[8];
-    uint64_t published[8];         /* by channel: confirms asked for */
-    uint64_t position[8][SEQ_MAX]; /* the log's end behind each of them */
-    unsigned opens[8]; /* confirms are checked in a channel's first life: later ones count anew */
-};
-
 static struct service service;
 static struct conn conns[CONNS];
 static struct loop_timer *timers[4];
 static int64_t loop_ms;
 
-void *conn_user(const struct conn *c) {
-    return c->user;
-}
-void conn_set_user(struct conn *c, void *user) {
-    c->user = user;
-}
-struct loop *conn_loop(const struct conn *c) {
-    (void)c;
-    return NULL;
-}
-struct span conn_in(const struct conn *c) {
-    return buf_span(&c->in);
-}
-void conn_consume(struct conn *c, size_t n) {
-    /* the bytes stay where they are until the callback returns */
-    c->in.p += n;
-    c->in.n -= n;
-    c->in.cap -= n;
-}
-void conn_set_in_max(struct conn *c, size_t n) {
-    (void)c;
-    (void)n;
-}
-void conn_set_out_hold(struct conn *c, size_t n) {
-    (void)c;
-    (void)n;
-}
-void conn_pause(struct conn *c) {
-    c->is_paused = true;
-}
-void conn_resume(struct conn *c) {
-    c->is_paused = false;
-    c->wants_run = true;
-}
-bool conn_is_ended(const struct conn *c) {
-    return c->is_ended;
-}
-struct buf *conn_out(struct conn *c) {
-    return &c->out;
-}
-void conn_flush(struct conn *c) {
-    if (c->reads) {
-        buf_add_span(&c->got, buf_span(&c->out));
-        buf_clear(&c->out);
-    }
-    c->is_over = c->is_over || c->out.n > CONN_OUT_HIGH;
-}
-size_t conn_out_pending(const struct conn *c) {
-    return c->out.n;
-}
-void conn_set_deadline(struct conn *c, int64_t after_ms) {
-    (void)c;
-    (void)after_ms;
-}
-void conn_close(struct conn *c, enum close_reason reason) {
-    assert(c->is_open);
-    c->is_open = false;
-    amqp_protocol.closed(c, reason);
-}
-void conn_close_after_flush(struct conn *c, enum close_reason reason) {
-    (void)reason;
-    c->is_finishing = true;
-}
-void conn_hand_over(struct conn *c, const struct protocol *protocol, void *ctx) {
-    (void)protocol;
-    (void)ctx;
-    conn_close(c, CLOSE_SHUTDOWN);
-}
-bool conn_is_tls(const struct conn *c) {
-    (void)c;
-    return false;
-}
-const char *conn_peer(const struct conn *c) {
-    (void)c;
-    return "127.0.0.1:1";
-}
-const char *close_reason_text(enum close_reason r) {
-    (void)r;
-    return "";
-}
 int64_t loop_now(const struct loop *l) {
     (void)l;
     return loop_ms;

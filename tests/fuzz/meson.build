@@ -60,7 +60,7 @@ fuzz_targets = [
 ]
 # Further sources and libraries of a target, for those that have some.
 fuzz_sources = {
-  'amqp_session': sim_disk,
+  'amqp_session': sim_disk + files('amqp_conn.c'),
   'follow': sim_disk,
   'frames': sim_disk,
   'session': sim_world,
