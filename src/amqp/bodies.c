@@ -22,7 +22,7 @@ void body_add(struct session *s, uint16_t channel, struct log_part *payload) {
         last = &(*last)->next;
     *last = b;
     b->payload = payload;
-    b->after = s->held.n;
+    b->after = byte_queue_size(&s->held);
     b->channel = channel;
     s->body_count++;
 }

@@ -224,7 +224,7 @@ void session_schedule(struct session *s) {
 /* Some large bodies on their way are no reason to let a queue drop the next. */
 static bool is_congested(struct session *s, bool is_over) {
     bool has_room = is_over && s->bodies != NULL && s->body_count <= BODIES_AT_ONCE &&
-                    s->held.n + conn_out_pending(s->conn) <= LIMIT_AMQP_PRESSED;
+                    session_backlog(s) <= LIMIT_AMQP_PRESSED;
     return !has_room && session_is_congested(s, is_over);
 }
 

@@ -131,6 +131,7 @@ static void unlink_unsettled(struct channel *c) {
 
 bool deliveries_settle(struct channel *c, uint64_t tag, bool multiple, enum settle_action action) {
     struct to_settle to = {.channel = c, .action = action};
+    c->session->window.has_ack = true;
     if (!multiple) {
         if (!unsettled_take(&c->unacked, tag, settle_taken, &to))
             return false;

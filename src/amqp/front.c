@@ -89,7 +89,7 @@ void amqp_drain(struct amqp *a) {
 unsigned amqp_inflight(const struct amqp *a) {
     unsigned n = settler_is_returning(a->settler);
     for (const struct session *s = a->sessions; s != NULL; s = s->next)
-        n += s->held.n > 0 || s->bodies != NULL;
+        n += byte_queue_size(&s->held) > 0 || s->bodies != NULL;
     return n;
 }
 

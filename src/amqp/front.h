@@ -24,10 +24,12 @@
 #include "service/connections.h"
 #include "service/credit.h"
 #include "service/identity.h"
+#include "service/send_window.h"
 #include "service/settler.h"
 #include "wire/amqp/frame.h"
 #include "wire/amqp/method.h"
 
+#include "base/byte_queue.h"
 #include "base/hash_table.h"
 #include "base/limits.h"
 #include "net/budget.h"
@@ -112,12 +114,13 @@ struct session {
     int64_t heard_at, sent_at; /* loop_now: for heartbeats */
     uint32_t unread_s;         /* amqp.awake_s when it was not read last, because of us */
     size_t unsent;             /* bytes that the socket had not taken at the last look */
-    struct buf held;           /* A1: frames that wait for the disk */
+    struct byte_queue held;    /* A1: frames that wait for the disk */
     uint64_t held_position;    /* and until where */
     bool held_is_new;          /* since the position was taken */
     size_t held_covered;       /* bytes at the front that `commit` waits for */
-    size_t held_free;          /* the same that are on disk, and wait for a body before them */
-    struct body *bodies;       /* large ones, each behind a part of `held` (bodies.c) */
+    size_t held_free;          /* the same that are on disk, and wait for a body or the socket */
+    struct send_window window;
+    struct body *bodies; /* large ones, each behind a part of `held` (bodies.c) */
     unsigned body_count;
     struct barrier_waiter commit;
     struct barrier_waiter stall; /* reading waits until less is unsynced */
@@ -143,6 +146,8 @@ struct span session_vhost(const struct session *s);
  * by session_flush. */
 struct buf *session_out(struct session *s, bool after_commit);
 void session_flush(struct session *s);
+/* Bytes of unsent output, held or not, beyond the send window. */
+size_t session_backlog(const struct session *s);
 /* True when its output is more than may pile up: no deliveries until it drained, when
  * session_schedule is called. `is_pressed`: more may, as what does not go is dropped. */
 bool session_is_congested(struct session *s, bool is_pressed);

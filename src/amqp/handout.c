@@ -94,7 +94,7 @@ void handout_write(struct buf *out, const struct handout *h) {
     content_write(out, h->channel->number, &content, s->frame_max);
     if (h->payload == NULL)
         content_write_body(out, h->channel->number, m->payload, s->frame_max);
-    else if (out == &s->held)
+    else if (out == &s->held.back)
         body_add(s, h->channel->number, h->payload);
     else
         log_part_free(h->payload); /* nobody is told any more */

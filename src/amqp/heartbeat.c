@@ -9,7 +9,8 @@ enum { BEAT_MS = 1000, BEAT_FAST_MS = 250, FAST_BELOW_S = 4 };
 
 /* After half an interval without output. A session whose output does not leave needs none. */
 static void send_heartbeat(struct session *s, int64_t now) {
-    if (now - s->sent_at < s->heartbeat_s * INT64_C(500) || conn_out_pending(s->conn) > 0)
+    if (now - s->sent_at < s->heartbeat_s * INT64_C(500) || conn_out_pending(s->conn) > 0 ||
+        s->held_free > 0)
         return;
     /* Past what waits for the disk: it tells of nothing but life. */
     frame_end(conn_out(s->conn), frame_begin(conn_out(s->conn), FRAME_HEARTBEAT, 0));
@@ -33,8 +34,8 @@ static bool is_dead(const struct session *s, int64_t now) {
 }
 
 static void look_at(struct session *s, int64_t now) {
-    if (s->held.n == 0 && s->held.cap > 0)
-        buf_release(&s->held);
+    send_window_decay(s->amqp->service, &s->window, byte_queue_size(&s->held));
+    byte_queue_trim(&s->held, 4 * s->window.bytes);
     if (s->phase != OPEN || s->heartbeat_s == 0)
         return;
     notice_life(s, now);

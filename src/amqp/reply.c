@@ -89,7 +89,7 @@ bool reply_deliver(struct amqp *a, const struct publication *p) {
     if (r == NULL || r->channel->is_closing || r->channel->session->phase != OPEN)
         return false;
     const struct session *s = r->channel->session;
-    if (s->held.n + conn_out_pending(s->conn) > REPLIES_UNREAD_MAX)
+    if (session_backlog(s) > REPLIES_UNREAD_MAX)
         return false;
     buf_clear(&a->packed);
     content_properties(p->content, a->config.keeps_integers, &a->packed);

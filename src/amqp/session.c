@@ -9,8 +9,8 @@
  * Invariants, beside those of front.h:
  * S1 A session is freed in closed() only, and nothing that a frame's handler calls closes it at once:
  *    they fail it or finish it. So a handler may go on looking at it.
- * S2 `held` is empty, or `commit` waits, or it is dirty, or a body goes before it (bodies.c), which goes
- *    on when the connection has drained: nothing is held and forgotten.
+ * S2 `held` is empty, or `commit` waits, or it is dirty, or it waits for the connection to drain,
+ *    possibly behind a body (bodies.c): nothing is held and forgotten.
  * S3 It is paused for a reason that ends: the disk (stall), its output (commit, drained), room on the
  *    disk or in memory (session_look_at_disk), the body budget (on_reserved), much to settle
  *    (session_settled). Each end calls resume(), which looks at all reasons anew. */
@@ -29,7 +29,9 @@
 #include <string.h>
 
 enum {
-    HELD_KEEP_BYTES = 64 * 1024,
+    HELD_KEEP_BYTES = 256 * 1024,
+    WRITE_BYTES =
+        256 * 1024, /* per write; the connection copies the part that the socket refuses */
     BODIES_UNSENT =
         8, /* large ones, when it is not read any more: it asked for them by basic.get */
 };
@@ -62,8 +64,8 @@ static void make_clean(struct session *s) {
 static struct buf *out_of(struct session *s, bool after_commit) {
     make_dirty(s);
     s->held_is_new |= after_commit;
-    bool is_held = after_commit || s->held.n > 0 || s->bodies != NULL;
-    return is_held ? &s->held : conn_out(s->conn);
+    bool is_held = after_commit || byte_queue_size(&s->held) > 0 || s->bodies != NULL;
+    return is_held ? &s->held.back : conn_out(s->conn);
 }
 
 struct buf *session_out(struct session *s, bool after_commit) {
@@ -77,22 +79,15 @@ void session_send(struct session *s, uint32_t id, void *decoded) {
     method_write(session_out(s, false), 0, id, decoded);
 }
 
-/* Moves the first n held bytes to the connection. */
-static void let_go(struct session *s, size_t n) {
-    struct buf *out = conn_out(s->conn);
-    if (n == s->held.n && out->n == 0) {
-        struct buf empty = *out; /* without copying: both may grow as large */
-        *out = s->held;
-        s->held = empty;
-    } else {
-        buf_add_span(out, span_of(s->held.p, n));
-        buf_consume(&s->held, n);
-    }
-    if (s->held.n == 0 && s->held.cap > HELD_KEEP_BYTES)
-        buf_release(&s->held);
-    s->held_free -= n;
-    s->held_covered -= n < s->held_covered ? n : s->held_covered;
-    bodies_moved(s, n);
+/* Sends the next piece of the first n held bytes. */
+static void send_held(struct session *s, size_t n) {
+    struct span piece = byte_queue_take(&s->held, n < WRITE_BYTES ? n : WRITE_BYTES);
+    s->sent_at = loop_now(s->amqp->service->loop);
+    conn_write(s->conn, piece);
+    byte_queue_trim(&s->held, HELD_KEEP_BYTES + 4 * s->window.bytes);
+    s->held_free -= piece.n;
+    s->held_covered -= piece.n < s->held_covered ? piece.n : s->held_covered;
+    bodies_moved(s, piece.n);
 }
 
 /* Of what is held, the first n bytes are on disk. */
@@ -101,13 +96,13 @@ static void set_free(struct session *s, size_t n) {
     bodies_on_disk(s, n);
 }
 
-/* What is on disk goes, as far as no body stands before it; that goes in pieces. */
+/* Sends the durable output and the bodies within it. If the socket is full, on_drained continues. */
 static void send_free(struct session *s) {
-    for (;;) {
+    while (conn_out_pending(s->conn) <= CONN_OUT_HIGH) {
         size_t first = bodies_first(s), n = first < s->held_free ? first : s->held_free;
         if (n > 0)
-            let_go(s, n);
-        if (n < first || !bodies_send(s))
+            send_held(s, n);
+        else if (first > 0 || !bodies_send(s))
             return;
     }
 }
@@ -115,14 +110,15 @@ static void send_free(struct session *s) {
 /* Sends what may go, and has the rest wait. */
 static void send_ready(struct session *s) {
     struct service *service = s->amqp->service;
+    size_t held = byte_queue_size(&s->held);
     if (s->held_is_new)
         s->held_position = service_position(service);
     s->held_is_new = false;
-    if (s->held.n > s->held_free && service_is_committed(service, s->held_position)) {
+    if (held > s->held_free && service_is_committed(service, s->held_position)) {
         barrier_cancel(&service->barrier, &s->commit);
-        set_free(s, s->held.n);
-    } else if (s->held.n > s->held_free && s->commit.link == NULL) {
-        s->held_covered = s->held.n;
+        set_free(s, held);
+    } else if (held > s->held_free && s->commit.link == NULL) {
+        s->held_covered = held;
         service_wait(service, &s->commit);
     }
     send_free(s);
@@ -130,17 +126,21 @@ static void send_ready(struct session *s) {
         s->sent_at = loop_now(service->loop);
         conn_flush(s->conn);
     }
-    if (bodies_first(s) == 0 && conn_out_pending(s->conn) <= CONN_OUT_HIGH) {
+    if ((s->held_free > 0 || bodies_first(s) == 0) && conn_out_pending(s->conn) <= CONN_OUT_HIGH) {
         make_dirty(s); /* else drained() comes */
         loop_again(service->loop);
     }
-    if (s->is_done && s->held.n == 0 && s->bodies == NULL)
+    if (s->is_done && byte_queue_size(&s->held) == 0 && s->bodies == NULL)
         conn_close_after_flush(s->conn, CLOSE_DONE);
+}
+
+size_t session_backlog(const struct session *s) {
+    return send_window_excess(&s->window, byte_queue_size(&s->held) + conn_out_pending(s->conn));
 }
 
 bool session_is_congested(struct session *s, bool is_pressed) {
     size_t most = is_pressed ? LIMIT_AMQP_PRESSED : CONN_OUT_HIGH;
-    bool is_so = s->bodies != NULL || s->held.n + conn_out_pending(s->conn) > most;
+    bool is_so = s->bodies != NULL || session_backlog(s) > most;
     s->is_starved |= is_so;
     return is_so;
 }
@@ -155,8 +155,7 @@ size_t session_unsent_max(const struct amqp *a) {
 
 /* It sends without reading what it is told. */
 static bool is_clogged(const struct session *s) {
-    return s->held.n + conn_out_pending(s->conn) > session_unsent_max(s->amqp) ||
-           s->body_count > BODIES_UNSENT;
+    return session_backlog(s) > session_unsent_max(s->amqp) || s->body_count > BODIES_UNSENT;
 }
 
 static bool is_blocked(const struct session *s) {
@@ -179,8 +178,9 @@ static bool is_at_work(const struct session *s) {
 }
 
 bool session_waits_for_us(const struct session *s) {
-    return s->is_paused && (is_blocked(s) || s->stall.link != NULL || s->held.n > s->held_free ||
-                            is_at_work(s) || reservation_is_waiting(&s->reservation));
+    return s->is_paused &&
+           (is_blocked(s) || s->stall.link != NULL || byte_queue_size(&s->held) > s->held_free ||
+            is_at_work(s) || reservation_is_waiting(&s->reservation));
 }
 
 static void tell_blocked(struct session *s) {
@@ -225,6 +225,8 @@ static void resume(struct session *s) {
 
 static void on_commit(struct barrier_waiter *w) {
     struct session *s = (struct session *)(void *)((char *)w - offsetof(struct session, commit));
+    if (s->is_starved && s->bodies == NULL && conn_out_pending(s->conn) == 0)
+        send_window_grow(s->amqp->service, &s->window);
     /* What was held later may be covered by now; send_ready() knows. Else it waits on. */
     if (!service_is_committed(s->amqp->service, s->held_position))
         set_free(s, s->held_covered);
@@ -521,7 +523,7 @@ static bool on_opened(struct conn *c, void *listener_ctx) {
     s->stall.done = on_stall;
     s->reservation =
         (struct reservation){.budget = &a->service->bodies, .granted = on_reserved, .ctx = s};
-    buf_init(&s->held, CONN_OUT_MAX);
+    byte_queue_init(&s->held, CONN_OUT_MAX);
     s->next = a->sessions;
     if (s->next != NULL)
         s->next->link = &s->next;
@@ -560,7 +562,7 @@ static void on_ended(struct conn *c) {
 static void on_drained(struct conn *c) {
     struct session *s = conn_user(c);
     s->heard_at = loop_now(s->amqp->service->loop); /* it read all there was */
-    if (s->bodies != NULL) {
+    if (s->bodies != NULL || s->held_free > 0) {
         if (s->phase == CLOSING)
             conn_set_deadline(s->conn, LIMIT_AMQP_GRACE_MS);
         send_ready(s);
@@ -589,7 +591,8 @@ static void on_closed(struct conn *c, enum close_reason reason) {
         s->next->link = s->link;
     a->session_count--;
     bodies_release(s);
-    buf_release(&s->held);
+    byte_queue_release(&s->held);
+    send_window_release(a->service, &s->window);
     free(s->channels);
     free(s->vhost);
     free(s->user);

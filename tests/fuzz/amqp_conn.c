@@ -51,6 +51,10 @@ void conn_flush(struct conn *c) {
     }
     c->is_over = c->is_over || c->out.n > CONN_OUT_HIGH;
 }
+void conn_write(struct conn *c, struct span bytes) {
+    buf_add_span(&c->out, bytes);
+    conn_flush(c);
+}
 size_t conn_out_pending(const struct conn *c) {
     return c->out.n;
 }
