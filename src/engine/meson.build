@@ -19,6 +19,7 @@ core_sources += files(
   'read.c',
   'rewind.c',
   'seek/archive.c',
+  'seek/archive_masks.c',
   'seek/copy.c',
   'seek/seek.c',
   'settle.c',

@@ -1,6 +1,7 @@
 #include "engine/dead_letters/vacate.h"
 #include "engine/guard.h"
 #include "engine/masking.h"
+#include "engine/seek/archive_masks.h"
 #include "engine/sources/sources.h"
 #include "model/policy/alert.h"
 #include "model/policy/policy_extensions.h"
@@ -140,6 +141,13 @@ static enum err emit_policy(struct engine *e, int64_t now, const struct queue *q
                           : emit_audited(e, r, now, AUDIT_QUEUE_CHANGED, act, result);
 }
 
+enum err queue_put_extensions(struct engine *e, int64_t now, const struct queue *q,
+                              struct span extensions, const struct act *act) {
+    struct record_queue r = queue_image(q);
+    r.texts.extensions = extensions;
+    return emit_policy(e, now, q, &r, act);
+}
+
 enum err engine_queue_put(struct engine *e, int64_t now, struct span queue,
                           const struct policy *policy, const struct policy_texts *texts,
                           const struct act *act, bool *ret_created) {
@@ -197,7 +205,11 @@ enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue
                                 const struct queue_config *config, const struct act *act,
                                 bool *ret_created) {
     const struct queue *q = queue_by_name(&e->st, queue);
-    if (!q || !q->deleted_at || !config->texts || config->is_patch)
+    if (q && !q->deleted_at) { /* only such a queue can have bindings */
+        enum err err = configure(e, now, queue, config, act, ret_created);
+        return err == OK ? archives_inherit_masks(e, now, q, NULL) : err;
+    }
+    if (!q || !config->texts || config->is_patch)
         return configure(e, now, queue, config, act, ret_created);
     struct buf storage;
     buf_init(&storage, SIZE_MAX);

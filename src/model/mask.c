@@ -58,6 +58,33 @@ bool mask_includes(const struct json *mask, const struct json *other) {
     return true;
 }
 
+static bool covers(const struct json *mask, struct span entry) {
+    return has_entry(mask, entry) ||
+           has_entry(mask, span_str(remove_prefix(&entry, "header.") ? "header.*" : "payload"));
+}
+
+bool mask_merge(const struct json *mask, const struct json *other, struct buf *out) {
+    size_t count = json_count(mask);
+    for (size_t i = 0; i < json_count(other); i++)
+        count += !covers(mask, json_string(json_at(other, i)));
+    if (count == json_count(mask))
+        return false;
+    if (count > MASK_PATHS_MAX) {
+        buf_add_str(out, "[\"payload\",\"header.*\"]");
+        return true;
+    }
+    struct json_writer w;
+    json_writer_init(&w, out);
+    json_begin(&w, '[');
+    for (size_t i = 0; i < json_count(mask); i++)
+        json_put_string(&w, json_string(json_at(mask, i)));
+    for (size_t i = 0; i < json_count(other); i++)
+        if (!covers(mask, json_string(json_at(other, i))))
+            json_put_string(&w, json_string(json_at(other, i)));
+    json_end(&w, ']');
+    return true;
+}
+
 /* -- copying arrays and objects -------------------------------------------------------------- */
 
 /* Writes the punctuation and name before item i of a container, and returns the item. */

@@ -14,6 +14,9 @@
 void mask_check(const struct json *mask, struct field_errors *errors);
 /* True if `mask` has every entry of `other`. NULL is an empty mask. */
 bool mask_includes(const struct json *mask, const struct json *other);
+/* Appends a mask that hides everything that either does; if it would have too many entries, one that hides all content.
+ * False, with nothing appended, if `mask` is enough. */
+bool mask_merge(const struct json *mask, const struct json *other, struct buf *out);
 
 /* These append the masked text and return true. If they return false, nothing needs hiding and `out` is
  * to be ignored. A payload over MASK_PAYLOAD_BYTES is never dereferenced. */

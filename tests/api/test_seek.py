@@ -43,6 +43,30 @@ def test_an_archive_retains_a_topic_and_delivers_nothing(start):
     assert archive.all(now=at(60)) == []
 
 
+@pytest.mark.parametrize("last", ["mask", "archive", "orders/subscriptions/billing", "orders/subscriptions/history"])
+def test_an_archive_inherits_and_keeps_the_masks_of_subscriptions(start, last):
+    client = Client(start())
+    client.put("/topics/orders", {})
+    steps = {"mask": ("/queues/billing", {"mask": ["payload.card"]}), "archive": ("/queues/history", {"archive": {}}),
+             **{path: (f"/topics/{path}", {}) for path in ("orders/subscriptions/billing", "orders/subscriptions/history")}}
+    for name in sorted(steps, key=lambda name: name == last):
+        assert client.put(*steps[name]).status < 300
+    client.post("/topics/orders/messages", {"payload": '{"card":"4111","sum":5}'})
+    client.queue("billing").delete(discard=True)
+    assert [m["payload"] for m in client.queue("history").all()] == ['{"card":"[masked]","sum":5}']
+
+
+def test_too_many_inherited_masks_hide_everything(start):
+    client = Client(start())
+    client.put("/topics/orders", {})
+    masks = []
+    for name, policy in [("history", {"archive": {}}), *((q, {"mask": [f"payload.{q}{i}" for i in range(16)]}) for q in "abcd")]:
+        client.queue(name).put(**policy)
+        client.put(f"/topics/orders/subscriptions/{name}", {})
+        masks.append(client.queue("history").info()["policy"].get("mask", []))
+    assert [len(mask) for mask in masks[:3]] == [0, 16, 32] and masks[3:] == [["payload", "header.*"]] * 2
+
+
 @pytest.mark.parametrize("body", [{}, {"time": "yesterday"}, {"time": 5}, {"time": "now", "to": 1}])
 def test_invalid_request(client, queue, body):
     queue.enqueue()

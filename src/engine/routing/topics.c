@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "engine/dead_letters/vacate.h"
 #include "engine/seek/archive.h"
+#include "engine/seek/archive_masks.h"
 #include "model/policy/policy_extensions.h"
 #include "model/predicate/binding_filter.h"
 
@@ -252,7 +253,7 @@ static enum err emit_subscription(struct engine *e, int64_t now, const struct re
     append_queue(e, queue);
     append_binding(e, &binding);
     log_frame_end(e->log);
-    return OK;
+    return archives_inherit_masks(e, now, queue_by_number(&e->st, queue->queue), NULL);
 }
 
 enum err engine_subscription_create(struct engine *e, int64_t now,

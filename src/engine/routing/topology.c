@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "engine/masking.h"
 #include "engine/routing/topic_keys.h"
+#include "engine/seek/archive_masks.h"
 #include "model/predicate/binding_filter.h"
 #include "model/scope.h"
 
@@ -296,8 +297,7 @@ static enum err check_filter(const struct engine *e, struct span arguments) {
     return log_allows_format(e->log, 3) || !binding_is_filtered(arguments) ? OK : ERR_OLD_NODE;
 }
 
-enum err engine_bind(struct engine *e, int64_t now, const struct binding_new *b) {
-    (void)now;
+static enum err add_binding(struct engine *e, const struct binding_new *b) {
     assert(b->key.n <= ENVELOPE_TEXT);
     struct record_binding r;
     enum err err = find_ends(e, b, &r);
@@ -320,6 +320,14 @@ enum err engine_bind(struct engine *e, int64_t now, const struct binding_new *b)
     append_binding(e, &r);
     log_frame_end(e->log);
     return OK;
+}
+
+enum err engine_bind(struct engine *e, int64_t now, const struct binding_new *b) {
+    enum err err = add_binding(e, b);
+    if (err != OK || b->to_exchange)
+        return err;
+    return archives_inherit_masks(e, now, queue_by_name(&e->st, b->destination),
+                                  exchange_by_name(&e->st, b->source));
 }
 
 enum err engine_unbind(struct engine *e, int64_t now, const struct binding_new *b) {
