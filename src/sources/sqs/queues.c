@@ -2,6 +2,7 @@
 
 #include "base/glob.h"
 #include "sources/sqs/members.h"
+#include "sources/sqs/message.h"
 
 enum { PAGE_QUEUES = 1000, PAGES_MAX = 100 };
 
@@ -22,6 +23,14 @@ static struct sqs_queue queue_from_url(struct span url) {
         memcpy(q.url, url.p, url.n);
     }
     return q;
+}
+
+bool sqs_check_fifo_fits(struct source_context *context, const char *name) {
+    return context->value_bytes_max >= SQS_STORED_BYTES_MAX || !sqs_name_is_fifo(span_str(name)) ||
+           source_fail(
+               context,
+               "%s is a FIFO queue, which needs a log with a segment-bytes of at least 4M: a message of more than about %zu KiB would block its group",
+               name, context->value_bytes_max / 1024);
 }
 
 bool sqs_queue_find(struct sqs_client *c, struct span name, struct sqs_queue *ret) {

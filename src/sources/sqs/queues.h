@@ -5,6 +5,7 @@
 #include "sources/sqs/client.h"
 
 #define SQS_QUEUES_MAX 200
+#define SQS_STORED_BYTES_MAX (1536 * 1024) /* a message of 1 MiB with its metadata */
 
 struct sqs_queue {
     char name[256], url[768];
@@ -19,6 +20,9 @@ struct sqs_queues {
     const char *unmatched; /* a name or pattern of the source that matches no queue, or NULL */
 };
 
+/* Fails for a FIFO queue if the log cannot store every message whole: one that stays in SQS would block its group. `name`
+ * may be a pattern. */
+bool sqs_check_fifo_fits(struct source_context *context, const char *name);
 /* If the queue does not exist, succeeds with an empty URL. */
 bool sqs_queue_find(struct sqs_client *c, struct span name, struct sqs_queue *ret);
 /* Leaves the count unknown if SQS rejects the request. */

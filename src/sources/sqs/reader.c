@@ -72,6 +72,11 @@ static bool discover(struct reader *r) {
     if (!sqs_queues_discover(r->client, r->context, &r->queues))
         return false;
     memset(r->states, 0, sizeof r->states);
+    for (size_t i = 0; i < r->queues.count; i++) {
+        r->states[i].is_suspended = !sqs_check_fifo_fits(r->context, r->queues.items[i].name);
+        if (r->states[i].is_suspended)
+            warn(r, r->queues.items[i].name);
+    }
     /* The interval leaves time to count every queue. */
     r->discovery_at =
         clock_awake_ms() + DISCOVERY_MS + (int64_t)r->queues.count * 2 * COUNT_MS / POLLS;

@@ -8,8 +8,6 @@
 
 #include <stdlib.h>
 
-enum { STORED_BYTES_MAX = 1536 * 1024 }; /* a message of 1 MiB with its metadata */
-
 static const struct source_option options[] = {
     {"credentials", "JSON with AccessKeyId, SecretAccessKey and optionally SessionToken", true},
     {"region", "region for signatures, if the host name does not contain it", false},
@@ -19,22 +17,22 @@ static const struct source_option options[] = {
     {0},
 };
 
+static bool check_names(struct source_context *context, struct source_names names) {
+    for (size_t i = 0; i < names.count; i++)
+        if (!sqs_check_fifo_fits(context, names.items[i]))
+            return false;
+    return true;
+}
+
 static bool check(struct source_context *context) {
     uint64_t seconds;
     if (context->config->group != NULL)
         return source_fail(context, "SQS has no consumer groups");
     if (source_option(context->config, "credentials") == NULL)
         return source_fail(context, "the option credentials must name a secret");
-    return sqs_endpoint_check(context) && sqs_visibility_timeout(context, &seconds);
-}
-
-/* A message that cannot be stored whole stays in SQS, where it would block its group. */
-static bool check_fifo_fits(struct source_context *context, const struct sqs_queue *q) {
-    return context->value_bytes_max >= STORED_BYTES_MAX || !sqs_name_is_fifo(span_str(q->name)) ||
-           source_fail(
-               context,
-               "%s is a FIFO queue, which needs a log with a segment-bytes of at least 4M: a message of more than about %zu KiB would block its group",
-               q->name, context->value_bytes_max / 1024);
+    return sqs_endpoint_check(context) && sqs_visibility_timeout(context, &seconds) &&
+           check_names(context, context->config->dead) &&
+           check_names(context, context->config->live);
 }
 
 static bool probe(struct source_context *context, struct source_report *report) {
@@ -44,7 +42,7 @@ static bool probe(struct source_context *context, struct source_report *report) 
     struct sqs_queues *list = mem_alloc(sizeof *list);
     bool ok = sqs_queues_discover(client, context, list);
     for (struct sqs_queue *q = list->items; ok && q < list->items + list->count; q++) {
-        ok = sqs_queue_count(client, q) && check_fifo_fits(context, q);
+        ok = sqs_queue_count(client, q) && sqs_check_fifo_fits(context, q->name);
         source_report_topic(report, span_str(q->name), q->is_live, q->messages);
         if (!q->is_live && q->has_redrive_policy)
             source_report_note(
@@ -54,7 +52,7 @@ static bool probe(struct source_context *context, struct source_report *report) 
     }
     if (ok && list->unmatched != NULL)
         source_report_note(report, true, "No queue matches %s.", list->unmatched);
-    if (ok && context->value_bytes_max < STORED_BYTES_MAX)
+    if (ok && context->value_bytes_max < SQS_STORED_BYTES_MAX)
         source_report_note(
             report, true,
             "With this log's segment size, a message of more than about %zu KiB stays in SQS.",

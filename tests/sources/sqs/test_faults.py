@@ -111,6 +111,18 @@ def test_concurrent_polls_share_a_budget_of_messages(nixie, broker, proxy):
     nixie.wait(collected=150)
 
 
+def test_a_fifo_queue_on_small_segments_is_refused_without_a_connection_test(start, tmp_path, broker):
+    nixie = Collector(start, tmp_path, broker, "--payload-max", "64K", "--segment-bytes", "2M")
+    fifo = broker.declare(broker.dlq + ".fifo")
+    for kind in "dead", "live":
+        reply = nixie.request("PUT", "/sources/orders?probe=false", nixie.definition(**{kind: [fifo]}))
+        assert reply.status == 422 and b"would block its group" in reply.body
+    broker.put(broker.dlq, numbered(1))
+    nixie.call("PUT", "/sources/orders?probe=false", nixie.definition(dead=[broker.dlq + "*"]))
+    nixie.wait(collected=1)
+    eventually(lambda: "would block its group" in str(nixie.status()["warning"]))
+
+
 def test_small_segments_get_a_warning_and_no_fifo_queue(start, tmp_path, broker):
     for size, warns in ("2M", True), ("4M", False):
         nixie = Collector(start, tmp_path, broker, "--payload-max", "64K", "--segment-bytes", size)
