@@ -91,6 +91,7 @@ core_sources += files(
   'shared/sqs_export.c',
   'shared/story.c',
   'shared/subject.c',
+  'shared/topology.c',
   'shared/ticker.c',
   'shared/verb.c',
   'shared/yaml.c',

@@ -192,7 +192,7 @@ def test_a_backoff_of_another_kind(own, write):
     ("queues:", "1: queues is required"),
     ("[1]", "1: queues is required"),
     ("queues: [a]", "1: queues must map"),
-    ("queues: {}\nversion: 1", "2: version is not known: the only top-level keys are queues and sources"),
+    ("queues: {}\nversion: 1", "2: version is not known: the only top-level keys are queues, sources and topology"),
     ("queues:\n  a: 1", "2: a: must be a mapping of policy settings"),
     ("queues:\n  a:\n    max_retries: 0", "3: a: max_retries must be a whole number from 1 to 250"),
     ("queues:\n  a:\n\n    max_retires: 3", "4: a: max_retires is not recognized"),

@@ -227,6 +227,18 @@ def test_a_snapshot_inherits_the_mask(bench):
     assert "4111" not in message["payload"]
 
 
+def test_retention_and_snapshots_inherit_later_masks(bench):
+    s = bench.subscription()
+    retain(s.topic, 600)
+    snapshot = snapshot_of(s)
+    s.publish('{"card": "4111"}')
+    s.configure(mask=["payload.card"])
+    retain(s.topic, 1200)
+    for kind, name in ("retention", s.topic.name), ("snapshot", snapshot):
+        [message] = bench.api.queue(f"//shop/{kind}:{name.rpartition('/')[2]}").all()
+        assert "4111" not in message["payload"]
+
+
 def test_a_snapshot_needs_access_to_the_topic(start):
     server = start("--token", SERVER_TOKEN)
     admin = ApiClient(server, token=SERVER_TOKEN)
@@ -268,10 +280,9 @@ def test_a_dump_has_the_retention_but_no_snapshots(start):
     s = source.subscription(filter="attributes:k")
     retain(s.topic, 600)
     snapshot_of(s)
-    definitions, policies = source.cli("dump", "--rabbitmq"), source.cli("dump")
-    assert "snapshot:" not in definitions + policies
-    target.cli("import-rabbitmq", "-", stdin=definitions)
-    target.cli("apply", "-", "--yes", stdin=policies)
+    dump = source.cli("dump", "--all")
+    assert "snapshot:" not in dump + source.cli("dump", "--rabbitmq")
+    target.cli("apply", "-", "--yes", stdin=dump)
     copy = target.rpc.call("GetSubscription", name=s.name)
     assert (copy["filter"], copy["topic_message_retention_duration"]) == ("attributes:k", 600)
 

@@ -276,4 +276,7 @@ def test_settings_survive_a_kill_and_an_export(start, tmp_path):
     assert b"source_vhost" not in cli(copy, "import-rabbitmq", "-", stdin=cli(server, "dump", "--rabbitmq"))
     cli(copy, "apply", "-", "--yes", stdin=cli(server, "dump"))
     assert state(copy) == expected
-    assert cli(server, "apply", "-", "--dry-run", stdin=cli(server, "dump")) == b""
+    other = start(data=tmp_path / "other")
+    cli(other, "apply", "-", "--yes", stdin=cli(server, "dump", "--all"))
+    assert state(other) == expected
+    assert cli(server, "apply", "-", "--dry-run", stdin=cli(server, "dump", "--all")) == b""

@@ -7,6 +7,7 @@
 #include "cli/remote.h"
 #include "cli/shared/policy_file.h"
 #include "cli/shared/sources.h"
+#include "cli/shared/topology.h"
 #include "cli/text.h"
 
 #include "base/mem.h"
@@ -16,6 +17,7 @@
 #include "model/rabbitmq/exchange.h"
 #include "model/source_record.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -31,7 +33,7 @@ struct apply {
     char (*etags)[ETAG_MAX]; /* of each entry as it was shown; empty: none */
     bool was_confirmed;      /* a person reviewed the differences */
     size_t created, changed;
-    size_t sources_changed;
+    size_t sources_changed, topology_changed;
     struct out out;
     const char *reason;
 };
@@ -197,12 +199,23 @@ static void print_page(const struct json *item) {
     buf_release(&line);
 }
 
+static void print_topology(const struct json *counts) {
+    out_line(span_str("topology:"));
+    for (size_t i = 0; i < json_count(counts); i++) {
+        struct span section = json_name_at(counts, i);
+        (void)printf("  %.*s: %" PRId64 " to create or change\n", (int)section.n,
+                     (const char *)section.p, json_integer(json_member_at(counts, i)));
+    }
+}
+
 static void print_item(struct apply *a, const struct buf *text) {
     struct json *item = json_parse(buf_span(text), &(struct json_error){0});
-    if (a->cli->format == FORMAT_TABLE)
-        print_page(item);
-    else
+    if (a->cli->format != FORMAT_TABLE)
         out_item(&a->out, item);
+    else if (json_get(item, "topology") != NULL)
+        print_topology(json_get(item, "topology"));
+    else
+        print_page(item);
     json_free(item);
 }
 
@@ -363,6 +376,25 @@ static int compare_sources(struct apply *a) {
     return -1;
 }
 
+static int compare_topology(struct apply *a) {
+    if (a->file.topology == NULL)
+        return -1;
+    struct buf text;
+    struct json_writer w;
+    buf_init(&text, TEXT_BYTES_MAX);
+    json_writer_init(&w, &text);
+    json_begin(&w, '{');
+    json_name(&w, "topology");
+    json_begin(&w, '{');
+    int code = topology_compare(a->remote, &a->file, &w, &a->topology_changed);
+    json_end(&w, '}');
+    json_end(&w, '}');
+    if (a->topology_changed > 0)
+        print_item(a, &text);
+    buf_release(&text);
+    return code;
+}
+
 static int compare_all(struct apply *a) {
     struct remote *r = a->remote;
     for (size_t i = 0; i < a->file.count; i++) {
@@ -382,7 +414,8 @@ static int compare_all(struct apply *a) {
         a->created += a->stands[i] == STAND_NEW;
         a->changed += a->stands[i] == STAND_OTHER;
     }
-    return compare_sources(a);
+    int code = compare_sources(a);
+    return code < 0 ? compare_topology(a) : code;
 }
 
 /* -- doing it -------------------------------------------------------------------------------- */
@@ -409,9 +442,15 @@ static int pass(struct apply *a, bool is_last, size_t *ret_done) {
     return worst;
 }
 
+static int put_topology(struct apply *a, enum topology_phase phase) {
+    return a->topology_changed > 0 ? topology_apply(a->remote, &a->file, phase, a->reason) : -1;
+}
+
 static int put_all(struct apply *a) {
     size_t wanted = a->created + a->changed, done = 0, n;
-    int code = -1;
+    int code = put_topology(a, TOPOLOGY_BEFORE_QUEUES);
+    if (code >= 0)
+        return code;
     do {
         int failed = pass(a, false, &n);
         code = code < 0 ? failed : code;
@@ -419,7 +458,9 @@ static int put_all(struct apply *a) {
     } while (n > 0 && done < wanted);
     int failed = pass(a, true, &n);
     code = code < 0 ? failed : code;
-    done += n;
+    done += n + (a->topology_changed > 0);
+    if (code < 0)
+        code = put_topology(a, TOPOLOGY_AFTER_QUEUES);
     /* Sources come last, so that their first records meet the new policies. */
     for (size_t i = 0; code < 0 && a->sources_changed > 0 && i < json_count(a->file.sources); i++) {
         code = source_put(a->remote, (const char *)json_name_at(a->file.sources, i).p,
@@ -433,8 +474,9 @@ static int put_all(struct apply *a) {
 
 static int ask(const struct apply *a) {
     char question[128];
-    (void)snprintf(question, sizeof question, "Create %zu queues, change %zu%s?", a->created,
-                   a->changed, a->sources_changed > 0 ? ", and apply the sources" : "");
+    (void)snprintf(question, sizeof question, "Create %zu queues, change %zu%s%s?", a->created,
+                   a->changed, a->topology_changed > 0 ? ", apply the topology" : "",
+                   a->sources_changed > 0 ? ", and apply the sources" : "");
     return ask_yes(a->cli, question);
 }
 
@@ -448,7 +490,7 @@ static int run(struct apply *a, bool is_sure, bool is_dry_run) {
     if (a->file.sources != NULL)
         cli_note(a->cli, "sources: %zu to create or change, %zu unchanged", a->sources_changed,
                  json_count(a->file.sources) - a->sources_changed);
-    if (a->created + a->changed + a->sources_changed == 0 || is_dry_run)
+    if (a->created + a->changed + a->sources_changed + a->topology_changed == 0 || is_dry_run)
         return CLI_DONE;
     a->was_confirmed = !is_sure;
     code = is_sure ? -1 : ask(a);
@@ -497,7 +539,8 @@ const struct command apply_command = {
         "The file is YAML. The top-level key queues maps queue names to policies. Omitted settings are\n"
         "reset to their defaults; queues that are not listed are unaffected. The command shows the\n"
         "differences and asks for confirmation before applying them. The key sources maps source names to\n"
-        "definitions; it needs the admin role, and connections are not tested.\n",
+        "definitions; it needs the admin role, and connections are not tested. The key topology, which\n"
+        "nixie dump --all writes, also needs that role.\n",
     .examples =
         "  nixie apply queues.yaml\n"
         "  nixie apply queues.yaml --dry-run\n"

@@ -6,6 +6,7 @@
 #include "cli/remote.h"
 #include "cli/shared/queue_walk.h"
 #include "cli/shared/sources.h"
+#include "cli/shared/topology.h"
 #include "cli/shared/yaml.h"
 #include "cli/text.h"
 
@@ -35,24 +36,27 @@ static bool print(void *ctx, const struct json *queue) {
         buf_add_str(&text, "    protocols:\n");
         yaml_add_object(protocols, 6, &text);
     }
-    d->has_topology |=
-        json_is(json_get(queue, "amqp"), JSON_OBJECT) || json_get(protocols, "pubsub") != NULL;
+    d->has_topology |= json_is(json_get(queue, "amqp"), JSON_OBJECT) ||
+                       json_get(protocols, "pubsub") != NULL ||
+                       json_get(protocols, "servicebus") != NULL;
     (void)fwrite(text.p, 1, text.n, stdout);
     buf_release(&text);
     return true;
 }
 
-static int dump_policies(struct remote *r, char **queues) {
+static int dump_policies(struct remote *r, char **queues, bool with_topology) {
     struct dump d = {0};
     int code = queue_walk_named(r, queues, print, &d);
     if (code < 0 && d.queues == 0)
         (void)puts("queues: {}");
     if (code < 0)
         code = sources_dump(r, queues);
+    if (code < 0 && with_topology)
+        return topology_dump(r);
     if (code < 0 && d.has_topology)
         cli_note(
             r->cli,
-            "exchanges, bindings and pattern policies are not included: export them with nixie dump --rabbitmq");
+            "exchanges, bindings and pattern policies are not included: nixie dump --all adds them");
     return code;
 }
 
@@ -86,10 +90,13 @@ static int dump_rabbitmq(struct remote *r, const char *vhost) {
     return -1;
 }
 
-static bool is_rabbitmq;
+static bool is_all, is_rabbitmq;
 static const char *only_vhost;
 
 static const struct option_spec options[] = {
+    {.name = "all",
+     .flag = &is_all,
+     .help = "also export vhosts, topics, subscriptions with their rules, and pattern policies"},
     {.name = "rabbitmq",
      .flag = &is_rabbitmq,
      .help = "export exchanges, queues, bindings and pattern policies as RabbitMQ definitions"},
@@ -104,22 +111,25 @@ static const struct option_spec options[] = {
 static int run_dump(struct cli *cli, char **args) {
     if (is_rabbitmq && args[0] != NULL)
         return cli_usage_error(cli, "--rabbitmq writes all queues, or those of a vhost");
+    if (is_all && (is_rabbitmq || args[0] != NULL))
+        return cli_usage_error(cli, "--all cannot be combined with queues or --rabbitmq");
     if (only_vhost != NULL && !is_rabbitmq)
         return cli_usage_error(cli, "--vhost requires --rabbitmq");
     struct remote *r = cli->remote;
-    int code = is_rabbitmq ? dump_rabbitmq(r, only_vhost) : dump_policies(r, args);
+    int code = is_rabbitmq ? dump_rabbitmq(r, only_vhost) : dump_policies(r, args, is_all);
     return out_check(cli, code < 0 ? CLI_DONE : code);
 }
 
 const struct command dump_command = {
     .name = "dump",
     .summary = "Export queue policies as a file for nixie apply",
-    .usage = "[QUEUE... | --rabbitmq] [options]",
+    .usage = "[QUEUE... | --all | --rabbitmq] [options]",
     .help =
         "Policies are written as YAML regardless of --output. Alert secrets are masked as ***, which tells\n"
         "nixie apply to keep the existing secret. Sources are included for the admin role.\n",
     .examples = "  nixie dump > queues.yaml\n"
                 "  nixie dump emails\n"
+                "  nixie dump --all > server.yaml\n"
                 "  nixie dump --rabbitmq > definitions.json\n",
     .args_max = -1,
     .options = options,

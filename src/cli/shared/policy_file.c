@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "cli/input.h"
+#include "cli/shared/topology.h"
 #include "cli/text.h"
 #include "model/policy/protocol_settings.h"
 #include "model/rabbitmq/rabbitmq_policy.h"
@@ -73,9 +74,14 @@ static bool check_top(void *ctx, const char *name, const struct json *v) {
         r->file->sources = v;
     else if (strcmp(name, "sources") == 0)
         say(r, r->file->yaml.nodes[node].line, NULL, name, "must map source names to definitions");
+    else if (strcmp(name, "topology") == 0 && topology_is_valid(v))
+        r->file->topology = v;
+    else if (strcmp(name, "topology") == 0)
+        say(r, r->file->yaml.nodes[node].line, NULL, name,
+            "may contain only the lists vhosts, policies, exchanges, bindings, nixie_policies and nixie_bindings");
     else if (strcmp(name, "queues") != 0)
         say(r, r->file->yaml.nodes[node].line, NULL, name,
-            "is not known: the only top-level keys are queues and sources");
+            "is not known: the only top-level keys are queues, sources and topology");
     return true;
 }
 
@@ -84,7 +90,7 @@ static void read_all(struct reading *r) {
     if (json_is(root, JSON_OBJECT))
         (void)json_each(root, check_top, r);
     r->queues = yaml_member(&r->file->yaml, 0, span_str("queues"));
-    if (queues == NULL && r->file->sources != NULL)
+    if (queues == NULL && (r->file->sources != NULL || r->file->topology != NULL))
         return;
     if (!json_is(queues, JSON_OBJECT)) {
         say(r, r->file->yaml.nodes[r->queues].line, NULL, "queues",

@@ -1,0 +1,23 @@
+/* The key `topology` of a policy file: the sections of GET /definitions other than the queues. One thread.
+ *
+ * A function that returns int gives -1, or the exit code after an error message. */
+#pragma once
+
+#include "cli/remote.h"
+#include "cli/shared/policy_file.h"
+
+/* Prints the server's topology as YAML. */
+int topology_dump(struct remote *r);
+
+/* True for an object that has only known sections, each of them a list. */
+bool topology_is_valid(const struct json *topology);
+
+/* Validates the file's topology without changing anything. Writes the number of objects to create or change in each
+ * section into the open object `w`, and their sum to *ret_count. */
+int topology_compare(struct remote *r, const struct policy_file *file, struct json_writer *w,
+                     size_t *ret_count);
+
+/* Queues can refer to vhosts and topics, and bindings need the queues. */
+enum topology_phase { TOPOLOGY_BEFORE_QUEUES, TOPOLOGY_AFTER_QUEUES };
+int topology_apply(struct remote *r, const struct policy_file *file, enum topology_phase phase,
+                   const char *reason);

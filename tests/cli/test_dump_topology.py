@@ -1,0 +1,54 @@
+"""nixie dump --all and nixie apply reproduce a server's topics, subscriptions and pattern policies."""
+import pytest
+import yaml
+from clitools import Cli
+
+from lib.client import Client
+
+
+@pytest.fixture
+def source(start, tmp_path):
+    server = start()
+    client = Client(server)
+    rules = [{"name": "large", "sql": "amount > 100"}]
+    for path, body in [
+            ("/vhosts/shop%2Feu", {"client_x_death": "read"}),
+            ("/policies/limit", {"pattern": "^eu", "definition": {"max-length": 5}}),
+            ("/topics/orders", {"idempotency_window_seconds": 60}),
+            ("/topics/orders/subscriptions/eu", {"routing_keys": ["eu.#", "no"], "filter": "attributes:k"}),
+            ("/topics/orders/subscriptions/large", {"rules": rules}),
+            ("/topics/%2F%2Fshop%252Feu%2Fevents", {"type": "headers"}),
+            ("/topics/%2F%2Fshop%252Feu%2Fevents/subscriptions/%2F%2Fshop%252Feu%2Fall", {"headers": {"n": 1.5, "s": "1"}}),
+            ("/queues/failing", {"dead_letter_topic": "orders"})]:
+        reply = client.put(path, body)
+        assert reply.status == 201, reply
+    return Cli(f"http://{server.host}:{server.port}", tmp_path)
+
+
+@pytest.fixture
+def target(start, tmp_path):
+    server = start(data=tmp_path / "target")
+    return Cli(f"http://{server.host}:{server.port}", tmp_path)
+
+
+def test_dump_and_apply_reproduce_the_topology(source, target):
+    dump = source.run("dump", "--all").stdout
+    [*_, planned] = target.ok("apply", "-", "--dry-run", stdin=dump.encode())
+    assert planned["topology"] == {"vhosts": 1, "policies": 1, "exchanges": 2, "bindings": 4}
+    assert target.run("dump").stdout == "queues: {}\n"
+    target.ok("apply", "-", "--yes", stdin=dump.encode())
+    for option in "--all", "--rabbitmq":
+        assert target.run("dump", option).stdout == source.run("dump", option).stdout
+    assert target.ok("apply", "-", "--yes", stdin=dump.encode()) == []
+    assert list(yaml.safe_load(source.run("dump").stdout)) == ["queues"]  # released versions refuse other keys
+
+
+@pytest.mark.parametrize("topology, error", [
+    ({"exchanges": [{"name": "orders", "type": "fanout"}]}, "already exists with a different type"),
+    ({"bindings": [{"source": "orders", "destination": "typo", "destination_type": "queue"}]}, "there is no such queue"),
+    ({"topics": []}, "topology")])
+def test_a_faulty_topology_applies_nothing(source, topology, error):
+    before = source.run("dump", "--all").stdout
+    file = yaml.safe_dump({"queues": {"new": {}}, "topology": topology})
+    assert error in source.fails(1, "apply", "-", "--yes", stdin=file.encode())
+    assert source.run("dump", "--all").stdout == before
