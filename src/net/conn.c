@@ -293,9 +293,12 @@ static bool receive_forwarded(struct conn *c, struct span *raw) {
     free(c->forwarded);
     c->forwarded = NULL;
     c->may_be_forwarded = false;
-    if (!is_authentic)
+    char ack = FORWARDED_ACK; /* the send buffer of a new socket always has room */
+    bool ok = is_authentic &&
+              uv_try_write((uv_stream_t *)&c->tcp, &(uv_buf_t){.base = &ack, .len = 1}, 1) == 1;
+    if (!ok)
         conn_close(c, CLOSE_PROTOCOL);
-    return is_authentic && raw->n > 0;
+    return ok && raw->n > 0;
 }
 
 static void receive(struct conn *c, struct span raw) {

@@ -1,9 +1,11 @@
 /* The header in which a standby passes a client's address to the leader. It precedes the client's bytes, and so
- * any TLS handshake. Its first byte is zero, which starts no HTTP, AMQP or TLS stream. Any thread. */
+ * any TLS handshake. Its first byte is zero, which starts no HTTP, AMQP or TLS stream. The leader answers an
+ * authentic header with FORWARDED_ACK. Any thread. */
 #pragma once
 
 #include <stdbool.h>
 
+#define FORWARDED_ACK 0 /* one byte, which starts no reply of those protocols */
 #define FORWARDED_KEY_DIGITS 32
 #define FORWARDED_ADDRESS_BYTES 56
 

@@ -1,9 +1,12 @@
 /* The socket to the leader, beside the client's connection:
  *
- *     WAITING --> CONNECTING --> OPEN --> CLOSING --> freed
- *        ^             |                     ^ |
- *        |             +--- not reached -----+ |
- *        +------ the client is still there ----+
+ *     WAITING --> CONNECTING --> VERIFYING --> OPEN --> CLOSING --> freed
+ *        ^             |             |                     ^ |
+ *        |             +-------------+--- not reached -----+ |
+ *        +------------- the client is still there -----------+
+ *
+ * VERIFYING waits for the leader to acknowledge its key (net/forwarded.h). A process that has restarted at the same address
+ * has another key, and a frozen one does not answer, so their clients can still go to the next leader.
  *
  * Invariants:
  * R1 What a client sends is not taken out of its conn before the state is OPEN.
@@ -32,7 +35,7 @@ struct passage {
     struct passage *next, **link;
     struct conn *client; /* NULL: gone, or nothing but its last output is left */
     int64_t until;       /* it waits */
-    enum { WAITING, CONNECTING, OPEN, CLOSING } state;
+    enum { WAITING, CONNECTING, VERIFYING, OPEN, CLOSING } state;
     unsigned attempt;           /* the destination's */
     bool is_shut;               /* the leader gets no more */
     bool leader_ended;          /* it sends no more */
@@ -271,6 +274,31 @@ static bool send_client_address(struct passage *p) {
     return uv_try_write((uv_stream_t *)&p->leader, &all, 1) == (int)sizeof header;
 }
 
+static void open_passage(struct passage *p) {
+    p->state = OPEN;
+    conn_set_deadline(p->client, 0);
+    uv_read_start((uv_stream_t *)&p->leader, on_alloc, on_read);
+    conn_resume(p->client);
+    pass_end(p);
+}
+
+static void on_verified(uv_stream_t *stream, ssize_t n, const uv_buf_t *b) {
+    struct passage *p = stream->data;
+    if (n > 0) {
+        size_t ack_bytes =
+            b->base[0] == FORWARDED_ACK; /* a server at its limit may refuse at once */
+        if ((size_t)n > ack_bytes)
+            conn_write(p->client, span_of(b->base + ack_bytes, (size_t)n - ack_bytes));
+        uv_read_stop(stream);
+        open_passage(p);
+    } else if (n < 0 && p->relay->heard_ms != 0) {
+        p->relay->awaits_report = true;
+        close_leader(p);
+    } else if (n < 0) {
+        end(p, CLOSE_PEER);
+    }
+}
+
 static void on_connected(uv_connect_t *request, int status) {
     struct passage *p = request->data;
     if (p->state == CLOSING)
@@ -289,11 +317,13 @@ static void on_connected(uv_connect_t *request, int status) {
         return;
     }
     r->connecting--;
-    p->state = OPEN;
-    conn_set_deadline(p->client, 0);
-    uv_read_start((uv_stream_t *)&p->leader, on_alloc, on_read);
-    conn_resume(p->client);
-    pass_end(p);
+    if (r->key[0] == '\0') {
+        open_passage(p);
+    } else {
+        p->state = VERIFYING;
+        set_deadline(p);
+        uv_read_start((uv_stream_t *)&p->leader, on_alloc, on_verified);
+    }
     if (r->leader.is_down) {
         r->leader.is_down = false;
         start_all(r);
@@ -482,7 +512,7 @@ void relay_to(struct relay *r, const char *address) {
     for (struct passage *p = r->passages; p != NULL; p = p->next) {
         if (p->state == OPEN)
             end(p, CLOSE_SHUTDOWN);
-        else if (p->state == CONNECTING)
+        else if (p->state == CONNECTING || p->state == VERIFYING)
             close_leader(p);
     }
 }
