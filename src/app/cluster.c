@@ -43,9 +43,10 @@ struct cluster {
     bool has_read_all; /* once, since the start */
     struct replica replica;
     struct loop_timer due;
-    uint64_t leader_told; /* whose doors were told */
-    int64_t won_ms;       /* since when it leads */
-    int64_t resigned_ms;  /* when it asked another node to lead; 0 = it did not */
+    uint64_t leader_told;   /* whose doors were told */
+    int64_t won_ms;         /* since when it leads */
+    uint64_t full_position; /* the end of its log when the disk became full; 0 while it has room */
+    int64_t resigned_ms;    /* when it asked another node to lead; 0 = it did not */
 };
 
 /* -- starting -------------------------------------------------------------------------------- */
@@ -226,6 +227,10 @@ enum cluster_role cluster_turn(struct cluster *c) {
     int64_t offset = r->node.judge.next;
     enum node_event event = replica_turn(r, &next);
     c->has_read_all |= r->node.is_at_end;
+    if (!r->node.report.is_full)
+        c->full_position = 0;
+    else if (c->full_position == 0)
+        c->full_position = log_end(r->log);
     if (!c->has_read_all && r->node.judge.next != offset)
         c->read_ms = clock_awake_ms();
     if (next.is_busy)
@@ -396,7 +401,8 @@ void cluster_look(const struct cluster *c, struct cluster_view *ret) {
 /* When all disks are full, the largest one must lead: the others may have no reserve left for consumers. */
 static bool can_take_over(const struct node *n, const struct node_peer *p) {
     bool has_more_room =
-        !p->report.is_full || (n->report.is_full && p->report.capacity > n->report.capacity);
+        !p->report.is_full ||
+        (n->report.is_full && p->report.capacity >= n->report.capacity + n->judge.segment_bytes);
     return p->sender != n->me && !node_is_away(n, p) && has_more_room && !p->report.is_incomplete;
 }
 
@@ -418,6 +424,17 @@ static const char *closest(const struct node *n) {
 
 bool cluster_has_successor(const struct cluster *c) {
     return closest(&c->replica.node) != NULL;
+}
+
+/* A report from before the records that filled this disk does not show whether they fit on the other. */
+bool cluster_has_room_elsewhere(const struct cluster *c) {
+    const struct node *n = &c->replica.node;
+    for (const struct node_peer *p = n->peers; p < n->peers + NODES_MAX && p->sender != 0; p++) {
+        if (c->full_position != 0 && can_take_over(n, p) &&
+            (p->report.is_full || p->report.position >= c->full_position))
+            return true;
+    }
+    return false;
 }
 
 void cluster_say_cut_off(struct cluster *c, bool is_cut_off) {

@@ -43,6 +43,8 @@ void cluster_look(const struct cluster *c, struct cluster_view *ret);
 
 /* Whether another node could lead now: it is there, and has room. */
 bool cluster_has_successor(const struct cluster *c);
+/* True if this node's disk is full, and a node that can take over has more room. */
+bool cluster_has_room_elsewhere(const struct cluster *c);
 /* Of a node that stands by. */
 void cluster_say_cut_off(struct cluster *c, bool is_cut_off);
 /* The name of a node whose clients can't reach this one, which has led for a while; NULL: there is none. */

@@ -24,7 +24,7 @@ const char *leadership_successor(struct leadership *l, const struct cluster *c, 
         l->yields_until = now + YIELD_MS;
         return cut_off;
     }
-    if (is_full && cluster_has_successor(c))
+    if (is_full && cluster_has_room_elsewhere(c))
         return "";
     const char *requester = l->is_preferred ? NULL : cluster_lead_requester(c);
     if (requester != NULL)

@@ -4,6 +4,7 @@ import http.client
 import json
 import pathlib
 import re
+import select
 import signal
 import socket
 import ssl
@@ -209,6 +210,20 @@ def test_a_standby_does_not_lead_until_the_log_fits_on_its_disk(join, tmp_path):
     assert_delivers(standby)
 
 
+def test_equally_full_disks_keep_their_leader(join):
+    leader, standby = join("--data-max-bytes", "24M"), join("--data-max-bytes", "24M")
+    wait_until(lambda: [n["incomplete"] for n in request(leader, "/cluster")[1]["nodes"]] == [False, False], "a successor")
+    standby.process.send_signal(signal.SIGSTOP)  # its last report still says that it has room
+    try:
+        fill(leader)
+        wait_until(lambda: "the disk is full" in leader.stderr(), "the leader looks for a successor")
+    finally:
+        standby.process.send_signal(signal.SIGCONT)
+    wait_until(lambda: [n["full"] for n in request(standby, "/cluster")[1].get("nodes", [])] == [True, True], "both report a full disk")
+    assert "hands over" not in leader.stderr() and not standby.epochs()
+    assert_delivers(standby)
+
+
 def test_the_largest_of_the_full_disks_leads(join):
     large, small = join("--data-max-bytes", "32M"), join("--data-max-bytes", "24M")
     fill(large)
@@ -264,6 +279,23 @@ def test_a_waiting_client_is_not_relayed_to_the_restarted_leader(join):
         # Like a restarted node before the election, this socket accepts connections and does not answer.
         with socket.create_server(("127.0.0.1", leader.port)):
             assert waiting.getresponse().status == 201
+
+
+def test_clients_outlast_a_leader_that_restarted_unnoticed(join):
+    leader, standby = join(), join()
+    leader.kill()
+    # A restarted node accepts connections. It is silent while it starts, and then refuses the previous process's key.
+    with socket.create_server(("127.0.0.1", leader.port)) as restarted, contextlib.ExitStack() as stack:
+        clients, relayed = [], []
+        for _ in "silent", "refused":
+            client = stack.enter_context(contextlib.closing(http.client.HTTPConnection("127.0.0.1", standby.port, timeout=30)))
+            client.request("POST", "/queues/q/messages", json.dumps({"payload": "x"}))
+            clients.append(client)
+            if restarted in select.select([restarted, client.sock], [], [], 30)[0]:  # unless the election is over
+                relayed.append(stack.enter_context(restarted.accept()[0]))
+        for connection in relayed[1:]:
+            connection.close()
+        assert [client.getresponse().status for client in clients] == [201, 201]
 
 
 def test_a_stopping_leader_does_not_wait_for_clients(join):
