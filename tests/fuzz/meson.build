@@ -45,6 +45,7 @@ fuzz_targets = [
   'servicebus_source',
   'servicebus_admin',
   'servicebus_config',
+  'servicebus_management',
   'session',
   'settings_file',
   'source',
@@ -63,6 +64,7 @@ fuzz_sources = {
   'amqp_session': sim_disk + files('amqp_conn.c'),
   'follow': sim_disk,
   'frames': sim_disk,
+  'servicebus_management': sim_disk,
   'session': sim_world,
   'json': ['jansson_oracle.c'],
 }
