@@ -1,6 +1,6 @@
 // Scenarios with an external broker.
 import assert from 'node:assert/strict';
-import { eventually } from '../browser.mjs';
+import { PHONE, eventually } from '../browser.mjs';
 
 export async function addPauseRemove(ui, api, { broker, topic, produce }) {
   await ui.open('sources?do=add');
@@ -61,4 +61,12 @@ export async function clusterNodes(ui, api) {
   await eventually(() => api.get('/readyz'));
   await ui.open('server');
   await ui.sees(/Server 1 node Nixie \d.*Disk.*Nodes.*first .*Leader/);
+  const cluster = await api.get('/cluster');
+  const nodes = cluster.nodes.map((node) => ({ ...node, full: true, behind_bytes: 123456789 }));
+  await ui.page.route('**/cluster', (route) => route.fulfill({ json: { ...cluster, nodes } }));
+  await ui.page.setViewportSize(PHONE);
+  await ui.page.reload();
+  await ui.sees(/Disk full/);
+  const isCutOff = (elements) => elements.some((element) => element.scrollWidth > element.clientWidth);
+  assert.equal(await ui.page.locator('.table, td').evaluateAll(isCutOff), false);
 }

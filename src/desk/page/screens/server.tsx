@@ -62,7 +62,7 @@ const View = ({ server, config, cluster }: Loaded<typeof load>) => (
                 </>
               ),
             },
-            { title: 'State', cell: (node) => <NodeBadge {...node} /> },
+            { title: 'State', className: 'badges', cell: (node) => <NodeBadge {...node} /> },
             { title: 'Lag', className: 'number', cell: (node) => bytes(node.behind_bytes) },
             { title: 'Version', className: 'wide', cell: (node) => node.version },
           ]}
