@@ -12,6 +12,7 @@ import tempfile
 import threading
 import time
 from collections.abc import Callable
+from typing import Any
 
 PAYLOAD_BYTES = 256
 TICKS = os.sysconf("SC_CLK_TCK")
@@ -108,6 +109,7 @@ class Listening(Server):
                 words = line.decode().split()
                 if words[:2] == ["listening", "http"]:
                     self.address = words[2]
+                    self.port = int(self.address.rpartition(":")[2])
                     return process
         finally:
             reader.cancel()
@@ -211,6 +213,17 @@ def load(server, command, mode, connections, messages, batch=None, seconds=None,
     return result
 
 
+def run_cycles(build: pathlib.Path, protocol: str, port: int | str, **options: object) -> dict[str, Any]:
+    """Runs the generator bench/cycles and returns its report."""
+    command = [str(build / "bench/cycles"), protocol, str(port)]
+    for name, value in options.items():
+        command += [f"--{name}", str(value)]
+    done = subprocess.run(command, capture_output=True, text=True, errors="replace")
+    if done.returncode != 0:
+        raise Trouble(f"{' '.join(command)}: {done.stderr.strip() or f'status {done.returncode}'}")
+    return json.loads(done.stdout)
+
+
 def probe(settings, payload, count, mib):
     """What the disk does by itself, in a file allocated as the log allocates its own."""
     command = [settings.build / "bench" / "fsync_probe", "--dir", settings.dir, "--bytes", str(payload), "--count", str(count),
@@ -218,9 +231,9 @@ def probe(settings, payload, count, mib):
     return json.loads(subprocess.run(command, check=True, capture_output=True, text=True).stdout)
 
 
-def settle_down(server):
+def settle_down(server, seconds_max=20):
     """Until the process uses next to no processor time."""
-    for _ in range(100):
+    for _ in range(5 * seconds_max):
         before = server.cpu_seconds()
         time.sleep(0.2)
         if server.cpu_seconds() - before < 0.01:

@@ -1,17 +1,28 @@
-# Programs of `make bench`: NAME here is NAME.c.
-bench_programs = [
-  'amqp1_load',
-  'dead',
-  'fsync_probe',
-  'kafka_probe',
-  'null_peer',
-  'pubsub_load',
-  'redis_peer',
-  'sqs_load',
-]
+# Programs of `make bench`, and their sources.
+bench_programs = {
+  'cycles': [
+    'cycles/amqp.c',
+    'cycles/amqp1.c',
+    'cycles/cycle.c',
+    'cycles/http.c',
+    'cycles/main.c',
+    'cycles/nats.c',
+    'cycles/pipeline.c',
+    'cycles/pubsub.c',
+    'cycles/redis.c',
+    'cycles/sqs.c',
+    'cycles/turns.c',
+    'resp.c',
+  ],
+  'dead': ['dead.c'],
+  'fsync_probe': ['fsync_probe.c'],
+  'kafka_probe': ['kafka_probe.c'],
+  'null_peer': ['null_peer.c'],
+  'redis_peer': ['redis_peer.c', 'resp.c'],
+}
 
-foreach name : bench_programs
-  executable(name, name + '.c',
+foreach name, sources : bench_programs
+  executable(name, sources,
     dependencies: nixie_core_dep,
     override_options: ['b_lto=false'],
     link_args: as_they_are,

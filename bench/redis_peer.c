@@ -5,6 +5,8 @@
  * Batch modes send the B XADDs of a batch pipelined in one write, then one XREADGROUP COUNT B, then one XACK of B ids.
  *
  * The server's durability is its own configuration (bench/run starts it with appendfsync always). */
+#include "resp.h"
+
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "cli/bench/load.h"
@@ -37,22 +39,6 @@ struct peer {
 
 /* -- requests -------------------------------------------------------------------------------------------- */
 
-static void add_bulk(struct buf *b, struct span s) {
-    buf_add_byte(b, '$');
-    buf_add_u64(b, s.n);
-    buf_add_str(b, "\r\n");
-    buf_add_span(b, s);
-    buf_add_str(b, "\r\n");
-}
-
-static void add_command(struct buf *b, size_t count, const char *const *words) {
-    buf_add_byte(b, '*');
-    buf_add_u64(b, count);
-    buf_add_str(b, "\r\n");
-    for (size_t i = 0; i < count; i++)
-        add_bulk(b, span_str(words[i]));
-}
-
 static struct span peer_request(void *ctx, unsigned connection, unsigned step) {
     struct peer *peer = ctx;
     if (step == STEP_ADD)
@@ -63,64 +49,11 @@ static struct span peer_request(void *ctx, unsigned connection, unsigned step) {
 
 /* -- replies --------------------------------------------------------------------------------------------- */
 
-/* One element of a reply as RESP2 writes it: its type, its number or length, and for bulk strings its bytes. */
-struct element {
-    char type;
-    long long number;
-    struct span bulk;
-};
-
-/* 1 and the element, moving *at behind it; 0 when it is not whole; -1 when it is not RESP. */
-static int element_next(struct span s, size_t *at, struct element *ret) {
-    const uint8_t *p = s.p + *at;
-    size_t left = s.n - *at;
-    const uint8_t *end = left > 0 ? memchr(p, '\n', left) : NULL;
-    if (end == NULL)
-        return 0;
-    if (strchr("+-:$*", p[0]) == NULL || end < p + 2 || end[-1] != '\r')
-        return -1;
-
-    struct element e = {.type = (char)p[0]};
-    size_t used = (size_t)(end - p) + 1;
-    if (e.type == ':' || e.type == '$' || e.type == '*')
-        e.number = strtoll((const char *)p + 1, NULL, 10); /* stops at the \r */
-    if (e.type == '$' && e.number >= 0) {
-        size_t n = (size_t)e.number;
-        if (left - used < n + 2)
-            return 0;
-        e.bulk = span_of(p + used, n);
-        used += n + 2;
-    }
-    *at += used;
-    *ret = e;
-    return 1;
-}
-
-/* Walks `replies` whole replies. Each bulk string is given to `f` with its number. */
-static enum load_verdict walk(struct span s, unsigned replies, bool *ret_failure,
-                              void (*f)(void *ctx, unsigned i, struct span bulk), void *ctx) {
-    size_t at = 0;
-    unsigned bulks = 0;
-    for (long long open = replies; open > 0; open--) {
-        struct element e;
-        int rc = element_next(s, &at, &e);
-        if (rc <= 0)
-            return rc == 0 ? LOAD_MORE : LOAD_BROKEN;
-        if (e.type == '-')
-            *ret_failure = true;
-        if (e.type == '*' && e.number > 0)
-            open += e.number;
-        if (e.type == '$' && e.number >= 0 && f != NULL)
-            f(ctx, bulks++, e.bulk);
-    }
-    return at == s.n ? LOAD_TURN : LOAD_BROKEN;
-}
-
 /* XREADGROUP's bulk strings: the stream's name, then id, field, value of each entry. */
 static void take_id(void *ctx, unsigned i, struct span bulk) {
     struct peer_conn *c = ctx;
     if (i % 3 == 1) {
-        add_bulk(&c->ack, bulk);
+        resp_add_bulk(&c->ack, bulk);
         c->held++;
     }
 }
@@ -133,10 +66,10 @@ static enum load_verdict peer_read_reply(struct peer *peer, struct peer_conn *c,
     buf_add_u64(&c->ack, 3 + (uint64_t)peer->batch);
     buf_add_str(&c->ack, "\r\n");
     for (size_t i = 0; i < 3; i++)
-        add_bulk(&c->ack, span_str(words[i]));
+        resp_add_bulk(&c->ack, span_str(words[i]));
 
     c->held = 0;
-    enum load_verdict v = walk(bytes, 1, &ret->is_failure, take_id, c);
+    enum load_verdict v = resp_walk(bytes, 1, &ret->is_failure, take_id, c);
     if (v != LOAD_TURN)
         return v;
     if (c->held == peer->batch)
@@ -153,7 +86,7 @@ static enum load_verdict peer_reply(void *ctx, unsigned connection, unsigned ste
         return peer_read_reply(peer, c, bytes, ret);
 
     enum load_verdict v =
-        walk(bytes, step == STEP_ADD ? peer->batch : 1, &ret->is_failure, NULL, NULL);
+        resp_walk(bytes, step == STEP_ADD ? peer->batch : 1, &ret->is_failure, NULL, NULL);
     if (v != LOAD_TURN || ret->is_failure)
         return v;
     if (step == STEP_ADD && peer->is_cycle)
@@ -170,7 +103,7 @@ static void peer_init(struct peer *peer, unsigned connections, size_t payload_by
     const char *const add[] = {"XADD", STREAM, "*", "d", payload};
     buf_init(&peer->add, REQUEST_MAX);
     for (unsigned i = 0; i < peer->batch; i++)
-        add_command(&peer->add, 5, add);
+        resp_add_command(&peer->add, 5, add);
     free(payload);
 
     peer->conns = mem_alloc(connections * sizeof *peer->conns);
@@ -182,7 +115,7 @@ static void peer_init(struct peer *peer, unsigned connections, size_t payload_by
                                     count,        "STREAMS", STREAM, ">"};
         buf_init(&peer->conns[i].read, REQUEST_MAX);
         buf_init(&peer->conns[i].ack, REQUEST_MAX);
-        add_command(&peer->conns[i].read, 9, read);
+        resp_add_command(&peer->conns[i].read, 9, read);
     }
 }
 
@@ -215,7 +148,7 @@ static bool prepare(const char *host, const char *port) {
             if (got <= 0)
                 break;
             n += (size_t)got;
-            v = walk(span_of(reply, n), 2, &is_failure, NULL, NULL);
+            v = resp_walk(span_of(reply, n), 2, &is_failure, NULL, NULL);
         } while (v == LOAD_MORE && n < sizeof reply);
     }
     close(fd);

@@ -1,28 +1,23 @@
 """Processor time per message with several shards on one machine."""
 import concurrent.futures
 import contextlib
-import pathlib
 import statistics
 from typing import Any
 
-from harness import PAYLOAD_BYTES, Nixie, Table, count, spread
+from harness import Nixie, Table, count, run_cycles, spread
 
-from amqp import NixieAmqp, compile_one, run
+from amqp import NixieAmqp
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
 SHARD_COUNTS = (1, 2, 4)
-WINDOW = 512
 
 
 def measure(settings: Any, shards: int, protocol: str) -> tuple[float, float]:
     """Loads all shards at once, each with its own generator. Returns the total rate and the microseconds per message."""
-    program = compile_one(settings, ROOT / "bench/amqp_cycle.c")
     messages = settings.scaled(400000 if protocol == "AMQP" else 40000) // shards
 
     def load(server: Nixie) -> float:
         if isinstance(server, NixieAmqp):
-            output = run(program, server.amqp_port, "cycles", "quorum", messages, PAYLOAD_BYTES, WINDOW)
-            return float(output.rpartition(" cycles/s")[0].split()[-1])
+            return float(run_cycles(settings.build, "amqp", server.amqp_port, messages=messages)["messages_per_second"])
         return float(server.load("cycle", 64, messages, combined=True)["messages_per_second"])
 
     with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(shards) as pool:
