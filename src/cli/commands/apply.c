@@ -405,6 +405,7 @@ static int compare_all(struct apply *a) {
         if (code >= 0)
             return code;
         bool is_there = r->status != 404;
+        a->file.entries[i].exists = is_there;
         bool other_secrets =
             is_there && (has_secret(&e->texts) || has_push(e)) && would_change(a, e);
         a->stands[i] = show(a, e, is_there ? r->reply : NULL, other_secrets);

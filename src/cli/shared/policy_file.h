@@ -23,6 +23,7 @@ struct policy_entry {
     const struct json *protocols; /* as given; NULL: the queue keeps its protocol settings */
     struct buf stored_protocols, amqp_arguments;
     struct buf memory; /* of the texts */
+    bool exists;       /* on the server; set by apply */
 };
 
 struct policy_file {

@@ -66,7 +66,7 @@ static void begin_import(struct remote *r, struct json_writer *w) {
     json_begin(w, '{');
 }
 
-/* The queues of a dry run are only placeholders, so their conflicts do not count. */
+/* The queues of a dry run are only placeholders, so their errors do not count. */
 static int finish_import(struct remote *r, struct json_writer *w) {
     json_end(w, '}');
     int code = remote_call(r, "POST", "topology");
@@ -95,6 +95,8 @@ static void put_placeholders(struct json_writer *w, const struct policy_file *fi
     for (size_t i = 0; i < file->count; i++) {
         struct span vhost, name;
         uint8_t text[SCOPE_VHOST_BYTES];
+        if (file->entries[i].exists)
+            continue;
         scope_split(span_str(file->entries[i].queue), &vhost, &name);
         json_begin(w, '{');
         json_name(w, "vhost");
