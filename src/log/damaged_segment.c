@@ -1,6 +1,7 @@
 #include "log/damaged_segment.h"
 
 #include "base/hash.h"
+#include "base/le.h"
 #include "log/format.h"
 #include "log/record.h"
 
@@ -91,13 +92,21 @@ static size_t find_frame(const struct damaged_segment *s, size_t at) {
     return at;
 }
 
-/* The size of an intact frame at `at` that belongs to another position, or 0. */
+/* A frame header from an earlier use of the file. */
+static bool is_old_frame_start(const struct damaged_segment *s, size_t at) {
+    const struct frame_header h = frame_header_get(s->p + at);
+    return h.position < s->position && h.position % s->n == at &&
+           frame_header_plausible(&h, h.position, s->n - at);
+}
+
+/* The size of an intact or old frame at `at` that belongs to another position, or 0. */
 static size_t foreign_frame_bytes(const struct damaged_segment *s, size_t at, size_t end) {
     if (at + FRAME_HEADER_BYTES > end)
         return 0;
     const struct frame_header h = frame_header_get(s->p + at);
     bool is_frame =
-        frame_header_plausible(&h, h.position, end - at) && frame_body_valid(s->p + at, &h);
+        is_old_frame_start(s, at) ||
+        (frame_header_plausible(&h, h.position, end - at) && frame_body_valid(s->p + at, &h));
     return is_frame ? FRAME_HEADER_BYTES + (size_t)h.body_bytes : 0;
 }
 
@@ -149,6 +158,11 @@ static enum err read_damaged_frame(struct damaged_segment *s) {
     bool is_header_only = true;
     enum err e = OK;
     s->last_kind = 0;
+    if (is_old_frame_start(s, start)) { /* a lost write: these records are intact, but obsolete */
+        report(s, DAMAGE_RANGE, start, end - start, NULL);
+        s->end = end;
+        return OK;
+    }
     s->end += FRAME_HEADER_BYTES;
     while (e == OK && s->end < end) {
         if (is_intact_record(s, s->end)) {
@@ -176,9 +190,22 @@ static enum err read_frame(struct damaged_segment *s) {
     return e;
 }
 
+/* The end of the data: the last byte that is not zero or, in a reused file, the last frame. */
+static size_t find_used(const struct damaged_segment *s) {
+    size_t used = s->n;
+    if (le_get64(s->p + segment_marker_offset(s->n)) != SEGMENT_REUSED) {
+        while (used > 0 && s->p[used - 1] == 0)
+            used--;
+        return used;
+    }
+    for (used = segment_marker_offset(s->n); used > 0; used -= LOG_RECORD_ALIGN)
+        if (is_frame_start(s, used))
+            return used + FRAME_HEADER_BYTES + frame_header_get(s->p + used).body_bytes;
+    return 0;
+}
+
 enum err damaged_segment_scan(struct damaged_segment *s) {
-    for (s->used = s->n; s->used > 0 && s->p[s->used - 1] == 0;)
-        s->used--;
+    s->used = find_used(s);
     s->end = SEGMENT_HEADER_BYTES;
     s->last_kind = 0;
     enum err e = OK;

@@ -65,6 +65,33 @@ bool frame_header_plausible(const struct frame_header *h, uint64_t position, uin
     return (h->kind == FRAME_END || h->kind == FRAME_MARK) && h->body_bytes == 0;
 }
 
+static bool is_like_frame_kind(const uint8_t *p) {
+    return (le_get32(p) & 0xffffff) == (FRAME_DATA & 0xffffff); /* all kinds begin with "NXF" */
+}
+
+/* A loop of constant length without branches, which compilers vectorize. */
+#define FILTER_BYTES ((size_t)256)
+static bool may_have_frame_kind(const uint8_t *p) {
+    unsigned found = 0;
+    for (size_t at = 0; at < FILTER_BYTES; at += 4)
+        found |= is_like_frame_kind(p + at);
+    return found != 0;
+}
+
+bool has_later_frame_header(struct span bytes, uint64_t position, uint64_t segment_bytes) {
+    for (size_t block = 0; block < bytes.n; block += FILTER_BYTES) {
+        if (bytes.n - block >= FILTER_BYTES && !may_have_frame_kind(bytes.p + block))
+            continue;
+        for (size_t at = block; at < block + FILTER_BYTES && at + 16 <= bytes.n; at += 8) {
+            uint64_t stated = le_get64(bytes.p + at + 8), actual = position + at;
+            if (is_like_frame_kind(bytes.p + at) && stated > actual &&
+                (stated - actual) % segment_bytes == 0)
+                return true;
+        }
+    }
+    return false;
+}
+
 void record_header_put(uint8_t *p, const struct record_header *h) {
     memset(p, 0, RECORD_HEADER_BYTES);
     le_put32(p, h->meta_bytes);

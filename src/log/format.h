@@ -47,6 +47,14 @@ static inline size_t align8(size_t n) {
 /* Flag: the next segment was in the directory before this one's end was written. Older ones lack it. */
 #define SEGMENT_KNOWS_NEXT 1
 
+/* The last word of a reused file that still has old contents. Only an end frame reaches that far. */
+#define SEGMENT_REUSED UINT64_C(0x444553554552584e) /* "NXREUSED" */
+#define SEGMENT_MARKER_BYTES 8
+
+static inline uint64_t segment_marker_offset(uint64_t segment_bytes) {
+    return (segment_bytes & ~(uint64_t)7) - SEGMENT_MARKER_BYTES;
+}
+
 void segment_header_put(uint8_t *p, uint64_t number, uint64_t segment_bytes);
 /* OK, ERR_VERSION (a newer format), ERR_CORRUPT. */
 enum err segment_header_get(const uint8_t *p, uint64_t *ret_number,
@@ -63,6 +71,10 @@ struct frame_header frame_header_get(const uint8_t *p);
 /* True when kind, position and size can be those of a frame at `position` with `room` bytes left in
  * its segment. */
 bool frame_header_plausible(const struct frame_header *h, uint64_t position, uint64_t room);
+
+/* True if `bytes`, which are at `position`, contain the start of a header that would be in place if
+ * their file became a later segment. */
+bool has_later_frame_header(struct span bytes, uint64_t position, uint64_t segment_bytes);
 
 void record_header_put(uint8_t *p, const struct record_header *h);
 struct record_header record_header_get(const uint8_t *p);

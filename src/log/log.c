@@ -35,7 +35,8 @@
 
 #define CHUNK_BYTES ((size_t)512 * 1024)
 #define MERGED_FRAME_BYTES ((size_t)32 * 1024)
-#define RECENT_CHUNKS_MAX 8
+#define RECENT_CHUNKS_MIN 8 /* stay readable; those beyond are filled again */
+#define RECENT_CHUNKS_MAX 16
 #define AVERAGE_BATCHES 16
 
 void log_segment_name(char out[static LOG_NAME_BYTES], uint64_t number) {
@@ -79,7 +80,7 @@ static struct chunk *chunk_pop(struct chunk_list *list) {
 }
 
 static struct chunk *chunk_new(struct log *log, uint64_t position, size_t bytes_min) {
-    struct chunk *c = log->recent_count == RECENT_CHUNKS_MAX && bytes_min <= CHUNK_BYTES
+    struct chunk *c = log->recent_count >= RECENT_CHUNKS_MIN && bytes_min <= CHUNK_BYTES
                           ? chunk_pop(&log->recent)
                           : NULL;
     if (c) {
@@ -568,16 +569,32 @@ static enum err sync_handle(struct log *log, int handle) {
     return OK;
 }
 
+static bool ends_segment(const struct log *log, const struct chunk *c) {
+    uint64_t next = c->next ? c->next->position : log->taken_end;
+    return segment_of(log, next) != segment_of(log, c->position);
+}
+
 /* The handle for a chunk. The next segment is made before this one's end is written (L7), even if nothing
  * for it came yet (log_follow). */
 static enum err prepare(struct log *log, const struct chunk *c, int *ret_handle) {
     uint64_t number = segment_of(log, c->position);
-    uint64_t behind = c->next ? c->next->position : log->taken_end;
     enum err e = handle_for(log, number, ret_handle);
     int next;
-    if (e == OK && segment_of(log, behind) != number)
+    if (e == OK && ends_segment(log, c))
         e = handle_for(log, number + 1, &next);
     return e;
+}
+
+/* Pads the last page with zeros: the kernel would first read a partly written page that is not cached. */
+static int write_chunk(struct log *log, int handle, struct chunk *c) {
+    uint64_t offset = offset_of(log, c->position), end = offset + c->n;
+    size_t padded = c->n + (size_t)(-end % PAGE_BYTES);
+    if (padded > c->cap || offset + padded > log->segment_bytes)
+        padded = c->n;
+    memset(c->p + c->n, 0, padded - c->n);
+    log_reuse_inspect(log, c);
+    int e = log->io->write(log->io_ctx, handle, (int64_t)offset, c->p, padded);
+    return e >= 0 && ends_segment(log, c) ? log_reuse_finish(log, handle, offset + padded) : e;
 }
 
 static enum err write_chunks(struct log *log) {
@@ -597,8 +614,7 @@ static enum err write_chunks(struct log *log) {
         enum err e = prepare(log, c, &handle);
         if (e != OK)
             return e;
-        int w =
-            log->io->write(log->io_ctx, handle, (int64_t)offset_of(log, c->position), c->p, c->n);
+        int w = write_chunk(log, handle, c);
         if (w < 0)
             return log_err_of(w);
         log->batch_stats.written_bytes += c->n;
@@ -673,6 +689,7 @@ void log_free(struct log *log) {
     for (size_t i = 0; i < log->drop_count; i++)
         log->io->close(log->io_ctx, log->drops[i].segment.handle);
     log_zero_end(log);
+    window_release(&log->clean_window);
     chunks_free(&log->filling);
     chunks_free(&log->taken);
     chunks_free(&log->recent);

@@ -37,6 +37,7 @@ void log_clean_drop(struct log *log) {
     log->skipped -= log->skips[0];
     memmove(log->skips, log->skips + 1, --log->skip_count * sizeof *log->skips);
     log->clean_position = 0;
+    window_release(&log->clean_window);
 }
 
 bool log_is_dropping(const struct log *log) {
@@ -57,18 +58,18 @@ static enum err pass_record(void *ctx, const struct log_record *record) {
 
 bool log_clean_read(struct log *log, size_t bytes, const struct log_reader *reader) {
     assert(log_can_clean(log));
-    struct window w;
-    window_init(&w, log->io, log->io_ctx);
+    struct window *w = &log->clean_window;
     struct segment oldest = log->segments.items[0];
-    window_file(&w, oldest.handle, log->segment_bytes);
     uint64_t begin = oldest.number * log->segment_bytes;
     if (log->clean_position < begin) {
         log->clean_position = begin + SEGMENT_HEADER_BYTES;
+        window_init(w, log->io, log->io_ctx);
+        window_file(w, oldest.handle, log->segment_bytes);
         log->io->prefetch(log->io_ctx, oldest.handle, 0, (int64_t)log->segment_bytes);
     }
     struct pass pass = {.log = log, .reader = reader};
     const struct log_reader tracking = {.ctx = &pass, .record = pass_record};
-    struct scan s = {.window = &w,
+    struct scan s = {.window = w,
                      .segment_begin = begin,
                      .offset = log->clean_position - begin,
                      .budget = bytes,
@@ -80,10 +81,8 @@ bool log_clean_read(struct log *log, size_t bytes, const struct log_reader *read
     log->clean_position = begin + s.offset;
     if (log->clean_passed < log->clean_position)
         log->clean_passed = log->clean_position;
-    int error = w.error;
-    window_release(&w);
     if (stop == SCAN_IO)
-        log_damaged(log, log->clean_position, strerror(-error));
+        log_damaged(log, log->clean_position, strerror(-w->error));
     if (stop == SCAN_BAD)
         log_damaged(log, log->clean_position, "a frame's checksum does not match");
     return stop == SCAN_END;

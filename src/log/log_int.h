@@ -4,6 +4,7 @@
 
 #include "log/format.h"
 #include "log/log.h"
+#include "log/window.h"
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -74,8 +75,9 @@ struct log {
     struct drop *drops;
     size_t drop_count, drop_cap;
     uint64_t clean_position;
-    uint64_t clean_passed; /* no live record is left below this position */
-    uint64_t merge_from;   /* small frames from this position on are merged; 0 = none are */
+    struct window clean_window; /* keeps its read-ahead from step to step */
+    uint64_t clean_passed;      /* no live record is left below this position */
+    uint64_t merge_from;        /* small frames from this position on are merged; 0 = none are */
     struct log_transaction {
         size_t reserved; /* 0 = none is open */
         bool has_frame;  /* it is frame_before */
@@ -106,6 +108,7 @@ struct log {
     uint64_t spare_serial;
     unsigned spares;
     uint64_t last_segment;        /* number of the newest there is */
+    uint64_t first_reusable;      /* files of older segments must be erased before reuse */
     uint64_t file_count;          /* segments and spares on disk */
     uint64_t written_end;         /* of the last batch that was written */
     uint64_t batch_bytes;         /* that it had */
@@ -168,9 +171,10 @@ enum err log_err_of(int e) MUST_CHECK; /* of a log_io call; sets errno */
 unsigned log_spares_wanted(const struct log *log);
 /* True when space that is returned to the file system might not be available again. */
 bool log_is_space_scarce(const struct log *log);
-/* Turns a file that is counted in file_count into an empty spare without releasing its blocks. If the
+/* Turns a file that is counted in file_count into a spare without releasing its blocks. If the
  * file system has no room even for that, the file is removed. */
-enum err log_spare_recycle(struct log *log, const char *name, int handle) MUST_CHECK;
+enum err log_spare_recycle(struct log *log, const char *name, int handle,
+                           bool must_erase) MUST_CHECK;
 /* Recycles or removes the spares of an earlier run, given by serial and size, then calls log_spares_fill. */
 enum err log_spares_adopt(struct log *log, const struct segments *found) MUST_CHECK;
 
@@ -186,6 +190,15 @@ enum err log_allocate(struct log *log) MUST_CHECK;
  * needed at first: 0 or -errno. */
 int log_allocate_file(struct log *log, int handle);
 int log_allocate_first(struct log *log, int handle);
+
+/* Raises first_reusable if the chunk imitates a later frame. */
+void log_reuse_inspect(struct log *log, const struct chunk *c);
+/* These return -errno on failure. Marks a file as reused, and erases its header: */
+int log_reuse_prepare(struct log *log, int handle);
+/* 1 if the file has that mark, otherwise 0: */
+int log_is_reused(struct log *log, int handle);
+/* Erases any old contents after the end frame, which ends at `offset`: */
+int log_reuse_finish(struct log *log, int handle, uint64_t offset);
 
 /* With its header; only until the next batch is taken. */
 size_t log_previous_frame_bytes(const struct log *log);

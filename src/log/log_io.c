@@ -13,6 +13,10 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+/* A write's size determines the size of the page cache folios that it creates. The kernel marks, scans and
+ * accounts a whole folio for any later write into it, so large ones make small commits expensive. */
+#define WRITE_BYTES_MAX ((size_t)32 * 1024)
+
 struct log_dir {
     int fd;
     int lock_fd;
@@ -102,7 +106,9 @@ static int posix_read(void *ctx, int handle, int64_t offset, void *p, size_t n) 
 static int posix_write(void *ctx, int handle, int64_t offset, const void *p, size_t n) {
     (void)ctx;
     for (size_t done = 0; done < n;) {
-        ssize_t put = pwrite(handle, (const uint8_t *)p + done, n - done, offset + (int64_t)done);
+        size_t piece = WRITE_BYTES_MAX - (size_t)((uint64_t)offset + done) % WRITE_BYTES_MAX;
+        ssize_t put = pwrite(handle, (const uint8_t *)p + done, piece < n - done ? piece : n - done,
+                             offset + (int64_t)done);
         if (put < 0 && errno == EINTR)
             continue;
         if (put <= 0)

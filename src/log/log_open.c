@@ -226,8 +226,8 @@ static enum err judge(struct opening *o, size_t i, uint64_t offset) {
 
 #define TAIL_STEP ((uint64_t)4096)
 
-/* Measures what is torn (up to the last byte that is not zero) and, when repairing, puts zeros
- * there. */
+/* Measures the torn tail and, when repairing, erases it. It extends to the last byte that is not zero,
+ * except in a reused file, whose old contents are erased but not counted. */
 static enum err cut_tail(struct opening *o, size_t i, uint64_t offset) {
     int handle = o->log->segments.items[i].handle;
     window_file(&o->window, handle, o->log->segment_bytes);
@@ -244,7 +244,11 @@ static enum err cut_tail(struct opening *o, size_t i, uint64_t offset) {
             used--;
         last = at + align8(used);
     }
-    o->findings->torn_bytes += last - offset;
+    int is_reused = log_is_reused(o->log, handle);
+    if (is_reused < 0)
+        return io_trouble(o, "read", "the last segment", is_reused);
+    uint64_t torn_end = is_reused ? scan_last_frame_end(&o->window, begin_of(o, i), offset) : last;
+    o->findings->torn_bytes += torn_end - offset;
     if (!o->repair)
         return OK;
     int e = log_write_zeros(o->log, handle, offset, last);

@@ -1,4 +1,4 @@
-/* Segments that cleaning left behind: their names go first, then the room that they take, a piece at a time. A
+/* Segments that cleaning left behind. Unless they become spares, their names go first, then the room that they take, a piece at a time. A
  * file system needs some 40 ms to free 64 MiB at once, and everybody's next batch would wait for it. Log
  * thread. */
 #include "log/log_int.h"
@@ -19,15 +19,24 @@ static void release(struct log *log, struct segment s) {
     segments_add(&log->removed, s.number, s.handle);
 }
 
-/* A file that a reader still has open must keep its contents. */
-static bool should_recycle(struct log *log) {
-    return log->is_allocated && log->spares < log->spares_wanted && atomic_load(&log->parts) == 0 &&
-           log_is_space_scarce(log);
+static bool must_erase(const struct log *log, uint64_t segment) {
+    return segment < log->first_reusable;
+}
+
+/* A file that a reader still has open must keep its contents. With ample space, a spare beyond the
+ * reserve replaces the next one that is used, so that a steady load creates no files. */
+static bool should_recycle(struct log *log, uint64_t segment) {
+    if (!log->is_allocated || atomic_load(&log->parts) > 0)
+        return false;
+    if (log_is_space_scarce(log))
+        return log->spares < log->spares_wanted;
+    return log->spares <= log->spares_wanted && !must_erase(log, segment);
 }
 
 static enum err recycle_oldest(struct log *log, const char *name) {
     struct segments *d = &log->dropping;
-    enum err e = log_spare_recycle(log, name, d->items[0].handle);
+    enum err e =
+        log_spare_recycle(log, name, d->items[0].handle, must_erase(log, d->items[0].number));
     if (e != OK)
         return e;
     log->io->close(log->io_ctx, d->items[0].handle);
@@ -44,7 +53,7 @@ enum err log_remove_dropped(struct log *log) {
         struct segment oldest = d->items[0];
         char name[LOG_NAME_BYTES];
         log_segment_name(name, oldest.number);
-        if (should_recycle(log)) {
+        if (should_recycle(log, oldest.number)) {
             enum err err = recycle_oldest(log, name);
             if (err != OK)
                 return err;

@@ -93,7 +93,7 @@ enum err log_spares_drop(struct log *log) {
     return spares_trim(log, 0);
 }
 
-enum err log_spare_recycle(struct log *log, const char *name, int handle) {
+enum err log_spare_recycle(struct log *log, const char *name, int handle, bool must_erase) {
     char spare[LOG_NAME_BYTES];
     log_spare_name(spare, log->spare_serial + 1);
     /* The old name must be gone from the disk before its contents are. */
@@ -102,7 +102,8 @@ enum err log_spare_recycle(struct log *log, const char *name, int handle) {
     if (e >= 0)
         e = log->io->sync_dir(log->io_ctx);
     if (e >= 0)
-        e = log_write_zeros(log, handle, 0, log->segment_bytes);
+        e = must_erase ? log_write_zeros(log, handle, 0, log->segment_bytes)
+                       : log_reuse_prepare(log, handle);
     if (e >= 0)
         e = log->io->sync(log->io_ctx, handle);
     if (e >= 0) {
@@ -132,7 +133,7 @@ static enum err spare_adopt(struct log *log, const struct segment *found, bool i
     int handle = log->io->open(log->io_ctx, name, false, 0);
     if (handle < 0)
         return log_err_of(handle);
-    enum err e = log_spare_recycle(log, name, handle);
+    enum err e = log_spare_recycle(log, name, handle, true);
     log->io->close(log->io_ctx, handle);
     return e;
 }
@@ -142,6 +143,7 @@ enum err log_spares_adopt(struct log *log, const struct segments *found) {
     if (e == ERR_DISK_FULL)
         e = OK;
     log->file_count += found->count;
+    log->first_reusable = log->last_segment + 1;
     bool is_scarce = log->is_allocated && log_is_space_scarce(log);
     for (size_t i = 0; is_scarce && i < found->count; i++)
         if (found->items[i].number > log->spare_serial)
@@ -203,6 +205,8 @@ static bool zero_begin(struct log *log) {
     log->zero_serial = next_spare(log);
     log->zero_offset = 0;
     log->zero_handle = log->io->open(log->io_ctx, name, false, 0);
+    if (log->zero_handle >= 0 && log_is_reused(log, log->zero_handle) != 0)
+        log_zero_end(log); /* its blocks have been written before */
     return log->zero_handle >= 0;
 }
 

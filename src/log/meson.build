@@ -10,6 +10,7 @@ core_sources += files(
   'log_open.c',
   'log_part.c',
   'log_removed.c',
+  'log_reuse.c',
   'log_shared.c',
   'log_small.c',
   'log_space.c',

@@ -109,3 +109,14 @@ bool scan_finds_later(struct window *w, uint64_t segment_begin, uint64_t offset,
     }
     return false;
 }
+
+uint64_t scan_last_frame_end(struct window *w, uint64_t segment_begin, uint64_t offset) {
+    uint64_t end = offset;
+    const uint8_t *p;
+    for (uint64_t at = offset; (p = window_at(w, at, FRAME_HEADER_BYTES)) != NULL; at += 8) {
+        struct frame_header h = frame_header_get(p);
+        if (frame_header_plausible(&h, segment_begin + at, w->file_bytes - at))
+            end = at + FRAME_HEADER_BYTES + h.body_bytes;
+    }
+    return end;
+}

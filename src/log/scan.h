@@ -36,3 +36,6 @@ enum scan_stop scan_frames(struct scan *s);
  * where when there is one. */
 bool scan_finds_later(struct window *w, uint64_t segment_begin, uint64_t offset, uint64_t position,
                       uint64_t *ret_offset);
+
+/* The end of the last frame at or after `offset` that has a plausible header, or `offset` if there is none. */
+uint64_t scan_last_frame_end(struct window *w, uint64_t segment_begin, uint64_t offset);
