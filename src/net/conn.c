@@ -175,8 +175,10 @@ static void take(struct conn *c, struct span input) {
         c->unread = input;
         return;
     }
-    own_unread(c, input.n);
-    memcpy(c->in + (c->unread.p - c->in) + c->unread.n, input.p, input.n);
+    if (!is_owned(c) || input.p != c->unread.p + c->unread.n) { /* else on_alloc placed it there */
+        own_unread(c, input.n);
+        memcpy(c->in + (c->unread.p - c->in) + c->unread.n, input.p, input.n);
+    }
     c->unread.n += input.n;
 }
 
@@ -348,7 +350,13 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf) {
     size_t n = LOOP_READ_BYTES;
     if (c->tls == NULL && !c->finishing && room_in(c) < n)
         n = room_in(c); /* 0 becomes UV_ENOBUFS */
-    *ret_buf = (uv_buf_t){.base = (char *)c->loop->read_buf, .len = n};
+    uint8_t *base = c->loop->read_buf;
+    /* Input that continues an incomplete message is read in place, which saves a copy. */
+    if (c->tls == NULL && !c->finishing && c->unread.n > 0 && c->in_cap >= LOOP_READ_BYTES) {
+        own_unread(c, n);
+        base = c->in + (c->unread.p - c->in) + c->unread.n;
+    }
+    *ret_buf = (uv_buf_t){.base = (char *)base, .len = n};
 }
 
 static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *b) {
