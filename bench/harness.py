@@ -285,10 +285,11 @@ def pairs(settings, run_ours, run_peer):
     return ours, peers
 
 
-def warm_until_level(quick: bool, measure: Callable[[], float], rounds_min: int = 4) -> None:
+def warm_until_level(quick: bool, measure: Callable[[], float], seconds_min: float = 0) -> None:
     """Repeats `measure`, which returns a rate, until the last two rounds are at most 5 % faster than the two before them."""
+    earliest_end = time.monotonic() + seconds_min
     found = [measure()]
-    while not quick and (len(found) < rounds_min or sum(found[-2:]) > 1.05 * sum(found[-4:-2])):
+    while not quick and (len(found) < 4 or time.monotonic() < earliest_end or sum(found[-2:]) > 1.05 * sum(found[-4:-2])):
         found.append(measure())
     note("warm-up: " + " ".join(count(rate) for rate in found))
 

@@ -130,7 +130,7 @@ def warm_up_peer(settings: Any, peer: Any, comparison: Comparison) -> None:
         return statistics.geometric_mean(run_row(settings, peer, comparison.peer_protocol, row, WARM_UP_MS)["messages_per_second"]
                                          for row in rows)
 
-    warm_until_level(settings.quick, run_round, max(4, math.ceil(comparison.warm_up_seconds * 1000 / (WARM_UP_MS * len(rows)))))
+    warm_until_level(settings.quick, run_round, comparison.warm_up_seconds)
 
 
 def rounded(value: float, digits: int) -> str:
@@ -154,7 +154,7 @@ def compare_row(settings: Any, peer: Any, comparison: Comparison, row: Row, disk
     ratio = f"{rounded(statistics.median(ratios), 3)} ({rounded(min(ratios), 3)} to {rounded(max(ratios), 3)})"
     bandwidth = statistics.median(report["payload_bytes"] / report["seconds"] for report in ours)
     cells = [row.title, row.payload, *rate_and_latency(ours), comparison.peer_title, *rate_and_latency(theirs), ratio,
-             f"{bandwidth / disk_bandwidth:.1%}"]
+             f"{bandwidth / disk_bandwidth:.3f}"]
     return f"| {' | '.join(cells)} |"
 
 

@@ -5,7 +5,9 @@
 #include "cli/bench/load.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <poll.h>
+#include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -52,7 +54,13 @@ static void connection_read(struct connection *c) {
 void pipeline_exchange(bool has_more) {
     struct pollfd fds[] = {connection_write(&publisher, has_more),
                            connection_write(&consumer, false)};
-    cycle_require(poll(fds, 2, LOAD_STALL_MS) > 0, "the server does not respond");
+    if (poll(fds, 2, LOAD_STALL_MS) <= 0) {
+        char counts[100];
+        snprintf(counts, sizeof counts,
+                 "%" PRIu64 " sent, %" PRIu64 " confirmed, %" PRIu64 " received", cycle.sent,
+                 cycle.confirmed, cycle.received);
+        cycle_fail("the server does not respond", span_str(counts));
+    }
     if ((fds[0].revents & ~POLLOUT) != 0)
         connection_read(&publisher);
     if ((fds[1].revents & ~POLLOUT) != 0)

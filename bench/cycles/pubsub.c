@@ -11,6 +11,7 @@
 #include <nghttp2/nghttp2.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define PUBLISHER "/google.pubsub.v1.Publisher/"
 #define SUBSCRIBER "/google.pubsub.v1.Subscriber/"
@@ -212,9 +213,11 @@ static void call_and_wait(const char *path, const void *message) {
         exchange(false);
 }
 
+/* The names are unique, because Google's emulator may deliver to the closed streams of an earlier subscription with the same name. */
 static void subscribe(void) {
-    snprintf(topic, sizeof topic, "projects/bench/topics/%s", cycle.queue);
-    snprintf(subscription, sizeof subscription, "projects/bench/subscriptions/%s", cycle.queue);
+    snprintf(topic, sizeof topic, "projects/bench/topics/%s-%d", cycle.queue, getpid());
+    snprintf(subscription, sizeof subscription, "projects/bench/subscriptions/%s-%d", cycle.queue,
+             getpid());
     Ps__Topic t = PS__TOPIC__INIT;
     Ps__Subscription s = PS__SUBSCRIPTION__INIT;
     Ps__StreamingPullRequest pull = PS__STREAMING_PULL_REQUEST__INIT;
