@@ -117,8 +117,8 @@ static void on_response(struct span response) {
         struct span received, id, message, data;
         if (take_field(&response, &received) == 1) {
             cycle_require(take_field(&received, &id) == 1, "a message has no ack id");
-            cycle_require(take_field(&received, &message) == 2 && take_field(&message, &data) == 1,
-                          "a message has no data");
+            cycle_require(take_field(&received, &message) == 2, "a message is missing");
+            cycle_require(take_field(&message, &data) == 1, "a message has no data");
             cycle_receive(data);
             ids[count++] = pb_bytes(id);
         }
