@@ -3,6 +3,7 @@
 #include "app/check.h"
 #include "app/salvage.h"
 #include "app/serve.h"
+#include "engine/checkpoint/checkpoint.h"
 #include "engine/queues.h"
 #include "engine/upkeep.h"
 
@@ -18,7 +19,7 @@ static void print_help(void) {
         "usage: nixie log check DIR\n"
         "       nixie log salvage DIR NEW\n\n"
         "check reads every byte of the log in a data directory and reports its segments, a torn tail and\n"
-        "damage. It then verifies the resulting state and the conservation equation of each queue:\n"
+        "damage. It then verifies the checkpoint, the state and the conservation equation of each queue:\n"
         "  accepted + moved_in = pending + processing + parked + dead\n"
         "                      + succeeded_total + discarded_total + moved_out\n\n"
         "salvage copies everything that is intact in a damaged data directory or backup to the new data\n"
@@ -105,6 +106,21 @@ int check_report(struct engine *e, const struct log_findings *f, int64_t elapsed
     return is_ok ? 0 : 1;
 }
 
+/* A server ignores an unusable checkpoint, so only one that yields another state is a failure. */
+static bool check_checkpoint(const struct log_config *config, const struct engine *replayed) {
+    struct engine *e = engine_new(1);
+    checkpoint_check(e, config);
+    const struct checkpoint_use use = checkpoint_use(e);
+    bool agrees = use.begin == 0 || engine_checksum(e) == engine_checksum(replayed);
+    if (use.problem != NULL)
+        printf("checkpoint: a server will not use it, because %s\n", use.problem);
+    else if (use.begin > 0)
+        printf("checkpoint: %s\n", agrees ? "agrees with the log"
+                                          : "DIFFERS from the log; remove the file `checkpoint`");
+    engine_free(e);
+    return agrees;
+}
+
 int check_log(const struct checked *c) {
     struct engine *e = engine_new(1);
     struct log_config config = {
@@ -119,7 +135,11 @@ int check_log(const struct checked *c) {
     } else if (r == ERR_IO || r == ERR_VERSION) {
         status = cannot_check(c, trouble.text);
     } else {
-        status = check_report(e, &f, clock_monotonic_us() - begin, r == OK ? NULL : trouble.text);
+        int64_t elapsed_us = clock_monotonic_us() - begin;
+        if (r != OK || check_checkpoint(&config, e))
+            status = check_report(e, &f, elapsed_us, r == OK ? NULL : trouble.text);
+        else
+            printf("NOT ok\n");
     }
     engine_free(e);
     return status;

@@ -1,6 +1,7 @@
 # main.c is not listed: it is the one file outside the library.
 core_sources += files(
   'check.c',
+  'checkpoints.c',
   'cluster.c',
   'cluster_init.c',
   'cluster_leave.c',

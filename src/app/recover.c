@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/notify.h"
+#include "engine/checkpoint/checkpoint.h"
 #include "engine/upkeep.h"
 #include "log/record.h"
 
@@ -58,8 +59,9 @@ enum err recover(struct engine *e, const struct log_config *config, struct log *
                  struct log_findings *ret_findings, struct log_trouble *ret_trouble) {
     struct recovery v = {.engine = engine_reader(e)};
     const struct log_reader reader = {.ctx = &v, .record = read_record};
-    enum err r = ret_log ? log_open(config, &reader, ret_log, ret_findings, ret_trouble)
-                         : log_check(config, &reader, ret_findings, ret_trouble);
+    enum err r = ret_log
+                     ? checkpoint_open_log(e, config, &reader, ret_log, ret_findings, ret_trouble)
+                     : log_check(config, &reader, ret_findings, ret_trouble);
     if (r != OK)
         return r;
     if (misses_segment(&v, ret_findings, ret_trouble))

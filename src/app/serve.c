@@ -11,6 +11,7 @@
 #include "app/serve.h"
 
 #include "alerts/alerts.h"
+#include "app/checkpoints.h"
 #include "app/cluster.h"
 #include "app/config.h"
 #include "app/fronts.h"
@@ -63,6 +64,7 @@ struct serve {
     struct cluster *cluster; /* NULL: it belongs to none */
     struct leadership leadership;
     struct commits commits;
+    struct checkpoints checkpoints;
     struct fronts fronts;
     struct resource_watch watch;
     struct tls_context *tls;
@@ -376,8 +378,9 @@ static void on_hangup(void *ctx, int number) {
 static void report_findings(const struct log_findings *f, const struct engine *e, int64_t us) {
     struct engine_stats s = engine_stats(e);
     log_info("recovered %" PRIu64 " queues and %" PRIu64 " messages from %" PRIu64
-             " records in %" PRId64 " ms",
-             s.queues, s.messages, f->records, us / 1000);
+             " records%s in %" PRId64 " ms",
+             s.queues, s.messages, f->records, checkpoint_use(e).begin ? " and a checkpoint" : "",
+             us / 1000);
     if (f->torn_bytes)
         log_warn("cut off a torn tail of %" PRIu64 " bytes at position %" PRIu64
                  ": the server was stopped while writing; nothing in it was acknowledged",
@@ -571,6 +574,7 @@ static void on_turn(void *ctx) {
         on_serving_turn(v);
     else if (v->service.log != NULL && log_unsynced_bytes(v->service.log) > STAND_BY_BYTES)
         commits_turn(&v->commits, false, false); /* else with the look for room, once a second */
+    checkpoints_turn(&v->checkpoints, &v->service);
 }
 
 static void init(struct serve *v) {
@@ -605,6 +609,7 @@ static void release(struct serve *v) {
     loop_timer_close(&v->housekeeping);
     loop_timer_close(&v->drain);
     loop_finish_asides(v->service.loop);
+    checkpoints_release(&v->checkpoints);
     history_free(v->service.history);
     subscribers_release(&v->service.subscribers);
     workers_release(&v->service.workers);

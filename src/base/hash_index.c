@@ -20,6 +20,18 @@ void hash_index_release(struct hash_index *h) {
     h->buckets = NULL;
 }
 
+void hash_index_reserve(struct hash_index *h, uint32_t count) {
+    assert(h->count == 0);
+    uint32_t buckets = count / LOAD + 1;
+    if (buckets <= h->cap)
+        return;
+    h->level = 31 - (uint32_t)__builtin_clz(buckets);
+    h->split = buckets - (1U << h->level);
+    h->cap = 2U << h->level;
+    free(h->buckets);
+    h->buckets = mem_alloc(h->cap * sizeof *h->buckets);
+}
+
 static uint32_t bucket_of(const struct hash_index *h, uint64_t hash) {
     uint32_t b = (uint32_t)hash & ((1U << h->level) - 1);
     if (b < h->split)

@@ -16,6 +16,8 @@ struct hash_index {
 void hash_index_init(struct hash_index *h, void *ctx, uint64_t (*hash)(void *ctx, uint32_t item),
                      uint32_t *(*link)(void *ctx, uint32_t item));
 void hash_index_release(struct hash_index *h);
+/* Sizes an empty index for `count` items, so that adding them moves none. */
+void hash_index_reserve(struct hash_index *h, uint32_t count);
 
 void hash_index_add(struct hash_index *h, uint32_t item);
 void hash_index_remove(struct hash_index *h, uint32_t item); /* it must be there */

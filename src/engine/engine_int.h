@@ -1,6 +1,7 @@
 /* What the verbs share. Internal to src/engine/. */
 #pragma once
 
+#include "engine/checkpoint/checkpoint.h"
 #include "engine/dead_letters/letter_upgrade.h"
 #include "engine/engine.h"
 #include "engine/routing/route.h"
@@ -32,6 +33,7 @@ struct engine {
     struct buf shared_head;                    /* of read_shared_message */
     struct decoding *decoding; /* engine/sources/schemas.c; NULL until it is needed */
     struct letter_upgrade upgrade;
+    struct checkpoint_use checkpoint;
     struct routes published, routed;
     struct copy *copies; /* of the current publish */
     size_t copies_cap;

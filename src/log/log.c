@@ -364,14 +364,6 @@ static const struct segment *segment_find(const struct log *log, uint64_t number
     return &log->segments.items[i];
 }
 
-void log_damaged(const struct log *log, uint64_t position, const char *what) {
-    char name[LOG_NAME_BYTES];
-    log_segment_name(name, segment_of(log, position));
-    log_fatal("%s: file %s, offset %" PRIu64
-              ": stopping to prevent further damage; `nixie log check DIR` shows what is damaged",
-              what, name, offset_of(log, position));
-}
-
 /* Copies from memory what is not yet on disk, or since a moment ago; false when it has to be read there.
  * All but the sums: the log thread may be writing those. */
 static bool read_memory(const struct log *log, uint64_t position, uint8_t *p, size_t bytes) {

@@ -53,6 +53,8 @@ struct log_config {
     /* Then, what counts of the directory: up to here, whatever is found behind; 0: its log is new, and begins
      * with that segment. */
     uint64_t end, first_segment;
+    /* Reading starts at this frame, and all before it is known to be durable; 0 = at the oldest segment. */
+    uint64_t begin;
 };
 
 struct log;

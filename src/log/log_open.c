@@ -1,8 +1,10 @@
 /* Opening a directory: finding the segments, reading every frame, telling a torn tail from
  * corruption (L3, L4, L5), repairing the tail. */
+#include "log/checkpoint_file.h"
 #include "log/log_int.h"
 #include "log/scan.h"
 
+#include "base/logging.h"
 #include "base/mem.h"
 
 #include <errno.h>
@@ -14,8 +16,8 @@
 
 struct opening {
     struct log *log;
-    bool repair;                 /* false: log_check, which changes nothing */
-    uint64_t end, first_segment; /* as in log_config */
+    bool repair;                        /* false: log_check, which changes nothing */
+    uint64_t begin, end, first_segment; /* as in log_config */
     const struct log_reader *reader;
     struct log_findings *findings;
     struct log_trouble *trouble;
@@ -37,6 +39,15 @@ __attribute__((format(printf, 3, 4))) static enum err trouble(struct opening *o,
 
 static enum err io_trouble(struct opening *o, const char *what, const char *name, int e) {
     return trouble(o, ERR_IO, "cannot %s %s: %s", what, name, strerror(-e));
+}
+
+void log_damaged(const struct log *log, uint64_t position, const char *what) {
+    char name[LOG_NAME_BYTES];
+    log_segment_name(name, position / log->segment_bytes);
+    checkpoint_remove(log->io, log->io_ctx, true); /* so that the next start finds the damage */
+    log_fatal("%s: file %s, offset %" PRIu64
+              ": stopping to prevent further damage; `nixie log check DIR` shows what is damaged",
+              what, name, position % log->segment_bytes);
 }
 
 /* -- finding the files ----------------------------------------------------------------------- */
@@ -263,15 +274,16 @@ static void drop_segments_after(struct opening *o, size_t i) {
 }
 
 static enum err read_segment(struct opening *o, size_t i, bool *ret_last) {
+    uint64_t first = begin_of(o, i) + SEGMENT_HEADER_BYTES;
+    uint64_t begin = o->begin > first ? o->begin : first;
     bool trusted = is_trusted(o, i);
     window_file(&o->window, o->log->segments.items[i].handle, o->log->segment_bytes);
     struct scan s = {.window = &o->window,
                      .segment_begin = begin_of(o, i),
-                     .offset = SEGMENT_HEADER_BYTES,
+                     .offset = begin - begin_of(o, i),
                      .trusted = trusted,
                      .reader = o->reader,
                      .durable_max = o->durable_max};
-    uint64_t begin = begin_of(o, i) + SEGMENT_HEADER_BYTES;
     bool is_cut = o->end >= begin && o->end < begin_of(o, i) + o->log->segment_bytes;
     if (is_cut)
         s.budget = o->end - begin;
@@ -420,8 +432,13 @@ static enum err read_all(struct opening *o) {
     for (size_t i = 1; i < log->segments.count; i++)
         if ((r = read_header(o, i)) != OK)
             return r;
+    size_t unread = o->begin > 0 ? o->begin / log->segment_bytes - log_oldest(log) : 0;
+    if (unread >= log->segments.count || (o->end > 0 && o->end < o->begin))
+        return trouble(o, ERR_CORRUPT, "position %" PRIu64 " is outside the log", o->begin);
+    for (size_t i = 0; i < unread; i++)
+        log_skip(log, 0);
     bool last = false;
-    for (size_t i = 0; i < log->segments.count && !last; i++)
+    for (size_t i = unread; i < log->segments.count && !last; i++)
         if ((r = read_segment(o, i, &last)) != OK)
             return r;
     return OK;
@@ -442,6 +459,8 @@ static enum err open_or_check(const struct log_config *config, bool repair,
     *findings = (struct log_findings){0};
     struct opening o = {.log = log,
                         .repair = repair,
+                        .begin = config->begin,
+                        .durable_max = config->begin,
                         .end = config->end,
                         .first_segment = config->first_segment,
                         .reader = reader,

@@ -1,4 +1,5 @@
 core_sources += files(
+  'checkpoint_file.c',
   'damaged_log.c',
   'damaged_segment.c',
   'format.c',

@@ -1,6 +1,7 @@
 #include "replica/replica.h"
 
 #include "base/logging.h"
+#include "engine/checkpoint/checkpoint.h"
 #include "engine/upkeep.h"
 #include "log/record.h"
 #include "replica/files.h"
@@ -99,7 +100,7 @@ static enum err read_record(void *ctx, const struct log_record *record) {
 static enum node_event open_log(struct replica *r) {
     struct log_findings findings;
     r->config.io->unlock(r->config.io_ctx); /* log_open takes the lock itself */
-    if (log_open(&r->config, &r->reader, &r->log, &findings, &r->error) != OK)
+    if (checkpoint_open_log(r->engine, &r->config, &r->reader, &r->log, &findings, &r->error) != OK)
         return NODE_FAILED;
     log_checkpointed(r->log, r->saved_position);
     return NODE_NOTHING;

@@ -10,6 +10,7 @@ fuzz_targets = [
   'attribute_filter',
   'avro',
   'body',
+  'checkpoint',
   'damaged_log',
   'envelope',
   'export_cursor',
@@ -62,6 +63,7 @@ fuzz_targets = [
 # Further sources and libraries of a target, for those that have some.
 fuzz_sources = {
   'amqp_session': sim_disk + files('amqp_conn.c'),
+  'checkpoint': sim_disk,
   'follow': sim_disk,
   'frames': sim_disk,
   'servicebus_management': sim_disk,

@@ -95,6 +95,8 @@ struct member {
     bool is_up, leads, has_begun;
     struct replica replica;
     struct engine *engine;
+    struct checkpointer *checkpointer; /* or NULL */
+    struct rng checkpoint_rng;
     enum member_batch batch;
     int64_t frozen_until, starts_at;
     int64_t boot_ms, boot_ppm, wall_ms; /* its clocks beside the true time */

@@ -3,6 +3,7 @@
 
 #include "engine/routing/topology.h"
 #include "engine/upkeep.h"
+#include "sim/checkpoints.h"
 
 #include <stddef.h>
 #include <stdio.h>
@@ -54,10 +55,13 @@ void member_init(struct member *m, struct cluster *c, int number) {
     m->boot_ms = (int64_t)rng_below(&c->rng, 1000000);
     m->boot_ppm = number < MEMBERS ? (int64_t)rng_below(&c->rng, 20001) - 10000 : 0;
     m->wall_ms = INT64_C(1780000000000);
+    rng_seed(&m->checkpoint_rng, (uint64_t)m->boot_ms);
 }
 
 static void end_process(struct member *m) {
     struct carrier carrier = m->replica.node.carrier;
+    checkpointer_free(m->checkpointer);
+    m->checkpointer = NULL;
     engine_free(m->engine);
     log_free(m->replica.log);
     carrier.calls->free(carrier.self);
@@ -290,6 +294,12 @@ void member_write(struct member *m) {
         m->batch = BATCH_NONE;
         if (cluster_chance(m->c, 8)) /* it has little time for that */
             (void)log_between_batches(log);
+    }
+    if (m !=
+        &m->c->witness) { /* its state, which the others must equal, comes from the log alone */
+        if (m->checkpointer == NULL)
+            m->checkpointer = checkpointer_new(m->engine, log);
+        checkpoint_turn(m->checkpointer, &m->checkpoint_rng, 200);
     }
     if (crash_io_is_dead(m->disk))
         die(m);

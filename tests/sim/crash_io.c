@@ -16,6 +16,7 @@ struct file {
     int64_t size, taken;    /* taken: what has room on the disk, from the file's begin */
     uint8_t *now, *durable; /* the two images; none while all is zeros */
     uint64_t *dirty;        /* a bit a sector that differs, perhaps */
+    bool may_grow;          /* it was created empty */
 };
 
 struct entry {
@@ -58,6 +59,7 @@ static size_t sectors_of(int64_t size) {
 static struct file *file_new(int64_t size) {
     struct file *f = mem_alloc(sizeof *f);
     f->size = size;
+    f->may_grow = size == 0;
     return f;
 }
 
@@ -68,6 +70,21 @@ static void file_fill(struct file *f) {
     f->now = mem_alloc((size_t)f->size);
     f->durable = mem_alloc((size_t)f->size);
     f->dirty = mem_alloc((sectors_of(f->size) / 64 + 1) * sizeof *f->dirty);
+}
+
+static void *enlarge(void *p, size_t old_bytes, size_t bytes) {
+    uint8_t *larger = mem_grow(p, bytes);
+    memset(larger + old_bytes, 0, bytes - old_bytes);
+    return larger;
+}
+
+static void file_grow(struct file *f, int64_t size) {
+    file_fill(f);
+    f->now = enlarge(f->now, (size_t)f->size, (size_t)size);
+    f->durable = enlarge(f->durable, (size_t)f->size, (size_t)size);
+    f->dirty = enlarge(f->dirty, (sectors_of(f->size) / 64 + 1) * sizeof *f->dirty,
+                       (sectors_of(size) / 64 + 1) * sizeof *f->dirty);
+    f->size = size;
 }
 
 static struct file *file_copy(const struct file *f) {
@@ -492,6 +509,8 @@ static int io_write(void *ctx, int handle, int64_t offset, const void *p, size_t
         n = (size_t)rng_below(&d->rng, n + 1); /* a failing write may have done a part */
     }
     struct file *f = file_of(d, handle);
+    if (f->may_grow && offset + (int64_t)n > f->size)
+        file_grow(f, offset + (int64_t)n);
     assert(offset + (int64_t)n <= f->size); /* the log never writes behind what it allocated */
     if (e == 0 && (e = take(d, f, offset + (int64_t)n)) < 0)
         return e;

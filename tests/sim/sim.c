@@ -42,6 +42,7 @@ static const char *const control_names[CONTROL_COUNT] = {
     [CONTROL_LOST_FRAME] = "lost-frame",
     [CONTROL_SKIP_CLEAN_CARRY] = "skip-clean-carry",
     [CONTROL_DOUBLE_CLAIM] = "double-claim",
+    [CONTROL_CHECKPOINT_WRONG] = "checkpoint-wrong",
     [CONTROL_JOB_SENDS_TWICE] = "job-sends-twice",
     [CONTROL_JOB_COUNT_DRIFT] = "job-count-drift",
     [CONTROL_JOB_ABOVE_FENCE] = "job-above-fence",
@@ -150,6 +151,8 @@ static void run_seed(const void *ctx) {
         rng_seed(&w->rng, mixed);
         crash_io_reseed(w->disk, ~mixed);
         w->kind->step(w);
+        if (o->control == CONTROL_NONE || o->control == CONTROL_CHECKPOINT_WRONG)
+            world_checkpoint(w);
     }
     report->step = steps + 1;
     /* That check empties every queue, which an archive does not allow. */
@@ -173,6 +176,7 @@ static void add_up(void) {
     totals.power_losses += report->power_losses;
     totals.kills += report->kills;
     totals.restarts += report->restarts;
+    totals.checkpoint_starts += report->checkpoint_starts;
     totals.faults += report->faults;
     totals.cleaned += report->cleaned;
 }
@@ -435,11 +439,12 @@ int main(int argc, char **argv) {
     double seconds = (double)(clock_monotonic_us() - begin) / 1e6;
     printf("steps %llu (%.0f a second), operations %llu, power losses %llu, kills %llu, restarts "
            "%llu, "
-           "io faults %llu, segments cleaned %llu\n",
+           "io faults %llu, segments cleaned %llu, starts from a checkpoint %llu\n",
            (unsigned long long)totals.steps, (double)totals.steps / seconds,
            (unsigned long long)totals.operations, (unsigned long long)totals.power_losses,
            (unsigned long long)totals.kills, (unsigned long long)totals.restarts,
-           (unsigned long long)totals.faults, (unsigned long long)totals.cleaned);
+           (unsigned long long)totals.faults, (unsigned long long)totals.cleaned,
+           (unsigned long long)totals.checkpoint_starts);
     for (size_t i = 0; o.fixed && i < WORLDS; i++)
         if (is_asked_for(&o, worlds[i]))
             controls(&o, worlds[i]);

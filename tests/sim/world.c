@@ -4,6 +4,8 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "engine/engine_int.h"
+#include "sim/checkpoint_compare.h"
+#include "sim/checkpoints.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -65,6 +67,7 @@ struct world *world_new(const struct world_kind *kind, uint64_t seed, enum contr
 void world_free(struct world *w) {
     if (w->watched)
         engine_unwatch(w->engine, w->watched);
+    checkpointer_free(w->checkpointer);
     engine_free(w->engine);
     log_free(w->log);
     crash_io_free(w->disk);
@@ -154,6 +157,30 @@ void world_clean(struct world *w) {
         world_verify(w);
 }
 
+static void shift_errors(const struct engine_state *st, int64_t bytes) {
+    for (uint32_t i = 1; i <= st->slot_count; i++)
+        if (slot_extra(st, slot_at(st, i))->error)
+            extra_at(st, slot_at(st, i)->extra)->error += (uint64_t)bytes;
+}
+
+void world_checkpoint(struct world *w) {
+    if (!w->checkpointer)
+        w->checkpointer = checkpointer_new(w->engine, w->log);
+    bool is_spoiled = w->control == CONTROL_CHECKPOINT_WRONG;
+    if (is_spoiled)
+        shift_errors(&w->engine->st, LOG_RECORD_ALIGN);
+    bool dies = rng_below(&w->rng, 400) == 0;
+    crash_io_die_in(w->disk, dies ? 1 + (unsigned)rng_below(&w->rng, 6) : 0);
+    checkpoint_turn(w->checkpointer, &w->rng, 100);
+    crash_io_die_in(w->disk, 0);
+    if (is_spoiled)
+        shift_errors(&w->engine->st, -LOG_RECORD_ALIGN);
+    if (crash_io_is_dead(w->disk)) {
+        world_note(w, "died while writing a checkpoint");
+        world_crash(w, rng_below(&w->rng, 2));
+    }
+}
+
 /* -- crashing and opening ---------------------------------------------------------------------------------------- */
 
 static void try_open(struct world *w, struct log_findings *ret_found) {
@@ -167,7 +194,7 @@ static void try_open(struct world *w, struct log_findings *ret_found) {
         engine_disable_losses(w->engine);         /* liveness.c runs with them */
         struct log_reader reader = engine_reader(w->engine);
         struct log_trouble trouble = {{0}};
-        enum err e = log_open(&config, &reader, &w->log, ret_found, &trouble);
+        enum err e = checkpoint_open_log(w->engine, &config, &reader, &w->log, ret_found, &trouble);
         bool dead = crash_io_is_dead(w->disk);
         if (e == OK && !dead)
             break;
@@ -183,10 +210,15 @@ static void try_open(struct world *w, struct log_findings *ret_found) {
     }
     crash_io_die_in(w->disk, 0);
     w->report->restarts++;
+    w->report->checkpoint_starts += checkpoint_use(w->engine).begin > 0;
+    /* Only a stale checkpoint may be refused. */
+    const char *problem = checkpoint_use(w->engine).problem;
+    if (problem && !strstr(problem, "no longer exists") && w->control == CONTROL_NONE)
+        world_fail(w, "the checkpoint was not used: %s", problem);
     w->report->bytes += ret_found->end - ret_found->begin;
 }
 
-/* Reading the same log once more gives the same state. */
+/* Reading the whole log once more gives the same state. */
 static uint64_t checksum_again(struct world *w) {
     const struct log_config config = {
         .io = &crash_io_table, .io_ctx = w->disk, .segment_bytes = LOG_SEGMENT_BYTES_MIN};
@@ -200,6 +232,10 @@ static uint64_t checksum_again(struct world *w) {
     if (found.torn_bytes)
         world_fail(w, "checking what was just opened finds %llu torn bytes",
                    (unsigned long long)found.torn_bytes);
+    const char *difference =
+        checkpoint_use(w->engine).begin ? checkpoint_difference(w->engine, e) : NULL;
+    if (difference)
+        world_fail(w, "%s", difference);
     uint64_t sum = engine_checksum(e);
     engine_free(e);
     return sum;
@@ -243,6 +279,8 @@ void world_crash(struct world *w, bool power) {
     w->watched = NULL;
     if (w->kind->before_crash)
         w->kind->before_crash(w);
+    checkpoint_kill(w->checkpointer, w->disk);
+    w->checkpointer = NULL;
     engine_free(w->engine);
     log_free(w->log);
     if (crash_io_counts(w->disk).open_files != 0)

@@ -22,6 +22,7 @@ enum control {
     CONTROL_LOST_FRAME,        /* syncs that do nothing */
     CONTROL_SKIP_CLEAN_CARRY,  /* segments are dropped without carrying what lives in them */
     CONTROL_DOUBLE_CLAIM,      /* a claim's reply names a message somebody else holds */
+    CONTROL_CHECKPOINT_WRONG,  /* a checkpoint stores wrong positions of failures */
     /* controls.c: */
     CONTROL_JOB_SENDS_TWICE,  /* a letter that a job sent and that died again goes once more */
     CONTROL_JOB_COUNT_DRIFT,  /* a job counts a success that never was */
@@ -105,6 +106,7 @@ enum control {
 /* What a run tells; in memory that outlives the process it runs in. */
 struct report {
     uint64_t steps, operations, power_losses, kills, restarts, faults, cleaned, bytes;
+    uint64_t checkpoint_starts;
     uint64_t step; /* the last one begun */
     char ring[SIM_RING][SIM_LINE];
     uint64_t ring_count;
@@ -141,6 +143,7 @@ struct world {
     struct crash_io *disk;
     struct log *log;
     struct engine *engine;
+    struct checkpointer *checkpointer; /* or NULL */
     bool batch_out, batch_written;
     int64_t next_due;      /* as the last tick said */
     bool blocked;          /* the last tick found no room: what is ready is not known */
@@ -209,6 +212,8 @@ void world_commit_safely(struct world *w);
 
 void world_tick(struct world *w);
 void world_clean(struct world *w);
+/* One turn of writing checkpoints. May end the process and start the next one. */
+void world_checkpoint(struct world *w);
 
 /* The process ends, with or without the power; the next one starts, and is compared. */
 void world_crash(struct world *w, bool power);

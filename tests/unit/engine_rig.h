@@ -1,11 +1,17 @@
 /* An engine with its log on a simulated disk, for tests that want dead letters: how they die, and a restart. Time stands still until the
- * test moves it. */
+ * test moves it. With RIG_CHECKPOINTS, each commit also advances a checkpoint by that many turns,
+ * and each start from one is compared with a full replay. */
 #pragma once
 
 #include "base/limits.h"
+#include "base/rng.h"
 #include "check.h"
 #include "engine/engine.h"
 #include "sim/crash_io.h"
+#ifdef RIG_CHECKPOINTS
+#include "sim/checkpoint_compare.h"
+#include "sim/checkpoints.h"
+#endif
 
 #include <assert.h>
 #include <stdlib.h>
@@ -21,7 +27,24 @@ struct rig {
     struct log *log;
     struct engine *engine;
     int64_t now;
+    struct checkpointer *checkpointer;
+    struct rng checkpoint_rng;
 };
+
+#ifdef RIG_CHECKPOINTS
+static unsigned rig_checkpoint_starts;
+
+static inline void rig_compare_with_log(const struct engine *e, const struct log_config *config) {
+    struct engine *replayed = engine_new(2);
+    const struct log_reader reader = engine_reader(replayed);
+    struct log_findings findings;
+    struct log_trouble trouble;
+    CHECK(log_check(config, &reader, &findings, &trouble) == OK);
+    CHECK(checkpoint_difference(e, replayed) == NULL);
+    engine_free(replayed);
+    rig_checkpoint_starts++;
+}
+#endif
 
 static inline void rig_open(struct rig *r) {
     const struct log_config config = {
@@ -30,8 +53,17 @@ static inline void rig_open(struct rig *r) {
     struct log_trouble trouble;
     r->engine = engine_new(1);
     struct log_reader reader = engine_reader(r->engine);
+#ifdef RIG_CHECKPOINTS
+    enum err e = checkpoint_open_log(r->engine, &config, &reader, &r->log, &findings, &trouble);
+    assert(e == OK);
+    if (checkpoint_use(r->engine).begin)
+        rig_compare_with_log(r->engine, &config);
+    r->checkpointer = checkpointer_new(r->engine, r->log);
+    rng_seed(&r->checkpoint_rng, findings.end);
+#else
     enum err e = log_open(&config, &reader, &r->log, &findings, &trouble);
     assert(e == OK);
+#endif
     engine_attach(r->engine, r->log);
 }
 
@@ -45,6 +77,10 @@ static inline void rig_commit(struct rig *r) {
         CHECK(log_batch_write(r->log) == OK);
         log_batch_done(r->log);
     }
+#ifdef RIG_CHECKPOINTS
+    for (int i = 0; i < RIG_CHECKPOINTS; i++)
+        checkpoint_turn(r->checkpointer, &r->checkpoint_rng, 2);
+#endif
 }
 
 static inline void rig_close(struct rig *r) {
@@ -52,6 +88,9 @@ static inline void rig_close(struct rig *r) {
     CHECK(engine_verify(r->engine, text, sizeof text));
     if (text[0])
         printf("# %s\n", text);
+#ifdef RIG_CHECKPOINTS
+    checkpointer_free(r->checkpointer);
+#endif
     engine_free(r->engine);
     log_free(r->log);
 }

@@ -1,6 +1,7 @@
 /* Seeded runs of forwarding and routing rules on a disk that loses power:
  *
  *     source -> topic -> plain, changed (two actions), broken (a failing filter), relay -> sink (which fills up) */
+#define RIG_CHECKPOINTS 2
 #include "engine_rig.h"
 
 #include "base/rng.h"

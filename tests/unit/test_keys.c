@@ -1,4 +1,5 @@
 /* Idempotency keys of messages that do not stay where they were accepted. */
+#define RIG_CHECKPOINTS 20
 #define RIG_SEGMENT_BYTES (256 * 1024)
 
 #include "topology_rig.h"

@@ -1,4 +1,5 @@
 /* Letters that their queue sent on to another one: listed, acted on and consumed there. */
+#define RIG_CHECKPOINTS 20
 #include "topology_rig.h"
 
 #define TO(queue) "\"x-dead-letter-exchange\":\"\",\"x-dead-letter-routing-key\":\"" queue "\""

@@ -1,4 +1,5 @@
 /* Publishing to a topic: atomicity, shared ids, deduplication and delay. */
+#define RIG_CHECKPOINTS 20
 #include "engine/storage/memory.h"
 #include "model/metadata/metadata.h"
 #include "sim/purge.h"

@@ -1,5 +1,6 @@
 /* A seeded simulation of deferral, dead-letter leases, amendments, key locks, key states and transactions. The engine runs
  * with compaction on a disk that loses power, and is compared with a naive model after every step. */
+#define RIG_CHECKPOINTS 2
 #define RIG_SEGMENT_BYTES LOG_SEGMENT_BYTES_MIN
 #include "topology_rig.h"
 
@@ -459,7 +460,7 @@ static void run_seed(uint64_t seed) {
 static void the_engine_follows_the_model(void) {
     for (uint64_t seed = 1; seed <= SEEDS && !check_failed_in_case; seed++)
         run_seed(seed);
-    CHECK(seen_before > 0 && seen_after > 0);
+    CHECK(seen_before > 0 && seen_after > 0 && rig_checkpoint_starts > 0);
 }
 
 int main(void) {

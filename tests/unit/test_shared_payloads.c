@@ -1,4 +1,5 @@
 /* Payloads that are stored once for all copies of a published message. */
+#define RIG_CHECKPOINTS 20
 #include "engine/engine_int.h"
 #include "sim/purge.h"
 #include "topology_rig.h"

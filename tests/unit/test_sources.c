@@ -1,4 +1,5 @@
 /* Sources in the engine: batches, identities, outbound letters, and seeded runs on a disk that loses power. */
+#define RIG_CHECKPOINTS 20
 #include "engine_rig.h"
 
 #include "base/le.h"

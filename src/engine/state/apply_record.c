@@ -112,7 +112,7 @@ enum err apply_record(struct engine_state *st, const struct log_record *r) {
         return apply_source_record(st, r);
     case RECORD_CLEANED:
         if ((e = record_cleaned_get(r->meta, &number)) == OK)
-            apply_cleaned(st);
+            apply_cleaned(st, number);
         return e;
     default:
         return apply_triage_record(st, r);

@@ -24,7 +24,10 @@ uint8_t destination_cache_add(struct destination_cache *cache, const struct reco
         return 0;
     if (m->provenance.p == NULL)
         return DESTINATION_UNCACHED;
-    struct letter_destination d = destination_of_record(m);
+    return destination_cache_intern(cache, destination_of_record(m));
+}
+
+uint8_t destination_cache_intern(struct destination_cache *cache, struct letter_destination d) {
     for (uint8_t i = cache->count; i > 0; i--) {
         const struct letter_destination *known = &cache->items[i];
         if (span_equal(known->topic, d.topic) && span_equal(known->consumer, d.consumer) &&

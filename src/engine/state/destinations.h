@@ -22,4 +22,6 @@ struct destination_cache {
 struct letter_destination destination_of_record(const struct record_message *m);
 /* The index of the record's destination; DESTINATION_UNCACHED if its provenance is unread or the cache is full. */
 uint8_t destination_cache_add(struct destination_cache *cache, const struct record_message *m);
+/* The same for a given destination, whose texts are copied. */
+uint8_t destination_cache_intern(struct destination_cache *cache, struct letter_destination d);
 void destination_cache_release(struct destination_cache *cache);

@@ -62,18 +62,23 @@ void key_wake_all(const struct queue *q) {
             k->lock->wake(k->lock);
 }
 
-void apply_key_state(struct engine_state *st, const struct record_key_state *r, uint64_t position,
-                     size_t bytes) {
-    struct queue *q = queue_of_record(st, r->queue);
-    struct key_entry *k = need_entry(q, hash64(r->key, q->number));
+void key_state_set(struct engine_state *st, struct queue *q, uint64_t hash, int64_t updated_at,
+                   uint64_t position, size_t bytes) {
+    struct key_entry *k = need_entry(q, hash);
     st->live_bytes -= k->record_bytes;
     st->key_states -= k->position != 0;
-    st->key_states += r->updated_at != 0;
-    k->updated_at = r->updated_at;
-    k->position = r->updated_at ? position : 0;
-    k->record_bytes = r->updated_at ? bytes : 0;
+    st->key_states += updated_at != 0;
+    k->updated_at = updated_at;
+    k->position = updated_at ? position : 0;
+    k->record_bytes = updated_at ? bytes : 0;
     st->live_bytes += k->record_bytes;
     drop_if_unused(q, k);
+}
+
+void apply_key_state(struct engine_state *st, const struct record_key_state *r, uint64_t position,
+                     size_t bytes) {
+    key_state_set(st, queue_of_record(st, r->queue), hash64(r->key, r->queue), r->updated_at,
+                  position, bytes);
 }
 
 enum err apply_key_state_record(struct engine_state *st, const struct log_record *r) {

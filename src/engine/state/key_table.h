@@ -29,6 +29,9 @@ void key_set_lock(struct engine_state *st, struct queue *q, uint64_t hash, struc
 void key_wake(const struct queue *q, uint64_t hash);
 void key_wake_all(const struct queue *q);
 
+/* `updated_at` 0 removes the state. */
+void key_state_set(struct engine_state *st, struct queue *q, uint64_t hash, int64_t updated_at,
+                   uint64_t position, size_t bytes);
 void apply_key_state(struct engine_state *st, const struct record_key_state *r, uint64_t position,
                      size_t bytes);
 enum err apply_key_state_record(struct engine_state *st, const struct log_record *r) MUST_CHECK;

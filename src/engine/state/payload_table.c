@@ -114,19 +114,22 @@ static void remove_payload(struct payload_table *t, uint64_t number) {
     t->first_free = i;
 }
 
+void apply_payload(struct engine_state *st, uint64_t number, uint64_t position, size_t bytes) {
+    uint32_t i = find_or_add(&st->payloads, number);
+    struct shared_payload *p = &st->payloads.items[i];
+    count_bytes(st, p, -1);
+    p->position = position;
+    p->record_bytes = (uint32_t)bytes;
+    count_bytes(st, p, 1);
+}
+
 enum err apply_payload_record(struct engine_state *st, const struct log_record *r) {
     uint64_t number;
     if (record_number_get(r->meta, &number) != OK)
         return ERR_CORRUPT;
-    if (r->type == RECORD_PAYLOAD_GONE) {
+    if (r->type == RECORD_PAYLOAD_GONE)
         remove_payload(&st->payloads, number);
-        return OK;
-    }
-    uint32_t i = find_or_add(&st->payloads, number);
-    struct shared_payload *p = &st->payloads.items[i];
-    count_bytes(st, p, -1);
-    p->position = r->position;
-    p->record_bytes = (uint32_t)r->bytes;
-    count_bytes(st, p, 1);
+    else
+        apply_payload(st, number, r->position, r->bytes);
     return OK;
 }

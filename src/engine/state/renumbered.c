@@ -60,23 +60,30 @@ static uint32_t item_new(struct renumbered *a) {
     return i;
 }
 
-void renumbered_add(struct engine_state *st, uint64_t old_id, int64_t created_at, uint64_t id) {
-    struct renumbered *a = &st->renumbered;
-    uint32_t at = 0;
-    for (uint64_t known; (known = renumbered_next(a, old_id, created_at, &at)) != 0;)
-        if (known == id)
-            return;
-    drop_gone(st);
-    uint32_t i = item_new(a);
-    a->items[i] = (struct renumbered_letter){.hash = hash_of(a, old_id, created_at), .id = id};
-    hash_index_add(&a->by_hash, i);
-}
-
-uint64_t renumbered_next(const struct renumbered *a, uint64_t old_id, int64_t created_at,
-                         uint32_t *at) {
-    uint64_t hash = hash_of(a, old_id, created_at);
+static uint64_t next_of_hash(const struct renumbered *a, uint64_t hash, uint32_t *at) {
     *at = *at ? a->items[*at].next : hash_index_first(&a->by_hash, hash);
     while (*at && a->items[*at].hash != hash)
         *at = a->items[*at].next;
     return *at ? a->items[*at].id : 0;
+}
+
+void renumbered_add_hash(struct engine_state *st, uint64_t hash, uint64_t id) {
+    struct renumbered *a = &st->renumbered;
+    uint32_t at = 0;
+    for (uint64_t known; (known = next_of_hash(a, hash, &at)) != 0;)
+        if (known == id)
+            return;
+    drop_gone(st);
+    uint32_t i = item_new(a);
+    a->items[i] = (struct renumbered_letter){.hash = hash, .id = id};
+    hash_index_add(&a->by_hash, i);
+}
+
+void renumbered_add(struct engine_state *st, uint64_t old_id, int64_t created_at, uint64_t id) {
+    renumbered_add_hash(st, hash_of(&st->renumbered, old_id, created_at), id);
+}
+
+uint64_t renumbered_next(const struct renumbered *a, uint64_t old_id, int64_t created_at,
+                         uint32_t *at) {
+    return next_of_hash(a, hash_of(a, old_id, created_at), at);
 }

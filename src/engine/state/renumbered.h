@@ -27,6 +27,8 @@ void renumbered_release(struct renumbered *a);
 
 /* An entry that is there is not added again. */
 void renumbered_add(struct engine_state *st, uint64_t old_id, int64_t created_at, uint64_t id);
+/* The same with a hash from a checkpoint, whose seed the table has adopted. */
+void renumbered_add_hash(struct engine_state *st, uint64_t hash, uint64_t id);
 /* Ids of messages that may be it, one after the other: *at begins as 0. 0 = there are no more. */
 uint64_t renumbered_next(const struct renumbered *a, uint64_t old_id, int64_t created_at,
                          uint32_t *at);

@@ -366,7 +366,7 @@ static enum crowd crowd_in(const struct message_image *m) {
     return m->state == STATE_PENDING || m->state == STATE_PROCESSING ? m->crowd : CROWD_NONE;
 }
 
-static void take_image(struct engine_state *st, uint32_t i, const struct message_image *m) {
+void slot_take_image(struct engine_state *st, uint32_t i, const struct message_image *m) {
     struct slot *s = slot_at(st, i);
     if (s->by_hand) /* whoever changed it finds it again */
         line_clear(st, i);
@@ -478,7 +478,7 @@ void apply_message(struct engine_state *st, const struct record_message *r, uint
         slot_share_payload(st, i, r->shared_payload);
     if (s->extra)
         forget_story(st, extra_at(st, s->extra)); /* its lines follow, carried */
-    take_image(st, i, &r->image);
+    slot_take_image(st, i, &r->image);
     if (s->crowd)
         crowd_join(st, i, r->crowd_key);
     if (r->idempotency_until) {
@@ -527,7 +527,7 @@ void apply_state(struct engine_state *st, const struct record_state *r, uint64_t
     slot_detach(st, i);
     struct slot *s = slot_at(st, i);
     bool was_held = s->state == STATE_PROCESSING && s->extra;
-    take_image(st, i, &r->image);
+    slot_take_image(st, i, &r->image);
     if (was_held)
         holder_follow(st, s, r->event.event, r->image.updated_at,
                       r->image.state == STATE_PROCESSING);
@@ -592,6 +592,7 @@ void apply_gone(struct engine_state *st, const struct record_gone *r) {
     }
 }
 
-void apply_cleaned(struct engine_state *st) {
+void apply_cleaned(struct engine_state *st, uint64_t segment) {
+    st->cleaned_segment = segment;
     st->orphans = 0;
 }

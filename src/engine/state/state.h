@@ -424,6 +424,7 @@ struct engine_state {
     uint64_t succeeded_bytes; /* of them: of succeeded messages and their stories */
     /* records of messages unknown since the last RECORD_CLEANED: must be 0 when the log was read */
     uint64_t orphans;
+    uint64_t cleaned_segment; /* named by that record */
 };
 
 void state_init(struct engine_state *st, uint64_t seed);
@@ -464,7 +465,9 @@ void apply_pattern_gone(struct engine_state *st, uint32_t number);
 enum err apply_topology_record(struct engine_state *st, const struct log_record *r) MUST_CHECK;
 void apply_history(struct engine_state *st, const struct record_history *r, uint64_t position,
                    size_t bytes);
-void apply_cleaned(struct engine_state *st);
+void apply_cleaned(struct engine_state *st, uint64_t segment);
+/* Sets the image of a detached slot. */
+void slot_take_image(struct engine_state *st, uint32_t i, const struct message_image *m);
 
 /* Decodes a record as read from the log and applies it. ERR_CORRUPT when it makes no sense. */
 enum err apply_record(struct engine_state *st, const struct log_record *r) MUST_CHECK;

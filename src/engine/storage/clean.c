@@ -253,7 +253,7 @@ static bool end_segment(struct engine *e) {
     log_frame_begin(e->log, log_record_bytes(n, 0));
     log_record_append(e->log, RECORD_CLEANED, span_of(meta, n), NULL, 0);
     log_frame_end(e->log);
-    apply_cleaned(&e->st);
+    apply_cleaned(&e->st, log_oldest(e->log));
     log_clean_drop(e->log);
     e->cleaning = false;
     e->segments_left -= e->segments_left > 0;

@@ -1,0 +1,96 @@
+"""The workload `startup` of bench/run: starts on a log of dead letters, beside release 5a42c74."""
+import copy
+import os
+import pathlib
+import shutil
+import statistics
+import subprocess
+import tempfile
+import time
+from typing import Any
+
+from dead_letters import dead
+from desk import SHAPE
+from harness import Nixie, Table, count, note, spread
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent
+RELEASE = "5a42c74"
+SHAPE_LETTERS = sum(queues * letters for queues, _, letters in SHAPE)
+CHECKPOINT_SECONDS_MAX = 120
+PAIRS_MAX = 2  # a start of the release takes most of a minute
+SPEEDUP_MIN = 5
+
+
+class Release(Nixie):
+    name = "release"
+
+    def command(self) -> list[Any]:
+        return [self.settings.before, *super().command()[1:]]
+
+
+def fill(server: Nixie, letters: int) -> int:
+    """Fills the server like the workload `desk`, scaled to about `letters`. Returns their number."""
+    total, number = 0, 0
+    for queues, causes, full in SHAPE:
+        each = max(full * letters // SHAPE_LETTERS // 100, 1) * 100
+        batch = 500 if each % 500 == 0 else 100
+        for _ in range(queues):
+            queue, number = f"desk-{number}", number + 1
+            server.request("PUT", f"/queues/{queue}", {"max_retries": 1})
+            server.load("batch-enqueue", 4, each, queue=queue, batch=batch)
+            dead(server, "kill", queue=queue, messages=each, batch=batch, hold=min(each, 20000), connections=4, causes=causes, detail=600,
+                 version="1.0")
+        total += queues * each
+    return total
+
+
+def start_and_kill(kind: type[Nixie], settings: Any, directory: pathlib.Path) -> float:
+    with kind(settings, directory) as server:
+        server.process.kill()
+    note(f"{kind.name} started in {server.ready_seconds:.2f} s")
+    return float(server.ready_seconds)
+
+
+def first_start(settings: Any, directory: pathlib.Path) -> tuple[float, float]:
+    """Returns the duration of a start without a checkpoint, and the time from then until there is one."""
+    with Nixie(settings, directory) as server:
+        begin = time.monotonic()
+        while not (directory / "checkpoint").exists():
+            if time.monotonic() - begin > CHECKPOINT_SECONDS_MAX:
+                raise server.failed("no checkpoint was written: is the log too small?")
+            time.sleep(0.05)
+        written = time.monotonic() - begin
+        server.process.kill()
+    return server.ready_seconds, written
+
+
+def build_release() -> pathlib.Path:
+    tree = subprocess.run([ROOT / "scripts" / "released", RELEASE], check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
+    return ROOT / tree / "build" / "nixie"
+
+
+def point_startup(settings: Any, table: Table) -> None:
+    settings = copy.copy(settings)
+    settings.before = settings.before or build_release()
+    directory = settings.keep or pathlib.Path(tempfile.mkdtemp(prefix="startup-", dir=settings.dir))
+    if not any(directory.glob("segment-*")):
+        directory.mkdir(parents=True, exist_ok=True)
+        begin = time.monotonic()
+        with Release(settings, directory) as server:
+            letters = fill(server, settings.startup_letters)
+        note(f"{count(letters)} letters died in {time.monotonic() - begin:.0f} s")
+    (directory / "checkpoint").unlink(missing_ok=True)
+    replay, written = first_start(settings, directory)
+    size = os.path.getsize(directory / "checkpoint")
+    log_bytes = sum(map(os.path.getsize, directory.glob("segment-*")))
+    times = [(start_and_kill(Nixie, settings, directory), start_and_kill(Release, settings, directory))
+             for _ in range(min(settings.pairs, PAIRS_MAX))]
+    ours, release = (statistics.median(column) for column in zip(*times, strict=True))
+    ratios = [b / a for a, b in times]
+    table.add("", f"start after kill -9 with {count(settings.startup_letters)} dead letters; peer: {RELEASE}", f"{ours:.2f} s",
+              f"{release:.2f} s", spread(ratios), f">= {SPEEDUP_MIN} x", statistics.median(ratios) >= SPEEDUP_MIN)
+    table.add("", "  without a checkpoint", f"{replay:.2f} s", f"{release:.2f} s", f"{release / replay:.2f}")
+    table.add("", "  the checkpoint; peer: the log", f"{size / 1e6:.0f} MB", f"{log_bytes / 1e6:.0f} MB", f"{size / log_bytes:.4f}")
+    table.add("", "  written after that start within", f"{written:.1f} s")
+    if settings.keep is None:
+        shutil.rmtree(directory)
