@@ -66,15 +66,16 @@ bool frame_header_plausible(const struct frame_header *h, uint64_t position, uin
 }
 
 static bool is_like_frame_kind(const uint8_t *p) {
-    return (le_get32(p) & 0xffffff) == (FRAME_DATA & 0xffffff); /* all kinds begin with "NXF" */
+    return le_get16(p) == (uint16_t)FRAME_DATA; /* all kinds begin with "NX" */
 }
 
 /* A loop of constant length without branches, which compilers vectorize. */
 #define FILTER_BYTES ((size_t)256)
 static bool may_have_frame_kind(const uint8_t *p) {
-    unsigned found = 0;
-    for (size_t at = 0; at < FILTER_BYTES; at += 4)
-        found |= is_like_frame_kind(p + at);
+    uint16_t found = 0;
+#pragma GCC unroll 16
+    for (size_t at = 0; at < FILTER_BYTES; at += 2)
+        found |= is_like_frame_kind(p + at) ? UINT16_MAX : 0;
     return found != 0;
 }
 
