@@ -18,6 +18,8 @@
 #define PASS_MOST 64 /* batches that do not wait, after waits in vain: 1, 2, 4 ... */
 /* The wait for the disk. Others are served so much later. */
 #define DISK_US 200
+/* An iteration that appends this much is efficient already, and more input is probably ready. */
+#define BULK_BYTES 4096
 
 static void push(struct commits *c) {
     if (c->is_out || !log_thread_push(c->thread))
@@ -132,7 +134,9 @@ void commits_turn(struct commits *c, bool is_urgent, bool is_streamed) {
         c->is_lazy = true;
         loop_timer_start(&c->lazy, LAZY_MS);
     }
-    if (is_streamed && c->is_out)
+    bool is_bulk = log_end(c->log) - c->turn_end >= BULK_BYTES;
+    c->turn_end = log_end(c->log);
+    if (is_streamed && !is_bulk && c->is_out)
         loop_nap(c->loop, DISK_US);
 }
 

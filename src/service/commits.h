@@ -32,8 +32,9 @@ struct commits {
     int64_t out_us;         /* as all times here on the clock of clock_monotonic_us */
     unsigned expected;      /* to wait for the next batch; 0 = nobody is waited for */
     int64_t expected_until_us;
-    unsigned misses; /* in a row: so often those who were expected did not come */
-    unsigned passed; /* batches since that did not wait */
+    uint64_t turn_end; /* log_end after the previous iteration */
+    unsigned misses;   /* in a row: so often those who were expected did not come */
+    unsigned passed;   /* batches since that did not wait */
 };
 
 /* All stay theirs. Takes loop_on_wake. */
