@@ -8,7 +8,7 @@
  * J3 Decoded strings, and numbers that are no integers as they were written, lie behind the root in
  *    one area as long as the text plus one: a string with its NUL is never longer than its source
  *    with the two quotes, no escape is shorter than what it stands for, and behind a number stands a
- *    comma, a bracket, or the end.
+ *    comma, a bracket, or the end. So the free part is always as long as the unread text.
  * J4 No name holds a NUL; no two names of an object are equal, unless the text is foreign. */
 #include "base/json.h"
 
@@ -69,6 +69,7 @@ struct reader {
     struct json first[PILE_FIRST];
     unsigned depth;
     enum mode mode;
+    bool is_utf8; /* the whole text; otherwise each string is checked, to locate the error */
     struct json_error *error;
 };
 
@@ -349,11 +350,10 @@ static bool read_escape(struct reader *r) {
 static bool read_string(struct reader *r) {
     char *text = r->strings_end;
     for (;;) {
-        size_t run = json_plain_run(r->at, (size_t)(r->end - r->at));
+        size_t run = json_copy_plain((uint8_t *)r->strings_end, r->at, (size_t)(r->end - r->at));
         /* What ends a run is ASCII, so it cuts no character. */
-        if (!span_is_utf8(span_of(r->at, run)))
+        if (!r->is_utf8 && !span_is_utf8(span_of(r->at, run)))
             return fail_at(r, r->at, "the string is not UTF-8");
-        memcpy(r->strings_end, r->at, run);
         r->strings_end += run;
         r->at += run;
 
@@ -521,6 +521,7 @@ static struct json *parse(struct span text, enum mode mode, struct json_error *r
     r.pile_cap = PILE_FIRST;
     r.depth = 0;
     r.mode = mode;
+    r.is_utf8 = span_is_utf8(text);
     r.error = ret_error;
     ret_error->is_json = false;
     if (mode == MODE_FOREIGN)

@@ -3,42 +3,15 @@
 #include "base/json_text.h"
 
 #include <assert.h>
-#include <endian.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 enum { DEPTH_MAX = 30, REAL_TEXT_SIZE = 32 };
 
 /* -- texts of values ------------------------------------------------------------------------- */
-
-#define BLOCK 16
-typedef uint8_t block __attribute__((vector_size(BLOCK)));
-typedef uint64_t block_halves __attribute__((vector_size(BLOCK)));
-
-/* Where the first byte is that does not stand for itself; BLOCK: nowhere. */
-static inline size_t plain_in_block(const uint8_t *p) {
-    block b;
-    memcpy(&b, p, BLOCK);
-    block_halves special = (block_halves)((b < 0x20) | (b == '"') | (b == '\\'));
-    if (special[0] != 0)
-        return (size_t)__builtin_ctzll(le64toh(special[0])) / 8;
-    return special[1] != 0 ? 8 + (size_t)__builtin_ctzll(le64toh(special[1])) / 8 : BLOCK;
-}
-
-size_t json_plain_run(const uint8_t *p, size_t n) {
-    size_t i = 0, run;
-    for (; n - i >= BLOCK; i += BLOCK) {
-        if ((run = plain_in_block(p + i)) < BLOCK)
-            return i + run;
-    }
-    if (i > 0 && i < n) /* the rest, behind some that were looked at before */
-        return n - BLOCK + plain_in_block(p + n - BLOCK);
-    while (i < n && p[i] >= 0x20 && p[i] != '"' && p[i] != '\\')
-        i++;
-    return i;
-}
 
 static const char short_forms[0x20] = {
     ['\b'] = 'b', ['\f'] = 'f', ['\n'] = 'n', ['\r'] = 'r', ['\t'] = 't',
@@ -68,8 +41,8 @@ static void add_escape(struct buf *out, uint8_t c) {
 static void add_quoted(struct buf *out, struct span s) {
     buf_add_byte(out, '"');
     for (size_t i = 0; i < s.n;) { /* an empty span has no bytes to point at */
-        size_t run = json_plain_run(s.p + i, s.n - i);
-        buf_add(out, s.p + i, run);
+        size_t run = json_copy_plain(buf_reserve(out, s.n - i), s.p + i, s.n - i);
+        out->n += run;
         i += run;
         if (i < s.n)
             add_escape(out, s.p[i++]);
@@ -78,11 +51,14 @@ static void add_quoted(struct buf *out, struct span s) {
 }
 
 size_t json_string_bytes(struct span utf8) {
+    uint8_t ignored[256];
     size_t n = utf8.n + 2;
-    for (size_t i = 0; i < utf8.n; i++) {
-        i += json_plain_run(utf8.p + i, utf8.n - i);
-        if (i < utf8.n)
-            n += escape_bytes(utf8.p[i]) - 1;
+    for (size_t i = 0; i < utf8.n;) {
+        size_t step = MIN(utf8.n - i, sizeof ignored);
+        size_t run = json_copy_plain(ignored, utf8.p + i, step);
+        i += run;
+        if (run < step)
+            n += escape_bytes(utf8.p[i++]) - 1;
     }
     return n;
 }

@@ -434,6 +434,7 @@ static void strings_survive(void) {
         struct json_writer w;
         json_writer_init(&w, &out);
         json_put_string(&w, buf_span(&text));
+        CHECK(json_string_bytes(buf_span(&text)) == out.n);
         struct json *root = parse(buf_span(&out));
         CHECK(json_is(root, JSON_STRING));
         CHECK(span_equal(json_string(root), buf_span(&text)));
@@ -542,16 +543,17 @@ static void base64_survives(void) {
 /* Strings are read and written many bytes at a time: whatever stands where, and whatever is behind it. */
 static void runs_end_where_they_must(void) {
     for (size_t n = 0; n <= 70; n++) {
-        uint8_t text[70 + 1];
+        uint8_t text[70 + 1], copy[70 + 1];
         memset(text, 'a', sizeof text);
-        CHECK_EQ(json_plain_run(text, n), n);
+        copy[n] = '!';
+        CHECK_EQ(json_copy_plain(copy, text, n), n);
         for (size_t at = 0; at < n; at++) {
             for (unsigned c = 0; c < 256; c++) {
                 text[at] = (uint8_t)c;
                 text[n] = '"'; /* not part of it */
                 bool is_plain = c >= 0x20 && c != '"' && c != '\\';
-                if (json_plain_run(text, n) != (is_plain ? n : at))
-                    CHECK_EQ(json_plain_run(text, n), is_plain ? n : at);
+                size_t run = json_copy_plain(copy, text, n);
+                CHECK(run == (is_plain ? n : at) && memcmp(copy, text, run) == 0 && copy[n] == '!');
             }
             text[at] = at % 2 == 0 ? 0xff : ' ';
         }

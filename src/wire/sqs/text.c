@@ -1,17 +1,18 @@
 #include "wire/sqs/text.h"
 
-/* Eight bytes of ASCII without control characters. */
-static bool is_plain_word(const uint8_t *p) {
-    const uint64_t ones = UINT64_C(0x0101010101010101);
-    uint64_t word;
-    memcpy(&word, p, sizeof word);
-    return (((word - 0x20 * ones) | word) & 0x80 * ones) == 0;
+#include "base/byte_block.h"
+
+/* True if the block has no forbidden control character, and no byte that may begin U+FFFE or U+FFFF. */
+static bool is_plain_block(const uint8_t *p) {
+    byte_block b = block_load(p);
+    byte_block spaces = (byte_block)((b == '\t') | (b == '\n') | (b == '\r'));
+    return block_first((byte_block)((b < 0x20) | (b == 0xef)) & ~spaces) == BLOCK_BYTES;
 }
 
 bool text_is_plain(struct span text) {
     for (size_t i = 0; i < text.n; i++) {
-        while (text.n - i > 8 && is_plain_word(text.p + i))
-            i += 8;
+        while (text.n - i > BLOCK_BYTES && is_plain_block(text.p + i))
+            i += BLOCK_BYTES;
         uint8_t c = text.p[i];
         if (c < 0x20 && c != '\t' && c != '\n' && c != '\r')
             return false;
