@@ -56,6 +56,7 @@ struct request_parser {
 
     struct piece url, name, value, body;
     struct piece headers[WANTED_COUNT];
+    uint64_t name_bits; /* of all headers; name_bit */
     enum wanted current;
     struct buf chunks;
 
@@ -120,6 +121,11 @@ static enum wanted wanted_find(const struct request_parser *p, struct span name)
     return WANTED_COUNT;
 }
 
+/* A case-insensitive hash of a header name that is not empty. */
+static uint64_t name_bit(struct span name) {
+    return UINT64_C(1) << (name.n + 5 * (size_t)(name.p[name.n - 1] | 0x20)) % 64;
+}
+
 /* llhttp may be built to let blanks in names pass. */
 static int on_header_field_complete(llhttp_t *llhttp) {
     struct request_parser *p = llhttp->data;
@@ -129,6 +135,7 @@ static int on_header_field_complete(llhttp_t *llhttp) {
     p->name = p->value = (struct piece){0};
     if (name.n == 0 || memchr(name.p, ' ', name.n) != NULL)
         return fail(p, 400, "a header name is invalid");
+    p->name_bits |= name_bit(name);
     p->current = wanted_find(p, name);
     if (p->current != WANTED_COUNT && p->current != WANTED_ACCEPT &&
         p->headers[p->current].is_given)
@@ -321,6 +328,7 @@ void request_parser_reset(struct request_parser *p) {
     llhttp_reset(&p->llhttp);
     buf_release(&p->chunks);
     p->fed = 0;
+    p->name_bits = 0;
     p->is_head_whole = p->is_head_said = p->is_whole = p->is_chunked = p->is_accepted = false;
     p->url = p->name = p->value = p->body = (struct piece){0};
     memset(p->headers, 0, sizeof p->headers);
@@ -371,6 +379,7 @@ static void fill(const struct request_parser *p, struct request *ret) {
         .has_length = p->has_length,
         .is_chunked = p->is_chunked,
         .is_accepted = p->is_accepted,
+        .absent_names = ~p->name_bits,
         .authorization = header_value(p, WANTED_AUTHORIZATION),
         .host = header_value(p, WANTED_HOST),
         .origin = header_value(p, WANTED_ORIGIN),
@@ -445,6 +454,8 @@ bool request_next_header(struct span *rest, struct span *ret_name, struct span *
 
 struct span request_header(const struct request *r, const char *name) {
     const size_t n = strlen(name);
+    if ((r->absent_names & name_bit(span_of(name, n))) != 0)
+        return span_of(NULL, 0);
     struct span rest = request_headers(r), line;
     while ((line = next_line(&rest)).n > 1) { /* the empty one has a \r */
         if (line.n > n && line.p[n] == ':' && is_word(span_of(line.p, n), name))

@@ -49,7 +49,8 @@ struct request {
     struct span headers[REQUEST_HEADERS]; /* as request_wants names them */
     struct span authorization;
     struct span host, origin, fetch_site, fetch_mode; /* of a target in absolute form: its host */
-    struct span head; /* as sent, from its first byte on: request_headers */
+    struct span head;      /* as sent, from its first byte on: request_headers */
+    uint64_t absent_names; /* a Bloom filter, inverted: request_header need not search for these */
     struct span body;
     size_t bytes; /* what the whole request took of the input */
 };

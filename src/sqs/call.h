@@ -14,6 +14,7 @@
 #include "service/service.h"
 #include "sqs/answer.h"
 #include "sqs/attempts.h"
+#include "sqs/digests.h"
 #include "sqs/faults.h"
 
 #define SQS_NAMESPACE "http://queue.amazonaws.com/doc/2012-11-05/"
@@ -29,7 +30,9 @@ struct sqs {
     struct http_server *http; /* that it shares with Nixie's own API */
     int64_t started_at;
     struct attempts attempts;
-    uint64_t requests; /* so many came: with the start, their ids */
+    struct digests *digests;
+    struct limits_cache *limits; /* sqs/profile.h */
+    uint64_t requests;           /* so many came: with the start, their ids */
     /* Memory of the request at work: there is one at a time. */
     struct buf later_body; /* of a reply to one that waited: it may be made meanwhile */
     struct buf form;       /* its parameters, as JSON */

@@ -1,6 +1,7 @@
 /* This front end as the server sees it (service/front.h): it has no door of its own. */
 #include "sqs/bindings.h"
 #include "sqs/handler.h"
+#include "sqs/profile.h"
 #include "sqs/settings.h"
 #include "sqs/sqs.h"
 
@@ -14,6 +15,8 @@ static void *start(struct service *s, const void *settings) {
     sqs->settings = settings;
     sqs->http = s->http;
     sqs->started_at = service_now(s);
+    sqs->digests = mem_alloc(sizeof *sqs->digests);
+    sqs->limits = limits_cache_new();
     buf_init(&sqs->later_body, HTTP_REPLY_MAX);
     buf_init(&sqs->form, SIZE_MAX);
     buf_init(&sqs->message, SIZE_MAX);
@@ -31,6 +34,8 @@ static void reload(void *self, const void *settings) {
 static void release(void *self) {
     struct sqs *sqs = self;
     attempts_release(&sqs->attempts);
+    free(sqs->digests);
+    limits_cache_free(sqs->limits);
     buf_release(&sqs->later_body);
     buf_release(&sqs->form);
     buf_release(&sqs->message);

@@ -6,6 +6,7 @@ core_sources += files(
   'batch.c',
   'bindings.c',
   'call.c',
+  'digests.c',
   'faults.c',
   'fifo.c',
   'form.c',

@@ -1,6 +1,8 @@
 #include "sqs/profile.h"
 
+#include "base/hash.h"
 #include "base/json_merge.h"
+#include "base/mem.h"
 #include "sqs/fifo.h"
 #include "sqs/redrive.h"
 #include "sqs/settings.h"
@@ -78,6 +80,46 @@ void profile_release(struct profile *p) {
         json_free(p->memory[i]);
     buf_release(&p->allowed);
     buf_release(&p->tag_texts);
+}
+
+/* -- cached limits --------------------------------------------------------------------------- */
+
+enum { LIMITS_SLOTS = 64 };
+
+struct limits_cache {
+    struct cached_limits {
+        bool is_set;
+        struct buf settings; /* the key */
+        struct profile_limits limits;
+    } slots[LIMITS_SLOTS];
+};
+
+struct limits_cache *limits_cache_new(void) {
+    struct limits_cache *cache = mem_alloc(sizeof *cache);
+    for (size_t i = 0; i < LIMITS_SLOTS; i++)
+        buf_init(&cache->slots[i].settings, SIZE_MAX);
+    return cache;
+}
+
+void limits_cache_free(struct limits_cache *cache) {
+    for (size_t i = 0; i < LIMITS_SLOTS; i++)
+        buf_release(&cache->slots[i].settings);
+    free(cache);
+}
+
+struct profile_limits profile_limits(const struct call *c) {
+    struct span settings = c->queue.protocols;
+    struct cached_limits *slot = &c->sqs->limits->slots[hash64(settings, 0) % LIMITS_SLOTS];
+    if (slot->is_set && span_equal(buf_span(&slot->settings), settings))
+        return slot->limits;
+    struct profile p;
+    profile_of(c, &p);
+    slot->is_set = true;
+    slot->limits = (struct profile_limits){p.message_bytes_max, p.wait_s, p.is_never_hidden};
+    buf_clear(&slot->settings);
+    buf_add_span(&slot->settings, settings);
+    profile_release(&p);
+    return slot->limits;
 }
 
 /* -- attributes ------------------------------------------------------------------------------ */

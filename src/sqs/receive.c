@@ -120,17 +120,19 @@ static void answer_system(struct call *c, const struct receive *r, const struct 
 }
 
 /* Returns true if the payload is not valid SQS text, and was encoded in base64. */
-static bool answer_body(struct call *c, struct span payload) {
+static bool answer_body(struct call *c, uint64_t id, struct span payload) {
+    const char *known_md5 = digests_find(c->sqs->digests, id, payload);
     char md5[MD5_TEXT];
     struct buf encoded;
     buf_init(&encoded, SIZE_MAX);
-    bool is_encoded = !text_is_plain(payload);
+    bool is_encoded = known_md5 == NULL && !text_is_plain(payload);
     if (is_encoded) {
         base64_encode(payload, &encoded);
         payload = buf_span(&encoded);
     }
-    md5_of(payload, md5);
-    answer_str(&c->out, "MD5OfBody", md5);
+    if (known_md5 == NULL)
+        md5_of(payload, md5);
+    answer_str(&c->out, "MD5OfBody", known_md5 != NULL ? known_md5 : md5);
     answer_text(&c->out, "Body", payload);
     buf_release(&encoded);
     return is_encoded;
@@ -155,7 +157,7 @@ static struct handle answer_message(struct call *c, const struct receive *r, uin
     answer_text(&c->out, "ReceiptHandle", buf_span(&c->sqs->texts));
     struct attributes a;
     attributes_of_message(&m, r->attributes, &a);
-    if (answer_body(c, m.payload))
+    if (answer_body(c, id, m.payload))
         attributes_mark_encoding(r->attributes, "base64", &a);
     else if (m.provenance.n > 0 && metadata_unpack(m.envelope).flags & ENVELOPE_NULL_PAYLOAD)
         attributes_mark_encoding(r->attributes, "null", &a);
@@ -333,10 +335,8 @@ static void wait(struct call *c, const struct receive *r) {
 
 static bool read(struct call *c, struct receive *r) {
     const struct json *old; /* the same names, as they were asked for before 2024 */
-    struct profile p;
-    profile_of(c, &p);
+    const struct profile_limits p = profile_limits(c);
     int64_t wait_s = p.wait_s, visibility_s = p.is_never_hidden ? 0 : -1, count;
-    profile_release(&p);
     if (!member_number(c, c->in, "MaxNumberOfMessages", 1, MESSAGES_MOST, 1,
                        "Must be between 1 and 10, if provided.", &count) ||
         !member_number(c, c->in, "WaitTimeSeconds", 0, LIMIT_WAIT_SECONDS, wait_s,

@@ -61,18 +61,10 @@ static bool read_place(struct call *c, const struct profile *p, const struct jso
     return true;
 }
 
-static size_t message_max(const struct call *c) {
-    struct profile p;
-    profile_of(c, &p);
-    size_t most = (size_t)p.message_bytes_max;
-    profile_release(&p);
-    return most;
-}
-
 static bool check_size(struct call *c, const struct outgoing *m) {
     size_t bytes = m->body.n + m->attributes.size, most = c->service->limits.payload_bytes_max;
     if (bytes > SQS_MESSAGE_MAX_LEAST) { /* else no queue refuses it */
-        size_t queue_most = message_max(c);
+        size_t queue_most = (size_t)profile_limits(c).message_bytes_max;
         most = queue_most < most ? queue_most : most;
     }
     if (bytes > most || m->headers.n > LIMIT_HEADERS_OF_AMQP)
@@ -129,8 +121,7 @@ static void answer(struct call *c, const struct outgoing *m) {
     char text[UUID_TEXT];
     message_id_write(m->sent_at, m->id, text);
     answer_str(&c->out, "MessageId", text);
-    md5_of(m->body, text);
-    answer_str(&c->out, "MD5OfMessageBody", text);
+    answer_str(&c->out, "MD5OfMessageBody", digests_add(c->sqs->digests, m->id, m->body));
     if (m->attributes.n > 0) {
         attributes_md5(&m->attributes, text);
         answer_str(&c->out, "MD5OfMessageAttributes", text);

@@ -330,3 +330,28 @@ def test_restart(start, name):
     raw = Raw(server, "json")
     assert (counts(raw, name), counts(raw, name + "-purged")) == ([0, 1, 0], [0, 0, 0])
     raw.close()
+
+
+def test_a_duplicate_with_another_body_leaves_the_digest_of_the_first(raw, name):
+    url = raw("CreateQueue", QueueName=name + ".fifo", Attributes={"FifoQueue": "true"})["QueueUrl"]
+    for body in ("first", "second"):
+        sent = raw("SendMessage", QueueUrl=url, MessageBody=body, MessageGroupId="g", MessageDeduplicationId="d")
+        assert sent["MD5OfMessageBody"] == md5(body)
+    (m,) = receive(raw, url)
+    assert (m["Body"], m["MD5OfBody"]) == ("first", md5("first"))
+
+
+@pytest.mark.parametrize(("character", "is_valid"), [("\x01", False), ("\uffff", False), ("\ufffd", True), ("\t", True)])
+def test_characters_are_checked_at_every_position(raw, url, character, is_valid):
+    for start in range(0, 40, 10):
+        entries = [{"Id": f"m{i}", "MessageBody": "a" * i + character + "\n" * (39 - i)} for i in range(start, start + 10)]
+        reply = raw("SendMessageBatch", QueueUrl=url, Entries=entries)
+        assert len(reply["Successful" if is_valid else "Failed"]) == 10
+
+
+def test_a_changed_size_limit_applies_to_the_next_message(raw, url):
+    for _ in range(2):
+        raw("SendMessage", QueueUrl=url, MessageBody="x" * 2000)
+        raw("SetQueueAttributes", QueueUrl=url, Attributes={"MaximumMessageSize": "1024"})
+        refused(raw, "InvalidParameterValue", "SendMessage", QueueUrl=url, MessageBody="x" * 2000)
+        raw("SetQueueAttributes", QueueUrl=url, Attributes={"MaximumMessageSize": "4096"})
