@@ -55,7 +55,16 @@ static void on_woken(uv_poll_t *handle, int status, int events) {
 
 /* -- life ------------------------------------------------------------------------------------ */
 
+/* glibc returns freed memory to the system once it exceeds twice the largest mapped block that was freed so far
+ * (mallopt(3)). Starting from 128 KiB, every batch of large messages would fault its buffers in again. Unlike
+ * mallopt, this leaves the thresholds free to rise further. */
+static void raise_malloc_thresholds(void) {
+    void *volatile block = mem_grow(NULL, (size_t)2 * 1024 * 1024);
+    free(block);
+}
+
 struct loop *loop_new(void) {
+    raise_malloc_thresholds();
     struct loop *l = mem_alloc(sizeof *l);
     /* A write to a connection that was reset must be an error, not the end of the process. */
     signal(SIGPIPE, SIG_IGN);
