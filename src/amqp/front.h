@@ -24,7 +24,6 @@
 #include "service/connections.h"
 #include "service/credit.h"
 #include "service/identity.h"
-#include "service/send_window.h"
 #include "service/settler.h"
 #include "wire/amqp/frame.h"
 #include "wire/amqp/method.h"
@@ -34,6 +33,7 @@
 #include "base/limits.h"
 #include "net/budget.h"
 #include "net/loop.h"
+#include "net/send_window.h"
 #include "service/principal.h"
 
 struct session;

@@ -34,7 +34,7 @@ static bool is_dead(const struct session *s, int64_t now) {
 }
 
 static void look_at(struct session *s, int64_t now) {
-    send_window_decay(s->amqp->service, &s->window, byte_queue_size(&s->held));
+    send_window_decay(&s->amqp->service->bodies, &s->window, byte_queue_size(&s->held));
     byte_queue_trim(&s->held, 4 * s->window.bytes);
     if (s->phase != OPEN || s->heartbeat_s == 0)
         return;

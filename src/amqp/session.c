@@ -226,7 +226,7 @@ static void resume(struct session *s) {
 static void on_commit(struct barrier_waiter *w) {
     struct session *s = (struct session *)(void *)((char *)w - offsetof(struct session, commit));
     if (s->is_starved && s->bodies == NULL && conn_out_pending(s->conn) == 0)
-        send_window_grow(s->amqp->service, &s->window);
+        send_window_grow(&s->amqp->service->bodies, &s->window);
     /* What was held later may be covered by now; send_ready() knows. Else it waits on. */
     if (!service_is_committed(s->amqp->service, s->held_position))
         set_free(s, s->held_covered);
@@ -592,7 +592,7 @@ static void on_closed(struct conn *c, enum close_reason reason) {
     a->session_count--;
     bodies_release(s);
     byte_queue_release(&s->held);
-    send_window_release(a->service, &s->window);
+    send_window_release(&a->service->bodies, &s->window);
     free(s->channels);
     free(s->vhost);
     free(s->user);

@@ -25,9 +25,9 @@ struct buf *amqp1_output(struct amqp1_connection *c) {
                                                       .is_settled = true,
                                                       .state.outcome = AMQP1_ACCEPTED}};
         c->accepting = NULL;
-        amqp1_write(c, &f, &c->out);
+        amqp1_write(c, &f, &c->out.back);
     }
-    return &c->out;
+    return &c->out.back;
 }
 
 void amqp1_write(struct amqp1_connection *c, const struct amqp1_frame *f, struct buf *out) {
@@ -35,7 +35,7 @@ void amqp1_write(struct amqp1_connection *c, const struct amqp1_frame *f, struct
         return;
     size_t start = out->n;
     amqp1_frame_write(f, out);
-    c->has_sent |= out == &c->out;
+    c->has_sent |= out == &c->out.back;
     if (out->n - start > c->peer_frame_bytes_max && f->kind != AMQP1_CLOSE) {
         out->n = start;
         amqp1_close(c, "amqp:frame-size-too-small", "a frame exceeds the max-frame-size");
@@ -43,7 +43,7 @@ void amqp1_write(struct amqp1_connection *c, const struct amqp1_frame *f, struct
 }
 
 static void write_header(struct amqp1_connection *c, const char *header) {
-    buf_add(&c->out, header, AMQP1_PROTOCOL_HEADER_BYTES);
+    buf_add(&c->out.back, header, AMQP1_PROTOCOL_HEADER_BYTES);
 }
 
 /* Both ends send their open frame without waiting for the peer's. */
@@ -56,7 +56,7 @@ static void write_header_and_open(struct amqp1_connection *c) {
                                            .channel_max = AMQP1_SESSIONS_MAX - 1,
                                            .idle_timeout_ms = c->config.idle_timeout_ms / 2,
                                            .properties = c->config.properties}};
-    amqp1_write(c, &f, &c->out);
+    amqp1_write(c, &f, &c->out.back);
 }
 
 /* -- closing --------------------------------------------------------------------------------- */
@@ -106,7 +106,7 @@ static void receive_close(struct amqp1_connection *c, const struct amqp1_error *
 void amqp1_connection_release(struct amqp1_connection *c) {
     c->phase = AMQP1_CLOSED;
     free_sessions(c, &(struct amqp1_error){span_str(c->condition), span_str(c->description), {0}});
-    buf_release(&c->out);
+    byte_queue_release(&c->out);
 }
 
 /* -- the handshake --------------------------------------------------------------------------- */
@@ -117,7 +117,7 @@ void amqp1_connection_init(struct amqp1_connection *c, const struct amqp1_config
                                    .config = *config,
                                    .peer_frame_bytes_max = AMQP1_FRAME_BYTES_MAX,
                                    .has_received = true};
-    buf_init(&c->out, SIZE_MAX);
+    byte_queue_init(&c->out, SIZE_MAX);
     if (config->is_client)
         write_header(c, AMQP1_SASL_HEADER);
 }
@@ -135,7 +135,7 @@ static void offer_mechanisms(struct amqp1_connection *c) {
     write_header(c, AMQP1_SASL_HEADER);
     amqp1_write(
         c, &(struct amqp1_frame){.kind = AMQP1_SASL_MECHANISMS, .mechanisms = buf_span(&array)},
-        &c->out);
+        &c->out.back);
     buf_release(&array);
 }
 
@@ -169,7 +169,7 @@ static void receive_sasl(struct amqp1_connection *c, const struct amqp1_frame *f
     bool is_client = c->config.is_client, is_accepted = false;
     if (is_client && f->kind == AMQP1_SASL_MECHANISMS) {
         amqp1_write(c, &(struct amqp1_frame){.kind = AMQP1_SASL_INIT, .sasl_init = c->config.login},
-                    &c->out);
+                    &c->out.back);
         return;
     }
     if (is_client) {
@@ -181,7 +181,7 @@ static void receive_sasl(struct amqp1_connection *c, const struct amqp1_frame *f
         const struct amqp1_frame outcome = {.kind = AMQP1_SASL_OUTCOME,
                                             .sasl_code =
                                                 is_accepted ? AMQP1_SASL_OK : AMQP1_SASL_REFUSED};
-        amqp1_write(c, &outcome, &c->out);
+        amqp1_write(c, &outcome, &c->out.back);
     }
     if (!is_accepted) {
         amqp1_close(c, "amqp:unauthorized-access", "SASL authentication failed");
@@ -249,7 +249,7 @@ int64_t amqp1_tick(struct amqp1_connection *c, int64_t now_ms, bool is_paused) {
     if (own > 0 && now_ms - c->received_at >= own)
         amqp1_close(c, "amqp:connection:forced", "the connection was idle for too long");
     if (peer > 0 && !c->has_sent)
-        amqp1_write(c, &(struct amqp1_frame){0}, &c->out);
+        amqp1_write(c, &(struct amqp1_frame){0}, &c->out.back);
     c->has_received = c->has_sent = false;
     int64_t wait_ms = TICK_MAX_MS;
     if (own > 0 && own / 4 < wait_ms)

@@ -8,6 +8,7 @@
 
 #include "amqp1/id_table.h"
 #include "amqp1/sent.h"
+#include "base/byte_queue.h"
 #include "wire/amqp1/frame.h"
 
 /* Announced to the peer; exceeding one closes the connection. */
@@ -91,7 +92,7 @@ struct amqp1_connection {
     size_t partial_bytes; /* of incomplete incoming messages */
 
     struct amqp1_config config;
-    struct buf out;
+    struct byte_queue out; /* amqp1_output is its back; the owner may also take from the queue */
     struct id_table local_sessions, remote_sessions; /* by channel */
     size_t backlog_bytes;
     uint32_t peer_frame_bytes_max, peer_idle_timeout_ms;

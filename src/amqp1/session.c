@@ -167,7 +167,7 @@ void amqp1_session_free(struct amqp1_session *s, const struct amqp1_error *error
     struct amqp1_connection *c = s->connection;
     free_links(s, error);
     (void)amqp1_output(c); /* `accepting` may point to this session */
-    amqp1_write(c, &(struct amqp1_frame){.kind = AMQP1_END, .channel = s->channel}, &c->out);
+    amqp1_write(c, &(struct amqp1_frame){.kind = AMQP1_END, .channel = s->channel}, &c->out.back);
     id_table_set(&c->local_sessions, s->channel, NULL);
     c->session_count--;
     id_table_release(&s->local_links);

@@ -1,8 +1,10 @@
 /* Internal declarations: session.c has the connections, request.c a stream's input, and response.c its output. */
 #pragma once
 
+#include "base/byte_queue.h"
 #include "grpc/server.h"
 #include "grpc/wire.h"
+#include "net/send_window.h"
 
 #include <nghttp2/nghttp2.h>
 #include <sys/queue.h>
@@ -37,9 +39,10 @@ struct grpc_stream {
     size_t withheld_bytes;          /* received, but not yet returned to the stream's window */
     int64_t input_since;            /* when the request that is due began; 0 if none is due */
 
-    /* Positions count all response bytes: out_position <= sent <= released <= out_position + out.n. */
-    struct buf out;
-    uint64_t out_position, sent, released;
+    /* Positions count all response bytes: sent <= released <= sent + the size of `out`. */
+    struct byte_queue out;
+    uint64_t sent, released;
+    struct send_window window;
     int64_t output_since; /* the last progress of a finished stream */
     bool has_responded, is_deferred, is_finished, is_blocked;
     TAILQ_ENTRY(grpc_stream) blocked_link;

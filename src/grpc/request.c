@@ -76,6 +76,7 @@ static void on_reserved(void *ctx) {
     struct grpc_stream *s = ctx;
     if (s->reservation.bytes == 0 || s->session->is_closing)
         return;
+    buf_reserve(&s->deframer.partial, s->deframer.length - s->deframer.partial.n); /* grow once */
     count_unreserved(s);
     s->input_since = grpc_session_now(s->session);
     if (s->reservation.bytes > STREAM_WINDOW_BYTES)
@@ -259,7 +260,7 @@ static int on_begin_headers(nghttp2_session *h2, const nghttp2_frame *frame, voi
     s->session = session;
     s->id = frame->hd.stream_id;
     deframer_reset(&s->deframer);
-    buf_init(&s->out, SIZE_MAX);
+    byte_queue_init(&s->out, SIZE_MAX);
     buf_init(&s->status, SIZE_MAX);
     LIST_INSERT_HEAD(&session->streams, s, link);
     session->stream_count++;

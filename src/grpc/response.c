@@ -5,6 +5,8 @@
 #include "base/be.h"
 #include "base/json.h"
 
+#include <sys/param.h>
+
 enum {
     FRAME_HEADER_BYTES = 9,
     /* A stream is writable below these amounts of unsent output, held or not. */
@@ -45,7 +47,11 @@ static size_t put_status(const struct grpc_stream *s, nghttp2_nv *fields) {
 }
 
 static size_t unsent_bytes(const struct grpc_stream *s) {
-    return (size_t)(grpc_stream_position(s) - s->sent);
+    return byte_queue_size(&s->out);
+}
+
+static struct budget *budget_of(const struct grpc_stream *s) {
+    return s->session->server->http->limits.bodies;
 }
 
 /* -- nghttp2's callbacks --------------------------------------------------------------------- */
@@ -72,14 +78,9 @@ static ssize_t measure_data(nghttp2_session *h2, int32_t id, uint8_t *buffer, si
     return (ssize_t)n;
 }
 
-static void discard_sent(struct grpc_stream *s) {
-    size_t n = (size_t)(s->sent - s->out_position);
-    if (n < s->out.n / 2 || n == 0)
-        return;
-    buf_consume(&s->out, n);
-    s->out_position = s->sent;
-    if (s->out.n == 0 && s->out.cap > KEEP_BYTES)
-        buf_release(&s->out);
+static void trim_output(struct grpc_stream *s) {
+    size_t limit = STREAM_HIGH_BYTES + s->window.bytes;
+    byte_queue_trim(&s->out, s->window.bytes > 0 ? 4 * limit : KEEP_BYTES);
 }
 
 static int send_data(nghttp2_session *h2, nghttp2_frame *frame, const uint8_t *header, size_t n,
@@ -92,15 +93,17 @@ static int send_data(nghttp2_session *h2, nghttp2_frame *frame, const uint8_t *h
         return NGHTTP2_ERR_WOULDBLOCK;
     struct buf *out = conn_out(session->conn);
     if (out->cap - out->n < FRAME_HEADER_BYTES + n) /* grow once, not by doubling */
-        buf_reserve(out,
-                    session->unsent_bytes < CONN_OUT_HIGH ? session->unsent_bytes : CONN_OUT_HIGH);
+        buf_reserve(out, MIN(session->unsent_bytes, CONN_OUT_HIGH) + FRAME_HEADER_BYTES + n);
     buf_add(out, header, FRAME_HEADER_BYTES);
-    if (n > 0)
-        buf_add(out, s->out.p + (s->sent - s->out_position), n);
+    for (size_t left = n; left > 0;) {
+        struct span piece = byte_queue_take(&s->out, left);
+        buf_add_span(out, piece);
+        left -= piece.n;
+    }
     s->sent += n;
     session->unsent_bytes -= n;
     s->output_since = grpc_session_now(session);
-    discard_sent(s);
+    trim_output(s);
     return 0;
 }
 
@@ -126,19 +129,25 @@ uint8_t *grpc_stream_append(struct grpc_stream *s, size_t bytes) {
     if (s->session->unsent_bytes >= GRPC_OUTPUT_MAX &&
         unsent_bytes(s) + total > STREAM_ALLOWANCE_BYTES)
         return NULL;
-    uint8_t *p = buf_reserve(&s->out, total);
+    uint8_t *p = buf_reserve(&s->out.back, total);
     p[0] = 0;
     be_put32(p + 1, (uint32_t)bytes);
-    s->out.n += total;
+    s->out.back.n += total;
     s->session->unsent_bytes += total;
     return p + GRPC_PREFIX_BYTES;
 }
 
 uint64_t grpc_stream_position(const struct grpc_stream *s) {
-    return s->out_position + s->out.n;
+    return s->sent + unsent_bytes(s);
 }
 
 void grpc_stream_release(struct grpc_stream *s, uint64_t position) {
+    bool has_sent_all =
+        s->sent > 0 && s->sent == s->released && conn_out_pending(s->session->conn) == 0;
+    if (s->is_blocked && has_sent_all && budget_of(s) != NULL) {
+        s->window.has_ack = true; /* the client's flow control has admitted all earlier output */
+        send_window_grow(budget_of(s), &s->window);
+    }
     s->released = position;
     if (!s->has_responded) {
         nghttp2_nv fields[6];
@@ -199,7 +208,8 @@ void grpc_response_refuse_protocol(struct grpc_stream *s) {
 /* -- backpressure ---------------------------------------------------------------------------- */
 
 static bool has_room(const struct grpc_stream *s) {
-    return unsent_bytes(s) < STREAM_HIGH_BYTES && s->session->unsent_bytes < CONNECTION_HIGH_BYTES;
+    return unsent_bytes(s) < STREAM_HIGH_BYTES + s->window.bytes &&
+           s->session->unsent_bytes < CONNECTION_HIGH_BYTES;
 }
 
 bool grpc_stream_is_writable(struct grpc_stream *s) {
@@ -225,6 +235,10 @@ void grpc_response_wake_writers(struct grpc_session *session) {
 void grpc_response_check_timeout(struct grpc_stream *s) {
     struct grpc_session *session = s->session;
     int64_t now = grpc_session_now(session);
+    if (s->window.bytes > 0) {
+        send_window_decay(budget_of(s), &s->window, unsent_bytes(s));
+        trim_output(s);
+    }
     if (!s->is_finished || now - s->output_since < session->server->http->limits.idle_timeout_ms)
         return;
     s->output_since = now;
@@ -235,6 +249,8 @@ void grpc_response_check_timeout(struct grpc_stream *s) {
 void grpc_response_release(struct grpc_stream *s) {
     unblock(s);
     s->session->unsent_bytes -= unsent_bytes(s);
-    buf_release(&s->out);
+    if (s->window.bytes > 0)
+        send_window_release(budget_of(s), &s->window);
+    byte_queue_release(&s->out);
     buf_release(&s->status);
 }

@@ -39,6 +39,8 @@ struct budget {
     } shares[BUDGET_CLASSES];
     size_t bytes, bytes_max;
     unsigned waiting;
+    size_t
+        window_bytes; /* of all send windows, whose limit follows from bytes_max; net/send_window.h */
 };
 
 void budget_set_max(struct budget *b, size_t bytes_max);

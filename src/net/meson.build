@@ -8,5 +8,6 @@ core_sources += files(
   'listener.c',
   'loop.c',
   'relay.c',
+  'send_window.c',
   'tls.c',
 )

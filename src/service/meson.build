@@ -8,7 +8,6 @@ core_sources += files(
   'long_poll.c',
   'principal.c',
   'receipt.c',
-  'send_window.c',
   'service.c',
   'session.c',
   'setting.c',

@@ -82,7 +82,6 @@ struct service {
     const struct cluster_calls *cluster; /* NULL: it belongs to none */
     struct service_limits limits;
     struct budget bodies;           /* memory for the request bodies of all protocols */
-    size_t send_window_bytes;       /* of all connections; service/send_window.h */
     int64_t certificate_expires_at; /* 0: no TLS */
     const char *data;               /* its directory */
     int64_t data_bytes_max;         /* 0: the disk decides */

@@ -12,6 +12,7 @@
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define CONNECTION_OF(pointer, member)                                                             \
     ((struct sb_connection *)(void *)((char *)(pointer)-offsetof(struct sb_connection, member)))
@@ -22,6 +23,9 @@ enum {
     UNAUTHENTICATED_ENDPOINTS_MAX = 64,  /* sessions and links before the first token */
     CONGESTED_BYTES = 2 * CONN_OUT_HIGH, /* deliveries stop here, and resume at CONN_OUT_HIGH */
     OUTPUT_KEEP_BYTES = 512 * 1024,
+    WRITE_BYTES =
+        256 * 1024, /* per write; the connection copies the part that the socket refuses */
+    WINDOW_DECAY_MS = 1000,
 };
 
 /* -- output ---------------------------------------------------------------------------------- */
@@ -38,12 +42,19 @@ static void untouch(struct sb_connection *c) {
     c->is_dirty = false;
 }
 
+/* Beyond the send window. */
 static size_t unsent_bytes(const struct sb_connection *c) {
-    return c->amqp.out.n + conn_out_pending(c->conn);
+    return send_window_excess(&c->window,
+                              byte_queue_size(&c->amqp.out) + conn_out_pending(c->conn));
+}
+
+static size_t output_bytes(struct sb_connection *c) {
+    (void)amqp1_output(&c->amqp); /* writes a pending disposition */
+    return byte_queue_size(&c->amqp.out);
 }
 
 bool sb_connection_has_output(struct sb_connection *c) {
-    return amqp1_output(&c->amqp)->n > 0;
+    return output_bytes(c) > 0;
 }
 
 bool sb_connection_is_congested(struct sb_connection *c) {
@@ -72,34 +83,36 @@ static void resume(struct sb_connection *c) {
     }
 }
 
-static void send_durable(struct sb_connection *c, size_t n) {
-    struct buf *out = &c->amqp.out;
-    if (n == 0)
-        return;
-    conn_write(c->conn, span_of(out->p, n));
-    buf_consume(out, n);
-    c->seen_bytes -= n;
-    c->waiting_bytes = 0;
-    if (out->n == 0 && out->cap > OUTPUT_KEEP_BYTES)
-        buf_release(out);
+/* If the socket is full, on_drained continues. A closed connection hands over everything, to close after it. */
+static void send_durable(struct sb_connection *c) {
+    while (c->durable_bytes > 0 &&
+           (conn_out_pending(c->conn) <= CONN_OUT_HIGH || c->amqp.phase == AMQP1_CLOSED)) {
+        struct span piece = byte_queue_take(&c->amqp.out, MIN(c->durable_bytes, WRITE_BYTES));
+        conn_write(c->conn, piece);
+        c->durable_bytes -= piece.n;
+        c->seen_bytes -= piece.n;
+        c->waiting_bytes -= MIN(c->waiting_bytes, piece.n);
+    }
+    byte_queue_trim(&c->amqp.out, OUTPUT_KEEP_BYTES + 4 * c->window.bytes);
 }
 
 static void flush(struct sb_connection *c) {
     struct service *s = c->sb->service;
-    const struct buf *out = amqp1_output(&c->amqp);
+    size_t bytes = output_bytes(c);
     untouch(c);
-    if (out->n > c->seen_bytes) {
-        c->seen_bytes = out->n;
+    if (bytes > c->seen_bytes) {
+        c->seen_bytes = bytes;
         c->seen_position = service_position(s);
     }
-    if (out->n > 0 && service_is_committed(s, c->seen_position)) {
+    if (bytes > c->durable_bytes && service_is_committed(s, c->seen_position)) {
         barrier_cancel(&s->barrier, &c->commit);
-        send_durable(c, out->n);
-    } else if (out->n > 0 && c->commit.link == NULL) {
-        c->waiting_bytes = out->n;
+        c->durable_bytes = bytes;
+    } else if (bytes > c->durable_bytes && c->commit.link == NULL) {
+        c->waiting_bytes = bytes;
         service_wait(s, &c->commit);
     }
-    if (out->n == 0 && c->amqp.phase == AMQP1_CLOSED)
+    send_durable(c);
+    if (output_bytes(c) == 0 && c->amqp.phase == AMQP1_CLOSED)
         conn_close_after_flush(c->conn, CLOSE_DONE);
     else
         resume(c);
@@ -107,7 +120,12 @@ static void flush(struct sb_connection *c) {
 
 static void on_commit(struct barrier_waiter *w) {
     struct sb_connection *c = CONNECTION_OF(w, commit);
-    send_durable(c, c->waiting_bytes);
+    bool had_window = c->window.bytes > 0;
+    if (c->is_starved && conn_out_pending(c->conn) == 0)
+        send_window_grow(&c->sb->service->bodies, &c->window);
+    if (!had_window && c->window.bytes > 0)
+        loop_timer_start(&c->decay, WINDOW_DECAY_MS);
+    c->durable_bytes = c->waiting_bytes;
     flush(c);
 }
 
@@ -245,6 +263,7 @@ static void on_ended(struct conn *conn) {
 }
 
 static void on_drained(struct conn *conn) {
+    send_durable(conn_user(conn));
     resume(conn_user(conn));
 }
 
@@ -271,6 +290,14 @@ static void on_tick(struct loop_timer *t) {
     loop_timer_start(t, amqp1_tick(&c->amqp, now, waits_for_server));
     sb_connection_touch(c);
     loop_again(s->loop);
+}
+
+static void on_decay(struct loop_timer *t) {
+    struct sb_connection *c = CONNECTION_OF(t, decay);
+    send_window_decay(&c->sb->service->bodies, &c->window, byte_queue_size(&c->amqp.out));
+    byte_queue_trim(&c->amqp.out, 4 * c->window.bytes);
+    if (c->window.bytes > 0)
+        loop_timer_start(t, WINDOW_DECAY_MS);
 }
 
 static void on_expired(struct conn *conn) {
@@ -308,6 +335,7 @@ static bool on_opened(struct conn *conn, void *listener_ctx) {
     c->reservation = (struct reservation){
         .budget = &s->bodies, .class = BUDGET_LARGE, .granted = on_reserved, .ctx = c};
     loop_timer_init(s->loop, &c->tick, on_tick);
+    loop_timer_init(s->loop, &c->decay, on_decay);
     LIST_INSERT_HEAD(&sb->connections, c, in_all);
     sb->connection_count++;
     conn_set_user(conn, c);
@@ -324,10 +352,12 @@ static void on_closed(struct conn *conn, enum close_reason reason) {
     struct service *s = c->sb->service;
     amqp1_connection_release(&c->amqp);
     reservation_resize(&c->reservation, 0);
+    send_window_release(&s->bodies, &c->window);
     untouch(c);
     barrier_cancel(&s->barrier, &c->commit);
     barrier_cancel(&s->barrier, &c->stall);
     loop_timer_close(&c->tick);
+    loop_timer_close(&c->decay);
     sb_access_release(&c->access);
     LIST_REMOVE(c, in_all);
     c->sb->connection_count--;

@@ -4,6 +4,7 @@
 
 #include "amqp1/connection.h"
 #include "net/conn.h"
+#include "net/send_window.h"
 #include "servicebus/access.h"
 
 struct sb_connection {
@@ -14,17 +15,20 @@ struct sb_connection {
     int64_t connected_at;
     LIST_HEAD(sb_link_list, sb_link) links;
     LIST_HEAD(sb_transaction_list, sb_transaction) transactions;
+    struct send_window window;
 
     /* Private to connection.c. */
     LIST_ENTRY(sb_connection) in_all, in_dirty;
     bool is_dirty, is_paused, is_starved, has_deadline, was_authenticated;
     struct barrier_waiter commit, stall;
+    size_t durable_bytes; /* the front of the output that waits only for the socket */
     size_t waiting_bytes; /* the front of the output that `commit` waits for */
     size_t seen_bytes;    /* the front of the output that needs no more than `seen_position` */
     uint64_t seen_position;
     struct reservation reservation; /* for incomplete messages */
     int64_t partial_since;
     struct loop_timer tick;
+    struct loop_timer decay;       /* runs while there is a send window */
     char client[LIMIT_WORKER + 1]; /* product and version */
 };
 

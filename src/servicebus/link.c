@@ -119,6 +119,7 @@ void sb_link_on_message(struct amqp1_link *amqp, const struct amqp1_delivery *d)
 
 void sb_link_on_outcome(struct amqp1_link *amqp, const struct amqp1_outcome *o) {
     struct sb_link *l = amqp->user;
+    l->connection->window.has_ack = true;
     l->type->outcome(l, o);
 }
 

@@ -73,3 +73,14 @@ def test_deliveries_continue_when_the_client_has_read(amqp, queue, drains):
         receiver.link.flow(40)
         received = [receiver.receive() for _ in range(40)]
     assert [r.body for r in received] == [bytes([i]) * 200000 for i in range(40)]
+
+
+def test_deliveries_stay_in_order_while_the_send_window_grows(amqp, queue):
+    bodies = [bytes([i]) * 150000 for i in range(100)]
+    amqp.sender(queue.name).send(*map(message, bodies))
+    receiver = amqp.receiver(queue.name, confirm=False)
+    receiver.link.flow(len(bodies))
+    for body in bodies:
+        received = receiver.receive()
+        assert received.body == body
+        received.complete()

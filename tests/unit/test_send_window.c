@@ -1,31 +1,31 @@
-#include "service/send_window.h"
+#include "net/send_window.h"
 
 #include "check.h"
 
 #define KIB ((size_t)1024)
 #define MIB (1024 * KIB)
 
-static struct service service;
+static struct budget budget;
 
 static void reset(size_t body_budget) {
-    service = (struct service){0};
-    budget_set_max(&service.bodies, body_budget);
+    budget = (struct budget){0};
+    budget_set_max(&budget, body_budget);
 }
 
 static void acknowledge_and_grow(struct send_window *w, int times) {
     for (int i = 0; i < times; i++) {
         w->has_ack = true;
-        send_window_grow(&service, w);
+        send_window_grow(&budget, w);
     }
 }
 
 static void grows_once_per_acknowledgement(void) {
     struct send_window w = {0};
     reset(256 * MIB);
-    send_window_grow(&service, &w);
+    send_window_grow(&budget, &w);
     CHECK(w.bytes == 0);
     acknowledge_and_grow(&w, 2);
-    send_window_grow(&service, &w);
+    send_window_grow(&budget, &w);
     CHECK(w.bytes == 512 * KIB);
     CHECK(send_window_excess(&w, 500 * KIB) == 0 && send_window_excess(&w, 513 * KIB) == KIB);
     acknowledge_and_grow(&w, 20);
@@ -39,26 +39,26 @@ static void windows_share_one_limit(void) {
     acknowledge_and_grow(&b, 20);
     acknowledge_and_grow(&c, 20);
     CHECK(a.bytes == 16 * MIB && b.bytes == 4 * MIB && c.bytes == 0);
-    send_window_release(&service, &b);
+    send_window_release(&budget, &b);
     acknowledge_and_grow(&c, 20);
     CHECK(c.bytes == 4 * MIB);
-    budget_set_max(&service.bodies, 4 * MIB); /* a reload */
+    budget_set_max(&budget, 4 * MIB); /* a reload */
     acknowledge_and_grow(&b, 20);
-    CHECK(b.bytes == 0 && service.send_window_bytes == 20 * MIB);
+    CHECK(b.bytes == 0 && budget.window_bytes == 20 * MIB);
 }
 
 static void decays_to_the_unsent_output(void) {
     struct send_window w = {0};
     reset(256 * MIB);
     acknowledge_and_grow(&w, 20);
-    send_window_decay(&service, &w, 17 * MIB);
+    send_window_decay(&budget, &w, 17 * MIB);
     CHECK(w.bytes == 16 * MIB);
     for (int i = 0; i < 10; i++)
-        send_window_decay(&service, &w, 3 * MIB);
+        send_window_decay(&budget, &w, 3 * MIB);
     CHECK(w.bytes == 3 * MIB);
     for (int i = 0; i < 5; i++)
-        send_window_decay(&service, &w, 0);
-    CHECK(w.bytes == 0 && service.send_window_bytes == 0);
+        send_window_decay(&budget, &w, 0);
+    CHECK(w.bytes == 0 && budget.window_bytes == 0);
 }
 
 int main(void) {

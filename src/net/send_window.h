@@ -5,7 +5,7 @@
  * bottleneck. All windows together stay within a quarter of the budget for request bodies. Loop thread. */
 #pragma once
 
-#include "service/service.h"
+#include "net/budget.h"
 
 struct send_window {
     size_t bytes;
@@ -14,10 +14,10 @@ struct send_window {
 };
 
 /* Call when a commit finds deliveries stopped by the limit although all earlier output was sent. */
-void send_window_grow(struct service *s, struct send_window *w);
+void send_window_grow(struct budget *b, struct send_window *w);
 /* Halves the window, but not below the connection's unsent output. Call about once a second. */
-void send_window_decay(struct service *s, struct send_window *w, size_t unsent_bytes);
-void send_window_release(struct service *s, struct send_window *w);
+void send_window_decay(struct budget *b, struct send_window *w, size_t unsent_bytes);
+void send_window_release(struct budget *b, struct send_window *w);
 
 /* The part of the unsent output that counts against the connection's fixed limits. */
 static inline size_t send_window_excess(const struct send_window *w, size_t unsent_bytes) {
