@@ -11,7 +11,7 @@ from typing import Any
 
 from dead_letters import dead
 from desk import SHAPE
-from harness import Nixie, Table, count, note, spread
+from harness import PAYLOAD_BYTES, Nixie, Table, count, note, spread
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 RELEASE = "5a42c74"
@@ -37,7 +37,8 @@ def fill(server: Nixie, letters: int) -> int:
         for _ in range(queues):
             queue, number = f"desk-{number}", number + 1
             server.request("PUT", f"/queues/{queue}", {"max_retries": 1})
-            server.load("batch-enqueue", 4, each, queue=queue, batch=batch)
+            for _ in range(each // batch):
+                server.request("POST", f"/queues/{queue}/messages", [{"payload": "x" * PAYLOAD_BYTES}] * batch)
             dead(server, "kill", queue=queue, messages=each, batch=batch, hold=min(each, 20000), connections=4, causes=causes, detail=600,
                  version="1.0")
         total += queues * each

@@ -55,13 +55,15 @@ static bool misses_segment(const struct recovery *v, const struct log_findings *
     return true;
 }
 
-enum err recover(struct engine *e, const struct log_config *config, struct log **ret_log,
-                 struct log_findings *ret_findings, struct log_trouble *ret_trouble) {
+static enum err run_recovery(struct engine *e, const struct log_config *config,
+                             bool may_use_checkpoint, struct log **ret_log,
+                             struct log_findings *ret_findings, struct log_trouble *ret_trouble) {
     struct recovery v = {.engine = engine_reader(e)};
     const struct log_reader reader = {.ctx = &v, .record = read_record};
-    enum err r = ret_log
+    enum err r = may_use_checkpoint
                      ? checkpoint_open_log(e, config, &reader, ret_log, ret_findings, ret_trouble)
-                     : log_check(config, &reader, ret_findings, ret_trouble);
+                 : ret_log ? log_open(config, &reader, ret_log, ret_findings, ret_trouble)
+                           : log_check(config, &reader, ret_findings, ret_trouble);
     if (r != OK)
         return r;
     if (misses_segment(&v, ret_findings, ret_trouble))
@@ -71,4 +73,14 @@ enum err recover(struct engine *e, const struct log_config *config, struct log *
     snprintf(ret_trouble->text, sizeof ret_trouble->text,
              "the log refers to unknown messages or queues; restore the directory from a backup");
     return ERR_CORRUPT;
+}
+
+enum err recover(struct engine *e, const struct log_config *config, struct log **ret_log,
+                 struct log_findings *ret_findings, struct log_trouble *ret_trouble) {
+    return run_recovery(e, config, false, ret_log, ret_findings, ret_trouble);
+}
+
+enum err recover_to_serve(struct engine *e, const struct log_config *config, struct log **ret_log,
+                          struct log_findings *ret_findings, struct log_trouble *ret_trouble) {
+    return run_recovery(e, config, true, ret_log, ret_findings, ret_trouble);
 }

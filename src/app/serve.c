@@ -431,7 +431,7 @@ static bool open_log(struct serve *v) {
     struct log_findings findings;
     struct log_trouble trouble;
     int64_t begin = clock_monotonic_us();
-    enum err r = recover(v->service.engine, &config, &v->service.log, &findings, &trouble);
+    enum err r = recover_to_serve(v->service.engine, &config, &v->service.log, &findings, &trouble);
     if (r != OK) {
         const char *hint = r == ERR_CORRUPT ? "; " SALVAGE_HINT
                            : r == ERR_VERSION

@@ -179,15 +179,11 @@ static void close_handle(const struct checkpoint_writer *w, int *handle) {
     *handle = -1;
 }
 
-void checkpoint_writer_discard(struct checkpoint_writer *w, bool is_all) {
-    if (is_all || w->handle >= 0)
-        checkpoint_remove(w->io, w->io_ctx, is_all);
+void checkpoint_writer_abandon(struct checkpoint_writer *w) {
+    if (w->handle >= 0)
+        checkpoint_remove(w->io, w->io_ctx, false);
     close_handle(w, &w->handle);
     close_handle(w, &w->obsolete_handle);
-}
-
-void checkpoint_writer_release(struct checkpoint_writer *w) {
-    checkpoint_writer_discard(w, false);
 }
 
 void checkpoint_writer_start(struct checkpoint_writer *w, const struct log *log, struct buf *out) {
@@ -225,6 +221,22 @@ int checkpoint_writer_append(struct checkpoint_writer *w, struct span blocks) {
     return write_and_sync(w, w->bytes - blocks.n, blocks);
 }
 
+/* With that file, or with none. The old one stays open for checkpoint_writer_trim. */
+static int replace_published(struct checkpoint_writer *w, const char *name) {
+    int64_t old_bytes = published_bytes(w->io, w->io_ctx);
+    if (old_bytes > 0) {
+        w->obsolete_handle = w->io->open(w->io_ctx, CHECKPOINT_FILE, false, 0);
+        w->obsolete_bytes = (uint64_t)old_bytes;
+    }
+    int e = name ? w->io->rename(w->io_ctx, name, CHECKPOINT_FILE)
+                 : w->io->remove(w->io_ctx, CHECKPOINT_FILE);
+    if (e == 0)
+        e = w->io->sync_dir(w->io_ctx);
+    if (e < 0)
+        close_handle(w, &w->obsolete_handle);
+    return e;
+}
+
 int checkpoint_writer_publish(struct checkpoint_writer *w, uint64_t end, uint64_t identity) {
     struct header h = {.format = CHECKPOINT_FORMAT,
                        .segment_bytes = w->segment_bytes,
@@ -241,16 +253,14 @@ int checkpoint_writer_publish(struct checkpoint_writer *w, uint64_t end, uint64_
         e = write_and_sync(w, 0, span_of(header, sizeof header));
     if (e < 0)
         return e;
-    int64_t old_bytes = published_bytes(w->io, w->io_ctx);
-    if (old_bytes > 0) {
-        w->obsolete_handle = w->io->open(w->io_ctx, CHECKPOINT_FILE, false, 0);
-        w->obsolete_bytes = (uint64_t)old_bytes;
-    }
-    e = w->io->rename(w->io_ctx, UNFINISHED_FILE, CHECKPOINT_FILE);
+    e = replace_published(w, UNFINISHED_FILE);
     if (e == 0)
-        e = w->io->sync_dir(w->io_ctx);
-    close_handle(w, e < 0 ? &w->obsolete_handle : &w->handle);
+        close_handle(w, &w->handle);
     return e;
+}
+
+void checkpoint_writer_withdraw(struct checkpoint_writer *w) {
+    (void)replace_published(w, NULL);
 }
 
 bool checkpoint_writer_trim(struct checkpoint_writer *w) {
@@ -309,6 +319,27 @@ static bool verify_blocks(struct checkpoint_reader *r) {
     return is_intact;
 }
 
+/* A segment that was copied while a server wrote it lacks its end frame. Missing ones are log_open's
+ * concern, and a padding of 0 may be unknown. */
+static bool are_segments_complete(const struct checkpoint_reader *r) {
+    const struct log_io *io = r->window.io;
+    const uint64_t segment_bytes = r->header.segment_bytes;
+    struct in in = {.left = buf_span(&r->padding)};
+    for (uint64_t number = get64(&in); in.left.n >= 4; number++) {
+        uint64_t padding = get32(&in), offset = segment_bytes - padding - FRAME_HEADER_BYTES;
+        int handle = padding > 0 ? open_segment(io, r->window.io_ctx, number) : -ENOENT;
+        if (handle < 0)
+            continue;
+        uint8_t p[FRAME_HEADER_BYTES] = {0};
+        int e = io->read(r->window.io_ctx, handle, (int64_t)offset, p, sizeof p);
+        io->close(r->window.io_ctx, handle);
+        struct frame_header h = frame_header_get(p);
+        if (e < 0 || h.kind != FRAME_END || h.position != number * segment_bytes + offset)
+            return false;
+    }
+    return true;
+}
+
 static const char *find_problem(struct checkpoint_reader *r) {
     const struct log_io *io = r->window.io;
     void *io_ctx = r->window.io_ctx;
@@ -327,7 +358,9 @@ static const char *find_problem(struct checkpoint_reader *r) {
     if ((e < 0 && e != -ENOENT) || identity_sum != h->identity_sum ||
         sum_anchor(io, io_ctx, h, &anchor_sum) < 0 || anchor_sum != h->anchor_sum)
         return "it does not match the log";
-    return verify_blocks(r) ? NULL : "it is damaged";
+    if (!verify_blocks(r))
+        return "it is damaged";
+    return are_segments_complete(r) ? NULL : "a segment is incomplete";
 }
 
 struct checkpoint_reader *checkpoint_reader_new(const struct log_io *io, void *io_ctx,

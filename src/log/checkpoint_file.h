@@ -36,8 +36,8 @@ struct checkpoint_writer {
 
 /* False if this log cannot have a checkpoint, because it is never synced. Loop thread. */
 bool checkpoint_writer_init(struct checkpoint_writer *w, const struct log *log);
-/* Closes the files, and removes the unfinished one. */
-void checkpoint_writer_release(struct checkpoint_writer *w);
+/* Closes the files, and removes the unfinished one. Call it last, or to start again. */
+void checkpoint_writer_abandon(struct checkpoint_writer *w);
 
 /* Starts a checkpoint at the end of the log, and puts its first block into `out`. Loop thread. */
 void checkpoint_writer_start(struct checkpoint_writer *w, const struct log *log, struct buf *out);
@@ -46,9 +46,9 @@ int checkpoint_writer_append(struct checkpoint_writer *w, struct span blocks);
 /* Replaces the previous checkpoint. The log must be durable up to `end`, the position of the last block.
  * `identity` is the position of the record that identifies the log. */
 int checkpoint_writer_publish(struct checkpoint_writer *w, uint64_t end, uint64_t identity);
-/* Removes the unfinished file and, if `is_all`, the published one. */
-void checkpoint_writer_discard(struct checkpoint_writer *w, bool is_all);
-/* Frees a part of the space of a replaced checkpoint; freeing it at once would delay commits. True if
+/* Removes the published checkpoint. */
+void checkpoint_writer_withdraw(struct checkpoint_writer *w);
+/* Frees a part of the space of a replaced or withdrawn checkpoint; freeing it at once would delay commits. True if
  * there is more. */
 bool checkpoint_writer_trim(struct checkpoint_writer *w);
 

@@ -24,7 +24,8 @@ def original(tmp_path_factory):
 
 @pytest.fixture
 def data(original, tmp_path):
-    return shutil.copytree(original, tmp_path / "data")
+    """Without a checkpoint, so that a start reads the whole log."""
+    return shutil.copytree(original, tmp_path / "data", ignore=shutil.ignore_patterns("checkpoint"))
 
 
 def salvage(data, name="new"):

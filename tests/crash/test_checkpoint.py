@@ -98,6 +98,12 @@ def test_a_missing_segment_is_still_refused(data, number):
     assert f"segment-{number:016} is missing" in refused(data, *FLAGS)[2]
 
 
+def test_a_segment_that_was_copied_half_written_is_still_refused(data):
+    segment = data / f"segment-{2:016}"
+    segment.write_bytes(segment.read_bytes()[:128 * 1024] + bytes(128 * 1024))
+    assert segment.name in refused(data, *FLAGS)[2]
+
+
 def test_damage_that_a_start_skips_is_found_on_use_and_by_the_next_start(data):
     segment = data / f"segment-{1:016}"
     flip(segment, segment.read_bytes().index(b"a" * 5000))

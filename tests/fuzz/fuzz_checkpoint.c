@@ -51,7 +51,7 @@ static void write_log_and_checkpoint(struct crash_io *disk) {
     ok = checkpoint_writer_append(&w, buf_span(&out)) == 0 &&
          checkpoint_writer_publish(&w, log_end(log), identity) == 0;
     assert(ok);
-    checkpoint_writer_release(&w);
+    checkpoint_writer_abandon(&w);
     buf_release(&out);
     log_free(log);
 }

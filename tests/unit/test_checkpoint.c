@@ -28,14 +28,13 @@ static void append(uint64_t bytes) {
 /* Lets time pass, and runs the checkpointer until it waits. */
 static void run_after(int64_t ms) {
     clock_ms += ms;
-    for (int i = 0; i < TURNS_MAX; i++) {
-        enum checkpointer_next next = checkpointer_turn(rig.checkpointer, clock_ms);
-        if (next == CHECKPOINTER_WAIT)
-            return;
+    enum checkpointer_next next = CHECKPOINTER_AGAIN;
+    for (int i = 0; i < TURNS_MAX && next != CHECKPOINTER_WAIT; i++) {
+        next = checkpointer_turn(rig.checkpointer, clock_ms);
         if (next == CHECKPOINTER_WORK)
             checkpointer_work(rig.checkpointer);
     }
-    CHECK(!"the checkpointer comes to rest");
+    CHECK(next == CHECKPOINTER_WAIT);
 }
 
 static uint64_t written(void) {
@@ -83,7 +82,8 @@ static void checkpoints_add_at_most_two_percent_and_a_pause_brings_a_fresh_one(v
     append(5 * RIG_SEGMENT_BYTES);
     run_after(10 * SECOND);
     CHECK(busy > 1 && written() == busy + 1);
-    CHECK((bytes + (uint64_t)file_bytes(CHECKPOINT_FILE)) * 50 <= log_bytes(rig.log));
+    CHECK((bytes + (uint64_t)file_bytes(CHECKPOINT_FILE)) * 50 <=
+          log_bytes(rig.log) + log_stats(rig.log).syncs * 4096);
     uint64_t end = log_end(rig.log);
     rig_restart(&rig);
     CHECK_EQ(checkpoint_use(rig.engine).begin, end);
@@ -213,7 +213,7 @@ static void a_failed_load_starts_again_with_an_empty_state(void) {
     }
     CHECK(checkpoint_writer_append(&w, buf_span(&out)) == 0);
     CHECK(checkpoint_writer_publish(&w, log_end(rig.log), rig.engine->st.engine_position) == 0);
-    checkpoint_writer_release(&w);
+    checkpoint_writer_abandon(&w);
     buf_release(&out);
     rig_restart(&rig);
     CHECK(checkpoint_use(rig.engine).begin == 0 && checkpoint_use(rig.engine).problem);

@@ -52,5 +52,6 @@ struct checkpointer_stats {
 };
 struct checkpointer_stats checkpointer_stats(const struct checkpointer *c);
 
-/* For tests: starts a checkpoint even if none is due, and visits only `step_objects` in each turn. */
+/* For tests: starts a checkpoint even if none is due, and visits and writes only `step_objects` in
+ * each turn. */
 void checkpointer_force(struct checkpointer *c, unsigned step_objects);

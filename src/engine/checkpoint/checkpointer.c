@@ -1,7 +1,7 @@
 /* Decides when to write a checkpoint, and alternates between steps of the pass and file calls.
  *
- * Checkpoints are paid for by a credit of 2% of the bytes appended to the log. A busy server keeps enough
- * credit for one more, which it writes when the traffic pauses. */
+ * Checkpoints are paid for by a credit of 2% of the bytes written to the log. A busy server keeps enough
+ * credit for one more, which it writes when the traffic pauses. A start has the credit for one. */
 #include "engine/checkpoint/checkpoint.h"
 #include "engine/checkpoint/pass.h"
 #include "engine/engine_int.h"
@@ -17,6 +17,7 @@ enum {
     WRITE_BYTES = 256 * 1024,
     WINDOW_MS = 1000, /* the interval of decisions, and of the measurement of traffic */
     CREDIT_DIVISOR = 50,
+    SYNC_BYTES = 4096, /* each commit rewrites a partly filled page */
     CREDIT_CHECKPOINTS_MAX = 4,
     QUIET_BYTES_PER_MS = 1024,
     /* A checkpoint must spare a start this much of the log: */
@@ -37,7 +38,7 @@ enum stage {
     STAGE_PUBLISH, /* this and the following stages are only work */
     STAGE_TRIM,
     STAGE_ABANDON,
-    STAGE_REMOVE, /* also removes the published checkpoint */
+    STAGE_WITHDRAW,
 };
 
 struct checkpointer {
@@ -58,7 +59,7 @@ struct checkpointer {
     double size_factor;     /* the size of the last checkpoint relative to that */
     struct traffic_window {
         int64_t at;
-        uint64_t end, oldest;
+        uint64_t end, oldest, syncs;
     } window;
 };
 
@@ -82,6 +83,11 @@ static uint64_t uncovered_bytes(const struct checkpointer *c) {
     return c->begin >= oldest_position(c) ? log_end(c->log) - c->begin : log_bytes(c->log);
 }
 
+static struct traffic_window window_at(const struct checkpointer *c, int64_t now) {
+    return (struct traffic_window){now, log_end(c->log), oldest_position(c),
+                                   log_stats(c->log).syncs};
+}
+
 struct checkpointer *checkpointer_new(struct engine *e, struct log *log) {
     struct checkpointer *c = mem_alloc(sizeof *c);
     c->engine = e;
@@ -92,8 +98,8 @@ struct checkpointer *checkpointer_new(struct engine *e, struct log *log) {
     c->begin = e->checkpoint.begin;
     c->stats.file_bytes = e->checkpoint.file_bytes;
     c->size_factor = 1;
-    c->credit = (int64_t)(uncovered_bytes(c) / CREDIT_DIVISOR);
-    c->window = (struct traffic_window){INT64_MIN, log_end(log), oldest_position(c)};
+    c->credit = estimate(c) + (int64_t)(uncovered_bytes(c) / CREDIT_DIVISOR);
+    c->window = window_at(c, INT64_MIN);
     return c;
 }
 
@@ -106,7 +112,7 @@ static void release_pass(struct checkpointer *c) {
 void checkpointer_free(struct checkpointer *c) {
     if (!c)
         return;
-    checkpoint_writer_release(&c->writer);
+    checkpoint_writer_abandon(&c->writer);
     release_pass(c);
     free(c);
 }
@@ -133,10 +139,11 @@ static bool has_space(const struct checkpointer *c, int64_t bytes) {
 /* Ends the current window of measurement. */
 static bool is_due(struct checkpointer *c, int64_t now) {
     const struct traffic_window last = c->window;
-    c->window = (struct traffic_window){now, log_end(c->log), oldest_position(c)};
+    c->window = window_at(c, now);
     uint64_t appended = c->window.end - last.end, compacted = c->window.oldest - last.oldest;
     int64_t bytes = estimate(c), segment = log_space(c->log).segment;
-    c->credit += (int64_t)(appended / CREDIT_DIVISOR);
+    uint64_t written = appended + (c->window.syncs - last.syncs) * SYNC_BYTES;
+    c->credit += (int64_t)(written / CREDIT_DIVISOR);
     if (c->credit > CREDIT_CHECKPOINTS_MAX * bytes)
         c->credit = CREDIT_CHECKPOINTS_MAX * bytes;
     if (last.at == INT64_MIN)
@@ -171,7 +178,7 @@ static enum checkpointer_next idle_turn(struct checkpointer *c, int64_t now) {
     if (!c->is_forced && c->window.at > now - WINDOW_MS)
         return CHECKPOINTER_WAIT;
     if (c->begin > 0 && (c->begin < oldest_position(c) || !has_space(c, 0)))
-        return work_on(c, STAGE_REMOVE);
+        return work_on(c, STAGE_WITHDRAW);
     bool should_start = c->is_forced || is_due(c, now);
     c->is_forced = false;
     /* A standby's state is incomplete until it has caught up with compaction. */
@@ -218,12 +225,16 @@ static int publish(struct checkpointer *c) {
     return 0;
 }
 
-static void discard(struct checkpointer *c, bool is_all) {
-    checkpoint_writer_discard(&c->writer, is_all);
-    if (is_all)
-        c->begin = c->stats.file_bytes = 0;
+static void abandon(struct checkpointer *c) {
+    checkpoint_writer_abandon(&c->writer);
     release_pass(c);
     c->stage = STAGE_IDLE;
+}
+
+static void withdraw(struct checkpointer *c) {
+    checkpoint_writer_withdraw(&c->writer);
+    c->begin = c->stats.file_bytes = 0;
+    c->stage = STAGE_TRIM;
 }
 
 void checkpointer_work(struct checkpointer *c) {
@@ -234,12 +245,14 @@ void checkpointer_work(struct checkpointer *c) {
         e = publish(c);
     else if (c->stage == STAGE_TRIM)
         c->stage = checkpoint_writer_trim(&c->writer) ? STAGE_TRIM : STAGE_IDLE;
+    else if (c->stage == STAGE_WITHDRAW)
+        withdraw(c);
     else
-        discard(c, c->stage == STAGE_REMOVE);
+        abandon(c);
     if (e == 0)
         return;
     c->stats.failed++;
     c->stats.error = -e;
     c->credit = c->credit < 0 ? c->credit : 0; /* the next attempt waits for new credit */
-    discard(c, false);
+    abandon(c);
 }
