@@ -127,6 +127,14 @@ struct log {
     _Atomic uint64_t capacity; /* bytes from the oldest segment file up to room_end */
 };
 
+static inline uint64_t segment_of(const struct log *log, uint64_t position) {
+    return position / log->segment_bytes;
+}
+
+static inline uint64_t offset_of(const struct log *log, uint64_t position) {
+    return position % log->segment_bytes;
+}
+
 void log_segment_name(char out[static LOG_NAME_BYTES], uint64_t number);
 void log_spare_name(char out[static LOG_NAME_BYTES], uint64_t serial);
 void segments_add(struct segments *s, uint64_t number, int handle);

@@ -8,7 +8,7 @@
 
 #define COPY_NAME "tail-copy"
 
-static uint64_t offset_of(const struct log_config *c, uint64_t position) {
+static uint64_t offset_in(const struct log_config *c, uint64_t position) {
     return position % (uint64_t)c->segment_bytes;
 }
 
@@ -58,7 +58,7 @@ int log_tail_find(const struct log_config *c, uint64_t position, struct log_tail
         continues = scan_segment(&w, position, &tail);
         e = w.error;
         c->io->close(c->io_ctx, handle);
-        position += (uint64_t)c->segment_bytes - offset_of(c, position);
+        position += (uint64_t)c->segment_bytes - offset_in(c, position);
     }
     window_release(&w);
     if (e == 0)
@@ -70,8 +70,8 @@ int log_tail_find_damage(const struct log_config *c, uint64_t position, uint64_t
     struct window w;
     window_init(&w, c->io, c->io_ctx);
     struct scan s = {.window = &w,
-                     .segment_begin = position - offset_of(c, position),
-                     .offset = offset_of(c, position)};
+                     .segment_begin = position - offset_in(c, position),
+                     .offset = offset_in(c, position)};
     int e = 0;
     *ret_end = 0;
     while (e == 0) {
@@ -97,7 +97,7 @@ int log_tail_find_damage(const struct log_config *c, uint64_t position, uint64_t
 }
 
 int log_tail_read(const struct log_config *c, uint64_t position, uint64_t end, struct buf *out) {
-    uint64_t offset = offset_of(c, position), rest = (uint64_t)c->segment_bytes - offset;
+    uint64_t offset = offset_in(c, position), rest = (uint64_t)c->segment_bytes - offset;
     size_t n = (size_t)(end - position < rest ? end - position : rest);
     int handle = open_segment(c, position);
     if (handle < 0)
@@ -113,7 +113,7 @@ static int write_synced(const struct log_config *c, uint64_t position, struct sp
     int handle = open_segment(c, position);
     if (handle < 0)
         return handle;
-    int e = c->io->write(c->io_ctx, handle, (int64_t)offset_of(c, position), bytes.p, bytes.n);
+    int e = c->io->write(c->io_ctx, handle, (int64_t)offset_in(c, position), bytes.p, bytes.n);
     if (e == 0)
         e = c->io->sync(c->io_ctx, handle);
     c->io->close(c->io_ctx, handle);
@@ -148,7 +148,7 @@ static int save_segment(const struct log_config *c, uint64_t position, struct sp
         return handle;
     int e = c->io->write(c->io_ctx, handle, 0, header, sizeof header);
     if (e == 0)
-        e = c->io->write(c->io_ctx, handle, (int64_t)offset_of(c, position), bytes.p, bytes.n);
+        e = c->io->write(c->io_ctx, handle, (int64_t)offset_in(c, position), bytes.p, bytes.n);
     if (e == 0)
         e = c->io->sync(c->io_ctx, handle);
     c->io->close(c->io_ctx, handle);
@@ -173,7 +173,7 @@ int log_tail_save(const struct log_config *c, uint64_t position, uint64_t end,
 
 int log_tail_cut(const struct log_config *c, uint64_t position) {
     static const uint8_t zeros[FRAME_HEADER_BYTES];
-    if (offset_of(c, position) == 0)
+    if (offset_in(c, position) == 0)
         position += SEGMENT_HEADER_BYTES;
     return write_synced(c, position, span_of(zeros, sizeof zeros));
 }

@@ -10,6 +10,7 @@ core_sources += files(
   'log_io.c',
   'log_open.c',
   'log_part.c',
+  'log_read.c',
   'log_removed.c',
   'log_reuse.c',
   'log_shared.c',
