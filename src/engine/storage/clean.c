@@ -11,8 +11,10 @@
 #include "engine/upkeep.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
 #define CLEAN_STEP_MIN ((size_t)32 * 1024)
+#define CLEAN_STEP_MAX ((size_t)8 * 1024 * 1024)
 #define CLEAN_PACE 4 /* bytes read for each byte appended since the last step */
 #define MESSAGE_KEPT ((size_t)1024 * 1024) /* memory of a larger one goes at the end of the turn */
 
@@ -284,11 +286,12 @@ static bool may_begin_segment(const struct engine *e) {
     return !log_is_dropping(e->log) || log_room(e->log) > 3 * log_frame_bytes_max(e->log);
 }
 
+/* A step may exceed LIMIT_CLEAN_BYTES only after an iteration that was long itself. */
 static size_t pace(struct engine *e) {
     uint64_t appended = log_end(e->log) - e->clean_end_seen;
     e->clean_end_seen = log_end(e->log);
     if (appended > LIMIT_CLEAN_BYTES / CLEAN_PACE)
-        return LIMIT_CLEAN_BYTES;
+        return (size_t)MAX(LIMIT_CLEAN_BYTES, MIN(2 * appended, CLEAN_STEP_MAX));
     size_t bytes = (size_t)appended * CLEAN_PACE;
     return bytes > CLEAN_STEP_MIN ? bytes : CLEAN_STEP_MIN;
 }
@@ -329,7 +332,7 @@ static bool clean_step(struct engine *e) {
         log_roll(e->log); /* all garbage is in the segment that is being written */
     if (!log_can_clean(e->log) || !(e->cleaning || may_begin_segment(e)))
         return false;
-    return compact(e, is_urgent ? LIMIT_CLEAN_BYTES : bytes);
+    return compact(e, is_urgent ? MAX(LIMIT_CLEAN_BYTES, bytes) : bytes);
 }
 
 bool engine_clean(struct engine *e) {
