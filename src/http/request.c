@@ -452,16 +452,25 @@ bool request_next_header(struct span *rest, struct span *ret_name, struct span *
     return true;
 }
 
-struct span request_header(const struct request *r, const char *name) {
-    const size_t n = strlen(name);
-    if ((r->absent_names & name_bit(span_of(name, n))) != 0)
-        return span_of(NULL, 0);
-    struct span rest = request_headers(r), line;
-    while ((line = next_line(&rest)).n > 1) { /* the empty one has a \r */
-        if (line.n > n && line.p[n] == ':' && is_word(span_of(line.p, n), name))
-            return trim(span_of(line.p + n + 1, line.n - n - 1));
+bool request_next_named(struct span *rest, struct span name, struct span *ret_value) {
+    struct span line;
+    while ((line = next_line(rest)).n > 1) { /* the empty one has a \r */
+        if (line.n > name.n && line.p[name.n] == ':' && memchr(line.p, ':', name.n) == NULL &&
+            strncasecmp((const char *)line.p, (const char *)name.p, name.n) == 0) {
+            *ret_value = trim(span_of(line.p + name.n + 1, line.n - name.n - 1));
+            return true;
+        }
     }
-    return span_of(NULL, 0);
+    return false;
+}
+
+struct span request_header(const struct request *r, const char *name) {
+    struct span wanted = span_str(name), value = span_of(NULL, 0);
+    if ((r->absent_names & name_bit(wanted)) != 0)
+        return value;
+    struct span rest = request_headers(r);
+    (void)request_next_named(&rest, wanted, &value);
+    return value;
 }
 
 struct span bearer_token(const struct request *r) {

@@ -73,6 +73,8 @@ struct request_failure {
  * off, with its name as sent, and its value without blanks around it. False behind the last. */
 struct span request_headers(const struct request *r);
 bool request_next_header(struct span *rest, struct span *ret_name, struct span *ret_value);
+/* Like request_next_header, but skips headers with other names, ignoring case. */
+bool request_next_named(struct span *rest, struct span name, struct span *ret_value);
 /* The first header of that name; p is NULL when there is none. */
 struct span request_header(const struct request *r, const char *name);
 /* The token in the Authorization header; empty if there is none. */

@@ -59,7 +59,7 @@ static struct span behind_slash(struct span s) {
     for (size_t i = 0; i < s.n; i++) {
         if (s.p[i] == '/')
             return span_of(s.p + i + 1, s.n - i - 1);
-        if (s.n - i >= 3 && strncasecmp((const char *)s.p + i, "%2f", 3) == 0)
+        if (s.p[i] == '%' && s.n - i >= 3 && strncasecmp((const char *)s.p + i, "%2f", 3) == 0)
             return span_of(s.p + i + 3, s.n - i - 3);
     }
     return span_of(NULL, 0);

@@ -286,11 +286,9 @@ static void put_value(struct span value, struct buf *out) {
 static void put_header(const struct request *r, struct span name, struct buf *out) {
     for (size_t i = 0; i < name.n; i++)
         buf_add_byte(out, name.p[i] >= 'A' && name.p[i] <= 'Z' ? name.p[i] | 0x20 : name.p[i]);
-    struct span rest = request_headers(r), given, value;
+    struct span rest = request_headers(r), value;
     char before = ':';
-    while (request_next_header(&rest, &given, &value)) {
-        if (!is_name(given, name))
-            continue;
+    while (request_next_named(&rest, name, &value)) {
         buf_add_byte(out, (uint8_t)before);
         put_value(value, out);
         before = ',';
