@@ -59,7 +59,7 @@ static void on_woken(uv_poll_t *handle, int status, int events) {
  * (mallopt(3)). Starting from 128 KiB, every batch of large messages would fault its buffers in again. Unlike
  * mallopt, this leaves the thresholds free to rise further. */
 static void raise_malloc_thresholds(void) {
-    void *volatile block = mem_grow(NULL, (size_t)2 * 1024 * 1024);
+    void *volatile block = mem_grow(NULL, (size_t)8 * 1024 * 1024);
     free(block);
 }
 
