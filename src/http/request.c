@@ -465,7 +465,7 @@ bool request_next_named(struct span *rest, struct span name, struct span *ret_va
 }
 
 struct span request_header(const struct request *r, const char *name) {
-    struct span wanted = span_str(name), value = span_of(NULL, 0);
+    struct span wanted = span_of(name, strlen(name)), value = span_of(NULL, 0);
     if ((r->absent_names & name_bit(wanted)) != 0)
         return value;
     struct span rest = request_headers(r);
