@@ -1,7 +1,7 @@
 /* The contents of a checkpoint's blocks: rows of integers. Pure functions; any thread.
  *
  * A row is a bit mask of the columns that differ from the previous row of its block, then those differences
- * as zigzag varints. Neighboring messages are similar, so a dead letter takes about 10 bytes.
+ * as zigzag varints. Neighboring messages are similar, so a dead letter takes 7 to 10 bytes.
  *
  * Any change here, or to the meaning of a stored field, needs a new CHECKPOINT_FORMAT. */
 #pragma once

@@ -37,7 +37,13 @@ static const struct treap_kind letters = {at, links, number, is_before, is_behin
 
 void letters_add(struct engine_state *st, struct letter_set *set, uint32_t i) {
     const struct letter_place p = place_of(letter_at(st, i));
-    treap_add(&letters, st, &set->root, i, &p);
+    uint32_t last = set->last ? set->last : treap_last(&letters, st, set->root);
+    bool is_last = !last || is_before(st, letter_at(st, last), &p);
+    if (last && is_last)
+        treap_append(&letters, st, &set->root, i, last);
+    else
+        treap_add(&letters, st, &set->root, i, &p);
+    set->last = is_last ? i : last;
     if (set->count == 0 || p.died_at < set->earliest)
         set->earliest = p.died_at;
     if (set->count == 0 || p.died_at > set->latest)
@@ -48,6 +54,8 @@ void letters_add(struct engine_state *st, struct letter_set *set, uint32_t i) {
 void letters_remove(struct engine_state *st, struct letter_set *set, uint32_t i) {
     const struct letter_place p = place_of(letter_at(st, i));
     treap_remove(&letters, st, &set->root, i, &p);
+    if (set->last == i)
+        set->last = 0;
     set->count--;
 }
 

@@ -4,9 +4,24 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 
 #define PAGE_BITS 14
 #define PAGE (1U << PAGE_BITS)
+#define PREFAULT_FROM_PAGE 64
+
+/* In a large table, one call maps the whole page, which is cheaper than a fault for every 4 KiB. */
+static void *page_new(uint32_t page, size_t item_bytes) {
+    uint8_t *p = mem_grow(NULL, PAGE * item_bytes);
+#ifdef MADV_POPULATE_WRITE
+    size_t skip = -(uintptr_t)p % 4096;
+    if (page >= PREFAULT_FROM_PAGE)
+        (void)madvise(p + skip, PAGE * item_bytes - skip, MADV_POPULATE_WRITE);
+#else
+    (void)page;
+#endif
+    return p;
+}
 
 struct slot *slot_at(const struct engine_state *st, uint32_t i) {
     return &st->slot_pages[i >> PAGE_BITS][i & (PAGE - 1)];
@@ -37,7 +52,7 @@ uint32_t slot_new(struct engine_state *st, uint64_t id) {
         uint32_t page = i >> PAGE_BITS;
         if ((i & (PAGE - 1)) == 0 || i == 1) {
             st->slot_pages = mem_grow(st->slot_pages, (page + 1) * sizeof *st->slot_pages);
-            st->slot_pages[page] = mem_grow(NULL, PAGE * sizeof **st->slot_pages);
+            st->slot_pages[page] = page_new(page, sizeof **st->slot_pages);
         }
     }
     struct slot *s = slot_at(st, i);
@@ -96,7 +111,7 @@ struct extra *slot_need_extra(struct engine_state *st, struct slot *s) {
         uint32_t page = i >> PAGE_BITS;
         if ((i & (PAGE - 1)) == 0 || i == 1) {
             st->extra_pages = mem_grow(st->extra_pages, (page + 1) * sizeof *st->extra_pages);
-            st->extra_pages[page] = mem_grow(NULL, PAGE * sizeof **st->extra_pages);
+            st->extra_pages[page] = page_new(page, sizeof **st->extra_pages);
         }
     }
     *extra_at(st, i) = (struct extra){0};
@@ -121,7 +136,7 @@ struct letter *slot_need_letter(struct engine_state *st, uint32_t slot) {
         uint32_t page = i >> PAGE_BITS;
         if ((i & (PAGE - 1)) == 0 || i == 1) {
             st->letter_pages = mem_grow(st->letter_pages, (page + 1) * sizeof *st->letter_pages);
-            st->letter_pages[page] = mem_grow(NULL, PAGE * sizeof **st->letter_pages);
+            st->letter_pages[page] = page_new(page, sizeof **st->letter_pages);
         }
     }
     *letter_at(st, i) = (struct letter){.slot = slot, .version = VERSION_NONE};

@@ -198,7 +198,7 @@ struct idempotency {
 };
 
 struct letter_set {
-    uint32_t root;
+    uint32_t root, last; /* last: 0 = not known */
     uint64_t count;
     int64_t earliest, latest; /* none died before or after; what has left may count, too */
 };
