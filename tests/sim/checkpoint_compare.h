@@ -33,6 +33,12 @@ static inline uint64_t location_checksum(const struct engine_state *st) {
     return sum;
 }
 
+/* The reason why a checkpoint was refused, or NULL. Only an outdated one may be. */
+static inline const char *checkpoint_unexpected_problem(const struct engine *e) {
+    const char *problem = checkpoint_use(e).problem;
+    return problem && strstr(problem, "no longer exists") ? NULL : problem;
+}
+
 /* NULL if they are equal. */
 static inline const char *checkpoint_difference(const struct engine *e,
                                                 const struct engine *replayed) {

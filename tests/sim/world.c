@@ -211,9 +211,8 @@ static void try_open(struct world *w, struct log_findings *ret_found) {
     crash_io_die_in(w->disk, 0);
     w->report->restarts++;
     w->report->checkpoint_starts += checkpoint_use(w->engine).begin > 0;
-    /* Only a stale checkpoint may be refused. */
-    const char *problem = checkpoint_use(w->engine).problem;
-    if (problem && !strstr(problem, "no longer exists") && w->control == CONTROL_NONE)
+    const char *problem = checkpoint_unexpected_problem(w->engine);
+    if (problem && w->control == CONTROL_NONE)
         world_fail(w, "the checkpoint was not used: %s", problem);
     w->report->bytes += ret_found->end - ret_found->begin;
 }

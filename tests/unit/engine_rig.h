@@ -56,6 +56,7 @@ static inline void rig_open(struct rig *r) {
 #ifdef RIG_CHECKPOINTS
     enum err e = checkpoint_open_log(r->engine, &config, &reader, &r->log, &findings, &trouble);
     assert(e == OK);
+    CHECK(RIG_CHECKPOINTS == 0 || checkpoint_unexpected_problem(r->engine) == NULL);
     if (checkpoint_use(r->engine).begin)
         rig_compare_with_log(r->engine, &config);
     r->checkpointer = checkpointer_new(r->engine, r->log);
