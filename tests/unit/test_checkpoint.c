@@ -124,6 +124,22 @@ static void it_is_published_only_when_the_log_is_durable(void) {
     rig_end(&rig);
 }
 
+/* Without the checkpoint between them, both claims would share one record. */
+static void a_record_does_not_grow_past_a_block(void) {
+    const struct rig_death d = {.queue = "q"};
+    uint64_t id;
+    begin();
+    append(1);
+    rig_claim(&rig, &d, 1, &id);
+    force();
+    rig_claim(&rig, &d, 1, &id);
+    rig_commit(&rig);
+    run_after(0);
+    rig_restart(&rig);
+    CHECK(checkpoint_use(rig.engine).begin > 0);
+    rig_end(&rig);
+}
+
 static void a_failed_file_call_keeps_the_previous_checkpoint(void) {
     const unsigned calls[] = {CRASH_CREATE, CRASH_WRITE, CRASH_SYNC, CRASH_RENAME};
     begin();
@@ -239,6 +255,7 @@ int main(void) {
     RUN(checkpoints_add_at_most_two_percent_and_a_pause_brings_a_fresh_one);
     RUN(a_log_that_turns_over_quickly_has_none);
     RUN(it_is_published_only_when_the_log_is_durable);
+    RUN(a_record_does_not_grow_past_a_block);
     RUN(a_failed_file_call_keeps_the_previous_checkpoint);
     RUN(it_is_given_up_before_the_disk_is_full);
     RUN(a_start_skips_the_old_segments_and_knows_their_padding);
