@@ -134,13 +134,18 @@ static void send_ready(struct session *s) {
         conn_close_after_flush(s->conn, CLOSE_DONE);
 }
 
+static size_t unsent_bytes(const struct session *s) {
+    return byte_queue_size(&s->held) + conn_out_pending(s->conn);
+}
+
 size_t session_backlog(const struct session *s) {
-    return send_window_excess(&s->window, byte_queue_size(&s->held) + conn_out_pending(s->conn));
+    return send_window_excess(&s->window, unsent_bytes(s));
 }
 
 bool session_is_congested(struct session *s, bool is_pressed) {
-    size_t most = is_pressed ? LIMIT_AMQP_PRESSED : CONN_OUT_HIGH;
-    bool is_so = s->bodies != NULL || session_backlog(s) > most;
+    bool is_over = is_pressed ? session_backlog(s) > LIMIT_AMQP_PRESSED
+                              : send_window_overrun(&s->window, unsent_bytes(s)) > CONN_OUT_HIGH;
+    bool is_so = s->bodies != NULL || is_over;
     s->is_starved |= is_so;
     return is_so;
 }

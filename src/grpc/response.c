@@ -208,7 +208,7 @@ void grpc_response_refuse_protocol(struct grpc_stream *s) {
 /* -- backpressure ---------------------------------------------------------------------------- */
 
 static bool has_room(const struct grpc_stream *s) {
-    return unsent_bytes(s) < STREAM_HIGH_BYTES + s->window.bytes &&
+    return unsent_bytes(s) < STREAM_HIGH_BYTES + s->window.limit &&
            s->session->unsent_bytes < CONNECTION_HIGH_BYTES;
 }
 

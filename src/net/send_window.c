@@ -12,18 +12,20 @@ static void resize(struct budget *b, struct send_window *w, size_t bytes) {
 
 void send_window_grow(struct budget *b, struct send_window *w) {
     size_t total_max = b->bytes_max / 4;
-    if (!w->has_ack || b->window_bytes >= total_max)
+    if (!w->has_ack || b->window_bytes > total_max)
         return;
-    size_t wanted = MIN(MAX(2 * w->bytes, WINDOW_BYTES_MIN), WINDOW_BYTES_MAX);
-    resize(b, w, MIN(wanted, w->bytes + total_max - b->window_bytes));
+    size_t wanted = MIN(MAX(2 * w->limit, WINDOW_BYTES_MIN), WINDOW_BYTES_MAX);
+    w->limit = MIN(wanted, w->bytes + total_max - b->window_bytes);
+    resize(b, w, MAX(w->bytes, w->limit));
     w->has_ack = false;
 }
 
 void send_window_decay(struct budget *b, struct send_window *w, size_t unsent_bytes) {
-    size_t half = w->bytes > WINDOW_BYTES_MIN ? w->bytes / 2 : 0;
-    resize(b, w, MAX(half, MIN(unsent_bytes, w->bytes)));
+    w->limit = w->limit > WINDOW_BYTES_MIN ? w->limit / 2 : 0;
+    resize(b, w, MAX(w->limit, MIN(unsent_bytes, w->bytes)));
 }
 
 void send_window_release(struct budget *b, struct send_window *w) {
+    w->limit = 0;
     resize(b, w, 0);
 }

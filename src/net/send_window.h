@@ -8,18 +8,23 @@
 #include "net/budget.h"
 
 struct send_window {
-    size_t bytes;
-    bool
-        has_ack; /* set by the front end: the client settled a delivery since the window last grew */
+    size_t limit; /* for new deliveries */
+    size_t bytes; /* charged to the budget: the limit, or more until earlier output is sent */
+    bool has_ack; /* set by the front end: a delivery was settled since the window last grew */
 };
 
 /* Call when a commit finds deliveries stopped by the limit although all earlier output was sent. */
 void send_window_grow(struct budget *b, struct send_window *w);
-/* Halves the window, but not below the connection's unsent output. Call about once a second. */
+/* Halves the limit. The connection's unsent output stays charged. Call about once a second. */
 void send_window_decay(struct budget *b, struct send_window *w, size_t unsent_bytes);
 void send_window_release(struct budget *b, struct send_window *w);
 
-/* The part of the unsent output that counts against the connection's fixed limits. */
+/* The part of the unsent output that counts against the fixed limit for deliveries. */
+static inline size_t send_window_overrun(const struct send_window *w, size_t unsent_bytes) {
+    return unsent_bytes > w->limit ? unsent_bytes - w->limit : 0;
+}
+
+/* The part of the unsent output that counts against the connection's other fixed limits. */
 static inline size_t send_window_excess(const struct send_window *w, size_t unsent_bytes) {
     return unsent_bytes > w->bytes ? unsent_bytes - w->bytes : 0;
 }

@@ -42,10 +42,8 @@ static void untouch(struct sb_connection *c) {
     c->is_dirty = false;
 }
 
-/* Beyond the send window. */
 static size_t unsent_bytes(const struct sb_connection *c) {
-    return send_window_excess(&c->window,
-                              byte_queue_size(&c->amqp.out) + conn_out_pending(c->conn));
+    return byte_queue_size(&c->amqp.out) + conn_out_pending(c->conn);
 }
 
 static size_t output_bytes(struct sb_connection *c) {
@@ -58,7 +56,7 @@ bool sb_connection_has_output(struct sb_connection *c) {
 }
 
 bool sb_connection_is_congested(struct sb_connection *c) {
-    bool is_congested = unsent_bytes(c) > CONGESTED_BYTES;
+    bool is_congested = send_window_overrun(&c->window, unsent_bytes(c)) > CONGESTED_BYTES;
     c->is_starved |= is_congested;
     return is_congested;
 }
@@ -68,11 +66,11 @@ static bool must_pause(const struct sb_connection *c) {
                             ? LIMIT_AMQP_PRESSED + c->sb->service->limits.payload_bytes_most
                             : CONN_OUT_HIGH;
     return c->stall.link != NULL || reservation_is_waiting(&c->reservation) ||
-           unsent_bytes(c) > unsent_max;
+           send_window_excess(&c->window, unsent_bytes(c)) > unsent_max;
 }
 
 static void resume(struct sb_connection *c) {
-    if (c->is_starved && unsent_bytes(c) <= CONN_OUT_HIGH) {
+    if (c->is_starved && send_window_overrun(&c->window, unsent_bytes(c)) <= CONN_OUT_HIGH) {
         c->is_starved = false;
         sb_links_wake(c);
         loop_again(c->sb->service->loop);

@@ -61,9 +61,36 @@ static void decays_to_the_unsent_output(void) {
     CHECK(w.bytes == 0 && budget.window_bytes == 0);
 }
 
+static void a_slow_consumer_loses_its_window(void) {
+    struct send_window w = {0};
+    reset(256 * MIB);
+    acknowledge_and_grow(&w, 20);
+    size_t unsent = 16 * MIB;
+    for (int second = 0; second < 20; second++) {
+        send_window_decay(&budget, &w, unsent);
+        CHECK(send_window_excess(&w, unsent) == 0);
+        unsent -= unsent < MIB ? unsent : MIB;
+        while (send_window_overrun(&w, unsent + KIB) == 0) /* deliveries refill it */
+            unsent += KIB;
+    }
+    CHECK(unsent == 0 && budget.window_bytes == 0);
+}
+
+static void regrows_within_its_reservation(void) {
+    struct send_window w = {0};
+    reset(64 * MIB);
+    acknowledge_and_grow(&w, 20);
+    send_window_decay(&budget, &w, 16 * MIB);
+    CHECK(w.limit == 8 * MIB && budget.window_bytes == 16 * MIB);
+    acknowledge_and_grow(&w, 1);
+    CHECK(w.limit == 16 * MIB && budget.window_bytes == 16 * MIB);
+}
+
 int main(void) {
     RUN(grows_once_per_acknowledgement);
     RUN(windows_share_one_limit);
     RUN(decays_to_the_unsent_output);
+    RUN(a_slow_consumer_loses_its_window);
+    RUN(regrows_within_its_reservation);
     return check_done();
 }
