@@ -61,6 +61,10 @@ int64_t amqp_turn(struct amqp *a, int64_t now) {
     int64_t next = registry_expire(a, now);
     if (next <= now)
         loop_again(a->service->loop);
+    if (a->awaits_disk_space && service_has_room(a->service)) {
+        session_look_at_disk(a);
+        loop_again(a->service->loop); /* to commit and deliver the messages that waited */
+    }
     session_flush_dirty(a);
     if (a->failed != NULL || a->dirty != NULL)
         loop_again(a->service->loop);

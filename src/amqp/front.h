@@ -71,8 +71,9 @@ struct amqp {
     struct buf sink; /* what is said to a session that ends, which hears nothing */
     struct loop_timer beat;
     bool is_beating;
-    int64_t beat_at;  /* loop_now at the last one */
-    int64_t awake_ms; /* between beats, without the time that the server itself was late */
+    bool awaits_disk_space; /* publishers may be blocked: each iteration checks for space */
+    int64_t beat_at;        /* loop_now at the last one */
+    int64_t awake_ms;       /* between beats, without the time that the server itself was late */
     uint32_t awake_s;
 };
 

@@ -265,6 +265,8 @@ static void on_reserved(void *ctx) {
 }
 
 void session_wait_for_room(struct channel *c) {
+    struct amqp *a = c->session->amqp;
+    a->awaits_disk_space |= !service_has_room(a->service);
     c->session->no_room = c;
     (void)must_wait(c->session);
 }
@@ -280,7 +282,7 @@ static void try_again(struct session *s) {
 void session_look_at_disk(struct amqp *a) {
     bool is_full = !service_has_room(a->service);
     bool has_changed = is_full != a->is_blocked;
-    a->is_blocked = is_full;
+    a->is_blocked = a->awaits_disk_space = is_full;
     for (struct session *s = a->sessions; s != NULL; s = s->next) {
         if (s->phase != OPEN || !s->has_published || (!has_changed && s->no_room == NULL))
             continue;

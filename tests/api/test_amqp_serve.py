@@ -1,6 +1,7 @@
 """AMQP as `nixie serve` has it: flags, users, TLS, a full disk, what idle connections cost, stopping."""
 import re
 import resource
+import select
 import socket
 import struct
 import subprocess
@@ -10,7 +11,8 @@ import pytest
 
 from lib.amqp_raw import (BODY, HEADER, METHOD, AmqpRaw, Closed, capabilities, channel_open, consume, content_header, frame,
                           method, publish, queue_declare, short)
-from lib.client import tls_context
+from lib.client import Client, tls_context
+from lib.full_disk import eventually
 from lib.server import NIXIE, Server, refused
 
 MIB = 1024 * 1024
@@ -208,6 +210,28 @@ def test_a_full_disk_blocks_publishers_until_there_is_room(serve):
     silent.method(60, 80)
     idle.is_alive()  # and was told nothing
     for c in r, silent, idle, other:
+        c.s.close()
+
+
+def test_publishers_are_unblocked_as_soon_as_there_is_room(serve):
+    """Not at the next periodic check: under load, a small disk is often full for only a few milliseconds."""
+    server = serve("--segment-bytes", MIB, "--payload-max", 200000, "--data-max-bytes", 12 * MIB)
+    client = Client(server)
+    r = confirming(server, properties=capabilities("connection.blocked"))
+    blocked, unblocked = struct.pack(">HH", 10, 60), struct.pack(">HH", 10, 61)
+    send_message(r, bytes(150000))
+    while (received := r.frame()[2][:4]) != blocked:
+        if received != unblocked:
+            send_message(r, bytes(150000))
+    other = AmqpRaw(server).login().channel(1)
+    other.send(method(1, 50, 30, b"\0\0" + short("q") + b"\0")).method(50, 31)
+    eventually(lambda: client.get("/readyz").status == 200)
+    for _ in range(2):  # each reply waits for the earlier writes, as the publisher's output does
+        assert client.get("/queues/q").status == 200
+    assert select.select([r.s], [], [], 0)[0], "the publisher is still blocked"
+    while r.frame()[2][:4] != unblocked:
+        pass
+    for c in r, other:
         c.s.close()
 
 
