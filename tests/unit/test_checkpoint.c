@@ -90,6 +90,23 @@ static void checkpoints_add_at_most_two_percent_and_a_pause_brings_a_fresh_one(v
     rig_end(&rig);
 }
 
+/* 2% of such a log is less than the estimated size of its checkpoint. */
+static void a_new_log_of_small_messages_gets_one_in_the_first_pause(void) {
+    begin();
+    run_after(SECOND);
+    for (uint64_t expected = 0; expected <= 1; expected++) {
+        for (uint64_t end = log_end(rig.log) + 5 * RIG_SEGMENT_BYTES; log_end(rig.log) < end;
+             rig_commit(&rig))
+            for (int i = 0; i < 8; i++)
+                rig_enqueue(&rig, &(struct rig_death){.queue = "q", .payload = "x"}, MESSAGES);
+        run_after(SECOND);
+        CHECK_EQ(written(), expected);
+        run_after(SECOND);
+        CHECK_EQ(written(), 1);
+    }
+    rig_end(&rig);
+}
+
 static void a_log_that_turns_over_quickly_has_none(void) {
     begin();
     append(5 * RIG_SEGMENT_BYTES);
@@ -253,6 +270,7 @@ static void tokens_are_saved(void) {
 int main(void) {
     RUN(a_small_log_has_none);
     RUN(checkpoints_add_at_most_two_percent_and_a_pause_brings_a_fresh_one);
+    RUN(a_new_log_of_small_messages_gets_one_in_the_first_pause);
     RUN(a_log_that_turns_over_quickly_has_none);
     RUN(it_is_published_only_when_the_log_is_durable);
     RUN(a_record_does_not_grow_past_a_block);

@@ -1,7 +1,8 @@
 /* Decides when to write a checkpoint, and alternates between steps of the pass and file calls.
  *
  * Checkpoints are paid for by a credit of 2% of the bytes written to the log. A busy server keeps enough
- * credit for one more, which it writes when the traffic pauses. A start has the credit for one. */
+ * credit for one more, which it writes when the traffic pauses. A start has the credit for one, which
+ * also holds if the state has grown by the time of the first pause. */
 #include "engine/checkpoint/checkpoint.h"
 #include "engine/checkpoint/pass.h"
 #include "engine/engine_int.h"
@@ -55,7 +56,7 @@ struct checkpointer {
     struct checkpointer_stats stats;
 
     int64_t credit;
-    uint64_t pass_estimate; /* raw_estimate at the start of the last pass */
+    uint64_t pass_estimate; /* raw_estimate at the start of the last pass, or 0 */
     double size_factor;     /* the size of the last checkpoint relative to that */
     struct traffic_window {
         int64_t at;
@@ -150,10 +151,12 @@ static bool is_due(struct checkpointer *c, int64_t now) {
         return false;
     uint64_t ms = (uint64_t)(now - last.at), saved = uncovered_bytes(c);
     bool is_quiet = appended / ms < QUIET_BYTES_PER_MS;
+    bool is_first = c->pass_estimate == 0;
+    bool is_affordable = is_quiet ? is_first || c->credit >= bytes : c->credit >= 2 * bytes;
     return saved >= (uint64_t)(SAVED_SEGMENTS_MIN * segment) &&
            saved >= c->engine->st.messages * SAVED_BYTES_PER_MESSAGE_MIN &&
-           compacted / ms * TURNOVER_MS_MIN < log_bytes(c->log) &&
-           c->credit >= (is_quiet ? bytes : 2 * bytes) && has_space(c, 2 * (bytes + segment));
+           compacted / ms * TURNOVER_MS_MIN < log_bytes(c->log) && is_affordable &&
+           has_space(c, 2 * (bytes + segment));
 }
 
 /* -- the loop's part ------------------------------------------------------------------------- */
