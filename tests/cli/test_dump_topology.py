@@ -43,7 +43,19 @@ def test_dump_and_apply_reproduce_the_topology(source, target):
     assert list(yaml.safe_load(source.run("dump").stdout)) == ["queues"]  # released versions refuse other keys
 
 
+def test_a_new_vhost_has_its_predeclared_exchanges(target):
+    bindings = [{"vhost": "new", "source": "amq.topic", "destination": "q", "destination_type": "queue"},
+                {"vhost": "new", "source": "amq.direct", "destination": "amq.fanout", "destination_type": "exchange"}]
+    file = yaml.safe_dump({"queues": {"//new/q": {}}, "topology": {"vhosts": [{"name": "new"}], "bindings": bindings}})
+    target.ok("apply", "-", "--yes", stdin=file.encode())
+    stored = yaml.safe_load(target.run("dump", "--all").stdout)["topology"]["bindings"]
+    assert {(b["source"], b["destination"]) for b in stored} == {("amq.topic", "q"), ("amq.direct", "amq.fanout")}
+
+
 @pytest.mark.parametrize("topology, error", [
+    ({"vhosts": [{"name": "new"}],
+      "bindings": [{"vhost": "new", "source": "amq.typo", "destination": "amq.fanout", "destination_type": "exchange"}]},
+     "there is no exchange 'amq.typo'"),
     ({"exchanges": [{"name": "orders", "type": "fanout"}]}, "already exists with a different type"),
     ({"bindings": [{"source": "orders", "destination": "typo", "destination_type": "queue"}]}, "there is no such queue"),
     ({"topics": []}, "topology")])

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "engine/routing/topics.h"
+#include "engine/routing/vhosts.h"
 #include "model/predicate/binding_filter.h"
 #include "model/scope.h"
 
@@ -320,7 +321,10 @@ void import_queue(struct import *im, const struct json *item) {
 
 static bool is_exchange(struct import *im, struct span scoped) {
     struct exchange_view x;
-    return engine_exchange(im->engine, scoped, &x) == OK || is_made(im, KIND_EXCHANGE, scoped);
+    struct span vhost, name;
+    scope_split(scoped, &vhost, &name);
+    return engine_exchange(im->engine, scoped, &x) == OK || is_made(im, KIND_EXCHANGE, scoped) ||
+           (vhost_predeclares(name) && is_made(im, KIND_VHOST, vhost));
 }
 
 static bool is_queue(struct import *im, struct span scoped) {

@@ -25,6 +25,13 @@ static const struct {
 static_assert(VHOST_NAME_MAX + sizeof "///amq.rabbitmq.trace" - 1 == LIMIT_QUEUE_NAME,
               "all of them have names");
 
+bool vhost_predeclares(struct span name) {
+    for (size_t i = 0; i < PREDECLARED; i++)
+        if (span_equal_str(name, predeclared[i].name))
+            return true;
+    return false;
+}
+
 static const struct exchange *default_exchange(const struct engine *e, struct span vhost) {
     struct buf name;
     buf_init(&name, SIZE_MAX);

@@ -8,6 +8,9 @@
 enum err engine_vhost_delete(struct engine *e, int64_t now, struct span vhost,
                              const struct act *act) MUST_CHECK;
 
+/* True for the unscoped name of an exchange that every vhost has. */
+bool vhost_predeclares(struct span name);
+
 /* Recreates the missing predeclared exchanges in the vhost of a queue or exchange. For salvage: it
  * does not check for disk space. */
 void engine_vhost_repair(struct engine *e, struct span scoped);
