@@ -1,9 +1,11 @@
 """nixie dump --all and nixie apply reproduce a server's topics, subscriptions and pattern policies."""
+import pika
 import pytest
 import yaml
 from clitools import Cli
 
 from lib.client import Client
+from lib.server import has_amqp
 
 
 @pytest.fixture
@@ -41,6 +43,31 @@ def test_dump_and_apply_reproduce_the_topology(source, target):
         assert target.run("dump", option).stdout == source.run("dump", option).stdout
     assert target.ok("apply", "-", "--yes", stdin=dump.encode()) == []
     assert list(yaml.safe_load(source.run("dump").stdout)) == ["queues"]  # released versions refuse other keys
+
+
+@pytest.mark.skipif(not has_amqp(), reason="the program was built without AMQP")
+def test_temporary_and_deleted_queues_are_not_copied(start, target, tmp_path):
+    """Their copies would be permanent, and would collect a topic's messages without a consumer."""
+    server = start(amqp="127.0.0.1:0", test_clock=False)
+    source = Cli(f"http://{server.host}:{server.port}", tmp_path)
+    queues = {"transient": {}, "exclusive": {"durable": True, "exclusive": True}, "kept": {"durable": True},
+              "auto": {"durable": True, "auto_delete": True}, "deleted": {"durable": True}}
+    with pika.BlockingConnection(pika.ConnectionParameters(server.host, server.amqp_port)) as connection:
+        channel = connection.channel()
+        channel.confirm_delivery()
+        for name, flags in queues.items():
+            channel.queue_declare(name, **flags)
+            channel.queue_bind(name, "amq.topic", "#")
+        channel.exchange_declare("auto", durable=True)
+        channel.exchange_bind("auto", "amq.topic", "#")
+        channel.basic_publish("", "deleted", b"dead letter")
+        channel.basic_reject(channel.basic_get("deleted")[0].delivery_tag, requeue=False)
+        channel.queue_delete("deleted")
+        assert set(yaml.safe_load(source.run("dump").stdout)["queues"]) == set(queues)
+        target.ok("apply", "-", "--yes", stdin=source.run("dump", "--all").stdout.encode())
+    assert [q["queue"] for q in target.ok("queues")] == ["kept"]
+    bindings = yaml.safe_load(target.run("dump", "--all").stdout)["topology"]["bindings"]
+    assert {(b["destination_type"], b["destination"]) for b in bindings} == {("queue", "kept"), ("exchange", "auto")}
 
 
 def test_a_new_vhost_has_its_predeclared_exchanges(target):

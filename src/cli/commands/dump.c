@@ -14,13 +14,16 @@
 
 struct dump {
     uint64_t queues;
-    bool has_topology;
+    bool with_topology, has_topology;
 };
 
 static bool print(void *ctx, const struct json *queue) {
     struct dump *d = ctx;
     if (json_get(json_get(json_get(queue, "policy"), "archive"), "first_id") != NULL)
         return true; /* a snapshot is meaningless without its messages */
+    if (d->with_topology &&
+        (topology_is_temporary(json_get(queue, "amqp")) || reply_text(queue, "deleted_at").n > 0))
+        return true;
     struct buf text;
     buf_init(&text, TEXT_BYTES_MAX);
     if (d->queues++ == 0)
@@ -45,7 +48,7 @@ static bool print(void *ctx, const struct json *queue) {
 }
 
 static int dump_policies(struct remote *r, char **queues, bool with_topology) {
-    struct dump d = {0};
+    struct dump d = {.with_topology = with_topology};
     int code = queue_walk_named(r, queues, print, &d);
     if (code < 0 && d.queues == 0)
         (void)puts("queues: {}");

@@ -1,10 +1,12 @@
 #include "cli/shared/topology.h"
 
 #include "base/glob.h"
+#include "base/mem.h"
 #include "cli/text.h"
 #include "model/scope.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 static const struct section {
     const char *name;
@@ -29,6 +31,66 @@ static void put_section(struct json_writer *w, const struct json *from, const ch
     buf_release(&text);
 }
 
+static bool is_set_to(const struct json *object, const char *name, bool value) {
+    const struct json *v = json_get(object, name);
+    return json_is(v, JSON_BOOL) && json_bool(v) == value;
+}
+
+bool topology_is_temporary(const struct json *declaration) {
+    return is_set_to(declaration, "durable", false) || is_set_to(declaration, "exclusive", true) ||
+           is_set_to(declaration, "auto_delete", true);
+}
+
+struct queue_name {
+    struct span vhost, name;
+};
+
+static int compare_names(const void *left, const void *right) {
+    const struct queue_name *a = left, *b = right;
+    int order = span_compare(a->vhost, b->vhost);
+    return order != 0 ? order : span_compare(a->name, b->name);
+}
+
+/* Returns their sorted names, which the caller frees. */
+static struct queue_name *temporary_queues(const struct json *queues, size_t *ret_count) {
+    struct queue_name *names = mem_alloc((json_count(queues) + 1) * sizeof *names);
+    size_t n = 0;
+    for (size_t i = 0; json_is(queues, JSON_ARRAY) && i < json_count(queues); i++) {
+        const struct json *q = json_at(queues, i);
+        if (topology_is_temporary(q))
+            names[n++] = (struct queue_name){reply_text(q, "vhost"), reply_text(q, "name")};
+    }
+    qsort(names, n, sizeof *names, compare_names);
+    *ret_count = n;
+    return names;
+}
+
+static void put_permanent_bindings(struct json_writer *w, const struct json *from,
+                                   const char *name) {
+    const struct json *bindings = json_get(from, name);
+    size_t count, kept = 0;
+    struct queue_name *temporary = temporary_queues(json_get(from, "queues"), &count);
+    struct buf text = {.max = SIZE_MAX};
+    for (size_t i = 0; json_is(bindings, JSON_ARRAY) && i < json_count(bindings); i++) {
+        const struct json *b = json_at(bindings, i);
+        const struct queue_name to = {reply_text(b, "vhost"), reply_text(b, "destination")};
+        if (span_equal_str(reply_text(b, "destination_type"), "queue") &&
+            bsearch(&to, temporary, count, sizeof to, compare_names) != NULL)
+            continue;
+        if (kept++ == 0) {
+            json_name(w, name);
+            json_begin(w, '[');
+        }
+        buf_clear(&text);
+        json_dump(b, &text);
+        json_put_raw(w, buf_span(&text));
+    }
+    if (kept > 0)
+        json_end(w, ']');
+    buf_release(&text);
+    free(temporary);
+}
+
 int topology_dump(struct remote *r) {
     remote_begin(r);
     buf_add_str(&r->path, "/definitions");
@@ -39,8 +101,12 @@ int topology_dump(struct remote *r) {
     struct json_writer w;
     json_writer_init(&w, &text);
     json_begin(&w, '{');
-    for (const struct section *s = sections; s->name != NULL; s++)
-        put_section(&w, r->reply, s->name);
+    for (const struct section *s = sections; s->name != NULL; s++) {
+        if (s->phase == TOPOLOGY_AFTER_QUEUES)
+            put_permanent_bindings(&w, r->reply, s->name);
+        else
+            put_section(&w, r->reply, s->name);
+    }
     json_end(&w, '}');
     struct json *topology = json_parse(buf_span(&text), &(struct json_error){0});
     buf_clear(&text);

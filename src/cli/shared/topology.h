@@ -6,7 +6,11 @@
 #include "cli/remote.h"
 #include "cli/shared/policy_file.h"
 
-/* Prints the server's topology as YAML. */
+/* True for the declaration of a non-durable, exclusive or auto-delete queue; false for NULL. A policy file cannot express
+ * these, so a copy would be permanent. */
+bool topology_is_temporary(const struct json *declaration);
+
+/* Prints the server's topology as YAML, without the bindings of temporary queues. */
 int topology_dump(struct remote *r);
 
 /* True for an object that has only known sections, each of them a list. */
