@@ -141,7 +141,7 @@ static void it_is_published_only_when_the_log_is_durable(void) {
     rig_end(&rig);
 }
 
-/* Without the checkpoint between them, both claims would share one record. */
+/* Claims on both sides of a step must not share a run record. */
 static void a_record_does_not_grow_past_a_block(void) {
     const struct rig_death d = {.queue = "q"};
     uint64_t id;
