@@ -158,7 +158,8 @@ static enum err read_damaged_frame(struct damaged_segment *s) {
     bool is_header_only = true;
     enum err e = OK;
     s->last_kind = 0;
-    if (is_old_frame_start(s, start)) { /* a lost write: these records are intact, but obsolete */
+    /* After a torn or lost write, intact records may be from an earlier use of the file. */
+    if (start >= s->unsynced || is_old_frame_start(s, start)) {
         report(s, DAMAGE_RANGE, start, end - start, NULL);
         s->end = end;
         return OK;
@@ -190,22 +191,24 @@ static enum err read_frame(struct damaged_segment *s) {
     return e;
 }
 
-/* The end of the data: the last byte that is not zero or, in a reused file, the last frame. */
-static size_t find_used(const struct damaged_segment *s) {
-    size_t used = s->n;
+/* The data ends with the last byte that is not zero or, in a reused file, with the last frame. */
+static void find_extent(struct damaged_segment *s) {
+    s->used = s->unsynced = s->n;
     if (le_get64(s->p + segment_marker_offset(s->n)) != SEGMENT_REUSED) {
-        while (used > 0 && s->p[used - 1] == 0)
-            used--;
-        return used;
+        while (s->used > 0 && s->p[s->used - 1] == 0)
+            s->used--;
+        return;
     }
-    for (used = segment_marker_offset(s->n); used > 0; used -= LOG_RECORD_ALIGN)
-        if (is_frame_start(s, used))
-            return used + FRAME_HEADER_BYTES + frame_header_get(s->p + used).body_bytes;
-    return 0;
+    size_t at = segment_marker_offset(s->n);
+    while (at > 0 && !is_frame_start(s, at))
+        at -= LOG_RECORD_ALIGN;
+    const struct frame_header last = frame_header_get(s->p + at);
+    s->used = at > 0 ? at + FRAME_HEADER_BYTES + last.body_bytes : 0;
+    s->unsynced = last.durable > s->position ? (size_t)(last.durable - s->position) : 0;
 }
 
 enum err damaged_segment_scan(struct damaged_segment *s) {
-    s->used = find_used(s);
+    find_extent(s);
     s->end = SEGMENT_HEADER_BYTES;
     s->last_kind = 0;
     enum err e = OK;

@@ -231,6 +231,36 @@ static void salvage_reports_a_lost_write(void) {
     finish(d);
 }
 
+/* Any page of the last batch may still hold intact old records whose frame header was overwritten. */
+static void salvage_ignores_old_records_in_a_torn_write(void) {
+    enum { PAGE = 4096, RECORDS = 100, RECORD_DATA_BYTES = 400 };
+    static uint8_t old[SEGMENT_BYTES], written[SEGMENT_BYTES];
+    struct crash_io *d = rig_on_new_disk(&rig, 1);
+    rig_open(&rig);
+    while (last_segment() < WARM_SEGMENTS) {
+        rig_append(&rig, RECORDS, RECORD_DATA_BYTES);
+        CHECK(step(0) == OK);
+    }
+    uint64_t begin = log_end(rig.log) % SEGMENT_BYTES, durable_tag = rig.next_tag - 1;
+    memcpy(old, file_of(d, WARM_SEGMENTS), SEGMENT_BYTES);
+    for (int i = 0; i < 2; i++)
+        rig_append(&rig, RECORDS, RECORD_DATA_BYTES / 2);
+    rig_append(&rig, RECORDS, RECORD_DATA_BYTES);
+    rig_commit(&rig);
+    CHECK(is_reused(d, WARM_SEGMENTS) && last_segment() == WARM_SEGMENTS);
+    memcpy(written, file_of(d, WARM_SEGMENTS), SEGMENT_BYTES);
+    for (uint64_t at = begin / PAGE * PAGE; at < log_end(rig.log) % SEGMENT_BYTES; at += PAGE) {
+        crash_io_poke(d, rig_segment(WARM_SEGMENTS), (int64_t)at, old + at, PAGE);
+        scan_for_salvage(d);
+        size_t i = 1;
+        while (i < rig.seen && rig.tags[i] > rig.tags[i - 1])
+            i++;
+        CHECK(damages > 0 && i == rig.seen && rig.tags[i - 1] >= durable_tag);
+        crash_io_poke(d, rig_segment(WARM_SEGMENTS), (int64_t)at, written + at, PAGE);
+    }
+    finish(d);
+}
+
 int main(void) {
     RUN(a_steady_load_creates_no_files_and_writes_once);
     RUN(old_contents_are_no_torn_tail);
@@ -241,5 +271,6 @@ int main(void) {
     RUN(power_may_fail_at_every_call);
     RUN(salvage_ignores_old_contents);
     RUN(salvage_reports_a_lost_write);
+    RUN(salvage_ignores_old_records_in_a_torn_write);
     return check_done();
 }
