@@ -6,12 +6,13 @@
 #include <errno.h>
 #include <stddef.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* What nobody waits for (acknowledgements of AMQP) goes to the disk so much later, or when it is so
  * much: a consumer's ack must not delay the next publishing by a sync. */
 #define LAZY_MS 5
 #define LAZY_BYTES (256 * 1024)
-/* The wait for company: half of what the batch before took, at most this; and when it goes to other nodes, too. */
+/* The wait for company: the duration of the previous batch, up to this; for a replicated batch, half of it. */
 #define COMPANY_US 500
 #define COMPANY_OF_NODES_US 2000
 #define LOOK_MS 1000 /* for room on the disk */
@@ -44,12 +45,11 @@ static void on_look(struct loop_timer *t) {
 
 /* -- company --------------------------------------------------------------------------------- */
 
-static void expect(struct commits *c, unsigned count, int64_t batch_us, int64_t most_us) {
+static void expect(struct commits *c, unsigned count, int64_t wait_us) {
     if (count < 2 || (c->misses > 0 && ++c->passed < 1U << (c->misses - 1)))
         return;
-    int64_t most = batch_us / 2 < most_us ? batch_us / 2 : most_us;
     c->expected = count;
-    c->expected_until_us = clock_monotonic_us() + most;
+    c->expected_until_us = clock_monotonic_us() + wait_us;
 }
 
 /* True when the batch should wait; then another turn comes soon. */
@@ -79,25 +79,27 @@ static void wake(void *ctx) {
 }
 
 static void answer(struct commits *c, int64_t company_us) {
-    int64_t batch_us = clock_monotonic_us() - c->out_us;
     unsigned all = c->barrier->count;
     unsigned answered = barrier_covered(c->barrier, log_durable(c->log));
     if (all - answered > answered)
         push(c); /* before the replies: the disk should not wait for sockets */
     else if (answered > 0)
-        expect(c, all, batch_us, company_us);
+        expect(c, all, company_us);
     barrier_release(c->barrier, log_durable(c->log));
 }
 
 static void on_batch(struct commits *c) {
     c->is_full = false;
     c->is_out = false;
-    answer(c, COMPANY_US);
+    int64_t batch_us = clock_monotonic_us() - c->out_us;
+    answer(c, MIN(batch_us, COMPANY_US));
 }
 
 void commits_confirmed(struct commits *c) {
-    if (barrier_covered(c->barrier, log_durable(c->log)) > 0)
-        answer(c, COMPANY_OF_NODES_US);
+    if (barrier_covered(c->barrier, log_durable(c->log)) == 0)
+        return;
+    int64_t batch_us = clock_monotonic_us() - c->out_us;
+    answer(c, MIN(batch_us / 2, COMPANY_OF_NODES_US));
 }
 
 static void on_wake(void *ctx) {
