@@ -128,11 +128,12 @@ def test_different_settings_are_reported_until_they_are_equal(join, broker, tmp_
 
 
 def test_a_missing_listener_is_reported(join):
-    leader = join()
-    join()
+    leader, standby = join(), join()
     assert not facts(leader, "D55")
+    leader.stop()
+    wait_for_role(standby, "leader")  # otherwise the restarted node may win the election
     leader.amqp = "off"
-    leader.restart()
+    leader.start()
     wait_for_role(leader, "standby")
     wait_until(lambda: facts(leader, "D55") == ["listeners differ: node b has amqp, node a does not"], "the finding")
 
