@@ -48,5 +48,5 @@ PLACES = [
     Place(dead_target, "-dlq", "A dead-letter queue named by `dead_target` in the queue policy"),
     Place(exchange, "-dlq", "A queue behind an AMQP dead-letter exchange"),
     Place(redrive_policy, "-dlq", "A dead-letter queue named by an SQS `RedrivePolicy`"),
-    Place(dead_letter_topic, "-dlq", "A subscription of a Pub/Sub dead-letter topic (tested with Pub/Sub clients; `nixie dump` omits topics)", PubSub, ["Dump and apply"]),
+    Place(dead_letter_topic, "-dlq", "A subscription of a Pub/Sub dead-letter topic (tested with Pub/Sub clients; `nixie dump` needs `--all` for topics)", PubSub, ["Dump and apply"]),
 ]
