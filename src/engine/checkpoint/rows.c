@@ -1,5 +1,7 @@
 #include "engine/checkpoint/rows.h"
 
+#include "base/varint.h"
+
 #include <assert.h>
 
 #define VARINT_BYTES_MAX ((size_t)10)
@@ -28,19 +30,6 @@ static void varint_put(struct buf *out, uint64_t value) {
     out->n = (size_t)(p - out->p);
 }
 
-static inline bool varint_get(struct span *in, uint64_t *ret) {
-    uint64_t value = 0;
-    for (size_t i = 0; i < in->n && i < VARINT_BYTES_MAX; i++) {
-        value |= (uint64_t)(in->p[i] & 0x7f) << 7 * i;
-        if (in->p[i] < 0x80) {
-            *in = span_of(in->p + i + 1, in->n - i - 1);
-            *ret = value;
-            return true;
-        }
-    }
-    return false;
-}
-
 void row_put(struct buf *out, enum block_kind kind, struct row *previous, const struct row *row) {
     uint64_t mask = 0;
     for (unsigned i = 0; i < SHAPES[kind].columns; i++)
@@ -59,19 +48,19 @@ void row_put(struct buf *out, enum block_kind kind, struct row *previous, const 
 }
 
 bool row_get(struct span *in, enum block_kind kind, struct row *row) {
-    uint64_t mask, value;
-    if (!varint_get(in, &mask) || mask >> SHAPES[kind].columns)
+    uint64_t mask;
+    if (!take_varint(in, &mask) || mask >> SHAPES[kind].columns)
         return false;
     for (; mask; mask &= mask - 1) {
-        if (!varint_get(in, &value))
+        int64_t difference;
+        if (!take_zigzag(in, &difference))
             return false;
-        row->columns[__builtin_ctzll(mask)] += value >> 1 ^ -(value & 1);
+        row->columns[__builtin_ctzll(mask)] += (uint64_t)difference;
     }
     for (unsigned i = 0; i < SHAPES[kind].texts; i++) {
-        if (!varint_get(in, &value) || value > in->n)
+        uint64_t bytes;
+        if (!take_varint(in, &bytes) || !take_bytes(in, bytes, &row->texts[i]))
             return false;
-        row->texts[i] = span_of(in->p, value);
-        *in = span_of(in->p + value, in->n - value);
     }
     return true;
 }

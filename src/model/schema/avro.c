@@ -1,8 +1,8 @@
 #include "model/schema/avro.h"
 
 #include "base/le.h"
+#include "base/varint.h"
 #include "model/schema/decode_limits.h"
-#include "model/schema/varint.h"
 
 #include <float.h>
 #include <math.h>

@@ -3,11 +3,11 @@
 #include "base/be.h"
 #include "base/hash.h"
 #include "base/number.h"
+#include "base/varint.h"
 #include "model/metadata/metadata.h"
 #include "model/metadata/value.h"
 #include "model/schema/avro.h"
 #include "model/schema/protobuf.h"
-#include "model/schema/varint.h"
 
 #include <stdio.h>
 #include <strings.h>

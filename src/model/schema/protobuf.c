@@ -3,8 +3,8 @@
 #include "base/json.h"
 #include "base/le.h"
 #include "base/mem.h"
+#include "base/varint.h"
 #include "model/schema/decode_limits.h"
-#include "model/schema/varint.h"
 
 #include <math.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* The primitives that Avro and Protobuf share. Each function consumes from the front of `in` and
+/* Varints, as in Avro, Protobuf and checkpoints. Each function consumes from the front of `in` and
  * returns false if the input is truncated or malformed. Any thread. */
 #pragma once
 
