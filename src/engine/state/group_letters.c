@@ -37,13 +37,7 @@ static const struct treap_kind letters = {at, links, number, is_before, is_behin
 
 void letters_add(struct engine_state *st, struct letter_set *set, uint32_t i) {
     const struct letter_place p = place_of(letter_at(st, i));
-    uint32_t last = set->last ? set->last : treap_last(&letters, st, set->root);
-    bool is_last = !last || is_before(st, letter_at(st, last), &p);
-    if (last && is_last)
-        treap_append(&letters, st, &set->root, i, last);
-    else
-        treap_add(&letters, st, &set->root, i, &p);
-    set->last = is_last ? i : last;
+    treap_add_near_end(&letters, st, &set->root, &set->last, i, &p);
     if (set->count == 0 || p.died_at < set->earliest)
         set->earliest = p.died_at;
     if (set->count == 0 || p.died_at > set->latest)

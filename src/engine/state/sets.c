@@ -61,13 +61,7 @@ static const struct treap_kind slots = {at, links, number, is_before, is_behind}
 
 void set_add(struct engine_state *st, struct queue *q, enum set set, uint32_t i) {
     const struct set_key k = {set, key(st, slot_at(st, i), set)};
-    uint32_t last = q->last[set] ? q->last[set] : treap_last(&slots, st, q->sets[set]);
-    bool is_last = !last || is_before(st, slot_at(st, last), &k);
-    if (last && is_last)
-        treap_append(&slots, st, &q->sets[set], i, last);
-    else
-        treap_add(&slots, st, &q->sets[set], i, &k);
-    q->last[set] = is_last ? i : last;
+    treap_add_near_end(&slots, st, &q->sets[set], &q->last[set], i, &k);
 }
 
 void set_remove(struct engine_state *st, struct queue *q, enum set set, uint32_t i) {

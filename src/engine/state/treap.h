@@ -129,6 +129,18 @@ INLINED uint32_t treap_last(const struct treap_kind *k, const struct engine_stat
     return i;
 }
 
+/* Like treap_add, but fast for an item that follows all others. `*last` caches the last item; 0 = not known. */
+INLINED void treap_add_near_end(const struct treap_kind *k, const struct engine_state *st,
+                                uint32_t *root, uint32_t *last, uint32_t i, const void *key) {
+    uint32_t previous = *last ? *last : treap_last(k, st, *root);
+    bool is_last = !previous || k->is_before(st, k->at(st, previous), key);
+    if (previous && is_last)
+        treap_append(k, st, root, i, previous);
+    else
+        treap_add(k, st, root, i, key);
+    *last = is_last ? i : previous;
+}
+
 /* The nearest one behind the key, or before it; 0 = none. */
 INLINED uint32_t treap_behind(const struct treap_kind *k, const struct engine_state *st,
                               uint32_t root, const void *key) {
