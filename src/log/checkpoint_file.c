@@ -81,12 +81,6 @@ void checkpoint_block_end(struct buf *out, size_t offset) {
 
 /* -- the binding to the log ------------------------------------------------------------------ */
 
-static int open_segment(const struct log_io *io, void *io_ctx, uint64_t number) {
-    char name[LOG_NAME_BYTES];
-    log_segment_name(name, number);
-    return io->open(io_ctx, name, false, 0);
-}
-
 /* Adds the headers of a segment's frames below `end` to *sum. Returns 1 if any has records, else 0, or
  * -errno. */
 static int sum_frames(struct window *w, uint64_t segment_begin, uint64_t end, uint64_t *sum) {
@@ -117,7 +111,7 @@ static int sum_anchor(const struct log_io *io, void *io_ctx, const struct header
     uint64_t sum = 0;
     int found = 0;
     for (uint64_t number = (h->end - 1) / h->segment_bytes; found == 0; number--) {
-        int handle = found = open_segment(io, io_ctx, number);
+        int handle = found = log_segment_open(io, io_ctx, number);
         if (handle < 0)
             break;
         window_file(&w, handle, h->segment_bytes);
@@ -133,7 +127,7 @@ static int sum_anchor(const struct log_io *io, void *io_ctx, const struct header
 /* -ENOENT if compaction has replaced the record. */
 static int sum_identity(const struct log_io *io, void *io_ctx, const struct header *h,
                         uint64_t *ret_sum) {
-    int handle = open_segment(io, io_ctx, h->identity / h->segment_bytes);
+    int handle = log_segment_open(io, io_ctx, h->identity / h->segment_bytes);
     if (handle < 0)
         return handle;
     uint8_t record[RECORD_HEADER_BYTES];
@@ -327,7 +321,7 @@ static bool are_segments_complete(const struct checkpoint_reader *r) {
     struct in in = {.left = buf_span(&r->padding)};
     for (uint64_t number = get64(&in); in.left.n >= 4; number++) {
         uint64_t padding = get32(&in), offset = segment_bytes - padding - FRAME_HEADER_BYTES;
-        int handle = padding > 0 ? open_segment(io, r->window.io_ctx, number) : -ENOENT;
+        int handle = padding > 0 ? log_segment_open(io, r->window.io_ctx, number) : -ENOENT;
         if (handle < 0)
             continue;
         uint8_t p[FRAME_HEADER_BYTES] = {0};
@@ -349,7 +343,7 @@ static const char *find_problem(struct checkpoint_reader *r) {
         return "it has another format version";
     if (!p || !header_get(p, &r->header))
         return "it is damaged";
-    int handle = open_segment(io, io_ctx, h->begin / h->segment_bytes);
+    int handle = log_segment_open(io, io_ctx, h->begin / h->segment_bytes);
     if (handle < 0)
         return "the segment at which it begins no longer exists";
     io->close(io_ctx, handle);

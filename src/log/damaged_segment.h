@@ -10,7 +10,7 @@ struct damaged_segment {
     const struct damage_reader *reader;
     struct buf *corrections; /* receives a uint64_t for each corrected bit: position * 8 + bit */
     /* results */
-    size_t used;        /* only zeros follow */
+    size_t used;        /* only zeros or old contents follow */
     size_t unsynced;    /* from here on, a torn write may have left old contents */
     size_t end;         /* where the scan stopped */
     uint32_t last_kind; /* of the last frame; 0 if there is none or it is damaged */

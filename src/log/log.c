@@ -42,6 +42,12 @@ void log_segment_name(char out[static LOG_NAME_BYTES], uint64_t number) {
     snprintf(out, LOG_NAME_BYTES, "segment-%016" PRIu64, number);
 }
 
+int log_segment_open(const struct log_io *io, void *io_ctx, uint64_t number) {
+    char name[LOG_NAME_BYTES];
+    log_segment_name(name, number);
+    return io->open(io_ctx, name, false, 0);
+}
+
 void segments_add(struct segments *s, uint64_t number, int handle) {
     if (s->count == s->cap) {
         s->cap = s->cap ? s->cap * 2 : 8;
@@ -402,9 +408,7 @@ static enum err segment_make(struct log *log, uint64_t number, int *ret_handle) 
     enum err e = log->last_segment == number ? OK : log_spare_use(log, number);
     if (e != OK)
         return e;
-    char name[LOG_NAME_BYTES];
-    log_segment_name(name, number);
-    int handle = log->io->open(log->io_ctx, name, false, 0);
+    int handle = log_segment_open(log->io, log->io_ctx, number);
     if (handle < 0)
         return log_err_of(handle);
     segments_add(&log->made, number, handle);

@@ -25,10 +25,8 @@ int log_copy_new(struct log *log, uint64_t number, struct log_copy **ret_copy,
     if (number < log_oldest(log) || number > log->durable / log->segment_bytes ||
         begin == log->durable)
         return -ENOENT;
-    char name[LOG_NAME_BYTES];
-    log_segment_name(name, number);
     atomic_fetch_add(&log->parts, 1); /* before it is open: see log_remove_dropped */
-    int handle = log->io->open(log->io_ctx, name, false, 0);
+    int handle = log_segment_open(log->io, log->io_ctx, number);
     if (handle < 0) {
         atomic_fetch_sub(&log->parts, 1);
         return handle;

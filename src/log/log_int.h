@@ -136,6 +136,8 @@ static inline uint64_t offset_of(const struct log *log, uint64_t position) {
 }
 
 void log_segment_name(char out[static LOG_NAME_BYTES], uint64_t number);
+/* Returns a handle, or -errno. */
+int log_segment_open(const struct log_io *io, void *io_ctx, uint64_t number);
 void log_spare_name(char out[static LOG_NAME_BYTES], uint64_t serial);
 void segments_add(struct segments *s, uint64_t number, int handle);
 

@@ -54,12 +54,10 @@ struct log_part *log_part_new(struct log *log, uint64_t position, size_t n) {
 }
 
 void log_part_open(struct log *log, struct log_part *p) {
-    char name[LOG_NAME_BYTES];
     if (p->handle >= 0 || p->whole.n > 0 || p->position >= log->durable)
         return;
-    log_segment_name(name, p->segment);
     atomic_fetch_add(&log->parts, 1); /* before it is open: see log_remove_dropped */
-    p->handle = p->io->open(p->io_ctx, name, false, 0);
+    p->handle = log_segment_open(p->io, p->io_ctx, p->segment);
     if (p->handle >= 0)
         return;
     atomic_fetch_sub(&log->parts, 1);

@@ -1,6 +1,5 @@
-/* Segments that cleaning left behind. Unless they become spares, their names go first, then the room that they take, a piece at a time. A
- * file system needs some 40 ms to free 64 MiB at once, and everybody's next batch would wait for it. Log
- * thread. */
+/* Compacted segments become spares or are removed. A removed file is unlinked first and then truncated in steps: a
+ * file system needs some 40 ms to free 64 MiB at once, which would delay the next batch. Log thread. */
 #include "log/log_int.h"
 
 #include <stdatomic.h>

@@ -46,9 +46,7 @@ enum err log_allocate(struct log *log) {
     enum err e = log_spares_drop(log);
     if (e != OK)
         return e;
-    char name[LOG_NAME_BYTES];
-    log_segment_name(name, log->last_segment);
-    int handle = log->io->open(log->io_ctx, name, false, 0);
+    int handle = log_segment_open(log->io, log->io_ctx, log->last_segment);
     if (handle < 0)
         return log_err_of(handle);
     int r = log_allocate_file(log, handle);

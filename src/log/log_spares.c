@@ -186,10 +186,8 @@ void log_zero_end(struct log *log) {
 static bool zero_rest_begin(struct log *log) {
     if (!log->is_allocated || log->unzeroed_segment != log->last_segment)
         return false;
-    char name[LOG_NAME_BYTES];
-    log_segment_name(name, log->last_segment);
     log->zero_offset = 0;
-    log->zero_handle = log->io->open(log->io_ctx, name, false, 0);
+    log->zero_handle = log_segment_open(log->io, log->io_ctx, log->last_segment);
     return log->zero_handle >= 0;
 }
 

@@ -13,9 +13,7 @@ static uint64_t offset_in(const struct log_config *c, uint64_t position) {
 }
 
 static int open_segment(const struct log_config *c, uint64_t position) {
-    char name[LOG_NAME_BYTES];
-    log_segment_name(name, position / (uint64_t)c->segment_bytes);
-    return c->io->open(c->io_ctx, name, false, 0);
+    return log_segment_open(c->io, c->io_ctx, position / (uint64_t)c->segment_bytes);
 }
 
 static enum err note_record(void *ctx, const struct log_record *record) {
