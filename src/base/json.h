@@ -91,7 +91,8 @@ void json_put_string(struct json_writer *w, struct span utf8); /* must be UTF-8 
 size_t json_string_bytes(struct span utf8);
 void json_put_str(struct json_writer *w, const char *utf8);
 void json_put_base64(struct json_writer *w, struct span bytes);
-void json_put_raw(struct json_writer *w, struct span json); /* already JSON */
+void json_put_value(struct json_writer *w, const struct json *v); /* as json_dump */
+void json_put_raw(struct json_writer *w, struct span json);       /* already JSON */
 
 /* -- base64 (RFC 4648, with padding) --------------------------------------------------------- */
 

@@ -250,6 +250,11 @@ void json_put_base64(struct json_writer *w, struct span bytes) {
     buf_add_byte(w->out, '"');
 }
 
+void json_put_value(struct json_writer *w, const struct json *v) {
+    before_item(w);
+    json_dump(v, w->out);
+}
+
 void json_put_raw(struct json_writer *w, struct span json) {
     before_item(w);
     buf_add_span(w->out, json);

@@ -24,11 +24,8 @@ static const struct section {
 static void put_section(struct json_writer *w, const struct json *from, const char *name) {
     if (json_count(json_get(from, name)) == 0)
         return;
-    struct buf text = {.max = SIZE_MAX};
-    json_dump(json_get(from, name), &text);
     json_name(w, name);
-    json_put_raw(w, buf_span(&text));
-    buf_release(&text);
+    json_put_value(w, json_get(from, name));
 }
 
 static bool is_set_to(const struct json *object, const char *name, bool value) {
@@ -70,7 +67,6 @@ static void put_permanent_bindings(struct json_writer *w, const struct json *fro
     const struct json *bindings = json_get(from, name);
     size_t count, kept = 0;
     struct queue_name *temporary = temporary_queues(json_get(from, "queues"), &count);
-    struct buf text = {.max = SIZE_MAX};
     for (size_t i = 0; json_is(bindings, JSON_ARRAY) && i < json_count(bindings); i++) {
         const struct json *b = json_at(bindings, i);
         const struct queue_name to = {reply_text(b, "vhost"), reply_text(b, "destination")};
@@ -81,13 +77,10 @@ static void put_permanent_bindings(struct json_writer *w, const struct json *fro
             json_name(w, name);
             json_begin(w, '[');
         }
-        buf_clear(&text);
-        json_dump(b, &text);
-        json_put_raw(w, buf_span(&text));
+        json_put_value(w, b);
     }
     if (kept > 0)
         json_end(w, ']');
-    buf_release(&text);
     free(temporary);
 }
 
