@@ -68,8 +68,5 @@ core_sources += files(
   'rabbitmq/definitions.c',
   'rabbitmq/exchange.c',
   'rabbitmq/rabbitmq_policy.c',
-  'schema/avro.c',
-  'schema/avro_schema.c',
-  'schema/payload.c',
-  'schema/protobuf.c',
 )
+subdir('schema')

@@ -1,0 +1,6 @@
+core_sources += files(
+  'avro.c',
+  'avro_schema.c',
+  'payload.c',
+  'protobuf.c',
+)
