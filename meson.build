@@ -52,6 +52,7 @@ libuv = dependency('libuv')
 openssl = dependency('openssl')
 libcurl = dependency('libcurl')
 pcre2 = dependency('libpcre2-8')
+utf8proc = dependency('libutf8proc')
 yaml = dependency('yaml-0.1')
 ncurses = dependency('ncursesw')
 rdkafka = dependency('rdkafka')
@@ -97,7 +98,7 @@ core_sources += vcs_tag(input: 'src/base/commit.c.in', output: 'commit.c', fallb
   command: ['git', '--git-dir=' + meson.project_source_root() / '.git', 'rev-parse', '--short', 'HEAD'])
 
 src_include = include_directories('src')
-core_dependencies = [threads, libm, libuv, openssl, libcurl, pcre2, yaml, ncurses, librabbitmq, rdkafka, xxhash, llhttp, nghttp2,
+core_dependencies = [threads, libm, libuv, openssl, libcurl, pcre2, utf8proc, yaml, ncurses, librabbitmq, rdkafka, xxhash, llhttp, nghttp2,
   expat, pubsub_wire_dep] + sources_deps
 
 # Symbols are hidden, so that ours and a shared library's of the same name never meet.

@@ -76,10 +76,11 @@ FOREIGN = {
     "curses.h": "cli/commands/top.c",
     **dict.fromkeys(("lz4.h", "snappy-c.h", "zstd.h"), "sources/pulsar/entry.c"),
     "malloc.h": ("sources/budget.c",),
-    "zlib.h": ("grpc/gzip.c", "sources/pulsar/entry.c"),
+    "zlib.h": ("base/gzip.c", "sources/pulsar/entry.c"),
     "expat.h": "wire/atom/xml.c",
     "nghttp2/": "grpc/",
     "pcre2.h": "model/expression.c",
+    "utf8proc.h": "base/text_search.c",
     "yaml.h": "cli/shared/yaml.c",
     "amqp.h": ("amqp/", "wire/amqp/"),
     "amqp_framing.h": ("amqp/", "wire/amqp/"),
@@ -166,12 +167,11 @@ def includes_stay_in_the_tree_or_its_folder():
 
 
 def every_source_is_built():
-    for folder in {f.split("/")[0] for f in MAY_INCLUDE}:
-        build = ROOT / "src" / folder / "meson.build"
-        listed = re.findall(r"'([^']+\.c)'", build.read_text()) if build.is_file() else []
-        for name in tree(f"src/{folder}/*.c"):
-            if name.removeprefix(f"src/{folder}/") not in listed and name != "src/app/main.c":
-                yield f"{name}:1: not in src/{folder}/meson.build"
+    listed = {str(pathlib.PurePath(build).parent / name)
+              for build in tree("src/*/meson.build") for name in re.findall(r"'([^']+\.c)'", text_of(build))}
+    for name in tree("src/*.c"):
+        if name not in listed and name != "src/app/main.c":
+            yield f"{name}:1: not in a meson.build"
 
 
 def files_and_functions_are_short():

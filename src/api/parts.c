@@ -39,9 +39,12 @@ enum err parts_message(struct api *api, struct span queue, uint64_t id, unsigned
     enum err e =
         engine_message_in_parts(api->service->engine, queue, id, ret, is_shown ? &payload : NULL);
     if (e == OK && (flags & VIEW_CLAIM) == 0) {
-        if (ret->provenance.n > 0 && (flags & (VIEW_NO_PAYLOAD | VIEW_EXACT)) == 0)
+        const bool is_decoded = (flags & VIEW_DECODED) != 0;
+        if (is_decoded || (ret->provenance.n > 0 && (flags & (VIEW_NO_PAYLOAD | VIEW_EXACT)) == 0))
             engine_decode(api->service->engine, ret);
         engine_mask(api->service->engine, ret);
+        if (is_decoded)
+            engine_unwrap(api->service->engine, ret);
     }
     if (e != OK || payload == NULL)
         return e;

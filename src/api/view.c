@@ -8,6 +8,7 @@
 #include "api/queues/queue_document.h"
 #include "api/sources/origin_json.h"
 #include "base/clock.h"
+#include "model/content/content.h"
 #include "model/fingerprint/fingerprint.h"
 #include "model/metadata/trace.h"
 #include "model/schema/payload.h"
@@ -134,6 +135,13 @@ static void put_decoded(struct json_writer *w, const struct decoded_payload *p) 
     json_begin(w, '{');
     view_text_or_null(w, "format", span_str(payload_format_name(p->format)));
     view_text_or_null(w, "schema", span_str(p->frame.schema_id));
+    if (p->wrapped != NULL) {
+        json_name(w, "wrappers");
+        json_begin(w, '[');
+        for (size_t i = 0; i + 1 < p->wrapped->count; i++)
+            json_put_str(w, wrapper_name(p->wrapped->layers[i].wrapper));
+        json_end(w, ']');
+    }
     if (p->is_error) {
         view_text(w, "error", p->text);
     } else {
@@ -253,11 +261,10 @@ static void put_rare(struct json_writer *w, const struct message_view *m, unsign
         json_put_raw(w, m->headers);
     }
     metadata_view(m, with_headers, w);
-    if (m->provenance.n > 0) {
+    if (m->provenance.n > 0)
         origin_view(m->provenance, (flags & VIEW_EXACT) != 0, w);
-        if (m->decoded != NULL && (flags & (VIEW_NO_PAYLOAD | VIEW_EXACT)) == 0)
-            put_decoded(w, m->decoded);
-    }
+    if (m->decoded != NULL && (flags & (VIEW_NO_PAYLOAD | VIEW_EXACT)) == 0)
+        put_decoded(w, m->decoded);
     uint8_t priority = is_moved_export(m, flags) ? m->source_priority : m->priority;
     int64_t ttl_ms = is_moved_export(m, flags) ? m->source_ttl_ms : m->ttl_ms;
     if (priority != 0)

@@ -15,6 +15,7 @@ enum {
     VIEW_NO_PAYLOAD = 8,  /* neither payload nor payload_base64 */
     VIEW_NO_HEADERS = 16, /* neither headers nor header_list */
     VIEW_TRUNCATED = 32,  /* the payload is only a prefix */
+    VIEW_DECODED = 64, /* for parts_message: with the decoded value of any payload that has one */
 };
 
 void view_message(const struct message_view *m, unsigned flags, int64_t now, struct json_writer *w);

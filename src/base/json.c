@@ -566,6 +566,13 @@ struct json *json_parse_lossy(struct span text, struct json_error *ret_error) {
     return root;
 }
 
+struct json *json_parse_container(struct span text) {
+    const struct span value = encoding_trim(encoding_skip_mark(text));
+    if (value.n == 0 || (value.p[0] != '{' && value.p[0] != '['))
+        return NULL;
+    return parse(text, MODE_FOREIGN, &(struct json_error){0});
+}
+
 size_t json_mark_bytes(struct span text) {
     return text.n >= 3 && memcmp(text.p, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
 }
@@ -632,6 +639,10 @@ size_t json_count(const struct json *v) {
 const struct json *json_at(const struct json *v, size_t i) {
     assert(json_is(v, JSON_ARRAY) && i < v->n);
     return v->items + i;
+}
+
+const struct json *json_item(const struct json *v, size_t i) {
+    return json_is(v, JSON_ARRAY) ? json_at(v, i) : json_member_at(v, i);
 }
 
 struct span json_string(const struct json *v) {

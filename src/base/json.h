@@ -35,6 +35,8 @@ struct json *json_parse(struct span text, struct json_error *ret_error);
 struct json *json_parse_foreign(struct span text, struct json_error *ret_error);
 /* Like json_parse, but invalid UTF-8 and unpaired surrogates become U+FFFD. */
 struct json *json_parse_lossy(struct span text, struct json_error *ret_error);
+/* Like json_parse_foreign, but only for an array or an object; other text is rejected without a parse. */
+struct json *json_parse_container(struct span text);
 size_t json_mark_bytes(struct span text); /* of the byte order mark at its front: 3, or 0 */
 void json_free(struct json *root);        /* NULL is fine */
 
@@ -50,8 +52,9 @@ bool json_each(const struct json *v,
 /* The same one by one, i < json_count(v); the name has a NUL behind it. */
 struct span json_name_at(const struct json *v, size_t i);
 const struct json *json_member_at(const struct json *v, size_t i);
-size_t json_count(const struct json *v);                    /* of an array or object; else 0 */
-const struct json *json_at(const struct json *v, size_t i); /* of an array; i < json_count(v) */
+size_t json_count(const struct json *v);                      /* of an array or object; else 0 */
+const struct json *json_at(const struct json *v, size_t i);   /* of an array; i < json_count(v) */
+const struct json *json_item(const struct json *v, size_t i); /* json_at or json_member_at */
 
 /* These assert the kind. A string's bytes live as long as the root. */
 struct span json_string(const struct json *v);

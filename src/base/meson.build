@@ -6,6 +6,7 @@ core_sources += files(
   'encoding.c',
   'err.c',
   'glob.c',
+  'gzip.c',
   'hash.c',
   'hash_index.c',
   'hash_table.c',
@@ -25,5 +26,6 @@ core_sources += files(
   'setting.c',
   'settings_file.c',
   'system_memory.c',
+  'text_search.c',
   'timers.c',
 )

@@ -61,8 +61,7 @@ void engine_free(struct engine *e) {
     free(e->copies);
     buf_release(&e->scoped);
     buf_release(&e->shared_head);
-    buf_release(&e->masked_payload);
-    buf_release(&e->masked_headers);
+    reader_release(&e->reader);
     routes_release(&e->published);
     routes_release(&e->routed);
     free(e->ids);

@@ -6,6 +6,7 @@
 #include "engine/engine.h"
 #include "engine/routing/route.h"
 #include "engine/routing/topology.h"
+#include "model/content/reader.h"
 #include "model/fingerprint/fingerprint.h"
 
 #define BREAKERS_TURNED 64 /* kept for engine_breakers_turned */
@@ -16,23 +17,23 @@ struct engine {
     struct rng rng;
     /* Memory for what is read from the log; kept between calls. */
     struct buf message, story;
-    struct buf cause;                          /* of a death: its claim, or its last failure */
-    struct buf title;                          /* of a new cause group */
-    struct buf heads;                          /* of a walk over letters */
-    struct buf keys;                           /* of a message whose key matters (park.c) */
-    struct buf texts[2];                       /* of a patched copy: headers, payload */
-    struct buf result;                         /* of an audit entry */
-    struct buf envelope;                       /* of what is published */
-    struct buf onward;                         /* of what is dead-lettered */
-    struct buf facts;                          /* of a failure, as a message's headers tell it */
-    struct buf masked_payload, masked_headers; /* of engine_mask */
-    struct buf scoped;                         /* a name */
-    struct buf grouping;                       /* the fingerprint of a death, by group_by */
-    struct buf headers;                        /* of message_headers */
-    struct buf provenance;                     /* of a letter from a source */
-    struct buf shared_head;                    /* of read_shared_message */
-    struct decoding *decoding;  /* engine/sources/schemas.c; NULL until it is needed */
-    struct source_lanes *lanes; /* engine/sources/lanes.c */
+    struct buf cause;             /* of a death: its claim, or its last failure */
+    struct buf title;             /* of a new cause group */
+    struct buf heads;             /* of a walk over letters */
+    struct buf keys;              /* of a message whose key matters (park.c) */
+    struct buf texts[2];          /* of a patched copy: headers, payload */
+    struct buf result;            /* of an audit entry */
+    struct buf envelope;          /* of what is published */
+    struct buf onward;            /* of what is dead-lettered */
+    struct buf facts;             /* of a failure, as a message's headers tell it */
+    struct message_reader reader; /* of engine_mask */
+    struct buf scoped;            /* a name */
+    struct buf grouping;          /* the fingerprint of a death, by group_by */
+    struct buf headers;           /* of message_headers */
+    struct buf provenance;        /* of a letter from a source */
+    struct buf shared_head;       /* of read_shared_message */
+    struct decoding *decoding;    /* engine/sources/schemas.c; NULL until it is needed */
+    struct source_lanes *lanes;   /* engine/sources/lanes.c */
     struct letter_upgrade upgrade;
     struct checkpoint_use checkpoint;
     struct routes published, routed;

@@ -23,44 +23,6 @@ static const struct json *mask_of(const struct engine *e, struct span queue) {
     return q ? policy_extension(q->extensions, "mask") : NULL;
 }
 
-/* Replaces `text`, which may point into `storage`. True if the mask hid anything. */
-static bool rewrite(bool (*apply)(const struct json *, struct span, struct buf *),
-                    const struct json *mask, struct span *text, struct buf *storage) {
-    struct buf masked;
-    buf_init(&masked, SIZE_MAX);
-    if (!apply(mask, *text, &masked)) {
-        buf_release(&masked);
-        return false;
-    }
-    buf_release(storage);
-    *storage = masked;
-    *text = buf_span(storage);
-    return true;
-}
-
-static bool mask_named(const struct json *mask, struct span json, struct buf *out) {
-    return mask_decoded(mask, json, false, out);
-}
-
-static bool mask_numbered(const struct json *mask, struct span json, struct buf *out) {
-    return mask_decoded(mask, json, true, out);
-}
-
-/* Encoded bytes are hidden whole, even if they happen to be valid JSON. */
-static bool hide_payload(struct engine *e, const struct json *mask, struct message_view *m) {
-    if (!mask_covers_payload(mask))
-        return false;
-    if (m->decoded == NULL)
-        engine_decode(e, m);
-    if (m->decoded == NULL)
-        return rewrite(mask_payload, mask, &m->payload, &e->masked_payload);
-    m->payload = span_str(MASK_PLACEHOLDER);
-    if (!m->decoded->is_error)
-        (void)rewrite(m->decoded->format == PAYLOAD_PROTOBUF ? mask_numbered : mask_named, mask,
-                      &m->decoded->text, &e->masked_payload);
-    return true;
-}
-
 static struct hash128 link_key(const char *kind, uint64_t number) {
     return key_hash(number | LINK_SALT, span_str(kind));
 }
@@ -113,18 +75,18 @@ bool mask_queues_each(const struct engine *e, const struct message_view *m,
     return is_complete;
 }
 
-struct masking {
-    struct engine *engine;
-    struct message_view *message;
+struct collection {
+    const struct engine *engine;
+    struct mask mask;
+    const struct json *last; /* a queue is often named several times in a row */
 };
 
-static bool apply_mask_of(void *ctx, struct span queue) {
-    struct engine *e = ((struct masking *)ctx)->engine;
-    struct message_view *m = ((struct masking *)ctx)->message;
-    const struct json *mask = mask_of(e, queue);
-    if (mask != NULL) {
-        m->is_masked |= hide_payload(e, mask, m);
-        m->is_masked |= rewrite(mask_headers, mask, &m->headers, &e->masked_headers);
+static bool add_mask_of(void *ctx, struct span queue) {
+    struct collection *c = ctx;
+    const struct json *entries = mask_of(c->engine, queue);
+    if (entries != NULL && entries != c->last) {
+        mask_add(&c->mask, entries);
+        c->last = entries;
     }
     return true;
 }
@@ -165,12 +127,21 @@ void engine_mask(struct engine *e, struct message_view *m) {
         m->is_masked = true;
     }
     const struct span headers = m->headers;
-    (void)mask_queues_each(e, m, apply_mask_of, &(struct masking){e, m});
+    struct collection c = {.engine = e};
+    (void)mask_queues_each(e, m, add_mask_of, &c);
+    if (c.mask.payload.count > 0 && m->decoded == NULL)
+        engine_decode(e, m);
+    reader_open(&e->reader, m, &c.mask);
+    mask_release(&c.mask);
     if (m->headers.p != headers.p) { /* the envelope has a typed copy of them */
         struct record_message copy = {.headers = headers, .envelope = m->envelope};
         change_headers(e, &copy, m->headers);
         m->envelope = copy.envelope;
     }
+}
+
+void engine_unwrap(struct engine *e, struct message_view *m) {
+    reader_unwrap(&e->reader, m);
 }
 
 bool engine_mask_is_kept(const struct engine *e, struct span from, struct span to) {

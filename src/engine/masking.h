@@ -13,6 +13,8 @@ struct slot;
 /* Applies the masks of the message's queue and of the queues that it came from, and sets is_masked if
  * they hide anything. The new texts are valid until the next call; the original ones are untouched. */
 void engine_mask(struct engine *e, struct message_view *m);
+/* Directly after engine_mask: sets m->decoded if the payload has wrappers. */
+void engine_unwrap(struct engine *e, struct message_view *m);
 /* True if queue `to` masks everything that queue `from` does. */
 bool engine_mask_is_kept(const struct engine *e, struct span from, struct span to);
 /* The queues whose masks apply to the message; a name may be empty or repeated. Stops and returns false

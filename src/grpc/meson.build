@@ -1,5 +1,4 @@
 core_sources += files(
-  'gzip.c',
   'request.c',
   'response.c',
   'session.c',

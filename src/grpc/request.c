@@ -4,7 +4,7 @@
  *    window is not replenished, so at most one window arrives.
  * R2 The connection's window is always replenished. A waiting upload therefore never blocks the acknowledgements beside it.
  * R3 Input without a granted reservation is limited for each connection and for the server. */
-#include "grpc/gzip.h"
+#include "base/gzip.h"
 #include "grpc/internal.h"
 
 #include "base/limits.h"

@@ -1,32 +1,13 @@
 #include "model/mask.h"
 
-#include "base/glob.h"
-#include "base/json_edit.h"
+#include "base/mem.h"
+#include "model/content/path.h"
+
+#include <stdlib.h>
 
 enum { DEPTH_MAX = 32 }; /* deeper values on a masked path are hidden whole */
 
-static bool remove_prefix(struct span *text, const char *prefix) {
-    size_t n = strlen(prefix);
-    if (text->n < n || memcmp(text->p, prefix, n) != 0)
-        return false;
-    *text = span_of(text->p + n, text->n - n);
-    return true;
-}
-
 /* -- the policy member ----------------------------------------------------------------------- */
-
-static bool is_valid_entry(struct span entry) {
-    if (entry.n > MASK_PATH_BYTES)
-        return false;
-    /* Quotes and brackets would match literally, so "items[*].card" would silently hide nothing. */
-    for (size_t i = 0; i < entry.n; i++)
-        if (entry.p[i] < ' ' || entry.p[i] == '"' || entry.p[i] == '[')
-            return false;
-    if (remove_prefix(&entry, "header."))
-        return entry.n > 0;
-    return span_equal_str(entry, "payload") ||
-           (remove_prefix(&entry, "payload.") && json_path_is_valid(entry));
-}
 
 void mask_check(const struct json *mask, struct field_errors *errors) {
     if (!json_is(mask, JSON_ARRAY) || json_count(mask) > MASK_PATHS_MAX) {
@@ -34,14 +15,15 @@ void mask_check(const struct json *mask, struct field_errors *errors) {
                         MASK_PATHS_MAX);
         return;
     }
-    for (size_t i = 0; i < json_count(mask); i++)
-        if (!json_is(json_at(mask, i), JSON_STRING) ||
-            !is_valid_entry(json_string(json_at(mask, i))))
-            field_error_add(
-                errors, "", "mask", "out_of_range",
-                "entry %zu must be payload, payload.PATH or header.NAME, without quotes "
-                "or brackets, and at most %d bytes",
-                i, MASK_PATH_BYTES);
+    for (size_t i = 0; i < json_count(mask); i++) {
+        const struct json *entry = json_at(mask, i);
+        const char *error = NULL;
+        if (!json_is(entry, JSON_STRING) || json_string(entry).n > MASK_PATH_BYTES)
+            field_error_add(errors, "", "mask", "out_of_range",
+                            "entry %zu must be a path of at most %d bytes", i, MASK_PATH_BYTES);
+        else if ((error = path_check(json_string(entry), true)) != NULL)
+            field_error_add(errors, "", "mask", "out_of_range", "entry %zu: %s", i, error);
+    }
 }
 
 static bool has_entry(const struct json *mask, struct span entry) {
@@ -60,7 +42,7 @@ bool mask_includes(const struct json *mask, const struct json *other) {
 
 static bool covers(const struct json *mask, struct span entry) {
     return has_entry(mask, entry) ||
-           has_entry(mask, span_str(remove_prefix(&entry, "header.") ? "header.*" : "payload"));
+           has_entry(mask, span_str(entry.p[0] == 'h' ? "header.*" : "payload"));
 }
 
 bool mask_merge(const struct json *mask, const struct json *other, struct buf *out) {
@@ -85,72 +67,120 @@ bool mask_merge(const struct json *mask, const struct json *other, struct buf *o
     return true;
 }
 
-/* -- copying arrays and objects -------------------------------------------------------------- */
+/* -- compiled masks -------------------------------------------------------------------------- */
 
-/* Writes the punctuation and name before item i of a container, and returns the item. */
-static const struct json *begin_item(const struct json *container, size_t i, struct buf *out) {
-    if (json_is(container, JSON_ARRAY)) {
-        buf_add_byte(out, i > 0 ? ',' : '[');
-        return json_at(container, i);
+static void paths_add(struct mask_paths *paths, struct path *p) {
+    paths->items = mem_grow(paths->items, (paths->count + 1) * sizeof(struct path *));
+    paths->items[paths->count++] = p;
+}
+
+static void paths_release(struct mask_paths *paths) {
+    for (size_t i = 0; i < paths->count; i++)
+        free(paths->items[i]);
+    free(paths->items);
+}
+
+void mask_add(struct mask *m, const struct json *entries) {
+    for (size_t i = 0; i < json_count(entries); i++) {
+        const char *error;
+        struct path *p = path_parse(json_string(json_at(entries, i)), &error);
+        if (p == NULL) /* fail closed */
+            p = path_parse(span_str("payload"), &error);
+        paths_add(p->root == PATH_HEADER ? &m->headers : &m->payload, p);
     }
-    struct json_writer w;
-    buf_add_byte(out, i > 0 ? ',' : '{');
-    json_writer_init(&w, out);
-    json_put_string(&w, json_name_at(container, i));
-    buf_add_byte(out, ':');
-    return json_member_at(container, i);
 }
 
-static void end_container(const struct json *container, struct buf *out) {
-    buf_add_byte(out, json_is(container, JSON_ARRAY) ? ']' : '}');
+void mask_release(struct mask *m) {
+    paths_release(&m->payload);
+    paths_release(&m->headers);
+    *m = (struct mask){0};
 }
 
-/* -- masking --------------------------------------------------------------------------------- */
+/* -- hidden values --------------------------------------------------------------------------- */
 
-/* The remainders of the paths that lead to a value. */
-struct paths {
-    struct span rest[MASK_PATHS_MAX];
-    size_t count;
-    bool is_match; /* a path ends at the value */
-    bool is_flat;  /* header names: a dot is no separator */
-};
+static void note_text(struct buf *hidden, struct span text) {
+    buf_add(hidden, &text.n, sizeof text.n);
+    buf_add_span(hidden, text);
+}
 
-static struct paths paths_of(const struct json *mask, const char *prefix) {
-    struct paths paths = {0};
-    for (size_t i = 0; i < json_count(mask); i++) {
-        struct span entry = json_string(json_at(mask, i));
-        if (remove_prefix(&entry, prefix))
-            paths.rest[paths.count++] = entry;
+static void note_value(struct buf *hidden, const struct json *v) {
+    for (size_t i = 0; i < json_count(v); i++)
+        note_value(hidden, json_item(v, i));
+    if (json_is(v, JSON_STRING)) {
+        note_text(hidden, json_string(v));
+    } else if (json_is(v, JSON_INTEGER) || json_is(v, JSON_REAL)) {
+        struct buf number = {.max = SIZE_MAX};
+        json_dump_exact(v, &number);
+        note_text(hidden, buf_span(&number));
+        buf_release(&number);
     }
-    return paths;
 }
 
-static bool is_index(struct span name) {
-    for (size_t i = 0; i < name.n; i++)
-        if (name.p[i] < '0' || name.p[i] > '9')
-            return span_equal_str(name, "*");
+bool mask_hidden_next(struct span *hidden, struct span *ret) {
+    if (hidden->n == 0)
+        return false;
+    memcpy(&ret->n, hidden->p, sizeof ret->n);
+    ret->p = hidden->p + sizeof ret->n;
+    *hidden = span_of(ret->p + ret->n, hidden->n - sizeof ret->n - ret->n);
     return true;
 }
 
-/* A path applies to all items of an array, even if it names an index: a patch can shift items. */
-static void descend(const struct paths *paths, const struct json *container, size_t item,
-                    struct paths *ret) {
-    bool is_array = json_is(container, JSON_ARRAY);
-    ret->count = 0;
-    ret->is_match = ret->is_flat = false;
-    for (size_t i = 0; i < paths->count; i++) {
-        struct span path = paths->rest[i];
-        const uint8_t *dot = paths->is_flat ? NULL : memchr(path.p, '.', path.n);
-        struct span name = dot ? span_of(path.p, (size_t)(dot - path.p)) : path;
-        if (is_array && !is_index(name))
-            ret->rest[ret->count++] = path;
-        else if (!is_array && !glob_match(name, json_name_at(container, item)))
-            continue;
-        else if (dot)
-            ret->rest[ret->count++] = span_of(dot + 1, path.n - name.n - 1);
-        else
-            ret->is_match = true;
+/* -- one JSON document ----------------------------------------------------------------------- */
+
+struct masking {
+    const struct mask_paths *paths;
+    const struct json *root;
+    struct path_state *states; /* one row of paths->count for each depth */
+    const char *carrier;       /* a member of the root that is hidden, or NULL */
+    bool hides_summaries;
+    bool is_numbered, is_celery;
+    struct buf *out, *hidden;
+};
+
+static struct path_state *states_at(const struct masking *k, unsigned depth) {
+    return k->states + depth * k->paths->count;
+}
+
+static void state_join(struct path_state *to, struct path_state from) {
+    to->open |= from.open;
+    to->is_match |= from.is_match;
+}
+
+static struct path_state *states_begin(const struct mask_paths *paths) {
+    struct path_state *states = mem_alloc(paths->count * sizeof *states + 1);
+    for (size_t i = 0; i < paths->count; i++)
+        states[i] = path_begin(paths->items[i]);
+    return states;
+}
+
+/* Sets the states of the next depth for item i. True if the item is hidden whatever they are. */
+static bool enter_item(const struct masking *k, const struct json *container, size_t i,
+                       unsigned depth) {
+    const struct span name =
+        json_is(container, JSON_OBJECT) ? json_name_at(container, i) : (struct span){0};
+    /* The options of a Celery task hold the arguments of the tasks that follow it. */
+    const bool is_args = span_equal_str(name, "args");
+    const bool is_signature = k->is_celery && (is_args || span_equal_str(name, "kwargs")) &&
+                              json_get(container, "task") != NULL;
+    for (size_t p = 0; p < k->paths->count; p++) {
+        const struct path *path = k->paths->items[p];
+        struct path_state *next = &states_at(k, depth + 1)[p];
+        *next = path_enter(path, states_at(k, depth)[p], container, i, PATH_ANY_INDEX);
+        next->is_match |= k->is_numbered && next->open != 0;
+        if (is_signature)
+            state_join(next,
+                       path_enter(path, k->states[p], k->root, is_args ? 0 : 1, PATH_ANY_INDEX));
     }
+    return (depth == 0 && k->carrier != NULL && span_equal_str(name, k->carrier)) ||
+           (k->hides_summaries &&
+            (span_equal_str(name, "argsrepr") || span_equal_str(name, "kwargsrepr")));
+}
+
+static struct path_state states_sum(const struct path_state *states, size_t count) {
+    struct path_state sum = {0};
+    for (size_t i = 0; i < count; i++)
+        state_join(&sum, states[i]);
+    return sum;
 }
 
 /* A string may be an encoded object that contains the masked field. */
@@ -159,147 +189,155 @@ static bool may_embed_object(const struct json *v) {
     return text.n > 0 && memchr(text.p, '{', text.n) != NULL;
 }
 
+static void write_placeholder(struct buf *out) {
+    buf_add_str(out, "\"" MASK_PLACEHOLDER "\"");
+}
+
 /* True if it hid anything. */
-static bool write_masked(const struct json *v, const struct paths *paths, unsigned depth,
-                         struct buf *out) {
-    if (paths->is_match || (paths->count > 0 && (depth == DEPTH_MAX || may_embed_object(v)))) {
-        buf_add_str(out, "\"" MASK_PLACEHOLDER "\"");
+static bool write_masked(const struct masking *k, const struct json *v, unsigned depth) {
+    const struct path_state sum = states_sum(states_at(k, depth), k->paths->count);
+    if (sum.is_match || (sum.open != 0 && (depth == DEPTH_MAX || may_embed_object(v)))) {
+        note_value(k->hidden, v);
+        write_placeholder(k->out);
         return true;
     }
-    if (paths->count == 0 || json_count(v) == 0) {
-        json_dump_exact(v, out);
+    const bool is_searched = sum.open != 0 || depth == 0 || k->is_celery || k->hides_summaries;
+    if (!is_searched || depth == DEPTH_MAX || json_count(v) == 0) {
+        json_dump_exact(v, k->out);
         return false;
     }
+    const bool is_object = json_is(v, JSON_OBJECT);
     bool is_masked = false;
     for (size_t i = 0; i < json_count(v); i++) {
-        struct paths inner;
-        descend(paths, v, i, &inner);
-        is_masked |= write_masked(begin_item(v, i, out), &inner, depth + 1, out);
+        buf_add_byte(k->out, i > 0 ? ',' : is_object ? '{' : '[');
+        if (is_object) {
+            struct json_writer w;
+            json_writer_init(&w, k->out);
+            json_put_string(&w, json_name_at(v, i));
+            buf_add_byte(k->out, ':');
+        }
+        const bool is_hidden = enter_item(k, v, i, depth);
+        if (is_hidden)
+            write_placeholder(k->out);
+        is_masked |= is_hidden || write_masked(k, json_item(v, i), depth + 1);
     }
-    end_container(v, out);
+    buf_add_byte(k->out, is_object ? '}' : ']');
     return is_masked;
 }
 
-static struct json *parse(struct span text) {
-    struct json_error ignored;
-    return text.n > 0 && text.n <= MASK_PAYLOAD_BYTES ? json_parse_foreign(text, &ignored) : NULL;
+static bool mask_document(struct masking *k, const struct path_state *start) {
+    const size_t row_bytes = k->paths->count * sizeof *start;
+    k->states = memcpy(mem_grow(NULL, (DEPTH_MAX + 1) * row_bytes + 1), start, row_bytes);
+    k->is_celery = path_is_celery_body(k->root);
+    bool is_masked = write_masked(k, k->root, 0);
+    free(k->states);
+    return is_masked;
 }
 
-static bool mask_text(struct span text, const struct paths *paths, const char *fallback,
-                      struct buf *out) {
-    if (text.n == 0 || (paths->count == 0 && !paths->is_match))
+bool mask_headers(const struct mask *m, struct span headers, bool hides_summaries, struct buf *out,
+                  struct buf *hidden) {
+    if (headers.n == 0 || (m->headers.count == 0 && !hides_summaries))
         return false;
-    struct json *root = paths->is_match ? NULL : parse(text);
+    struct json *root = json_parse_container(headers);
     if (root == NULL) {
-        buf_add_str(out, fallback);
+        buf_add_str(out, "{\"*\":\"" MASK_PLACEHOLDER "\"}");
         return true;
     }
-    bool is_masked = write_masked(root, paths, 0, out);
+    struct path_state *start = states_begin(&m->headers);
+    struct masking k = {.paths = &m->headers,
+                        .root = root,
+                        .hides_summaries = hides_summaries,
+                        .out = out,
+                        .hidden = hidden};
+    bool is_masked = mask_document(&k, start);
+    free(start);
     json_free(root);
     return is_masked;
 }
 
-bool mask_payload(const struct json *mask, struct span payload, struct buf *out) {
-    struct paths paths = paths_of(mask, "payload.");
-    paths.is_match = has_entry(mask, span_str("payload"));
-    return mask_text(payload, &paths, MASK_PLACEHOLDER, out);
+/* -- layers ---------------------------------------------------------------------------------- */
+
+/* Hides layer i whole, and removes the layers within it. */
+static void hide_layer(struct layers *c, size_t i, struct buf *hidden) {
+    const struct layer *last = content_last(c);
+    if (last->root != NULL)
+        note_value(hidden, last->root);
+    else if (last->text.p != NULL)
+        note_text(hidden, last->text);
+    content_truncate(c, i + 1);
+    layer_replace(&c->layers[i], span_str(MASK_PLACEHOLDER));
 }
 
-bool mask_headers(const struct json *mask, struct span headers, struct buf *out) {
-    struct paths paths = paths_of(mask, "header.");
-    paths.is_flat = true;
-    return mask_text(headers, &paths, "{\"*\":\"" MASK_PLACEHOLDER "\"}", out);
+/* Within a wrapper, a path begins anew, and also continues if it leads through the wrapper's member. */
+static struct path_state *states_within(const struct mask_paths *paths, const struct layer *l,
+                                        const struct path_state *outer) {
+    struct path_state *inner = states_begin(paths);
+    const char *member = wrapper_member(l->wrapper);
+    for (size_t p = 0; member == NULL && p < paths->count; p++)
+        inner[p] = outer[p];
+    for (size_t i = 0; member != NULL && i < json_count(l->root); i++)
+        if (span_equal_str(json_name_at(l->root, i), member))
+            for (size_t p = 0; p < paths->count; p++)
+                state_join(&inner[p],
+                           path_enter(paths->items[p], outer[p], l->root, i, PATH_ANY_INDEX));
+    return inner;
 }
 
-bool mask_decoded(const struct json *mask, struct span json, bool is_numbered, struct buf *out) {
-    struct paths paths = paths_of(mask, "payload.");
-    paths.is_match = has_entry(mask, span_str("payload"));
-    for (size_t i = 0; is_numbered && i < paths.count; i++) {
-        const uint8_t *dot = memchr(paths.rest[i].p, '.', paths.rest[i].n);
-        if (dot != NULL)
-            paths.rest[i].n = (size_t)(dot - paths.rest[i].p);
-        paths.is_match |= !is_index(paths.rest[i]);
+static bool mask_layer(const struct mask_paths *paths, struct layers *c, size_t i,
+                       const struct path_state *start, bool is_numbered, struct buf *hidden) {
+    struct layer *l = &c->layers[i];
+    if (l->text.n == 0)
+        return false;
+    if (states_sum(start, paths->count).is_match || l->text.n > MASK_PAYLOAD_BYTES ||
+        (l->root == NULL && l->wrapper == WRAPPER_NONE)) {
+        hide_layer(c, i, hidden);
+        return true;
     }
-    return mask_text(json, &paths, "\"" MASK_PLACEHOLDER "\"", out);
+    bool is_inner_masked = false;
+    if (l->wrapper != WRAPPER_NONE) {
+        struct path_state *inner = states_within(paths, l, start);
+        is_inner_masked = mask_layer(paths, c, i + 1, inner, false, hidden);
+        free(inner);
+    }
+    if (l->root == NULL) {
+        if (is_inner_masked)
+            layer_replace(l, span_str(MASK_PLACEHOLDER));
+        return is_inner_masked;
+    }
+    struct buf out = {.max = SIZE_MAX};
+    struct masking k = {.paths = paths,
+                        .root = l->root,
+                        .carrier = is_inner_masked ? wrapper_member(l->wrapper) : NULL,
+                        .hides_summaries = is_inner_masked,
+                        .is_numbered = is_numbered,
+                        .out = &out,
+                        .hidden = hidden};
+    bool is_masked = mask_document(&k, start);
+    if (is_masked)
+        layer_replace(l, buf_span(&out));
+    buf_release(&out);
+    return is_masked;
 }
 
-bool mask_covers_payload(const struct json *mask) {
-    return has_entry(mask, span_str("payload")) || paths_of(mask, "payload.").count > 0;
+static bool is_field_number(struct span name) {
+    for (size_t i = 0; i < name.n; i++)
+        if (name.p[i] < '0' || name.p[i] > '9')
+            return span_equal_str(name, "*");
+    return true;
+}
+
+bool mask_content(const struct mask *m, struct layers *c, bool is_numbered, struct buf *hidden) {
+    if (m->payload.count == 0)
+        return false;
+    struct path_state *start = states_begin(&m->payload);
+    for (size_t i = 0; is_numbered && i < m->payload.count; i++)
+        start[i].is_match =
+            start[i].is_match || !is_field_number(m->payload.items[i]->steps[0].name);
+    bool is_masked = mask_layer(&m->payload, c, 0, start, is_numbered, hidden);
+    free(start);
+    return is_masked;
 }
 
 bool mask_is_placeholder(const struct json *value) {
     return json_is(value, JSON_STRING) && span_equal_str(json_string(value), MASK_PLACEHOLDER);
-}
-
-bool mask_hides_path(const struct json *masked, struct span path) {
-    for (size_t n = 1; n <= path.n; n++)
-        if ((n == path.n || path.p[n] == '.') &&
-            mask_is_placeholder(json_path_get(masked, span_of(path.p, n))))
-            return true;
-    return false;
-}
-
-/* -- restoring ------------------------------------------------------------------------------- */
-
-/* The counterpart in `other` of item i of `container`, or NULL. Arrays must be equally long. */
-static const struct json *counterpart(const struct json *container, size_t i,
-                                      const struct json *other) {
-    if (json_is(container, JSON_OBJECT))
-        return json_get(other, (const char *)json_name_at(container, i).p);
-    return json_is(other, JSON_ARRAY) && json_count(other) == json_count(container)
-               ? json_at(other, i)
-               : NULL;
-}
-
-/* The way from the root to an edited value, innermost step first. NULL is the root. */
-struct step {
-    const struct step *outer;
-    const struct json *container;
-    size_t item;
-};
-
-static const struct json *follow(const struct step *step, const struct json *root) {
-    return step ? counterpart(step->container, step->item, follow(step->outer, root)) : root;
-}
-
-static bool write_restored(const struct json *v, const struct step *at, const struct json *shown,
-                           const struct json *original, struct buf *out) {
-    if (mask_is_placeholder(v)) {
-        const struct json *hidden = follow(at, original);
-        /* Duplicate members could repeat a large value without limit. */
-        if (hidden == NULL || !mask_is_placeholder(follow(at, shown)) ||
-            out->n > 2 * MASK_PAYLOAD_BYTES)
-            return false;
-        json_dump_exact(hidden, out);
-        return true;
-    }
-    if (json_count(v) == 0) {
-        json_dump_exact(v, out);
-        return true;
-    }
-    for (struct step step = {at, v, 0}; step.item < json_count(v); step.item++)
-        if (!write_restored(begin_item(v, step.item, out), &step, shown, original, out))
-            return false;
-    end_container(v, out);
-    return true;
-}
-
-bool mask_restore(struct span edited, struct span shown, struct span original, struct buf *out) {
-    if (span_equal(edited, shown)) {
-        buf_add_span(out, original);
-        return true;
-    }
-    if (edited.n == 0 ||
-        memmem(edited.p, edited.n, MASK_PLACEHOLDER, strlen(MASK_PLACEHOLDER)) == NULL) {
-        buf_add_span(out, edited);
-        return true;
-    }
-    struct json *edited_root = parse(edited), *shown_root = parse(shown),
-                *original_root = parse(original);
-    bool is_restored =
-        edited_root && write_restored(edited_root, NULL, shown_root, original_root, out);
-    json_free(edited_root);
-    json_free(shown_root);
-    json_free(original_root);
-    return is_restored;
 }

@@ -1,8 +1,9 @@
 /* Masks hide payload fields and headers from people (docs/security.md). A queue's mask is a JSON array
- * of "payload", "payload.PATH" and "header.NAME". Content that cannot be inspected is hidden whole.
+ * of paths (model/content/path.h). Content that cannot be inspected is hidden whole.
  * Pure functions; any thread. */
 #pragma once
 
+#include "model/content/content.h"
 #include "model/fields.h"
 
 #define MASK_PLACEHOLDER "[masked]"
@@ -18,22 +19,33 @@ bool mask_includes(const struct json *mask, const struct json *other);
  * False, with nothing appended, if `mask` is enough. */
 bool mask_merge(const struct json *mask, const struct json *other, struct buf *out);
 
-/* These append the masked text and return true. If they return false, nothing needs hiding and `out` is
- * to be ignored. A payload over MASK_PAYLOAD_BYTES is never dereferenced. */
-bool mask_payload(const struct json *mask, struct span payload, struct buf *out);
-bool mask_headers(const struct json *mask, struct span headers, struct buf *out);
-/* For a decoded payload; the result is always JSON. If its members are Protobuf field numbers, nested
- * types are only inferred and names are unknown. A path then hides its whole first field, or everything. */
-bool mask_decoded(const struct json *mask, struct span json, bool is_numbered, struct buf *out);
-/* True if the mask has an entry for the payload or a part of it. */
-bool mask_covers_payload(const struct json *mask);
+struct mask_paths {
+    struct path **items;
+    size_t count;
+};
+
+/* The compiled entries of one or more queues. Starts as zeros, which is the empty mask. */
+struct mask {
+    struct mask_paths payload, headers;
+};
+
+void mask_add(struct mask *m, const struct json *entries); /* NULL adds nothing */
+void mask_release(struct mask *m);
+
+static inline bool mask_is_empty(const struct mask *m) {
+    return m->payload.count + m->headers.count == 0;
+}
+
+/* Both return true if they hid anything, and append the hidden strings and numbers to `hidden`. */
+
+/* Masks every layer in place. With `is_numbered`, members are Protobuf field numbers: nested types are only
+ * inferred and names are unknown, so a path hides its whole first field, or everything. */
+bool mask_content(const struct mask *m, struct layers *c, bool is_numbered, struct buf *hidden);
+/* Appends the masked headers; ignore `out` if the result is false. `hides_summaries` also hides the
+ * headers in which a framework repeats the payload. */
+bool mask_headers(const struct mask *m, struct span headers, bool hides_summaries, struct buf *out,
+                  struct buf *hidden);
+/* Removes the first value from the contents of `hidden`. False at the end. */
+bool mask_hidden_next(struct span *hidden, struct span *ret);
 
 bool mask_is_placeholder(const struct json *value);
-/* True if a filter's path (base/json_edit.h) leads to or through a placeholder. */
-bool mask_hides_path(const struct json *masked, struct span path);
-
-/* Appends `edited`, a changed copy of `shown`, with each placeholder replaced by the value that it hides
- * in `original`. False if a placeholder is not where `shown` has one: values never move, because
- * another position might not be masked. */
-bool mask_restore(struct span edited, struct span shown, struct span original,
-                  struct buf *out) MUST_CHECK;

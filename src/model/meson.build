@@ -26,10 +26,6 @@ core_sources += files(
   'doctor/doctor_push.c',
   'doctor/doctor_resources.c',
   'doctor/doctor_subscription.c',
-  'filter/filter.c',
-  'filter/filter_parse.c',
-  'filter/filter_queue.c',
-  'filter/filter_value.c',
   'fingerprint/fingerprint.c',
   'fingerprint/group_by.c',
   'fingerprint/identifier.c',
@@ -69,4 +65,6 @@ core_sources += files(
   'rabbitmq/exchange.c',
   'rabbitmq/rabbitmq_policy.c',
 )
+subdir('content')
+subdir('filter')
 subdir('schema')

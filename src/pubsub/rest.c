@@ -2,8 +2,8 @@
 #include "pubsub/route.h"
 #include "pubsub/transport.h"
 
+#include "base/gzip.h"
 #include "base/mem.h"
-#include "grpc/gzip.h"
 #include "http/query.h"
 #include "wire/pubsub/json.h"
 

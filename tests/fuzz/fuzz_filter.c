@@ -22,15 +22,13 @@ static void check_term(const struct world *w, const struct filter_term *t) {
     assert(t->at >= w->shift && t->bytes > 0 && t->at - w->shift + t->bytes <= w->text.n);
     assert(filter_word_allowed(t->word, w->scope));
     bool has_name = filter_word_kind(t->word) == KIND_JSON;
-    assert(span_is_utf8(t->name) && has_name == (t->name.n > 0));
+    assert(has_name == (t->path != NULL));
     assert(span_is_utf8(t->pattern));
     assert(t->is_numeric ? t->pattern.n == 0 : term_matches_text(t, t->pattern));
     assert(t->low > t->high || term_matches_number(t, t->low));
     (void)term_matches_text(t, w->text);
     if (has_name)
         (void)term_matches_json(t, w->payload);
-    if (t->word == WORD_PAYLOAD)
-        (void)term_matches_json(t, term_value_at(t, w->payload));
 }
 
 static enum verdict answer(void *ctx, const struct filter_term *t) {

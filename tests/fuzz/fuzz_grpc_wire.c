@@ -1,5 +1,5 @@
 /* gRPC's framing, gzip and header values. The messages must not depend on how the input is split. */
-#include "grpc/gzip.h"
+#include "base/gzip.h"
 #include "grpc/wire.h"
 
 #include <assert.h>

@@ -1,44 +1,71 @@
-/* The input is a mask, a newline and a payload. Masking is idempotent, and restoring an edit puts no
- * hidden value where the mask would show it. */
-#include "model/mask.h"
+/* The input is a mask, a newline and a payload. No path of the mask reaches a visible value afterwards, and
+ * restoring an edit puts no hidden value where the mask would show it. */
+#include "model/content/path.h"
+#include "model/content/reader.h"
+#include "model/content/restore.h"
 
 #include <assert.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void check(const struct json *mask, struct span payload) {
-    struct buf shown, again, restored;
-    buf_init(&shown, SIZE_MAX);
-    buf_init(&again, SIZE_MAX);
-    buf_init(&restored, SIZE_MAX);
-    if (mask_payload(mask, payload, &shown)) {
-        if (mask_payload(mask, buf_span(&shown), &again))
-            assert(span_equal(buf_span(&again), buf_span(&shown)));
+static bool is_hidden(void *ctx, enum path_visit visit, const struct json *value) {
+    (void)ctx;
+    return visit != PATH_VISIT_MATCH || mask_is_placeholder(value);
+}
+
+/* Appends the payload as it is shown. True if the mask hid anything. */
+static bool show(const struct mask *mask, struct span payload, struct buf *out) {
+    struct message_reader r = {0};
+    struct message_view m = {.payload = payload};
+    reader_open(&r, &m, mask);
+    const struct layers *c = reader_content(&r);
+    for (size_t p = 0; p < mask->payload.count; p++) {
+        for (size_t i = 0; i < c->count; i++) {
+            const bool is_safe =
+                path_each(mask->payload.items[p], c->layers[i].root, is_hidden, NULL);
+            assert(is_safe);
+        }
+    }
+    reader_unwrap(&r, &m);
+    buf_add_span(out, m.payload);
+    const bool is_masked = m.is_masked;
+    m = (struct message_view){.headers = payload};
+    reader_open(&r, &m, mask);
+    reader_release(&r);
+    return is_masked;
+}
+
+static void check(const struct mask *mask, struct span payload) {
+    struct buf shown = {.max = SIZE_MAX}, again = {.max = SIZE_MAX}, restored = {.max = SIZE_MAX};
+    if (show(mask, payload, &shown)) {
+        buf_add_span(&again, buf_span(&shown));
         buf_add_byte(&again, ' '); /* an edit */
         if (mask_restore(buf_span(&again), buf_span(&shown), payload, &restored)) {
             buf_clear(&again);
-            if (mask_payload(mask, buf_span(&restored), &again))
+            if (show(mask, buf_span(&restored), &again))
                 assert(span_equal(buf_span(&again), buf_span(&shown)));
         }
     }
-    (void)mask_headers(mask, payload, &shown);
     buf_release(&shown);
     buf_release(&again);
     buf_release(&restored);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    enum { INPUT_BYTES_MAX = 2048 }; /* keeps the results below MASK_PAYLOAD_BYTES */
+    enum { INPUT_BYTES_MAX = 2048 };
     const uint8_t *newline = size > 0 && size <= INPUT_BYTES_MAX ? memchr(data, '\n', size) : NULL;
     if (newline == NULL)
         return 0;
     size_t n = (size_t)(newline - data);
-    struct json_error ignored;
     struct field_errors errors = {0};
-    struct json *mask = json_parse(span_of(data, n), &ignored);
-    mask_check(mask, &errors);
-    if (errors.count == 0)
-        check(mask, span_of(newline + 1, size - n - 1));
-    json_free(mask);
+    struct json *entries = json_parse(span_of(data, n), &(struct json_error){0});
+    mask_check(entries, &errors);
+    if (errors.count == 0) {
+        struct mask mask = {0};
+        mask_add(&mask, entries);
+        check(&mask, span_of(newline + 1, size - n - 1));
+        mask_release(&mask);
+    }
+    json_free(entries);
     return 0;
 }

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/rng.h"
+#include "model/content/path.h"
 #include "model/filter/filter.h"
 
 #include <stdlib.h>
@@ -132,7 +133,7 @@ static void a_filter_outlives_its_text(void) {
     CHECK(span_equal_str(asked.terms[0]->pattern, "Z"));
     CHECK_EQ(asked.terms[0]->at, strlen(text) - 7);
     CHECK_EQ(asked.terms[0]->bytes, 7);
-    CHECK(span_equal_str(asked.terms[1]->name, "a b"));
+    CHECK(span_equal_str(asked.terms[1]->path->steps[0].name, "a b"));
     CHECK(span_equal_str(asked.terms[1]->pattern, "x\"*"));
     filter_free(f);
 }

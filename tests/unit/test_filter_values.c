@@ -386,22 +386,6 @@ static void big_numbers_of_json_are_exact(void) {
     forget();
 }
 
-static void values_at_paths(void) {
-    struct json_error json_error;
-    struct json *root = json_parse(
-        span_str("{\"a.b\": {\"c\": \"x\"}, \"items\": [{\"sku\": \"A1\"}]}"), &json_error);
-    const struct filter_term *t = term("payload.\"a.b\".c:x");
-    CHECK(term_matches_json(t, term_value_at(t, root)));
-    t = term("payload.items.0.sku:A*");
-    CHECK(span_equal_str(t->name, "items.0.sku"));
-    CHECK(term_matches_json(t, term_value_at(t, root)));
-    CHECK(term_value_at(term("payload.items.1.sku:A*"), root) == NULL);
-    CHECK(span_equal_str(term("header.\"a:b \\\"c\\\"\":x")->name, "a:b \"c\""));
-    CHECK(span_equal_str(term("header.x.y-z:x")->name, "x.y-z"));
-    forget();
-    json_free(root);
-}
-
 int main(void) {
     RUN(text_matches_as_a_whole);
     RUN(a_star_is_any_run_of_bytes);
@@ -413,6 +397,5 @@ int main(void) {
     RUN(text_of_json);
     RUN(numbers_of_json);
     RUN(big_numbers_of_json_are_exact);
-    RUN(values_at_paths);
     return check_done();
 }

@@ -75,8 +75,9 @@ static void put_examples(struct planning *p, const struct job_outlook *outlook,
     json_begin(w, '[');
     for (size_t i = 0; i < outlook->n && w->out->n + parts_bytes(api) <= LIMIT_REPLY; i++) {
         struct message_view m;
-        enum err e = is_patched ? engine_letter(api->service->engine, outlook->ids[i], &m)
-                                : parts_message(api, (struct span){0}, outlook->ids[i], 0, &m);
+        enum err e = is_patched
+                         ? engine_letter(api->service->engine, outlook->ids[i], &m)
+                         : parts_message(api, (struct span){0}, outlook->ids[i], VIEW_DECODED, &m);
         if (e == OK && is_patched)
             put_preview(p, &m, w);
         else if (e == OK)

@@ -8,6 +8,7 @@
 #include "engine/queues.h"
 #include "engine/sources/sources.h"
 #include "engine/sources/targets.h"
+#include "model/content/restore.h"
 #include "model/mask.h"
 
 #include <inttypes.h>

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "model/filter/filter.h"
+#include "model/schema/payload.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -86,7 +87,8 @@ static bool write_message(struct listing *l, struct span queue, uint64_t id) {
     unsigned flags = 0;
     enum err e = preview_message(l->work.api, queue, id, l->preview_bytes, &flags, &m);
     assert(e == OK); /* it was found a moment ago */
-    l->bytes += m.payload.n + m.headers.n + m.envelope.n + m.key.n;
+    l->bytes += m.payload.n + m.headers.n + m.envelope.n + m.key.n +
+                (m.decoded != NULL ? m.decoded->text.n : 0);
     if (l->count > 0 && l->bytes > LIMIT_REPLY)
         return false;
     engine_message_holder(l->work.api->service->engine, &m);

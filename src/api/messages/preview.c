@@ -2,16 +2,16 @@
 
 #include "api/parts.h"
 #include "api/view.h"
-#include "engine/sources/schemas.h"
+#include "model/schema/payload.h"
 
 enum err preview_message(struct api *api, struct span queue, uint64_t id, size_t bytes,
                          unsigned *flags, struct message_view *ret) {
+    if ((*flags & (VIEW_NO_PAYLOAD | VIEW_EXACT)) == 0)
+        *flags |= VIEW_DECODED;
     /* VIEW_NO_PAYLOAD leaves a payload over LIMIT_PAYLOAD_AT_ONCE on disk. */
     enum err e = parts_message(api, queue, id, bytes > 0 ? *flags | VIEW_NO_PAYLOAD : *flags, ret);
     if (e != OK || bytes == 0)
         return e;
-    if (ret->decoded == NULL && !ret->is_masked) /* a payload mask has already decoded it */
-        engine_decode(api->service->engine, ret);
     if (ret->decoded != NULL && ret->decoded->text.n > bytes)
         ret->decoded = NULL;
     if (ret->headers.n > bytes)

@@ -2,6 +2,7 @@
 
 #include "engine/dead_letters/envelopes.h"
 #include "engine/masking.h"
+#include "engine/sources/schemas.h"
 #include "model/fingerprint/group_by.h"
 #include "model/policy/policy_extensions.h"
 
@@ -84,8 +85,10 @@ struct failure_facts error_group_by_content(struct engine *e, struct message_vie
         return facts;
     if (!group_by_needs_payload(field) || m->payload.n > LIMIT_PAYLOAD_AT_ONCE)
         m->payload = span_str("{}");
+    else
+        engine_decode(e, m);
     engine_mask(e, m); /* the value appears in the cause's title */
-    if (!group_by_fingerprint(field, m->headers, m->payload, &e->grouping))
+    if (!group_by_fingerprint(field, &e->reader, &e->grouping))
         return facts;
     return (struct failure_facts){
         .queue = facts.queue, .reason = facts.reason, .fingerprint = buf_span(&e->grouping)};
@@ -106,6 +109,8 @@ struct failure_facts error_group_by(struct engine *e, const struct slot *s,
                              .trail = stored.trail,
                              .source = slot_source(&e->st, s),
                              .headers = message_headers(e, &stored),
+                             .envelope = stored.envelope,
+                             .provenance = stored.provenance,
                              .payload = stored.payload};
     return error_group_by_content(e, &m, facts);
 }

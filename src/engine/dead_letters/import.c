@@ -194,8 +194,12 @@ static void append_letter(struct engine *e, int64_t now, const struct queue *q,
         facts.fingerprint = failure->fingerprint;
         version = failure->worker_version;
     }
-    struct message_view content = {
-        .queue = facts.queue, .origin = l->origin, .headers = l->headers, .payload = l->payload};
+    struct message_view content = {.queue = facts.queue,
+                                   .origin = l->origin,
+                                   .headers = l->headers,
+                                   .payload = l->payload,
+                                   .envelope = l->envelope,
+                                   .provenance = l->provenance};
     facts = error_group_by_content(e, &content, facts);
     struct group_choice choice;
     group_choose(e, now, q, &facts, version, true, &choice);

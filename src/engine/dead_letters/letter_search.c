@@ -2,16 +2,12 @@
  * or the memory of a letter rules out is never read from disk, and the work of a call is bounded. */
 #include "engine/engine_int.h"
 
-#include "base/number.h"
 #include "engine/dead_letters/retention.h"
 #include "engine/masking.h"
 #include "engine/sources/schemas.h"
-#include "model/arn.h"
 #include "model/filter/class_name.h"
+#include "model/filter/filter_message.h"
 #include "model/fingerprint/fingerprint.h"
-#include "model/mask.h"
-#include "model/metadata/metadata.h"
-#include "model/metadata/trace.h"
 
 #include <assert.h>
 #include <string.h>
@@ -26,8 +22,7 @@ struct look {
     const struct slot *slot; /* NULL: the group as a whole */
     const struct letter *letter;
     const struct message_view *view; /* NULL: not read */
-    struct json *headers, *payload;  /* parsed when first asked for */
-    bool headers_parsed, payload_parsed;
+    struct message_reader *reader;   /* opened on the view */
 };
 
 static enum verdict known(bool is_so) {
@@ -135,128 +130,6 @@ static enum verdict ask_memory(const struct look *k, const struct filter_term *t
     return known(term_matches_number(t, number));
 }
 
-/* A JSON text parsed once; NULL when it is none. */
-static const struct json *parsed(struct span text, struct json **json, bool *was_parsed) {
-    struct json_error error;
-    if (!*was_parsed && text.n > 0)
-        *json = json_parse_foreign(text, &error);
-    *was_parsed = true;
-    return *json;
-}
-
-/* What is no JSON has no values to look at, and not the absence of any either. */
-static enum verdict ask_json(const struct filter_term *t, struct span text, const struct json *root,
-                             const struct json *value) {
-    return text.n > 0 && !root ? VERDICT_MAYBE : known(term_matches_json(t, value));
-}
-
-static const struct json *header_of(const struct json *headers, struct span name) {
-    /* Names in JSON may hold any byte but NUL; json_get wants its end marked. */
-    char text[FILTER_BYTES_MAX + 1];
-    if (name.n > FILTER_BYTES_MAX || !headers)
-        return NULL;
-    memcpy(text, name.p, name.n);
-    text[name.n] = '\0';
-    return json_get(headers, text);
-}
-
-static bool publish_id_matches(const struct filter_term *t, const struct message_view *v) {
-    uint64_t id;
-    return v->publish_id != 0 && number_parse(t->pattern, LIMIT_ID, &id) && id == v->publish_id;
-}
-
-static bool property_matches(const struct filter_term *t, const struct message_view *v,
-                             enum standard_property which) {
-    struct span value = metadata_unpack(v->envelope).properties[which];
-    return value.p != NULL && term_matches_text(t, value);
-}
-
-/* An unknown value matches nothing. */
-static bool origin_matches(const struct filter_term *t, const struct message_view *v) {
-    struct source_origin o;
-    bool has_origin = source_origin_unpack(v->provenance, &o);
-    if (t->word == WORD_DUPLICATE)
-        return term_matches_number(t, has_origin && o.is_possible_duplicate);
-    if (!has_origin)
-        return false;
-    struct span text = t->word == WORD_TOPIC ? o.topic : o.consumer;
-    int64_t number = t->word == WORD_PARTITION   ? o.partition
-                     : t->word == WORD_TIMESTAMP ? o.timestamp
-                                                 : o.offset;
-    return t->is_numeric ? number >= 0 && term_matches_number(t, number)
-                         : text.n > 0 && term_matches_text(t, text);
-}
-
-static bool broker_id_matches(const struct filter_term *t, const struct message_view *v) {
-    struct source_origin o;
-    return source_origin_unpack(v->provenance, &o) && o.message_id.n > 0 &&
-           term_matches_text(t, o.message_id);
-}
-
-static bool sender_id_matches(const struct filter_term *t, const struct message_view *v) {
-    return property_matches(t, v, STANDARD_MESSAGE_ID) || publish_id_matches(t, v) ||
-           broker_id_matches(t, v) ||
-           message_uuid_matches(t->pattern, v->created_at, message_first_id(v));
-}
-
-static enum verdict ask_text(const struct filter_term *t, const struct message_view *v) {
-    bool is_unread = v->payload.p == NULL && v->payload.n > 0;
-    if (term_occurs_in(t, v->key) || term_occurs_in(t, v->error_class) ||
-        term_occurs_in(t, v->error) || (!is_unread && term_occurs_in(t, v->payload)) ||
-        sender_id_matches(t, v) || property_matches(t, v, STANDARD_CORRELATION_ID))
-        return VERDICT_YES;
-    return is_unread || v->is_masked ? VERDICT_MAYBE : VERDICT_NO;
-}
-
-static enum verdict ask_disk(struct look *k, const struct filter_term *t) {
-    const struct message_view *v = k->view;
-    const struct json *root;
-    char trace[TRACE_ID_SIZE];
-    switch ((int)t->word) {
-    case WORD_ENQUEUED:
-        return known(term_matches_number(t, v->created_at));
-    case WORD_MESSAGE:
-        return known(term_matches_text(t, v->error));
-    case WORD_KEY:
-        return known(term_matches_text(t, v->key));
-    case WORD_WORKER:
-        return known(term_matches_text(t, v->worker));
-    case WORD_TRACE:
-        return known(trace_id_of(v->headers, trace) && term_matches_text(t, span_str(trace)));
-    case WORD_PUBLISH_ID:
-        return known(
-            term_matches_number(t, (int64_t)(v->publish_id ? v->publish_id : message_first_id(v))));
-    case WORD_MESSAGE_ID:
-        return known(sender_id_matches(t, v));
-    case WORD_TEXT:
-        return ask_text(t, v);
-    case WORD_CORRELATION_ID:
-        return known(property_matches(t, v, STANDARD_CORRELATION_ID));
-    case WORD_CONTENT_TYPE:
-        return known(property_matches(t, v, STANDARD_CONTENT_TYPE));
-    case WORD_TOPIC:
-    case WORD_PARTITION:
-    case WORD_OFFSET:
-    case WORD_CONSUMER:
-    case WORD_DUPLICATE:
-    case WORD_TIMESTAMP:
-        return known(origin_matches(t, v));
-    case WORD_HEADER:
-        root = parsed(v->headers, &k->headers, &k->headers_parsed);
-        if (v->is_masked && mask_is_placeholder(header_of(root, t->name)))
-            return VERDICT_MAYBE;
-        return ask_json(t, v->headers, root, header_of(root, t->name));
-    case WORD_PAYLOAD:
-        root = parsed(v->payload, &k->payload, &k->payload_parsed);
-        if (v->is_masked && (mask_is_placeholder(root) || mask_hides_path(root, t->name)))
-            return VERDICT_MAYBE;
-        return ask_json(t, v->payload, root, term_value_at(t, root));
-    default:
-        assert(false && "not a word of letters");
-    }
-    return VERDICT_NO;
-}
-
 static enum verdict ask(void *ctx, const struct filter_term *t) {
     struct look *k = ctx;
     if (t->word == WORD_VERSION)
@@ -265,7 +138,7 @@ static enum verdict ask(void *ctx, const struct filter_term *t) {
         return ask_group(k, t);
     if (t->word <= WORD_EDITED)
         return k->slot ? ask_memory(k, t) : VERDICT_MAYBE;
-    return k->view ? ask_disk(k, t) : VERDICT_MAYBE;
+    return k->view ? term_ask_message(t, k->view, k->reader) : VERDICT_MAYBE;
 }
 
 /* True when the filter's answer had to come from the disk: counted against the walk's reads. */
@@ -285,16 +158,12 @@ static bool matches_on_disk(struct engine *e, struct look *k, struct walk *w, fi
     if (filter_has(w->query.filter, WORD_PAYLOAD) || filter_has(w->query.filter, WORD_TEXT))
         engine_decode(e, &v);
     engine_mask(e, &v);
-    if (v.decoded != NULL) {
-        w->read_bytes += v.decoded->cost_bytes;
-        if (!v.decoded->is_error)
-            v.payload = v.decoded->text;
-    }
     k->view = &v;
+    k->reader = &e->reader;
     enum verdict verdict = filter_eval(w->query.filter, ask_it, k);
     w->unjudged += verdict == VERDICT_MAYBE;
-    json_free(k->headers);
-    json_free(k->payload);
+    w->read_bytes += (v.decoded != NULL ? v.decoded->cost_bytes : 0) +
+                     (e->reader.content.count > 0 ? e->reader.content.cost_bytes : 0);
     k->view = NULL;
     return verdict == VERDICT_YES;
 }
@@ -330,7 +199,7 @@ static enum verdict ask_waiting(void *ctx, const struct filter_term *t) {
     }
     if (t->word <= WORD_EDITED)
         return ask_memory(k, t);
-    return k->view ? ask_disk(k, t) : VERDICT_MAYBE;
+    return k->view ? term_ask_message(t, k->view, k->reader) : VERDICT_MAYBE;
 }
 
 bool waiting_matches(struct engine *e, struct walk *w, const struct slot *s) {

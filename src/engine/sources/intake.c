@@ -74,8 +74,11 @@ static struct failure_facts cause_of(const struct frame *f, const struct source_
         return facts;
     const struct record_message stored = {.envelope = item->envelope,
                                           .provenance = item->provenance};
-    struct message_view content = {
-        .queue = f->name, .headers = message_headers(f->engine, &stored), .payload = item->payload};
+    struct message_view content = {.queue = f->name,
+                                   .headers = message_headers(f->engine, &stored),
+                                   .payload = item->payload,
+                                   .envelope = item->envelope,
+                                   .provenance = item->provenance};
     facts.fingerprint.n = 0;
     facts = error_group_by_content(f->engine, &content, facts);
     return facts.fingerprint.n > 0 ? facts : facts_of(f, item);

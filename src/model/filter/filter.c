@@ -1,8 +1,6 @@
 #include "model/filter/filter.h"
 
 #include "base/glob.h"
-#include "base/json_edit.h"
-#include "model/ascii.h"
 #include "model/filter/filter_internal.h"
 
 #include <assert.h>
@@ -75,6 +73,10 @@ bool filter_word_allowed(enum filter_word w, enum filter_scope scope) {
 /* -- the tree -------------------------------------------------------------------------------- */
 
 void filter_free(struct filter *f) {
+    for (size_t i = 0; f != NULL && i < f->terms_n; i++)
+        free(f->terms[i].path);
+    if (f != NULL)
+        buf_release(&f->needles);
     free(f);
 }
 
@@ -201,23 +203,6 @@ bool term_matches_text(const struct filter_term *t, struct span text) {
     return !t->is_numeric && glob_match_marked(t->pattern, t->wild, text);
 }
 
-static void copy_lowercase(uint8_t *to, const uint8_t *from, size_t n) {
-    for (size_t i = 0; i < n; i++)
-        to[i] = is_upper(from[i]) ? from[i] | 0x20 : from[i];
-}
-
-bool term_occurs_in(const struct filter_term *t, struct span text) {
-    uint8_t pattern[FILTER_BYTES_MAX], window[4 * FILTER_BYTES_MAX];
-    copy_lowercase(pattern, t->pattern.p, t->pattern.n);
-    for (size_t at = 0; at < text.n; at += sizeof window - t->pattern.n) {
-        size_t n = text.n - at < sizeof window ? text.n - at : sizeof window;
-        copy_lowercase(window, text.p + at, n);
-        if (memmem(window, n, pattern, t->pattern.n) != NULL)
-            return true;
-    }
-    return false;
-}
-
 bool term_matches_number(const struct filter_term *t, int64_t number) {
     return t->low <= number && number <= t->high;
 }
@@ -283,11 +268,6 @@ bool term_matches_json(const struct filter_term *t, const struct json *value) {
         break;
     }
     return false;
-}
-
-const struct json *term_value_at(const struct filter_term *t, const struct json *root) {
-    assert(t->word == WORD_PAYLOAD);
-    return json_path_get(root, t->name);
 }
 
 bool filter_needs_format_4(const struct filter *f) {

@@ -48,15 +48,15 @@ enum filter_word {
     WORD_MESSAGE_ID,     /* text: the standard property, or a whole SQS MessageId */
     WORD_CORRELATION_ID, /* text */
     WORD_CONTENT_TYPE,   /* text */
-    WORD_TEXT,           /* text: part of the payload, key or error, or a whole sender id */
-    WORD_TOPIC,          /* text: this and the next three are members of `source` */
-    WORD_PARTITION,      /* number */
-    WORD_OFFSET,         /* number */
-    WORD_CONSUMER,       /* text */
-    WORD_DUPLICATE,      /* yes or no: `source.possible_duplicate` */
-    WORD_TIMESTAMP,      /* time: `source.timestamp_ms`, the original record's own */
-    WORD_HEADER,         /* header.NAME: value of a header */
-    WORD_PAYLOAD,        /* payload.PATH: value in a JSON payload */
+    WORD_TEXT,      /* text: part of the payload, key, error or stack trace, or a whole sender id */
+    WORD_TOPIC,     /* text: this and the next three are members of `source` */
+    WORD_PARTITION, /* number */
+    WORD_OFFSET,    /* number */
+    WORD_CONSUMER,  /* text */
+    WORD_DUPLICATE, /* yes or no: `source.possible_duplicate` */
+    WORD_TIMESTAMP, /* time: `source.timestamp_ms`, the original record's own */
+    WORD_HEADER,    /* header.NAME: value of a header */
+    WORD_PAYLOAD,   /* payload.PATH: value in a JSON payload */
     /* of cause groups only */
     WORD_STATE, /* text: open, acknowledged, resolved */
     WORD_OWNER, /* text */
@@ -79,7 +79,10 @@ struct filter_term {
     bool is_numeric;   /* the range decides, else the pattern */
     bool is_quoted;    /* header and payload: some of the value is quoted, so only strings match */
     bool has_wildcard; /* the pattern holds * that stand for any run of bytes, also an empty one */
-    struct span name;  /* header: its name. payload: its path as in the text */
+    bool is_negated;   /* an odd number of negations apply to it */
+    struct path *path; /* header and payload */
+    /* text: the folded pattern (base/text_search.h). payload: its longest part without a wildcard */
+    struct span needle;
     struct span pattern; /* decoded: without quotes and escapes; empty when numeric */
     const uint8_t *wild; /* one byte for each of the pattern: 1 where it is such a star */
 
@@ -145,16 +148,11 @@ bool filter_needs_format_4(const struct filter *f);
 
 /* The whole text by the pattern, byte for byte, in linear time; false when t is numeric. */
 bool term_matches_text(const struct filter_term *t, struct span text);
-/* True if the text contains the pattern, ignoring ASCII case. Stars are literal. Linear time. */
-bool term_occurs_in(const struct filter_term *t, struct span text);
 bool term_matches_number(const struct filter_term *t, int64_t number); /* low <= number <= high */
 /* For header and payload. A string by the pattern. A number by the range; when the term has a
  * wildcard, also as it is written in JSON. true, false and null by their words. An array when any
  * of its elements matches, an object never. NULL (there is none) never matches. */
 bool term_matches_json(const struct filter_term *t, const struct json *value);
-/* The value at a payload term's path: names between dots, "quoted" where they hold dots, digits
- * index an array. NULL when there is none. */
-const struct json *term_value_at(const struct filter_term *t, const struct json *root);
 
 /* -- the table of words, for help and completion ---------------------------------------------- */
 

@@ -1,6 +1,6 @@
 /* What the parser of filters, its values and the evaluation share. Private to filter*.c.
  *
- * F1 A filter is one allocation: itself, its terms, its nodes, and twice the bytes of the text: once
+ * F1 Paths and needles aside, a filter is one allocation: itself, its terms, its nodes, and twice the bytes of the text: once
  *    for decoded names and patterns, once for the marks of their wildcards. Nothing is longer
  *    decoded than in the text, and a term takes a colon, so the sizes are known before parsing.
  * F2 An AND or an OR has two children or more, in the order of their greatest word (equals as in the
@@ -22,6 +22,7 @@ struct filter_node {
 
 struct filter {
     const struct filter_node *root;
+    struct buf needles; /* of the text terms */
     size_t terms_n;
     struct filter_term terms[];
 };
@@ -32,7 +33,9 @@ struct filter_reader {
     const uint8_t *at, *end; /* of what is still to be read */
     enum filter_scope scope;
     int64_t now;
-    unsigned depth; /* open parentheses */
+    bool is_kept;    /* it was accepted before */
+    bool is_negated; /* at this position */
+    unsigned depth;  /* open parentheses */
     struct filter *filter;
     struct filter_node *nodes; /* F1 */
     size_t nodes_n, terms_max; /* room for terms; for nodes it is twice that */

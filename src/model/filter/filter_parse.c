@@ -1,7 +1,8 @@
 /* The grammar of filters: a recursive descent, one function a production. The values of terms are
  * read in filter_value.c. */
-#include "base/json_edit.h"
 #include "base/mem.h"
+#include "base/text_search.h"
+#include "model/content/path.h"
 #include "model/filter/filter_internal.h"
 
 #include <assert.h>
@@ -312,25 +313,14 @@ static bool fail_bare(struct filter_reader *r, struct span head) {
 
 /* -- terms ----------------------------------------------------------------------------------- */
 
-static bool read_header_name(struct filter_reader *r, struct span raw, struct filter_term *t) {
-    if (memchr(raw.p, '"', raw.n) != NULL && !filter_is_quoted(raw))
-        return filter_fail(r, raw, "quote the whole name of the header: header.\"a name\":value");
-    const uint8_t *marks;
-    if (!filter_decode(r, raw, &t->name, &marks))
-        return false;
-    return t->name.n > 0 || filter_fail(r, raw, "the header name must not be empty");
-}
-
-static bool read_payload_path(struct filter_reader *r, struct span raw, struct filter_term *t) {
-    if (!json_path_is_valid(raw))
-        return filter_fail(
-            r, raw,
-            "not a path: expected names separated by dots, \"quoted\" if they contain a dot or a quote, at most %d",
-            JSON_PATH_NAMES_MAX);
-    memcpy(r->bytes + r->bytes_n, raw.p, raw.n);
-    t->name = span_of(r->bytes + r->bytes_n, raw.n);
-    r->bytes_n += raw.n;
-    return true;
+/* `steps` is the part of `head` after the word and its dot. */
+static bool read_path(struct filter_reader *r, struct span head, struct span steps,
+                      struct filter_term *t) {
+    const char *error = NULL;
+    t->path = path_parse(head, &error);
+    if (t->path != NULL && !r->is_kept)
+        error = t->path->warning;
+    return error == NULL || filter_fail(r, steps, "%s", error);
 }
 
 /* What stands before the colon. */
@@ -357,8 +347,7 @@ static bool read_head(struct filter_reader *r, struct span head, struct filter_t
         return filter_fail(r, span_of(head.p + head.n, 0), "expected %s",
                            is_header ? "the name of a header: header.NAME:value"
                                      : "the path of a value: payload.PATH:value");
-    name = span_of(name.p + 1, name.n - 1);
-    return is_header ? read_header_name(r, name, t) : read_payload_path(r, name, t);
+    return read_path(r, head, span_of(name.p + 1, name.n - 1), t);
 }
 
 static bool read_term(struct filter_reader *r, struct filter_term *t) {
@@ -389,9 +378,11 @@ static bool read_term(struct filter_reader *r, struct filter_term *t) {
 static struct filter_node *read_or(struct filter_reader *r, const uint8_t *open);
 
 static struct filter_node *read_leaf(struct filter_reader *r) {
-    struct filter_term t = {.low = INT64_MAX, .high = INT64_MIN};
-    if (!read_term(r, &t))
+    struct filter_term t = {.low = INT64_MAX, .high = INT64_MIN, .is_negated = r->is_negated};
+    if (!read_term(r, &t)) {
+        free(t.path);
         return NULL;
+    }
     assert(r->filter->terms_n < r->terms_max); /* F1 */
     struct filter_term *kept = &r->filter->terms[r->filter->terms_n++];
     *kept = t;
@@ -436,7 +427,9 @@ static struct filter_node *read_item(struct filter_reader *r) {
         }
         r->at++;
     }
+    r->is_negated ^= is_negated;
     struct filter_node *node = *r->at == '(' ? read_parentheses(r) : read_leaf(r);
+    r->is_negated ^= is_negated;
     if (node != NULL && is_negated)
         node->is_negated = !node->is_negated; /* F3 */
     return node;
@@ -512,6 +505,35 @@ static void reader_alloc(struct filter_reader *r) {
     r->marks = r->bytes + r->text.n;
 }
 
+static struct span longest_literal(const struct filter_term *t) {
+    struct span longest = {0};
+    for (size_t start = 0, i = 0; i < t->pattern.n; i++) {
+        if (t->wild[i])
+            start = i + 1;
+        else if (i + 1 - start > longest.n)
+            longest = span_of(t->pattern.p + start, i + 1 - start);
+    }
+    return longest;
+}
+
+static void set_needles(struct filter *f) {
+    buf_init(&f->needles, SIZE_MAX);
+    for (struct filter_term *t = f->terms; t < f->terms + f->terms_n; t++) {
+        const size_t start = f->needles.n;
+        if (t->word == WORD_TEXT)
+            text_fold(t->pattern, &f->needles);
+        t->needle =
+            t->word == WORD_PAYLOAD ? longest_literal(t) : span_of(NULL, f->needles.n - start);
+    }
+    const uint8_t *next = f->needles.p; /* it no longer moves */
+    for (struct filter_term *t = f->terms; t < f->terms + f->terms_n; t++) {
+        if (t->word == WORD_TEXT && t->needle.n > 0) {
+            t->needle.p = next;
+            next += t->needle.n;
+        }
+    }
+}
+
 static struct filter *parse(struct span text, enum filter_scope scope, int64_t now, bool is_kept,
                             struct filter_error *ret_error) {
     if (text.n == 0)
@@ -522,6 +544,7 @@ static struct filter *parse(struct span text, enum filter_scope scope, int64_t n
         .end = text.p + text.n,
         .scope = scope,
         .now = now,
+        .is_kept = is_kept,
         .error = ret_error,
     };
     if (!check_bytes(&r) || (!is_kept && !check_lookalikes(&r)))
@@ -529,8 +552,10 @@ static struct filter *parse(struct span text, enum filter_scope scope, int64_t n
 
     reader_alloc(&r);
     r.filter->root = read_or(&r, NULL);
-    if (r.filter->root != NULL && (r.at == r.end || fail_stray(&r)))
+    if (r.filter->root != NULL && (r.at == r.end || fail_stray(&r))) {
+        set_needles(r.filter);
         return r.filter;
+    }
     filter_free(r.filter);
     return NULL;
 }

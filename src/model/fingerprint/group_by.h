@@ -2,12 +2,12 @@
  * functions; any thread. */
 #pragma once
 
+#include "model/content/reader.h"
 #include "model/fields.h"
 
 /* Accepts "header.NAME" and "payload.PATH". */
 void group_by_check(const struct json *value, struct field_errors *errors);
 bool group_by_needs_payload(struct span field);
-/* Replaces `out` with "FIELD=VALUE", cut to LIMIT_FINGERPRINT. False if the message has no such
- * string, number or boolean. `field` has passed group_by_check. */
-bool group_by_fingerprint(struct span field, struct span headers, struct span payload,
-                          struct buf *out);
+/* Replaces `out` with "FIELD=VALUE", cut to LIMIT_FINGERPRINT. VALUE is the first string, number or
+ * boolean at the path; false if there is none. `field` has passed group_by_check. */
+bool group_by_fingerprint(struct span field, struct message_reader *r, struct buf *out);

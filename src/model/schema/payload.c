@@ -14,10 +14,10 @@
 
 enum { MAGIC_ID = 0, MAGIC_GUID = 1, GUID_BYTES = 16 };
 
-static const char *const format_names[] = {NULL, "avro", "protobuf", "json"};
+static const char *const format_names[] = {NULL, "avro", "protobuf", "json", "text", "amqp"};
 
 const char *payload_format_name(enum payload_format format) {
-    return format <= PAYLOAD_JSON ? format_names[format] : NULL;
+    return format <= PAYLOAD_AMQP ? format_names[format] : NULL;
 }
 
 enum payload_format payload_format_parse(struct span name) {

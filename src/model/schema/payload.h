@@ -10,7 +10,10 @@ enum payload_format {
     PAYLOAD_UNKNOWN = 0,
     PAYLOAD_AVRO = 1,
     PAYLOAD_PROTOBUF = 2,
-    PAYLOAD_JSON = 3
+    PAYLOAD_JSON = 3,
+    /* Only for display, never stored: */
+    PAYLOAD_TEXT,
+    PAYLOAD_AMQP,
 };
 
 const char *payload_format_name(enum payload_format format); /* NULL if it is unknown */
@@ -29,8 +32,9 @@ struct decoded_payload {
     enum payload_format format;
     struct payload_frame frame;
     bool is_error;
-    struct span text;  /* JSON, or an error message without payload data */
-    size_t cost_bytes; /* a measure of the work, for callers that limit theirs */
+    struct span text;             /* JSON, or an error message without payload data */
+    const struct layers *wrapped; /* the layers that the value was unwrapped from, or NULL */
+    size_t cost_bytes;            /* a measure of the work, for callers that limit theirs */
 };
 
 #define DECODER_CACHED_SCHEMAS 8

@@ -1,4 +1,4 @@
-/* gzip decompression with a size limit. Any thread. */
+/* Decompression of the gzip and zlib formats, with a size limit. Any thread. */
 #pragma once
 
 #include "base/bytes.h"

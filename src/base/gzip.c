@@ -1,9 +1,9 @@
-#include "grpc/gzip.h"
+#include "base/gzip.h"
 
 #define ZLIB_CONST
 #include <zlib.h>
 
-enum { GZIP_WINDOW_BITS = 16 + MAX_WBITS, STEP_BYTES = 64 * 1024 };
+enum { GZIP_WINDOW_BITS = 32 + MAX_WBITS, STEP_BYTES = 16 * 1024 };
 
 enum err gzip_inflate(struct span in, size_t bytes_max, struct buf *out) {
     z_stream z = {.next_in = in.p, .avail_in = (uInt)in.n};

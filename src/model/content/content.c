@@ -1,0 +1,192 @@
+#include "model/content/content.h"
+
+#include "base/encoding.h"
+#include "base/gzip.h"
+#include "base/text_search.h"
+#include "model/ascii.h"
+
+enum { BASE64_SAMPLE_BYTES = 16 };
+
+const char *wrapper_name(enum wrapper w) {
+    static const char *const names[] = {NULL, "base64", "gzip", "zlib", "sns", "celery"};
+    return names[w];
+}
+
+const char *wrapper_member(enum wrapper w) {
+    return w == WRAPPER_SNS ? "Message" : w == WRAPPER_CELERY ? "body" : NULL;
+}
+
+/* -- recognizing wrappers -------------------------------------------------------------------- */
+
+static enum wrapper compression_of(struct span text) {
+    if (text.n >= 3 && memcmp(text.p, "\x1f\x8b\x08", 3) == 0)
+        return WRAPPER_GZIP;
+    /* The two-byte header of zlib with the usual window is a multiple of 31. */
+    return text.n >= 2 && text.p[0] == 0x78 && (0x7800 + text.p[1]) % 31 == 0 ? WRAPPER_ZLIB
+                                                                              : WRAPPER_NONE;
+}
+
+/* Tests only the first bytes. A backslash may escape a slash or a line break. */
+static bool begins_like_base64(struct span text) {
+    size_t n = 0;
+    while (n < text.n && n < BASE64_SAMPLE_BYTES &&
+           (is_letter(text.p[n]) || is_digit(text.p[n]) || memchr("+/=\\", text.p[n], 4) != NULL))
+        n++;
+    return n == BASE64_SAMPLE_BYTES || (n >= 4 && (n == text.n || memchr("\"\r\n", text.p[n], 3)));
+}
+
+static bool decode_base64(struct span text, struct buf *out) {
+    if (!begins_like_base64(text))
+        return false;
+    if (memchr(text.p, '\n', text.n) == NULL)
+        return base64_decode(text, out) == OK;
+    struct buf joined = {.max = SIZE_MAX};
+    for (size_t i = 0; i < text.n; i++)
+        if (text.p[i] != '\r' && text.p[i] != '\n')
+            buf_add_byte(&joined, text.p[i]);
+    bool is_valid = base64_decode(buf_span(&joined), out) == OK;
+    buf_release(&joined);
+    return is_valid;
+}
+
+/* Many plain words are valid base64, so the decoded bytes must have a known form. */
+static bool has_known_form(struct span text) {
+    struct json *root = json_parse_container(text);
+    json_free(root);
+    return root != NULL || compression_of(text) != WRAPPER_NONE;
+}
+
+static struct span string_member(const struct json *object, const char *name) {
+    const struct json *v = json_get(object, name);
+    return json_is(v, JSON_STRING) ? json_string(v) : (struct span){0};
+}
+
+static bool is_encoded_document(struct span text) {
+    struct buf decoded = {.max = SIZE_MAX};
+    bool is_document = decode_base64(text, &decoded) && has_known_form(buf_span(&decoded));
+    buf_release(&decoded);
+    return is_document;
+}
+
+/* The marker members only add envelopes whose content has no known form. */
+static enum wrapper envelope_of(const struct json *root) {
+    struct span text = string_member(root, wrapper_member(WRAPPER_SNS));
+    if (text.n > 0 &&
+        (json_get(root, "TopicArn") != NULL || has_known_form(text) || is_encoded_document(text)))
+        return WRAPPER_SNS;
+    text = string_member(root, wrapper_member(WRAPPER_CELERY));
+    const struct span encoding = string_member(json_get(root, "properties"), "body_encoding");
+    return text.n > 0 && (span_equal_str(encoding, "base64") || is_encoded_document(text))
+               ? WRAPPER_CELERY
+               : WRAPPER_NONE;
+}
+
+static struct span after(struct span text, const uint8_t *p) {
+    return span_of(p, (size_t)(text.p + text.n - p));
+}
+
+bool content_may_be_wrapped(struct span payload) {
+    const struct span body = span_str("\"body\"");
+    if (compression_of(payload) != WRAPPER_NONE || begins_like_base64(payload) ||
+        text_find(payload, span_str("\"Message\"")) != NULL)
+        return true;
+    for (const uint8_t *p; (p = text_find(payload, body)) != NULL;) {
+        payload = after(payload, p + body.n);
+        while (payload.n > 0 && memchr(": \t\r\n", payload.p[0], 5) != NULL)
+            payload = after(payload, payload.p + 1);
+        if (payload.n > 0 && payload.p[0] == '"' &&
+            begins_like_base64(after(payload, payload.p + 1)))
+            return true;
+    }
+    return false;
+}
+
+/* -- layers ---------------------------------------------------------------------------------- */
+
+static void layer_parse(struct layer *l) {
+    l->root = l->text.n > 0 ? json_parse_foreign(l->text, &(struct json_error){0}) : NULL;
+}
+
+static enum wrapper inflate(struct layers *c, struct span text, size_t *room, struct buf *out) {
+    const enum wrapper format = compression_of(text);
+    const enum err err = gzip_inflate(text, *room, out);
+    c->cost_bytes += out->n;
+    if (err == OK) {
+        *room -= out->n;
+        return format;
+    }
+    if (err == ERR_TOO_LARGE)
+        c->error = "the decompressed payload exceeds 4 MiB";
+    else if (format == WRAPPER_GZIP) /* plain text can begin like zlib */
+        c->error = "the compressed payload is damaged";
+    return WRAPPER_NONE;
+}
+
+/* Appends the text of the layer within the last one, and returns the wrapper. */
+static enum wrapper unwrap(struct layers *c, size_t *room, struct buf *out) {
+    const struct layer *l = content_last(c);
+    if (l->root != NULL) {
+        const enum wrapper envelope = envelope_of(l->root);
+        if (envelope != WRAPPER_NONE)
+            buf_add_span(out, string_member(l->root, wrapper_member(envelope)));
+        return envelope;
+    }
+    if (compression_of(l->text) != WRAPPER_NONE)
+        return inflate(c, l->text, room, out);
+    const bool is_expected = c->count > 1 && l[-1].wrapper == WRAPPER_CELERY;
+    return decode_base64(l->text, out) && (is_expected || has_known_form(buf_span(out)))
+               ? WRAPPER_BASE64
+               : WRAPPER_NONE;
+}
+
+void content_open_opaque(struct layers *c, struct span payload) {
+    c->layers[0] = (struct layer){.text = payload, .storage.max = SIZE_MAX};
+    c->count = 1;
+    c->error = NULL;
+    c->cost_bytes = 0;
+}
+
+void content_open(struct layers *c, struct span payload) {
+    content_open_opaque(c, payload);
+    layer_parse(&c->layers[0]);
+    for (size_t room = CONTENT_INFLATED_BYTES_MAX;;) {
+        struct buf inner = {.max = SIZE_MAX};
+        const enum wrapper wrapper = unwrap(c, &room, &inner);
+        if (wrapper != WRAPPER_NONE && c->count == CONTENT_LAYERS_MAX) {
+            struct layer *last = &c->layers[c->count - 1];
+            json_free(last->root);
+            last->root = NULL; /* so that a mask hides it whole */
+            c->error = "the payload has too many wrappers";
+        }
+        if (wrapper == WRAPPER_NONE || c->error != NULL) {
+            buf_release(&inner);
+            return;
+        }
+        c->layers[c->count - 1].wrapper = wrapper;
+        c->layers[c->count] = (struct layer){.text = buf_span(&inner), .storage = inner};
+        layer_parse(&c->layers[c->count++]);
+        c->cost_bytes += inner.n;
+    }
+}
+
+void content_truncate(struct layers *c, size_t count) {
+    while (c->count > count) {
+        struct layer *l = &c->layers[--c->count];
+        json_free(l->root);
+        buf_release(&l->storage);
+    }
+    if (count > 0)
+        c->layers[count - 1].wrapper = WRAPPER_NONE;
+}
+
+void content_release(struct layers *c) {
+    content_truncate(c, 0);
+}
+
+void layer_replace(struct layer *l, struct span text) {
+    json_free(l->root);
+    buf_clear(&l->storage);
+    buf_add_span(&l->storage, text);
+    l->text = buf_span(&l->storage);
+    layer_parse(l);
+}

@@ -1,0 +1,6 @@
+core_sources += files(
+  'content.c',
+  'path.c',
+  'reader.c',
+  'restore.c',
+)

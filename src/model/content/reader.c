@@ -1,0 +1,101 @@
+#include "model/content/reader.h"
+
+static void reset(struct message_reader *r) {
+    content_release(&r->content);
+    json_free(r->headers);
+    r->headers = NULL;
+    r->hidden.max = r->masked_headers.max = SIZE_MAX;
+    buf_clear(&r->hidden);
+    buf_clear(&r->masked_headers);
+}
+
+void reader_release(struct message_reader *r) {
+    reset(r);
+    buf_release(&r->hidden);
+    buf_release(&r->masked_headers);
+    payload_decoder_release(&r->decoder);
+    for (size_t i = 0; i < sizeof r->scratch / sizeof *r->scratch; i++)
+        buf_release(&r->scratch[i]);
+}
+
+const struct layers *reader_content(struct message_reader *r) {
+    if (r->content.count == 0 && r->source.p == NULL) /* it was too large to read */
+        content_open_opaque(&r->content, r->source);
+    else if (r->content.count == 0)
+        content_open(&r->content, r->source);
+    return &r->content;
+}
+
+const struct json *reader_headers(struct message_reader *r) {
+    if (r->headers == NULL)
+        r->headers = json_parse_container(r->header_text);
+    return r->headers;
+}
+
+/* Bytes with a schema are hidden whole, even if they happen to be valid JSON. */
+static bool mask_payload(struct message_reader *r, struct message_view *m,
+                         const struct mask *mask) {
+    const bool has_value = m->decoded != NULL && !m->decoded->is_error;
+    if (r->source.n > MASK_PAYLOAD_BYTES || (m->decoded != NULL && !has_value))
+        content_open_opaque(&r->content, r->source);
+    else
+        (void)reader_content(r);
+    const bool is_numbered = has_value && m->decoded->format == PAYLOAD_PROTOBUF;
+    const bool is_masked = mask_content(mask, &r->content, is_numbered, &r->hidden);
+    const struct layer *first = &r->content.layers[0];
+    r->source = first->text;
+    m->payload = m->decoded != NULL ? span_str(MASK_PLACEHOLDER) : first->text;
+    if (has_value)
+        m->decoded->text = first->root != NULL ? first->text : span_str("\"" MASK_PLACEHOLDER "\"");
+    return is_masked || m->decoded != NULL;
+}
+
+void reader_open(struct message_reader *r, struct message_view *m, const struct mask *mask) {
+    reset(r);
+    r->source = m->decoded != NULL && !m->decoded->is_error ? m->decoded->text : m->payload;
+    const bool is_payload_masked = mask->payload.count > 0 && mask_payload(r, m, mask);
+    m->is_masked |= is_payload_masked;
+    if (mask_headers(mask, m->headers, is_payload_masked, &r->masked_headers, &r->hidden)) {
+        m->headers = buf_span(&r->masked_headers);
+        m->is_masked = true;
+    }
+    r->header_text = m->headers;
+}
+
+static void show_text(struct message_reader *r, struct span text) {
+    struct decoded_payload *p = &r->unwrapped;
+    p->format = PAYLOAD_TEXT;
+    p->is_error = text.n > DECODE_PAYLOAD_BYTES_MAX || !span_is_utf8(text);
+    if (p->is_error) {
+        p->text = span_str("the content is binary or too large to show");
+        return;
+    }
+    struct json_writer w;
+    buf_release(&r->decoder.text);
+    buf_init(&r->decoder.text, SIZE_MAX);
+    json_writer_init(&w, &r->decoder.text);
+    json_put_string(&w, text);
+    p->text = buf_span(&r->decoder.text);
+}
+
+void reader_unwrap(struct message_reader *r, struct message_view *m) {
+    if (m->decoded != NULL ||
+        (r->content.count == 0 && (r->source.p == NULL || !content_may_be_wrapped(r->source))))
+        return;
+    const struct layers *c = reader_content(r);
+    if (c->count == 1 && c->error == NULL)
+        return;
+    const struct layer *last = content_last(c);
+    struct decoded_payload *p = m->decoded = &r->unwrapped;
+    *p = (struct decoded_payload){.frame.data = last->text, .wrapped = c};
+    if (c->error != NULL) {
+        p->is_error = true;
+        p->text = span_str(c->error);
+    } else if (last->root != NULL) {
+        p->format = PAYLOAD_JSON;
+        payload_decode(&r->decoder, (struct span){0}, p);
+    } else {
+        show_text(r, last->text);
+    }
+    p->cost_bytes += c->cost_bytes;
+}

@@ -1,0 +1,185 @@
+#include "model/filter/filter_message.h"
+
+#include "base/limits.h"
+#include "base/number.h"
+#include "model/arn.h"
+#include "model/content/path.h"
+#include "model/filter/prefilter.h"
+#include "model/metadata/metadata.h"
+#include "model/metadata/trace.h"
+#include "model/source_record.h"
+
+#include <assert.h>
+
+static enum verdict known(bool is_so) {
+    return is_so ? VERDICT_YES : VERDICT_NO;
+}
+
+/* -- identifiers ----------------------------------------------------------------------------- */
+
+static bool publish_id_matches(const struct filter_term *t, const struct message_view *v) {
+    uint64_t id;
+    return v->publish_id != 0 && number_parse(t->pattern, LIMIT_ID, &id) && id == v->publish_id;
+}
+
+static bool property_matches(const struct filter_term *t, const struct message_view *v,
+                             enum standard_property which) {
+    struct span value = metadata_unpack(v->envelope).properties[which];
+    return value.p != NULL && term_matches_text(t, value);
+}
+
+/* An unknown value matches nothing. */
+static bool origin_matches(const struct filter_term *t, const struct message_view *v) {
+    struct source_origin o;
+    bool has_origin = source_origin_unpack(v->provenance, &o);
+    if (t->word == WORD_DUPLICATE)
+        return term_matches_number(t, has_origin && o.is_possible_duplicate);
+    if (!has_origin)
+        return false;
+    struct span text = t->word == WORD_TOPIC ? o.topic : o.consumer;
+    int64_t number = t->word == WORD_PARTITION   ? o.partition
+                     : t->word == WORD_TIMESTAMP ? o.timestamp
+                                                 : o.offset;
+    return t->is_numeric ? number >= 0 && term_matches_number(t, number)
+                         : text.n > 0 && term_matches_text(t, text);
+}
+
+static bool broker_id_matches(const struct filter_term *t, const struct message_view *v) {
+    struct source_origin o;
+    return source_origin_unpack(v->provenance, &o) && o.message_id.n > 0 &&
+           term_matches_text(t, o.message_id);
+}
+
+static bool sender_id_matches(const struct filter_term *t, const struct message_view *v) {
+    return property_matches(t, v, STANDARD_MESSAGE_ID) || publish_id_matches(t, v) ||
+           broker_id_matches(t, v) ||
+           message_uuid_matches(t->pattern, v->created_at, message_first_id(v));
+}
+
+/* -- text ------------------------------------------------------------------------------------ */
+
+static bool has_placeholder(struct span text) {
+    return text.n > 0 && memmem(text.p, text.n, MASK_PLACEHOLDER, strlen(MASK_PLACEHOLDER)) != NULL;
+}
+
+static enum verdict ask_string(const struct filter_term *t, const struct message_view *v,
+                               struct span text) {
+    if (term_matches_text(t, text))
+        return VERDICT_YES;
+    return v->is_masked && has_placeholder(text) ? VERDICT_MAYBE : VERDICT_NO;
+}
+
+static enum verdict ask_text(const struct filter_term *t, const struct message_view *v,
+                             struct message_reader *r) {
+    const bool is_unread = r->source.p == NULL && r->source.n > 0;
+    const struct span texts[] = {is_unread ? (struct span){0} : r->source, v->key, v->error_class,
+                                 v->error, v->detail};
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        if (term_occurs_in(t, texts[i], r))
+            return VERDICT_YES;
+    if (sender_id_matches(t, v) || property_matches(t, v, STANDARD_CORRELATION_ID))
+        return VERDICT_YES;
+    bool is_complete = !is_unread && !v->is_masked && (v->decoded == NULL || !v->decoded->is_error);
+    if (r->content.count > 0 || (!is_unread && content_may_be_wrapped(r->source))) {
+        const struct layers *c = reader_content(r);
+        for (size_t i = 1; i < c->count; i++)
+            if (term_occurs_in(t, c->layers[i].text, r))
+                return VERDICT_YES;
+        is_complete &= c->error == NULL;
+    }
+    return is_complete ? VERDICT_NO : VERDICT_MAYBE;
+}
+
+/* -- paths ----------------------------------------------------------------------------------- */
+
+struct lookup {
+    const struct filter_term *term;
+    bool is_masked;
+    bool has_value, has_hidden_value;
+};
+
+static bool is_hidden(const struct json *v) {
+    for (size_t i = 0; json_is(v, JSON_ARRAY) && i < json_count(v); i++)
+        if (is_hidden(json_at(v, i)))
+            return true;
+    return json_is(v, JSON_STRING) && has_placeholder(json_string(v));
+}
+
+/* False at the first match. */
+static bool is_mismatch(void *ctx, enum path_visit visit, const struct json *value) {
+    struct lookup *l = ctx;
+    const bool is_end = visit == PATH_VISIT_MATCH;
+    if (l->is_masked && (is_end ? is_hidden(value) : mask_is_placeholder(value))) {
+        l->has_hidden_value = true;
+        return true;
+    }
+    l->has_value |= is_end;
+    return !is_end || !term_matches_json(l->term, value);
+}
+
+static enum verdict ask_header(const struct filter_term *t, const struct message_view *v,
+                               struct message_reader *r) {
+    struct lookup l = {.term = t, .is_masked = v->is_masked};
+    const struct json *root = reader_headers(r);
+    if (!path_each(t->path, root, is_mismatch, &l))
+        return VERDICT_YES;
+    return l.has_hidden_value || (root == NULL && v->headers.n > 0) ? VERDICT_MAYBE : VERDICT_NO;
+}
+
+/* Content that is not JSON has no values, but neither does it prove the absence of one. Only a parse tells
+ * that for certain, and only a negated term depends on it. */
+static enum verdict ask_payload(const struct filter_term *t, const struct message_view *v,
+                                struct message_reader *r) {
+    if (!t->is_negated && r->content.count == 0 && r->source.p != NULL &&
+        term_excludes(t, r->source, r))
+        return VERDICT_NO;
+    struct lookup l = {.term = t, .is_masked = v->is_masked};
+    const struct layers *c = reader_content(r);
+    for (size_t i = 0; i < c->count; i++)
+        if (!path_each(t->path, c->layers[i].root, is_mismatch, &l))
+            return VERDICT_YES;
+    const bool is_opaque = content_last(c)->root == NULL && content_last(c)->text.n > 0;
+    return l.has_hidden_value || (is_opaque && !l.has_value) ? VERDICT_MAYBE : VERDICT_NO;
+}
+
+enum verdict term_ask_message(const struct filter_term *t, const struct message_view *v,
+                              struct message_reader *r) {
+    char trace[TRACE_ID_SIZE];
+    switch ((int)t->word) {
+    case WORD_ENQUEUED:
+        return known(term_matches_number(t, v->created_at));
+    case WORD_MESSAGE:
+        return ask_string(t, v, v->error);
+    case WORD_KEY:
+        return ask_string(t, v, v->key);
+    case WORD_WORKER:
+        return known(term_matches_text(t, v->worker));
+    case WORD_TRACE:
+        return known(trace_id_of(v->headers, trace) && term_matches_text(t, span_str(trace)));
+    case WORD_PUBLISH_ID:
+        return known(
+            term_matches_number(t, (int64_t)(v->publish_id ? v->publish_id : message_first_id(v))));
+    case WORD_MESSAGE_ID:
+        return known(sender_id_matches(t, v));
+    case WORD_TEXT:
+        return ask_text(t, v, r);
+    case WORD_CORRELATION_ID:
+        return known(property_matches(t, v, STANDARD_CORRELATION_ID));
+    case WORD_CONTENT_TYPE:
+        return known(property_matches(t, v, STANDARD_CONTENT_TYPE));
+    case WORD_TOPIC:
+    case WORD_PARTITION:
+    case WORD_OFFSET:
+    case WORD_CONSUMER:
+    case WORD_DUPLICATE:
+    case WORD_TIMESTAMP:
+        return known(origin_matches(t, v));
+    case WORD_HEADER:
+        return ask_header(t, v, r);
+    case WORD_PAYLOAD:
+        return ask_payload(t, v, r);
+    default:
+        assert(false && "not a word of letters");
+    }
+    return VERDICT_NO;
+}

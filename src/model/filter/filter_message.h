@@ -1,0 +1,10 @@
+/* Evaluates the terms that need a message's stored parts: the words from WORD_ENQUEUED to WORD_PAYLOAD. Pure
+ * functions; any thread. */
+#pragma once
+
+#include "model/content/reader.h"
+#include "model/filter/filter.h"
+
+/* `r` was opened on `m`. */
+enum verdict term_ask_message(const struct filter_term *t, const struct message_view *m,
+                              struct message_reader *r);

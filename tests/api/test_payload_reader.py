@@ -1,0 +1,191 @@
+"""Masks, filters, search, `group_by` and the display read a payload in the same way (docs/payloads.md)."""
+import base64
+import gzip
+import json
+import unicodedata
+import zlib
+
+import pytest
+
+SECRET, HIDDEN = "DE02120300000000202051", "[masked]"
+ORDER = {"order": 61000, "name": "José Müller", "iban": SECRET, "items": [{"sku": "A-1"}, {"sku": "B-2"}]}
+OPTIONS = {"callbacks": None, "errbacks": None, "chain": None, "chord": None}
+
+
+def dumps(value):
+    return json.dumps(value).encode()
+
+
+def sns(data):
+    return dumps({"Type": "Notification", "TopicArn": "arn:aws:sns:us-east-1:0:orders", "Message": data.decode()})
+
+
+def celery(data):
+    return dumps([[], json.loads(data), OPTIONS])
+
+
+def celery_on_sqs(data, compress=lambda body: body):
+    envelope = {"body": base64.b64encode(compress(celery(data))).decode(), "properties": {"body_encoding": "base64"},
+                "headers": {"task": "refund", "argsrepr": "()", "kwargsrepr": repr(json.loads(data))}}
+    return base64.b64encode(dumps(envelope))
+
+
+WRAPPED = {
+    "plain": (lambda data: data, None),
+    "celery": (celery, None),
+    "gzip": (gzip.compress, ["gzip"]),
+    "zlib": (zlib.compress, ["zlib"]),
+    "base64 lines": (base64.encodebytes, ["base64"]),
+    "sns": (sns, ["sns"]),
+    "sns of gzip": (lambda data: sns(base64.b64encode(gzip.compress(data))), ["sns", "base64", "gzip"]),
+    "celery on sqs": (celery_on_sqs, ["base64", "celery", "base64"]),
+    "compressed celery": (lambda data: celery_on_sqs(data, zlib.compress), ["base64", "celery", "base64", "zlib"]),
+}
+
+
+def send(client, queue, data, **members):
+    return client.post(f"{queue.path}/messages", {"payload_base64": base64.b64encode(data).decode(), **members}).json
+
+
+def die(client, queue, data, **members):
+    send(client, queue, data, **members)
+    return queue.fail(queue.claim(), permanent=True)
+
+
+def verdict(queue, term):
+    """True or False for the queue's only message; None if neither the term nor its negation selects it."""
+    found = [len(queue.list(q=text)) for text in (term, f"-{term}")]
+    return {(1, 0): True, (0, 1): False, (0, 0): None}[tuple(found)]
+
+
+@pytest.mark.parametrize("kind", WRAPPED)
+def test_every_feature_reads_through_a_wrapper(client, queue, kind):
+    wrap, wrappers = WRAPPED[kind]
+    queue.put(group_by="payload.items.sku")
+    letter = die(client, queue, wrap(dumps(ORDER)))
+    path = f"{queue.path}/messages/{letter['id']}"
+    assert client.get(f"/groups/{letter['death']['group']}").json["title"] == "payload.items.sku=A-1"
+    assert client.get(path).json.get("decoded", {}).get("wrappers") == wrappers
+    for term, expected in [("payload.order:61000", True), ("payload.order:>61000", False), ("payload.items.sku:B-2", True),
+                           ("payload.name:*Müller", True), ("payload.name:Meier", False), ("text:müller", True), ("text:Meier", False)]:
+        assert verdict(queue, term) is expected, term
+
+    queue.put(mask=["payload.iban"])
+    shown = client.get(path)
+    assert shown.json["masked"] and SECRET.encode() not in shown.body and b"61000" in shown.body
+    assert client.get(f"{path}/payload").body in (HIDDEN.encode(), shown.json["payload"].encode())
+    assert not wrappers or HIDDEN in shown.json["payload"]
+    for term, expected in [("payload.order:61000", True), ("payload.order:1", False), ("payload.iban:DE*", None), ("text:DE0212", None),
+                           ("text:müller", True)]:
+        assert verdict(queue, term) is expected, term
+
+
+@pytest.mark.parametrize("path, payload, others", [
+    ("items.sku", {"items": [{"sku": 1}, {"sku": SECRET}]}, ["items.0.sku", "sku"]),
+    ("items.*.sku", {"items": [{"sku": SECRET}]}, ["items.*.*.sku"]),
+    ('"user.email"', {"user.email": SECRET}, ['"user".email']),
+    ("user.email", {"user.email": SECRET}, ["user"]),
+    ("a.b.c", {"a": {"b.c": SECRET}}, []),
+    ("**.email", {"order": {"customers": [{"email": SECRET}]}}, ["*.email"]),
+    ("**.email", {"email": SECRET}, []),
+    ("*_no", {"card_no": SECRET}, ['"*_no"']),
+    ('"a[0]"', {"a[0]": SECRET}, []),
+    ("user[email]", {"user[email]": SECRET}, []),
+    ('"größe x"', {"größe x": SECRET}, []),
+    ('""', {"": SECRET}, []),
+    ('"a\\x0ab"', {"a\nb": SECRET}, []),
+    ("data.iban", {"data": json.dumps({"iban": SECRET})}, ["iban"]),
+    ("args.0", [[SECRET], {}, OPTIONS], ["kwargs.0"]),
+    ("kwargs.iban", [[], {"iban": SECRET}, OPTIONS], ["args.iban"]),
+    ("1.iban", [[], {"iban": SECRET}, OPTIONS], []),
+])
+@pytest.mark.parametrize("root", ["payload", "header"])
+def test_a_path_means_the_same_in_a_filter_and_in_a_mask(client, queue, root, path, payload, others):
+    if root == "header" and isinstance(payload, list):
+        path, payload, others = "list.a", {"list": [{"a": SECRET}]}, []
+    message = send(client, queue, *([dumps(payload)] if root == "payload" else [b"{}"]), **({"headers": payload} if root == "header" else {}))
+    assert verdict(queue, f"{root}.{path}:{SECRET}") is True
+    for other in others:
+        assert verdict(queue, f"{root}.{other}:{SECRET}") is False, other
+    queue.put(mask=[f"{root}.{path}"])
+    assert SECRET.encode() not in client.get(f"/messages/{message['id']}").body
+    assert verdict(queue, f"{root}.{path}:{SECRET}") is None
+
+
+@pytest.mark.parametrize("path", ["payload.email ", "payload. email", "payload.email\u00a0", "payload.items[*].card", "payload.items[].card",
+                                  "payload.'a'", "payload.“a”", "payload.a,payload.b", "payload.a..b", "header.a\n", 'header."a', "body.a"])
+def test_a_path_that_cannot_work_is_refused(queue, path):
+    for member, value in (("mask", [path]), ("group_by", path)):
+        assert queue.put(**{member: value}, expect=422)["errors"][0]["field"] == member
+
+
+def test_a_filter_refuses_brackets(client):
+    assert "items.0.sku" in client.get("/dead?q=-payload.items%5B0%5D.sku:A").json["errors"][0]["message"]
+
+
+def test_celery_repeats_arguments_in_headers_and_later_tasks(client, queue):
+    queue.put(mask=["payload.kwargs.iban"])
+    chain = [{"task": "notify", "args": [], "kwargs": {"iban": SECRET, "tone": "polite"}}]
+    message = send(client, queue, dumps([[], {"iban": SECRET}, {**OPTIONS, "chain": chain}]),
+                   headers={"task": "refund", "kwargsrepr": repr({"iban": SECRET[:9] + "..."})})
+    shown = client.get(f"/messages/{message['id']}").json
+    assert shown["headers"] == {"task": "refund", "kwargsrepr": HIDDEN}
+    assert SECRET not in shown["payload"] and "polite" in shown["payload"]
+
+
+def test_paths_into_an_envelope_keep_their_meaning(client, queue):
+    message = send(client, queue, sns(dumps(ORDER)))
+    for term in ("payload.Type:Notification", "payload.Message:*61000*", "payload.Message.order:61000"):
+        assert verdict(queue, term) is True, term
+    for entry in ("payload.Message", "payload.Message.iban", "payload.**.iban", "payload"):
+        queue.put(mask=[entry])
+        assert SECRET.encode() not in client.get(f"/messages/{message['id']}").body, entry
+        assert verdict(queue, f"payload.iban:{SECRET}") is None, entry
+
+
+@pytest.mark.parametrize("data, error", [(gzip.compress(dumps(ORDER))[:-9], "damaged"),
+                                         (gzip.compress(dumps(ORDER) + b" " * 5_000_000), "exceeds 4 MiB"),
+                                         (sns(dumps(ORDER)[:-1]), None)], ids=["damaged", "large", "truncated"])
+def test_unreadable_content_is_unjudged_and_hidden_whole(client, queue, data, error):
+    path = f"/messages/{send(client, queue, data)['id']}"
+    decoded = client.get(path).json["decoded"]
+    assert error in decoded["error"] if error else decoded["format"] == "text"
+    assert verdict(queue, "payload.order:61000") is None
+    assert verdict(queue, "text:61000") is (None if error else True)
+    queue.put(mask=["payload.other"])
+    assert HIDDEN in client.get(path).json["payload"] and SECRET.encode() not in client.get(path).body
+
+
+@pytest.mark.parametrize("payload, text", [
+    (json.dumps({"a": "Müller"}), "MÜLLER"),
+    (json.dumps({"a": json.dumps({"b": "Müller"})}), "müller"),
+    (json.dumps({"a": "Müller 🎉"})[:-2], "müller 🎉"),
+    (r'{"url":"https:\/\/shop.example\/orders\/17"}', "shop.example/orders/17"),
+    (r'{"company":"Smith \u0026 Sons"}', "Smith & Sons"),
+    (r'{"a":"M\u00fcller"}', "u00fc"),
+    ("Иван", "иван"),
+    ("ΟΔΟΣ", "οδος"),
+    ("HAUPTSTRASSE", "hauptstraße"),
+    (unicodedata.normalize("NFD", "Müller"), "Müller"),
+    ("a" * 9000 + "b" + "a" * 900, "A" * 900 + "b" + "A" * 900),
+], ids=lambda value: ascii(value)[:20])
+def test_text_search(client, queue, payload, text):
+    queue.enqueue(payload)
+    assert verdict(queue, f'text:"{text}"') is True
+    assert verdict(queue, f'text:"{text}q"') is False
+
+
+def test_text_search_covers_the_stack_trace(client, queue):
+    queue.enqueue("{}")
+    queue.fail(queue.claim(), permanent=True, detail='File "billing.py", line 3, in charge_card')
+    assert [len(queue.letters(q=text)) for text in ("text:charge_card", "-text:charge_card", "text:refund")] == [1, 0, 0]
+
+
+@pytest.mark.parametrize("payload, term", [
+    ('{"n": 6.1e4}', "n:61000"), ('{"n" :\n61000.0}', "n:61000"), ('{"n": [1, 61000]}', "n:>60000"), ('{"n": "61000"}', "n:61000"),
+    ('{"\\u006e": 5}', "n:5"), ('{"n": 1e3}', "n:1000*"), ('{"a": "\\u0041-1"}', "a:A-1"), ('{"a": "{\\"n\\": 5}"}', "a.n:4..6"),
+    ('[[5], {}, null]', "args:5"), ('[5]', "0:5"), ('{"a.n": -5}', "a.n:<0"), ('{"a": ""}', 'a:""'), ('{"a": true}', "a:t*"),
+])
+def test_the_literal_test_rejects_no_match(client, queue, payload, term):
+    queue.enqueue(payload)
+    assert verdict(queue, f"payload.{term}") is True
