@@ -3,7 +3,7 @@
 
 #include "base/json_merge.h"
 #include "servicebus/entities.h"
-#include "wire/amqp1/stored.h"
+#include "wire/amqp1/values.h"
 #include "wire/amqp1/writer.h"
 
 /* Descriptors. Those of filters have one digit less. */
@@ -41,18 +41,14 @@ static struct sb_change change_of(const struct sb_request *r, struct sb_reply *r
 /* -- adding and removing --------------------------------------------------------------------- */
 
 static bool add_property(const struct amqp1_value *v, struct buf *out) {
-    struct buf encoded;
-    buf_init(&encoded, SIZE_MAX);
-    (void)amqp1_value_to_model(v, &encoded);
-    struct span rest = buf_span(&encoded);
-    struct value value;
-    bool is_valid = value_next(&rest, &value) && value.type < VALUE_BINARY;
-    if (is_valid && v->type == AMQP1_TIMESTAMP)
-        buf_printf(out, "{\"timestamp_ms\":%lld}", (long long)value.integer * 1000);
-    else if (is_valid)
-        value_to_json(&value, out);
-    buf_release(&encoded);
-    return is_valid;
+    struct amqp1_scalar s;
+    if (!amqp1_scalar_read(v, &s) || s.value.type == VALUE_BINARY)
+        return false;
+    if (s.value.type == VALUE_TIMESTAMP)
+        buf_printf(out, "{\"timestamp_ms\":%lld}", (long long)s.time_ms);
+    else
+        amqp1_scalar_to_json(&s, out);
+    return true;
 }
 
 static bool read_correlation(const struct amqp1_value *filter, struct routing_rule *rule,

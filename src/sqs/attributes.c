@@ -1,41 +1,8 @@
 #include "sqs/attributes.h"
 
-#include "base/number.h"
 #include "wire/sqs/md5.h"
 
-enum { DIGITS_MAX = 38 };
-
 /* -- what is sent ------------------------------------------------------------------------------ */
-
-/* "-1.5e3": at most 38 digits, from 1e-128 to 1e126. */
-static bool is_number(struct span s) {
-    int digits = 0, whole = -1,
-        first = -1; /* digits before the point, and before the first that is not 0 */
-    size_t i = s.n > 0 && (s.p[0] == '-' || s.p[0] == '+');
-    for (; i < s.n && digits <= DIGITS_MAX; i++) {
-        if (s.p[i] == '.' && whole < 0) {
-            whole = digits;
-        } else if (s.p[i] >= '0' && s.p[i] <= '9') {
-            first = first < 0 && s.p[i] != '0' ? digits : first;
-            digits++;
-        } else {
-            break;
-        }
-    }
-    uint64_t exponent = 0;
-    bool is_small = false;
-    if (i < s.n && (s.p[i] | 0x20) == 'e') {
-        i++;
-        is_small = i < s.n && s.p[i] == '-';
-        i += i < s.n && (s.p[i] == '-' || s.p[i] == '+');
-        if (!number_parse(span_of(s.p + i, s.n - i), 1000, &exponent))
-            return false;
-        i = s.n;
-    }
-    int magnitude = (whole < 0 ? digits : whole) - 1 - first + (is_small ? -1 : 1) * (int)exponent;
-    return i == s.n && digits > 0 && digits <= DIGITS_MAX &&
-           (first < 0 || (magnitude >= -128 && magnitude <= 126));
-}
 
 static bool read_value(struct call *c, const struct json *v, struct span name, struct span type,
                        struct attributes *a) {
@@ -58,7 +25,7 @@ static bool read_value(struct call *c, const struct json *v, struct span name, s
         return call_fail(c, FAULT_SERIALIZATION, "%s", "A BinaryValue is not in base64.");
     if (!is_binary && !text_is_plain(text))
         return call_fail(c, FAULT_INVALID_MESSAGE_CONTENTS, NULL);
-    if (attribute_type_is(type, "Number") && !is_number(text))
+    if (attribute_type_is(type, "Number") && !attribute_is_number(text))
         return call_fail(c, FAULT_INVALID_PARAMETER,
                          "Can't cast the value of message (user) attribute '%.*s' to a number.",
                          SPAN_ARGS(name));

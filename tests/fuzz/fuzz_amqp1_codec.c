@@ -2,8 +2,11 @@
  * read again, and a second round through the writer or the message model changes nothing. */
 #include "model/metadata/envelope.h"
 #include "model/metadata/properties.h"
+#include "model/metadata/value.h"
 #include "wire/amqp1/convert.h"
+#include "wire/amqp1/decimal.h"
 #include "wire/amqp1/frame.h"
+#include "wire/amqp1/native.h"
 #include "wire/amqp1/sas.h"
 
 #include <assert.h>
@@ -34,6 +37,50 @@ static void check_envelope(struct span packed) {
     assert(is_valid);
 }
 
+static void check_json(struct span text, struct json *(*parse)(struct span, struct json_error *)) {
+    struct json_error error;
+    struct json *v = parse(text, &error);
+    assert(v != NULL);
+    json_free(v);
+}
+
+/* The JSON views are valid, and the native part stays valid if an edit gives each header the value of the previous one. */
+static void check_views(const struct message_new *stored) {
+    struct buf body = {.max = SIZE_MAX}, edited = body, list = body, native = body;
+    if (native_body_to_json(stored->envelope, stored->payload, &body))
+        check_json(buf_span(&body), json_parse_foreign);
+    if (stored->headers.n > 0)
+        check_json(stored->headers, json_parse);
+    struct envelope v;
+    struct properties p;
+    if (envelope_unpack(stored->envelope, &v) == OK && properties_read(v.properties, &p)) {
+        struct typed_header h, previous = {0};
+        for (struct span rest = p.headers; typed_header_next(&rest, &h); previous = h)
+            typed_header_encode(&(struct typed_header){h.name, previous.value}, &edited);
+        const struct native_header_change change = {p.headers, buf_span(&edited), NULL};
+        native_change_headers(v.native, &change, &list, &native);
+        struct amqp1_message m;
+        assert(properties_headers_check(buf_span(&list)));
+        assert(native.n == 0 || amqp1_message_read(span_of(native.p + 1, native.n - 1), &m));
+    }
+    buf_release(&body);
+    buf_release(&edited);
+    buf_release(&list);
+    buf_release(&native);
+}
+
+/* The text of a finite decimal encodes to a decimal with the same text. */
+static void check_decimal(struct span in, size_t width) {
+    char once[AMQP1_DECIMAL_TEXT_SIZE], twice[AMQP1_DECIMAL_TEXT_SIZE];
+    struct buf encoded = {.max = SIZE_MAX};
+    if (in.n < width || (in.p[0] & 0x78) == 0x78)
+        return;
+    struct span text = amqp1_decimal_format(span_of(in.p, width), once);
+    bool fits = amqp1_decimal_encode(text, width, &encoded);
+    assert(fits && span_equal(text, amqp1_decimal_format(buf_span(&encoded), twice)));
+    buf_release(&encoded);
+}
+
 /* Stores the message, changes its properties to its annotations, and delivers it. False if it is refused. */
 static bool round_trip(const struct amqp1_message *m, struct buf *out) {
     struct amqp1_converter storing, changing, delivering;
@@ -49,6 +96,7 @@ static bool round_trip(const struct amqp1_message *m, struct buf *out) {
                                     .key = stored.key,
                                     .envelope = stored.envelope};
         check_envelope(view.envelope);
+        check_views(&stored);
         if (amqp1_change_properties(&changing, &view, &m->annotations, NULL, &headers, &envelope) ==
             NULL) {
             check_envelope(envelope);
@@ -80,6 +128,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct sas_token token;
     check_frames(span_of(data, size));
     check_message(span_of(data, size));
+    for (size_t width = 4; width <= 16; width *= 2)
+        check_decimal(span_of(data, size), width);
     assert(!sas_token_read(span_of(data, size), &token) || token.expires_at >= 0);
     return 0;
 }

@@ -1,8 +1,11 @@
 /* The AMQP 1.0 codec, against encodings worked out from the standard. */
 #include "check.h"
 
+#include "wire/amqp1/convert.h"
+#include "wire/amqp1/decimal.h"
 #include "wire/amqp1/frame.h"
 #include "wire/amqp1/message.h"
+#include "wire/amqp1/native.h"
 #include "wire/amqp1/sas.h"
 #include "wire/amqp1/writer.h"
 
@@ -117,6 +120,92 @@ static void sections(void) {
     CHECK(!amqp1_message_read(BYTES("\0\x53\x75\xa1\0"), &m));
 }
 
+static void decimals_keep_their_digits(void) {
+    const struct {
+        struct span bytes;
+        const char *text;
+        bool is_canonical;
+    } cases[] = {
+        {BYTES("\x32\x80\0\1"), "1", true},
+        {BYTES("\xb1\x80\x02\xee"), "-7.50", true},
+        {BYTES("\x77\xf8\x96\x7f"), "9999999e90", true},
+        {BYTES("\0\0\0\1"), "1e-101", true},
+        {BYTES("\x31\x60\0\0\0\0\0\5"), "0.005", true},
+        {BYTES("\x77\xfb\x86\xf2\x6f\xc0\xff\xff"), "9999999999999999e369", true},
+        {BYTES("\x5f\xff\xed\x09\xbe\xad\x87\xc0\x37\x8d\x8e\x63\xff\xff\xff\xff"),
+         "9999999999999999999999999999999999e6111", true},
+        {BYTES("\x34\0\0\7"), "7000", false},
+        {BYTES("\x6c\xbf\xff\xff"), "0", false}, /* eight digits */
+        {BYTES("\xf8\0\0\0"), "-Infinity", false},
+        {BYTES("\x7e\0\0\0"), "NaN", false},
+    };
+    struct buf out = {.max = SIZE_MAX};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        char memory[AMQP1_DECIMAL_TEXT_SIZE];
+        struct span text = amqp1_decimal_format(cases[i].bytes, memory);
+        CHECK(span_equal_str(text, cases[i].text));
+        buf_clear(&out);
+        if (cases[i].is_canonical)
+            CHECK(amqp1_decimal_encode(text, cases[i].bytes.n, &out) &&
+                  span_equal(buf_span(&out), cases[i].bytes));
+    }
+    CHECK(amqp1_decimal_encode(span_str("1234567000.0"), 4, &out));
+    CHECK(!amqp1_decimal_encode(span_str("12345678"), 4, &out));
+    CHECK(!amqp1_decimal_encode(span_str("1e-102"), 4, &out));
+    buf_release(&out);
+}
+
+/* `json` is NULL if the body must not be decoded. A non-empty `edited` replaces the payload. */
+static bool has_json(struct span sections, struct span edited, const char *json) {
+    struct amqp1_converter c;
+    struct amqp1_message m;
+    struct message_new stored;
+    struct span id;
+    struct buf out = {.max = SIZE_MAX};
+    amqp1_converter_init(&c);
+    bool is_expected =
+        amqp1_message_read(sections, &m) && amqp1_to_model(&c, &m, &stored, &id) == NULL &&
+        native_body_to_json(stored.envelope, edited.n > 0 ? edited : stored.payload, &out) ==
+            (json != NULL) &&
+        span_equal(buf_span(&out), span_str(json));
+    buf_release(&out);
+    amqp1_converter_release(&c);
+    return is_expected;
+}
+
+static void bodies_as_json(void) {
+    const struct {
+        struct span sections;
+        const char *json;
+    } cases[] = {
+        {BYTES("\0\x53\x77\xc1\x0e\4\xa3\1k\x74\xb1\x80\x02\xee\x54\7\xa0\1\xff"),
+         "{\"k\":-7.50,\"7\":{\"base64\":\"/w==\"}}"},
+        {BYTES("\0\x53\x77\xc1\5\2\xa1\1\0\x45"), "{\"\xef\xbf\xbd\":[]}"},
+        {BYTES("\0\x53\x77\xc0\x0a\1\x80\xff\xff\xff\xff\xff\xff\xff\xff"),
+         "[18446744073709551615]"},
+        {BYTES("\0\x53\x77\x83\0\0\0\0\0\0\3\xe9"), "1.001"},
+        {BYTES("\0\x53\x77\0\x53\1\xe0\4\2\x50\1\2"), "[1,2]"},
+        {BYTES("\0\x53\x76\xc0\2\1\x41\0\x53\x76\x45\0\x53\x76\xc0\2\1\x40"), "[true,null]"},
+        {BYTES("\0\x53\x77\xa1\2{}"), NULL},             /* a string is the payload itself */
+        {BYTES("\0\x53\x75\xa0\4\0\x53\x77\x41"), NULL}, /* data that looks like a body */
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
+        CHECK(has_json(cases[i].sections, span_str(""), cases[i].json));
+    CHECK(has_json(cases[0].sections, span_str("{}"), NULL));
+}
+
+static void the_json_of_a_body_is_bounded(void) {
+    struct buf body = {.max = SIZE_MAX};
+    amqp1_put_descriptor(&body, AMQP1_VALUE);
+    size_t mark = amqp1_begin_list(&body);
+    uint32_t count = NATIVE_BODY_JSON_BYTES_MAX / (16 * strlen("false,"));
+    for (uint32_t i = 0; i < count; i++)
+        buf_add_span(&body, BYTES("\xe0\2\x10\x42")); /* 16 times false */
+    amqp1_end_counted(&body, mark, count);
+    CHECK(has_json(buf_span(&body), span_str(""), NULL));
+    buf_release(&body);
+}
+
 static void shared_access_signatures(void) {
     struct sas_token t;
     CHECK(
@@ -135,6 +224,9 @@ int main(void) {
     RUN(depth_is_bounded);
     RUN(a_frame_has_defaults_and_is_written_in_full);
     RUN(sections);
+    RUN(decimals_keep_their_digits);
+    RUN(bodies_as_json);
+    RUN(the_json_of_a_body_is_bounded);
     RUN(shared_access_signatures);
     return check_done();
 }

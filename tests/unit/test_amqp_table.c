@@ -55,7 +55,7 @@ static void test_every_letter_becomes_json(void) {
     IS_JSON("\1ad\x3f\xf8\0\0\0\0\0\0", "{\"a\":1.5}");
     IS_JSON("\1af\x3f\xc0\0\0", "{\"a\":1.5}");
     IS_JSON("\1ad\x7f\xf8\0\0\0\0\0\0", "{\"a\":null}");
-    IS_JSON("\1aD\2\0\0\1\0", "{\"a\":256e-2}");
+    IS_JSON("\1aD\2\0\0\1\0", "{\"a\":2.56}");
     IS_JSON("\1aV", "{\"a\":null}");
     IS_JSON("\1aS\0\0\0\2h\"", "{\"a\":\"h\\\"\"}");
     IS_JSON("\1aS\0\0\0\1\xff", "{\"a\":{\"base64\":\"/w==\"}}");

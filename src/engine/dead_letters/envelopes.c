@@ -1,8 +1,7 @@
 #include "engine/dead_letters/envelopes.h"
 
-#include "model/metadata/metadata.h"
 #include "model/metadata/properties.h"
-#include "model/metadata/value.h"
+#include "wire/amqp1/native.h"
 
 #include <assert.h>
 #include <string.h>
@@ -21,12 +20,37 @@ static void pack_anew(struct engine *e, const struct envelope *v, struct record_
 struct span message_headers(struct engine *e, const struct record_message *m) {
     if (m->headers.n > 0 || m->provenance.n == 0)
         return m->headers;
-    struct span list = metadata_unpack(m->envelope).headers;
+    struct envelope v;
+    struct properties p;
     buf_clear(&e->headers);
-    if (list.n > 0 && list.n <= LIMIT_HEADERS_OF_AMQP)
-        headers_to_json(list, NULL, &e->headers);
+    if (envelope_unpack(m->envelope, &v) == OK && properties_read(v.properties, &p) &&
+        p.headers.n > 0 && p.headers.n <= LIMIT_HEADERS_OF_AMQP)
+        native_headers_to_json(p.headers, v.native, &e->headers);
     return e->headers.n > 0 && e->headers.n <= LIMIT_HEADERS_OF_AMQP ? buf_span(&e->headers)
                                                                      : m->headers;
+}
+
+/* Packs the envelope with the changed property list, after its native part has followed the change. */
+static void pack_changed(struct engine *e, struct envelope *v, struct span changed,
+                         struct span headers, struct record_message *m) {
+    struct properties before, after;
+    bool is_valid = properties_read(v->properties, &before) && properties_read(changed, &after);
+    assert(is_valid);
+    struct json_error error;
+    struct json *view = v->native.n > 0 ? json_parse(headers, &error) : NULL;
+    struct buf list = {.max = SIZE_MAX}, native = list, properties = list;
+    native_change_headers(v->native,
+                          &(struct native_header_change){before.headers, after.headers, view},
+                          &list, &native);
+    after.headers = buf_span(&list);
+    properties_write(&after, &properties);
+    v->properties = buf_span(&properties);
+    v->native = buf_span(&native);
+    pack_anew(e, v, m);
+    buf_release(&properties);
+    buf_release(&native);
+    buf_release(&list);
+    json_free(view);
 }
 
 void change_headers(struct engine *e, struct record_message *m, struct span headers) {
@@ -37,8 +61,7 @@ void change_headers(struct engine *e, struct record_message *m, struct span head
         struct buf properties;
         buf_init(&properties, SIZE_MAX);
         properties_change_headers(v.properties, m->headers, headers, &properties);
-        v.properties = buf_span(&properties);
-        pack_anew(e, &v, m);
+        pack_changed(e, &v, buf_span(&properties), headers, m);
         buf_release(&properties);
     }
     m->headers = headers;

@@ -7,7 +7,8 @@
  * converted, and valid until the next call. */
 struct span message_headers(struct engine *e, const struct record_message *m);
 /* A copy gets other headers (a JSON object as text, or empty): in its properties, too, where all else
- * stays as the client wrote it. */
+ * stays as the client wrote it. A changed header keeps its type if the value fits it, and its old value is dropped from the
+ * native part. */
 void change_headers(struct engine *e, struct record_message *m, struct span headers);
 /* Replaces the payload of a copy, which is then no longer null. */
 void change_payload(struct engine *e, struct record_message *m, struct span payload);

@@ -51,16 +51,30 @@ static struct value number_value(enum value_type type, int64_t n, bool is_set) {
     return (struct value){.type = is_set ? type : VALUE_NULL, .integer = is_set ? n : 0};
 }
 
+static void read_headers(const struct message_new *m, const struct properties *p,
+                         struct span native, struct buf *memory, struct message_fields *ret) {
+    bool has_list = p->has & PROPERTY_HEADERS || m->headers.n == 0;
+    buf_clear(memory);
+    struct span list = has_list ? p->headers : header_list_from_json(m->headers, memory);
+    struct buf operands = {.max = SIZE_MAX};
+    native_headers_to_operands(list, native, &operands);
+    message_add_sqs_numbers(list, &operands);
+    size_t operands_at = memory->n;
+    buf_add_span(memory, buf_span(&operands));
+    ret->headers = has_list ? list : span_of(memory->p, operands_at);
+    if (operands.n > 0)
+        ret->operands = span_of(memory->p + operands_at, operands.n);
+    buf_release(&operands);
+}
+
 void rule_message_read(const struct message_new *m, const struct envelope *v, int64_t now,
                        struct buf *memory, struct message_fields *ret) {
     struct properties p = properties_of(v);
     const struct amqp1_message native = amqp1_native_read(v->native);
     struct amqp1_value sent[AMQP1_PROPERTY_FIELDS];
     amqp1_list_fields(&native.properties, sent, AMQP1_PROPERTY_FIELDS);
-    bool has_list = p.has & PROPERTY_HEADERS || m->headers.n == 0;
-    *ret = (struct message_fields){.headers = has_list ? p.headers
-                                                       : header_list_from_json(m->headers, memory),
-                                   .seed = (uint64_t)now};
+    *ret = (struct message_fields){.seed = (uint64_t)now};
+    read_headers(m, &p, v->native, memory, ret);
     struct value *fields = ret->fields;
     for (size_t i = 0; i < FIELD_TEXT_COUNT; i++)
         fields[i] = text_value(p.has & places[i].flag ? *property_of(&p, i)
@@ -79,12 +93,18 @@ void rule_message_read(const struct message_new *m, const struct envelope *v, in
 
 /* -- changing ---------------------------------------------------------------------------------- */
 
-/* Appends the envelope with the changed fields. False if it is too large. */
-static bool pack(const struct envelope *original, const struct message_fields *before,
-                 const struct message_fields *after, struct buf *out) {
+/* Appends the envelope with the changed fields, and then its JSON headers. Returns where those start, or 0 if the
+ * envelope is too large. */
+static size_t pack(const struct envelope *original, const struct message_fields *before,
+                   const struct message_fields *after, struct buf *out) {
+    struct buf list = {.max = SIZE_MAX}, native = list;
+    native_change_headers(
+        original->native,
+        &(struct native_header_change){.before = before->headers, .after = after->headers}, &list,
+        &native);
     struct properties p = properties_of(original);
     p.has |= PROPERTY_HEADERS;
-    p.headers = after->headers;
+    p.headers = buf_span(&list);
     const struct span *changes[AMQP1_PROPERTY_FIELDS] = {0};
     static const struct span cleared;
     bool changes_native = false;
@@ -103,17 +123,22 @@ static bool pack(const struct envelope *original, const struct message_fields *b
     properties_write(&p, &parts);
     size_t native_at = parts.n;
     if (changes_native)
-        amqp1_native_change(original->native, changes, &parts);
+        amqp1_native_change(buf_span(&native), changes, &parts);
     else
-        buf_add_span(&parts, original->native);
+        buf_add_span(&parts, buf_span(&native));
     struct envelope v = *original;
     v.properties = span_of(parts.p, native_at);
     v.native = span_of(parts.p + native_at, parts.n - native_at);
-    bool fits = parts.n <= LIMIT_PROPERTIES;
-    if (fits)
+    size_t headers_at = 0;
+    if (parts.n <= LIMIT_PROPERTIES) {
         envelope_pack(out, &v);
+        headers_at = out->n;
+        native_headers_to_json(p.headers, v.native, out);
+    }
     buf_release(&parts);
-    return fits;
+    buf_release(&native);
+    buf_release(&list);
+    return headers_at;
 }
 
 /* NULL if it is too large. */
@@ -122,10 +147,9 @@ static struct changed_message *build(const struct message_new *m, const struct e
                                      const struct message_fields *after) {
     struct buf texts;
     buf_init(&texts, SIZE_MAX);
-    if (!pack(v, before, after, &texts))
+    size_t headers_at = pack(v, before, after, &texts);
+    if (headers_at == 0)
         return NULL;
-    size_t headers_at = texts.n;
-    headers_to_json(after->headers, NULL, &texts);
     size_t key_at = texts.n;
     buf_add_span(&texts, after->fields[FIELD_SESSION_ID].bytes);
     struct changed_message *c = mem_alloc(sizeof *c);

@@ -2,6 +2,7 @@
 
 #include "base/be.h"
 #include "model/metadata/properties.h"
+#include "model/metadata/value.h"
 
 #include <assert.h>
 #include <float.h>
@@ -138,7 +139,10 @@ static void add_value(const struct json *v, unsigned depth, struct buf *out) {
     if (json_is(v, JSON_OBJECT) && add_bytes(v, out))
         return;
     if (depth >= PROPERTIES_DEPTH_MAX) {
-        buf_add_byte(out, 'V');
+        buf_add_byte(out, 'S');
+        size_t text = begin_long(out);
+        json_dump_exact(v, out);
+        end_long(out, text);
         return;
     }
     if (json_is(v, JSON_OBJECT)) {
@@ -183,9 +187,13 @@ struct span header_list_from_json(struct span text, struct buf *memory) {
     struct json_error error;
     struct json *object = json_parse(text, &error);
     buf_clear(memory);
-    table_wire_from_json(object, memory);
+    (void)buf_reserve(memory, 0); /* an empty list is not a missing one */
+    for (size_t i = 0; i < json_count(object); i++) {
+        table_add_name(json_name_at(object, i), memory);
+        add_value(json_member_at(object, i), 1, memory);
+    }
     json_free(object);
-    return span_of(memory->p + 4, memory->n - 4);
+    return buf_span(memory);
 }
 
 /* -- changed as JSON ------------------------------------------------------------------------- */
@@ -208,7 +216,10 @@ static const struct json *find(struct search *s, struct span name) {
     return NULL;
 }
 
+/* A number may be spelled differently, as 1.5 for 1.50, unless a double could hide a changed digit. */
 static bool is_same(const struct json *a, const struct json *b) {
+    if (json_is(a, JSON_REAL) && json_is(b, JSON_REAL) && json_real_text(a).n > DBL_DIG)
+        return span_equal(json_real_text(a), json_real_text(b));
     struct buf texts[2];
     buf_init(&texts[0], SIZE_MAX);
     buf_init(&texts[1], SIZE_MAX);
@@ -234,17 +245,38 @@ static void add_float(float v, struct buf *out) {
     be_add32(out, bits);
 }
 
+static bool add_integer_as(uint8_t letter, int64_t n, struct buf *out) {
+    unsigned bits = 8 * (unsigned)field_value_bytes(letter);
+    bool is_unsigned = strchr("Bui", letter) != NULL;
+    if (is_unsigned ? (uint64_t)n >> bits != 0 : (uint64_t)(n < 0 ? ~n : n) >> (bits - 1) != 0)
+        return false;
+    buf_add_byte(out, letter);
+    for (; bits > 0; bits -= 8)
+        buf_add_byte(out, (uint8_t)((uint64_t)n >> (bits - 8)));
+    return true;
+}
+
+static bool add_decimal(const struct json *number, struct buf *out) {
+    struct buf text;
+    struct value decimal;
+    buf_init(&text, SIZE_MAX);
+    json_dump_exact(number, &text);
+    bool fits = decimal_parse(buf_span(&text), &decimal);
+    if (fits)
+        value_encode(&decimal, out);
+    buf_release(&text);
+    return fits;
+}
+
 /* True when v could be appended under the letter that its entry had. */
 static bool add_scalar_as(uint8_t letter, const struct json *v, struct buf *out) {
     bool is_integer = json_is(v, JSON_INTEGER);
     double real = is_integer || json_is(v, JSON_REAL) ? json_number(v) : NAN;
-    if (letter == 'I' && is_integer && json_integer(v) == (int32_t)json_integer(v)) {
-        buf_add_byte(out, letter);
-        be_add32(out, (uint32_t)json_integer(v));
-    } else if (letter == 'T' && is_integer) {
-        buf_add_byte(out, letter);
-        be_add64(out, (uint64_t)json_integer(v));
-    } else if (letter == 'd' && isfinite(real)) {
+    if (is_integer && strchr("bBsuUIiLT", letter) != NULL)
+        return add_integer_as(letter, json_integer(v), out);
+    if (letter == 'D' && isfinite(real))
+        return add_decimal(v, out);
+    if (letter == 'd' && isfinite(real)) {
         add_double(real, out);
     } else if (letter == 'f' && fabs(real) <= (double)FLT_MAX) {
         add_float((float)real, out);

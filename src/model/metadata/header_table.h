@@ -25,9 +25,10 @@ void table_add_name(struct span name, struct buf *out);
 
 /* Appends an object as a table, its length before it: strings S, {"base64": "..."} x, whole numbers
  * l, others d, bool t, null V, arrays A, objects F. What is deeper than PROPERTIES_DEPTH_MAX becomes
- * V, a name of more than 255 bytes is cut. */
+ * its JSON text, a name of more than 255 bytes is cut. */
 void table_wire_from_json(const struct json *object, struct buf *out);
-/* The same for the text of a valid object, without the length. The result replaces the contents of `memory`. */
+/* The same for the text of a valid object, as a header list: without the length, and with whole top-level names.
+ * The result replaces the contents of `memory`. */
 struct span header_list_from_json(struct span text, struct buf *memory);
 
 /* Appends the table `wire` (checked, its length before it), which was shown as the object `shown`, as

@@ -30,7 +30,7 @@ union real_bits {
     uint64_t u64;
 };
 
-static struct value value_decode(const struct table_item *item) {
+struct value value_decode(const struct table_item *item) {
     const char *known = strchr(type_letters, item->letter);
     const uint8_t *p = item->value.p;
     /* All other letters are integers of various widths. */
@@ -118,7 +118,7 @@ void typed_header_encode(const struct typed_header *h, struct buf *out) {
 
 void decimal_format(const struct value *v, struct buf *out) {
     if (v->scale > DECIMAL_SCALE_MAX) {
-        value_to_json(v, out);
+        buf_printf(out, "%" PRId64 "e-%u", v->integer, v->scale);
         return;
     }
     char digits[DECIMAL_SCALE_MAX + 2];
@@ -222,10 +222,10 @@ void value_to_json(const struct value *v, struct buf *out) {
     case VALUE_INT32:
     case VALUE_INT64:
     case VALUE_TIMESTAMP:
-    case VALUE_DECIMAL:
         json_put_i64(&w, v->integer);
-        if (v->scale > 0)
-            buf_printf(out, "e-%u", v->scale);
+        break;
+    case VALUE_DECIMAL:
+        decimal_format(v, out);
         break;
     case VALUE_FLOAT:
     case VALUE_DOUBLE:

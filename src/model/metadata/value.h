@@ -39,6 +39,8 @@ struct typed_header {
 bool typed_header_next(struct span *list, struct typed_header *ret);
 bool value_next(struct span *array, struct value *ret);
 size_t headers_count(struct span list);
+struct table_item;
+struct value value_decode(const struct table_item *item);
 
 /* Append an item to a header list or array. */
 void typed_header_encode(const struct typed_header *h, struct buf *out);

@@ -27,6 +27,8 @@ enum message_field {
 /* In `fields` and in all computed values, times and durations are milliseconds. */
 struct message_fields {
     struct span headers; /* a header list */
+    /* A header list with the values that `headers` cannot express: numbers that it holds as text, and milliseconds. */
+    struct span operands;
     struct value fields[FIELD_COUNT];
     uint64_t seed; /* determines the results of newid() */
 };
@@ -36,3 +38,8 @@ int message_field_parse(struct span name);
 bool names_match(struct span a, struct span b); /* ignoring ASCII case */
 /* Ignores ASCII case, but prefers an exact match. False if there is no such header. */
 bool message_header_find(struct span headers, struct span name, struct typed_header *ret);
+/* The same, with the value that rules compute with. */
+bool message_property_find(const struct message_fields *m, struct span name,
+                           struct typed_header *ret);
+/* Appends the operands for the SQS attributes of type Number that `headers` holds as text. */
+void message_add_sqs_numbers(struct span headers, struct buf *operands);

@@ -1,6 +1,9 @@
 #include "model/predicate/operators.h"
 
+#include <inttypes.h>
 #include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
 
 struct value evaluation_fail(struct evaluation *ev, const char *error) {
     if (ev->error == NULL)
@@ -24,10 +27,11 @@ struct span evaluation_keep(struct evaluation *ev, struct buf *text) {
 double value_real(struct value number) {
     if (number.type == VALUE_FLOAT || number.type == VALUE_DOUBLE)
         return number.real;
-    double divisor = 1;
-    for (unsigned i = 0; number.type == VALUE_DECIMAL && i < number.scale; i++)
-        divisor *= 10;
-    return (double)number.integer / divisor;
+    if (number.type != VALUE_DECIMAL)
+        return (double)number.integer;
+    char text[32]; /* a division would round differently from a literal */
+    snprintf(text, sizeof text, "%" PRId64 "e-%u", number.integer, number.scale);
+    return strtod(text, NULL);
 }
 
 /* -- comparison -------------------------------------------------------------------------------- */

@@ -108,8 +108,9 @@ static struct value header_text(struct evaluation *ev, struct span name, bool ne
     const struct json *header = json_get(ev->input->headers, (const char *)name.p);
     if (header == NULL)
         return value_unknown();
-    if (json_is(header, JSON_STRING))
-        return value_string(json_string(header));
+    const struct json *binary = json_count(header) == 1 ? json_get(header, "base64") : NULL;
+    if (json_is(header, JSON_STRING) || json_is(binary, JSON_STRING))
+        return value_string(json_string(binary != NULL ? binary : header));
     if (!needs_text)
         return value_boolean(true);
     struct buf text;
@@ -146,16 +147,14 @@ static struct value evaluate_leaf(const struct predicate *p, const struct node *
 }
 
 static bool find_property(struct evaluation *ev, struct value name, struct value *ret) {
-    struct span headers = ev->input->message->headers;
+    const struct message_fields *m = ev->input->message;
     struct typed_header h;
     if (name.type != VALUE_STRING && name.type != VALUE_NULL)
         (void)evaluation_fail(ev, "the name of a property must be a string");
-    if (name.type != VALUE_STRING || !evaluation_spend(ev, headers.n / BYTES_PER_STEP) ||
-        !message_header_find(headers, name.bytes, &h))
+    if (name.type != VALUE_STRING || !evaluation_spend(ev, m->headers.n / BYTES_PER_STEP) ||
+        !message_property_find(m, name.bytes, &h))
         return false;
     *ret = h.value;
-    if (ret->type == VALUE_TIMESTAMP)
-        ret->integer = (int64_t)((uint64_t)ret->integer * 1000);
     return true;
 }
 

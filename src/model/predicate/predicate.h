@@ -15,7 +15,7 @@ enum predicate_op {
     /* Leaves, which have a text: */
     PREDICATE_STRING,
     PREDICATE_HEADER_EXISTS,
-    PREDICATE_HEADER_TEXT, /* a string header, or the JSON text of another; unknown if missing */
+    PREDICATE_HEADER_TEXT, /* a string, bytes in base64, or else JSON text; unknown if missing */
     PREDICATE_CONSTANT,    /* see predicate_add_constant */
     PREDICATE_NEW_ID,      /* a UUID as a string */
     /* With one operand: */

@@ -94,18 +94,22 @@ static void set_field(struct evaluation *ev, struct message_fields *m, int field
     m->fields[field] = v;
 }
 
+static void add_all_except(struct span list, struct span name, struct buf *out) {
+    for (struct table_item item; table_next(&list, &item);)
+        if (!names_match(item.key, name))
+            buf_add_span(out, item.whole);
+}
+
 /* Removes the headers of that name, and appends one with the value, unless that is NULL. */
 static void replace_header(struct evaluation *ev, struct message_fields *m, struct span name,
                            const struct value *value) {
     if (!evaluation_spend(ev,
                           (m->headers.n + name.n + (value ? value->bytes.n : 0)) / BYTES_PER_STEP))
         return;
-    struct buf list;
-    buf_init(&list, SIZE_MAX);
-    struct table_item item;
-    for (struct span rest = m->headers; table_next(&rest, &item);)
-        if (!names_match(item.key, name))
-            buf_add_span(&list, item.whole);
+    struct buf list = {.max = SIZE_MAX}, operands = list;
+    add_all_except(m->operands, name, &operands);
+    m->operands = evaluation_keep(ev, &operands);
+    add_all_except(m->headers, name, &list);
     if (value != NULL)
         typed_header_encode(&(struct typed_header){name, *value}, &list);
     m->headers = evaluation_keep(ev, &list);
@@ -114,7 +118,7 @@ static void replace_header(struct evaluation *ev, struct message_fields *m, stru
 static void set_header(struct evaluation *ev, struct message_fields *m, struct span name,
                        struct value v) {
     struct typed_header old = {.name = name};
-    (void)message_header_find(m->headers, name, &old);
+    (void)message_property_find(m, name, &old);
     v = convert(ev, v, old.value.type);
     if (v.type == VALUE_TIMESTAMP)
         v.integer /= 1000;

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "model/predicate/sql.h"
+#include "wire/amqp1/native.h"
 #include "wire/amqp1/writer.h"
 
 #define SQL_FILTER UINT64_C(0x1370000006)
@@ -17,7 +18,7 @@ static struct value text_value(const struct amqp1_value *v) {
 }
 
 static struct message_fields fields_of(const struct amqp1_message *m,
-                                       const struct message_new *model) {
+                                       const struct message_new *model, struct buf *operands) {
     static const enum amqp1_property places[FIELD_TEXT_COUNT] = {
         AMQP1_CORRELATION_ID,    AMQP1_MESSAGE_ID,  AMQP1_TO,
         AMQP1_REPLY_TO,          AMQP1_SUBJECT,     AMQP1_GROUP_ID,
@@ -31,6 +32,11 @@ static struct message_fields fields_of(const struct amqp1_message *m,
                    [FIELD_SIZE] = {.type = VALUE_INT64, .integer = (int64_t)model->payload.n},
                    [FIELD_DELIVERY_COUNT] = {.type = VALUE_INT64},
                    [FIELD_PARTITION_KEY] = text_value(&partition_key)}};
+    struct envelope envelope;
+    buf_clear(operands);
+    if (envelope_unpack(model->envelope, &envelope) == OK)
+        native_headers_to_operands(result.headers, envelope.native, operands);
+    result.operands = buf_span(operands);
     for (size_t i = 0; i < FIELD_TEXT_COUNT; i++) {
         const struct amqp1_value field = amqp1_list_field(&m->properties, places[i]);
         result.fields[i] = text_value(&field);
@@ -84,7 +90,7 @@ bool bus_rules_may_match(const struct amqp1_value *rules, struct bus_converter *
     if (rules->count >= RULES_MAX || !amqp1_message_read(encoded, &m) ||
         amqp1_to_model(&c->amqp, &m, &model, &id) != NULL)
         return true;
-    const struct message_fields fields = fields_of(&m, &model);
+    const struct message_fields fields = fields_of(&m, &model, &c->amqp.value);
     struct amqp1_items items = amqp1_items_of(rules);
     for (struct amqp1_value item; amqp1_next(&items, &item);) {
         const struct amqp1_value described = amqp1_map_get(&item, "rule-description"),

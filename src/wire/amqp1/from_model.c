@@ -4,6 +4,7 @@
 #include "model/metadata/envelope.h"
 #include "model/metadata/header_table.h"
 #include "model/metadata/value.h"
+#include "wire/amqp1/values.h"
 #include "wire/amqp1/writer.h"
 
 #include <assert.h>
@@ -24,73 +25,6 @@ void amqp1_stored_read(struct amqp1_converter *c, const struct message_view *m,
     if (!is_read)
         ret->sections = (struct amqp1_message){0};
     ret->is_native = is_read;
-}
-
-/* -- values ---------------------------------------------------------------------------------- */
-
-static void put_value(const struct value *v, unsigned depth, struct buf *out);
-
-static void put_container(const struct value *v, unsigned depth, struct buf *out) {
-    bool is_map = v->type == VALUE_TABLE;
-    size_t mark = is_map ? amqp1_begin_map(out) : amqp1_begin_list(out);
-    uint32_t count = 0;
-    struct typed_header h;
-    for (struct span rest = v->bytes;
-         is_map ? typed_header_next(&rest, &h) : value_next(&rest, &h.value);) {
-        if (is_map)
-            amqp1_put_string(out, h.name);
-        put_value(&h.value, depth + 1, out);
-        count += is_map ? 2 : 1;
-    }
-    amqp1_end_counted(out, mark, count);
-}
-
-static void put_decimal(const struct value *v, struct buf *out) {
-    struct buf text;
-    buf_init(&text, SIZE_MAX);
-    decimal_format(v, &text);
-    amqp1_put_string(out, buf_span(&text));
-    buf_release(&text);
-}
-
-static void put_value(const struct value *v, unsigned depth, struct buf *out) {
-    switch (depth < AMQP1_DEPTH_MAX ? v->type : VALUE_NULL) {
-    case VALUE_NULL:
-        amqp1_put_null(out);
-        break;
-    case VALUE_BOOLEAN:
-        amqp1_put_bool(out, v->integer != 0);
-        break;
-    case VALUE_INT32:
-        amqp1_put_int(out, (int32_t)v->integer);
-        break;
-    case VALUE_INT64:
-        amqp1_put_long(out, v->integer);
-        break;
-    case VALUE_FLOAT:
-        amqp1_put_float(out, (float)v->real);
-        break;
-    case VALUE_DOUBLE:
-        amqp1_put_double(out, v->real);
-        break;
-    case VALUE_DECIMAL:
-        put_decimal(v, out);
-        break;
-    case VALUE_TIMESTAMP:
-        amqp1_put_timestamp(out, (int64_t)((uint64_t)v->integer * 1000));
-        break;
-    case VALUE_STRING:
-    case VALUE_BINARY:
-        if (v->type == VALUE_STRING && span_is_utf8(v->bytes))
-            amqp1_put_string(out, v->bytes);
-        else
-            amqp1_put_binary(out, v->bytes);
-        break;
-    case VALUE_ARRAY:
-    case VALUE_TABLE:
-        put_container(v, depth, out);
-        break;
-    }
 }
 
 /* -- sections -------------------------------------------------------------------------------- */
@@ -183,23 +117,19 @@ static void put_properties(const struct message_view *m, const struct amqp1_stor
     amqp1_end_counted(out, mark, AMQP1_PROPERTY_FIELDS);
 }
 
-/* The header list is authoritative: the original value is used only if no edit has changed the header. */
-static bool put_original(struct amqp1_converter *c, const struct amqp1_stored *s,
-                         const struct table_item *item, struct buf *out) {
+/* The header list is authoritative: the original is used only while it still converts to the header. */
+static bool put_original(const struct amqp1_stored *s, const struct table_item *item,
+                         struct buf *out) {
     struct amqp1_value original;
-    if (!amqp1_map_find(&s->sections.application_properties, item->key, &original))
-        return false;
-    buf_clear(&c->value);
-    (void)amqp1_value_to_model(&original, &c->value);
-    if (c->value.p[0] != item->letter ||
-        !span_equal(span_of(c->value.p + 1, c->value.n - 1), item->value))
+    if (!amqp1_map_find(&s->sections.application_properties, item->key, &original) ||
+        amqp1_conversion_of(&original, item) == CONVERSION_NONE)
         return false;
     buf_add_span(out, original.encoded);
     return true;
 }
 
-static void put_application_properties(struct amqp1_converter *c, const struct amqp1_stored *s,
-                                       struct span additions, struct buf *out) {
+static void put_application_properties(const struct amqp1_stored *s, struct span additions,
+                                       struct buf *out) {
     const struct amqp1_value added = amqp1_decode(additions);
     struct span rest = s->properties.headers;
     if (rest.n + added.count == 0)
@@ -215,8 +145,8 @@ static void put_application_properties(struct amqp1_converter *c, const struct a
         if (omitted[i] || amqp1_map_find(&added, item.key, &replacement))
             continue;
         amqp1_put_string(out, item.key);
-        if (!put_original(c, s, &item, out) && typed_header_next(&item.whole, &h))
-            put_value(&h.value, 1, out);
+        if (!put_original(s, &item, out) && typed_header_next(&item.whole, &h))
+            amqp1_value_from_model(&h.value, 1, out);
         count += 2;
     }
     buf_add_span(out, added.bytes);
@@ -273,7 +203,7 @@ void amqp1_from_model(struct amqp1_converter *c, const struct message_view *m,
     put_map_section(AMQP1_DELIVERY_ANNOTATIONS, additions->delivery_annotations, out);
     put_annotations(&s, additions, out);
     put_properties(m, &s, additions->message_id, out);
-    put_application_properties(c, &s, additions->application_properties, out);
+    put_application_properties(&s, additions->application_properties, out);
     put_body(&s, m->payload, out);
     put_map_section(AMQP1_FOOTER, s.sections.footer.encoded, out);
 }

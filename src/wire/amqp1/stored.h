@@ -31,5 +31,3 @@ struct amqp1_stored {
 /* Uses c->list. A malformed native part, which an import can bring, is ignored. */
 void amqp1_stored_read(struct amqp1_converter *c, const struct message_view *m,
                        struct envelope *ret_envelope, struct amqp1_stored *ret);
-/* Appends a value in the encoding of model/metadata/value.h. Returns false if that loses its type. */
-bool amqp1_value_to_model(const struct amqp1_value *v, struct buf *out);

@@ -1,10 +1,11 @@
 #include "wire/amqp1/stored.h"
 
-#include "base/be.h"
 #include "base/limits.h"
 #include "model/metadata/header_table.h"
 #include "model/metadata/metadata.h"
 #include "model/metadata/value.h"
+#include "wire/amqp1/native.h"
+#include "wire/amqp1/values.h"
 #include "wire/amqp1/writer.h"
 
 #include <inttypes.h>
@@ -32,88 +33,6 @@ void amqp1_uuid_format(const uint8_t *uuid, char ret[static AMQP1_UUID_TEXT_BYTE
         *ret++ = digits[uuid[i] >> 4];
         *ret++ = digits[uuid[i] & 15];
     }
-}
-
-/* -- values ---------------------------------------------------------------------------------- */
-
-/* Map entries whose key is not a short text are left out. */
-static void container_to_model(const struct amqp1_value *v, struct buf *out) {
-    bool is_map = v->type == AMQP1_MAP;
-    value_encode(&(struct value){.type = is_map ? VALUE_TABLE : VALUE_ARRAY}, out);
-    size_t start = out->n;
-    struct amqp1_items items = amqp1_items_of(v);
-    struct amqp1_value key, item;
-    while (is_map ? amqp1_next_entry(&items, &key, &item) : amqp1_next(&items, &item)) {
-        if (is_map && (!amqp1_is_text(&key) || key.bytes.n > NESTED_NAME_MAX))
-            continue;
-        if (is_map)
-            table_add_name(key.bytes, out);
-        (void)amqp1_value_to_model(&item, out);
-    }
-    be_put32(out->p + start - 4, (uint32_t)(out->n - start));
-}
-
-static double real_of(const struct amqp1_value *v) {
-    const union {
-        uint32_t bits;
-        float value;
-    } narrow = {.bits = (uint32_t)v->number};
-    const union {
-        uint64_t bits;
-        double value;
-    } wide = {.bits = v->number};
-    return v->type == AMQP1_FLOAT ? (double)narrow.value : wide.value;
-}
-
-bool amqp1_value_to_model(const struct amqp1_value *v, struct buf *out) {
-    static const struct {
-        enum value_type type;
-        bool is_exact;
-    } mappings[] = {
-        [AMQP1_NULL] = {VALUE_NULL, true},
-        [AMQP1_BOOLEAN] = {VALUE_BOOLEAN, true},
-        [AMQP1_UBYTE] = {VALUE_INT32, false},
-        [AMQP1_USHORT] = {VALUE_INT32, false},
-        [AMQP1_UINT] = {VALUE_INT64, false},
-        [AMQP1_ULONG] = {VALUE_INT64, false},
-        [AMQP1_BYTE] = {VALUE_INT32, false},
-        [AMQP1_SHORT] = {VALUE_INT32, false},
-        [AMQP1_INT] = {VALUE_INT32, true},
-        [AMQP1_LONG] = {VALUE_INT64, true},
-        [AMQP1_FLOAT] = {VALUE_FLOAT, true},
-        [AMQP1_DOUBLE] = {VALUE_DOUBLE, true},
-        [AMQP1_DECIMAL] = {VALUE_BINARY, false},
-        [AMQP1_CHAR] = {VALUE_INT32, false},
-        [AMQP1_TIMESTAMP] = {VALUE_TIMESTAMP, false},
-        [AMQP1_UUID] = {VALUE_STRING, false},
-        [AMQP1_BINARY] = {VALUE_BINARY, true},
-        [AMQP1_STRING] = {VALUE_STRING, true},
-        [AMQP1_SYMBOL] = {VALUE_STRING, false},
-    };
-    if (v->type == AMQP1_DESCRIBED) {
-        const struct amqp1_value inner = amqp1_unwrap(v);
-        (void)amqp1_value_to_model(&inner, out);
-        return false;
-    }
-    if (v->type >= AMQP1_LIST) {
-        container_to_model(v, out);
-        return false;
-    }
-    char uuid[AMQP1_UUID_TEXT_BYTES];
-    struct value m = {
-        .type = mappings[v->type].type, .integer = (int64_t)v->number, .bytes = v->bytes};
-    if (v->type == AMQP1_FLOAT || v->type == AMQP1_DOUBLE) {
-        m.real = real_of(v);
-    } else if (v->type == AMQP1_ULONG && v->number > INT64_MAX) {
-        m = (struct value){.type = VALUE_DOUBLE, .real = (double)v->number};
-    } else if (v->type == AMQP1_TIMESTAMP) {
-        m.integer /= 1000;
-    } else if (v->type == AMQP1_UUID) {
-        amqp1_uuid_format(v->bytes.p, uuid);
-        m.bytes = span_of(uuid, sizeof uuid);
-    }
-    value_encode(&m, out);
-    return mappings[v->type].is_exact && (v->type != AMQP1_STRING || span_is_utf8(v->bytes));
 }
 
 /* Appends a map's entries to the header list `list`, and those that lose their type also to c->exact. */
@@ -172,7 +91,7 @@ static const char *pack(struct amqp1_converter *c, struct envelope *v, const str
         return "The properties and annotations of a message may take at most 128 KiB when stored.";
     envelope_pack(&c->envelope, v);
     if (p->headers.n > 0)
-        headers_to_json(p->headers, NULL, &c->json);
+        native_headers_to_json(p->headers, v->native, &c->json);
     return NULL;
 }
 

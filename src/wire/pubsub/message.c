@@ -172,8 +172,8 @@ static void add_header(struct pubsub_message *m, struct span name, const struct 
     }
 }
 
-/* The JSON view writes 1.25 as 125e-2, so decimals come from the header list, which has the same order. Advances
- * the list past `name`, and returns false if that header is no decimal. */
+/* Older messages have 1.25 as 125e-2 in their JSON view, so decimals come from the header list, which has the same
+ * order. Advances the list past `name`, and returns false if that header is no decimal. */
 static bool add_decimal(struct pubsub_message *m, struct span name, struct span *list) {
     struct typed_header h;
     do {

@@ -15,7 +15,7 @@
 #define DEDUPLICATION "AWS.DeduplicationId"
 #define BODY_ENCODING "Nixie.BodyEncoding"
 
-enum { NAME_MAX_BYTES = 256 };
+enum { NAME_MAX_BYTES = 256, DIGITS_MAX = 38 };
 
 /* SQS has no fields for the standard properties, so they travel as String attributes. */
 static const char *const property_names[STANDARD_PROPERTY_COUNT] = {
@@ -88,6 +88,35 @@ bool attribute_type_is(struct span type, const char *base) {
     size_t n = strlen(base);
     return type.n >= n && memcmp(type.p, base, n) == 0 && (type.n == n || type.p[n] == '.') &&
            type.n <= NAME_MAX_BYTES;
+}
+
+bool attribute_is_number(struct span s) {
+    int digits = 0, whole = -1,
+        first = -1; /* digits before the point, and before the first that is not 0 */
+    size_t i = s.n > 0 && (s.p[0] == '-' || s.p[0] == '+');
+    for (; i < s.n && digits <= DIGITS_MAX; i++) {
+        if (s.p[i] == '.' && whole < 0) {
+            whole = digits;
+        } else if (s.p[i] >= '0' && s.p[i] <= '9') {
+            first = first < 0 && s.p[i] != '0' ? digits : first;
+            digits++;
+        } else {
+            break;
+        }
+    }
+    uint64_t exponent = 0;
+    bool is_small = false;
+    if (i < s.n && (s.p[i] | 0x20) == 'e') {
+        i++;
+        is_small = i < s.n && s.p[i] == '-';
+        i += i < s.n && (s.p[i] == '-' || s.p[i] == '+');
+        if (!number_parse(span_of(s.p + i, s.n - i), 1000, &exponent))
+            return false;
+        i = s.n;
+    }
+    int magnitude = (whole < 0 ? digits : whole) - 1 - first + (is_small ? -1 : 1) * (int)exponent;
+    return i == s.n && digits > 0 && digits <= DIGITS_MAX &&
+           (first < 0 || (magnitude >= -128 && magnitude <= 126));
 }
 
 /* -- to headers -------------------------------------------------------------------------------- */
@@ -204,12 +233,15 @@ static struct span dump(struct attributes *a, const struct json *v) {
     return span_of(a->bytes.p + at, a->bytes.n - at);
 }
 
-/* Skips a header that SQS cannot represent. AWS.DataTypes overrides the default type. */
+/* Skips a header that SQS cannot represent. AWS.DataTypes overrides the default type, unless an edit
+ * has left a value that is no Number. */
 static void add_header(struct attributes *a, struct span name, const char *default_type,
                        const struct json *label, struct span value) {
     struct span type = json_is(label, JSON_STRING) && json_string(label).n > 0
                            ? json_string(label)
                            : span_str(default_type);
+    if (label != NULL && attribute_type_is(type, "Number") && !attribute_is_number(value))
+        type = span_str(default_type);
     if (name.n > 0 && value.n > 0 && text_is_plain(name) &&
         (attribute_type_is(type, "Binary") || text_is_plain(value)))
         attributes_add(a, name, type, value);
@@ -243,14 +275,18 @@ static void add_typed_header(struct attributes *a, const struct typed_header *h,
         return;
     if (v->type == VALUE_STRING || v->type == VALUE_BINARY) {
         bool is_text = v->type == VALUE_STRING && span_is_utf8(v->bytes);
-        add_header(a, h->name, is_text ? "String" : "Binary", label, v->bytes);
+        /* The list holds a number that is too wide for its types as text. */
+        bool is_number =
+            json_is(json_get(a->memory, name), JSON_REAL) && attribute_is_number(v->bytes);
+        add_header(a, h->name,
+                   is_number ? "Number"
+                   : is_text ? "String"
+                             : "Binary",
+                   label, v->bytes);
         return;
     }
     size_t at = a->bytes.n;
-    if (v->type == VALUE_DECIMAL)
-        decimal_format(v, &a->bytes);
-    else
-        value_to_json(v, &a->bytes);
+    value_to_json(v, &a->bytes);
     bool is_json = v->type == VALUE_BOOLEAN || v->type == VALUE_ARRAY || v->type == VALUE_TABLE;
     add_header(a, h->name, is_json ? "String" : "Number", label,
                span_of(a->bytes.p + at, a->bytes.n - at));

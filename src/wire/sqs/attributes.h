@@ -37,6 +37,8 @@ void attributes_sort(struct attributes *a);
 bool attribute_name_is_valid(struct span name);
 /* For the base "Number", true for "Number" and "Number.int". */
 bool attribute_type_is(struct span type, const char *base);
+/* "-1.5e3": at most 38 digits, from 1e-128 to 1e126. */
+bool attribute_is_number(struct span s);
 /* Writes a member name that needs escaping. */
 void attribute_put_name(struct json_writer *w, struct span name);
 
