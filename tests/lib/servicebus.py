@@ -6,9 +6,10 @@ import socket
 import struct
 import urllib.parse
 import uuid
+from decimal import Decimal
 
 import proton
-from proton import Data, Delivery, Described, Endpoint, Link, Message, symbol, uint, ulong
+from proton import Data, Delivery, Described, Endpoint, Link, Message, decimal32, decimal64, decimal128, symbol, uint, ulong
 
 TIMEOUT = 30
 NEVER = 4_000_000_000  # an expiry, in seconds
@@ -37,6 +38,14 @@ def sas(name, key, path="", expiry=NEVER):
     resource = urllib.parse.quote_plus(f"sb://localhost/{path}")
     signature = base64.b64encode(hmac.digest(key.encode(), f"{resource}\n{expiry}".encode(), "sha256"))
     return f"SharedAccessSignature sr={resource}&sig={urllib.parse.quote_plus(signature)}&se={expiry}&skn={name}"
+
+
+def dec(text, bits=128):
+    """An IEEE 754 decimal whose coefficient needs no implicit prefix."""
+    exponent_bits, bias = {32: (8, 101), 64: (10, 398), 128: (14, 6176)}[bits]
+    sign, digits, exponent = Decimal(text).as_tuple()
+    n = sign << bits - 1 | exponent + bias << bits - 1 - exponent_bits | int("".join(map(str, digits)))
+    return {32: decimal32, 64: decimal64}[bits](n) if bits < 128 else decimal128(n.to_bytes(16, "big"))
 
 
 def message(body=b"x", **fields):

@@ -10,10 +10,10 @@ import json
 import re
 
 import pika
-from proton import symbol, timestamp
+from proton import decimal128, symbol, timestamp
 
 from lib.pubsub import Client as PubsubClient
-from lib.servicebus import Connection, message
+from lib.servicebus import Connection, dec, message
 from lib.servicebus_operations import T0_MS
 from lib.sqs import Raw
 from lib.webhooks import Endpoint, eventually
@@ -272,9 +272,8 @@ class ServiceBus(Adapter):
     name = "Service Bus"
     is_sampled = True
     produces = {"priority": "`priority` in the AMQP header", "key": "`SessionId`", "delay": "`ScheduledEnqueueTime`", "ttl": "`TimeToLive`",
-                "headers": "Application properties, with decimals as text", "nested": "Application properties",
-                "properties": "Message properties"}
-    consumes = {"headers": "Application properties, with decimals as text", "nested": "Application properties",
+                "headers": "Application properties", "nested": "Application properties", "properties": "Message properties"}
+    consumes = {"headers": "Application properties, with other protocols' decimals as text", "nested": "Application properties",
                 "properties": "Message properties", "failure": "Abandon", "error": "Abandon"}
     FIELDS = dict(zip(PROPERTIES, ("id", "correlation_id", "content_type"), strict=True))
 
@@ -297,10 +296,18 @@ class ServiceBus(Adapter):
 
     def send(self, queue, body, key=None, priority=None, delay=None, ttl=None, headers=None, properties=None):
         due = delay and {symbol("x-opt-scheduled-enqueue-time"): timestamp(T0_MS + 1000 * (self.node.seconds + delay))}
-        values = headers and {k: str(v) if isinstance(v, decimal.Decimal) else v for k, v in headers.items()}
+        values = headers and {k: dec(v) if isinstance(v, decimal.Decimal) else v for k, v in headers.items()}
         fields = given(group_id=key, priority=priority, ttl=ttl, annotations=due, properties=values)
         fields |= {self.FIELDS[k]: v for k, v in (properties or {}).items()}
         self.link(Connection.sender, queue).send(message(body.encode(), **fields))
+
+    @staticmethod
+    def value_of(value):
+        """Proton leaves a decimal encoded. The scenarios send no negative ones."""
+        if not isinstance(value, decimal128):
+            return value
+        exponent, coefficient = divmod(int.from_bytes(value, "big"), 1 << 113)
+        return decimal.Decimal(coefficient).scaleb(exponent - 6176)
 
     def receive(self, queue):
         for received in self.link(Connection.receiver, queue).drain(1):
@@ -308,7 +315,7 @@ class ServiceBus(Adapter):
             properties = {name: value for name, field in self.FIELDS.items() if (value := getattr(m, field)) not in (None, "None")}
             if re.fullmatch("[0-9a-f]{32}", m.id):  # assigned by the server
                 del properties["message_id"]
-            headers = {k: v for k, v in received.properties.items() if not k.startswith("DeadLetter")}
+            headers = {k: self.value_of(v) for k, v in received.properties.items() if not k.startswith("DeadLetter")}
             native = repr([m.id, properties, m.group_id, m.priority, m.ttl, received.properties, received.body])
             return Delivery(received.body.decode(), headers, properties, native, received)
         return None

@@ -16,8 +16,6 @@ from proton import (
     byte,
     char,
     decimal32,
-    decimal64,
-    decimal128,
     float32,
     int32,
     short,
@@ -31,20 +29,12 @@ from proton import (
 
 from lib import sqs
 from lib.client import T0, encode
-from lib.servicebus import APPLICATION_PROPERTIES, create_queue, message, sections
+from lib.servicebus import APPLICATION_PROPERTIES, create_queue, dec, message, sections
 from lib.servicebus_operations import Management
 
 ID, OTHER_ID = uuid.UUID("5ec2e75e-c2e7-4ec2-a75e-c2e75ec2e701"), uuid.UUID(int=0xabcdef)
 THIRD = "33.33333333333333333333333333333333"
 MS = 1_700_000_000_123
-
-
-def dec(text, bits=128):
-    """An IEEE 754 decimal whose coefficient needs no implicit prefix."""
-    exponent_bits, bias = {32: (8, 101), 64: (10, 398), 128: (14, 6176)}[bits]
-    sign, digits, exponent = Decimal(text).as_tuple()
-    n = sign << bits - 1 | exponent + bias << bits - 1 - exponent_bits | int("".join(map(str, digits)))
-    return {32: decimal32, 64: decimal64}[bits](n) if bits < 128 else decimal128(n.to_bytes(16, "big"))
 
 
 def dotnet(name, value):
@@ -176,6 +166,14 @@ def test_the_display_and_dead_letter_filters(amqp, http, queue):
     assert [name for name, case in CASES.items()
             if case.term is not None and not queue.letters(f"header.{name}:{case.term or case.view}")] == []
     assert queue.letters("header.decimal128:<=100") == queue.letters("header.large_ulong:18446744073709551614") == []
+
+
+def test_group_by_tells_decimals_apart(amqp, http, name):
+    queue = create_queue(http, name, group_by="header.total")
+    for total in ("1.25", "1.25", THIRD):
+        dead_letter(amqp, queue, {"total": dec(total)})
+    groups = queue.groups()
+    assert sorted(g["count"] for g in groups) == [1, 2] and "1.25" in json.dumps(groups)
 
 
 def test_sql_rules(amqp, http, topic):
