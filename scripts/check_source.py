@@ -21,7 +21,7 @@ VERBS = {"engine/dead_letters/letter_leases.h", "engine/key_locks.h", "engine/lo
          "engine/routing/topics.h", "engine/routing/topology_walk.h", "engine/dead_letters/retention.h",
          "engine/sources/schemas.h", "engine/sources/sources.h", "engine/storage/memory.h", "engine/routing/vhosts.h",
          "engine/seek/archive.h", "engine/seek/seek.h", "engine/sources/kept.h", "engine/sources/lanes.h", "engine/sources/remap.h",
-         "engine/sources/samples.h", "engine/sources/targets.h"}
+         "engine/search/scan.h", "engine/sources/samples.h", "engine/sources/targets.h"}
 PROTOCOL = VERBS | {"base", "model", "net", "service/barrier.h", "service/failures.h", "service/front.h", "service/identity.h", "service/receipt.h",
                     "service/connections.h", "service/credit.h", "service/long_poll.h", "service/settler.h", "service/unsettled.h",
                     "service/service.h", "service/setting.h", "service/settings.h", "service/subscribers.h", "service/principal.h"}
@@ -30,7 +30,7 @@ MAY_INCLUDE = {
     "model": {"base"},
     "wire": {"base", "model"},
     "log": {"base", "model"},
-    "engine": {"base", "model", "log/log.h", "log/log_part.h", "log/record.h", "wire/amqp1/native.h"},
+    "engine": {"base", "model", "log/log.h", "log/log_fetch.h", "log/log_part.h", "log/record.h", "wire/amqp1/native.h"},
     "engine/checkpoint": {"base", "engine", "log/checkpoint_file.h", "log/log.h"},
     "engine/state": {"base", "model", "log/log.h", "log/record.h"},
     "net": {"base"},

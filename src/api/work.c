@@ -4,6 +4,7 @@
 #include "api/view.h"
 
 #include "base/clock.h"
+#include "engine/search/scan.h"
 
 #include <stddef.h>
 
@@ -12,7 +13,14 @@ enum { NEXT_TURN_MS = 1 };
 /* A slice ends at the first of these limits. */
 enum { SLICE_STEPS = 50, SLICE_US = 500 * 1000 };
 
+/* A batch of the scan counts like the steps that would read its messages on the loop. */
+enum { SCANNED_PER_STEP = 100 };
+
 static void end(struct work *w) {
+    w->has_ended = true;
+    if (w->is_aside)
+        return;
+    scan_free(w->scan);
     loop_timer_close(&w->timer);
     buf_release(&w->body);
     parts_release(&w->parts);
@@ -67,6 +75,44 @@ static bool try_suspend(struct work *w) {
     return true;
 }
 
+static void on_timer(struct loop_timer *t);
+
+static struct work *work_of_aside(struct loop_aside *a) {
+    return (struct work *)(void *)((char *)a - offsetof(struct work, aside));
+}
+
+static void run_scan(struct loop_aside *a) {
+    scan_run(work_of_aside(a)->scan);
+}
+
+static void on_scanned(struct loop_aside *a) {
+    struct work *w = work_of_aside(a);
+    w->is_aside = false;
+    if (w->has_ended)
+        end(w);
+    else
+        on_timer(&w->timer);
+}
+
+static void schedule_step(struct work *w) {
+    const size_t pending = scan_pending(w->scan);
+    if (pending == 0) {
+        loop_timer_start(&w->timer, NEXT_TURN_MS);
+        return;
+    }
+    loop_timer_stop(&w->timer);
+    w->slice_steps += (unsigned)(pending / SCANNED_PER_STEP);
+    w->aside = (struct loop_aside){.work = run_scan, .done = on_scanned};
+    w->is_aside = true;
+    loop_aside(w->api->service->loop, &w->aside);
+}
+
+struct scan *work_scan(struct work *w) {
+    if (w->scan == NULL)
+        w->scan = scan_new();
+    return w->scan;
+}
+
 static void on_timer(struct loop_timer *t) {
     struct work *w = (struct work *)(void *)((char *)t - offsetof(struct work, timer));
     if (w->connection == NULL) { /* abandoned */
@@ -78,7 +124,7 @@ static void on_timer(struct loop_timer *t) {
         answer(w);
         end(w);
     } else if (!try_suspend(w)) {
-        loop_timer_start(t, NEXT_TURN_MS);
+        schedule_step(w);
     }
 }
 
@@ -105,7 +151,7 @@ static void attach(struct call *c, struct work *w) {
     w->later = (struct later){.closed = on_closed, .drain = on_drain, .ends_with_peer = w->is_scan};
     w->slice_steps = 0;
     w->slice_ends_us = clock_monotonic_us() + SLICE_US;
-    loop_timer_start(&w->timer, NEXT_TURN_MS);
+    schedule_step(w);
     connection_set_later(c->connection, &w->later);
     c->waits = true;
 }

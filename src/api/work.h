@@ -21,7 +21,10 @@ struct work {
     bool is_scan; /* cleared by the owner before it writes its reply over several steps */
     uint64_t looked_at, matched; /* a scan's progress, updated by `step` */
     /* -- of work.c */
-    uint64_t scan_id; /* 0 = never suspended */
+    struct scan *scan; /* NULL until work_scan */
+    struct loop_aside aside;
+    bool is_aside, has_ended; /* the scan is running; the work ended meanwhile */
+    uint64_t scan_id;         /* 0 = never suspended */
     unsigned slice_steps;
     int64_t slice_ends_us;
     struct buf body;
@@ -34,6 +37,8 @@ struct work {
 
 /* Answers the call by it. `release` is called at its end. */
 void work_begin(struct call *c, struct work *w);
+/* For the work's search, whose batches then run on the background thread between the steps. */
+struct scan *work_scan(struct work *w);
 /* The caller's queue patterns, valid for one step. */
 struct span work_queues(const struct work *w);
 /* Frees all suspended scans. */

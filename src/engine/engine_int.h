@@ -265,6 +265,14 @@ void view_slot(struct engine *e, const struct slot *s, size_t payload_most,
 /* The same, but headers that are stored only in the envelope are not converted to JSON. */
 void view_stored(struct engine *e, const struct slot *s, size_t payload_most,
                  struct message_view *ret);
+/* The parts of a view that come from the log. Any thread. */
+void view_set_record(struct message_view *v, const struct record_message *m);
+void view_set_error(struct message_view *v, const struct record_event *ev);
+/* What reading the view counts against LIMIT_WALK_BYTES. */
+static inline size_t view_read_bytes(const struct message_view *v) {
+    return v->payload.n + (v->headers.n > v->envelope.n ? v->headers.n : v->envelope.n) +
+           v->detail.n + 512;
+}
 /* Reads a message's whole image. */
 void read_message(struct engine *e, const struct slot *s, struct buf *into,
                   struct record_message *ret);
@@ -431,7 +439,8 @@ struct walk {
     bool is_stored_only;       /* leaves out the letters of `only` that other queues store */
     uint64_t looked_most, reads_most;
     uint64_t looked_at, reads;
-    uint64_t unjudged; /* looked at, and the filter cannot tell: no match */
+    uint64_t scanned, scanned_max; /* results of the query's scan; a max of 0 is no limit */
+    uint64_t unjudged;             /* looked at, and the filter cannot tell: no match */
     size_t read_bytes;
 };
 /* Whether a message that waits is one that the filter of FILTER_WAITING means; what that costs is counted

@@ -77,7 +77,7 @@ bool mask_queues_each(const struct engine *e, const struct message_view *m,
 
 struct collection {
     const struct engine *engine;
-    struct mask mask;
+    struct mask *mask;
     const struct json *last; /* a queue is often named several times in a row */
 };
 
@@ -85,10 +85,14 @@ static bool add_mask_of(void *ctx, struct span queue) {
     struct collection *c = ctx;
     const struct json *entries = mask_of(c->engine, queue);
     if (entries != NULL && entries != c->last) {
-        mask_add(&c->mask, entries);
+        mask_add(c->mask, entries);
         c->last = entries;
     }
     return true;
+}
+
+void mask_compile(const struct engine *e, const struct message_view *m, struct mask *ret) {
+    (void)mask_queues_each(e, m, add_mask_of, &(struct collection){.engine = e, .mask = ret});
 }
 
 static bool has_no_mask(void *engine, struct span queue) {
@@ -127,12 +131,12 @@ void engine_mask(struct engine *e, struct message_view *m) {
         m->is_masked = true;
     }
     const struct span headers = m->headers;
-    struct collection c = {.engine = e};
-    (void)mask_queues_each(e, m, add_mask_of, &c);
-    if (c.mask.payload.count > 0 && m->decoded == NULL)
+    struct mask mask = {0};
+    mask_compile(e, m, &mask);
+    if (mask.payload.count > 0 && m->decoded == NULL)
         engine_decode(e, m);
-    reader_open(&e->reader, m, &c.mask);
-    mask_release(&c.mask);
+    reader_open(&e->reader, m, &mask);
+    mask_release(&mask);
     if (m->headers.p != headers.p) { /* the envelope has a typed copy of them */
         struct record_message copy = {.headers = headers, .envelope = m->envelope};
         change_headers(e, &copy, m->headers);

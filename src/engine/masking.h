@@ -5,6 +5,7 @@
 #include "model/message.h"
 
 struct engine;
+struct mask;
 struct queue;
 struct record_queue;
 struct record_topic_key;
@@ -23,6 +24,9 @@ bool mask_queues_each(const struct engine *e, const struct message_view *m,
                       bool (*f)(void *ctx, struct span queue), void *ctx);
 
 /* -- internal to src/engine/ (docs/decisions/0046-masking.md) ---------------------------------- */
+
+/* Adds the masks that apply to the message. engine/search/scan.c lists the members that they depend on. */
+void mask_compile(const struct engine *e, const struct message_view *m, struct mask *ret);
 
 /* The detail of one of the message's failures, as it may be shown. */
 struct span mask_detail(struct engine *e, const struct slot *s, struct span error_class,

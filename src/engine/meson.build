@@ -23,6 +23,8 @@ core_sources += files(
   'queues.c',
   'read.c',
   'rewind.c',
+  'search/match.c',
+  'search/scan.c',
   'seek/archive.c',
   'seek/archive_masks.c',
   'seek/copy.c',

@@ -171,7 +171,10 @@ enum err engine_history(struct engine *e, struct span queue, uint64_t id,
 struct filter; /* model/filter/filter.h */
 struct message_search {
     const struct filter *filter; /* of FILTER_WAITING */
+    struct scan *scan;           /* engine/search/scan.h, or NULL */
+    bool needs_batch;            /* the last message was not evaluated: call engine_list_ahead */
     uint64_t looked_at, reads, read_bytes;
+    uint64_t scanned; /* the reads that the scan did */
     uint64_t
         unjudged; /* of those looked at: the filter cannot tell, and neither can its negation */
 };
@@ -211,3 +214,6 @@ void engine_list(struct engine *e, struct span queue, const struct list *list, u
  * the list on. True when it is over. */
 bool engine_list_some(struct engine *e, struct span queue, struct list *list, uint64_t *ids,
                       size_t *n) MUST_CHECK;
+/* Moves the list back to just before message `id`, and lists a batch for the scan from there. */
+void engine_list_ahead(struct engine *e, struct span queue, struct list *list, uint64_t id,
+                       struct message_search *s);

@@ -12,20 +12,42 @@
 #include <stdlib.h>
 #include <string.h>
 
+void view_set_error(struct message_view *v, const struct record_event *ev) {
+    v->has_error = true;
+    v->failed_at = ev->at;
+    v->error_class = ev->error_class;
+    v->error = ev->error;
+    v->detail = ev->detail;
+    v->fingerprint = ev->fingerprint;
+    v->worker = ev->worker;
+    v->worker_version = ev->worker_version;
+}
+
+void view_set_record(struct message_view *v, const struct record_message *m) {
+    v->id = m->id;
+    v->created_at = m->created_at;
+    v->ttl_ms = m->ttl_ms;
+    v->payload = m->payload;
+    v->is_emptied = m->is_emptied;
+    v->headers = m->headers;
+    v->key = m->key;
+    v->parent_id = m->parent_id;
+    v->origin_id = m->origin_id;
+    v->publish_id = m->publish_id;
+    v->origin = m->origin;
+    v->first_origin = m->first_origin;
+    v->trail = m->trail;
+    v->envelope = m->envelope;
+    v->provenance = m->provenance;
+}
+
 static void view_error(struct engine *e, const struct extra *x, struct message_view *v) {
     if (!x->error)
         return;
     struct record_event ev;
     size_t bytes;
     read_event(e, x->error, &e->story, &ev, &bytes);
-    v->has_error = true;
-    v->failed_at = ev.at;
-    v->error_class = ev.error_class;
-    v->error = ev.error;
-    v->detail = ev.detail;
-    v->fingerprint = ev.fingerprint;
-    v->worker = ev.worker;
-    v->worker_version = ev.worker_version;
+    view_set_error(v, &ev);
 }
 
 /* Whoever rejects a message, or gives it back once too often, is named by the claim before that. */
@@ -105,7 +127,6 @@ void view_stored(struct engine *e, const struct slot *s, size_t payload_most,
     struct record_message m;
     read_message_but(e, s, payload_most, &e->message, &m);
     *ret = (struct message_view){
-        .id = s->id,
         .queue = span_of(q->name, q->name_bytes),
         .state = state_of(e, s),
         .retry_count = x->retry_count,
@@ -116,30 +137,17 @@ void view_stored(struct engine *e, const struct slot *s, size_t payload_most,
         .tries = tries_of(&e->st, s),
         .is_deferred = x->is_deferred,
         .generation = (uint32_t)e->st.identity.generation,
-        .created_at = m.created_at,
         .updated_at = (int64_t)s->updated_at,
-        .ttl_ms = m.ttl_ms,
         .source_priority = m.source.queue ? m.source.priority : (uint8_t)s->priority,
         .source_max_retries = m.source.queue ? m.source.max_retries : (uint8_t)s->max_retries,
         .source_ttl_ms = m.source.queue ? m.source.ttl_ms : m.ttl_ms,
         .expires_at = is_alive && !waits ? x->expires_at : 0,
         .first_failed_at = x->first_failed_at,
-        .payload = m.payload,
-        .is_emptied = m.is_emptied,
-        .headers = m.headers,
-        .key = m.key,
-        .parent_id = m.parent_id,
-        .origin_id = m.origin_id,
-        .publish_id = m.publish_id,
-        .origin = m.origin,
-        .first_origin = m.first_origin,
-        .trail = m.trail,
-        .envelope = m.envelope,
-        .provenance = m.provenance,
         .is_unroutable = waits || (x->is_unroutable && s->state == STATE_DEAD),
         .discard_reason = why,
         .is_held = s->held,
     };
+    view_set_record(ret, &m);
     if (s->state == STATE_PENDING && x->is_retry && !x->is_deferred)
         ret->retry_after = x->next_at;
     else if (s->state == STATE_PENDING && s->aside && !x->is_deferred)
@@ -157,10 +165,7 @@ void view_stored(struct engine *e, const struct slot *s, size_t payload_most,
 void view_slot(struct engine *e, const struct slot *s, size_t payload_most,
                struct message_view *ret) {
     view_stored(e, s, payload_most, ret);
-    if (ret->provenance.n > 0)
-        ret->headers = message_headers(e, &(struct record_message){.headers = ret->headers,
-                                                                   .envelope = ret->envelope,
-                                                                   .provenance = ret->provenance});
+    ret->headers = view_headers(ret, &e->headers);
 }
 
 void engine_message_holder(struct engine *e, struct message_view *m) {

@@ -7,6 +7,7 @@ core_sources += files(
   'log.c',
   'log_clean.c',
   'log_copy.c',
+  'log_fetch.c',
   'log_io.c',
   'log_open.c',
   'log_part.c',

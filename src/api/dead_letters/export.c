@@ -189,8 +189,10 @@ void handle_export(struct call *c) {
     struct export_page *p = mem_alloc(sizeof *p);
     p->work.step = step;
     p->work.release = release;
-    if (read_query(c, p))
-        work_begin(c, &p->work);
-    else
+    if (!read_query(c, p)) {
         release(&p->work);
+        return;
+    }
+    p->search.query.scan = work_scan(&p->work);
+    work_begin(c, &p->work);
 }

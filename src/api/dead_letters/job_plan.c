@@ -198,6 +198,7 @@ void job_plan_reply(struct call *c, struct job_body *body, struct json **json) {
 
     enum err e = engine_job_plan_begin(call_engine(c), c->now, job, &p->plan);
     if (e == OK) {
+        engine_job_plan_use_scan(p->plan, work_scan(&p->work));
         work_begin(c, &p->work);
     } else {
         reply_error(&c->reply, e);

@@ -200,6 +200,7 @@ void handle_dead(struct call *c) {
     keep(&p->queue, s.query.queue);
     p->search = (struct letter_search){.query = s.query, .with_total = s.with_total, .ids = p->ids};
     p->search.query.queue = kept(&p->queue);
+    p->search.query.scan = work_scan(&p->work);
     work_begin(c, &p->work);
 }
 

@@ -140,6 +140,7 @@ void topic_groups_reply(struct call *c, struct filter *filter, const struct grou
     k->query = *query;
     k->search =
         (struct letter_search){.query = {.filter = filter, .limit = PAGE_LETTERS}, .ids = k->ids};
+    k->search.query.scan = work_scan(&k->work);
     c->is_stateful = true;
     work_begin(c, &k->work);
 }

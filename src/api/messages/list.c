@@ -106,6 +106,8 @@ static bool judge(struct listing *l, struct span queue, uint64_t id) {
             return false;
         else
             l->list.limit--;
+    } else if (l->search.needs_batch) {
+        return false;
     }
     l->last = id;
     /* A cursor cannot carry the rest of an offset, so the page does not end before that is skipped. */
@@ -125,6 +127,11 @@ static bool write_some(struct listing *l, bool *ret_is_step_over) {
     list->limit = !l->is_search ? limit - n : limit;
     for (size_t i = 0; i < n; i++) {
         if (l->is_search ? !judge(l, queue, ids[i]) : !write_message(l, queue, ids[i])) {
+            if (l->search.needs_batch) {
+                engine_list_ahead(l->work.api->service->engine, queue, list, ids[i], &l->search);
+                *ret_is_step_over = true;
+                return true;
+            }
             l->is_at_end = is_last && i == n - 1 && l->last == ids[i];
             return false;
         }
@@ -157,12 +164,12 @@ static bool go_on(struct work *work) {
     const size_t count = l->count + (l->preview_bytes > 0 ? FOUND_AT_ONCE : STEP_MESSAGES),
                  bytes = l->bytes + STEP_BYTES;
     const uint64_t looks = l->search.looked_at + STEP_LOOKS,
-                   reads = l->search.reads + STEP_MESSAGES,
+                   reads = l->search.reads - l->search.scanned + STEP_MESSAGES,
                    read_bytes = l->search.read_bytes + LIMIT_WALK_BYTES;
     bool is_step_over = false;
     while (write_some(l, &is_step_over)) {
         if (is_step_over || l->count >= count || l->bytes >= bytes ||
-            l->search.looked_at >= looks || l->search.reads >= reads ||
+            l->search.looked_at >= looks || l->search.reads - l->search.scanned >= reads ||
             l->search.read_bytes >= read_bytes)
             return false;
     }
@@ -187,6 +194,7 @@ void handle_list(struct call *c) {
         return;
     }
     (void)call_engine(c); /* what it shows must be on disk */
+    l->search.scan = work_scan(&l->work);
     l->work.step = go_on;
     l->work.release = listing_free;
     l->queue_bytes = c->queue.n;

@@ -17,17 +17,22 @@ static void pack_anew(struct engine *e, const struct envelope *v, struct record_
     m->envelope = buf_span(&e->onward);
 }
 
-struct span message_headers(struct engine *e, const struct record_message *m) {
+struct span view_headers(const struct message_view *m, struct buf *storage) {
     if (m->headers.n > 0 || m->provenance.n == 0)
         return m->headers;
     struct envelope v;
     struct properties p;
-    buf_clear(&e->headers);
+    buf_clear(storage);
     if (envelope_unpack(m->envelope, &v) == OK && properties_read(v.properties, &p) &&
         p.headers.n > 0 && p.headers.n <= LIMIT_HEADERS_OF_AMQP)
-        native_headers_to_json(p.headers, v.native, &e->headers);
-    return e->headers.n > 0 && e->headers.n <= LIMIT_HEADERS_OF_AMQP ? buf_span(&e->headers)
-                                                                     : m->headers;
+        native_headers_to_json(p.headers, v.native, storage);
+    return storage->n > 0 && storage->n <= LIMIT_HEADERS_OF_AMQP ? buf_span(storage) : m->headers;
+}
+
+struct span message_headers(struct engine *e, const struct record_message *m) {
+    const struct message_view v = {
+        .headers = m->headers, .envelope = m->envelope, .provenance = m->provenance};
+    return view_headers(&v, &e->headers);
 }
 
 /* Packs the envelope with the changed property list, after its native part has followed the change. */

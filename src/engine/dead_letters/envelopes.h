@@ -6,6 +6,8 @@
 /* The headers as a JSON object, or empty. A message from a source stores them only in its envelope; they are then
  * converted, and valid until the next call. */
 struct span message_headers(struct engine *e, const struct record_message *m);
+/* The same, converted into `storage`. Any thread. */
+struct span view_headers(const struct message_view *m, struct buf *storage);
 /* A copy gets other headers (a JSON object as text, or empty): in its properties, too, where all else
  * stays as the client wrote it. A changed header keeps its type if the value fits it, and its old value is dropped from the
  * native part. */

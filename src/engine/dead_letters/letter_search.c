@@ -2,230 +2,12 @@
  * or the memory of a letter rules out is never read from disk, and the work of a call is bounded. */
 #include "engine/engine_int.h"
 
-#include "engine/dead_letters/retention.h"
-#include "engine/masking.h"
-#include "engine/sources/schemas.h"
-#include "model/filter/class_name.h"
-#include "model/filter/filter_message.h"
-#include "model/fingerprint/fingerprint.h"
+#include "engine/search/match.h"
+#include "engine/search/scan_int.h"
 
 #include <assert.h>
-#include <string.h>
-#include <sys/param.h>
 
-/* -- does it match? -------------------------------------------------------------------------- */
-
-/* What is looked at: a group, a letter of it, and the letter's message once it was read. */
-struct look {
-    const struct engine_state *st;
-    const struct group *group;
-    const struct slot *slot; /* NULL: the group as a whole */
-    const struct letter *letter;
-    const struct message_view *view; /* NULL: not read */
-    struct message_reader *reader;   /* opened on the view */
-};
-
-static enum verdict known(bool is_so) {
-    return is_so ? VERDICT_YES : VERDICT_NO;
-}
-
-static bool table_is_full(const struct group *g) {
-    return g->image.version_count == GROUP_VERSIONS_STORED;
-}
-
-static enum verdict ask_version(const struct look *k, const struct filter_term *t) {
-    const struct record_group *r = &k->group->image;
-    if (k->slot) {
-        if (k->letter->version < r->version_count)
-            return known(term_matches_text(t, r->versions[k->letter->version].name));
-        if (!table_is_full(k->group))
-            return known(term_matches_text(t, (struct span){0}));
-        return k->view ? known(term_matches_text(t, k->view->worker_version)) : VERDICT_MAYBE;
-    }
-    if (table_is_full(k->group) || term_matches_text(t, (struct span){0}))
-        return VERDICT_MAYBE;
-    for (unsigned i = 0; i < r->version_count; i++)
-        if (term_matches_text(t, r->versions[i].name))
-            return VERDICT_MAYBE;
-    return VERDICT_NO;
-}
-
-static enum verdict ask_error(const struct look *k, const struct filter_term *t,
-                              struct span error_class) {
-    if (term_matches_text(t, error_class))
-        return VERDICT_YES;
-    if (!term_matches_text(t, class_simple_name(error_class)))
-        return VERDICT_NO;
-    struct source_origin origin;
-    return k->view ? known(source_origin_unpack(k->view->provenance, &origin)) : VERDICT_MAYBE;
-}
-
-/* What all letters of a group have in common, unless a worker's own fingerprint made it. */
-static enum verdict ask_group(const struct look *k, const struct filter_term *t) {
-    const struct record_group *r = &k->group->image;
-    const struct queue *q = queue_at(k->st, k->group->queue);
-    char key[GROUP_KEY_SIZE];
-    if (t->word == WORD_QUEUE)
-        return known(term_matches_text(t, span_of(q->name, q->name_bytes)) ||
-                     (r->source.n > 0 && term_matches_text(t, r->source)));
-    if (t->word == WORD_GROUP) {
-        group_key_write(r->key, key);
-        return known(term_matches_text(t, span_str(key)));
-    }
-    if (t->word == WORD_REASON) {
-        if (k->slot)
-            return known(term_matches_text(
-                t, span_str(reason_name((enum reason)slot_extra(k->st, k->slot)->reason))));
-        return r->is_explicit ? VERDICT_MAYBE
-                              : known(term_matches_text(t, span_str(reason_name(r->reason))));
-    }
-    if (!r->is_explicit)
-        return ask_error(k, t, r->error_class);
-    return k->view ? ask_error(k, t, k->view->error_class) : VERDICT_MAYBE;
-}
-
-static enum verdict ask_memory(const struct look *k, const struct filter_term *t) {
-    const struct slot *s = k->slot;
-    const struct letter *l = k->letter;
-    int64_t number = 0;
-    switch ((int)t->word) {
-    case WORD_AGE:
-    case WORD_DIED:
-        number = l->died_at;
-        break;
-    case WORD_REDRIVES:
-        number = l->redrive_count;
-        break;
-    case WORD_DELIVERIES:
-        number = (int64_t)s->deliveries;
-        break;
-    case WORD_ID:
-        number = (int64_t)s->id;
-        break;
-    case WORD_PRIORITY:
-        number = (int64_t)s->priority;
-        break;
-    case WORD_SIZE:
-        number = s->payload_bytes;
-        break;
-    case WORD_FIRST:
-        number = slot_extra(k->st, s)->first_failed_at;
-        if (!number)
-            return VERDICT_NO; /* it never failed */
-        break;
-    case WORD_JOB:
-        number = l->job;
-        break;
-    case WORD_EDITED:
-        number = l->edited_to != 0;
-        break;
-    case WORD_EXPIRES:
-        number = letter_expiry(k->st, k->group, s->state == STATE_DEAD, l->died_at);
-        if (!number)
-            return VERDICT_NO;
-        break;
-    default:
-        assert(false && "not a word of memory");
-    }
-    return known(term_matches_number(t, number));
-}
-
-static enum verdict ask(void *ctx, const struct filter_term *t) {
-    struct look *k = ctx;
-    if (t->word == WORD_VERSION)
-        return ask_version(k, t);
-    if (t->word <= WORD_GROUP)
-        return ask_group(k, t);
-    if (t->word <= WORD_EDITED)
-        return k->slot ? ask_memory(k, t) : VERDICT_MAYBE;
-    return k->view ? term_ask_message(t, k->view, k->reader) : VERDICT_MAYBE;
-}
-
-/* True when the filter's answer had to come from the disk: counted against the walk's reads. */
-static bool matches_on_disk(struct engine *e, struct look *k, struct walk *w, filter_ask *ask_it) {
-    struct message_view v;
-    if (filter_has(w->query.filter, WORD_HEADER) || filter_has(w->query.filter, WORD_TRACE))
-        view_slot(e, k->slot, LIMIT_PAYLOAD_ESCAPED, &v); /* a larger one can't be judged */
-    else
-        view_stored(e, k->slot, LIMIT_PAYLOAD_ESCAPED, &v);
-    if (v.state == STATE_PROCESSING) {
-        engine_message_holder(e, &v);
-        v.worker = v.holder;
-        v.worker_version = v.holder_version;
-    }
-    w->reads++;
-    w->read_bytes += v.payload.n + MAX(v.headers.n, v.envelope.n) + v.detail.n + 512;
-    if (filter_has(w->query.filter, WORD_PAYLOAD) || filter_has(w->query.filter, WORD_TEXT))
-        engine_decode(e, &v);
-    engine_mask(e, &v);
-    k->view = &v;
-    k->reader = &e->reader;
-    enum verdict verdict = filter_eval(w->query.filter, ask_it, k);
-    w->unjudged += verdict == VERDICT_MAYBE;
-    w->read_bytes += (v.decoded != NULL ? v.decoded->cost_bytes : 0) +
-                     (e->reader.content.count > 0 ? e->reader.content.cost_bytes : 0);
-    k->view = NULL;
-    return verdict == VERDICT_YES;
-}
-
-static bool matches(struct engine *e, struct walk *w, const struct letter *l, bool is_sure) {
-    if (w->query.fence && l->dead_seq > w->query.fence)
-        return false;
-    if (is_sure)
-        return true;
-    struct look k = {.st = &e->st,
-                     .group = group_at(&e->st, l->group),
-                     .slot = slot_at(&e->st, l->slot),
-                     .letter = l};
-    enum verdict verdict = filter_eval(w->query.filter, ask, &k);
-    return verdict == VERDICT_MAYBE ? matches_on_disk(e, &k, w, ask) : verdict == VERDICT_YES;
-}
-
-/* -- of messages that wait ------------------------------------------------------------------- */
-
-static enum verdict ask_waiting(void *ctx, const struct filter_term *t) {
-    struct look *k = ctx;
-    const struct queue *q = queue_at(k->st, k->slot->queue);
-    if (t->word == WORD_QUEUE)
-        return known(term_matches_text(t, span_of(q->name, q->name_bytes)));
-    if (t->word == WORD_REDRIVES && !k->letter)
-        return known(term_matches_number(t, 0));
-    if (t->word == WORD_AGE || t->word == WORD_ERROR || t->word == WORD_VERSION) {
-        if (!k->view)
-            return VERDICT_MAYBE;
-        return known(t->word == WORD_AGE     ? term_matches_number(t, k->view->created_at)
-                     : t->word == WORD_ERROR ? term_matches_text(t, k->view->error_class)
-                                             : term_matches_text(t, k->view->worker_version));
-    }
-    if (t->word <= WORD_EDITED)
-        return ask_memory(k, t);
-    return k->view ? term_ask_message(t, k->view, k->reader) : VERDICT_MAYBE;
-}
-
-bool waiting_matches(struct engine *e, struct walk *w, const struct slot *s) {
-    if (!w->query.filter)
-        return true;
-    struct look k = {.st = &e->st, .slot = s, .letter = slot_letter(&e->st, s)};
-    enum verdict verdict = filter_eval(w->query.filter, ask_waiting, &k);
-    return verdict == VERDICT_MAYBE ? matches_on_disk(e, &k, w, ask_waiting)
-                                    : verdict == VERDICT_YES;
-}
-
-bool engine_message_matches(struct engine *e, uint64_t id, struct message_search *s) {
-    uint32_t i = slot_find(&e->st, id);
-    struct walk w = {.query = {.filter = s->filter}};
-    s->looked_at++;
-    bool is_match = i && waiting_matches(e, &w, slot_at(&e->st, i));
-    s->reads += w.reads;
-    s->read_bytes += w.read_bytes;
-    s->unjudged += w.unjudged;
-    return is_match;
-}
-
-bool message_search_is_used_up(const struct message_search *s) {
-    return s->looked_at >= LIMIT_WALK_LETTERS || s->reads >= LIMIT_WALK_READS ||
-           s->read_bytes >= LIMIT_WALK_BYTES;
-}
+enum { STEP_LETTERS = 2000, STEP_READS = 100 };
 
 /* -- the merge ------------------------------------------------------------------------------- */
 
@@ -315,11 +97,7 @@ static void add_head(struct engine *e, const struct walk *w, const struct group 
                      struct letter_place start) {
     if (!group_is_permitted(&e->st, g, w->query.permitted))
         return;
-    enum verdict verdict = VERDICT_YES;
-    if (w->query.filter) {
-        struct look k = {.st = &e->st, .group = g};
-        verdict = filter_eval(w->query.filter, ask, &k);
-    }
+    const enum verdict verdict = w->query.filter ? group_match(e, w->query.filter, g) : VERDICT_YES;
     if (verdict == VERDICT_NO)
         return;
     for (int is_moved = 0; is_moved < 2; is_moved++) {
@@ -380,7 +158,34 @@ static size_t begin_walk(struct engine *e, const struct walk *w, struct letter_p
 
 static bool is_used_up(const struct walk *w) {
     return w->looked_at >= w->looked_most || w->reads >= w->reads_most ||
+           (w->scanned_max > 0 && w->reads + w->scanned >= w->scanned_max) ||
            w->read_bytes >= LIMIT_WALK_BYTES;
+}
+
+/* Moves the merge past the letter at the top. Returns the number of heads that remain. */
+static size_t advance(const struct engine_state *st, struct head *heads, size_t n,
+                      bool oldest_first) {
+    if (!set_head(st, &heads[0], heads[0].place, oldest_first))
+        heads[0] = heads[--n];
+    if (n > 0)
+        sift(heads, n, 0, oldest_first);
+    return settle_top(st, heads, n, oldest_first);
+}
+
+static bool is_fenced(const struct walk *w, const struct letter *l) {
+    return w->query.fence && l->dead_seq > w->query.fence;
+}
+
+/* Continues the merge only to fill the batch of the walk's scan. */
+static void list_batch(struct engine *e, const struct walk *w, struct head *heads, size_t n) {
+    (void)scan_begin_batch(w->query.scan, e,
+                           w->scanned_max ? w->scanned_max - w->reads - w->scanned : 0);
+    for (size_t i = 0; n > 0 && i < STEP_LETTERS; i++) {
+        const struct letter *l = letter_at(&e->st, heads[0].letter);
+        if (!is_fenced(w, l) && !letter_add_to_batch(e, w, l))
+            return;
+        n = advance(&e->st, heads, n, w->query.oldest_first);
+    }
 }
 
 bool letters_walk(struct engine *e, struct walk *w,
@@ -394,25 +199,26 @@ bool letters_walk(struct engine *e, struct walk *w,
     size_t n = begin_walk(e, w, start);
     struct head *heads = (struct head *)(void *)e->heads.p;
     *ret_next = start;
-    while ((n = settle_top(&e->st, heads, n, oldest_first)) > 0) {
-        struct head *h = &heads[0];
+    for (n = settle_top(&e->st, heads, n, oldest_first); n > 0;) {
+        const struct head *h = &heads[0];
         if (oldest_first ? h->place.died_at > high : h->place.died_at < low)
             return true;
         if (is_used_up(w))
             return false;
         const struct letter *l = letter_at(&e->st, h->letter);
+        const enum match match = is_fenced(w, l) ? MATCH_NO
+                                 : h->is_sure    ? MATCH_YES
+                                                 : letter_match(e, w, l);
+        if (match == MATCH_NEEDS_BATCH) {
+            list_batch(e, w, heads, n);
+            return false;
+        }
         w->looked_at++;
-        struct letter_place place = h->place;
-        bool goes_on = true;
-        if (matches(e, w, l, h->is_sure))
-            goes_on = f(ctx, slot_at(&e->st, l->slot), l);
-        *ret_next = place;
-        if (!set_head(&e->st, h, place, oldest_first))
-            heads[0] = heads[--n];
-        if (n > 0)
-            sift(heads, n, 0, oldest_first);
+        const bool goes_on = match == MATCH_NO || f(ctx, slot_at(&e->st, l->slot), l);
+        *ret_next = h->place;
+        n = advance(&e->st, heads, n, oldest_first);
         if (!goes_on)
-            return settle_top(&e->st, heads, n, oldest_first) == 0;
+            return n == 0;
     }
     return true;
 }
@@ -435,8 +241,6 @@ static uint64_t letters_count(struct engine *e, const struct walk *w, bool *ret_
 }
 
 /* -- in steps ------------------------------------------------------------------------------------ */
-
-enum { STEP_LETTERS = 2000, STEP_READS = 100 };
 
 static uint64_t smaller(uint64_t a, uint64_t b) {
     return a < b ? a : b;
@@ -467,11 +271,12 @@ static bool add_to_total(void *ctx, const struct slot *s, const struct letter *l
 /* The work for one page is limited: the client continues at the page's cursor. */
 static void find_page(struct engine *e, struct letter_search *s, struct walk *w) {
     w->looked_most = smaller(STEP_LETTERS, LIMIT_WALK_LETTERS - s->looked_at);
-    w->reads_most = smaller(STEP_READS, LIMIT_WALK_READS - s->reads);
+    w->reads_most = STEP_READS;
+    w->scanned_max = LIMIT_WALK_READS - s->reads;
     w->read_bytes = s->read_bytes;
     bool is_last = letters_walk(e, w, add_to_page, s, &s->place);
     s->looked_at += w->looked_at;
-    s->reads += w->reads;
+    s->reads += w->reads + w->scanned;
     s->read_bytes = w->read_bytes;
     bool is_over = is_last || s->looked_at >= LIMIT_WALK_LETTERS || s->reads >= LIMIT_WALK_READS ||
                    s->read_bytes >= LIMIT_WALK_BYTES;

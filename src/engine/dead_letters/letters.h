@@ -9,6 +9,7 @@
 #include <stdbool.h>
 
 struct engine;
+struct scan;
 struct send_targets;
 
 /* -- one dead letter (letter_actions.c); each is on the audit in the same frame ----------------------- */
@@ -108,6 +109,7 @@ struct letter_query {
     struct letter_place after; /* only what comes after this place in that order */
     uint64_t fence;            /* only dead_seq up to it; 0 = all */
     size_t limit;              /* 1..LIMIT_BATCH */
+    struct scan *scan;         /* engine/search/scan.h; NULL = all is read on the loop */
 };
 struct letter_page {
     size_t n;                 /* ids given */
@@ -342,6 +344,7 @@ enum err engine_job_plan_begin(struct engine *e, int64_t now, const struct job_n
                                struct job_plan **ret) MUST_CHECK;
 /* True: the counts are exact, and *ret is valid until the plan's end. False: only ret->looked_at and
  * ret->job.counts are set, as progress. */
+void engine_job_plan_use_scan(struct job_plan *p, struct scan *scan); /* before the first step */
 bool engine_job_plan_step(struct engine *e, int64_t now, struct job_plan *p,
                           struct job_outlook *ret);
 void engine_job_plan_end(struct job_plan *p); /* NULL is fine */

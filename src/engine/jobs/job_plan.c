@@ -117,6 +117,11 @@ enum err engine_job_plan_begin(struct engine *e, int64_t now, const struct job_n
     return OK;
 }
 
+void engine_job_plan_use_scan(struct job_plan *p, struct scan *scan) {
+    if (p->image.kind != JOB_CANCEL)
+        p->walk.query.scan = scan;
+}
+
 bool engine_job_plan_step(struct engine *e, int64_t now, struct job_plan *p,
                           struct job_outlook *ret) {
     struct record_job *r = &p->image;

@@ -139,52 +139,67 @@ void engine_schema_store(struct engine *e, int64_t now, struct span source, cons
 
 /* -- decoding -------------------------------------------------------------------------------- */
 
-/* Sets the format and returns the schema, or lists it as missing and sets the error. */
-static struct span find_schema(struct engine *e, struct span source, uint64_t registry,
-                               struct decoded_payload *p) {
+/* Lists the schema as missing if it is not stored. */
+static struct payload_codec find_schema(struct engine *e, struct span source, uint64_t registry,
+                                        const char *id) {
     char name[ENTRY_NAME_SIZE];
-    const struct record_source key = key_of(source, registry, p->frame.schema_id, name);
+    const struct record_source key = key_of(source, registry, id, name);
     const struct source_entry *entry = source_entry_find(&e->st.sources, &key);
-    if (entry == NULL) {
-        p->is_error = true;
-        p->text = span_str(list_missing(e, registry, p->frame.schema_id)->error);
-        return (struct span){0};
-    }
-    p->format = entry->image.value.p[0];
-    return span_of(entry->image.value.p + 1, entry->image.value.n - 1);
+    if (entry == NULL)
+        return (struct payload_codec){.is_missing = true,
+                                      .schema = span_str(list_missing(e, registry, id)->error)};
+    const struct span value = entry->image.value;
+    return (struct payload_codec){.format = value.p[0],
+                                  .schema = span_of(value.p + 1, value.n - 1)};
 }
 
 void schemas_prefetch(struct engine *e, struct span source, const struct source_intake *intake) {
     uint64_t registry = registry_of(e, source);
     for (size_t i = 0; registry != 0 && i < intake->count; i++) {
-        struct decoded_payload p = {
-            .frame = payload_frame_of(intake->items[i].payload, intake->items[i].envelope)};
-        if (p.frame.schema_id[0] != '\0')
-            (void)find_schema(e, source, registry, &p);
+        const struct payload_frame frame =
+            payload_frame_of(intake->items[i].payload, intake->items[i].envelope);
+        if (frame.schema_id[0] != '\0')
+            (void)find_schema(e, source, registry, frame.schema_id);
     }
 }
 
-void engine_decode(struct engine *e, struct message_view *m) {
+struct payload_codec engine_codec(struct engine *e, const struct message_view *m) {
+    if (m->provenance.n == 0)
+        return (struct payload_codec){0};
+    struct span source = m->origin.n > 0 ? m->origin : m->source.n > 0 ? m->source : m->queue;
+    const uint64_t registry = registry_of(e, source);
+    const struct payload_frame frame = payload_frame_of(m->payload, m->envelope);
+    if (registry != 0 && frame.schema_id[0] != '\0')
+        return find_schema(e, source, registry, frame.schema_id);
+    return (struct payload_codec){.format =
+                                      payload_format_parse(option_of(e, source, "payload-format"))};
+}
+
+bool message_decode(struct payload_decoder *decoder, const struct payload_codec *codec,
+                    const struct message_view *m, struct decoded_payload *ret) {
     struct source_origin origin;
-    if (m->is_emptied || !source_origin_unpack(m->provenance, &origin) ||
+    if (m->is_emptied || !source_origin_unpack(m->provenance, &origin))
+        return false;
+    const struct payload_codec own = {.format = payload_format_parse(origin.format),
+                                      .schema = origin.schema};
+    const bool has_own = own.format != PAYLOAD_UNKNOWN;
+    codec = has_own ? &own : codec;
+    if ((codec->format == PAYLOAD_UNKNOWN && !codec->is_missing) ||
         (metadata_unpack(m->envelope).flags & ENVELOPE_NULL_PAYLOAD))
-        return;
-    struct decoded_payload p = {.format = payload_format_parse(origin.format),
-                                .frame.data = m->payload};
-    struct span schema = origin.schema;
-    if (p.format == PAYLOAD_UNKNOWN) {
-        struct span source = m->origin.n > 0 ? m->origin : m->source.n > 0 ? m->source : m->queue;
-        uint64_t registry = registry_of(e, source);
-        p.frame = payload_frame_of(m->payload, m->envelope);
-        if (registry != 0 && p.frame.schema_id[0] != '\0')
-            schema = find_schema(e, source, registry, &p);
-        else if ((p.format = payload_format_parse(option_of(e, source, "payload-format"))) ==
-                 PAYLOAD_UNKNOWN)
-            return;
-    }
+        return false;
+    *ret = (struct decoded_payload){.format = codec->format,
+                                    .frame = has_own ? (struct payload_frame){.data = m->payload}
+                                                     : payload_frame_of(m->payload, m->envelope),
+                                    .is_error = codec->is_missing,
+                                    .text = codec->schema};
+    if (!codec->is_missing)
+        payload_decode(decoder, codec->schema, ret);
+    return true;
+}
+
+void engine_decode(struct engine *e, struct message_view *m) {
     struct decoding *d = decoding_of(e);
-    if (!p.is_error)
-        payload_decode(&d->decoder, schema, &p);
-    d->result = p;
-    m->decoded = &d->result;
+    const struct payload_codec codec = engine_codec(e, m);
+    if (message_decode(&d->decoder, &codec, m, &d->result))
+        m->decoded = &d->result;
 }

@@ -1,16 +1,21 @@
 #include "model/content/reader.h"
 
-static void reset(struct message_reader *r) {
+enum { SCRATCH_KEPT_BYTES = 256 * 1024 };
+
+void reader_close(struct message_reader *r) {
     content_release(&r->content);
     json_free(r->headers);
     r->headers = NULL;
     r->hidden.max = r->masked_headers.max = SIZE_MAX;
     buf_clear(&r->hidden);
     buf_clear(&r->masked_headers);
+    for (size_t i = 0; i < sizeof r->scratch / sizeof *r->scratch; i++)
+        if (r->scratch[i].cap > SCRATCH_KEPT_BYTES)
+            buf_release(&r->scratch[i]);
 }
 
 void reader_release(struct message_reader *r) {
-    reset(r);
+    reader_close(r);
     buf_release(&r->hidden);
     buf_release(&r->masked_headers);
     payload_decoder_release(&r->decoder);
@@ -51,7 +56,7 @@ static bool mask_payload(struct message_reader *r, struct message_view *m,
 }
 
 void reader_open(struct message_reader *r, struct message_view *m, const struct mask *mask) {
-    reset(r);
+    reader_close(r);
     r->source = m->decoded != NULL && !m->decoded->is_error ? m->decoded->text : m->payload;
     const bool is_payload_masked = mask->payload.count > 0 && mask_payload(r, m, mask);
     m->is_masked |= is_payload_masked;

@@ -22,6 +22,8 @@ struct message_reader {
 
 /* Begins to read `m`, and applies the mask to it. Set m->decoded first if the payload has a schema. */
 void reader_open(struct message_reader *r, struct message_view *m, const struct mask *mask);
+/* Optional: frees the memory of a large message now, instead of at the next reader_open. */
+void reader_close(struct message_reader *r);
 void reader_release(struct message_reader *r);
 
 const struct layers *reader_content(struct message_reader *r);

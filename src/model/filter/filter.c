@@ -189,6 +189,10 @@ size_t filter_ids(const struct filter *f, uint64_t *ret_ids, size_t most) {
     return kept;
 }
 
+size_t filter_term_index(const struct filter *f, const struct filter_term *t) {
+    return (size_t)(t - f->terms);
+}
+
 bool filter_has(const struct filter *f, enum filter_word word) {
     for (size_t i = 0; i < f->terms_n; i++) {
         if (f->terms[i].word == word)

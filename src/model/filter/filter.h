@@ -139,6 +139,8 @@ void filter_died_range(const struct filter *f, int64_t *ret_low, int64_t *ret_hi
 #define FILTER_ANY_IDS SIZE_MAX
 size_t filter_ids(const struct filter *f, uint64_t *ret_ids, size_t most);
 
+/* Below FILTER_TERMS_MAX. */
+size_t filter_term_index(const struct filter *f, const struct filter_term *t);
 /* True when some term has this word. */
 bool filter_has(const struct filter *f, enum filter_word word);
 /* True if it has a word that nodes before record format 4 cannot parse. */

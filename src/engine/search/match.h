@@ -1,0 +1,15 @@
+/* Evaluates a filter on one cause group or message: from memory if that decides it, otherwise from a scan
+ * (engine/search/scan.h) or from disk. Internal to src/engine/. */
+#pragma once
+
+#include "engine/engine_int.h"
+
+enum match { MATCH_NO, MATCH_YES, MATCH_NEEDS_BATCH };
+
+/* The verdict for all letters of the group. */
+enum verdict group_match(const struct engine *e, const struct filter *filter,
+                         const struct group *g);
+/* Adds the cost to the walk. */
+enum match letter_match(struct engine *e, struct walk *w, const struct letter *l);
+/* Adds the letter to the batch of the walk's scan, unless memory decides. False when the batch is full. */
+bool letter_add_to_batch(struct engine *e, const struct walk *w, const struct letter *l);
