@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "engine/sources/sources_int.h"
 #include "model/metadata/metadata.h"
+#include "wire/amqp1/native.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -175,10 +176,30 @@ struct payload_codec engine_codec(struct engine *e, const struct message_view *m
                                       payload_format_parse(option_of(e, source, "payload-format"))};
 }
 
+/* False if an edit has replaced the body with other content. */
+static bool decode_amqp(struct payload_decoder *decoder, const struct message_view *m,
+                        struct decoded_payload *ret) {
+    struct buf json = {.max = SIZE_MAX};
+    const bool is_large = m->payload.n > DECODE_PAYLOAD_BYTES_MAX;
+    const bool is_encoded = is_large || native_body_to_json(m->envelope, m->payload, &json);
+    *ret = (struct decoded_payload){.format = PAYLOAD_JSON,
+                                    .frame.data = is_large ? m->payload : buf_span(&json)};
+    if (is_encoded)
+        payload_decode(decoder, (struct span){0}, ret);
+    ret->format = PAYLOAD_AMQP;
+    ret->frame.data = m->payload;
+    buf_release(&json);
+    return is_encoded;
+}
+
 bool message_decode(struct payload_decoder *decoder, const struct payload_codec *codec,
                     const struct message_view *m, struct decoded_payload *ret) {
+    if (m->is_emptied)
+        return false;
+    if (native_body_is_encoded(m->envelope))
+        return decode_amqp(decoder, m, ret);
     struct source_origin origin;
-    if (m->is_emptied || !source_origin_unpack(m->provenance, &origin))
+    if (!source_origin_unpack(m->provenance, &origin))
         return false;
     const struct payload_codec own = {.format = payload_format_parse(origin.format),
                                       .schema = origin.schema};
