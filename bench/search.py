@@ -19,6 +19,7 @@ QUEUE = "orders"
 RATIO_MAX = 2
 DELAY_MAX_MS = 5
 NAMES = ["José Müller", "Ann Smith", "Ole Hansen", "Mei Chen", "Amir Khan"]
+ERROR = "no answer from the payment provider"
 TRACE = "Traceback (most recent call last):\n" + '  File "/app/orders/worker.py", line 88, in handle\n    charge(order)\n' * 8
 
 
@@ -31,17 +32,19 @@ def make_order(rng: random.Random, n: int) -> str:
                        "token": base64.b64encode(rng.randbytes(66)).decode()})
 
 
-def fill(server: Nixie, letters: int, file: pathlib.Path) -> None:
+def fill(server: Nixie, letters: int, file: pathlib.Path, text_file: pathlib.Path) -> None:
+    """For grep, `file` gets the payloads, and `text_file` all that a text search reads."""
     rng = random.Random(1)
-    with file.open("w") as out:
+    with file.open("w") as out, text_file.open("w") as text_out:
         for start in range(0, letters, BATCH):
             payloads = [make_order(rng, n) for n in range(start, start + BATCH)]
             out.writelines(f"{payload}\n" for payload in payloads)
+            text_out.writelines(f"{payload} {ERROR} {TRACE!r}\n" for payload in payloads)
             server.request("POST", f"/queues/{QUEUE}/messages", [{"payload": payload} for payload in payloads])
             claimed = json.loads(server.request("POST", f"/queues/{QUEUE}/claim", {"count": BATCH}))["messages"]
             server.request("POST", f"/queues/{QUEUE}/settle", {"items": [
                 {"id": m["id"], "lease": m["lease"], "action": "fail", "permanent": True, "error_class": "Timeout",
-                 "error": "no answer from the payment provider", "detail": TRACE} for m in claimed]})
+                 "error": ERROR, "detail": TRACE} for m in claimed]})
 
 
 def search(server: Nixie, q: str) -> int:
@@ -54,7 +57,7 @@ def search_pages(server: Nixie, q: str) -> int:
 
 
 def grep(file: pathlib.Path, text: str) -> int:
-    return int(subprocess.run(["grep", "-ciF", text, file], capture_output=True, env={"LC_ALL": "C.UTF-8"}).stdout)
+    return int(subprocess.run(["grep", "-ci", text, file], capture_output=True, env={"LC_ALL": "C.UTF-8"}).stdout)
 
 
 def timed(action: Callable[..., int], *arguments: Any) -> tuple[float, int]:
@@ -107,20 +110,22 @@ def compare_delay(server: Nixie, table: Table, q: str) -> None:
 def point_search(settings: Any, table: Table) -> None:
     letters = 2 * BATCH if settings.quick else LETTERS
     with Nixie(settings) as server:
-        file = pathlib.Path(server.dir).with_suffix(".ndjson")
+        file, text_file = (pathlib.Path(server.dir).with_suffix(suffix) for suffix in (".ndjson", ".txt"))
         try:
-            fill(server, letters, file)
+            fill(server, letters, file, text_file)
             note(f"{count(letters)} dead letters of {file.stat().st_size // letters} bytes")
             memory = server.memory()["RssAnon"]
-            compare(server, table, file, "payload.order:10001000", '"order": 10001000,')
-            compare(server, table, file, "payload.customer.email:customer1000@example.com", "customer1000@example.com")
-            compare(server, table, file, "text:customer1000@", "customer1000@")
-            compare(server, table, file, "text:åsa", "\\u00c5sa")
-            compare(server, table, file, "text:customer1000@", "customer1000@", search_pages, ", page by page with `nixie dead`")
-            compare(server, table, file, "payload.status:open", '"status": "open"', label=", which every letter matches")
-            compare_delay(server, table, "text:customer1000@")
+            compare(server, table, file, "payload.order:10001000", "10001000")
+            compare(server, table, file, "payload.customer.email:customer1000@*", "customer1000@")
+            compare(server, table, text_file, "text:10001000", "10001000")
+            compare(server, table, text_file, "text:customer1000@", "customer1000@")
+            compare(server, table, text_file, "text:åsa", "u00c5sa")
+            compare(server, table, text_file, "text:10001000", "10001000", search_pages, ", page by page with `nixie dead`")
+            compare(server, table, file, "payload.status:open", "open", label=", which every letter matches")
+            compare_delay(server, table, "text:10001000")
             table.add("search", "growth of resident memory", f"{(server.memory()['RssAnon'] - memory) / 2**20:.0f} MiB")
             server.request("PATCH", f"/queues/{QUEUE}", {"mask": ["payload.token"]})
-            compare(server, table, file, "payload.order:10001000", '"order": 10001000,', label=", in a queue with a mask")
+            compare(server, table, file, "payload.order:10001000", "10001000", label=", in a queue with a mask")
         finally:
             file.unlink(missing_ok=True)
+            text_file.unlink(missing_ok=True)

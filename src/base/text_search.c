@@ -34,17 +34,31 @@ static const uint8_t *find_in_copy(struct span text, struct span needle) {
     return found;
 }
 
-/* The first position from `at` where the first and the last byte of the needle may match, or `end`. */
-static size_t next_candidate(const uint8_t *text, size_t at, size_t end, struct span needle) {
+/* The positions of a block where the first and the last byte of the needle may match. */
+static inline byte_block candidates(const uint8_t *p, struct span needle) {
     const uint8_t first = needle.p[0] | CASE_BIT, last = needle.p[needle.n - 1] | CASE_BIT;
-    const uint8_t *tail = text + needle.n - 1;
-    for (; end - at >= BLOCK_BYTES; at += BLOCK_BYTES) {
-        size_t i = block_first((byte_block)(((block_load(text + at) | CASE_BIT) == first) &
-                                            ((block_load(tail + at) | CASE_BIT) == last)));
-        if (i < BLOCK_BYTES)
+    return (byte_block)(((block_load(p) | CASE_BIT) == first) &
+                        ((block_load(p + needle.n - 1) | CASE_BIT) == last));
+}
+
+/* The first such position from `at`, or `end`. */
+static size_t next_candidate(const uint8_t *text, size_t at, size_t end, struct span needle) {
+    const size_t block = BLOCK_BYTES;
+    for (; end - at >= 4 * block; at += 4 * block) {
+        const uint8_t *p = text + at;
+        if (block_first(candidates(p, needle) | candidates(p + block, needle) |
+                        candidates(p + 2 * block, needle) | candidates(p + 3 * block, needle)) <
+            block)
+            break;
+    }
+    for (; end - at >= block; at += block) {
+        const size_t i = block_first(candidates(text + at, needle));
+        if (i < block)
             return at + i;
     }
-    while (at < end && ((text[at] | CASE_BIT) != first || (tail[at] | CASE_BIT) != last))
+    if (end >= block && block_first(candidates(text + end - block, needle)) == block)
+        return end;
+    while (at < end && lower(text[at]) != lower(needle.p[0]))
         at++;
     return at;
 }

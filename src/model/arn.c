@@ -50,6 +50,8 @@ void message_uuid_write(int64_t created_at, uint64_t id, char ret[static MESSAGE
 
 bool message_uuid_matches(struct span uuid, int64_t created_at, uint64_t id) {
     char own[MESSAGE_UUID_SIZE];
+    if (uuid.n != sizeof own - 1)
+        return false;
     message_uuid_write(created_at, id, own);
-    return uuid.n == sizeof own - 1 && strncasecmp(own, (const char *)uuid.p, uuid.n) == 0;
+    return strncasecmp(own, (const char *)uuid.p, uuid.n) == 0;
 }

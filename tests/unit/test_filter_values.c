@@ -344,6 +344,9 @@ static void numbers_of_json(void) {
     CHECK(!json_matches("payload.a:-1.5..2", "-2"));
     CHECK(!json_matches("payload.a:-1.5..2", "2.0001"));
     CHECK(json_matches("header.a:1..", "1e300"));
+    CHECK(json_matches("header.a:>100", "\"150.50\""));
+    CHECK(!json_matches("header.a:>100", "\"99\""));
+    CHECK(!json_matches("header.a:>100", "\"[150]\""));
     CHECK(json_matches("header.a:..-1", "-1e300"));
     forget();
 }

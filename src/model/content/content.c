@@ -85,13 +85,26 @@ static struct span after(struct span text, const uint8_t *p) {
     return span_of(p, (size_t)(text.p + text.n - p));
 }
 
+/* The position after the first occurrence of the quoted name, or NULL. The quotes are not part of the needle,
+ * because JSON has too many of them. */
+static const uint8_t *find_name(struct span text, const char *name) {
+    const struct span needle = span_str(name);
+    for (const uint8_t *p; (p = text_find(text, needle)) != NULL;
+         text = after(text, p + needle.n)) {
+        const struct span rest = after(text, p + needle.n);
+        if (p > text.p && p[-1] == '"' && rest.n > 0 && rest.p[0] == '"' &&
+            memcmp(p, name, needle.n) == 0)
+            return rest.p + 1;
+    }
+    return NULL;
+}
+
 bool content_may_be_wrapped(struct span payload) {
-    const struct span body = span_str("\"body\"");
     if (compression_of(payload) != WRAPPER_NONE || begins_like_base64(payload) ||
-        text_find(payload, span_str("\"Message\"")) != NULL)
+        find_name(payload, wrapper_member(WRAPPER_SNS)) != NULL)
         return true;
-    for (const uint8_t *p; (p = text_find(payload, body)) != NULL;) {
-        payload = after(payload, p + body.n);
+    for (const uint8_t *p; (p = find_name(payload, wrapper_member(WRAPPER_CELERY))) != NULL;) {
+        payload = after(payload, p);
         while (payload.n > 0 && memchr(": \t\r\n", payload.p[0], 5) != NULL)
             payload = after(payload, payload.p + 1);
         if (payload.n > 0 && payload.p[0] == '"' &&

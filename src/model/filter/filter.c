@@ -244,6 +244,15 @@ static bool matches_written(const struct filter_term *t, const struct json *valu
     return matches;
 }
 
+/* Kafka, Pub/Sub and SQS carry the numbers in their headers as text. */
+static bool matches_numeric_text(const struct filter_term *t, struct span text) {
+    enum { NUMBER_BYTES_MAX = 64 };
+    struct json *v = text.n <= NUMBER_BYTES_MAX ? json_parse(text, &(struct json_error){0}) : NULL;
+    bool matches = (json_is(v, JSON_INTEGER) || json_is(v, JSON_REAL)) && term_matches_json(t, v);
+    json_free(v);
+    return matches;
+}
+
 static bool matches_any(const struct filter_term *t, const struct json *array) {
     for (size_t i = 0, n = json_count(array); i < n; i++) {
         if (term_matches_json(t, json_at(array, i)))
@@ -265,7 +274,8 @@ bool term_matches_json(const struct filter_term *t, const struct json *value) {
     case JSON_REAL:
         return matches_number(t, value) || (t->has_wildcard && matches_written(t, value));
     case JSON_STRING:
-        return term_matches_text(t, json_string(value));
+        return t->is_numeric && t->word == WORD_HEADER ? matches_numeric_text(t, json_string(value))
+                                                       : term_matches_text(t, json_string(value));
     case JSON_ARRAY:
         return matches_any(t, value);
     case JSON_OBJECT:
