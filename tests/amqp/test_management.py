@@ -270,3 +270,19 @@ def test_authentication(start, node):
     assert holder.call("PUT", "queues/%2F/q", {}, {"Sec-Fetch-Site": "cross-site"}).status == 403
     Management(node, None)("GET", "overview")
     Management(node, "guest", "wrong")("GET", "overview", expect=401)
+
+
+def test_a_properties_key_need_not_be_escaped(api):
+    api("PUT", "queues/%2F/q", {})
+    base = "bindings/%2F/e/amq.topic/q/q"
+    for key, escaped in [("order.*", "order.%2A"), ("#", "%23"), ("100%", "100%25")]:
+        api("POST", base, {"routing_key": key})
+        assert api("GET", f"{base}/{escaped}")["routing_key"] == key
+        api("DELETE", f"{base}/{escaped}")
+        assert api("GET", base) == []
+
+
+def test_a_node_has_the_members_that_rabbitmqadmin_requires(api):
+    [shown] = api("GET", "nodes")
+    assert shown["being_drained"] is False and shown["os_pid"].isdigit()
+    assert {"uptime", "run_queue", "processors", "fd_total", "proc_total", "disk_free_limit", "rates_mode", "enabled_plugins"} < set(shown)

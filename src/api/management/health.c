@@ -5,6 +5,11 @@
 #include "engine/storage/memory.h"
 #include "service/cluster.h"
 
+#include <stdio.h>
+#include <sys/param.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
 #define DAY_MS INT64_C(86400000)
 
 static const char *protocol_name(const struct service_listener *l) {
@@ -50,6 +55,24 @@ void management_cluster_name(struct management_call *m) {
     json_end(&m->out, '}');
 }
 
+/* rabbitmqadmin 2 requires all of these members. Those without an equivalent are 0 or empty. */
+static void write_process(struct json_writer *w, const struct call *c) {
+    struct rlimit files = {0};
+    char pid[24];
+    (void)getrlimit(RLIMIT_NOFILE, &files);
+    snprintf(pid, sizeof pid, "%ld", (long)getpid());
+    view_str(w, "os_pid", pid);
+    view_number(w, "uptime", (uint64_t)MAX(c->now - c->api->started_at, 0));
+    view_number(w, "processors", (uint64_t)MAX(sysconf(_SC_NPROCESSORS_ONLN), 1));
+    view_number(w, "fd_total", MIN(files.rlim_cur, UINT32_MAX));
+    view_number(w, "proc_total", 0);
+    view_number(w, "run_queue", 0);
+    view_number(w, "disk_free_limit", 0);
+    view_str(w, "rates_mode", "basic");
+    json_name(w, "enabled_plugins");
+    json_put_raw(w, span_str("[]"));
+}
+
 static void write_node(struct management_call *m) {
     const struct call *c = m->call;
     const struct engine_memory memory = engine_memory(c->service->engine);
@@ -65,6 +88,8 @@ static void write_node(struct management_call *m) {
     view_number(w, "disk_free",
                 disk.capacity_bytes > disk.bytes ? disk.capacity_bytes - disk.bytes : 0);
     view_flag(w, "disk_free_alarm", !service_has_room(c->service));
+    view_flag(w, "being_drained", c->service->draining);
+    write_process(w, c);
     json_end(w, '}');
 }
 

@@ -3,10 +3,10 @@
 
 #include "api/management/management.h"
 #include "api/view.h"
+#include "model/rabbitmq/version.h"
 #include "model/scope.h"
 #include "service/connections.h"
 
-#define RABBITMQ_VERSION "4.2.5" /* tools select features by it */
 #define NODE_NAME "nixie"
 #define DEFAULT_EXCHANGE_ALIAS "amq.default"
 
@@ -75,6 +75,8 @@ void write_connection(struct json_writer *w, const struct connection_info *c);
 void write_consumer(struct json_writer *w, const struct consumer_info *c);
 /* Appends the text that distinguishes a binding from others with the same source and destination. */
 void binding_properties_key(const struct binding_new *b, struct buf *out);
+/* Accepts that text whether or not its routing key is percent-encoded. */
+bool binding_has_properties_key(const struct binding_new *b, struct span key, struct buf *scratch);
 
 /* -- topology.c ------------------------------------------------------------------------------- */
 

@@ -122,11 +122,10 @@ static void add_binding(void *ctx, const struct binding_new *b) {
         !matches(l, BY_EXCHANGE, b->source) || !sees(l, b->destination) ||
         (local_name(b->source).n > 0 && !sees(l, b->source)))
         return;
-    struct buf *key = &l->work.api->scratch;
-    buf_clear(key);
-    binding_properties_key(b, key);
-    struct json_writer *w =
-        matches(l, BY_NAME, buf_span(key)) ? begin_object(l, local_name(b->source)) : NULL;
+    struct span key = l->filters[BY_NAME];
+    if (key.p != NULL && !binding_has_properties_key(b, key, &l->work.api->scratch))
+        return;
+    struct json_writer *w = begin_object(l, local_name(b->source));
     if (w == NULL)
         return;
     write_binding(w, b);

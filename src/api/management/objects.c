@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "base/percent.h"
+#include "http/query.h"
 #include "model/topic.h"
 
 #include <inttypes.h>
@@ -113,6 +114,13 @@ void write_exchange(struct json_writer *w, const struct exchange_view *x) {
     write_arguments(w, x->arguments);
 }
 
+static void add_properties_suffix(const struct binding_new *b, struct buf *out) {
+    if (b->arguments.n > 0)
+        buf_printf(out, "~%016" PRIx64, hash64(b->arguments, 0));
+    else if (b->key.n == 0)
+        buf_add_byte(out, '~');
+}
+
 void binding_properties_key(const struct binding_new *b, struct buf *out) {
     for (size_t i = 0; i < b->key.n; i++) {
         if (b->key.p[i] == '~')
@@ -120,10 +128,19 @@ void binding_properties_key(const struct binding_new *b, struct buf *out) {
         else
             percent_encode(span_of(b->key.p + i, 1), out);
     }
-    if (b->arguments.n > 0)
-        buf_printf(out, "~%016" PRIx64, hash64(b->arguments, 0));
-    else if (b->key.n == 0)
-        buf_add_byte(out, '~');
+    add_properties_suffix(b, out);
+}
+
+bool binding_has_properties_key(const struct binding_new *b, struct span key, struct buf *scratch) {
+    const uint8_t *tilde = key.n > 0 ? memchr(key.p, '~', key.n) : NULL;
+    struct span routing_key = span_of(key.p, tilde != NULL ? (size_t)(tilde - key.p) : key.n);
+    buf_clear(scratch);
+    if (!span_equal(percent_decode(routing_key, false, scratch) ? buf_span(scratch) : routing_key,
+                    b->key))
+        return false;
+    buf_clear(scratch);
+    add_properties_suffix(b, scratch);
+    return span_equal(buf_span(scratch), span_of(tilde, key.n - routing_key.n));
 }
 
 void write_binding(struct json_writer *w, const struct binding_new *b) {

@@ -201,14 +201,11 @@ struct binding_search {
 static bool compare_binding(void *ctx, uint64_t number, const struct binding_new *b) {
     struct binding_search *s = ctx;
     const struct management_call *m = s->call;
-    struct buf *key = &m->call->api->scratch;
     (void)number;
     if (!span_equal(b->destination, b->to_exchange ? m->destination : m->queue))
         return true;
-    buf_clear(key);
-    binding_properties_key(b, key);
     s->binding = *b;
-    s->is_found = span_equal(buf_span(key), m->name);
+    s->is_found = binding_has_properties_key(b, m->name, &m->call->api->scratch);
     return !s->is_found;
 }
 
