@@ -395,3 +395,8 @@ def test_over_http_it_is_a_queue_that_goes_in_batches(raw, name, url, client):
     got = receive(raw, url, MessageSystemAttributeNames=["MessageGroupId"])
     assert [(m["Body"], m.get("Attributes")) for m in got] == [
         ("a1", {"MessageGroupId": "a"}), ("a2", {"MessageGroupId": "a"}), ("without a group", None)]
+
+
+def test_a_fifo_queue_keeps_its_order(client, url, name):
+    reply = client.patch(f"/queues/{name}.fifo", {"order": "park"})
+    assert reply.status == 422 and "FIFO" in reply.json["errors"][0]["message"]

@@ -12,6 +12,8 @@
 #include "model/policy/policy_extensions.h"
 #include "model/policy/protocol_settings.h"
 #include "model/policy/push_policy.h"
+#include "model/policy/servicebus_settings.h"
+#include "model/policy/sqs_settings.h"
 #include "model/rabbitmq/rabbitmq_policy.h"
 #include "model/scope.h"
 #include "push/push.h"
@@ -71,6 +73,25 @@ static void read_alerts(struct call *c, const struct current *q, struct update *
                         LIMIT_POLICY_TEXT);
 }
 
+static bool is_sqs_fifo(struct span name, struct span protocols) {
+    const struct span suffix = span_str(".fifo");
+    return name.n > suffix.n && span_equal(span_of(name.p + name.n - suffix.n, suffix.n), suffix) &&
+           protocol_settings_has(protocols, &sqs_schema);
+}
+
+/* The clients of session queues and FIFO queues fail with any other order than `batch`. */
+static void check_order(struct call *c, const struct current *q, const struct update *u) {
+    if (!q->is_in_use || q->view.policy->order != ORDER_BATCH || u->policy.order == ORDER_BATCH)
+        return;
+    struct span protocols = buf_span(&u->protocols);
+    const char *reason = servicebus_asks_for_sessions(protocols) ? "requires Service Bus sessions"
+                         : is_sqs_fifo(c->queue, protocols)      ? "is an SQS FIFO queue"
+                                                                 : NULL;
+    if (reason != NULL)
+        field_error_add(&c->api->errors, "", "order", "conflict",
+                        "must be batch, because the queue %s", reason);
+}
+
 static void refuse_redeclaration(struct call *c, const char *difference) {
     reply_problem(&c->reply, 409, "the queue is already declared",
                   "an AMQP declaration cannot be changed (%s); use a pattern policy, or delete the "
@@ -93,6 +114,8 @@ static bool read_update(struct call *c, const struct current *q, const struct js
         protocol_settings_import(protocols, q->view.protocols, &u->protocols, errors);
     else
         buf_add_span(&u->protocols, q->view.protocols);
+    if (errors->count == 0)
+        check_order(c, q, u);
     bool has_amqp = rabbitmq_declaration_read(protocols, errors, &u->arguments, &u->declaration);
     u->declaration.name = c->queue;
     u->declares = has_amqp && !q->amqp.is_declared;

@@ -181,6 +181,13 @@ struct json *servicebus_topic_read(struct span arguments, struct servicebus_sett
     return all;
 }
 
+bool servicebus_asks_for_sessions(struct span protocols) {
+    struct json *all = parse(protocols);
+    bool does = get_flag(json_get(all, NAME), "requires_session");
+    json_free(all);
+    return does;
+}
+
 bool servicebus_refuses_sends(const struct servicebus_settings *s) {
     return span_equal_str(s->status, "Disabled") || span_equal_str(s->status, "SendDisabled");
 }

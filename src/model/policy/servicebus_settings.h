@@ -46,6 +46,8 @@ void servicebus_settings_write(const struct servicebus_settings *s, struct polic
 struct json *servicebus_topic_read(struct span arguments, struct servicebus_settings *ret);
 void servicebus_topic_write(const struct servicebus_settings *s, struct buf *arguments);
 
+/* True if `protocols` has requires_session, whether or not the queue's order lets it take effect. */
+bool servicebus_asks_for_sessions(struct span protocols);
 bool servicebus_refuses_sends(const struct servicebus_settings *s);
 
 /* Applies the Service Bus member of `protocols`, if there is one. */
