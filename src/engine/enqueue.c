@@ -13,11 +13,11 @@ bool queue_fits(const struct queue *q, uint64_t messages, uint64_t bytes) {
 }
 
 void take_place(struct message_image *image, const struct queue *q, uint64_t id, struct span key) {
-    /* Where lines take turns, a message without a key is a line of its own. */
+    /* Where lines take turns, a message without a key is a line of its own, unless consumers lock keys. */
     bool takes_turns = q->effective.base.order == ORDER_BATCH;
-    if (key.n == 0 && takes_turns)
+    if (key.n == 0 && takes_turns && !q->effective.requires_key)
         key = span_of((const uint8_t *)&id, sizeof id);
-    image->is_ordered = q->effective.base.order != ORDER_NONE && key.n > 0;
+    image->is_ordered = takes_turns || (q->effective.base.order != ORDER_NONE && key.n > 0);
     image->order_key = image->is_ordered ? hash64(key, q->number) : 0;
     image->order_rank = image->is_ordered ? id : 0;
 }

@@ -73,21 +73,66 @@ static bool has_key(const struct engine_state *st, const struct slot *s, uint64_
     return p && p->key == hash;
 }
 
-/* The next few pending messages, or the next claimable dead letter. */
+/* The next few candidates, by sequence number. */
 struct chunk {
     uint64_t ids[PEEK_CHUNK];
     size_t count, at;
+    bool is_last;
+    bool is_from_line; /* they are the messages in the key's line, not the queue's pending ones */
 };
 
-static uint32_t chunk_head(struct engine *e, const struct queue *q, const struct peek *p,
-                           struct chunk *c) {
-    if (p->is_letters)
-        return set_after(&e->st, q, SET_DEAD, 0, p->from - 1);
-    if (c->at == c->count) {
-        c->count = list_waiting(e, q, p->from - 1, c->ids, PEEK_CHUNK);
+/* A line is not ordered by sequence number, so each chunk walks all of it. False if it is too long for that. */
+static bool list_line(const struct engine_state *st, const struct line *l, uint64_t from,
+                      struct chunk *c) {
+    uint64_t sequences[PEEK_CHUNK];
+    c->count = 0;
+    for (uint32_t i = l ? l->first : 0, looked = 0; i; i = line_place_at(st, i)->behind) {
+        const struct line_place *place = line_place_at(st, i);
+        if (++looked > LIMIT_LIST_LOOKS)
+            return false;
+        uint64_t sequence = place->is_placeholder ? 0 : sequence_of(st, place->slot);
+        if (sequence < from || (c->count == PEEK_CHUNK && sequence > sequences[PEEK_CHUNK - 1]))
+            continue;
+        size_t at = c->count < PEEK_CHUNK ? c->count++ : PEEK_CHUNK - 1;
+        for (; at > 0 && sequences[at - 1] > sequence; at--) {
+            sequences[at] = sequences[at - 1];
+            c->ids[at] = c->ids[at - 1];
+        }
+        sequences[at] = sequence;
+        c->ids[at] = slot_at(st, place->slot)->id;
+    }
+    return true;
+}
+
+static uint32_t chunk_head(struct engine *e, const struct queue *q, const struct line *l,
+                           uint64_t from, struct chunk *c) {
+    if (c->at == c->count && !c->is_last) {
+        c->is_from_line = c->is_from_line && list_line(&e->st, l, from, c);
+        if (!c->is_from_line)
+            c->count = list_waiting(e, q, from - 1, c->ids, PEEK_CHUNK);
         c->at = 0;
+        c->is_last = c->count < PEEK_CHUNK;
     }
     return c->at < c->count ? slot_find(&e->st, c->ids[c->at]) : 0;
+}
+
+static uint32_t earlier(const struct engine_state *st, uint32_t a, uint32_t b) {
+    return sequence_of(st, b) < sequence_of(st, a) ? b : a;
+}
+
+/* The first message at or after p->from that may match, or 0. */
+static uint32_t next_candidate(struct engine *e, const struct queue *q, const struct line *l,
+                               const struct peek *p, struct chunk *c) {
+    const struct engine_state *st = &e->st;
+    if (p->is_letters)
+        return earlier(st, set_after(st, q, SET_DEAD, 0, p->from - 1),
+                       set_after(st, q, SET_DEAD_ASIDE, 0, p->from - 1));
+    uint32_t head = chunk_head(e, q, l, p->from, c);
+    uint32_t i = earlier(st, head, set_after(st, q, SET_PROCESSING, 0, p->from - 1));
+    if (c->is_from_line) /* a deferred message has left its line */
+        i = earlier(st, i, set_after(st, q, SET_WAITING, 0, p->from - 1));
+    c->at += head && i == head;
+    return i;
 }
 
 bool engine_peek(struct engine *e, struct span queue, struct peek *p, uint64_t *ids, size_t *n) {
@@ -97,17 +142,12 @@ bool engine_peek(struct engine *e, struct span queue, struct peek *p, uint64_t *
         return true;
     p->from += p->from == 0;
     uint64_t hash = p->key ? hash64(*p->key, q->number) : 0;
-    struct chunk chunk = {0};
+    const struct line *l = p->key ? line_of_key(st, q, hash) : NULL;
+    struct chunk chunk = {.is_from_line = p->key && q->effective.base.order == ORDER_BATCH};
     for (uint32_t looked = 0; looked < LIMIT_LIST_LOOKS && *n < p->count; looked++) {
-        uint32_t i = chunk_head(e, q, p, &chunk);
-        uint32_t claimed =
-            set_after(st, q, p->is_letters ? SET_DEAD_ASIDE : SET_PROCESSING, 0, p->from - 1);
-        if (!i && !claimed)
+        uint32_t i = next_candidate(e, q, l, p, &chunk);
+        if (!i)
             return true;
-        if (sequence_of(st, claimed) < sequence_of(st, i))
-            i = claimed;
-        else
-            chunk.at++;
         const struct slot *s = slot_at(st, i);
         p->from = slot_arrival(st, s) + 1;
         bool is_superseded = p->is_letters && slot_letter(st, s)->edited_to;
