@@ -23,6 +23,7 @@ core_sources += files(
   'dialect/table.c',
   'dialect/view.c',
   'doctor/doctor.c',
+  'doctor/doctor_ignored.c',
   'doctor/doctor_push.c',
   'doctor/doctor_resources.c',
   'doctor/doctor_subscription.c',

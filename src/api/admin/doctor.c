@@ -13,9 +13,11 @@
 #include "engine/sources/sources.h"
 #include "engine/storage/memory.h"
 #include "model/doctor/doctor.h"
+#include "model/doctor/doctor_ignored.h"
 #include "model/doctor/doctor_resources.h"
 #include "model/metadata/told.h"
 #include "model/policy/push_policy.h"
+#include "model/scope.h"
 #include "service/cluster.h"
 
 #include <assert.h>
@@ -264,6 +266,29 @@ static int64_t newest_of(const struct queue_view *q) {
     return later(at, later(q->oldest_ready_at, q->oldest_death_at));
 }
 
+struct policy_search {
+    struct span vhost, name, definition;
+};
+
+static bool match_policy(void *ctx, const struct pattern_policy *p) {
+    struct policy_search *s = ctx;
+    if (span_equal(p->vhost, s->vhost) && span_equal(p->name, s->name))
+        s->definition = p->definition;
+    return s->definition.n == 0;
+}
+
+static void check_ignored(struct round *d, const struct doctor_queue *q) {
+    struct queue_amqp_view amqp;
+    if (engine_queue_amqp(d->engine, q->name, &amqp) != OK)
+        return;
+    struct policy_search search = {.name = amqp.policy};
+    struct span local_name;
+    scope_split(q->name, &search.vhost, &local_name);
+    if (amqp.policy.n > 0)
+        engine_pattern_policies(d->engine, match_policy, &search);
+    doctor_check_ignored(q, amqp.arguments, search.definition, put_finding, d);
+}
+
 struct override_check {
     const struct doctor_queue *queue;
     struct round *round;
@@ -344,6 +369,7 @@ static void check_patient(struct round *d, const struct patient *p) {
                                        .state = &s};
     doctor_check_queue(&facts, put_finding, d);
     policy_report(&sources, check_override, &(struct override_check){&facts, d});
+    check_ignored(d, &facts);
     struct source_status source;
     if (!sources_status(d->work.api->service->sources, name, &source))
         return;

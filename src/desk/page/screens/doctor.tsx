@@ -74,6 +74,10 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D72: ['Webhook endpoint is gone'],
   D73: ['OIDC token is not sent'],
   D74: ['Dead-letter topic has no subscription'],
+  D90: ['Sessions are not in effect'],
+  D91: ['Maximum size is not enforced'],
+  D92: ['Delayed retries are not in effect'],
+  D93: ['RabbitMQ settings without effect'],
 };
 
 async function load({ query: { queue } }: Route, task: LoadTask<Data>): Promise<Data> {

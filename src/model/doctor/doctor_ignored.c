@@ -1,0 +1,82 @@
+#include "model/doctor/doctor_ignored.h"
+
+#include "model/policy/servicebus_settings.h"
+#include "model/rabbitmq/exchange.h"
+
+#include <string.h>
+
+struct report {
+    struct span queue;
+    doctor_found *found;
+    void *ctx;
+};
+
+static void add_finding(const struct report *r, const char *code, enum severity severity,
+                        struct span fact, const char *fix) {
+    r->found(r->ctx, &(struct finding){code, severity, r->queue, fact, span_str(fix)});
+}
+
+static void check_servicebus(const struct report *r, const struct doctor_queue *q) {
+    struct servicebus_settings s;
+    json_free(servicebus_settings_read(q->policy, q->sources->protocols, &s));
+    if (!s.requires_session && servicebus_asks_for_sessions(q->sources->protocols))
+        add_finding(
+            r, "D90", SEVERITY_WARN,
+            span_str(
+                "requires_session has no effect, because the order is not batch: session receivers are refused"),
+            "set order: batch while the queue is empty, or remove requires_session");
+    if (s.max_size_mib != servicebus_settings_default().max_size_mib && q->policy->bytes_max == 0)
+        add_finding(r, "D91", SEVERITY_INFO,
+                    span_str("MaxSizeInMegabytes does not limit the queue"), "set max_bytes");
+}
+
+static bool starts_with(struct span s, const char *prefix) {
+    return s.n >= strlen(prefix) && memcmp(s.p, prefix, strlen(prefix)) == 0;
+}
+
+static bool is_delayed_retry(struct span name) {
+    return starts_with(name, "x-delayed-retry-") || starts_with(name, "delayed-retry-");
+}
+
+/* Arguments without the prefix are the application's own. */
+static bool is_unknown_argument(struct span name) {
+    return starts_with(name, "x-") && !queue_argument_is_known(name) && !is_delayed_retry(name) &&
+           !span_equal_str(name, "x-consumer-timeout") && !starts_with(name, "x-quorum-") &&
+           !starts_with(name, "x-ha-");
+}
+
+/* The other keys without effect only tune RabbitMQ's storage and replication. */
+static bool is_unsupported_key(struct span name) {
+    return starts_with(name, "federation-") || span_equal_str(name, "max-age");
+}
+
+static void add_names(struct span object, bool (*is_wanted)(struct span name), struct buf *out) {
+    struct json *members = object.n > 0 ? json_parse(object, &(struct json_error){0}) : NULL;
+    for (size_t i = 0; i < json_count(members); i++) {
+        if (!is_wanted(json_name_at(members, i)))
+            continue;
+        buf_add_str(out, out->n > 0 ? ", " : "RabbitMQ settings without effect: ");
+        buf_add_span(out, json_name_at(members, i));
+    }
+    json_free(members);
+}
+
+void doctor_check_ignored(const struct doctor_queue *q, struct span arguments,
+                          struct span definition, doctor_found *found, void *ctx) {
+    const struct report r = {q->name, found, ctx};
+    check_servicebus(&r, q);
+    struct buf fact;
+    buf_init(&fact, SIZE_MAX);
+    add_names(arguments, is_delayed_retry, &fact);
+    add_names(definition, is_delayed_retry, &fact);
+    if (fact.n > 0)
+        add_finding(&r, "D92", SEVERITY_WARN, buf_span(&fact),
+                    "delay retries with the queue's backoff or a delay queue");
+    buf_clear(&fact);
+    add_names(arguments, is_unknown_argument, &fact);
+    add_names(definition, is_unsupported_key, &fact);
+    if (fact.n > 0)
+        add_finding(&r, "D93", SEVERITY_INFO, buf_span(&fact),
+                    "check their spelling, and that the application does not rely on them");
+    buf_release(&fact);
+}
