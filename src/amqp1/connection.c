@@ -55,6 +55,7 @@ static void write_header_and_open(struct amqp1_connection *c) {
                                            .frame_bytes_max = AMQP1_FRAME_BYTES_MAX,
                                            .channel_max = AMQP1_SESSIONS_MAX - 1,
                                            .idle_timeout_ms = c->config.idle_timeout_ms / 2,
+                                           .capability = c->config.capability,
                                            .properties = c->config.properties}};
     amqp1_write(c, &f, &c->out.back);
 }

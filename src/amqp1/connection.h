@@ -67,6 +67,7 @@ struct amqp1_config {
     const struct amqp1_hooks *hooks;
     bool is_client;
     struct span container_id;
+    struct span capability;        /* offered in the open frame, or empty */
     struct span properties;        /* an encoded map, or empty */
     uint32_t idle_timeout_ms;      /* half of it is announced; 0: none */
     const char *const *mechanisms; /* server: those offered, ending with NULL */

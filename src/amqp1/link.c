@@ -5,6 +5,7 @@
 #include "amqp1/internal.h"
 
 #include "base/mem.h"
+#include "wire/amqp1/reader.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -205,6 +206,11 @@ static uint32_t subtract(uint32_t credit, uint32_t deliveries) {
 }
 
 void amqp1_link_receive_flow(struct amqp1_link *l, const struct amqp1_flow *flow) {
+    const struct amqp1_value properties = amqp1_decode(flow->properties);
+    if (amqp1_map_get(&properties, "txn-id").type != AMQP1_NULL) {
+        fail(l, "amqp:not-implemented", "transactional acquisition is not supported");
+        return;
+    }
     uint32_t count = flow->delivery_count != AMQP1_ABSENT ? (uint32_t)flow->delivery_count : 0;
     if (l->role == AMQP1_SENDER && flow->credit != AMQP1_ABSENT) {
         l->credit = subtract((uint32_t)flow->credit, l->delivery_count - count);

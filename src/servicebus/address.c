@@ -7,7 +7,6 @@
 #include "model/predicate/message_fields.h"
 
 #define SUBSCRIPTIONS "/Subscriptions/"
-#define PLAIN_QUEUES "/queues/" /* RabbitMQ's form, followed by a percent-encoded name */
 
 static struct span after(struct span s, size_t n) {
     return span_of(s.p + n, s.n - n);
@@ -110,13 +109,47 @@ static void find_entity(const struct engine *e, struct span path, struct sb_enti
     }
 }
 
-static void find_plain_queue(const struct engine *e, struct span encoded, struct sb_entity *ret) {
+/* -- RabbitMQ's addresses, whose parts are percent-encoded -------------------------------------- */
+
+static bool take_prefix(struct span *path, const char *text) {
+    struct span prefix = span_str(text);
+    if (path->n <= prefix.n || !has_prefix(*path, prefix))
+        return false;
+    *path = after(*path, prefix.n);
+    return true;
+}
+
+static void find_exchange(const struct engine *e, struct span rest, struct buf *decoded,
+                          struct sb_entity *ret) {
+    const uint8_t *slash = memchr(rest.p, '/', rest.n);
+    size_t name_bytes = slash != NULL ? (size_t)(slash - rest.p) : rest.n;
+    struct exchange_view x;
+    if (name_bytes == 0 || !percent_decode(span_of(rest.p, name_bytes), false, decoded) ||
+        engine_exchange(e, buf_span(decoded), &x) != OK)
+        return;
+    buf_clear(decoded);
+    if (!percent_decode(after(rest, name_bytes + (slash != NULL)), false, decoded) ||
+        decoded->n > LIMIT_KEY)
+        return;
+    set_entity(ret, SB_TOPIC, x.name);
+    ret->path = ret->name; /* so that a token for the path `exchanges` does not cover every topic */
+    ret->routing_key = span_of(ret->key_text, decoded->n);
+    if (decoded->n > 0)
+        memcpy(ret->key_text, decoded->p, decoded->n);
+}
+
+static void find_rabbitmq_entity(const struct engine *e, struct span path, struct sb_entity *ret) {
     struct buf decoded;
     struct span name;
     buf_init(&decoded, SIZE_MAX);
-    if (percent_decode(encoded, false, &decoded) &&
-        engine_queue_resolve(e, buf_span(&decoded), &name) == OK)
+    if (take_prefix(&path, "exchanges/")) {
+        if (!ret->is_management)
+            find_exchange(e, path, &decoded, ret);
+    } else if (take_prefix(&path, "queues/") && percent_decode(path, false, &decoded) &&
+               engine_queue_resolve(e, buf_span(&decoded), &name) == OK) {
         set_entity(ret, SB_QUEUE, name);
+    }
+    ret->is_rabbitmq = ret->kind != SB_NO_ENTITY;
     buf_release(&decoded);
 }
 
@@ -134,10 +167,8 @@ bool sb_entity_resolve(const struct engine *e, struct span address, struct sb_en
     ret->is_transfer = ret->is_dead_letter && take_suffix(&path, "/$Transfer");
     ret->name = path;
     find_entity(e, path, ret);
-    size_t prefix_bytes = strlen(PLAIN_QUEUES) - 1; /* the path lacks the first slash */
-    if (ret->kind == SB_NO_ENTITY && has_prefix(address, span_str(PLAIN_QUEUES)) &&
-        path.n > prefix_bytes)
-        find_plain_queue(e, after(path, prefix_bytes), ret);
+    if (ret->kind == SB_NO_ENTITY && address.p[0] == '/')
+        find_rabbitmq_entity(e, path, ret);
     if (ret->kind == SB_TOPIC && ret->is_dead_letter)
         ret->kind = SB_NO_ENTITY;
     return true;

@@ -13,13 +13,15 @@ enum sb_entity_kind { SB_NO_ENTITY, SB_QUEUE, SB_TOPIC };
 /* Its spans point into itself, so it is not copied. */
 struct sb_entity {
     enum sb_entity_kind kind;
-    bool is_subscription; /* a queue addressed as TOPIC/Subscriptions/NAME */
-    bool is_dead_letter;  /* .../$DeadLetterQueue */
-    bool is_transfer;     /* .../$Transfer/$DeadLetterQueue */
-    bool is_management;   /* .../$management */
-    struct span path;     /* the whole address without scheme and host; tokens cover paths */
-    struct span name;     /* as stored in the engine; with SB_NO_ENTITY, as addressed */
-    uint8_t path_text[SB_PATH_BYTES_MAX], name_text[LIMIT_QUEUE_NAME];
+    bool is_subscription;    /* a queue addressed as TOPIC/Subscriptions/NAME */
+    bool is_dead_letter;     /* .../$DeadLetterQueue */
+    bool is_transfer;        /* .../$Transfer/$DeadLetterQueue */
+    bool is_management;      /* .../$management */
+    bool is_rabbitmq;        /* /queues/NAME or /exchanges/NAME[/KEY] */
+    struct span routing_key; /* of such an exchange */
+    struct span path;        /* the whole address without scheme and host; tokens cover paths */
+    struct span name;        /* as stored in the engine; with SB_NO_ENTITY, as addressed */
+    uint8_t path_text[SB_PATH_BYTES_MAX], name_text[LIMIT_QUEUE_NAME], key_text[LIMIT_KEY];
 };
 
 /* The path of a URI or bare address, without its query and its outer slashes. */

@@ -5,9 +5,11 @@
 #include "servicebus/connection.h"
 
 #include "base/mem.h"
+#include "model/rabbitmq/version.h"
 #include "service/failures.h"
 #include "servicebus/link.h"
 #include "servicebus/settle.h"
+#include "wire/amqp1/writer.h"
 
 #include <stddef.h>
 #include <stdio.h>
@@ -185,8 +187,19 @@ static bool on_authenticate(struct amqp1_connection *amqp, struct span mechanism
     return false;
 }
 
+/* RabbitMQ's clients select a vhost with the host name. */
+static bool is_other_vhost(struct span hostname) {
+    const struct span prefix = span_str("vhost:");
+    return hostname.n >= prefix.n && span_equal(span_of(hostname.p, prefix.n), prefix) &&
+           !span_equal_str(hostname, "vhost:/");
+}
+
 static void on_amqp_opened(struct amqp1_connection *amqp, const struct amqp1_open *peer) {
     struct sb_connection *c = amqp->user;
+    if (is_other_vhost(peer->hostname)) {
+        amqp1_close(amqp, "amqp:not-implemented", "AMQP 1.0 serves only the vhost /");
+        return;
+    }
     const struct amqp1_value properties = amqp1_decode(peer->properties);
     const struct amqp1_value product = amqp1_map_get(&properties, "product");
     const struct amqp1_value version = amqp1_map_get(&properties, "version");
@@ -305,6 +318,20 @@ static void on_expired(struct conn *conn) {
 
 /* -- life ------------------------------------------------------------------------------------ */
 
+/* RabbitMQ's clients disconnect unless the product and version suit them. */
+static void write_properties(struct buf *out) {
+    const char *const entries[][2] = {{"product", "RabbitMQ"},
+                                      {"version", RABBITMQ_VERSION},
+                                      {"platform", "Nixie " NIXIE_VERSION},
+                                      {"node", "nixie"}};
+    size_t mark = amqp1_begin_map(out);
+    for (size_t i = 0; i < sizeof entries / sizeof entries[0]; i++) {
+        amqp1_put_symbol(out, span_str(entries[i][0]));
+        amqp1_put_string(out, span_str(entries[i][1]));
+    }
+    amqp1_end(out, mark);
+}
+
 static bool on_opened(struct conn *conn, void *listener_ctx) {
     static const char *const mechanisms[] = {"MSSBCBS", "PLAIN", "ANONYMOUS", NULL};
     static const struct amqp1_hooks hooks = {.authenticate = on_authenticate,
@@ -319,8 +346,12 @@ static bool on_opened(struct conn *conn, void *listener_ctx) {
     if (sb->is_draining || sb->connection_count >= s->limits.connections_max)
         return false;
     struct sb_connection *c = mem_alloc(sizeof *c);
+    buf_init(&c->properties, SIZE_MAX);
+    write_properties(&c->properties);
     const struct amqp1_config config = {.hooks = &hooks,
                                         .container_id = span_str("nixie"),
+                                        .capability = span_str("DELAYED_DELIVERY"),
+                                        .properties = buf_span(&c->properties),
                                         .idle_timeout_ms = IDLE_TIMEOUT_MS,
                                         .mechanisms = mechanisms};
     amqp1_connection_init(&c->amqp, &config, c);
@@ -357,6 +388,7 @@ static void on_closed(struct conn *conn, enum close_reason reason) {
     loop_timer_close(&c->tick);
     loop_timer_close(&c->decay);
     sb_access_release(&c->access);
+    buf_release(&c->properties);
     LIST_REMOVE(c, in_all);
     c->sb->connection_count--;
     free(c);

@@ -27,6 +27,7 @@ struct sb_connection {
     uint64_t seen_position;
     struct reservation reservation; /* for incomplete messages */
     int64_t partial_since;
+    struct buf properties; /* of the server's open frame */
     struct loop_timer tick;
     struct loop_timer decay;       /* runs while there is a send window */
     char client[LIMIT_WORKER + 1]; /* product and version */

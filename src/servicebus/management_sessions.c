@@ -53,7 +53,8 @@ bool sb_set_session_state(const struct sb_request *r, struct sb_reply *reply) {
     const struct amqp1_value v = sb_argument(r, "session-state");
     if (v.type != AMQP1_NULL && v.type != AMQP1_BINARY && v.type != AMQP1_STRING)
         return sb_fail_argument(&reply->error, "session-state");
-    const struct span *state = v.type != AMQP1_NULL ? &v.bytes : NULL;
+    /* The Go SDK clears the state with an empty value. */
+    const struct span *state = v.bytes.n > 0 ? &v.bytes : NULL;
     if (r->transaction.p != NULL)
         return sb_transaction_set_state(l, r->transaction, id, state, &reply->error);
     return sb_check(&reply->error,
@@ -90,6 +91,10 @@ bool sb_list_sessions(const struct sb_request *r, struct sb_reply *reply) {
     size_t map = sb_reply_begin(reply, "sessions-ids");
     size_t array = amqp1_begin_array(reply->body, AMQP1_CODE_STRING32);
     engine_keys(r->link->sb->service->engine, r->link->entity.name, &list, add_id, &found);
+    if (found.count == 0) { /* the Python SDK cannot decode an empty array */
+        reply->body->n = array;
+        array = amqp1_begin_list(reply->body);
+    }
     amqp1_end_counted(reply->body, array, found.count);
     amqp1_put_string(reply->body, span_str("skip"));
     amqp1_put_int(reply->body, (int32_t)(list.skip + found.count));

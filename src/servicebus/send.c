@@ -45,9 +45,8 @@ static bool read_intake(struct servicebus *sb, const struct sb_entity *to, struc
 
 static bool read_schedule(const struct amqp1_message *m, int64_t now, struct message_new *ret,
                           struct sb_error *error) {
-    const struct amqp1_value time = amqp1_map_get(&m->annotations, "x-opt-scheduled-enqueue-time");
-    int64_t at;
-    if (!amqp1_integer(&time, &at) || at <= now)
+    int64_t at = amqp1_scheduled_time(m);
+    if (at <= now)
         return true;
     ret->delay_ms = at - now;
     return ret->delay_ms <= (int64_t)LIMIT_DELAY_SECONDS * 1000 ||
@@ -74,7 +73,7 @@ static bool convert(struct servicebus *sb, const struct sb_entity *to, struct sp
     const char *invalid = amqp1_to_model(&sb->converter, &m, ret, &id);
     if (invalid != NULL)
         return sb_fail(error, SB_ARGUMENT_ERROR, "%s", invalid);
-    if (intake.requires_session && ret->key.n == 0)
+    if (intake.requires_session && ret->key.p == NULL) /* the empty id is valid */
         return sb_fail(error, SB_NOT_ALLOWED,
                        "The SessionId was not set on a message, but '%.*s' requires sessions.",
                        SB_TEXT(to->path));
@@ -83,6 +82,8 @@ static bool convert(struct servicebus *sb, const struct sb_entity *to, struct sp
         return sb_fail(
             error, SB_ARGUMENT_ERROR,
             "Duplicate detection needs a message id that is a text of at most 255 bytes.");
+    if (to->routing_key.p != NULL)
+        ret->routing_key = to->routing_key;
     if (intake.deduplicates)
         ret->idempotency_key = id;
     return read_schedule(&m, service_now(sb->service), ret, error);
@@ -181,14 +182,17 @@ static bool publish_batch(struct servicebus *sb, const struct sb_entity *to,
 
 static bool on_message(struct sb_link *l, const struct amqp1_delivery *d, struct amqp1_state *state,
                        struct sb_error *error) {
-    (void)state;
     if (d->transaction.p != NULL)
         return sb_transaction_send(l, d, error);
     if (d->format == 0) { /* without copying it into a batch */
         struct message_new m;
         struct enqueued result;
-        return convert(l->sb, &l->entity, d->message, &m, error) &&
-               sb_publish(l->sb, &l->entity, &m, 1, &result, error);
+        if (!convert(l->sb, &l->entity, d->message, &m, error) ||
+            !sb_publish(l->sb, &l->entity, &m, 1, &result, error))
+            return false;
+        if (l->entity.is_rabbitmq && result.queues == 0 && !result.duplicate)
+            state->outcome = AMQP1_RELEASED; /* how RabbitMQ reports an unroutable message */
+        return true;
     }
     struct sb_batch b = {0};
     bool is_sent = sb_batch_add_delivery(l->sb, &l->entity, &b, d, error) &&

@@ -31,12 +31,13 @@ struct operation {
 struct sb_transaction {
     uint8_t id[8];
     struct sb_link *coordinator;
-    int64_t expires_at;
+    int64_t
+        expires_at; /* 0 until its first operation, because a JMS session declares one in advance */
     bool has_failed;
     size_t operation_count, bytes;
     STAILQ_HEAD(operation_queue, operation) operations;
     LIST_ENTRY(sb_transaction) in_connection;
-    TAILQ_ENTRY(sb_transaction) in_all; /* oldest first */
+    TAILQ_ENTRY(sb_transaction) in_all; /* once it has expires_at; oldest first */
 };
 
 static void operation_free(struct operation *o) {
@@ -52,7 +53,8 @@ static void transaction_free(struct servicebus *sb, struct sb_transaction *t) {
     }
     sb->transaction_bytes -= t->bytes;
     LIST_REMOVE(t, in_connection);
-    TAILQ_REMOVE(&sb->transactions, t, in_all);
+    if (t->expires_at != 0)
+        TAILQ_REMOVE(&sb->transactions, t, in_all);
     free(t);
 }
 
@@ -90,6 +92,10 @@ static bool add(struct sb_transaction *t, struct operation *o, size_t count, siz
     } else if (sb->transaction_bytes + bytes > ALL_BYTES_MAX) {
         sb_fail(error, SB_SERVER_BUSY, "Open transactions hold too much memory.");
     } else {
+        if (t->expires_at == 0) {
+            t->expires_at = service_now(sb->service) + TIMEOUT_MS;
+            TAILQ_INSERT_TAIL(&sb->transactions, t, in_all);
+        }
         STAILQ_INSERT_TAIL(&t->operations, o, link);
         t->operation_count += count;
         t->bytes += bytes;
@@ -218,10 +224,8 @@ static bool declare(struct sb_link *l, const struct amqp1_value *fields, struct 
     be_put32(t->id, (uint32_t)service_now(sb->service));
     be_put32(t->id + 4, ++sb->transactions_declared);
     t->coordinator = l;
-    t->expires_at = service_now(sb->service) + TIMEOUT_MS;
     STAILQ_INIT(&t->operations);
     LIST_INSERT_HEAD(&l->connection->transactions, t, in_connection);
-    TAILQ_INSERT_TAIL(&sb->transactions, t, in_all);
     *state = (struct amqp1_state){.outcome = AMQP1_DECLARED,
                                   .transaction = span_of(t->id, sizeof t->id)};
     return true;

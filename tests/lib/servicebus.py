@@ -56,13 +56,15 @@ def message(body=b"x", **fields):
 
 
 class Connection:
-    def __init__(self, server, user=None, password=None, port=None, tls=None, frame_max=None, sasl=True):
+    def __init__(self, server, user=None, password=None, port=None, tls=None, frame_max=None, sasl=True, hostname=None):
         self.socket = socket.create_connection((server.host, port or server.amqp_port), TIMEOUT)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if tls:
             self.socket = tls.wrap_socket(self.socket, server_hostname=server.host)
         self.connection, self.transport = proton.Connection(), proton.Transport()
         self.connection.container = "test"
+        if hostname:
+            self.connection.hostname = hostname
         if frame_max:
             self.transport.max_frame_size = frame_max
         if user:

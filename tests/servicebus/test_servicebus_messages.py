@@ -103,3 +103,11 @@ def test_through_amqp_0_9_1_on_the_same_port(broker, amqp, queue):
     received = amqp.receiver(queue.name).receive()
     assert (received.body, received.message.correlation_id, received.message.creation_time) == (b"two", "c", 5)
     assert received.properties == {"s": "t"} and received.message.subject is None
+
+
+def test_delivery_annotations_return_with_the_current_lock_token(amqp, queue):
+    amqp.sender(queue.name).send(message(instructions={symbol("hop"): 3, symbol("x-opt-lock-token"): "stale"}))
+    receiver = amqp.receiver(queue.name)
+    receiver.receive().abandon(changed=True)
+    received = receiver.receive()
+    assert received.message.instructions["hop"] == 3 and b"stale" not in received.encoded and received.lock_token

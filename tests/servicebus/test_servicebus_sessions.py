@@ -4,7 +4,7 @@ from proton import Endpoint, Link, int32, symbol, timestamp, uint
 
 from lib.client import T0, Client
 from lib.server import Server
-from lib.servicebus import Connection, Refused, create_queue, described, message
+from lib.servicebus import DATA, PROPERTIES, Connection, Refused, create_queue, described, encode, message
 from lib.servicebus_operations import SESSION_FILTER, T0_MS, Management, move_clock, sequence
 
 
@@ -137,7 +137,8 @@ def test_deleting_the_queue_ends_its_sessions(amqp, queue):
 def test_state_needs_the_lock_and_survives_a_crash(tmp_path):
     def sessions(node, since=253402300800000, skip=0):
         reply = node("get-message-sessions", skip=int32(skip), top=int32(10), last_updated_time=timestamp(since))
-        return list(reply["sessions-ids"].elements), reply["skip"], node.status
+        ids = reply["sessions-ids"]  # an array, but the Python SDK cannot decode an empty one
+        return list(ids.elements) if node.status == 200 else ids, reply["skip"], node.status
 
     with Server(tmp_path / "data", amqp="127.0.0.1:0") as server:
         queue = create_session_queue(Client(server, now=T0), "q")
@@ -157,3 +158,49 @@ def test_state_needs_the_lock_and_survives_a_crash(tmp_path):
             assert node("get-session-state", session_id="a") == {"session-state": b"\0step 2"}
             node("set-session-state", session_id="a", session_state=None)
             assert node("get-session-state", session_id="a") == {"session-state": None}
+
+
+def test_the_empty_id_is_a_session(amqp, queue):
+    sender = amqp.sender(queue.name)
+    sender.send(*[encode(PROPERTIES, [None] * 10 + [""]) + encode(DATA, body) for body in (b"1", b"2")])
+    with pytest.raises(Refused, match="SessionId was not set"):
+        sender.send(message())
+    assert [r.body for r in accept(amqp, queue, "").drain()] == [b"1", b"2"]
+
+
+def test_an_empty_state_clears_the_state(amqp, queue):
+    accept(amqp, queue, "a")
+    node = Management(amqp, queue.name)
+    for state in b"step", b"":
+        node("set-session-state", session_id="a", session_state=state)
+    assert node("get-session-state", session_id="a") == {"session-state": None}
+
+
+def test_a_session_is_peeked_by_sequence_number(amqp, queue):
+    later = {symbol("x-opt-scheduled-enqueue-time"): timestamp(T0_MS + 1000)}
+    amqp.sender(queue.name).send(*[message(b"a%d" % i, group_id="a", annotations=later) for i in range(2)])
+    send(amqp, queue, *[b"%s%d" % (session, i) for i in range(2, 150) for session in (b"a", b"b")])
+    receiver, node = accept(amqp, queue, "a"), Management(amqp, queue.name)
+    receiver.receive().defer()
+    receiver.receive()
+    found = node.peek(count=200, session_id="a")
+    assert [r.body for r in found] == [b"a%d" % i for i in range(150)]
+    assert [r.body for r in node.peek(sequence(found[70]), 2, session_id="a")] == [b"a70", b"a71"]
+    assert node.peek(session_id="c") == []
+
+
+def test_a_long_session_is_peeked(amqp, queue):
+    for _ in range(6):
+        queue.batch([{"payload": "x", "key": "a"}] * 1000)
+    queue.batch([{"payload": "last", "key": "b"}])
+    node = Management(amqp, queue.name)
+    numbers = [sequence(r) for r in node.peek(count=70, session_id="a")]
+    assert numbers == list(range(numbers[0], numbers[0] + 70))
+    assert [r.body for r in node.peek(session_id="b")] == [b"last"]
+
+
+def test_another_order_is_refused_while_sessions_work(amqp, http, queue):
+    reply = http.patch(queue.path, {"order": "park"})
+    assert reply.status == 422 and "sessions" in str(reply.json)
+    accept(amqp, queue, "a").close()
+    assert http.patch(queue.path, {"order": "park", "protocols": {"servicebus": {"requires_session": None}}}).status == 200

@@ -106,3 +106,11 @@ def test_send_via(amqp, queue, target):
     amqp.attach(sender.link)
     sender.send(message())
     assert (queue.counts()["pending"], target.counts()["pending"]) == (0, 1)
+
+
+def test_the_time_limit_starts_at_the_first_operation(amqp, http, target, transaction):
+    move_clock(http, 1000)
+    transaction.send(amqp.sender(target.name), message())
+    move_clock(http, 1119)
+    transaction.commit()
+    assert target.counts()["pending"] == 1

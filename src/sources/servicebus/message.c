@@ -170,6 +170,7 @@ struct source_record bus_record_read(struct bus_converter *c, const struct sourc
     struct span id;
     const char *error = "The message is malformed, or nested too deeply.";
     if (amqp1_message_read(encoded, &m)) {
+        m.delivery_annotations = (struct amqp1_value){0}; /* they have the broker's lock token */
         const struct amqp1_message fitted = fit_properties(c, m);
         error = amqp1_to_model(&c->amqp, &fitted, &model, &id);
     } else {

@@ -46,6 +46,7 @@ struct amqp1_open {
     struct span container_id, hostname;
     uint32_t frame_bytes_max, idle_timeout_ms; /* 0: no timeout */
     uint16_t channel_max;
+    struct span capability; /* the one that is offered; p may be NULL; only written */
     struct span properties; /* encoded */
 };
 
@@ -71,6 +72,7 @@ struct amqp1_flow {
     uint32_t incoming_window, next_outgoing_id, outgoing_window;
     int64_t handle, delivery_count, credit; /* optional */
     bool drain, echo;
+    struct span properties; /* encoded; only read */
 };
 
 struct amqp1_transfer {

@@ -144,6 +144,7 @@ static void read_open(struct amqp1_items *f, struct amqp1_open *ret) {
     ret->channel_max = (uint16_t)number(f, AMQP1_USHORT, UINT16_MAX);
     ret->idle_timeout_ms = (uint32_t)number(f, AMQP1_UINT, 0);
     skip(f, 4);
+    ret->capability = span_of(NULL, 0);
     ret->properties = map(f);
 }
 
@@ -183,6 +184,7 @@ static void read_flow(struct amqp1_items *f, struct amqp1_flow *ret) {
     skip(f, 1);
     ret->drain = flag(f);
     ret->echo = flag(f);
+    ret->properties = map(f);
 }
 
 static void read_transfer(struct amqp1_items *f, struct amqp1_transfer *ret) {

@@ -111,7 +111,9 @@ static uint32_t put_open(struct buf *out, const struct amqp1_open *o) {
     amqp1_put_uint(out, o->frame_bytes_max);
     amqp1_put_ushort(out, o->channel_max);
     put_optional(out, o->idle_timeout_ms > 0 ? (int64_t)o->idle_timeout_ms : AMQP1_ABSENT);
-    put_nulls(out, 4);
+    put_nulls(out, 2);
+    put_unless_null(out, amqp1_put_symbol, o->capability);
+    amqp1_put_null(out);
     amqp1_put_encoded(out, o->properties);
     return 10;
 }

@@ -52,18 +52,19 @@ static void put_header(const struct message_view *m, const struct amqp1_stored *
     amqp1_end_counted(out, mark, AMQP1_HEADER_FIELDS);
 }
 
-static void put_annotations(const struct amqp1_stored *s, const struct amqp1_additions *a,
+static void put_annotations(uint64_t descriptor, const struct amqp1_value *stored,
+                            struct span additions, bool (*is_reserved)(struct span name),
                             struct buf *out) {
-    const struct amqp1_value added = amqp1_decode(a->annotations);
-    if (added.count + s->sections.annotations.count == 0)
+    const struct amqp1_value added = amqp1_decode(additions);
+    if (added.count + stored->count == 0)
         return;
-    amqp1_put_descriptor(out, AMQP1_MESSAGE_ANNOTATIONS);
+    amqp1_put_descriptor(out, descriptor);
     size_t mark = amqp1_begin_map(out);
     uint32_t count = added.count;
     buf_add_span(out, added.bytes);
-    struct amqp1_items entries = amqp1_items_of(&s->sections.annotations);
+    struct amqp1_items entries = amqp1_items_of(stored);
     for (struct amqp1_value key, value; amqp1_next_entry(&entries, &key, &value);) {
-        if (a->is_reserved != NULL && a->is_reserved(amqp1_text(&key)))
+        if (is_reserved != NULL && is_reserved(amqp1_text(&key)))
             continue;
         buf_add(out, key.encoded.p, key.encoded.n + value.encoded.n);
         count += 2;
@@ -187,23 +188,18 @@ static void put_body(const struct amqp1_stored *s, struct span payload, struct b
     }
 }
 
-static void put_map_section(uint64_t descriptor, struct span map, struct buf *out) {
-    if (map.n == 0)
-        return;
-    amqp1_put_descriptor(out, descriptor);
-    buf_add_span(out, map);
-}
-
 void amqp1_from_model(struct amqp1_converter *c, const struct message_view *m,
                       const struct amqp1_additions *additions, struct buf *out) {
     struct envelope envelope;
     struct amqp1_stored s;
     amqp1_stored_read(c, m, &envelope, &s);
     put_header(m, &s, additions->delivery_count, out);
-    put_map_section(AMQP1_DELIVERY_ANNOTATIONS, additions->delivery_annotations, out);
-    put_annotations(&s, additions, out);
+    put_annotations(AMQP1_DELIVERY_ANNOTATIONS, &s.sections.delivery_annotations,
+                    additions->delivery_annotations, additions->is_reserved, out);
+    put_annotations(AMQP1_MESSAGE_ANNOTATIONS, &s.sections.annotations, additions->annotations,
+                    additions->is_reserved, out);
     put_properties(m, &s, additions->message_id, out);
     put_application_properties(&s, additions->application_properties, out);
     put_body(&s, m->payload, out);
-    put_map_section(AMQP1_FOOTER, s.sections.footer.encoded, out);
+    put_annotations(AMQP1_FOOTER, &s.sections.footer, span_of(NULL, 0), NULL, out);
 }

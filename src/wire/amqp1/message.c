@@ -79,3 +79,12 @@ bool amqp1_body_next(struct span *encoded_body, struct amqp1_value *ret) {
     *ret = amqp1_unwrap(&section);
     return true;
 }
+
+/* Service Bus's annotation, then that of JMS. */
+int64_t amqp1_scheduled_time(const struct amqp1_message *m) {
+    struct amqp1_value time = amqp1_map_get(&m->annotations, "x-opt-scheduled-enqueue-time");
+    if (time.type == AMQP1_NULL)
+        time = amqp1_map_get(&m->annotations, "x-opt-delivery-time");
+    int64_t at;
+    return amqp1_integer(&time, &at) ? at : 0;
+}

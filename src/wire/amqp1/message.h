@@ -50,3 +50,6 @@ struct amqp1_value amqp1_list_field(const struct amqp1_value *list, size_t posit
 
 /* Takes the content of the next section off an `encoded_body`. False at its end. */
 bool amqp1_body_next(struct span *encoded_body, struct amqp1_value *ret);
+
+/* The time for which the sender scheduled the message, or 0. */
+int64_t amqp1_scheduled_time(const struct amqp1_message *m);

@@ -43,6 +43,7 @@ void amqp1_native_change(struct span native, const struct span *texts[static AMQ
         begin_part(out);
     }
     keep_section(AMQP1_HEADER, &m.header, out);
+    keep_section(AMQP1_DELIVERY_ANNOTATIONS, &m.delivery_annotations, out);
     keep_section(AMQP1_MESSAGE_ANNOTATIONS, &m.annotations, out);
     struct amqp1_value fields[AMQP1_PROPERTY_FIELDS];
     amqp1_list_fields(&m.properties, fields, AMQP1_PROPERTY_FIELDS);
@@ -160,6 +161,7 @@ void native_change_headers(struct span native, const struct native_header_change
     }
     buf_add_byte(out_native, native.p[0]);
     keep_section(AMQP1_HEADER, &m.header, out_native);
+    keep_section(AMQP1_DELIVERY_ANNOTATIONS, &m.delivery_annotations, out_native);
     keep_section(AMQP1_MESSAGE_ANNOTATIONS, &m.annotations, out_native);
     keep_section(AMQP1_PROPERTIES, &m.properties, out_native);
     keep_section(AMQP1_FOOTER, &m.footer, out_native);

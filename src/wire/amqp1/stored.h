@@ -1,6 +1,6 @@
 /* How an AMQP 1.0 message is stored. Internal to the converter.
  *
- * The envelope's `native` part is one byte, an enum body_form, followed by sections: the header, message
+ * The envelope's `native` part is one byte, an enum body_form, followed by sections: the header, both kinds of
  * annotations, properties and footer as they came, and those application properties whose type the model lacks.
  * With BODY_PARTS, a sequence section holds the length of each data section. */
 #pragma once

@@ -69,6 +69,7 @@ static void write_native(struct amqp1_converter *c, const struct amqp1_message *
     struct buf *out = &c->native;
     buf_add_byte(out, (uint8_t)form);
     add_section(out, AMQP1_HEADER, &m->header);
+    add_section(out, AMQP1_DELIVERY_ANNOTATIONS, &m->delivery_annotations);
     add_section(out, AMQP1_MESSAGE_ANNOTATIONS, &m->annotations);
     add_section(out, AMQP1_PROPERTIES, &m->properties);
     add_section(out, AMQP1_FOOTER, &m->footer);
@@ -200,9 +201,9 @@ const char *amqp1_to_model(struct amqp1_converter *c, const struct amqp1_message
     }
     enum body_form form = body_form_of(m);
     buf_clear(&c->native);
-    if (form != BODY_DATA ||
-        c->exact.n + m->annotations.count + m->properties.count + m->footer.count > 0 ||
-        !is_merely_durable(header))
+    size_t native_items = c->exact.n + m->delivery_annotations.count + m->annotations.count +
+                          m->properties.count + m->footer.count;
+    if (form != BODY_DATA || native_items > 0 || !is_merely_durable(header))
         write_native(c, m, form);
     struct span payload = form == BODY_PARTS     ? join_parts(c, m->encoded_body)
                           : form == BODY_ENCODED ? m->encoded_body

@@ -1,0 +1,65 @@
+"""What Qpid JMS and RabbitMQ's AMQP 1.0 clients depend on, and the options that are refused."""
+import pytest
+from proton import Delivery, symbol, timestamp, uint
+
+from lib import servicebus as sb
+from lib.servicebus import Raw, Refused, create_queue, message
+from lib.servicebus_operations import T0_MS, move_clock
+
+
+def test_the_open_frame_describes_the_server(amqp):
+    properties = amqp.connection.remote_properties
+    assert (properties["product"], properties["version"], properties["node"]) == ("RabbitMQ", "4.2.5", "nixie")
+    assert "DELAYED_DELIVERY" in amqp.connection.remote_offered_capabilities
+
+
+def test_only_the_default_vhost_is_served(broker, http):
+    sb.Connection(broker, hostname="vhost:/").close()
+    with pytest.raises(Refused, match="not-implemented.*vhost"):
+        sb.Connection(broker, hostname="vhost:shop")
+
+
+def test_an_exchange_address_has_the_routing_key(amqp, http, queue):
+    assert http.put(f"/topics/{queue.name}-x", {"type": "direct"}).status == 201
+    assert http.put(f"/topics/{queue.name}-x/subscriptions/{queue.name}", {"routing_keys": ["a/b"]}).status == 201
+    amqp.sender(f"/exchanges/{queue.name}-x/a%2Fb").send(message(b"routed", subject="ignored"))
+    unroutable = amqp.sender(f"/exchanges/{queue.name}-x").start(message(subject="a/b"))
+    amqp.until(lambda: unroutable.settled)
+    assert unroutable.remote_state == Delivery.RELEASED
+    assert [r.body for r in amqp.receiver(f"/queues/{queue.name}").drain()] == [b"routed"]
+    for address in "/exchanges/missing/a", "/exchanges//a", f"/exchanges/{queue.name}-x/{'k' * 256}":
+        with pytest.raises(Refused, match="not-found"):
+            amqp.sender(address)
+
+
+def test_a_jms_delivery_delay(amqp, http, queue):
+    amqp.sender(queue.name).send(message(annotations={symbol("x-opt-delivery-time"): timestamp(T0_MS + 5000)}))
+    receiver = amqp.receiver(queue.name)
+    assert receiver.drain() == []
+    move_clock(http, 5)
+    assert len(receiver.drain()) == 1
+
+
+def test_transactional_acquisition_is_refused(broker, queue):
+    queue.enqueue()
+    with Raw(broker) as raw:
+        raw.attach_receiver(queue.name)
+        raw.send(sb.FLOW, *map(uint, (0, 100, 1, 100, 0, 0, 1)), None, False, False, {symbol("txn-id"): b"1"})
+        assert raw.expect(sb.DETACH)[2].value[0] == "amqp:not-implemented"
+    assert queue.counts()["pending"] == 1
+
+
+def test_the_doctor_reports_settings_without_effect(http, name):
+    def findings(queue):
+        return {f["code"]: f["fact"] for f in http.get(f"/doctor?queue={queue.name}").json["findings"] if "D90" <= f["code"] <= "D93"}
+
+    assert list(findings(create_queue(http, name, {"requires_session": True, "max_size_mib": 2048}))) == ["D90", "D91"]
+    assert findings(create_queue(http, name, {"requires_session": True, "max_size_mib": 2048}, order="batch", max_bytes=9999)) == {}
+
+    arguments = {"x-delayed-retry-min": 5, "x-deliver-limit": 3, "x-consumer-timeout": 5, "x-max-length": 9, "team": "a"}
+    queue = http.queue(f"{name}-amqp")
+    queue.put(protocols={"amqp": {"arguments": arguments}})
+    definition = {"delayed-retry-max": 9, "max-age": "1D", "ha-mode": "all"}
+    assert http.put(f"/policies/{name}", {"pattern": f"^{queue.name}$", "definition": definition}).status in (200, 201)
+    assert {code: fact.partition(": ")[2] for code, fact in findings(queue).items()} == {
+        "D92": "x-delayed-retry-min, delayed-retry-max", "D93": "x-deliver-limit, max-age"}
