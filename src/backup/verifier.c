@@ -5,7 +5,7 @@
 #include "engine/queues.h"
 #include "engine/storage/lineage.h"
 #include "engine/upkeep.h"
-#include "log/record.h"
+#include "log/record_fields.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -14,14 +14,16 @@
 
 static enum err replay_record(void *ctx, const struct log_record *r) {
     struct verifier *v = ctx;
-    struct audit_entry entry = {0};
+    struct any_record decoded;
     enum err e = OK;
     if (r->type == RECORD_CLEANED)
         e = record_cleaned_get(r->meta, &v->compacted);
     else if (r->type == RECORD_AUDIT)
-        e = record_audit_get(r->meta, r->data, &entry);
+        e = record_decode(audit_fields, r->meta, r->data, &decoded);
     if (e != OK)
         return e;
+    const struct audit_entry entry =
+        r->type == RECORD_AUDIT ? decoded.audit : (struct audit_entry){0};
     if (entry.action == AUDIT_BACKUP || entry.action == AUDIT_RESTORE)
         v->has_ancestor |= entry.target == v->ancestor_id;
     if (r->type != RECORD_ENGINE && entry.action != AUDIT_BACKUP)

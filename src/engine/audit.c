@@ -1,6 +1,7 @@
 /* The audit: what people do with one message is written here, other entries by whoever does what they speak
  * of (append_audit); and all are read. */
 #include "engine/engine_int.h"
+#include "log/record_fields.h"
 
 #include <assert.h>
 
@@ -70,10 +71,10 @@ static bool is_wanted(const struct audit_query *q, const struct audit_entry *ent
 static struct audit_entry read_entry(struct engine *e, const struct audit_place *p) {
     struct span meta, data;
     (void)log_record_read(e->log, p->position, p->bytes, &e->message, &meta, &data);
-    struct audit_entry entry;
-    enum err err = record_audit_get(meta, data, &entry);
+    struct any_record r;
+    enum err err = record_decode(audit_fields, meta, data, &r);
     assert(err == OK);
-    return entry;
+    return r.audit;
 }
 
 void engine_audit(struct engine *e, const struct audit_query *query,

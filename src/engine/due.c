@@ -16,6 +16,7 @@
 
 #include "base/clock.h"
 #include "engine/dead_letters/retention.h"
+#include "engine/records/types.h"
 
 #include <assert.h>
 
@@ -283,13 +284,7 @@ uint32_t queue_empty_some(struct engine *e, struct queue *q, uint32_t most) {
     }
     if (n > 0 || !queue_is_emptying(q))
         return n;
-    struct record_queue_gone r = {.queue = q->number, .ledger = q->ledger};
-    uint8_t meta[RECORD_META_MAX];
-    size_t bytes = record_queue_gone_put(meta, &r);
-    log_frame_begin(e->log, log_record_bytes(bytes, 0));
-    append_bare(e, RECORD_QUEUE_GONE, meta, bytes);
-    log_frame_end(e->log);
-    apply_queue_gone(st, &r);
+    emit_record(e, &(struct any_record){RECORD_QUEUE_GONE, .queue_gone = {q->number, q->ledger}});
     return 1;
 }
 

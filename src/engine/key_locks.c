@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "engine/key_state.h"
+#include "engine/records/types.h"
 #include "engine/storage/memory.h"
 
 #include <assert.h>
@@ -116,22 +117,13 @@ void engine_key_unlock(struct engine *e, int64_t now, struct key_lock *lock,
 
 /* -- states ---------------------------------------------------------------------------------- */
 
-static void emit_key_state(struct engine *e, const struct record_key_state *r) {
-    uint8_t meta[RECORD_META_MAX];
-    size_t n = record_key_state_put(meta, r), bytes = log_record_bytes(n, r->state.n);
-    log_frame_begin(e->log, bytes);
-    uint64_t position = log_record_append(e->log, RECORD_KEY_STATE, span_of(meta, n), &r->state, 1);
-    log_frame_end(e->log);
-    apply_key_state(&e->st, r, position, bytes);
-}
-
 static struct record_key_state read_state(struct engine *e, const struct key_entry *k) {
     struct span meta, data;
-    struct record_key_state r;
+    struct any_record r;
     (void)log_record_read(e->log, k->position, k->record_bytes, &e->message, &meta, &data);
-    enum err err = record_key_state_get(meta, data, &r);
+    enum err err = record_decode(key_state_fields, meta, data, &r);
     assert(err == OK);
-    return r;
+    return r.key_state;
 }
 
 static const struct key_entry *find_state(const struct queue *q, struct span key) {
@@ -149,7 +141,7 @@ enum err key_state_check(const struct engine *e, struct span queue, struct span 
     if (key.n > LIMIT_KEY || state->n > KEY_STATE_BYTES_MAX ||
         LOG_STATE_ROOM + state->n > log_frame_bytes_max(e->log))
         return ERR_TOO_LARGE;
-    if (!log_allows_format(e->log, 3))
+    if (!record_type_is_allowed(e, RECORD_KEY_STATE))
         return ERR_OLD_NODE;
     return !find_state(q, key) && !e->is_committing && engine_memory_is_full(e) ? ERR_MEMORY_FULL
                                                                                 : OK;
@@ -169,7 +161,7 @@ enum err engine_key_state_put(struct engine *e, int64_t now, struct span queue, 
     if (!log_has_room(e->log, state ? LOG_USE_OPTIONAL : LOG_USE_REMOVE,
                       LOG_STATE_ROOM + r.state.n))
         return ERR_DISK_FULL;
-    emit_key_state(e, &r);
+    emit_record(e, &(struct any_record){RECORD_KEY_STATE, .key_state = r});
     return OK;
 }
 
@@ -180,18 +172,6 @@ bool engine_key_state(struct engine *e, struct span queue, struct span key, stru
     return k != NULL;
 }
 
-enum err key_state_relocate(struct engine *e, const struct log_record *r) {
-    struct record_key_state state;
-    enum err err = record_key_state_get(r->meta, r->data, &state);
-    const struct key_entry *k =
-        err == OK ? find_state(queue_by_number(&e->st, state.queue), state.key) : NULL;
-    if (k && k->position == r->position) {
-        state = read_state(e, k); /* the scan leaves large data unread */
-        emit_key_state(e, &state);
-    }
-    return err;
-}
-
 /* -- listing --------------------------------------------------------------------------------- */
 
 static struct span read_state_key(struct engine *e, const struct key_entry *k) {
@@ -199,11 +179,11 @@ static struct span read_state_key(struct engine *e, const struct key_entry *k) {
     if (k->record_bytes <= head_bytes)
         return read_state(e, k).key;
     struct span meta, data;
-    struct record_key_state r;
+    struct any_record r;
     (void)log_record_read_front(e->log, k->position, head_bytes, &e->message, &meta, &data);
-    enum err err = record_key_state_get(meta, data, &r);
+    enum err err = record_decode(key_state_fields, meta, data, &r);
     assert(err == OK);
-    return r.key;
+    return r.key_state.key;
 }
 
 void engine_keys(struct engine *e, struct span queue, const struct key_list *list,

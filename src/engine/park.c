@@ -4,6 +4,8 @@
  * what it would give. What is unparked is let go in the same order, a bounded amount at a time. */
 #include "engine/park.h"
 
+#include "engine/records/types.h"
+
 #include <assert.h>
 
 /* At once, for a person to see; the rest goes on in engine_tick. */
@@ -119,33 +121,6 @@ void begin_parked_keys(struct engine *e) {
 
 /* -- the verbs ---------------------------------------------------------------------------------- */
 
-static size_t parked_key_bytes(const struct record_parked_key *r) {
-    struct span data[PARKED_KEY_SPANS];
-    record_parked_key_spans(r, data);
-    return log_record_bytes(STATE_RECORD_BYTES, spans_bytes(data, PARKED_KEY_SPANS));
-}
-
-static void append_parked_key(struct engine *e, const struct record_parked_key *r) {
-    uint8_t meta[RECORD_META_MAX];
-    size_t n = record_parked_key_put(meta, r);
-    struct span data[PARKED_KEY_SPANS];
-    record_parked_key_spans(r, data);
-    uint64_t position =
-        log_record_append(e->log, RECORD_PARKED_KEY, span_of(meta, n), data, PARKED_KEY_SPANS);
-    apply_parked_key(&e->st, r, position, log_record_bytes(n, spans_bytes(data, PARKED_KEY_SPANS)));
-}
-
-void carry_parked_key(struct engine *e, const struct record_parked_key *r, uint64_t position) {
-    const struct queue *q = queue_by_number(&e->st, r->queue);
-    const struct parked_key *k = q ? parked_key_find(q, hash64(r->key, q->number)) : NULL;
-    if (!k || k->position != position)
-        return;
-    const struct record_parked_key image = k->image;
-    log_frame_begin(e->log, parked_key_bytes(&image));
-    append_parked_key(e, &image);
-    log_frame_end(e->log);
-}
-
 enum err engine_key_park(struct engine *e, int64_t now, struct span queue, struct span key,
                          bool parked, const struct act *act) {
     assert(key.n > 0 && key.n <= LIMIT_KEY);
@@ -170,12 +145,13 @@ enum err engine_key_park(struct engine *e, int64_t now, struct span queue, struc
                                       .actor = who.actor,
                                       .reason = who.reason,
                                       .result = key};
-    size_t bytes = parked_key_bytes(&r) + audit_bytes(&entry);
+    struct any_record record = {RECORD_PARKED_KEY, .parked_key = r};
+    size_t bytes = record_bytes(&record) + audit_bytes(&entry);
     if (!log_has_room(e->log, parked ? LOG_USE_OPTIONAL : LOG_USE_SETTLE, bytes))
         return ERR_DISK_FULL;
     log_frame_begin(e->log, bytes);
     append_audit(e, &entry);
-    append_parked_key(e, &r);
+    append_record(e, &record);
     log_frame_end(e->log);
     struct park_work work = AT_ONCE;
     follow_parked_keys(e, q, now, &work);

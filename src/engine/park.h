@@ -20,6 +20,3 @@ uint64_t parked_key_of(struct engine *e, const struct slot *s);
 bool park_if_parked(struct engine *e, uint32_t i);
 /* False: a message of that arrival may be ready although its key is parked. */
 bool is_looked_at(const struct queue *q, uint64_t arrival);
-
-/* The log is cleaned: the record there is written again if it says what is so. */
-void carry_parked_key(struct engine *e, const struct record_parked_key *r, uint64_t position);

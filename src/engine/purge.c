@@ -1,6 +1,7 @@
 /* Purging a queue, in bounded steps. Each step that discards messages is recorded in the audit log. */
 #include "engine/engine_int.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -63,9 +64,8 @@ static void emit_audit(struct engine *e, struct audit_entry entry, const struct 
     snprintf(result, sizeof result, "purged; dead letters: %" PRIu32, letters);
     entry.count = step->count;
     entry.result = span_str(result);
-    log_frame_begin(e->log, audit_bytes(&entry));
-    append_audit(e, &entry);
-    log_frame_end(e->log);
+    enum err err = emit_audit_entry(e, LOG_USE_REMOVE, &entry);
+    assert(err == OK); /* the caller has checked the room */
 }
 
 enum err engine_queue_purge_some(struct engine *e, int64_t now, struct span queue,

@@ -21,9 +21,6 @@ const struct token *engine_token(const struct engine *e, uint64_t id);
 const struct token *engine_token_named(const struct engine *e, struct span name);
 const struct token *engine_token_at(const struct engine *e, size_t index);
 
-/* For compaction: appends a RECORD_TOKEN again if it is live. */
-enum err token_relocate(struct engine *e, const struct log_record *r) MUST_CHECK;
-
 /* Records a sign-out, which is kept until the session would have expired. ERR_OLD_NODE, ERR_DISK_FULL;
  * ERR_TOO_LARGE if ENDED_SESSIONS_MAX are kept already. */
 #define ENDED_SESSIONS_MAX 10000

@@ -403,12 +403,6 @@ enum err record_gone_get(struct span meta, uint64_t ids[static RECORD_GONE_IDS],
     return done(&in, no_data);
 }
 
-size_t record_cleaned_put(uint8_t meta[static RECORD_META_MAX], uint64_t segment) {
-    struct out o = {meta, 0};
-    put64(&o, segment);
-    return o.n;
-}
-
 enum err record_cleaned_get(struct span meta, uint64_t *ret_segment) {
     struct in in = {.left = meta};
     *ret_segment = get64(&in);

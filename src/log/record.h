@@ -14,7 +14,7 @@
 #include "model/rabbitmq/exchange.h"
 #include "model/triage.h"
 
-/* Stored by number: append only. */
+/* Stored by number: append only. Each type has a row in engine/records/types.c. */
 enum record_type {
     RECORD_ENGINE = 1,     /* counters of the whole */
     RECORD_QUEUE = 2,      /* a queue's whole image */
@@ -49,6 +49,12 @@ enum record_type {
     RECORD_PAYLOAD = 44,            /* format 3: a payload that several messages share */
     RECORD_PAYLOAD_GONE = 45,       /* format 3: compaction found it without references */
 };
+
+/* True if the record can be applied without its data, so that a scan may leave large data unread. */
+static inline bool record_data_is_optional(unsigned type) {
+    return type == RECORD_MESSAGE || type == RECORD_STATE || type == RECORD_HISTORY ||
+           type == RECORD_KEY_STATE || type == RECORD_PAYLOAD;
+}
 
 #define RECORD_META_MAX 2048 /* of all but RECORD_GONE and RECORD_JOB_LETTERS */
 #define RECORD_GONE_IDS 1000
@@ -109,8 +115,7 @@ struct record_queue {
     struct span extras; /* what front ends keep with it: a JSON object, or empty */
 };
 #define QUEUE_AMQP_SPANS 3
-#define QUEUE_OPTIONAL_SPANS 2 /* their lengths are at the end of the record, if present */
-#define QUEUE_SPANS (POLICY_TEXTS + 1 + QUEUE_AMQP_SPANS + QUEUE_OPTIONAL_SPANS)
+#define QUEUE_SPANS (POLICY_TEXTS + QUEUE_AMQP_SPANS + 3) /* breaker_cause, extras, extensions */
 
 /* What there is of a message once it died. */
 struct letter_image {
@@ -301,7 +306,6 @@ struct record_binding {
     bool to_exchange;
     struct span key, arguments;
 };
-#define BINDING_SPANS 2
 
 struct record_topic_key {
     struct hash128 hash; /* of the exchange's number and the key */
@@ -409,7 +413,6 @@ struct record_job_skip {
 #define MESSAGE_SPANS 7
 #define GROUP_SPANS (5 + GROUP_VERSIONS_STORED)
 #define JOB_SPANS (9 + GROUP_VERSIONS_STORED)
-#define AUDIT_SPANS 6
 void record_event_spans(const struct record_event *r, struct span ret[static EVENT_SPANS]);
 void record_message_spans(const struct record_message *r, struct span ret[static MESSAGE_SPANS]);
 /* return how many */
@@ -429,44 +432,25 @@ bool trail_has(struct span trail, uint64_t queue, enum reason reason);
 bool trail_includes(struct span trail, uint64_t queue);
 /* True when the message was in `to` before it first was in `from`: from there it comes back. */
 bool trail_leads_back(struct span trail, uint64_t from, uint64_t to);
-void record_audit_spans(const struct audit_entry *r, struct span ret[static AUDIT_SPANS]);
-size_t record_engine_put(uint8_t meta[static RECORD_META_MAX], const struct record_engine *r);
-size_t record_queue_put(uint8_t meta[static RECORD_META_MAX], const struct record_queue *r);
-size_t record_queue_gone_put(uint8_t meta[static RECORD_META_MAX],
-                             const struct record_queue_gone *r);
 size_t record_message_put(uint8_t meta[static RECORD_META_MAX], const struct record_message *r);
 size_t record_state_put(uint8_t meta[static RECORD_META_MAX], const struct record_state *r);
 size_t record_run_put(uint8_t meta[static RECORD_META_MAX], const struct record_run *r);
 size_t record_gone_put(uint8_t meta[static RECORD_GONE_META_MAX], const struct record_gone *r);
 size_t record_history_put(uint8_t meta[static RECORD_META_MAX], const struct record_history *r);
-size_t record_cleaned_put(uint8_t meta[static RECORD_META_MAX], uint64_t segment);
-size_t record_group_put(uint8_t meta[static RECORD_META_MAX], const struct record_group *r);
 size_t record_group_gone_put(uint8_t meta[static RECORD_META_MAX], uint32_t group);
-size_t record_job_put(uint8_t meta[static RECORD_META_MAX], const struct record_job *r);
 size_t record_job_letters_put(uint8_t meta[static RECORD_JOB_LETTERS_META_MAX],
                               const struct record_job_letters *r);
 size_t record_job_skip_put(uint8_t meta[static RECORD_META_MAX], const struct record_job_skip *r);
 size_t record_job_gone_put(uint8_t meta[static RECORD_META_MAX], uint32_t job);
 void record_exchange_spans(const struct record_exchange *r, struct span ret[static EXCHANGE_SPANS]);
-void record_binding_spans(const struct record_binding *r, struct span ret[static BINDING_SPANS]);
 void record_pattern_spans(const struct record_pattern *r, struct span ret[static PATTERN_SPANS]);
-size_t record_exchange_put(uint8_t meta[static RECORD_META_MAX], const struct record_exchange *r);
-size_t record_binding_put(uint8_t meta[static RECORD_META_MAX], const struct record_binding *r);
-size_t record_topic_key_put(uint8_t meta[static RECORD_META_MAX], const struct record_topic_key *r);
-size_t record_pattern_put(uint8_t meta[static RECORD_META_MAX], const struct record_pattern *r);
 void record_parked_key_spans(const struct record_parked_key *r,
                              struct span ret[static PARKED_KEY_SPANS]);
-size_t record_parked_key_put(uint8_t meta[static RECORD_META_MAX],
-                             const struct record_parked_key *r);
 /* Of all three kinds that are gone: their number. */
 size_t record_number_put(uint8_t meta[static RECORD_META_MAX], uint64_t number);
-size_t record_audit_put(uint8_t meta[static RECORD_META_MAX], const struct audit_entry *r);
 
 /* Reading: spans point into meta and data. `data.p` may be NULL (big data left unread): then the
  * data's spans are {NULL, n}. */
-enum err record_engine_get(struct span meta, struct record_engine *ret) MUST_CHECK;
-enum err record_queue_get(struct span meta, struct span data, struct record_queue *ret) MUST_CHECK;
-enum err record_queue_gone_get(struct span meta, struct record_queue_gone *ret) MUST_CHECK;
 enum err record_message_get(struct span meta, struct span data,
                             struct record_message *ret) MUST_CHECK;
 enum err record_state_get(struct span meta, struct span data, struct record_state *ret) MUST_CHECK;
@@ -482,26 +466,9 @@ enum err record_gone_get(struct span meta, uint64_t ids[static RECORD_GONE_IDS],
 enum err record_history_get(struct span meta, struct span data,
                             struct record_history *ret) MUST_CHECK;
 enum err record_cleaned_get(struct span meta, uint64_t *ret_segment) MUST_CHECK;
-enum err record_group_get(struct span meta, struct span data, struct record_group *ret) MUST_CHECK;
-enum err record_group_gone_get(struct span meta, uint32_t *ret_group) MUST_CHECK;
-enum err record_job_get(struct span meta, struct span data, struct record_job *ret) MUST_CHECK;
 /* The ids as in record_gone_get. */
 enum err record_job_letters_get(struct span meta, uint64_t ids[static RECORD_JOB_IDS],
                                 struct record_job_letters *ret) MUST_CHECK;
-enum err record_job_skip_get(struct span meta, struct record_job_skip *ret) MUST_CHECK;
-enum err record_job_gone_get(struct span meta, uint32_t *ret_job) MUST_CHECK;
-enum err record_audit_get(struct span meta, struct span data, struct audit_entry *ret) MUST_CHECK;
-enum err record_exchange_get(struct span meta, struct span data,
-                             struct record_exchange *ret) MUST_CHECK;
-enum err record_binding_get(struct span meta, struct span data,
-                            struct record_binding *ret) MUST_CHECK;
-enum err record_topic_key_get(struct span meta, struct span data,
-                              struct record_topic_key *ret) MUST_CHECK;
-enum err record_pattern_get(struct span meta, struct span data,
-                            struct record_pattern *ret) MUST_CHECK;
-enum err record_parked_key_get(struct span meta, struct span data,
-                               struct record_parked_key *ret) MUST_CHECK;
-enum err record_number_get(struct span meta, uint64_t *ret) MUST_CHECK;
 
 /* Stored by number: append only. */
 enum source_entry_kind {
@@ -521,9 +488,6 @@ struct record_source {
     struct span source, name, value;
 };
 #define RECORD_SOURCE_META_BYTES 8 /* without the source's name */
-size_t record_source_put(uint8_t meta[static RECORD_META_MAX], const struct record_source *r);
-enum err record_source_get(struct span meta, struct span data,
-                           struct record_source *ret) MUST_CHECK;
 
 /* Its data is the state. */
 struct record_key_state {
@@ -532,11 +496,3 @@ struct record_key_state {
     struct span key, state;
 };
 #define RECORD_KEY_STATE_META_MAX (21 + LIMIT_KEY)
-size_t record_key_state_put(uint8_t meta[static RECORD_META_MAX], const struct record_key_state *r);
-enum err record_key_state_get(struct span meta, struct span data,
-                              struct record_key_state *ret) MUST_CHECK;
-
-size_t record_token_put(uint8_t meta[static RECORD_META_MAX], const struct token *t);
-enum err record_token_get(struct span meta, struct token *ret) MUST_CHECK;
-size_t record_token_gone_put(uint8_t meta[static RECORD_META_MAX], uint64_t id);
-enum err record_token_gone_get(struct span meta, uint64_t *ret_id) MUST_CHECK;

@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "base/le.h"
+#include "log/record_fields.h"
 
 #include <stdbool.h>
 
@@ -107,4 +108,43 @@ static inline struct span get_text(struct in *in) {
     const uint8_t *p = take(in, n);
     struct span none = {0};
     return in->bad ? none : span_of(p, n);
+}
+
+/* -- lists of fields (record_fields.h) ------------------------------------------------------- */
+
+/* Each code_x writes its argument to `out`, or reads it from `in` and `data` if `out` is NULL. */
+struct codec {
+    struct encoded_record *out;
+    struct in in;
+    struct span data;
+};
+
+uint64_t code_integer(struct codec *c, uint64_t value, size_t bytes, uint64_t max);
+/* An integer field that is stored in `bytes` bytes. */
+#define CODE(c, field, bytes)                                                                      \
+    ((field) = (__typeof__(field))code_integer(c, (uint64_t)(field), bytes, UINT64_MAX))
+/* One byte, which is corrupt above `max`. */
+#define CODE_BYTE(c, field, max)                                                                   \
+    ((field) = (__typeof__(field))code_integer(c, (uint64_t)(field), 1, max))
+
+/* One byte for up to eight flags, the lowest bit first. */
+void code_flags(struct codec *c, bool *const *flags, size_t count);
+#define CODE_FLAGS(c, ...)                                                                         \
+    code_flags(c, (bool *const[]){__VA_ARGS__}, sizeof((bool *[]){__VA_ARGS__}) / sizeof(bool *))
+
+/* The length and the bytes, both in the meta. */
+void code_text(struct codec *c, struct span *text, size_t length_bytes);
+/* The length in the meta, the bytes in the data. */
+void code_data(struct codec *c, struct span *data, size_t length_bytes);
+/* The rest of the data, without a length. */
+void code_remaining_data(struct codec *c, struct span *data);
+
+/* True if optional fields follow: when reading, if any meta is left; when writing, if `is_needed`. */
+static inline bool code_has_more(const struct codec *c, bool is_needed) {
+    return c->out ? is_needed : c->in.left.n > 0;
+}
+
+/* When reading, the record is corrupt unless `is_valid`. */
+static inline void code_require(struct codec *c, bool is_valid) {
+    c->in.bad |= !is_valid;
 }

@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "base/le.h"
+#include "log/record.h"
 
 /* The whole frame in the window: verify, then hand out. */
 static bool frame_small(struct scan *s, const struct frame_header *h) {
@@ -36,7 +37,7 @@ static bool frame_big(struct scan *s, const struct frame_header *h, bool hand_ou
         size_t used = align8(RECORD_HEADER_BYTES + (size_t)rh.meta_bytes + rh.data_bytes);
         if (used > end - at)
             return false;
-        bool skip = rh.data_bytes >= SCAN_SKIP_BYTES;
+        bool skip = rh.data_bytes >= SCAN_SKIP_BYTES && record_data_is_optional(rh.type);
         p = window_at(s->window, s->offset + at,
                       skip ? RECORD_HEADER_BYTES + (size_t)rh.meta_bytes : used);
         if (!p)

@@ -4,6 +4,7 @@
  * The first byte chooses. Even: the rest is the segment behind its header. Odd: the rest are records, each `type, meta bytes (2), data
  * bytes (1), meta`, which are framed with good checksums first, so that their meaning is reached. */
 #include "base/le.h"
+#include "engine/records/types.h"
 #include "log/format.h"
 #include "log/log.h"
 #include "log/record.h"
@@ -23,36 +24,12 @@ static void get(enum err e) {
 
 static enum err read_record(void *ctx, const struct log_record *r) {
     static uint64_t ids[RECORD_GONE_IDS];
-    struct record_engine engine;
-    struct record_queue queue;
-    struct record_queue_gone queue_gone;
-    struct record_message message;
-    struct record_state state;
-    struct record_gone gone;
-    struct record_history history;
-    struct record_run run;
-    struct record_exchange exchange;
-    struct record_binding binding;
-    struct record_pattern pattern;
-    struct record_parked_key key;
-    struct record_key_state key_state;
-    uint64_t segment, number, *count = ctx;
+    uint64_t *count = ctx;
     (*count)++;
-    get(record_engine_get(r->meta, &engine));
-    get(record_queue_get(r->meta, r->data, &queue));
-    get(record_queue_gone_get(r->meta, &queue_gone));
-    get(record_message_get(r->meta, r->data, &message));
-    get(record_state_get(r->meta, r->data, &state));
-    get(record_gone_get(r->meta, ids, &gone));
-    get(record_history_get(r->meta, r->data, &history));
-    get(record_run_get(r->meta, &run));
-    get(record_cleaned_get(r->meta, &segment));
-    get(record_exchange_get(r->meta, r->data, &exchange));
-    get(record_binding_get(r->meta, r->data, &binding));
-    get(record_pattern_get(r->meta, r->data, &pattern));
-    get(record_parked_key_get(r->meta, r->data, &key));
-    get(record_key_state_get(r->meta, r->data, &key_state));
-    get(record_number_get(r->meta, &number));
+    struct any_record decoded;
+    struct log_record retyped = *r;
+    for (retyped.type = 0; retyped.type <= RECORD_TYPE_END; retyped.type++)
+        get(decode_record(&retyped, ids, &decoded));
     return OK;
 }
 

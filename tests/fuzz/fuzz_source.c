@@ -1,5 +1,5 @@
 /* A source's definition, skip request, log record, packed origin and redrive mark. */
-#include "log/record.h"
+#include "log/record_fields.h"
 #include "sources/definition.h"
 #include "sources/skip_request.h"
 
@@ -40,10 +40,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     check_definition(input);
     check_skip(input);
 
-    struct record_source record;
-    if (size > 0 &&
-        record_source_get(span_of(data, size / 2), span_of(data, size - size / 2), &record) == OK)
-        assert(record.name.n + record.value.n == size - size / 2);
+    struct any_record record;
+    if (size > 0 && record_decode(source_fields, span_of(data, size / 2),
+                                  span_of(data, size - size / 2), &record) == OK)
+        assert(record.source.name.n + record.source.value.n == size - size / 2);
 
     struct buf out = {.max = SIZE_MAX};
     struct source_origin origin;

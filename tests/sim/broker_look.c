@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "engine/engine_int.h"
+#include "engine/records/types.h"
 #include "log/log_int.h"
 
 #include <assert.h>
@@ -114,32 +115,27 @@ static void look_at_found(struct broker_op *op, const struct record_job_letters 
 }
 
 static void look_at(struct broker_op *op, uint8_t type, struct span meta, struct span data) {
-    struct record_state state;
-    struct record_message message;
-    struct record_gone gone;
-    struct record_queue queue;
-    struct record_queue_gone queue_gone;
-    struct record_job_letters found;
-    struct record_job_skip skip;
-    uint64_t number, ids[RECORD_GONE_IDS > RECORD_JOB_IDS ? RECORD_GONE_IDS : RECORD_JOB_IDS];
-    enum err e = OK;
-    if (type == RECORD_STATE && (e = record_state_get(meta, data, &state)) == OK)
-        look_at_state(op, &state);
-    else if (type == RECORD_MESSAGE && (e = record_message_get(meta, data, &message)) == OK)
-        look_at_message(op, &message);
-    else if (type == RECORD_GONE && (e = record_gone_get(meta, ids, &gone)) == OK)
-        look_at_gone(op, &gone);
-    else if (type == RECORD_EXCHANGE_GONE && (e = record_number_get(meta, &number)) == OK)
-        add(op, DOING_EXCHANGE_GONE, number, false);
-    else if (type == RECORD_QUEUE && (e = record_queue_get(meta, data, &queue)) == OK)
-        look_at_queue(op, &queue);
-    else if (type == RECORD_QUEUE_GONE && (e = record_queue_gone_get(meta, &queue_gone)) == OK)
-        add(op, DOING_QUEUE_GONE, queue_gone.queue, false);
-    else if (type == RECORD_JOB_LETTERS && (e = record_job_letters_get(meta, ids, &found)) == OK)
-        look_at_found(op, &found);
-    else if (type == RECORD_JOB_SKIP && (e = record_job_skip_get(meta, &skip)) == OK)
-        add(op, DOING_SKIPPED, skip.id, false);
+    uint64_t ids[RECORD_GONE_IDS];
+    struct any_record r;
+    enum err e =
+        decode_record(&(struct log_record){.type = type, .meta = meta, .data = data}, ids, &r);
     assert(e == OK);
+    if (type == RECORD_STATE)
+        look_at_state(op, &r.state);
+    else if (type == RECORD_MESSAGE)
+        look_at_message(op, &r.message);
+    else if (type == RECORD_GONE)
+        look_at_gone(op, &r.gone);
+    else if (type == RECORD_EXCHANGE_GONE)
+        add(op, DOING_EXCHANGE_GONE, r.number, false);
+    else if (type == RECORD_QUEUE)
+        look_at_queue(op, &r.queue);
+    else if (type == RECORD_QUEUE_GONE)
+        add(op, DOING_QUEUE_GONE, r.queue_gone.queue, false);
+    else if (type == RECORD_JOB_LETTERS)
+        look_at_found(op, &r.job_letters);
+    else if (type == RECORD_JOB_SKIP)
+        add(op, DOING_SKIPPED, r.job_skip.id, false);
 }
 
 static const uint8_t *bytes_in(const struct chunk_list *list, uint64_t position) {

@@ -4,11 +4,49 @@
 #include "base/limits.h"
 #include "base/rng.h"
 #include "check.h"
-#include "log/record.h"
+#include "log/record_fields.h"
 
 #include <stdlib.h>
 
 static struct rng rng;
+
+/* -- typed forms of record_encode and record_decode -------------------------------------------------- */
+
+static inline size_t encode_meta(record_fields *fields, struct any_record *r, uint8_t *meta) {
+    struct encoded_record encoded;
+    record_encode(fields, r, &encoded);
+    memcpy(meta, encoded.meta, encoded.meta_bytes);
+    return encoded.meta_bytes;
+}
+
+/* Defines NAME_put and NAME_get for a member of struct any_record. */
+#define TYPED_CODEC(name, member)                                                                  \
+    static inline size_t name##_put(uint8_t *meta,                                                 \
+                                    const __typeof__(((struct any_record *)0)->member) *r) {       \
+        return encode_meta(name##_fields, &(struct any_record){.member = *r}, meta);               \
+    }                                                                                              \
+    static inline enum err name##_get(struct span meta, struct span data,                          \
+                                      __typeof__(((struct any_record *)0)->member) *ret) {         \
+        struct any_record r;                                                                       \
+        enum err err = record_decode(name##_fields, meta, data, &r);                               \
+        *ret = r.member;                                                                           \
+        return err;                                                                                \
+    }
+
+TYPED_CODEC(engine, engine)
+TYPED_CODEC(queue, queue)
+TYPED_CODEC(queue_gone, queue_gone)
+TYPED_CODEC(group, group)
+TYPED_CODEC(job, job)
+TYPED_CODEC(audit, audit)
+TYPED_CODEC(exchange, exchange)
+TYPED_CODEC(binding, binding)
+TYPED_CODEC(pattern, pattern)
+TYPED_CODEC(parked_key, parked_key)
+TYPED_CODEC(job_skip, job_skip)
+TYPED_CODEC(number, number)
+TYPED_CODEC(id, number)
+TYPED_CODEC(short_id, number)
 
 /* -- values ------------------------------------------------------------------------------------------ */
 

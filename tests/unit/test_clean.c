@@ -150,7 +150,35 @@ static void what_is_given_back_for_ever_fills_no_disk(void) {
     rig_end(&r);
 }
 
+static void a_large_queue_record_is_recovered_and_relocated(void) {
+    static char text[LIMIT_EXTRAS + 1];
+    snprintf(text, sizeof text, "{\"x\":\"%0*d\"}", LIMIT_EXTRAS - 8, 0);
+    const struct span protocols = span_str(text);
+    const struct policy policy = policy_default();
+    static const struct policy_texts texts;
+    const struct queue_config config = {
+        .policy = &policy, .texts = &texts, .protocols = &protocols};
+    struct rig r;
+    bool is_created;
+    begin(&r, 10);
+    CHECK_EQ(
+        engine_queue_configure(r.engine, r.now, s("q"), &config, &(struct act){0}, &is_created),
+        OK);
+    /* Recovery and compaction skip large data in all segments but the last. */
+    for (int i = 0; i < 4 * RIG_SEGMENT_BYTES / PAYLOAD; i++) {
+        CHECK(work_one(&r, NULL) != 0);
+        rig_restart(&r);
+        engine_keep_succeeded(r.engine, 10);
+    }
+    for (int i = 0; i < CAPACITY / PAYLOAD; i++)
+        CHECK(work_one(&r, NULL) != 0);
+    CHECK(log_oldest(r.log) > 1);
+    rig_restart(&r);
+    rig_end(&r);
+}
+
 int main(void) {
+    RUN(a_large_queue_record_is_recovered_and_relocated);
     RUN(succeeded_ones_make_way);
     RUN(they_stay_where_they_may);
     RUN(keys_stay_known);

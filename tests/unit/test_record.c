@@ -180,12 +180,12 @@ static struct span event_data(struct buf *b, const struct record_event *e) {
 static enum err read_engine(struct span meta, struct span data) {
     struct record_engine r;
     (void)data;
-    return record_engine_get(meta, &r);
+    return engine_get(meta, (struct span){0}, &r);
 }
 
 static enum err read_queue(struct span meta, struct span data) {
     struct record_queue r;
-    enum err e = record_queue_get(meta, data, &r);
+    enum err e = queue_get(meta, data, &r);
     if (e == OK)
         CHECK(r.name.n > 0 && is_part(r.name, meta) && is_part(r.paused_by, meta) &&
               is_part(r.pause_reason, meta) && r.policy.backoff.kind <= BACKOFF_LIST &&
@@ -197,7 +197,7 @@ static enum err read_queue(struct span meta, struct span data) {
 static enum err read_queue_gone(struct span meta, struct span data) {
     struct record_queue_gone r;
     (void)data;
-    return record_queue_gone_get(meta, &r);
+    return queue_gone_get(meta, (struct span){0}, &r);
 }
 
 static enum err read_cleaned(struct span meta, struct span data) {
@@ -267,8 +267,8 @@ static void engine_round_trip(void) {
                                   .next_pattern = any32(),
                                   .deleted = any_ledger()};
         struct record_engine s;
-        size_t n = record_engine_put(meta, &r);
-        CHECK(record_engine_get(span_of(meta, n), &s) == OK);
+        size_t n = engine_put(meta, &r);
+        CHECK(engine_get(span_of(meta, n), (struct span){0}, &s) == OK);
         CHECK(s.next_id == r.next_id && s.next_queue == r.next_queue &&
               s.next_dead_seq == r.next_dead_seq && s.next_audit == r.next_audit &&
               s.next_group == r.next_group && s.next_job == r.next_job &&
@@ -360,14 +360,14 @@ static void queue_round_trip(void) {
     uint8_t meta[RECORD_META_MAX];
     for (int i = 0; i < ROUNDS; i++) {
         struct record_queue r = any_queue(), s;
-        size_t n = record_queue_put(meta, &r);
+        size_t n = queue_put(meta, &r);
         struct span parts[QUEUE_SPANS];
         struct buf data;
         record_queue_spans(&r, parts);
         buf_init(&data, SIZE_MAX);
         for (int k = 0; k < QUEUE_SPANS; k++)
             buf_add_span(&data, parts[k]);
-        enum err e = record_queue_get(span_of(meta, n), buf_span(&data), &s);
+        enum err e = queue_get(span_of(meta, n), buf_span(&data), &s);
         if (e == OK)
             CHECK(policy_texts_equal(&r.texts, &s.texts) &&
                   span_equal(r.breaker_cause, s.breaker_cause) && r.breaker == s.breaker &&
@@ -402,8 +402,8 @@ static void queue_without_limits(void) {
     r.amqp.settings = queue_settings_none();
     r.deleted_at = 5;
     r.policy.processing_max = r.policy.rate_milli = 7;
-    size_t n = record_queue_put(meta, &r);
-    CHECK_EQ(record_queue_get(span_of(meta, n - 12), (struct span){0}, &s), OK);
+    size_t n = queue_put(meta, &r);
+    CHECK_EQ(queue_get(span_of(meta, n - 12), (struct span){0}, &s), OK);
     CHECK(s.deleted_at == 5 && s.policy.processing_max == 0 && s.policy.rate_milli == 0);
 }
 
@@ -570,12 +570,12 @@ static void small_ones_round_trip(void) {
     uint8_t meta[RECORD_META_MAX];
     for (int i = 0; i < 100; i++) {
         struct record_queue_gone r = {any64(), any_ledger()}, s;
-        size_t n = record_queue_gone_put(meta, &r);
-        CHECK(record_queue_gone_get(span_of(meta, n), &s) == OK);
+        size_t n = queue_gone_put(meta, &r);
+        CHECK(queue_gone_get(span_of(meta, n), (struct span){0}, &s) == OK);
         CHECK(s.queue == r.queue && ledger_equal(&s.ledger, &r.ledger));
         cuts_are_corrupt(read_queue_gone, span_of(meta, n), (struct span){0});
         uint64_t segment = any64(), got_segment = 0;
-        n = record_cleaned_put(meta, segment);
+        n = number_put(meta, &segment);
         CHECK(record_cleaned_get(span_of(meta, n), &got_segment) == OK && got_segment == segment);
         cuts_are_corrupt(read_cleaned, span_of(meta, n), (struct span){0});
     }

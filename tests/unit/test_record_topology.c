@@ -6,10 +6,17 @@
 static uint8_t meta[RECORD_META_MAX];
 static uint8_t texts[4][5000];
 
+#define BINDING_SPANS 2
+
+static void record_binding_spans(const struct record_binding *r, struct span *ret) {
+    ret[0] = r->key;
+    ret[1] = r->arguments;
+}
+
 static enum err read_exchange(struct span m, struct span data) {
     struct record_exchange r;
     struct span parts[EXCHANGE_SPANS];
-    enum err e = record_exchange_get(m, data, &r);
+    enum err e = exchange_get(m, data, &r);
     if (e != OK)
         return e;
     record_exchange_spans(&r, parts);
@@ -21,7 +28,7 @@ static enum err read_exchange(struct span m, struct span data) {
 static enum err read_binding(struct span m, struct span data) {
     struct record_binding r;
     struct span parts[BINDING_SPANS];
-    enum err e = record_binding_get(m, data, &r);
+    enum err e = binding_get(m, data, &r);
     if (e != OK)
         return e;
     record_binding_spans(&r, parts);
@@ -33,7 +40,7 @@ static enum err read_binding(struct span m, struct span data) {
 static enum err read_pattern(struct span m, struct span data) {
     struct record_pattern r;
     struct span parts[PATTERN_SPANS];
-    enum err e = record_pattern_get(m, data, &r);
+    enum err e = pattern_get(m, data, &r);
     if (e != OK)
         return e;
     record_pattern_spans(&r, parts);
@@ -45,7 +52,7 @@ static enum err read_pattern(struct span m, struct span data) {
 static enum err read_parked_key(struct span m, struct span data) {
     struct record_parked_key r;
     struct span parts[PARKED_KEY_SPANS];
-    enum err e = record_parked_key_get(m, data, &r);
+    enum err e = parked_key_get(m, data, &r);
     if (e != OK)
         return e;
     record_parked_key_spans(&r, parts);
@@ -56,7 +63,7 @@ static enum err read_parked_key(struct span m, struct span data) {
 static enum err read_number(struct span m, struct span data) {
     uint64_t number;
     (void)data;
-    enum err e = record_number_get(m, &number);
+    enum err e = id_get(m, (struct span){0}, &number);
     CHECK(e != OK || number > 0);
     return e;
 }
@@ -84,9 +91,9 @@ static void exchange_round_trip(void) {
         struct record_exchange s;
         struct span parts[EXCHANGE_SPANS];
         record_exchange_spans(&r, parts);
-        struct span m = span_of(meta, record_exchange_put(meta, &r));
+        struct span m = span_of(meta, exchange_put(meta, &r));
         struct span data = joined(&b, parts, EXCHANGE_SPANS);
-        CHECK(record_exchange_get(m, data, &s) == OK);
+        CHECK(exchange_get(m, data, &s) == OK);
         CHECK(s.exchange == r.exchange && s.type == r.type && s.durable == r.durable &&
               s.auto_delete == r.auto_delete && s.internal == r.internal &&
               s.has_alternate == r.has_alternate && s.reads_deaths == r.reads_deaths &&
@@ -111,9 +118,9 @@ static void binding_round_trip(void) {
         struct record_binding s;
         struct span parts[BINDING_SPANS];
         record_binding_spans(&r, parts);
-        struct span m = span_of(meta, record_binding_put(meta, &r));
+        struct span m = span_of(meta, binding_put(meta, &r));
         struct span data = joined(&b, parts, BINDING_SPANS);
-        CHECK(record_binding_get(m, data, &s) == OK);
+        CHECK(binding_get(m, data, &s) == OK);
         CHECK(s.binding == r.binding && s.source == r.source && s.destination == r.destination &&
               s.to_exchange == r.to_exchange && span_equal(s.key, r.key) &&
               span_equal(s.arguments, r.arguments));
@@ -138,9 +145,9 @@ static void pattern_round_trip(void) {
         struct record_pattern s;
         struct span parts[PATTERN_SPANS];
         record_pattern_spans(&r, parts);
-        struct span m = span_of(meta, record_pattern_put(meta, &r));
+        struct span m = span_of(meta, pattern_put(meta, &r));
         struct span data = joined(&b, parts, PATTERN_SPANS);
-        CHECK(record_pattern_get(m, data, &s) == OK);
+        CHECK(pattern_get(m, data, &s) == OK);
         CHECK(s.pattern == r.pattern && span_equal(s.policy.vhost, r.policy.vhost) &&
               span_equal(s.policy.name, r.policy.name) &&
               span_equal(s.policy.pattern, r.policy.pattern) &&
@@ -166,9 +173,9 @@ static void parked_key_round_trip(void) {
         struct record_parked_key s;
         struct span parts[PARKED_KEY_SPANS];
         record_parked_key_spans(&r, parts);
-        struct span m = span_of(meta, record_parked_key_put(meta, &r));
+        struct span m = span_of(meta, parked_key_put(meta, &r));
         struct span data = joined(&b, parts, PARKED_KEY_SPANS);
-        CHECK(record_parked_key_get(m, data, &s) == OK);
+        CHECK(parked_key_get(m, data, &s) == OK);
         CHECK(s.queue == r.queue && s.parked_at == r.parked_at && span_equal(s.key, r.key) &&
               span_equal(s.by, r.by) && span_equal(s.reason, r.reason));
         cuts_are_corrupt(read_parked_key, m, data);
@@ -180,7 +187,7 @@ static void parked_key_round_trip(void) {
 static void number_round_trip(void) {
     uint64_t s;
     struct span m = span_of(meta, record_number_put(meta, UINT64_MAX));
-    CHECK(record_number_get(m, &s) == OK && s == UINT64_MAX);
+    CHECK(id_get(m, (struct span){0}, &s) == OK && s == UINT64_MAX);
     cuts_are_corrupt(read_number, m, (struct span){0});
 }
 

@@ -27,10 +27,17 @@ static bool versions_equal(unsigned n, const struct group_version *a,
 
 /* -- reading ----------------------------------------------------------------------------------------- */
 
+#define AUDIT_SPANS 6
+
+static void record_audit_spans(const struct audit_entry *r, struct span *ret) {
+    const struct span all[] = {r->queue, r->actor, r->scope, r->reason, r->result, r->related};
+    memcpy(ret, all, sizeof all);
+}
+
 static enum err read_group(struct span m, struct span data) {
     struct record_group r;
     struct span parts[GROUP_SPANS];
-    enum err e = record_group_get(m, data, &r);
+    enum err e = group_get(m, data, &r);
     if (e != OK)
         return e;
     size_t n = record_group_spans(&r, parts);
@@ -40,9 +47,9 @@ static enum err read_group(struct span m, struct span data) {
 }
 
 static enum err read_group_gone(struct span m, struct span data) {
-    uint32_t group;
+    uint64_t group;
     (void)data;
-    enum err e = record_group_gone_get(m, &group);
+    enum err e = short_id_get(m, (struct span){0}, &group);
     if (e == OK)
         CHECK(group > 0);
     return e;
@@ -51,7 +58,7 @@ static enum err read_group_gone(struct span m, struct span data) {
 static enum err read_job(struct span m, struct span data) {
     struct record_job r;
     struct span parts[JOB_SPANS];
-    enum err e = record_job_get(m, data, &r);
+    enum err e = job_get(m, data, &r);
     if (e != OK)
         return e;
     size_t n = record_job_spans(&r, parts);
@@ -74,16 +81,16 @@ static enum err read_job_letters(struct span m, struct span data) {
 static enum err read_job_skip(struct span m, struct span data) {
     struct record_job_skip r;
     (void)data;
-    enum err e = record_job_skip_get(m, &r);
+    enum err e = job_skip_get(m, (struct span){0}, &r);
     if (e == OK)
         CHECK(r.job > 0 && r.why < SKIP_COUNT);
     return e;
 }
 
 static enum err read_job_gone(struct span m, struct span data) {
-    uint32_t job;
+    uint64_t job;
     (void)data;
-    enum err e = record_job_gone_get(m, &job);
+    enum err e = short_id_get(m, (struct span){0}, &job);
     if (e == OK)
         CHECK(job > 0);
     return e;
@@ -92,7 +99,7 @@ static enum err read_job_gone(struct span m, struct span data) {
 static enum err read_audit(struct span m, struct span data) {
     struct audit_entry r;
     struct span parts[AUDIT_SPANS];
-    enum err e = record_audit_get(m, data, &r);
+    enum err e = audit_get(m, data, &r);
     if (e != OK)
         return e;
     record_audit_spans(&r, parts);
@@ -140,8 +147,8 @@ static void group_round_trip(void) {
         struct record_group r = any_group(), s;
         struct span parts[GROUP_SPANS];
         struct span data = joined(&b, parts, record_group_spans(&r, parts));
-        struct span m = span_of(meta, record_group_put(meta, &r));
-        CHECK(record_group_get(m, data, &s) == OK);
+        struct span m = span_of(meta, group_put(meta, &r));
+        CHECK(group_get(m, data, &s) == OK);
         CHECK(s.group == r.group && s.queue == r.queue && s.key == r.key && s.reason == r.reason &&
               s.is_explicit == r.is_explicit && s.state == r.state && s.state_at == r.state_at &&
               s.first_seen == r.first_seen && s.last_seen == r.last_seen &&
@@ -189,11 +196,11 @@ static void the_largest_group_and_job_fit(void) {
     struct span parts[JOB_SPANS];
     struct buf b;
     buf_init(&b, 1 << 20);
-    size_t n = record_group_put(meta, &g);
+    size_t n = group_put(meta, &g);
     CHECK(n <= RECORD_META_MAX);
     struct span data = joined(&b, parts, record_group_spans(&g, parts));
     CHECK(read_group(span_of(meta, n), data) == OK);
-    n = record_job_put(meta, &j);
+    n = job_put(meta, &j);
     CHECK(n <= RECORD_META_MAX);
     data = joined(&b, parts, record_job_spans(&j, parts));
     CHECK(read_job(span_of(meta, n), data) == OK);
@@ -280,7 +287,7 @@ static struct record_job any_job(void) {
 static void job_cuts(struct span m, struct span data) {
     for (size_t n = 0; n < m.n; n++) {
         struct record_job r;
-        enum err err = record_job_get(span_of(m.p, n), data, &r);
+        enum err err = job_get(span_of(m.p, n), data, &r);
         if (n + JOB_NEWER_BYTES == m.n)
             CHECK(err == OK && r.ages_from == r.created_at && r.unjudged == 0);
         else if (n + JOB_NEWEST_BYTES == m.n)
@@ -301,8 +308,8 @@ static void job_round_trip(void) {
         struct record_job r = any_job(), s;
         struct span parts[JOB_SPANS];
         struct span data = joined(&b, parts, record_job_spans(&r, parts));
-        struct span m = span_of(meta, record_job_put(meta, &r));
-        CHECK(record_job_get(m, data, &s) == OK);
+        struct span m = span_of(meta, job_put(meta, &r));
+        CHECK(job_get(m, data, &s) == OK);
         CHECK(s.job == r.job && s.kind == r.kind && s.state == r.state &&
               s.selecting == r.selecting && s.sample_passed == r.sample_passed &&
               s.force == r.force && s.clear_deaths == r.clear_deaths && s.queue == r.queue &&
@@ -329,7 +336,7 @@ static void job_round_trip(void) {
         for (int k = SKIP_UNSENDABLE; k < SKIP_COUNT; k++)
             r.counts.skipped[k] = 0;
         if (i < 20)
-            job_cuts(span_of(meta, record_job_put(meta, &r)), data);
+            job_cuts(span_of(meta, job_put(meta, &r)), data);
     }
     buf_release(&b);
 }
@@ -357,17 +364,19 @@ static void small_ones_round_trip(void) {
             .job = any_number(), .id = any64(), .why = (enum job_skip)rng_below(&rng, SKIP_COUNT)};
         struct record_job_skip s;
         struct span m = span_of(meta, record_job_skip_put(meta, &r));
-        CHECK(record_job_skip_get(m, &s) == OK && s.job == r.job && s.id == r.id && s.why == r.why);
+        CHECK(job_skip_get(m, (struct span){0}, &s) == OK && s.job == r.job && s.id == r.id &&
+              s.why == r.why);
         cuts_are_corrupt(read_job_skip, m, no_data);
         for (int k = 0; k < 20; k++)
             changes_are_corrupt_or_sane(read_job_skip, m, no_data);
 
-        uint32_t number = any_number(), got = 0;
+        uint32_t number = any_number();
+        uint64_t got = 0;
         m = span_of(meta, record_group_gone_put(meta, number));
-        CHECK(record_group_gone_get(m, &got) == OK && got == number);
+        CHECK(short_id_get(m, (struct span){0}, &got) == OK && got == number);
         cuts_are_corrupt(read_group_gone, m, no_data);
         m = span_of(meta, record_job_gone_put(meta, number));
-        CHECK(record_job_gone_get(m, &got) == OK && got == number);
+        CHECK(short_id_get(m, (struct span){0}, &got) == OK && got == number);
         cuts_are_corrupt(read_job_gone, m, no_data);
     }
 }
@@ -398,8 +407,8 @@ static void audit_round_trip(void) {
         struct span parts[AUDIT_SPANS];
         record_audit_spans(&r, parts);
         struct span data = joined(&b, parts, AUDIT_SPANS);
-        struct span m = span_of(meta, record_audit_put(meta, &r));
-        CHECK(record_audit_get(m, data, &s) == OK);
+        struct span m = span_of(meta, audit_put(meta, &r));
+        CHECK(audit_get(m, data, &s) == OK);
         CHECK(s.number == r.number && s.at == r.at && s.action == r.action && s.count == r.count &&
               s.target == r.target && span_equal(s.queue, r.queue) &&
               span_equal(s.actor, r.actor) && span_equal(s.scope, r.scope) &&
@@ -417,15 +426,15 @@ static void audit_round_trip(void) {
 /* Numbers begin with 1, and so do kinds, states and actions. */
 static void zeros_are_corrupt(void) {
     const struct record_group group = {.key = 1};
-    CHECK(read_group(span_of(meta, record_group_put(meta, &group)), no_data) == ERR_CORRUPT);
+    CHECK(read_group(span_of(meta, group_put(meta, &group)), no_data) == ERR_CORRUPT);
     struct record_job job = {.job = 1, .kind = JOB_REDRIVE, .state = JOB_RUNNING};
-    CHECK(read_job(span_of(meta, record_job_put(meta, &job)), no_data) == OK);
+    CHECK(read_job(span_of(meta, job_put(meta, &job)), no_data) == OK);
     job.job = 0;
-    CHECK(read_job(span_of(meta, record_job_put(meta, &job)), no_data) == ERR_CORRUPT);
+    CHECK(read_job(span_of(meta, job_put(meta, &job)), no_data) == ERR_CORRUPT);
     job = (struct record_job){.job = 1, .state = JOB_RUNNING};
-    CHECK(read_job(span_of(meta, record_job_put(meta, &job)), no_data) == ERR_CORRUPT);
+    CHECK(read_job(span_of(meta, job_put(meta, &job)), no_data) == ERR_CORRUPT);
     job = (struct record_job){.job = 1, .kind = JOB_REDRIVE};
-    CHECK(read_job(span_of(meta, record_job_put(meta, &job)), no_data) == ERR_CORRUPT);
+    CHECK(read_job(span_of(meta, job_put(meta, &job)), no_data) == ERR_CORRUPT);
     const uint64_t id = 1;
     const struct record_job_letters letters = {.count = 1, .ids = &id};
     CHECK(read_job_letters(span_of(meta, record_job_letters_put(meta, &letters)), no_data) ==
@@ -435,9 +444,9 @@ static void zeros_are_corrupt(void) {
     CHECK(read_group_gone(span_of(meta, record_group_gone_put(meta, 0)), no_data) == ERR_CORRUPT);
     CHECK(read_job_gone(span_of(meta, record_job_gone_put(meta, 0)), no_data) == ERR_CORRUPT);
     struct audit_entry entry = {.number = 1};
-    CHECK(read_audit(span_of(meta, record_audit_put(meta, &entry)), no_data) == ERR_CORRUPT);
+    CHECK(read_audit(span_of(meta, audit_put(meta, &entry)), no_data) == ERR_CORRUPT);
     entry = (struct audit_entry){.action = AUDIT_EDIT};
-    CHECK(read_audit(span_of(meta, record_audit_put(meta, &entry)), no_data) == ERR_CORRUPT);
+    CHECK(read_audit(span_of(meta, audit_put(meta, &entry)), no_data) == ERR_CORRUPT);
 }
 
 static void noise(void) {

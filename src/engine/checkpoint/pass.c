@@ -1,5 +1,6 @@
 #include "engine/checkpoint/pass.h"
 #include "engine/checkpoint/message_row.h"
+#include "engine/records/types.h"
 
 #include "base/mem.h"
 #include "log/checkpoint_file.h"
@@ -21,178 +22,50 @@ static bool is_needed(const struct checkpoint_pass *p, uint64_t position) {
 
 /* -- objects that are saved as records ------------------------------------------------------- */
 
-/* The after-image of an object, and the place of its last record in the log. */
-struct image {
-    enum record_type type;
-    uint64_t position;
-    size_t bytes;
-    size_t meta_bytes, span_count;
-};
-
-struct image_parts {
-    uint8_t meta[RECORD_META_MAX];
-    struct span spans[JOB_SPANS + QUEUE_SPANS];
-};
-
-static void put_image(struct checkpoint_pass *p, struct image image, struct image_parts *parts) {
-    char *data = spans_keep(parts->spans, image.span_count);
+static void put_image(struct checkpoint_pass *p, unsigned type, struct any_record *image) {
+    struct encoded_record r;
+    record_encode(record_kind(type)->fields, image, &r);
+    char *data = spans_keep(r.data, r.data_count);
     put(p, BLOCK_RECORD,
-        &(struct row){{image.type, image.position, image.bytes},
-                      {span_of(parts->meta, image.meta_bytes),
-                       span_of(data, spans_bytes(parts->spans, image.span_count))}});
+        &(struct row){
+            {type, image->position, image->bytes},
+            {span_of(r.meta, r.meta_bytes), span_of(data, spans_bytes(r.data, r.data_count))}});
     free(data);
 }
 
-static void save_image(struct checkpoint_pass *p, struct image image, struct image_parts *parts) {
-    if (is_needed(p, image.position))
-        put_image(p, image, parts);
+/* In both phases that save images, the index is the record type. */
+static void save_image(void *ctx, struct any_record *image) {
+    struct checkpoint_pass *p = ctx;
+    if (is_needed(p, image->position))
+        put_image(p, (unsigned)p->index, image);
 }
 
-static void save_engine(struct checkpoint_pass *p) {
-    const struct engine_state *st = p->st;
-    const struct record_engine r = engine_image(st);
-    struct image_parts parts;
-    uint8_t identity[LOG_IDENTITY_BYTES];
-    log_identity_put(identity, &st->identity);
-    parts.spans[0] = span_of(identity, sizeof identity);
-    save_image(p,
-               (struct image){RECORD_ENGINE, st->engine_position, st->engine_bytes,
-                              record_engine_put(parts.meta, &r), st->is_identity_stored},
-               &parts);
+/* Entries of these tables move (C3), so each is saved in one step. */
+static bool save_small_table(struct checkpoint_pass *p) {
+    const struct record_kind *kind = record_kind((unsigned)p->index);
+    if (kind && !kind->range)
+        record_visit_images(p->st, (unsigned)p->index, &(struct image_visitor){save_image, p});
+    return true;
 }
 
-static void save_tokens(struct checkpoint_pass *p, const struct token_table *table) {
-    struct image_parts parts;
-    for (const struct stored_token *t = table->items;
-         table->count && t < table->items + table->count; t++)
-        save_image(p,
-                   (struct image){RECORD_TOKEN, t->position, t->record_bytes,
-                                  record_token_put(parts.meta, &t->token), 0},
-                   &parts);
-}
-
-/* Entries of these tables move (C3), and the tables are small. */
-static bool save_settings(struct checkpoint_pass *p) {
-    const struct engine_state *st = p->st;
-    struct image_parts parts;
-    save_engine(p);
-    save_tokens(p, &st->tokens);
-    save_tokens(p, &st->ended_sessions);
-    for (uint32_t i = 0; i < st->topology.pattern_count; i++) {
-        const struct pattern *x = st->topology.patterns[i];
-        record_pattern_spans(&x->image, parts.spans);
-        save_image(p,
-                   (struct image){RECORD_PATTERN, x->position, x->image_bytes,
-                                  record_pattern_put(parts.meta, &x->image), PATTERN_SPANS},
-                   &parts);
+static bool save_large_table(struct checkpoint_pass *p) {
+    const struct record_kind *kind = record_kind((unsigned)p->index);
+    struct pass_cursor *at = &p->within;
+    if (!kind || !kind->range)
+        return true;
+    if (at->entry_end == 0) {
+        const struct index_range range = kind->range(p->st);
+        at->entry = range.first;
+        at->entry_end = range.first + range.count;
     }
-    for (size_t i = 0; i < st->sources.count; i++) {
-        const struct source_entry *x = &st->sources.items[i];
-        parts.spans[0] = x->image.name;
-        parts.spans[1] = x->image.value;
-        save_image(p,
-                   (struct image){RECORD_SOURCE, x->position, x->record_bytes,
-                                  record_source_put(parts.meta, &x->image), 2},
-                   &parts);
-    }
-    return true;
-}
-
-static bool save_queue(struct checkpoint_pass *p) {
-    const struct queue *q = queue_at(p->st, (uint32_t)p->index);
-    if (!q)
-        return true;
-    const struct record_queue r = queue_image(q);
-    struct image_parts parts;
-    record_queue_spans(&r, parts.spans);
-    save_image(p,
-               (struct image){RECORD_QUEUE, q->position, q->image_bytes,
-                              record_queue_put(parts.meta, &r), QUEUE_SPANS},
-               &parts);
-    for (uint32_t i = 0; q->hand && i < q->hand->count; i++) {
-        const struct parked_key *k = &q->hand->keys[i];
-        record_parked_key_spans(&k->image, parts.spans);
-        save_image(p,
-                   (struct image){RECORD_PARKED_KEY, k->position, k->image_bytes,
-                                  record_parked_key_put(parts.meta, &k->image), PARKED_KEY_SPANS},
-                   &parts);
-    }
-    return true;
-}
-
-static bool save_exchange(struct checkpoint_pass *p) {
-    const struct exchange *x = exchange_at(p->st, (uint32_t)p->index);
-    if (!x)
-        return true;
-    struct image_parts parts;
-    record_exchange_spans(&x->image, parts.spans);
-    save_image(p,
-               (struct image){RECORD_EXCHANGE, x->position, x->image_bytes,
-                              record_exchange_put(parts.meta, &x->image), EXCHANGE_SPANS},
-               &parts);
-    return true;
-}
-
-static bool save_binding(struct checkpoint_pass *p) {
-    const struct binding *b = binding_at(p->st, (uint32_t)p->index);
-    if (!b)
-        return true;
-    const struct record_binding r = binding_image(p->st, b);
-    struct image_parts parts;
-    record_binding_spans(&r, parts.spans);
-    save_image(p,
-               (struct image){RECORD_BINDING, b->position, b->image_bytes,
-                              record_binding_put(parts.meta, &r), BINDING_SPANS},
-               &parts);
-    return true;
-}
-
-static bool save_group(struct checkpoint_pass *p) {
-    const struct group *g = group_at(p->st, (uint32_t)p->index);
-    if (!g)
-        return true;
-    struct image_parts parts;
-    save_image(p,
-               (struct image){RECORD_GROUP, g->position, g->image_bytes,
-                              record_group_put(parts.meta, &g->image),
-                              record_group_spans(&g->image, parts.spans)},
-               &parts);
-    return true;
-}
-
-/* The index is the job's number. */
-static bool save_job(struct checkpoint_pass *p) {
-    const struct job *j = job_by_number(p->st, (uint32_t)p->index);
-    if (!j)
-        return true;
-    struct image_parts parts;
-    save_image(p,
-               (struct image){RECORD_JOB, j->position, j->image_bytes,
-                              record_job_put(parts.meta, &j->image),
-                              record_job_spans(&j->image, parts.spans)},
-               &parts);
-    return true;
-}
-
-static bool save_topic_key(struct checkpoint_pass *p) {
-    const struct topic_key_table *t = &p->st->topology.keys;
-    const struct topic_key *k = &t->items[p->index];
-    struct image_parts parts;
-    if (topic_key_by_hash(t, k->image.hash) == k)
-        save_image(p,
-                   (struct image){RECORD_TOPIC_KEY, k->position, topic_key_bytes(),
-                                  record_topic_key_put(parts.meta, &k->image), 0},
-                   &parts);
-    return true;
+    if (at->entry < at->entry_end)
+        kind->images(p->st, at->entry++, &(struct image_visitor){save_image, p});
+    return at->entry == at->entry_end;
 }
 
 /* As after compaction, no record about an unknown message may follow. */
 static bool save_end(struct checkpoint_pass *p) {
-    struct image_parts parts;
-    put_image(p,
-              (struct image){.type = RECORD_CLEANED,
-                             .meta_bytes = record_cleaned_put(parts.meta, p->st->cleaned_segment)},
-              &parts);
+    put_image(p, RECORD_CLEANED, &(struct any_record){.number = p->st->cleaned_segment});
     return true;
 }
 
@@ -317,11 +190,7 @@ static bool save_slots(struct checkpoint_pass *p) {
 enum table {
     TABLE_NONE,
     TABLE_QUEUES,
-    TABLE_EXCHANGES,
-    TABLE_BINDINGS,
-    TABLE_GROUPS,
-    TABLE_JOBS,
-    TABLE_TOPIC_KEYS,
+    TABLE_RECORD_TYPES,
     TABLE_AUDIT,
     TABLE_PAYLOADS,
     TABLE_SLOT_BYTES,
@@ -339,13 +208,9 @@ static const struct phase {
     {BLOCK_BEGIN, TABLE_NONE, save_begin},
     {BLOCK_DESTINATION, TABLE_NONE, save_destinations},
 
-    {BLOCK_RECORD, TABLE_NONE, save_settings},
-    {BLOCK_RECORD, TABLE_QUEUES, save_queue},
-    {BLOCK_RECORD, TABLE_EXCHANGES, save_exchange},
-    {BLOCK_RECORD, TABLE_BINDINGS, save_binding},
-    {BLOCK_RECORD, TABLE_GROUPS, save_group},
-    {BLOCK_RECORD, TABLE_JOBS, save_job},
-    {BLOCK_RECORD, TABLE_TOPIC_KEYS, save_topic_key},
+    {BLOCK_RECORD, TABLE_RECORD_TYPES, save_small_table},
+    {BLOCK_RECORD, TABLE_RECORD_TYPES, save_large_table},
+    /* One phase or more for each type with RECORD_ROLE_INDEXED. */
     {BLOCK_AUDIT, TABLE_AUDIT, save_audit},
     {BLOCK_PAYLOAD, TABLE_PAYLOADS, save_payload},
     {BLOCK_KEY_STATE, TABLE_QUEUES, save_key_states},
@@ -366,12 +231,7 @@ static void begin_phase(struct checkpoint_pass *p) {
     } tables[] = {
         [TABLE_NONE] = {0, 1},
         [TABLE_QUEUES] = {1, st->queue_count},
-        [TABLE_EXCHANGES] = {1, st->topology.exchange_count},
-        [TABLE_BINDINGS] = {1, st->topology.binding_count},
-        [TABLE_GROUPS] = {1, st->group_count},
-        [TABLE_JOBS] = {st->job_count ? st->jobs[0]->number : 0,
-                        st->job_count ? st->next_job - st->jobs[0]->number : 0},
-        [TABLE_TOPIC_KEYS] = {1, st->topology.keys.used},
+        [TABLE_RECORD_TYPES] = {0, RECORD_TYPE_END},
         [TABLE_AUDIT] = {st->audit.first, st->audit.count},
         [TABLE_PAYLOADS] = {1, st->payloads.count},
         [TABLE_SLOT_BYTES] = {0, p->slot_count / 8 + 1},

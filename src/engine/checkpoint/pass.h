@@ -23,6 +23,7 @@ struct checkpoint_pass {
         uint32_t part;         /* a set, or a bucket of the key table */
         unsigned line;
         uint64_t arrival;
+        uint64_t entry, entry_end; /* or within the table of the record type at `index` */
     } within;
 
     /* during a step */

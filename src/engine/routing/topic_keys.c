@@ -1,6 +1,7 @@
 #include "engine/routing/topic_keys.h"
 
 #include "base/clock.h"
+#include "engine/records/types.h"
 
 /* One record removes the keys that expire within this interval, which bounds both the number of records
  * and the work for each. */
@@ -9,10 +10,7 @@
 #define REDELIVERY_MS (15 * 60 * 1000)
 
 void append_key(struct engine *e, const struct record_topic_key *r) {
-    uint8_t meta[RECORD_META_MAX];
-    size_t n = record_topic_key_put(meta, r);
-    apply_topic_key(&e->st, r,
-                    log_record_append(e->log, RECORD_TOPIC_KEY, span_of(meta, n), NULL, 0));
+    append_record(e, &(struct any_record){RECORD_TOPIC_KEY, .topic_key = *r});
 }
 
 void append_topic_key(struct engine *e, int64_t now, const struct exchange *topic, struct span key,
@@ -20,19 +18,6 @@ void append_topic_key(struct engine *e, int64_t now, const struct exchange *topi
     append_key(e, &(struct record_topic_key){.hash = key_hash(topic->number, key),
                                              .id = id,
                                              .until = now + topic->idempotency_window_ms});
-}
-
-enum err topic_key_relocate(struct engine *e, const struct log_record *r) {
-    struct record_topic_key image;
-    enum err err = record_topic_key_get(r->meta, r->data, &image);
-    const struct topic_key *k =
-        err == OK ? topic_key_by_hash(&e->st.topology.keys, image.hash) : NULL;
-    if (k && k->position == r->position) {
-        log_frame_begin(e->log, topic_key_bytes());
-        append_key(e, &image);
-        log_frame_end(e->log);
-    }
-    return err;
 }
 
 int64_t topic_keys_expire(struct engine *e, int64_t now) {
@@ -44,13 +29,9 @@ int64_t topic_keys_expire(struct engine *e, int64_t now) {
         return e->back_at + REDELIVERY_MS;
     if (cutoff > now)
         return cutoff;
-    uint8_t meta[RECORD_META_MAX];
-    size_t n = record_number_put(meta, (uint64_t)cutoff);
-    if (!log_has_room(e->log, LOG_USE_REMOVE, log_record_bytes(n, 0)))
+    struct any_record r = {RECORD_TOPIC_KEYS_EXPIRED, .number = (uint64_t)cutoff};
+    if (!log_has_room(e->log, LOG_USE_REMOVE, record_bytes(&r)))
         return now + SWEEP_MS;
-    log_frame_begin(e->log, log_record_bytes(n, 0));
-    append_bare(e, RECORD_TOPIC_KEYS_EXPIRED, meta, n);
-    log_frame_end(e->log);
-    apply_topic_keys_expired(&e->st, cutoff);
+    emit_record(e, &r);
     return now;
 }

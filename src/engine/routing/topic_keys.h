@@ -8,7 +8,5 @@ void append_key(struct engine *e, const struct record_topic_key *r);
 /* Takes topic_key_bytes() of the open frame. */
 void append_topic_key(struct engine *e, int64_t now, const struct exchange *topic, struct span key,
                       uint64_t id);
-/* Compaction: appends the record again if it is live. The caller has checked the space. */
-enum err topic_key_relocate(struct engine *e, const struct log_record *r) MUST_CHECK;
 /* Removes some expired keys. Returns the time of the next call, or TIME_NEVER. */
 int64_t topic_keys_expire(struct engine *e, int64_t now);

@@ -191,11 +191,8 @@ enum err engine_vhost_delete(struct engine *e, int64_t now, struct span vhost,
                                       .actor = who.actor,
                                       .reason = who.reason,
                                       .result = span_str("deleted")};
-    if (!log_has_room(e->log, LOG_USE_SETTLE, audit_bytes(&entry)))
-        return ERR_DISK_FULL;
-    log_frame_begin(e->log, audit_bytes(&entry));
-    append_audit(e, &entry);
-    log_frame_end(e->log);
-    enum err err = delete_policies(e, now, vhost, &who);
+    enum err err = emit_audit_entry(e, LOG_USE_SETTLE, &entry);
+    if (err == OK)
+        err = delete_policies(e, now, vhost, &who);
     return err == OK ? delete_exchanges(e, now, vhost) : err;
 }

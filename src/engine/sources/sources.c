@@ -1,3 +1,4 @@
+#include "engine/records/types.h"
 #include "engine/sources/lanes.h"
 #include "engine/sources/sources_int.h"
 
@@ -14,11 +15,7 @@ size_t source_bytes(const struct record_source *r) {
 }
 
 void append_source(struct engine *e, const struct record_source *r) {
-    uint8_t meta[RECORD_META_MAX];
-    size_t n = record_source_put(meta, r);
-    const struct span data[] = {r->name, r->value};
-    apply_source(&e->st, r, log_record_append(e->log, RECORD_SOURCE, span_of(meta, n), data, 2),
-                 source_bytes(r));
+    append_record(e, &(struct any_record){RECORD_SOURCE, .source = *r});
 }
 
 /* One frame. `entry` may be NULL. */
@@ -36,17 +33,6 @@ static enum err emit(struct engine *e, enum log_use use, const struct record_sou
         append_source(e, &records[i]);
     log_frame_end(e->log);
     return OK;
-}
-
-enum err source_relocate(struct engine *e, const struct log_record *r) {
-    struct record_source image;
-    enum err err = record_source_get(r->meta, r->data, &image);
-    const struct source_entry *entry = err == OK ? source_entry_find(&e->st.sources, &image) : NULL;
-    if (!entry || entry->position != r->position)
-        return err;
-    if (image.kind == SOURCE_ENTRY_REMOVED && !queue_by_name(&e->st, image.source))
-        image = (struct record_source){.kind = SOURCE_ENTRY_DEFINITION, .source = image.source};
-    return emit(e, LOG_USE_CLEAN, &image, 1, NULL);
 }
 
 /* -- reading --------------------------------------------------------------------------------- */

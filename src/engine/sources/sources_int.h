@@ -17,8 +17,6 @@ enum err source_need_queue(struct engine *e, int64_t now, struct span name, bool
                            struct queue **ret) MUST_CHECK;
 size_t source_bytes(const struct record_source *r);
 void append_source(struct engine *e, const struct record_source *r);
-/* For compaction: writes the record again if it is current. */
-enum err source_relocate(struct engine *e, const struct log_record *r) MUST_CHECK;
 
 /* -- identities (identities.c) ------------------------------------------------------------------ */
 

@@ -81,14 +81,6 @@ void apply_key_state(struct engine_state *st, const struct record_key_state *r, 
                   position, bytes);
 }
 
-enum err apply_key_state_record(struct engine_state *st, const struct log_record *r) {
-    struct record_key_state state;
-    enum err e = record_key_state_get(r->meta, r->data, &state);
-    if (e == OK)
-        apply_key_state(st, &state, r->position, r->bytes);
-    return e;
-}
-
 void key_table_clear(struct engine_state *st, struct queue *q) {
     for (struct key_entry *k = NULL; (k = key_entry_next(q, k));) {
         st->live_bytes -= k->record_bytes;

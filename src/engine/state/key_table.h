@@ -34,7 +34,6 @@ void key_state_set(struct engine_state *st, struct queue *q, uint64_t hash, int6
                    uint64_t position, size_t bytes);
 void apply_key_state(struct engine_state *st, const struct record_key_state *r, uint64_t position,
                      size_t bytes);
-enum err apply_key_state_record(struct engine_state *st, const struct log_record *r) MUST_CHECK;
 
 /* Removes all states and locks of a deleted queue. */
 void key_table_clear(struct engine_state *st, struct queue *q);

@@ -116,14 +116,6 @@ void apply_parked_key(struct engine_state *st, const struct record_parked_key *r
     queue_plan_upkeep(st, q);
 }
 
-enum err apply_parked_key_record(struct engine_state *st, const struct log_record *r) {
-    struct record_parked_key key;
-    enum err e = record_parked_key_get(r->meta, r->data, &key);
-    if (e == OK)
-        apply_parked_key(st, &key, r->position, r->bytes);
-    return e;
-}
-
 void hold_by_hand(struct engine_state *st, uint32_t i, struct span key) {
     const struct slot *s = slot_at(st, i);
     const struct queue *q = queue_at(st, s->queue);

@@ -28,8 +28,6 @@ struct parked_keys {
 
 void apply_parked_key(struct engine_state *st, const struct record_parked_key *r, uint64_t position,
                       size_t bytes);
-/* The same, from the log. */
-enum err apply_parked_key_record(struct engine_state *st, const struct log_record *r) MUST_CHECK;
 
 /* NULL = it is not parked. */
 const struct parked_key *parked_key_find(const struct queue *q, uint64_t key);

@@ -104,7 +104,8 @@ void payload_count_reference(struct engine_state *st, uint32_t slot, int sign) {
     count_bytes(st, p, 1);
 }
 
-static void remove_payload(struct payload_table *t, uint64_t number) {
+void apply_payload_gone(struct engine_state *st, uint64_t number) {
+    struct payload_table *t = &st->payloads;
     uint32_t i = find(t, number);
     /* References remain only in a salvage, if the removal of a message was lost. */
     if (!i || t->items[i].references > 0)
@@ -121,15 +122,4 @@ void apply_payload(struct engine_state *st, uint64_t number, uint64_t position, 
     p->position = position;
     p->record_bytes = (uint32_t)bytes;
     count_bytes(st, p, 1);
-}
-
-enum err apply_payload_record(struct engine_state *st, const struct log_record *r) {
-    uint64_t number;
-    if (record_number_get(r->meta, &number) != OK)
-        return ERR_CORRUPT;
-    if (r->type == RECORD_PAYLOAD_GONE)
-        remove_payload(&st->payloads, number);
-    else
-        apply_payload(st, number, r->position, r->bytes);
-    return OK;
 }

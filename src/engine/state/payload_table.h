@@ -50,5 +50,4 @@ void slot_share_payload(struct engine_state *st, uint32_t slot, uint64_t number)
 void payload_count_reference(struct engine_state *st, uint32_t slot, int sign);
 
 void apply_payload(struct engine_state *st, uint64_t number, uint64_t position, size_t bytes);
-/* RECORD_PAYLOAD or RECORD_PAYLOAD_GONE. Does not read the record's data. */
-enum err apply_payload_record(struct engine_state *st, const struct log_record *r) MUST_CHECK;
+void apply_payload_gone(struct engine_state *st, uint64_t number);

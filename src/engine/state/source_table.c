@@ -96,11 +96,3 @@ void apply_source(struct engine_state *st, const struct record_source *r, uint64
     entry->position = position;
     entry->record_bytes = bytes;
 }
-
-enum err apply_source_record(struct engine_state *st, const struct log_record *r) {
-    struct record_source image;
-    enum err e = record_source_get(r->meta, r->data, &image);
-    if (e == OK)
-        apply_source(st, &image, r->position, r->bytes);
-    return e;
-}

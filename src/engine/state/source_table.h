@@ -31,4 +31,3 @@ struct source_entry *source_entry_at(const struct source_table *table, enum sour
 
 void apply_source(struct engine_state *st, const struct record_source *r, uint64_t position,
                   size_t bytes);
-enum err apply_source_record(struct engine_state *st, const struct log_record *r) MUST_CHECK;

@@ -465,16 +465,11 @@ void apply_binding_gone(struct engine_state *st, uint64_t number);
 void apply_pattern(struct engine_state *st, const struct record_pattern *r, uint64_t position,
                    size_t bytes);
 void apply_pattern_gone(struct engine_state *st, uint32_t number);
-/* Any of these, from the log. */
-enum err apply_topology_record(struct engine_state *st, const struct log_record *r) MUST_CHECK;
 void apply_history(struct engine_state *st, const struct record_history *r, uint64_t position,
                    size_t bytes);
 void apply_cleaned(struct engine_state *st, uint64_t segment);
 /* Sets the image of a detached slot. */
 void slot_take_image(struct engine_state *st, uint32_t i, const struct message_image *m);
-
-/* Decodes a record as read from the log and applies it. ERR_CORRUPT when it makes no sense. */
-enum err apply_record(struct engine_state *st, const struct log_record *r) MUST_CHECK;
 
 /* -- messages (slots.c) ---------------------------------------------------------------------- */
 

@@ -38,11 +38,16 @@ static void remove_token(struct engine_state *st, struct token_table *table, uin
     memmove(&table->items[i], old + 1, (--table->count - i) * sizeof *old);
 }
 
-static void insert_token(struct engine_state *st, const struct token *t,
-                         const struct log_record *r) {
+void apply_token_gone(struct engine_state *st, uint64_t id) {
+    remove_token(st, &st->tokens, id);
+    remove_token(st, &st->ended_sessions, id);
+}
+
+void apply_token(struct engine_state *st, const struct token *t, uint64_t position, size_t bytes) {
+    apply_token_gone(st, t->id);
     struct token_table *table = t->roles ? &st->tokens : &st->ended_sessions;
     struct span texts[] = {t->name, t->created_by, t->queues};
-    struct stored_token stored = {.token = *t, .position = r->position, .record_bytes = r->bytes};
+    struct stored_token stored = {.token = *t, .position = position, .record_bytes = bytes};
     stored.texts = spans_keep(texts, sizeof texts / sizeof texts[0]);
     stored.token.name = texts[0];
     stored.token.created_by = texts[1];
@@ -52,18 +57,5 @@ static void insert_token(struct engine_state *st, const struct token *t,
     table->items = mem_grow(table->items, (table->count + 1) * sizeof stored);
     memmove(&table->items[i + 1], &table->items[i], (table->count++ - i) * sizeof stored);
     table->items[i] = stored;
-    st->live_bytes += r->bytes;
-}
-
-enum err apply_token_record(struct engine_state *st, const struct log_record *r) {
-    struct token t;
-    enum err e = r->type == RECORD_TOKEN ? record_token_get(r->meta, &t)
-                                         : record_token_gone_get(r->meta, &t.id);
-    if (e != OK)
-        return e;
-    remove_token(st, &st->tokens, t.id);
-    remove_token(st, &st->ended_sessions, t.id);
-    if (r->type == RECORD_TOKEN)
-        insert_token(st, &t, r);
-    return OK;
+    st->live_bytes += bytes;
 }

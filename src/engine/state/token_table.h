@@ -20,5 +20,6 @@ struct token_table {
 
 void token_table_release(struct token_table *table);
 const struct stored_token *token_by_id(const struct token_table *table, uint64_t id); /* or NULL */
-/* Applies a RECORD_TOKEN or RECORD_TOKEN_GONE. */
-enum err apply_token_record(struct engine_state *st, const struct log_record *r) MUST_CHECK;
+/* `t` must not point into the table. */
+void apply_token(struct engine_state *st, const struct token *t, uint64_t position, size_t bytes);
+void apply_token_gone(struct engine_state *st, uint64_t id);

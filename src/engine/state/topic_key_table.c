@@ -88,16 +88,3 @@ void apply_topic_keys_expired(struct engine_state *st, int64_t cutoff) {
     while ((first = timers_first(&st->topology.keys.by_expiry)) && first->at <= cutoff)
         remove_key(st, first->owner);
 }
-
-enum err apply_topic_key_record(struct engine_state *st, const struct log_record *r) {
-    struct record_topic_key key;
-    uint64_t cutoff;
-    enum err e;
-    if (r->type == RECORD_TOPIC_KEY) {
-        if ((e = record_topic_key_get(r->meta, r->data, &key)) == OK)
-            apply_topic_key(st, &key, r->position);
-    } else if ((e = record_number_get(r->meta, &cutoff)) == OK) {
-        apply_topic_keys_expired(st, (int64_t)cutoff);
-    }
-    return e;
-}

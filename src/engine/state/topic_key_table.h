@@ -37,4 +37,3 @@ uint64_t topic_key_find(const struct topic_key_table *t, struct hash128 hash, in
 
 void apply_topic_key(struct engine_state *st, const struct record_topic_key *r, uint64_t position);
 void apply_topic_keys_expired(struct engine_state *st, int64_t cutoff);
-enum err apply_topic_key_record(struct engine_state *st, const struct log_record *r) MUST_CHECK;

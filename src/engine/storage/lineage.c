@@ -1,6 +1,6 @@
 #include "engine/storage/lineage.h"
 
-#include "engine/engine_int.h"
+#include "engine/records/types.h"
 #include "engine/upkeep.h"
 
 /* After a fork, ids continue from the number of microseconds since 2020. No server sustains a
@@ -18,14 +18,12 @@ struct log_identity engine_identity(const struct engine *e) {
 /* One frame. `entry` may be NULL. */
 static void emit_engine_as(struct engine *e, const struct record_engine *r,
                            const struct log_identity *identity, const struct audit_entry *entry) {
-    uint8_t meta[RECORD_META_MAX], encoded[LOG_IDENTITY_BYTES];
-    size_t n = record_engine_put(meta, r), bytes = log_record_bytes(n, sizeof encoded);
+    uint8_t encoded[LOG_IDENTITY_BYTES];
     log_identity_put(encoded, identity);
-    const struct span data = span_of(encoded, sizeof encoded);
-    log_frame_begin(e->log, bytes + (entry ? audit_bytes(entry) : 0));
-    uint64_t position = log_record_append(e->log, RECORD_ENGINE, span_of(meta, n), &data, 1);
-    apply_engine(&e->st, r, position, bytes);
-    apply_identity(&e->st, data);
+    struct any_record record = {RECORD_ENGINE, .data = span_of(encoded, sizeof encoded),
+                                .engine = *r};
+    log_frame_begin(e->log, record_bytes(&record) + (entry ? audit_bytes(entry) : 0));
+    append_record(e, &record);
     if (entry)
         append_audit(e, entry);
     log_frame_end(e->log);

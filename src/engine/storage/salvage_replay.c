@@ -3,6 +3,7 @@
 #include "engine/storage/salvage_int.h"
 
 #include "base/mem.h"
+#include "engine/records/types.h"
 
 #include <stdlib.h>
 
@@ -216,36 +217,26 @@ static bool prepare_queue_gone(struct salvage *v, const struct record_queue_gone
 }
 
 enum err salvage_record(struct salvage *v, const struct log_record *r) {
-    union {
-        struct record_engine engine;
-        struct record_message message;
-        struct record_state state;
-        struct record_history history;
-        struct record_run run;
-        struct record_gone gone;
-        struct record_queue_gone queue_gone;
-    } u;
     uint64_t ids[RECORD_GONE_IDS];
-    if (r->type == RECORD_ENGINE && record_engine_get(r->meta, &u.engine) == OK) {
+    struct any_record u;
+    if (decode_record(r, ids, &u) != OK)
+        return v->has_failed ? ERR_IO : ERR_CORRUPT;
+    if (r->type == RECORD_ENGINE) {
         note_next_id(v, u.engine.next_id);
-    } else if (r->type == RECORD_MESSAGE &&
-               record_message_get(r->meta, r->data, &u.message) == OK) {
+    } else if (r->type == RECORD_MESSAGE) {
         const struct slot *earlier = prepare_message(v, &u.message);
         if (earlier) /* it may be in another queue than this record assumes */
             remove_message(v, earlier);
-    } else if (r->type == RECORD_STATE && record_state_get(r->meta, r->data, &u.state) == OK) {
+    } else if (r->type == RECORD_STATE) {
         prepare_state(v, &u.state, r->position);
-    } else if (r->type == RECORD_HISTORY &&
-               record_history_get(r->meta, r->data, &u.history) == OK) {
+    } else if (r->type == RECORD_HISTORY) {
         prepare_history(v, &u.history, r->position);
-    } else if (r->type == RECORD_RUN && record_run_get(r->meta, &u.run) == OK) {
+    } else if (r->type == RECORD_RUN) {
         prepare_run(v, &u.run);
-    } else if (r->type == RECORD_GONE && record_gone_get(r->meta, ids, &u.gone) == OK) {
+    } else if (r->type == RECORD_GONE) {
         prepare_gone(v, &u.gone);
-    } else if (r->type == RECORD_QUEUE_GONE &&
-               record_queue_gone_get(r->meta, &u.queue_gone) == OK) {
-        if (!prepare_queue_gone(v, &u.queue_gone))
-            return OK;
+    } else if (r->type == RECORD_QUEUE_GONE && !prepare_queue_gone(v, &u.queue_gone)) {
+        return OK;
     }
     return v->has_failed ? ERR_IO : apply_record(&v->st, r);
 }

@@ -2,6 +2,7 @@
 #include "engine/storage/salvage_int.h"
 
 #include "base/mem.h"
+#include "engine/records/types.h"
 #include "engine/routing/vhosts.h"
 
 #include <inttypes.h>
@@ -31,6 +32,24 @@ static void copy_record(struct salvage *v, struct engine *to, uint64_t position)
     r.position = log_record_append(to->log, r.type, r.meta, &r.data, 1);
     v->has_failed = apply_record(&to->st, &r) != OK;
     end_frame(v, to);
+}
+
+struct copy_context {
+    struct salvage *salvage;
+    struct engine *to;
+};
+
+static void copy_image(void *ctx, struct any_record *image) {
+    const struct copy_context *c = ctx;
+    if (image->position)
+        copy_record(c->salvage, c->to, image->position);
+}
+
+static void copy_unrepaired_types(struct salvage *v, struct engine *to) {
+    struct copy_context context = {v, to};
+    for (unsigned type = 0; type < RECORD_TYPE_END; type++)
+        if (record_kind(type) && !record_kind(type)->is_repaired)
+            record_visit_images(&v->st, type, &(struct image_visitor){copy_image, &context});
 }
 
 /* Without the record that raised a counter, the record that lowers it makes it wrap around. */
@@ -85,9 +104,6 @@ static void write_queue(struct salvage *v, struct engine *to, const struct queue
         report(v, to, q->name ? SALVAGE_QUEUE_RENAMED : SALVAGE_QUEUE_LOST, q->number, q->number);
     if (unaccounted > 0)
         report(v, to, SALVAGE_UNACCOUNTED, q->number, unaccounted);
-    for (uint32_t i = 0; q->hand && i < q->hand->count; i++)
-        if (q->hand->keys[i].position)
-            copy_record(v, to, q->hand->keys[i].position);
     for (const struct key_entry *k = NULL; (k = key_entry_next(q, k));)
         copy_record(v, to, k->position);
 }
@@ -359,6 +375,7 @@ bool salvage_write(struct salvage *v, struct engine *to, int64_t now) {
     emit_engine_image(to, &counters);
     for (uint32_t i = st->oldest_queue; i; i = queue_at(st, i)->newer)
         write_queue(v, to, queue_at(st, i), now);
+    copy_unrepaired_types(v, to);
     report_missing(v, to);
     write_topology(v, to);
     repair_vhosts(to);
@@ -372,8 +389,6 @@ bool salvage_write(struct salvage *v, struct engine *to, int64_t now) {
     write_messages(v, to);
     for (uint32_t i = 0; i < st->job_count; i++)
         write_job(v, to, st->jobs[i]);
-    for (size_t i = 0; i < st->sources.count; i++)
-        copy_record(v, to, st->sources.items[i].position);
     write_tokens(v, to);
     write_audit(v, to, now);
     return !v->has_failed;

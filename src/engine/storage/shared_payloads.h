@@ -18,6 +18,5 @@ void read_shared_message(struct engine *e, const struct slot *s, struct buf *int
                          struct record_message *ret);
 /* The position of the record that ends with the message's payload. */
 uint64_t payload_position(const struct engine *e, const struct slot *s);
-
-/* Compaction: copies a payload that has references, and removes one that has none. */
-enum err payload_relocate(struct engine *e, const struct log_record *r) MUST_CHECK;
+/* Reads a shared payload into `into`. */
+struct span read_payload(struct engine *e, const struct shared_payload *p, struct buf *into);

@@ -51,6 +51,13 @@ static uint64_t sum_spans(const struct span *spans, size_t n, uint64_t sum) {
     return sum;
 }
 
+uint64_t sum_record(record_fields *fields, struct any_record *r, uint64_t sum) {
+    struct encoded_record encoded;
+    record_encode(fields, r, &encoded);
+    sum = hash64(span_of(encoded.meta, encoded.meta_bytes), sum);
+    return sum_spans(encoded.data, encoded.data_count, sum);
+}
+
 /* Groups lie in any order: their sums are added up. */
 static uint64_t sum_groups(const struct engine *e) {
     uint64_t sum = 0;
@@ -58,14 +65,9 @@ static uint64_t sum_groups(const struct engine *e) {
         const struct group *g = e->st.groups[i];
         if (!g)
             continue;
-        struct record_group image = g->image;
-        image.group = g->number;
-        uint8_t meta[RECORD_META_MAX];
-        struct span spans[GROUP_SPANS];
-        size_t n = record_group_spans(&image, spans);
-        uint64_t one = hash64(span_of(meta, record_group_put(meta, &image)), 2);
+        uint64_t one = sum_record(group_fields, &(struct any_record){.group = g->image}, g->number);
         uint64_t counts[3] = {g->count, g->open, g->discarded};
-        sum += hash64(span_of(counts, sizeof counts), sum_spans(spans, n, one));
+        sum += hash64(span_of(counts, sizeof counts), one);
     }
     return sum;
 }
@@ -73,36 +75,27 @@ static uint64_t sum_groups(const struct engine *e) {
 static uint64_t sum_jobs(const struct engine *e) {
     uint64_t sum = 3;
     for (uint32_t i = 0; i < e->st.job_count; i++) {
-        struct record_job image = e->st.jobs[i]->image;
-        image.job = e->st.jobs[i]->number;
-        uint8_t meta[RECORD_META_MAX];
-        struct span spans[JOB_SPANS];
-        size_t n = record_job_spans(&image, spans);
-        sum = hash64(span_of(meta, record_job_put(meta, &image)), sum);
-        sum = sum_spans(spans, n, sum);
+        const struct job *j = e->st.jobs[i];
+        sum = sum_record(job_fields, &(struct any_record){.job = j->image}, sum + j->number);
     }
     return sum;
 }
 
 uint64_t engine_checksum(const struct engine *e) {
-    const struct record_engine all = engine_image(&e->st);
-    uint8_t meta[RECORD_META_MAX];
-    uint64_t sum = hash64(span_of(meta, record_engine_put(meta, &all)), 0);
+    uint64_t sum =
+        sum_record(engine_fields, &(struct any_record){.engine = engine_image(&e->st)}, 0);
     for (uint32_t i = e->st.oldest_queue; i; i = queue_at(&e->st, i)->newer) {
         const struct queue *q = queue_at(&e->st, i);
-        struct record_queue image = queue_image(q);
-        struct span texts[QUEUE_SPANS];
-        record_queue_spans(&image, texts);
-        sum = hash64(span_of(meta, record_queue_put(meta, &image)), sum);
-        sum = sum_spans(texts, QUEUE_SPANS, sum);
+        sum = sum_record(queue_fields, &(struct any_record){.queue = queue_image(q)}, sum);
         uint64_t messages = sum_messages(e, q) + sum_key_states(q);
         sum = hash64(span_of(&messages, sizeof messages), sum);
     }
     for (size_t i = 0; i < e->st.tokens.count; i++)
-        sum = hash64(span_of(meta, record_token_put(meta, &e->st.tokens.items[i].token)), sum);
+        sum = sum_record(token_fields, &(struct any_record){.token = e->st.tokens.items[i].token},
+                         sum);
     for (size_t i = 0; i < e->st.ended_sessions.count; i++)
-        sum = hash64(span_of(meta, record_token_put(meta, &e->st.ended_sessions.items[i].token)),
-                     sum);
+        sum = sum_record(token_fields,
+                         &(struct any_record){.token = e->st.ended_sessions.items[i].token}, sum);
     for (size_t i = 0; i < e->st.sources.count; i++) {
         const struct record_source *r = &e->st.sources.items[i].image;
         sum = sum_spans((struct span[]){r->source, r->name, r->value}, 3, sum + r->kind);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "engine/engine_int.h"
+#include "log/record_fields.h"
 
 /* Where the first difference is told. */
 struct complaint {
@@ -25,3 +26,5 @@ uint64_t job_timers(const struct engine *e);
 bool verify_topology(const struct engine *e, const struct complaint *c);
 uint64_t topology_live_bytes(const struct engine *e);
 uint64_t sum_topology(const struct engine *e);
+/* Continues the checksum `sum` over an encoded record. */
+uint64_t sum_record(record_fields *fields, struct any_record *r, uint64_t sum);

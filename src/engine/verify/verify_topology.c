@@ -20,57 +20,34 @@ uint64_t topology_live_bytes(const struct engine *e) {
     return bytes;
 }
 
-static uint64_t sum_record(const uint8_t *meta, size_t n, const struct span *spans, size_t count) {
-    uint64_t sum = hash64(span_of(meta, n), 5);
-    for (size_t i = 0; i < count; i++)
-        sum = hash64(spans[i], sum);
-    return sum;
-}
-
 static uint64_t sum_parked_keys(const struct parked_keys *all) {
-    uint8_t meta[RECORD_META_MAX];
     uint64_t sum = 0;
-    for (uint32_t i = 0; all && i < all->count; i++) {
-        if (!all->keys[i].texts)
-            continue;
-        struct span spans[PARKED_KEY_SPANS];
-        record_parked_key_spans(&all->keys[i].image, spans);
-        size_t n = record_parked_key_put(meta, &all->keys[i].image);
-        sum += sum_record(meta, n, spans, PARKED_KEY_SPANS);
-    }
+    for (uint32_t i = 0; all && i < all->count; i++)
+        if (all->keys[i].texts)
+            sum += sum_record(parked_key_fields,
+                              &(struct any_record){.parked_key = all->keys[i].image}, 5);
     return sum;
 }
 
 /* They lie in any order: their sums are added up. */
 uint64_t sum_topology(const struct engine *e) {
     const struct topology *t = &e->st.topology;
-    uint8_t meta[RECORD_META_MAX];
     uint64_t sum = 0;
-    for (uint32_t i = 1; i <= t->exchange_count; i++) {
-        if (!t->exchanges[i])
-            continue;
-        struct span spans[EXCHANGE_SPANS];
-        record_exchange_spans(&t->exchanges[i]->image, spans);
-        size_t n = record_exchange_put(meta, &t->exchanges[i]->image);
-        sum += sum_record(meta, n, spans, EXCHANGE_SPANS);
-    }
-    for (uint32_t i = 1; i <= t->binding_count; i++) {
-        if (!t->bindings[i])
-            continue;
-        struct record_binding r = binding_image(&e->st, t->bindings[i]);
-        struct span spans[BINDING_SPANS];
-        record_binding_spans(&r, spans);
-        sum += sum_record(meta, record_binding_put(meta, &r), spans, BINDING_SPANS);
-    }
+    for (uint32_t i = 1; i <= t->exchange_count; i++)
+        if (t->exchanges[i])
+            sum += sum_record(exchange_fields,
+                              &(struct any_record){.exchange = t->exchanges[i]->image}, 5);
+    for (uint32_t i = 1; i <= t->binding_count; i++)
+        if (t->bindings[i])
+            sum += sum_record(
+                binding_fields,
+                &(struct any_record){.binding = binding_image(&e->st, t->bindings[i])}, 5);
     for (uint32_t i = 0; i < t->keys.by_hash.count; i++)
-        sum += sum_record(meta, record_topic_key_put(meta, &topic_key_at(&t->keys, i)->image), NULL,
-                          0);
-    for (uint32_t i = 0; i < t->pattern_count; i++) {
-        struct span spans[PATTERN_SPANS];
-        record_pattern_spans(&t->patterns[i]->image, spans);
-        size_t n = record_pattern_put(meta, &t->patterns[i]->image);
-        sum += sum_record(meta, n, spans, PATTERN_SPANS);
-    }
+        sum += sum_record(topic_key_fields,
+                          &(struct any_record){.topic_key = topic_key_at(&t->keys, i)->image}, 5);
+    for (uint32_t i = 0; i < t->pattern_count; i++)
+        sum +=
+            sum_record(pattern_fields, &(struct any_record){.pattern = t->patterns[i]->image}, 5);
     for (uint32_t i = e->st.oldest_queue; i; i = queue_at(&e->st, i)->newer)
         sum += sum_parked_keys(queue_at(&e->st, i)->hand);
     return sum;

@@ -1,0 +1,136 @@
+/* Compaction's step for one record: a live one is written again at the end of the log. */
+#include "engine/records/types.h"
+#include "engine/storage/shared_payloads.h"
+#include "engine/storage/space.h"
+
+#include <assert.h>
+
+static bool has_room(const struct engine *e, size_t bytes) {
+    return log_has_room(e->log, LOG_USE_CLEAN, bytes);
+}
+
+static bool should_evict(const struct engine *e, const struct slot *s) {
+    if (slot_is_succeeded(s))
+        return space_succeeded_surplus(e) > 0 || space_evicts(e, s);
+    return (s->state == STATE_DISCARDED || s->is_kept_copy) && space_evicts(e, s);
+}
+
+static enum err evict(struct engine *e, const struct slot *s) {
+    if (!has_room(e, log_record_bytes(RECORD_GONE_META_MAX, 0)))
+        return ERR_DISK_FULL;
+    bool is_discarded = s->state == STATE_DISCARDED;
+    uint64_t id = s->id;
+    e->space_losses.discards_evicted += is_discarded;
+    e->space_losses.kept_copies_evicted += s->is_kept_copy;
+    emit_gone(e,
+              &(struct record_gone){.queue = queue_at(&e->st, s->queue)->number,
+                                    .cause = is_discarded ? GONE_DISCARDED : GONE_KEPT_LONG_ENOUGH,
+                                    .count = 1,
+                                    .ids = &id});
+    return OK;
+}
+
+enum err relocate_message(struct engine *e, struct any_record *r) {
+    const struct slot *s = slot_at(&e->st, slot_find(&e->st, r->message.id));
+    bool is_evicted = should_evict(e, s);
+    if (is_evicted && slot_set(s) != SET_KEPT)
+        return evict(e, s);
+    struct record_message m;
+    read_message_to_rewrite(e, s, &e->message, &m);
+    if (is_evicted) { /* only its idempotency key is still needed */
+        m.is_emptied = true;
+        m.shared_payload = 0;
+        m.provenance = m.trail = m.origin = m.first_origin = m.headers = m.key = m.envelope =
+            m.payload = (struct span){0};
+    }
+    m.how = MESSAGE_CARRIED;
+    m.queue = queue_at(&e->st, s->queue)->number;
+    m.image = slot_image(&e->st, s);
+    m.idempotency_until = slot_extra(&e->st, s)->idempotency_until;
+    bool drops_history = is_evicted ? space_evicts(e, s) : space_drops_history(e, s);
+    struct carry c = {.bytes = message_bytes(&m)};
+    if (!drops_history)
+        carry_plan(e, s, &m, &c);
+    bool fits = has_room(e, c.bytes);
+    if (fits) {
+        log_frame_begin(e->log, c.bytes);
+        carry_append(e, &m, &c);
+        log_frame_end(e->log);
+        e->cleaned_bytes += c.bytes;
+        e->space_losses.histories_dropped += drops_history && !is_evicted;
+    }
+    carry_release(&c);
+    return fits ? OK : ERR_DISK_FULL;
+}
+
+static enum err copy(struct engine *e, struct any_record *r) {
+    if (!has_room(e, record_bytes(r)))
+        return ERR_DISK_FULL;
+    emit_record(e, r);
+    return OK;
+}
+
+/* The counters of the engine, a queue, a group and a job have changed since their records were written. */
+
+enum err relocate_engine(struct engine *e, struct any_record *r) {
+    if (!has_room(e, log_record_bytes(RECORD_META_MAX, r->data.n)))
+        return ERR_DISK_FULL;
+    emit_engine(e);
+    return OK;
+}
+
+enum err relocate_queue(struct engine *e, struct any_record *r) {
+    r->queue = queue_image(queue_by_number(&e->st, r->queue.queue));
+    return copy(e, r);
+}
+
+enum err relocate_group(struct engine *e, struct any_record *r) {
+    r->group = group_by_number(&e->st, r->group.group)->image;
+    return copy(e, r);
+}
+
+enum err relocate_job(struct engine *e, struct any_record *r) {
+    r->job = job_by_number(&e->st, r->job.job)->image;
+    return copy(e, r);
+}
+
+/* The positions of a removed source are deleted once its queue is gone. */
+enum err relocate_source(struct engine *e, struct any_record *r) {
+    struct record_source *s = &r->source;
+    if (s->kind == SOURCE_ENTRY_REMOVED && !queue_by_name(&e->st, s->source))
+        *s = (struct record_source){.kind = SOURCE_ENTRY_DEFINITION, .source = s->source};
+    return copy(e, r);
+}
+
+/* Removes a payload without references. */
+enum err relocate_payload(struct engine *e, struct any_record *r) {
+    const struct shared_payload *p = payload_by_number(&e->st.payloads, r->number);
+    if (p->references == 0)
+        return copy(e, &(struct any_record){RECORD_PAYLOAD_GONE, .number = r->number});
+    if (!has_room(e, r->bytes))
+        return ERR_DISK_FULL;
+    r->data = read_payload(e, p, &e->message);
+    emit_record(e, r);
+    e->cleaned_bytes += r->bytes;
+    return OK;
+}
+
+enum err relocate_if_live(struct engine *e, const struct log_record *r) {
+    const struct record_kind *kind = record_kind(r->type);
+    assert(kind);
+    if (kind->role == RECORD_ROLE_CHANGE)
+        return OK;
+    uint64_t ids[RECORD_GONE_IDS];
+    struct any_record decoded;
+    enum err err = decode_record(r, ids, &decoded);
+    if (err != OK || kind->live_position(&e->st, &decoded) != r->position)
+        return err;
+    if (kind->relocate)
+        return kind->relocate(e, &decoded);
+    if (r->data.n > 0 && !r->data.p) { /* the scan leaves large data unread */
+        struct log_record whole = *r;
+        (void)log_record_read(e->log, r->position, r->bytes, &e->message, &whole.meta, &whole.data);
+        err = decode_record(&whole, ids, &decoded);
+    }
+    return err == OK ? copy(e, &decoded) : err;
+}
