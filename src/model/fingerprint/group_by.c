@@ -5,18 +5,16 @@
 
 #include <stdlib.h>
 
-#define FIELD_BYTES_MAX 100
-
 bool group_by_needs_payload(struct span field) {
     return field.p[0] == 'p';
 }
 
 void group_by_check(const struct json *value, struct field_errors *errors) {
     const char *error = NULL;
-    if (!json_is(value, JSON_STRING) || json_string(value).n > FIELD_BYTES_MAX)
+    if (!json_is(value, JSON_STRING) || json_string(value).n > GROUP_BY_BYTES_MAX)
         field_error_add(errors, "", "group_by", "not_allowed",
                         "must be \"header.NAME\" or \"payload.PATH\", at most %d bytes",
-                        FIELD_BYTES_MAX);
+                        GROUP_BY_BYTES_MAX);
     else if ((error = path_check(json_string(value), false)) != NULL)
         field_error_add(errors, "", "group_by", "not_allowed", "%s", error);
 }

@@ -5,6 +5,8 @@
 #include "model/content/reader.h"
 #include "model/fields.h"
 
+#define GROUP_BY_BYTES_MAX 100
+
 /* Accepts "header.NAME" and "payload.PATH". */
 void group_by_check(const struct json *value, struct field_errors *errors);
 bool group_by_needs_payload(struct span field);

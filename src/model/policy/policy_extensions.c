@@ -1,31 +1,16 @@
 #include "model/policy/policy_extensions.h"
 
 #include "base/limits.h"
-#include "model/fingerprint/group_by.h"
-#include "model/mask.h"
 #include "model/policy/effective_policy.h"
-#include "model/policy/push_policy.h"
+#include "model/policy/fields.h"
 
 #include <assert.h>
 
 #define DUMP_BYTES_MAX (2 * 1024 * 1024)
-#define KEEP_SENT_SECONDS_MAX (3650 * 86400)
-
-static void expire_moved_check(const struct json *value, struct field_errors *errors) {
-    if (!json_is(value, JSON_BOOL))
-        field_error_add(errors, "", "expire_moved", "wrong_type", "must be true or false");
-}
 
 bool policy_expires_moved(const struct json *members) {
     const struct json *value = policy_extension(members, "expire_moved");
     return json_is(value, JSON_BOOL) && json_bool(value);
-}
-
-static void dead_letter_topic_check(const struct json *value, struct field_errors *errors) {
-    struct span name = json_is(value, JSON_STRING) ? json_string(value) : (struct span){0};
-    if (name.n == 0 || name.n > LIMIT_QUEUE_NAME || memchr(name.p, 0, name.n) != NULL)
-        field_error_add(errors, "", "dead_letter_topic", "wrong_type",
-                        "must be a topic name of 1 to %d bytes", LIMIT_QUEUE_NAME);
 }
 
 struct span policy_dead_letter_topic(const struct json *members) {
@@ -33,28 +18,9 @@ struct span policy_dead_letter_topic(const struct json *members) {
     return json_is(value, JSON_STRING) ? json_string(value) : (struct span){0};
 }
 
-static void forward_to_check(const struct json *value, struct field_errors *errors) {
-    struct span name = json_is(value, JSON_STRING) ? json_string(value) : (struct span){0};
-    if (name.n == 0 || name.n > LIMIT_QUEUE_NAME || memchr(name.p, 0, name.n) != NULL)
-        field_error_add(errors, "", "forward_to", "wrong_type",
-                        "must be a queue or topic name of 1 to %d bytes", LIMIT_QUEUE_NAME);
-}
-
 struct span policy_forward_to(const struct json *members) {
     const struct json *value = policy_extension(members, "forward_to");
     return json_is(value, JSON_STRING) ? json_string(value) : (struct span){0};
-}
-
-static void rewind_check(const struct json *value, struct field_errors *errors) {
-    if (!json_is(value, JSON_BOOL))
-        field_error_add(errors, "", "rewind", "wrong_type", "must be true or false");
-}
-
-static void keep_sent_check(const struct json *value, struct field_errors *errors) {
-    bool is_integer = json_is(value, JSON_INTEGER);
-    if (!is_integer || json_integer(value) < 0 || json_integer(value) > KEEP_SENT_SECONDS_MAX)
-        field_error_add(errors, "", "keep_sent_seconds", is_integer ? "out_of_range" : "wrong_type",
-                        "must be an integer from 0 to %d", KEEP_SENT_SECONDS_MAX);
 }
 
 void policy_extensions_compile(const struct json *members, struct effective_policy *p) {
@@ -80,37 +46,49 @@ void policy_extensions_compile(const struct json *members, struct effective_poli
     p->origins[COMPILED_DEAD_KEY] = p->origins[COMPILED_DEAD_WAIT] = POLICY_FROM_DEFAULT;
 }
 
-static const struct extension {
-    const char *name;
-    /* Never called with null. It must reject values that could approach DUMP_BYTES_MAX. */
-    void (*check)(const struct json *value, struct field_errors *errors);
-} extensions[] = {
-    {"mask", mask_check},
-    {"group_by", group_by_check},
-    {"expire_moved", expire_moved_check},
-    {"push", push_policy_check},
-    {"dead_letter_topic", dead_letter_topic_check},
-    {"rewind", rewind_check},
-    {"archive", archive_policy_check},
-    {"forward_to", forward_to_check},
-    {"keep_sent_seconds", keep_sent_check},
-    {NULL, NULL},
-};
-static_assert(sizeof extensions / sizeof *extensions <= POLICY_EXTENSIONS_MAX + 1, "the names fit");
+/* The first extension at or after `f`, or NULL. */
+static const struct policy_field *next_extension(const struct policy_field *f) {
+    while (f->name && f->storage != POLICY_AS_EXTENSION)
+        f++;
+    return f->name ? f : NULL;
+}
 
 void policy_extension_names(const char *ret[static POLICY_EXTENSIONS_MAX + 1]) {
-    for (size_t i = 0; i < sizeof extensions / sizeof *extensions; i++)
-        ret[i] = extensions[i].name;
+    size_t n = 0;
+    for (const struct policy_field *x = policy_fields; (x = next_extension(x)); x++) {
+        assert(n < POLICY_EXTENSIONS_MAX);
+        ret[n++] = x->name;
+    }
+    ret[n] = NULL;
+}
+
+static void check_extension(const struct policy_field *x, const struct json *v,
+                            struct field_errors *errors) {
+    if (x->check) {
+        x->check(v, errors);
+    } else if (x->type == POLICY_INTEGER) {
+        bool is_integer = json_is(v, JSON_INTEGER);
+        if (!is_integer || json_number(v) < x->min || json_number(v) > x->max)
+            field_error_add(errors, "", x->name, is_integer ? "out_of_range" : "wrong_type",
+                            "must be an integer from %.0f to %.0f", x->min, x->max);
+    } else if (x->type == POLICY_TEXT) {
+        struct span text = json_is(v, JSON_STRING) ? json_string(v) : (struct span){0};
+        if (text.n == 0 || text.n > (size_t)x->max || memchr(text.p, 0, text.n) != NULL)
+            field_error_add(errors, "", x->name, "wrong_type", "must be %s of 1 to %.0f bytes",
+                            x->expected, x->max);
+    } else if (!json_is(v, JSON_BOOL)) {
+        field_error_add(errors, "", x->name, "wrong_type", "must be true or false");
+    }
 }
 
 void policy_extensions_read(const struct fields *policy, struct buf *out) {
     struct buf text;
     buf_init(&text, DUMP_BYTES_MAX);
-    for (const struct extension *x = extensions; x->name; x++) {
+    for (const struct policy_field *x = policy_fields; (x = next_extension(x)); x++) {
         const struct json *v = json_get(policy->object, x->name);
         if (v == NULL || json_is(v, JSON_NULL))
             continue;
-        x->check(v, policy->errors);
+        check_extension(x, v, policy->errors);
         if (policy->errors->count > 0)
             continue;
         buf_printf(&text, "%c\"%s\":", text.n ? ',' : '{', x->name);
@@ -133,7 +111,7 @@ void policy_extensions_write(struct span stored, struct json_writer *w) {
 
 struct span policy_extensions_without(const struct json *members, const char *name,
                                       struct buf *storage) {
-    for (const struct extension *x = extensions; x->name; x++) {
+    for (const struct policy_field *x = policy_fields; (x = next_extension(x)); x++) {
         const struct json *v = policy_extension(members, x->name);
         if (v == NULL || strcmp(x->name, name) == 0)
             continue;

@@ -1,12 +1,13 @@
 /* Optional policy members that are stored together as one JSON object, so that adding one needs no
- * change to the queue record. A member that is not set is absent from the policy's JSON. Any thread. */
+ * change to the queue record. A member that is not set is absent from the policy's JSON. Each is a row in
+ * fields.c. Any thread. */
 #pragma once
 
 #include "model/fields.h"
 
 struct effective_policy;
 
-#define POLICY_EXTENSIONS_MAX 12
+#define POLICY_EXTENSIONS_MAX 32
 
 /* Fills in their names, followed by NULL. */
 void policy_extension_names(const char *ret[static POLICY_EXTENSIONS_MAX + 1]);

@@ -1,0 +1,211 @@
+/* The table of policy fields: its rows are complete, it covers struct policy, and the manual and openapi.json
+ * agree with it. With --write, this program regenerates the reference in the manual. */
+#include "check.h"
+#include "model/policy/fields.h"
+
+#include <ctype.h>
+
+#define MANUAL SOURCE_ROOT "/docs/http-api/queues.md"
+#define OPENAPI SOURCE_ROOT "/src/api/openapi.json"
+
+// NOLINTBEGIN(misc-no-recursion): the table has two levels
+
+static bool should_write;
+
+/* The contents are followed by a NUL. */
+static struct buf read_file(const char *path) {
+    struct buf text;
+    buf_init(&text, SIZE_MAX);
+    FILE *file = fopen(path, "r");
+    CHECK(file != NULL);
+    for (int c; file && (c = getc(file)) != EOF;)
+        buf_add_byte(&text, (uint8_t)c);
+    if (file)
+        fclose(file);
+    buf_add_byte(&text, 0);
+    text.n--;
+    return text;
+}
+
+static bool is_numeric(const struct policy_field *f) {
+    return f->type == POLICY_INTEGER || f->type == POLICY_NUMBER || f->type == POLICY_SHARE;
+}
+
+/* -- the rows -------------------------------------------------------------------------------- */
+
+/* Also fills the bytes of `covered` that the rows refer to. */
+static void check_rows(const struct policy_field *fields, struct policy_values *covered) {
+    for (const struct policy_field *f = fields; f->name; f++) {
+        bool is_extension = f->storage == POLICY_AS_EXTENSION;
+        CHECK(f->type != 0 && f->help && f->help[0]);
+        CHECK(!is_numeric(f) || f->min < f->max);
+        CHECK((f->type == POLICY_CHOICE) == (f->choices != NULL));
+        CHECK(f->type != POLICY_ARRAY || (f->check && f->expected));
+        CHECK((f->members != NULL) == (f->type == POLICY_OBJECT && !is_extension));
+        CHECK(f->storage != POLICY_IN_MEMBERS || f->members);
+        CHECK(f->storage != POLICY_AS_INTEGER || f->size == 1 || f->size == 4 || f->size == 8);
+        CHECK(!is_extension || f->check || f->type == POLICY_BOOL || f->type == POLICY_INTEGER ||
+              (f->type == POLICY_TEXT && f->expected));
+        memset((char *)covered + f->offset, 0xff,
+               f->storage == POLICY_AS_SPAN ? sizeof(struct span) : f->size);
+        if (f->members)
+            check_rows(f->members, covered);
+    }
+}
+
+static void rows_are_complete_and_cover_every_member(void) {
+    static struct policy_values covered;
+    check_rows(policy_fields, &covered);
+    /* Positional, so that a new member does not compile until it is listed here. */
+#pragma GCC diagnostic error "-Wmissing-field-initializers"
+#define SET                                                                                        \
+    { (const uint8_t *)"", 1 }
+    static const struct policy_values all = {
+        {1, {1, 1, 1, 1, 1, 1, {0}}, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1,
+         1, {1, 1, 1, 1, 1, 1},      1},
+        {SET, SET, SET, SET, SET, SET, /* extensions */ {NULL, 0}}};
+    for (size_t i = 0; i < sizeof all; i++)
+        CHECK(((const uint8_t *)&all)[i] == 0 || ((const uint8_t *)&covered)[i] != 0);
+}
+
+/* -- the manual ------------------------------------------------------------------------------ */
+
+static void add_range(const struct policy_field *f, struct buf *out) {
+    if (is_numeric(f) && f->max >= (double)LIMIT_ID)
+        buf_printf(out, "%.10g or more", f->min);
+    else if (is_numeric(f))
+        buf_printf(out, "%.10g..%.10g", f->min, f->max);
+    else if (f->type == POLICY_WAITS)
+        buf_printf(out, "1 to %d entries of %.10g..%.10g", LIMIT_BACKOFF_LIST, f->min, f->max);
+    else if (f->expected)
+        buf_printf(out, "%c%s", toupper(f->expected[0]), f->expected + 1);
+    else if (!f->choices)
+        buf_add_str(out, f->type == POLICY_BOOL   ? "Boolean"
+                         : f->type == POLICY_TEXT ? "Text"
+                                                  : "An object");
+    for (size_t i = 0; f->choices && f->choices[i]; i++)
+        buf_printf(out, "%s`%s`", i ? ", " : "", f->choices[i]);
+    if (f->type == POLICY_TEXT || f->type == POLICY_ARRAY)
+        buf_printf(out, ", at most %.0f%s", f->max, f->type == POLICY_TEXT ? " bytes" : "");
+    if (f->is_nullable)
+        buf_add_str(out, ", or null");
+}
+
+static void add_default(const struct policy_field *f, struct buf *out) {
+    if (f->storage == POLICY_AS_EXTENSION)
+        buf_add_str(out, "omitted");
+    else if (f->is_nullable)
+        buf_add_str(out, "null");
+    else if (f->choices)
+        buf_printf(out, "`%s`", f->choices[(int)f->fallback]);
+    else if (is_numeric(f))
+        buf_printf(out, "%.10g", f->fallback);
+    else
+        buf_add_str(out, f->type == POLICY_BOOL ? "false" : "-");
+}
+
+static void add_rows(const struct policy_field *fields, const char *parent, struct buf *out) {
+    for (const struct policy_field *f = fields; f->name; f++) {
+        buf_printf(out, "| `%s%s%s` | ", parent, parent[0] ? "." : "", f->name);
+        add_range(f, out);
+        buf_add_str(out, " | ");
+        add_default(f, out);
+        buf_printf(out, " | %s |\n", f->help);
+        if (f->members)
+            add_rows(f->members, f->name, out);
+    }
+}
+
+static void the_manual_is_current(void) {
+    struct buf page = read_file(MANUAL), wanted;
+    const char *text = (const char *)page.p, *mark = strstr(text, "<!-- policy fields");
+    const char *end = mark ? strstr(mark, "<!-- end -->") : NULL;
+    CHECK(end != NULL);
+    buf_init(&wanted, SIZE_MAX);
+    if (end) {
+        buf_add(&wanted, text, (size_t)(strchr(mark, '\n') + 1 - text));
+        buf_add_str(&wanted,
+                    "| Field | Range | Default | Description |\n| --- | --- | --- | --- |\n");
+        add_rows(policy_fields, "", &wanted);
+        buf_add_str(&wanted, end);
+    }
+    FILE *file = should_write && end ? fopen(MANUAL, "w") : NULL;
+    if (file) {
+        CHECK_EQ(fwrite(wanted.p, 1, wanted.n, file), wanted.n);
+        CHECK_EQ(fclose(file), 0);
+    } else if (!span_equal(buf_span(&page), buf_span(&wanted))) {
+        CHECK(!"the policy reference is current: run this test with --write");
+    }
+    buf_release(&wanted);
+    buf_release(&page);
+}
+
+/* -- openapi.json ---------------------------------------------------------------------------- */
+
+static const struct json *resolve(const struct json *schemas, const struct json *schema) {
+    const struct json *ref = json_get(schema, "$ref");
+    return ref ? json_get(schemas, strrchr((const char *)json_string(ref).p, '/') + 1) : schema;
+}
+
+static bool has_number(const struct json *schema, const char *name, double value) {
+    return json_get(schema, name) && json_number(json_get(schema, name)) == value;
+}
+
+static bool describes(const struct json *schema, const struct policy_field *f) {
+    static const char *const types[] = {
+        [POLICY_INTEGER] = "integer", [POLICY_NUMBER] = "number", [POLICY_SHARE] = "number",
+        [POLICY_BOOL] = "boolean",    [POLICY_CHOICE] = "string", [POLICY_TEXT] = "string",
+        [POLICY_ARRAY] = "array",     [POLICY_OBJECT] = "object", [POLICY_WAITS] = "array",
+        [POLICY_REASONS] = "array"};
+    bool is_nullable = f->is_nullable || f->storage == POLICY_AS_EXTENSION;
+    if (!schema || !span_equal_str(json_string(json_get(schema, "type")), types[f->type]) ||
+        (json_get(schema, "nullable") != NULL) != is_nullable)
+        return false;
+    if (f->type == POLICY_WAITS)
+        schema = json_get(schema, "items");
+    if (is_numeric(f) || f->type == POLICY_WAITS)
+        return has_number(schema, "minimum", f->min) && has_number(schema, "maximum", f->max);
+    if (f->type == POLICY_TEXT || f->type == POLICY_ARRAY)
+        return has_number(schema, f->type == POLICY_TEXT ? "maxLength" : "maxItems", f->max);
+    const struct json *choices = json_get(schema, "enum");
+    size_t n = 0;
+    for (; f->choices && f->choices[n]; n++)
+        if (n >= json_count(choices) ||
+            !span_equal_str(json_string(json_at(choices, n)), f->choices[n]))
+            return false;
+    return n == json_count(choices);
+}
+
+static void check_schema(const struct json *schemas, const struct json *object,
+                         const struct policy_field *fields) {
+    const struct json *properties = json_get(object, "properties");
+    size_t count = fields == policy_fields; /* `protocols` */
+    for (const struct policy_field *f = fields; f->name; f++, count++) {
+        const struct json *schema = resolve(schemas, json_get(properties, f->name));
+        if (!describes(schema, f))
+            printf("# openapi.json differs in %s\n", f->name);
+        CHECK(describes(schema, f));
+        if (f->members)
+            check_schema(schemas, schema, f->members);
+    }
+    CHECK_EQ(json_count(properties), count);
+}
+
+static void openapi_agrees(void) {
+    struct buf text = read_file(OPENAPI);
+    struct json *document = json_parse(buf_span(&text), &(struct json_error){0});
+    const struct json *schemas = json_get(json_get(document, "components"), "schemas");
+    check_schema(schemas, json_get(schemas, "Policy"), policy_fields);
+    json_free(document);
+    buf_release(&text);
+}
+
+// NOLINTEND(misc-no-recursion)
+
+int main(int argc, char **argv) {
+    should_write = argc > 1 && strcmp(argv[1], "--write") == 0;
+    RUN(rows_are_complete_and_cover_every_member);
+    RUN(the_manual_is_current);
+    RUN(openapi_agrees);
+    return check_done();
+}
