@@ -8,8 +8,6 @@
 #define MANUAL SOURCE_ROOT "/docs/http-api/queues.md"
 #define OPENAPI SOURCE_ROOT "/src/api/openapi.json"
 
-// NOLINTBEGIN(misc-no-recursion): the table has two levels
-
 static bool should_write;
 
 /* The contents are followed by a NUL. */
@@ -133,8 +131,8 @@ static void the_manual_is_current(void) {
     if (file) {
         CHECK_EQ(fwrite(wanted.p, 1, wanted.n, file), wanted.n);
         CHECK_EQ(fclose(file), 0);
-    } else if (!span_equal(buf_span(&page), buf_span(&wanted))) {
-        CHECK(!"the policy reference is current: run this test with --write");
+    } else { /* after a change of the table, run this test with --write */
+        CHECK(span_equal(buf_span(&page), buf_span(&wanted)));
     }
     buf_release(&wanted);
     buf_release(&page);
@@ -199,8 +197,6 @@ static void openapi_agrees(void) {
     json_free(document);
     buf_release(&text);
 }
-
-// NOLINTEND(misc-no-recursion)
 
 int main(int argc, char **argv) {
     should_write = argc > 1 && strcmp(argv[1], "--write") == 0;

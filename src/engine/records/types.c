@@ -14,14 +14,12 @@ static_assert(RECORD_JOB_IDS <= RECORD_GONE_IDS, "one array holds the ids of bot
         return record_##name##_get(__VA_ARGS__, &ret->name);                                       \
     }
 
-// NOLINTBEGIN(readability-non-const-parameter): the table determines the signature
 DECODE(message, r->meta, r->data)
 DECODE(state, r->meta, r->data)
 DECODE(history, r->meta, r->data)
 DECODE(run, r->meta)
 DECODE(gone, r->meta, ids)
 DECODE(job_letters, r->meta, ids)
-// NOLINTEND(readability-non-const-parameter)
 
 /* Defines on_NAME, which passes the arguments to apply_NAME. */
 #define APPLY(name, ...)                                                                           \

@@ -204,7 +204,6 @@ int64_t policy_field_scale(const struct policy_field *f, double value) {
     return f->scale ? (int64_t)(value * f->scale + 0.5) : (int64_t)value;
 }
 
-// NOLINTNEXTLINE(misc-no-recursion): the table has two levels
 void policy_fields_reset(const struct policy_field *fields, struct policy_values *v) {
     for (const struct policy_field *f = fields; f->name; f++) {
         if (f->storage == POLICY_AS_INTEGER)
@@ -226,7 +225,6 @@ struct breaker_policy breaker_policy_default(void) {
     return v.policy.breaker;
 }
 
-// NOLINTNEXTLINE(misc-no-recursion): the table has two levels
 static bool are_equal(const struct policy_field *fields, const struct policy_values *a,
                       const struct policy_values *b) {
     const struct backoff *x = &a->policy.backoff, *y = &b->policy.backoff;

@@ -104,11 +104,6 @@ void policy_extensions_read(const struct fields *policy, struct buf *out) {
     buf_release(&text);
 }
 
-void policy_extensions_write(struct span stored, struct json_writer *w) {
-    if (stored.n > 2) /* the members without their braces */
-        json_put_raw(w, span_of(stored.p + 1, stored.n - 2));
-}
-
 struct span policy_extensions_without(const struct json *members, const char *name,
                                       struct buf *storage) {
     for (const struct policy_field *x = policy_fields; (x = next_extension(x)); x++) {

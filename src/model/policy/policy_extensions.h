@@ -13,8 +13,6 @@ struct effective_policy;
 void policy_extension_names(const char *ret[static POLICY_EXTENSIONS_MAX + 1]);
 /* Validates the extensions of a policy object and appends their stored form, if any is set. */
 void policy_extensions_read(const struct fields *policy, struct buf *out);
-/* Writes the stored extensions as members of the open object. */
-void policy_extensions_write(struct span stored, struct json_writer *w);
 /* Returns `stored`, with the mask of `former` if it has none. The empty `storage` may hold the result. */
 struct span policy_extensions_inherit_mask(struct span stored, const struct json *former,
                                            struct buf *storage);

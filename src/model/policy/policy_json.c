@@ -12,8 +12,6 @@
 /* More than any valid array takes as JSON, with each of its bytes escaped. */
 #define DUMP_BYTES_MAX (2 * 1024 * 1024)
 
-// NOLINTBEGIN(misc-no-recursion): the table has two levels
-
 static struct span *span_of_field(const struct policy_field *f, struct policy_values *v) {
     return (struct span *)((char *)v + f->offset);
 }
@@ -306,12 +304,10 @@ static void write_fields(const struct policy_field *fields, struct policy_values
         else
             write_value(f, v, w);
     }
-    if (fields == policy_fields)
-        policy_extensions_write(v->texts.extensions, w);
+    if (fields == policy_fields && v->texts.extensions.n > 2) /* without their braces */
+        json_put_raw(w, span_of(v->texts.extensions.p + 1, v->texts.extensions.n - 2));
     json_end(w, '}');
 }
-
-// NOLINTEND(misc-no-recursion)
 
 void backoff_to_json(const struct backoff *b, struct json_writer *w) {
     write_fields(backoff_fields, &(struct policy_values){.policy.backoff = *b}, w);
