@@ -24,7 +24,8 @@ VERBS = {"engine/dead_letters/letter_leases.h", "engine/key_locks.h", "engine/lo
          "engine/search/scan.h", "engine/sources/samples.h", "engine/sources/targets.h"}
 PROTOCOL = VERBS | {"base", "model", "net", "service/barrier.h", "service/failures.h", "service/front.h", "service/identity.h", "service/receipt.h",
                     "service/connections.h", "service/credit.h", "service/long_poll.h", "service/settler.h", "service/unsettled.h",
-                    "service/service.h", "service/setting.h", "service/settings.h", "service/subscribers.h", "service/principal.h"}
+                    "service/http_call.h", "service/service.h", "service/setting.h", "service/settings.h",
+                    "service/subscribers.h", "service/principal.h"}
 MAY_INCLUDE = {
     "base": set(),
     "model": {"base"},
@@ -35,7 +36,7 @@ MAY_INCLUDE = {
     "engine/checkpoint": {"base", "engine", "log/checkpoint_file.h", "log/log.h"},
     "engine/state": {"base", "model", "log/log.h", "log/record.h"},
     "net": {"base"},
-    "service": {"base", "model", "net", "log/log.h", "log/log_thread.h"} | VERBS,
+    "service": {"base", "model", "net", "http/server.h", "log/log.h", "log/log_thread.h"} | VERBS,
     "replica": {"base", "engine/checkpoint/checkpoint.h", "engine/upkeep.h", "log/log.h", "log/log_tail.h", "log/record.h"},
     "backup": {"base", "model", "log", "engine/storage/lineage.h", "engine/queues.h", "engine/upkeep.h"},
     "outbound": {"base", "net/loop.h"},
@@ -63,8 +64,8 @@ MAY_INCLUDE = {
 # Headers of other projects, by their beginning, and the files of src/ that may know them.
 FOREIGN = {
     "uv.h": "net/",
-    "openssl/hmac.h": ("alerts/sign.c", "net/crypto.c", "service/session.c", "wire/amqp1/sas.c", "wire/sqs/sign.c"),
-    "openssl/evp.h": ("push/signature.c", "sources/pubsub/credentials.c", "net/crypto.c", "service/identity.c", "service/principal.c"),
+    "openssl/evp.h": ("base/hmac.c", "sources/pubsub/credentials.c", "net/crypto.c", "service/identity.c", "service/principal.c",
+                      "wire/sqs/sign.c"),
     "openssl/pem.h": ("net/tls.c", "sources/pubsub/credentials.c"),
     "openssl/err.h": ("outbound/socket.c", "net/crypto.c", "net/tls.c", "sources/pubsub/credentials.c"),
     "openssl/md5.h": "wire/sqs/md5.c",

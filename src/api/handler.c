@@ -9,14 +9,14 @@
 #include "api/route.h"
 
 #include "base/mem.h"
+#include "service/http_call.h"
 
 #include <stdlib.h>
 
 /* Who is at the other end of a connection. */
 struct caller {
-    struct barrier_waiter commit; /* first. Holds a reply back, or the next request */
+    struct http_call http;
     struct api *api;
-    struct connection *connection;
     struct principal principal; /* of the current call, once it is dispatched */
     bool skips_commit;          /* of the current call */
     bool is_management;         /* of the current call */
@@ -25,22 +25,17 @@ struct caller {
     struct asked asked; /* what is answered later */
 };
 
-static void on_commit(struct barrier_waiter *w) {
-    connection_go_on(((struct caller *)w)->connection);
-}
-
 static void *opened(void *self, struct connection *k) {
     struct caller *caller = mem_alloc(sizeof *caller);
-    caller->commit.done = on_commit;
     caller->api = self;
-    caller->connection = k;
+    http_call_init(&caller->http, caller->api->service, k);
     buf_init(&caller->credentials, LIMIT_HEAD);
     return caller;
 }
 
 static void closed(void *user) {
     struct caller *caller = user;
-    barrier_cancel(&caller->api->service->barrier, &caller->commit);
+    http_call_release(&caller->http);
     buf_release(&caller->credentials);
     free(caller);
 }
@@ -51,7 +46,7 @@ static bool is_ready(void *user) {
     struct service *s = caller->api->service;
     if (!service_is_behind(s))
         return true;
-    service_wait(s, &caller->commit);
+    service_wait(s, &caller->http.commit);
     return false;
 }
 
@@ -59,7 +54,7 @@ static void tell_failed(const struct caller *caller, const struct request *r,
                         const struct reply *reply) {
     struct asked asked;
     asked_keep(&asked, caller->api, &caller->principal, r);
-    asked_tell_failed(caller->api, caller->connection, &asked, reply);
+    asked_tell_failed(caller->api, caller->http.connection, &asked, reply);
 }
 
 static bool admits(void *user, const struct request *r, struct reply *reply) {
@@ -92,20 +87,17 @@ static bool is_still_authorized(void *user, struct reply *reply) {
  * disk. */
 static bool complete(struct caller *caller, struct reply *r, bool is_stateful) {
     struct api *api = caller->api;
-    struct service *s = api->service;
     if (r->status / 100 != 2) {
         parts_forget(api);
         if (caller->is_management)
             management_translate_error(r);
     }
     if (api->parts.first != NULL) {
-        parts_fill(api, caller->connection, r);
+        parts_fill(api, caller->http.connection, r);
         return false;
     }
-    r->is_held =
-        is_stateful && !caller->skips_commit && !service_is_committed(s, service_position(s));
-    if (r->is_held)
-        service_wait(s, &caller->commit);
+    if (is_stateful && !caller->skips_commit)
+        http_call_hold(&caller->http, r);
     return true;
 }
 
@@ -123,7 +115,7 @@ static enum outcome dispatch(struct caller *caller, struct call *call) {
     struct api *api = caller->api;
     call->api = api;
     call->service = api->service;
-    call->connection = caller->connection;
+    call->connection = caller->http.connection;
     call->now = service_now(api->service);
     call->redrive_check = &caller->redrive_check;
     call->credentials = &caller->credentials;
@@ -165,7 +157,7 @@ static enum outcome handle(void *user, const struct request *r, struct reply *re
     struct caller *caller = user;
     caller->principal.kind = PRINCIPAL_NONE;
     if (r->body.n >= LIMIT_BODY_AT_ONCE &&
-        reading_begin(caller->api, caller->connection, r, on_read))
+        reading_begin(caller->api, caller->http.connection, r, on_read))
         return OUTCOME_LATER;
     struct call call = {.request = r, .reply = *reply};
     enum outcome outcome = dispatch(caller, &call);

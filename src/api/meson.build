@@ -10,6 +10,7 @@ core_sources += files(
   'problem.c',
   'reading.c',
   'route.c',
+  'sources/action.c',
   'sources/origin_json.c',
   'sources/previews.c',
   'sources/recall.c',

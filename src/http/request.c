@@ -441,17 +441,6 @@ struct span request_headers(const struct request *r) {
     return rest;
 }
 
-bool request_next_header(struct span *rest, struct span *ret_name, struct span *ret_value) {
-    struct span line = next_line(rest);
-    const uint8_t *colon = line.n > 0 ? memchr(line.p, ':', line.n) : NULL;
-    if (colon == NULL)
-        return false;
-    size_t n = (size_t)(colon - line.p);
-    *ret_name = span_of(line.p, n);
-    *ret_value = trim(span_of(colon + 1, line.n - n - 1));
-    return true;
-}
-
 bool request_next_named(struct span *rest, struct span name, struct span *ret_value) {
     struct span line;
     while ((line = next_line(rest)).n > 1) { /* the empty one has a \r */

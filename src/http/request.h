@@ -69,11 +69,9 @@ struct request_failure {
     const char *detail; /* static */
 };
 
-/* All headers, for what few requests need beside what request_wants names: request_next_header cuts the next one
- * off, with its name as sent, and its value without blanks around it. False behind the last. */
+/* The header lines, for request_next_named. */
 struct span request_headers(const struct request *r);
-bool request_next_header(struct span *rest, struct span *ret_name, struct span *ret_value);
-/* Like request_next_header, but skips headers with other names, ignoring case. */
+/* Finds the next header of that name, ignoring case, and advances `rest` past it. The value is trimmed. */
 bool request_next_named(struct span *rest, struct span name, struct span *ret_value);
 /* The first header of that name; p is NULL when there is none. */
 struct span request_header(const struct request *r, const char *name);

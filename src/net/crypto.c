@@ -1,10 +1,11 @@
 #include "net/crypto.h"
 
+#include "base/hmac.h"
+
 #include <assert.h>
 #include <openssl/crypto.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>
-#include <openssl/hmac.h>
 #include <openssl/rand.h>
 #include <string.h>
 
@@ -25,10 +26,8 @@ void crypto_random(size_t digits, char *ret) {
 }
 
 void crypto_tag(const char *key, struct span message, size_t digits, char *ret) {
-    uint8_t digest[EVP_MAX_MD_SIZE];
-    const uint8_t *done =
-        HMAC(EVP_sha256(), key, (int)strlen(key), message.p, message.n, digest, NULL);
-    assert(done != NULL);
+    uint8_t digest[HMAC_BYTES];
+    hmac_sha256(span_str(key), &message, 1, digest);
     encode(digest, digits, ret);
 }
 

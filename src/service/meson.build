@@ -4,6 +4,7 @@ core_sources += files(
   'connections.c',
   'dispatcher.c',
   'failures.c',
+  'http_call.c',
   'identity.c',
   'long_poll.c',
   'principal.c',

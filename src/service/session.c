@@ -1,6 +1,7 @@
 #include "service/session.h"
 
 #include "base/hash.h"
+#include "base/hmac.h"
 #include "base/number.h"
 #include "engine/tokens.h"
 #include "service/identity.h"
@@ -9,18 +10,15 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <openssl/crypto.h>
-#include <openssl/hmac.h>
 #include <stdio.h>
 #include <string.h>
 
 enum { SIGNATURE_BYTES = 16, NAME_BYTES = 4 };
 
 static void sign(const struct identities *i, const char *text, unsigned bytes, char *ret_hex) {
-    uint8_t digest[EVP_MAX_MD_SIZE];
-    unsigned n = 0;
-    const uint8_t *done = HMAC(EVP_sha256(), i->token, (int)strlen(i->token), (const uint8_t *)text,
-                               strlen(text), digest, &n);
-    assert(done != NULL && n >= bytes);
+    uint8_t digest[HMAC_BYTES];
+    assert(bytes <= sizeof digest);
+    hmac_sha256(span_str(i->token), (struct span[]){span_str(text)}, 1, digest);
     for (unsigned at = 0; at < bytes; at++)
         number_put_hex(digest[at], 2, ret_hex + (size_t)2 * at);
     ret_hex[(size_t)2 * bytes] = '\0';

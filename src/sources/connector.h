@@ -123,6 +123,9 @@ struct source_demand {
     size_t dead, live;
 };
 
+#define SOURCE_TOO_LARGE_WARNING                                                                   \
+    "a message is too large to store whole and remains in the broker; save and remove it there"
+
 struct source_progress {
     int64_t lag;     /* records still to be read; -1: unknown */
     uint64_t lost;   /* removed by the broker before they were read, since the last call */

@@ -60,6 +60,7 @@ sources_files = files(
   'pulsar/reader.c',
   'pulsar/record.c',
   'pulsar/writer.c',
+  'polling.c',
   'reader.c',
   'registry.c',
   'remap.c',

@@ -12,6 +12,7 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
+#include "service/http_call.h"
 
 #include <stdlib.h>
 #include <strings.h>
@@ -20,9 +21,8 @@
 
 /* Who is at the other end of a connection. */
 struct caller {
-    struct barrier_waiter commit; /* first. Holds a reply back */
+    struct http_call http;
     struct sqs *sqs;
-    struct connection *connection;
     struct progress progress;
     struct { /* the waiting request, for is_still_authorized */
         struct credential credential;
@@ -32,22 +32,17 @@ struct caller {
     } poll;
 };
 
-static void on_commit(struct barrier_waiter *w) {
-    connection_go_on(((struct caller *)w)->connection);
-}
-
 static void *opened(void *self, struct connection *k) {
     struct caller *caller = mem_alloc(sizeof *caller);
-    caller->commit.done = on_commit;
     caller->sqs = self;
-    caller->connection = k;
+    http_call_init(&caller->http, caller->sqs->service, k);
     buf_init(&caller->poll.queue, SIZE_MAX);
     return caller;
 }
 
 static void closed(void *user) {
     struct caller *caller = user;
-    barrier_cancel(&caller->sqs->service->barrier, &caller->commit);
+    http_call_release(&caller->http);
     buf_release(&caller->poll.queue);
     free(caller);
 }
@@ -120,7 +115,7 @@ static bool is_short(struct call *c) {
 static void begin(struct call *c, struct caller *caller, const struct request *r) {
     *c = (struct call){.sqs = caller->sqs,
                        .service = caller->sqs->service,
-                       .connection = caller->connection,
+                       .connection = caller->http.connection,
                        .request = r,
                        .progress = &caller->progress,
                        .now = service_now(caller->sqs->service),
@@ -191,11 +186,8 @@ void call_complete(struct call *c, struct reply *r) {
     if (c->fault != FAULT_NONE)
         tell_failed(c);
     struct caller *caller = connection_user(c->connection);
-    struct service *s = c->service;
     wire_end(c, r);
-    r->is_held = !service_is_committed(s, service_position(s));
-    if (r->is_held)
-        service_wait(s, &caller->commit);
+    http_call_hold(&caller->http, r);
 }
 
 static void save_poll(struct caller *caller, const struct call *c) {

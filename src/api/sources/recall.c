@@ -1,25 +1,20 @@
 /* POST /queues/{queue}/recall: the kept copies of sent letters become dead letters again. */
+#include "api/sources/action.h"
 #include "api/sources/sources.h"
 #include "api/view.h"
-#include "api/work.h"
-#include "base/mem.h"
 #include "engine/sources/kept.h"
 
-#include <stdlib.h>
-
 struct recalling {
-    struct work work; /* first */
+    struct source_action action; /* first */
     struct recall recall;
-    struct span queue;
-    struct act act;
-    char *texts;
     uint64_t ids[LIMIT_BATCH];
 };
 
 static bool step(struct work *work) {
     struct recalling *r = (struct recalling *)work;
     struct service *s = work->api->service;
-    enum err e = engine_recall_some(s->engine, service_now(s), r->queue, &r->act, &r->recall);
+    enum err e =
+        engine_recall_some(s->engine, service_now(s), r->action.queue, &r->action.act, &r->recall);
     if (e != OK) {
         reply_error(&work->reply, e);
         return true;
@@ -33,11 +28,6 @@ static bool step(struct work *work) {
     view_number(&w, "recalled", r->recall.recalled);
     json_end(&w, '}');
     return true;
-}
-
-static void release(struct work *work) {
-    free(((struct recalling *)work)->texts);
-    free(work);
 }
 
 static void read_ids(struct recalling *r, const struct fields *f) {
@@ -61,29 +51,14 @@ static void read_ids(struct recalling *r, const struct fields *f) {
                         "must be an array of 1 to %d message ids", LIMIT_BATCH);
 }
 
+static void read_body(struct source_action *a, const struct fields *f) {
+    struct recalling *r = (struct recalling *)a;
+    r->recall.job = (uint32_t)field_int(f, "job", 1, UINT32_MAX, 0);
+    r->recall.is_dry_run = field_bool(f, "dry_run", false);
+    read_ids(r, f);
+}
+
 void handle_recall(struct call *c) {
     static const char *const names[] = {"job", "ids", "dry_run", "reason", NULL};
-    struct json *json;
-    if (!call_body(c, false, &json))
-        return;
-    const struct fields f = {.object = json, .prefix = "", .errors = &c->api->errors};
-    if (json && !json_is(json, JSON_OBJECT))
-        field_error_add(f.errors, "", "body", "wrong_type", "must be an object");
-    fields_known(&f, names);
-    struct recalling *r = mem_alloc(sizeof *r);
-    r->work = (struct work){.step = step, .release = release};
-    r->recall.job = (uint32_t)field_int(&f, "job", 1, UINT32_MAX, 0);
-    r->recall.is_dry_run = field_bool(&f, "dry_run", false);
-    read_ids(r, &f);
-    struct span texts[3] = {c->queue, field_string(&f, "reason", LIMIT_AUDIT_REASON)};
-    if (call_is_valid(c) && call_actor(c, &texts[2])) {
-        r->texts = spans_keep(texts, 3);
-        r->queue = texts[0];
-        r->act = (struct act){.reason = texts[1], .actor = texts[2]};
-        c->is_stateful = true;
-        work_begin(c, &r->work);
-    } else {
-        release(&r->work);
-    }
-    json_free(json);
+    source_action_begin(c, sizeof(struct recalling), names, read_body, step);
 }

@@ -5,6 +5,7 @@
 #include "http/server.h"
 #include "net/loop.h"
 #include "service/failures.h"
+#include "service/http_call.h"
 #include "servicebus/admin/call.h"
 #include "servicebus/settings.h"
 #include "wire/atom/xml.h"
@@ -13,26 +14,20 @@
 
 /* One for each connection. */
 struct admin_client {
-    struct barrier_waiter commit; /* first */
+    struct http_call http;
     struct servicebus *sb;
-    struct connection *connection;
 };
-
-static void on_commit(struct barrier_waiter *w) {
-    connection_go_on(((struct admin_client *)w)->connection);
-}
 
 static void *opened(void *self, struct connection *k) {
     struct admin_client *client = mem_alloc(sizeof *client);
-    client->commit.done = on_commit;
     client->sb = self;
-    client->connection = k;
+    http_call_init(&client->http, client->sb->service, k);
     return client;
 }
 
 static void closed(void *user) {
     struct admin_client *client = user;
-    barrier_cancel(&client->sb->service->barrier, &client->commit);
+    http_call_release(&client->http);
     free(client);
 }
 
@@ -52,7 +47,7 @@ static void reply_failure(const struct admin_client *client, struct admin_call *
     struct service *s = c->sb->service;
     unsigned status = (unsigned)sb_error_status(&c->error);
     const struct failed_request f = {.protocol = "servicebus",
-                                     .peer = connection_peer(client->connection),
+                                     .peer = connection_peer(client->http.connection),
                                      .what = span_str(method_name(c->request->method)),
                                      .why = span_str(c->error.description),
                                      .code = status,
@@ -85,9 +80,9 @@ static void call_init(struct admin_call *c, const struct admin_client *client,
     *c = (struct admin_call){.sb = client->sb,
                              .request = r,
                              .reply = reply,
-                             .is_tls = connection_is_tls(client->connection),
+                             .is_tls = connection_is_tls(client->http.connection),
                              .access.is_local =
-                                 sb_peer_is_local(connection_peer(client->connection))};
+                                 sb_peer_is_local(connection_peer(client->http.connection))};
 }
 
 static void call_release(struct admin_call *c) {
@@ -145,9 +140,7 @@ static enum outcome handle(void *user, const struct request *r, struct reply *re
     call_release(&c);
     if (c.comes_again)
         return OUTCOME_AGAIN;
-    reply->is_held = !service_is_committed(s, service_position(s));
-    if (reply->is_held)
-        service_wait(s, &client->commit);
+    http_call_hold(&client->http, reply);
     return OUTCOME_REPLY;
 }
 

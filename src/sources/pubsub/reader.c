@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "sources/members.h"
+#include "sources/polling.h"
 #include "sources/pubsub/copy.h"
 #include "sources/pubsub/message.h"
 
@@ -22,7 +23,6 @@ enum {
     REDISCOVERY_MS = 5000, /* while a name matches nothing */
     EMPTY_PULL_MS = 250,   /* between the starts of empty Pulls */
     SUSPEND_MS = 10000,
-    WARNING_MS = 60000,
     ORIGINS_MAX = 1024,
     HOLD_MS = 1000, /* of dead letters without demand */
     SMALL_REPLY_BYTES = 256 * 1024,
@@ -49,15 +49,9 @@ struct reader {
     size_t first_served;
     struct origin origins[ORIGINS_MAX]; /* a ring, emptied by each discovery */
     size_t origin_count;
-    int64_t discovery_at, warning_ends_at, dead_wanted_at;
-    char warning[SOURCE_TEXT_MAX];
+    int64_t discovery_at, dead_wanted_at;
+    struct reader_warning warning;
 };
-
-/* Reports the last error without stopping the reader. */
-static void warn(struct reader *r, const char *subscription) {
-    snprintf(r->warning, sizeof r->warning, "%.80s: %.420s", subscription, r->context->error);
-    r->warning_ends_at = clock_awake_ms() + WARNING_MS;
-}
 
 /* -- subscriptions --------------------------------------------------------------------------- */
 
@@ -70,7 +64,7 @@ static bool open_pull(struct reader *r, const struct remote_subscription *s, str
     if (!pubsub_copy_prepare(&r->client, s, &lacks_backlog))
         return false;
     if (lacks_backlog)
-        warn(r, s->name.text);
+        reader_warn(&r->warning, r->context, s->name.text);
     return true;
 }
 
@@ -175,10 +169,8 @@ static bool take_message(struct reader *r, size_t index, const struct json *mess
     if (ok && (is_too_old || source_batch_add(batch, &m.record) || config->copies)) {
         json_put_string(ack_ids, member_text(received, "ackId"));
     } else if (ok) {
-        source_fail(
-            r->context,
-            "a message is too large to store whole and remains in the broker; save and remove it there");
-        warn(r, from->name.text);
+        source_fail(r->context, SOURCE_TOO_LARGE_WARNING);
+        reader_warn(&r->warning, r->context, from->name.text);
     }
     pulled_message_release(&m);
     return ok;
@@ -219,7 +211,7 @@ static bool recover(struct reader *r, size_t index) {
         p->next_at = clock_awake_ms() + SUSPEND_MS;
     else
         return false;
-    warn(r, r->subscriptions.items[index].name.text);
+    reader_warn(&r->warning, r->context, r->subscriptions.items[index].name.text);
     return true;
 }
 
@@ -297,10 +289,6 @@ void *pubsub_reader_open(struct source_context *context, const struct source_pos
     return NULL;
 }
 
-static size_t *demand_for(struct source_demand *demand, const struct remote_subscription *s) {
-    return s->is_live ? &demand->live : &demand->dead;
-}
-
 bool pubsub_reader_receive(void *reader, struct source_demand demand, int wait_ms,
                            struct source_batch *batch) {
     struct reader *r = reader;
@@ -313,7 +301,7 @@ bool pubsub_reader_receive(void *reader, struct source_demand demand, int wait_m
     for (size_t turn = 0; turn < r->subscriptions.count; turn++) {
         const size_t i = (r->first_served + turn) % r->subscriptions.count;
         const struct pull *p = &r->pulls[i];
-        size_t *wanted = demand_for(&demand, &r->subscriptions.items[i]);
+        size_t *wanted = demand_for(&demand, r->subscriptions.items[i].is_live);
         const size_t wanted_before = *wanted;
         if (p->request != NULL && p->request->is_done && !finish_pull(r, i, wanted, batch))
             return false;
@@ -337,7 +325,7 @@ static bool acknowledge(struct reader *r, const char *subscription, const char *
     pubsub_request_start(&r->client, request, PUBSUB_SUBSCRIPTIONS, &name, ":acknowledge");
     bool ok = pubsub_request_finish(request) || pubsub_request_is_rejected(request);
     if (pubsub_request_is_rejected(request))
-        warn(r, subscription);
+        reader_warn(&r->warning, r->context, subscription);
     rest_request_free(request);
     return ok;
 }
@@ -355,9 +343,9 @@ bool pubsub_reader_acknowledge(void *reader, struct span receipt) {
 void pubsub_reader_progress(void *reader, struct source_progress *ret) {
     const struct reader *r = reader;
     *ret = (struct source_progress){.lag = -1};
-    if (clock_awake_ms() < r->warning_ends_at)
-        memcpy(ret->warning, r->warning, sizeof ret->warning);
-    else if (r->subscriptions.unmatched != NULL)
+    if (reader_warning_show(&r->warning, ret))
+        return;
+    if (r->subscriptions.unmatched != NULL)
         snprintf(ret->warning, sizeof ret->warning, "no subscription matches %s",
                  r->subscriptions.unmatched);
 }

@@ -277,8 +277,7 @@ void rabbit_reader_progress(void *reader, struct source_progress *ret) {
         if (e->error[0] != '\0')
             error = e->error;
         else if (e->subscription.holds_truncated)
-            error =
-                "a message is too large to store whole and remains in the broker; save and remove it there";
+            error = SOURCE_TOO_LARGE_WARNING;
     }
     if (error[0] == '\0' && r->queues.unmatched != NULL)
         snprintf(ret->warning, sizeof ret->warning, "no queue matches %s", r->queues.unmatched);

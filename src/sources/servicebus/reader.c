@@ -109,9 +109,7 @@ static void on_message(void *reader, struct bus_link *link, const struct amqp1_d
     if (source_batch_add(r->batch, &record))
         buf_add(source_batch_receipt(r->batch), &receipt, sizeof receipt);
     else
-        warn(
-            r, link->path,
-            "a message is too large to store whole and remains in the broker; save and remove it there");
+        warn(r, link->path, SOURCE_TOO_LARGE_WARNING);
 }
 
 static void on_confirmed(void *reader, const struct amqp1_state *state) {

@@ -11,6 +11,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "sources/polling.h"
 #include "sources/sqs/members.h"
 #include "sources/sqs/message.h"
 #include "sources/sqs/receipts.h"
@@ -33,7 +34,6 @@ enum {
     GIVE_BACK_MS = 1000,
     DISCOVERY_MS = 10000,
     COUNT_MS = 1000,
-    WARNING_MS = 60000,
     VISIBILITY_SECONDS = 60,
     VISIBILITY_SECONDS_MAX = 43200,
 };
@@ -67,9 +67,10 @@ struct reader {
     struct feed feeds[SQS_QUEUES_MAX + 1]; /* the one after the queues is for those that are gone */
     size_t next_counted, next_resumed, next_finished;
     struct poll polls[POLLS];
-    int64_t discovery_at, count_at, warning_ends_at, lag;
+    int64_t discovery_at, count_at, lag;
     bool has_discovery_failed;
-    char warning[SOURCE_TEXT_MAX], error[SOURCE_TEXT_MAX];
+    struct reader_warning warning;
+    char error[SOURCE_TEXT_MAX];
 };
 
 bool sqs_visibility_timeout(struct source_context *context, uint64_t *ret_seconds) {
@@ -81,12 +82,6 @@ bool sqs_visibility_timeout(struct source_context *context, uint64_t *ret_second
                            VISIBILITY_SECONDS_MAX);
     *ret_seconds = seconds;
     return true;
-}
-
-/* Reports the last error without stopping the reader. */
-static void warn(struct reader *r, const char *queue) {
-    snprintf(r->warning, sizeof r->warning, "%.80s: %.420s", queue, r->context->error);
-    r->warning_ends_at = clock_awake_ms() + WARNING_MS;
 }
 
 /* -- queues ---------------------------------------------------------------------------------- */
@@ -109,7 +104,7 @@ static bool discover(struct reader *r) {
         feeds[i].is_counted = false;
         if (!sqs_check_fifo_fits(r->context, name)) {
             feeds[i].retry_at = TIME_NEVER;
-            warn(r, name);
+            reader_warn(&r->warning, r->context, name);
         }
     }
     memcpy(r->feeds, feeds, sizeof feeds);
@@ -167,7 +162,7 @@ static void back_off(struct reader *r, const char *queue, const struct rest_requ
     f->retry_at = clock_awake_ms() +
                   (f->failures < FAILURES_MAX ? (f->failures - 1) * RETRY_MS : DISCOVERY_MS);
     if (f->failures > 1)
-        warn(r, queue);
+        reader_warn(&r->warning, r->context, queue);
     for (size_t i = 0; i < r->queues->count; i++)
         if (r->feeds[i].failures < FAILURES_MAX)
             return;
@@ -183,7 +178,7 @@ static void on_deleted(void *reader, const char *queue, const struct rest_reques
     } else if (!ok || json_count(member_array(request->reply, "Failed")) > 0) {
         source_fail(r->context,
                     "SQS did not delete a stored message, which will be received again");
-        warn(r, queue);
+        reader_warn(&r->warning, r->context, queue);
     }
 }
 
@@ -196,10 +191,6 @@ struct usage {
     } kinds[2];
     size_t idle_polls;
 };
-
-static size_t *demand_for(struct source_demand *demand, const struct sqs_queue *q) {
-    return q->is_live ? &demand->live : &demand->dead;
-}
 
 static struct usage measure(const struct reader *r) {
     struct usage u = {0};
@@ -227,7 +218,7 @@ static size_t poll_size(const struct reader *r, size_t index, const struct usage
         return 0;
     /* The long poll of an idle queue must not keep the last room from a busy live queue. */
     const size_t reserved = q->is_live ? f->requested : u->kinds[false].messages;
-    const size_t wanted = *demand_for(&demand, q);
+    const size_t wanted = *demand_for(&demand, q->is_live);
     return MIN(size, wanted - MIN(wanted, reserved));
 }
 
@@ -268,7 +259,7 @@ static void start_polls(struct reader *r, struct source_demand demand) {
         }
         if (next_size == 0)
             return;
-        start_poll(r, p, next, next_size, *demand_for(&demand, &r->queues->items[next]));
+        start_poll(r, p, next, next_size, *demand_for(&demand, r->queues->items[next].is_live));
     }
 }
 
@@ -305,10 +296,8 @@ static void take_messages(struct reader *r, struct poll *p, const struct json *m
         if (source_batch_add(batch, &m.record)) {
             stored[count++] = element;
         } else {
-            source_fail(
-                r->context,
-                "a message is too large to store whole and remains in the broker; save and remove it there");
-            warn(r, p->queue.name);
+            source_fail(r->context, SOURCE_TOO_LARGE_WARNING);
+            reader_warn(&r->warning, r->context, p->queue.name);
         }
         sqs_message_release(&m);
         --*wanted;
@@ -365,7 +354,7 @@ static void finish_polls(struct reader *r, struct source_demand *demand,
     for (size_t i = 0; i < POLLS; i++, r->next_finished++) {
         struct poll *p = &r->polls[r->next_finished % POLLS];
         if (p->request != NULL && p->request->is_done)
-            finish_poll(r, p, demand_for(demand, &p->queue), batch);
+            finish_poll(r, p, demand_for(demand, p->queue.is_live), batch);
         if (source_batch_is_full(batch))
             return;
     }
@@ -407,7 +396,7 @@ bool sqs_reader_receive(void *reader, struct source_demand demand, int wait_ms,
         update_lag(r);
     resume_large_reply(r);
     for (const struct poll *p = r->polls; p < r->polls + POLLS; p++)
-        if (p->request != NULL && p->request->is_done && *demand_for(&demand, &p->queue) > 0)
+        if (p->request != NULL && p->request->is_done && *demand_for(&demand, p->queue.is_live) > 0)
             wait_ms = 0;
     const bool has_records = demand.dead < before.dead || demand.live < before.live;
     sqs_client_run(r->client, has_records ? 0 : wait_ms);
@@ -426,9 +415,9 @@ void sqs_reader_progress(void *reader, struct source_progress *ret) {
     *ret = (struct source_progress){.lag = r->lag, .is_stalled = r->queues->denied[0] != '\0'};
     for (size_t i = 0; i < r->queues->count; i++)
         ret->is_stalled |= !r->queues->items[i].is_live && r->feeds[i].failures > 1;
-    if (clock_awake_ms() < r->warning_ends_at)
-        memcpy(ret->warning, r->warning, sizeof ret->warning);
-    else if (r->queues->denied[0] != '\0')
+    if (reader_warning_show(&r->warning, ret))
+        return;
+    if (r->queues->denied[0] != '\0')
         memcpy(ret->warning, r->queues->denied, sizeof ret->warning);
     else if (r->queues->unmatched != NULL)
         snprintf(ret->warning, sizeof ret->warning, "no queue matches %s", r->queues->unmatched);

@@ -1,12 +1,11 @@
 #include "wire/amqp1/sas.h"
 
+#include "base/hmac.h"
 #include "base/json.h"
 #include "base/limits.h"
 #include "base/number.h"
 
-#include <assert.h>
 #include <openssl/crypto.h>
-#include <openssl/hmac.h>
 
 #define PREFIX "SharedAccessSignature "
 
@@ -40,18 +39,9 @@ bool sas_token_read(struct span text, struct sas_token *ret) {
 }
 
 void sas_sign(struct span key, struct span resource, struct span expiry, struct buf *out) {
-    struct buf text;
-    buf_init(&text, SIZE_MAX);
-    buf_add_span(&text, resource);
-    buf_add_byte(&text, '\n');
-    buf_add_span(&text, expiry);
-    uint8_t digest[EVP_MAX_MD_SIZE];
-    unsigned digest_bytes = 0;
-    const uint8_t *result =
-        HMAC(EVP_sha256(), key.p, (int)key.n, text.p, text.n, digest, &digest_bytes);
-    assert(result != NULL);
-    base64_encode(span_of(digest, digest_bytes), out);
-    buf_release(&text);
+    uint8_t digest[HMAC_BYTES];
+    hmac_sha256(key, (struct span[]){resource, span_str("\n"), expiry}, 3, digest);
+    base64_encode(span_of(digest, sizeof digest), out);
 }
 
 bool sas_secret_equal(struct span a, struct span b) {

@@ -1,11 +1,12 @@
 #include "wire/sqs/sign.h"
 
 #include "base/be.h"
+#include "base/hmac.h"
 #include "base/number.h"
 
 #include <assert.h>
 #include <openssl/crypto.h>
-#include <openssl/hmac.h>
+#include <openssl/evp.h>
 
 static struct hex_digest hex_of(const uint8_t digest[static SIGN_KEY_BYTES]) {
     struct hex_digest h = {0};
@@ -23,14 +24,6 @@ struct hex_digest sign_hash(struct span bytes) {
     return hex_of(digest);
 }
 
-static void mac(struct span key, struct span text, uint8_t ret[static SIGN_KEY_BYTES]) {
-    uint8_t digest[EVP_MAX_MD_SIZE];
-    unsigned n = 0;
-    const uint8_t *done = HMAC(EVP_sha256(), key.p, (int)key.n, text.p, text.n, digest, &n);
-    assert(done != NULL && n == SIGN_KEY_BYTES);
-    memcpy(ret, digest, SIGN_KEY_BYTES);
-}
-
 void sign_key(struct span secret, struct span scope, uint8_t ret[static SIGN_KEY_BYTES]) {
     struct buf first;
     buf_init(&first, SIZE_MAX);
@@ -40,7 +33,7 @@ void sign_key(struct span secret, struct span scope, uint8_t ret[static SIGN_KEY
     while (scope.n > 0) {
         const uint8_t *slash = memchr(scope.p, '/', scope.n);
         size_t n = slash == NULL ? scope.n : (size_t)(slash - scope.p);
-        mac(key, span_of(scope.p, n), ret);
+        hmac_sha256(key, &(struct span){scope.p, n}, 1, ret);
         key = span_of(ret, SIGN_KEY_BYTES);
         size_t taken = slash == NULL ? n : n + 1;
         scope = span_of(scope.p + taken, scope.n - taken);
@@ -52,14 +45,14 @@ void sign_key(struct span secret, struct span scope, uint8_t ret[static SIGN_KEY
 struct hex_digest sign_request(const uint8_t key[static SIGN_KEY_BYTES], const char *stamp,
                                struct span scope, struct span canonical) {
     const struct hex_digest hash = sign_hash(canonical);
-    struct buf text;
-    buf_init(&text, SIZE_MAX);
-    buf_printf(&text, "AWS4-HMAC-SHA256\n%s\n", stamp);
-    buf_add_span(&text, scope);
-    buf_printf(&text, "\n%s", hash.text);
-    uint8_t digest[SIGN_KEY_BYTES];
-    mac(span_of(key, SIGN_KEY_BYTES), buf_span(&text), digest);
-    buf_release(&text);
+    const struct span parts[] = {span_str("AWS4-HMAC-SHA256\n"),
+                                 span_str(stamp),
+                                 span_str("\n"),
+                                 scope,
+                                 span_str("\n"),
+                                 span_str(hash.text)};
+    uint8_t digest[HMAC_BYTES];
+    hmac_sha256(span_of(key, SIGN_KEY_BYTES), parts, sizeof parts / sizeof *parts, digest);
     return hex_of(digest);
 }
 

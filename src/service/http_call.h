@@ -1,0 +1,16 @@
+/* The commit barrier of an HTTP connection, for every handler on the HTTP port. Loop thread. */
+#pragma once
+
+#include "http/server.h"
+#include "service/service.h"
+
+struct http_call {
+    struct barrier_waiter commit; /* first. Holds back a reply, or the next request */
+    struct service *service;
+    struct connection *connection;
+};
+
+void http_call_init(struct http_call *c, struct service *s, struct connection *k);
+void http_call_release(struct http_call *c);
+/* Sets `is_held` if the reply must wait until all changes so far are durable, and sends it then. */
+void http_call_hold(struct http_call *c, struct reply *reply);
