@@ -17,6 +17,31 @@ static bool fail(struct settings_file *f, const char *trouble) {
     return false;
 }
 
+/* The bytes of the white space character that begins `s`, or 0. Text copied from a web page has no-break
+ * and zero-width spaces. */
+static size_t space_bytes(struct span s) {
+    static const char *const spaces[] = {" ",      "\t",     "\v",     "\f",     "\u00a0",
+                                         "\u2007", "\u2009", "\u200b", "\u202f", "\u3000"};
+    for (size_t i = 0; i < sizeof spaces / sizeof spaces[0]; i++) {
+        size_t n = strlen(spaces[i]);
+        if (s.n >= n && memcmp(s.p, spaces[i], n) == 0)
+            return n;
+    }
+    return 0;
+}
+
+static struct span trim(struct span s) {
+    while (space_bytes(s) > 0)
+        s = span_of(s.p + space_bytes(s), s.n - space_bytes(s));
+    size_t end = 0;
+    for (size_t i = 0; i < s.n;) {
+        size_t n = space_bytes(span_of(s.p + i, s.n - i));
+        i += n > 0 ? n : 1;
+        end = n > 0 ? end : i;
+    }
+    return span_of(s.p, end);
+}
+
 /* A line ends with LF, CRLF or CR. */
 static struct span take_line(struct settings_file *f) {
     const uint8_t *p = f->rest.p;
@@ -28,7 +53,7 @@ static struct span take_line(struct settings_file *f) {
     n += n < f->rest.n && p[n] == '\n';
     f->rest = span_of(f->rest.p + n, f->rest.n - n);
     f->line++;
-    return encoding_trim(line);
+    return trim(line);
 }
 
 static bool is_comment(struct span s) {
@@ -38,9 +63,9 @@ static bool is_comment(struct span s) {
 /* Without the comment behind it. */
 static struct span without_comment(struct span s) {
     for (size_t i = 0; i < s.n; i++) {
-        bool is_behind = i == 0 || s.p[i - 1] == ' ' || s.p[i - 1] == '\t';
-        if (is_behind && is_comment(span_of(s.p + i, s.n - i)))
-            return encoding_trim(span_of(s.p, i));
+        size_t n = space_bytes(span_of(s.p + i, s.n - i));
+        if ((i == 0 || n > 0) && is_comment(span_of(s.p + i + n, s.n - i - n)))
+            return trim(span_of(s.p, i));
     }
     return s;
 }
@@ -55,7 +80,7 @@ static bool has_control(struct span s) {
 
 static bool take_section(struct settings_file *f, struct span line) {
     line = without_comment(line);
-    f->section = encoding_trim(span_of(line.p + 1, line.n > 1 ? line.n - 2 : 0));
+    f->section = trim(span_of(line.p + 1, line.n > 1 ? line.n - 2 : 0));
     if (line.p[line.n - 1] != ']')
         return fail(f, "is a section without a ] at its end");
     return f->section.n > 0 || fail(f, "is a section without a name");
@@ -77,7 +102,7 @@ static bool take_name(struct settings_file *f, struct span name, struct settings
         char c = (char)(name.p[i] >= 'A' && name.p[i] <= 'Z' ? name.p[i] + ('a' - 'A') : name.p[i]);
         if (c == '_')
             c = '-';
-        if (c == ' ' || c == '\t')
+        if (space_bytes(span_of(name.p + i, name.n - i)) > 0)
             return fail(f, "must be: name = value");
         if (!(c >= 'a' && c <= 'z') && !(c >= '0' && c <= '9') && c != '-')
             return fail(f, "has a name with characters other than letters, digits and -");
@@ -121,9 +146,9 @@ bool settings_file_next(struct settings_file *f, struct settings_line *ret_line)
         const uint8_t *equals = memchr(bare.p, '=', bare.n);
         l.has_value = equals != NULL;
         size_t n = l.has_value ? (size_t)(equals - line.p) : bare.n;
-        if (!take_name(f, encoding_trim(span_of(line.p, n)), &l))
+        if (!take_name(f, trim(span_of(line.p, n)), &l))
             return false;
-        if (l.has_value && !take_value(f, encoding_trim(span_of(equals + 1, line.n - n - 1)), &l))
+        if (l.has_value && !take_value(f, trim(span_of(equals + 1, line.n - n - 1)), &l))
             return false;
         *ret_line = l;
         return true;

@@ -42,6 +42,8 @@ static void editors(void) {
     IS("http = :1\n\ndata = /d\n", clean);
     IS("\xef\xbb\xbfhttp = :1\r\n\r\ndata = /d\r\n", clean);
     IS("  http\t=\t:1  \t\n \ndata = /d \r", clean);
+    IS("\u00a0http\u00a0=\u00a0:1\u200b\n\u00a0\ndata = /d\u00a0# here\n", clean);
+    IS("data = \"\u00a0d\"\nname = voil\u00e0\n", "|data=\u00a0d@1 |name=voil\u00e0@2 ");
     CHECK(strcmp(read_bytes("h\0t\0=\0", 6), "!is UTF-16: save it as UTF-8@1") == 0);
     CHECK(strcmp(read_bytes("a = b\0c\n", 8), "!contains a control character@1") == 0);
 }
