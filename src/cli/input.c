@@ -98,7 +98,8 @@ int input_read_payload(const struct cli *cli, const char *path, size_t bytes_max
 /* -- lines ----------------------------------------------------------------------------------- */
 
 void input_lines_init(struct input_lines *in, int fd, size_t line_max) {
-    *in = (struct input_lines){.fd = fd, .name = "standard input", .line_max = line_max};
+    *in = (struct input_lines){
+        .fd = fd, .name = "standard input", .line_max = line_max, .separator = '\n'};
     buf_init(&in->pending, line_max + 1 + READ_BYTES);
 }
 
@@ -127,15 +128,27 @@ static int hand_out(struct input_lines *in, const struct cli *cli, size_t n, boo
     return 1;
 }
 
+/* True if no line has ended with LF so far, but lines end with CR. */
+static bool has_only_returns(const struct input_lines *in) {
+    const struct span text = buf_span(&in->pending);
+    return in->count == 0 && in->separator == '\n' && text.n > 0 &&
+           memchr(text.p, '\n', text.n) == NULL && memchr(text.p, '\r', text.n) != NULL;
+}
+
 int input_lines_next(struct input_lines *in, const struct cli *cli, struct span *ret_line) {
     for (;;) {
         size_t left = in->pending.n - in->consumed;
         const uint8_t *start = left > 0 ? in->pending.p + in->consumed : NULL;
         const uint8_t *newline =
-            left > 0 ? memchr(start + in->scanned, '\n', left - in->scanned) : NULL;
+            left > 0 ? memchr(start + in->scanned, in->separator, left - in->scanned) : NULL;
         if (newline != NULL && (size_t)(newline - start) <= in->line_max)
             return hand_out(in, cli, (size_t)(newline - start), true, ret_line);
         in->scanned = left;
+        if ((in->is_at_end || left > in->line_max) && has_only_returns(in)) {
+            in->separator = '\r';
+            in->scanned = 0;
+            continue;
+        }
         if (left > in->line_max) {
             cli_error(cli, "%s, line %llu: longer than %zu bytes", in->name,
                       (unsigned long long)in->count + 1, in->line_max);

@@ -23,7 +23,8 @@ int input_read_output(const struct cli *cli, const char *path, size_t bytes_max,
 int input_read_payload(const struct cli *cli, const char *path, size_t bytes_max, struct buf *ret);
 
 /* Lines from a descriptor, without their ends (LF or CR LF), of which the last one needs none, and
- * without a byte order mark before the first. UTF-16 is refused. */
+ * without a byte order mark before the first. A CR alone ends a line only if the input has no LF. UTF-16
+ * is refused. */
 struct input_lines {
     int fd;
     const char *name; /* of what is read, for messages: "standard input" unless changed */
@@ -31,6 +32,7 @@ struct input_lines {
     struct buf pending;
     size_t consumed; /* bytes of pending that were handed out */
     size_t scanned;  /* bytes of pending known to hold no newline after consumed */
+    char separator;
     bool is_at_end;
     uint64_t count; /* lines handed out */
 };

@@ -99,8 +99,33 @@ def test_what_is_no_utf_8_is_named(cli, encoding):
 
 
 def test_enqueue_lines_tells_of_carriage_returns(cli):
-    """As line ends they are those of another age."""
-    assert "1 of them contain carriage returns" in cli.run("enqueue", cli.queue, "--lines", stdin=b"a\rb\rc").stderr
+    """In a file whose lines end with LF, they are data."""
+    assert "1 of them contain carriage returns" in cli.run("enqueue", cli.queue, "--lines", stdin=b"a\rb\nc").stderr
+    assert [m["payload"] for m in cli.ok("ls", cli.queue)] == ["a\rb", "c"]
+
+
+@pytest.mark.parametrize("data, payloads", [(b"a\rb", ["a", "b"]), (b"\xef\xbb\xbfa\rb\r\r", ["a", "b"]), (b" a \n \t\n  ", [" a "]),
+                                            (b"a\n  \nb", ["a", "b"])])
+def test_enqueue_lines_with_cr_ends_or_only_spaces(cli, data, payloads):
+    cli.ok("enqueue", cli.queue, "--lines", stdin=data)
+    assert [m["payload"] for m in cli.ok("ls", cli.queue)] == payloads
+
+
+@pytest.mark.parametrize("data, warns", [
+    (b'[\n {"a": 1},\n {"a": 2}\n]\n', True), (b'[{"a": 1},\n{"a": 2}]', True), (b'{\n"a": 1\n}', True), (b'[{"a": 1}, {"a": 2}]\n', True),
+    (b"[1, 2]\n[3, 4]\n", False), (b"[INFO] a,\n[INFO] b", False), (b'{"a": 1}\n', False)])
+def test_enqueue_lines_warns_about_a_json_document(cli, data, warns):
+    assert ("looks like one JSON document" in cli.run("enqueue", cli.queue, "--lines", stdin=data).stderr) == warns
+
+
+def test_enqueue_lines_warns_about_a_code_fence(cli):
+    assert "Markdown code fence" in cli.run("enqueue", cli.queue, "--lines", stdin=b"```json\n{}\n```").stderr
+
+
+def test_skipped_lines_count_in_line_numbers(cli):
+    cli.policy(max_messages=1000)
+    err = cli.fails(3, "enqueue", cli.queue, "--lines", stdin=b" \n" + b"a\n" * 1002)
+    assert "lines 1002 to 1003 were not enqueued" in err and "the first 1001 lines are enqueued" in err
 
 
 def test_an_empty_file_is_no_policy(cli):

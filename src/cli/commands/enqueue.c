@@ -1,5 +1,7 @@
 /* nixie enqueue and nixie publish: one message, or each line of standard input. */
 #include "base/clock.h"
+#include "base/encoding.h"
+#include "base/glob.h"
 #include "cli/commands/commands.h"
 #include "cli/input.h"
 #include "cli/options.h"
@@ -151,11 +153,35 @@ static int enqueue_one(struct remote *r, const struct enqueue *e) {
 
 /* -- lines ----------------------------------------------------------------------------------- */
 
+/* What the first line says about input that may not be one message per line. */
+enum shape { SHAPE_LINES, SHAPE_ARRAY, SHAPE_UNCLOSED, SHAPE_FENCE };
+
+static enum shape shape_of(struct span line) {
+    const struct span rest = encoding_trim(span_of(line.p + 1, line.n - 1));
+    if (glob_match(span_str("```*"), line))
+        return SHAPE_FENCE;
+    if (line.p[0] != '[' && line.p[0] != '{')
+        return SHAPE_LINES;
+    struct json *value = json_parse_foreign(line, &(struct json_error){0});
+    const bool is_json = value != NULL, is_list = line.p[0] == '[' && json_count(value) > 1;
+    json_free(value);
+    if (is_json)
+        return is_list ? SHAPE_ARRAY : SHAPE_LINES;
+    /* Neither a log line such as "[INFO] started," nor a complete but invalid record. */
+    const bool is_unclosed =
+        rest.n == 0 || (strchr("{[\"", rest.p[0]) && strchr(",{[", rest.p[rest.n - 1]));
+    return is_unclosed ? SHAPE_UNCLOSED : SHAPE_LINES;
+}
+
 struct lines_run {
     uint64_t sent, empty, with_return; /* of those sent: empty; with a carriage return */
     struct span line;                  /* the next one that is not blank, while has_line */
     uint64_t blank_left;               /* blank lines before it */
     uint64_t unrouted;
+    uint64_t filled;    /* lines read that are not blank */
+    uint64_t skipped;   /* lines of white space */
+    uint64_t last_line; /* the number of the last line that was sent */
+    enum shape shape;
     bool has_line;
     int64_t started_us, shown_us;
     bool shows_progress;
@@ -215,8 +241,11 @@ static int next_payload(struct lines_run *run, const struct cli *cli, struct inp
         int got = input_lines_next(in, cli, &run->line);
         if (got <= 0)
             return got;
-        run->has_line = run->line.n > 0;
+        run->has_line = encoding_trim(run->line).n > 0;
         run->blank_left += run->line.n == 0;
+        run->skipped += run->line.n > 0 && !run->has_line;
+        if (run->has_line && run->filled++ == 0)
+            run->shape = shape_of(encoding_trim(run->line));
     }
     if (run->blank_left > 0) {
         run->blank_left--;
@@ -259,15 +288,16 @@ static int send_lines(struct remote *r, const struct enqueue *e, struct lines_ru
         remote_run(r, "POST", 0);
         if (!remote_is_success(r))
             show_progress(run, true);
+        const uint64_t last_line = in->count - (run->has_line ? run->blank_left + 1 : 0);
         char what[400];
         (void)snprintf(what, sizeof what, "%s: lines %llu to %llu were not enqueued", e->queue,
-                       (unsigned long long)run->sent + 1,
-                       (unsigned long long)run->sent + (unsigned)n);
+                       (unsigned long long)run->last_line + 1, (unsigned long long)last_line);
         int code = remote_check(r, what);
         if (code >= 0)
             return code;
         out_item(&run->out, r->reply);
         run->sent += (uint64_t)n;
+        run->last_line = last_line;
         run->unrouted += (uint64_t)reply_number(r->reply, "unrouted", 0);
         show_progress(run, false);
     }
@@ -286,19 +316,30 @@ static int enqueue_lines(struct remote *r, const struct enqueue *e) {
     show_progress(&run, true);
     if (code >= 0 && run.sent > 0) {
         cli_error(r->cli, "%s: the first %llu lines are enqueued, the rest is not", e->queue,
-                  (unsigned long long)run.sent);
+                  (unsigned long long)run.last_line);
         code = CLI_PARTLY;
     } else if (code < 0) {
         cli_note(r->cli, "%s: %llu messages enqueued", e->queue, (unsigned long long)run.sent);
         if (run.empty > 0)
             cli_note(r->cli, "%s: %llu of them are empty because the input has blank lines",
                      e->queue, (unsigned long long)run.empty);
+        if (run.skipped > 0)
+            cli_note(r->cli, "%s: %llu lines with only white space were skipped", e->queue,
+                     (unsigned long long)run.skipped);
         if (run.with_return > 0)
             cli_note(
                 r->cli,
                 "%s: %llu of them contain carriage returns, which are not treated as line endings",
                 e->queue, (unsigned long long)run.with_return);
     }
+    if (run.sent > 0 && run.shape == (run.filled == 1 ? SHAPE_ARRAY : SHAPE_UNCLOSED))
+        cli_note(r->cli,
+                 "%s: warning: the input looks like one JSON document, but each line was sent as a "
+                 "message; use jq -c '.[]' for one message per array item, or omit --lines",
+                 e->queue);
+    if (run.sent > 0 && run.shape == SHAPE_FENCE)
+        cli_note(r->cli, "%s: warning: a Markdown code fence (```) was sent as a message",
+                 e->queue);
     if (run.unrouted > 0)
         cli_note(r->cli, "%s: %llu of them matched no subscription and were dropped", e->queue,
                  (unsigned long long)run.unrouted);
