@@ -2,6 +2,9 @@
 
 #include "base/encoding.h"
 
+#include <ctype.h>
+#include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -111,4 +114,36 @@ enum err setting_duration(struct span s, int64_t *ret_ms) {
     }
     *ret_ms = sum;
     return above < INT64_MAX ? OK : ERR_INVALID;
+}
+
+/* -- numbers and sizes ----------------------------------------------------------------------- */
+
+/* The power of two for K, M, G or T, also spelled like GB, Gi or GiB; -1 for any other text. */
+static int unit_shift(const char *unit) {
+    static const char letters[] = "KMGT";
+    const char *at = *unit != '\0' ? strchr(letters, toupper((unsigned char)*unit++)) : NULL;
+    unit += *unit == 'i';
+    unit += *unit == 'B' || *unit == 'b';
+    return at != NULL && *unit == '\0' ? 10 * (int)(at - letters + 1) : -1;
+}
+
+/* At most two decimals: in 1.000M the point could be a thousands separator. */
+bool setting_number(const char *text, bool units, int64_t low, int64_t high, int64_t *ret) {
+    char *end;
+    errno = 0;
+    long long v = strtoll(text, &end, 10);
+    if (end == text || errno || strchr(text, '-') != NULL || (*end && !units))
+        return false;
+    int64_t hundredths = 0;
+    bool has_unit = *end != '\0';
+    if (*end == '.') {
+        end++;
+        for (int64_t weight = 10; weight > 0 && isdigit((unsigned char)*end); weight /= 10)
+            hundredths += weight * (*end++ - '0');
+    }
+    int shift = has_unit ? unit_shift(end + (*end == ' ')) : 0;
+    if (shift < 0 || v > high >> shift)
+        return false;
+    *ret = ((int64_t)v << shift) + (hundredths << shift) / 100;
+    return *ret >= low && *ret <= high;
 }

@@ -18,3 +18,7 @@ const char *setting_token(struct span text, struct span *ret_token);
 /* A duration as filters take it and as we print it: 1w, 12d04h, 1h30m, 5m02s, 2.5s, 350ms; or a number
  * of seconds. ERR_INVALID for all else. */
 enum err setting_duration(struct span s, int64_t *ret_ms) MUST_CHECK;
+
+/* A whole number from `low` to `high`. With `units`, also a size such as 1.5G, 10MB or 64 KiB, in powers
+ * of 1024. */
+bool setting_number(const char *text, bool units, int64_t low, int64_t high, int64_t *ret);

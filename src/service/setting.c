@@ -3,8 +3,6 @@
 #include "base/mem.h"
 #include "base/setting.h"
 
-#include <ctype.h>
-#include <errno.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -19,39 +17,9 @@ bool trouble_say(struct trouble *t, const char *format, ...) {
     return false;
 }
 
-/* The power of two for K, M, G or T, also spelled like GB, Gi or GiB; -1 for any other text. */
-static int unit_shift(const char *unit) {
-    static const char letters[] = "KMGT";
-    const char *at = *unit != '\0' ? strchr(letters, toupper((unsigned char)*unit++)) : NULL;
-    unit += *unit == 'i';
-    unit += *unit == 'B' || *unit == 'b';
-    return at != NULL && *unit == '\0' ? 10 * (int)(at - letters + 1) : -1;
-}
-
-/* At most two decimals: in 1.000M the point could be a thousands separator. */
-static bool read_number(const char *text, bool units, int64_t low, int64_t high, int64_t *ret) {
-    char *end;
-    errno = 0;
-    long long v = strtoll(text, &end, 10);
-    if (end == text || errno || strchr(text, '-') != NULL || (*end && !units))
-        return false;
-    int64_t hundredths = 0;
-    bool has_unit = *end != '\0';
-    if (*end == '.') {
-        end++;
-        for (int64_t weight = 10; weight > 0 && isdigit((unsigned char)*end); weight /= 10)
-            hundredths += weight * (*end++ - '0');
-    }
-    int shift = has_unit ? unit_shift(end + (*end == ' ')) : 0;
-    if (shift < 0 || v > high >> shift)
-        return false;
-    *ret = ((int64_t)v << shift) + (hundredths << shift) / 100;
-    return *ret >= low && *ret <= high;
-}
-
 bool value_number(const char *text, bool units, int64_t low, int64_t high, int64_t *ret,
                   struct trouble *t) {
-    if (read_number(text, units, low, high, ret))
+    if (setting_number(text, units, low, high, ret))
         return true;
     return trouble_say(t, "must be a whole number from %" PRId64 " to %" PRId64 "%s", low, high,
                        units ? "; K, M, G or T may follow" : "");
@@ -73,7 +41,7 @@ bool value_address(const char *text, char **ret_host, char **ret_port, struct tr
         n -= 2;
     }
     int64_t port;
-    if (!read_number(colon + 1, false, 0, 65535, &port))
+    if (!setting_number(colon + 1, false, 0, 65535, &port))
         return trouble_say(t, "must be ADDR:PORT with a port from 0 to 65535");
     free(*ret_host);
     free(*ret_port);

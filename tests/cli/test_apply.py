@@ -205,11 +205,20 @@ def test_a_backoff_of_another_kind(own, write):
     ("queues:\n  a.b:\n    c.d: 7", "3: a.b: c.d is not recognized"),
     ("queues:\n  a: {}\n  b: {}\n  a: {}", "4: "),
     ("queues:\n  a:\n    owner: x\n    owner: y", "4: "),
-    ("queues:\n  a: &x\n    owner: x\n  b: *x", "2: anchors (&) and aliases (*) are not supported"),
-    ("queues:\n  a: {owner: *x}", "2: anchors (&) and aliases (*) are not supported"),
+    ("queues:\n  a: {owner: *x}", "2: an alias (*) has no earlier anchor"),
+    ("queues: &x\n  a: *x", "2: an alias (*) is inside its own anchor"),
+    ("queues:\n  a:\n    <<: 3", "3: << must merge a mapping"),
+    ("x-a: &x\n  max_retries: 0\nqueues:\n  a: *x", "2: a: max_retries must be"),
+    ("source:\n  a: &x {}\nqueues:\n  a: *x", "1: source is not known"),
+    pytest.param("x-0: &a0 {}\n" + "".join(f"x-{i + 1}: &a{i + 1} [{f'*a{i},' * 9}]\n" for i in range(7)),
+                 "7: aliases (*) expand to too much data", id="nested aliases"),
+    pytest.param("{x-0: &a0 {}, " + "".join(f"x-{i + 1}: &a{i + 1} {{<<: [{f'*a{i},' * 9}]}}, " for i in range(12)) + "}",
+                 "1: aliases (*) expand to too much data", id="nested merges"),
+    ("queues:\n  a:\n    max_bytes: 1.000MB", "3: a: max_bytes must be"),
     ("queues:\n  a:\n    owner: !!str 7", "3: tags (!) are not supported"),
     ("queues: {}\n---\nqueues: {}", "2: a second document"),
     ("queues:\n  a: [", "a: "),
+    ("```yaml\nqueues: {}\n```", "1: a Markdown code fence"),
     ("queues:\n\ta: 1", "2: indented by a tab"),
     ("queues:\n  a:\n    owner: x\n  \tmax_retries: 3", "4: indented by a tab"),
     ("queues:\n  a:\n    owner:\u00a0x\n    order: none", "3: contains a no-break space"),
@@ -244,7 +253,7 @@ def test_files(cli, tmp_path, write):
     cli.fails(1, "apply", "-f", str(tmp_path / "none"))
     (tmp_path / "latin1").write_bytes(b"queues:\n  a: {owner: \xe9}\n")
     assert "latin1:" in cli.fails(1, "apply", "-f", str(tmp_path / "latin1"), "--yes")
-    (tmp_path / "large").write_bytes(b"#" * (8 * 1024 * 1024 + 1))
+    (tmp_path / "large").write_bytes(b"#" * (64 * 1024 * 1024 + 1))
     assert "longer than" in cli.fails(1, "apply", "-f", str(tmp_path / "large"), "--yes")
 
 
@@ -270,3 +279,65 @@ def test_durations_may_have_units(own, write):
     own.ok("apply", "-f", write(text), "--yes")
     p = policy(own, "a")
     assert (p["owner"], p["lease_seconds"], p["backoff"]["list_seconds"]) == ("5m", 300, [9, 5400])
+
+
+def test_anchors_aliases_and_merge_keys(cli, write):
+    text = """
+defaults: &defaults
+  max_retries: 5
+  lease_seconds: &long 5m
+x-teams:
+  - &billing {owner: billing, max_retries: 6}
+queues:
+  plain: *defaults
+  overridden: &overridden
+    max_retries: 7
+    <<: *defaults
+  listed: {<<: [*billing, *overridden], delay_seconds: *long}
+  text: {owner: *long}
+"""
+    expanded = yaml.safe_dump({"queues": json.loads(json.dumps(yaml.safe_load(text)["queues"]))}, sort_keys=False)
+    assert cli.ok("apply", write(text), "--dry-run") == cli.ok("apply", write(expanded), "--dry-run")
+
+
+def test_values_are_read_as_their_setting_expects(own, write):
+    own.ok("apply", "--yes", write("""
+queues:
+  tags:
+    fair: yes
+    expire_moved: On
+    owner: yes
+    max_bytes: 10MB
+    protocols:
+      sqs: {managed_sse: yes, max_message_bytes: 64 KiB, tags: {fair: yes, version: 1.10, idle_seconds: 5m}}
+"""))
+    p = policy(own, "tags")
+    assert (p["fair"], p["expire_moved"], p["owner"], p["max_bytes"]) == (True, True, "yes", 10 << 20)
+    assert own.api("GET").json()["protocols"]["sqs"] == {"managed_sse": True, "max_message_bytes": 65536,
+                                                         "tags": {"fair": "yes", "version": "1.10", "idle_seconds": "5m"}}
+    own.ok("queues", "tags", "--set", "fair=off", "--set", "max_bytes=1k")
+    assert [policy(own, "tags")[name] for name in ("fair", "max_bytes")] == [False, 1024]
+
+
+def test_the_options_of_a_source_are_text(fake, write):
+    f = fake(lambda method, *_: (200 if method == "PUT" else 404, {}))
+    f.cli.ok("apply", "--dry-run", write("sources:\n  s: {copy: yes, max: 5, options: {socket.timeout.ms: 5000, check.crcs: true}}"))
+    assert f.requests[0][2] == {"copy": True, "max": 5, "options": {"socket.timeout.ms": "5000", "check.crcs": "true"}}
+
+
+def test_masked_secrets_on_a_new_server(cli, write):
+    path = write("""queues:
+  unaffected: {}
+  hooked:
+    alerts: [{kind: dead_letter, url: "http://127.0.0.1:1/", secret: "***"}]
+    push:
+      url: http://127.0.0.1:1/
+      secrets: ["***"]
+      headers: {Authorization: "***"}
+""")
+    errors = cli.fails(1, "apply", path, "--yes").splitlines()
+    for error, place in zip(errors, ["4: hooked: alerts[0].secret", "7: hooked: push.secrets[0]", "8: hooked: push.headers.Authorization"],
+                            strict=True):
+        assert f"{path}:{place} is masked" in error and "nixie dump omits secrets" in error
+    cli.queue = "unaffected"
+    assert cli.api("GET").status_code == 404

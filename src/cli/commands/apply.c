@@ -395,7 +395,45 @@ static int compare_topology(struct apply *a) {
     return code;
 }
 
+/* Reports a secret that nixie dump has masked. Returns true if `value` is one. */
+static bool report_mask(const struct apply *a, const struct policy_entry *e, const char *field,
+                        const struct json *value) {
+    if (!json_is(value, JSON_STRING) || !span_equal_str(json_string(value), ALERT_SECRET_MASK))
+        return false;
+    policy_file_error(a->cli, &a->file, e->queue, field,
+                      "is masked (***), and this server has no stored value to keep: "
+                      "nixie dump omits secrets, so write the value into the file");
+    return true;
+}
+
+/* A mask keeps a stored secret, so it needs one. `present` is NULL for a new queue. Returns the number of
+ * errors. */
+static size_t check_masks(const struct apply *a, const struct policy_entry *e,
+                          const struct json *present) {
+    const struct json *alerts = json_get(e->given, "alerts");
+    const struct json *push = json_get(present, "push") == NULL ? json_get(e->given, "push") : NULL;
+    const struct json *secrets = json_get(push, "secrets"), *headers = json_get(push, "headers");
+    char field[LIMIT_QUEUE_NAME];
+    size_t errors = 0;
+    for (size_t i = 0; json_count(json_get(present, "alerts")) == 0 && i < json_count(alerts);
+         i++) {
+        (void)snprintf(field, sizeof field, "alerts[%zu].secret", i);
+        errors += report_mask(a, e, field, json_get(json_at(alerts, i), "secret"));
+    }
+    for (size_t i = 0; i < json_count(secrets); i++) {
+        (void)snprintf(field, sizeof field, "push.secrets[%zu]", i);
+        errors += report_mask(a, e, field, json_at(secrets, i));
+    }
+    for (size_t i = 0; i < json_count(headers); i++) {
+        (void)snprintf(field, sizeof field, "push.headers.%.200s",
+                       (const char *)json_name_at(headers, i).p);
+        errors += report_mask(a, e, field, json_member_at(headers, i));
+    }
+    return errors;
+}
+
 static int compare_all(struct apply *a) {
+    size_t errors = 0;
     struct remote *r = a->remote;
     for (size_t i = 0; i < a->file.count; i++) {
         const struct policy_entry *e = &a->file.entries[i];
@@ -406,6 +444,7 @@ static int compare_all(struct apply *a) {
             return code;
         bool is_there = r->status != 404;
         a->file.entries[i].exists = is_there;
+        errors += check_masks(a, e, is_there ? json_get(r->reply, "policy") : NULL);
         bool other_secrets =
             is_there && (has_secret(&e->texts) || has_push(e)) && would_change(a, e);
         a->stands[i] = show(a, e, is_there ? r->reply : NULL, other_secrets);
@@ -415,7 +454,7 @@ static int compare_all(struct apply *a) {
         a->created += a->stands[i] == STAND_NEW;
         a->changed += a->stands[i] == STAND_OTHER;
     }
-    int code = compare_sources(a);
+    int code = errors > 0 ? CLI_FAILED : compare_sources(a);
     return code < 0 ? compare_topology(a) : code;
 }
 

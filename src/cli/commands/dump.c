@@ -128,7 +128,7 @@ const struct command dump_command = {
     .summary = "Export queue policies as a file for nixie apply",
     .usage = "[QUEUE... | --all | --rabbitmq] [options]",
     .help =
-        "Policies are written as YAML regardless of --output. Alert secrets are masked as ***, which tells\n"
+        "Policies are written as YAML regardless of --output. Secrets are masked as ***, which tells\n"
         "nixie apply to keep the existing secret. Sources are included for the admin role.\n",
     .examples = "  nixie dump > queues.yaml\n"
                 "  nixie dump emails\n"

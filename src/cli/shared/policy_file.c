@@ -1,5 +1,6 @@
 #include "cli/shared/policy_file.h"
 
+#include "base/glob.h"
 #include "base/mem.h"
 #include "cli/input.h"
 #include "cli/shared/topology.h"
@@ -10,16 +11,56 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* -- types of values ------------------------------------------------------------------------- */
+
+static bool is_one_of(struct span name, const char *const names[]) {
+    while (*names != NULL && !span_equal_str(name, *names))
+        names++;
+    return *names != NULL;
+}
+
+static enum yaml_type type_by_name(struct span name) {
+    static const char *const switches[] = {"fair",        "rewind",   "expire_moved",
+                                           "incomplete",  "copy",     "durable",
+                                           "auto_delete", "internal", NULL};
+    if (glob_match(span_str("*_seconds"), name))
+        return YAML_SECONDS;
+    if (glob_match(span_str("*_bytes"), name))
+        return YAML_BYTES;
+    return is_one_of(name, switches) ? YAML_SWITCH : YAML_ANY;
+}
+
+enum yaml_type policy_value_type(const struct span *path, size_t count) {
+    static const char *const text_maps[] = {"headers", "labels", "push_attributes", "tags", NULL};
+    if (count == 0 || (count > 2 && span_equal_str(path[2], "arguments")))
+        return YAML_ANY;
+    if (count > 1 && is_one_of(path[count - 2], text_maps))
+        return YAML_TEXT;
+    const struct protocol_field *field = count == 3 ? protocol_field_find(path[1], path[2]) : NULL;
+    return field != NULL && field->kind == JSON_BOOL ? YAML_SWITCH : type_by_name(path[count - 1]);
+}
+
+/* The first two names are the top-level key and the name of a queue, source or section. */
+static enum yaml_type file_value_type(const struct span *path, size_t count) {
+    if (count < 3)
+        return YAML_ANY;
+    if (span_equal_str(path[0], "queues"))
+        return policy_value_type(path + 2, count - 2);
+    if (count == 3)
+        return type_by_name(path[2]);
+    return span_equal_str(path[2], "options") ? YAML_TEXT : YAML_ANY;
+}
+
+/* -- reading --------------------------------------------------------------------------------- */
+
 struct reading {
     const struct cli *cli;
-    const char *path;
     struct policy_file *file;
-    size_t queues; /* the node of all queues */
     bool has_mistakes;
 };
 
-static void say(struct reading *r, unsigned line, const char *queue, const char *field,
-                const char *message) {
+static void print_error(const struct cli *cli, const struct policy_file *f, unsigned line,
+                        const char *queue, const char *field, const char *message) {
     struct buf text;
     buf_init(&text, TEXT_BYTES_MAX);
     if (queue != NULL) {
@@ -31,14 +72,24 @@ static void say(struct reading *r, unsigned line, const char *queue, const char 
         buf_add_byte(&text, ' ');
     }
     text_escape(span_str(message), TEXT_ONE_LINE, &text);
-    cli_error(r->cli, "%s:%u: %.*s", r->path, line, (int)text.n, (const char *)text.p);
+    cli_error(cli, "%s:%u: %.*s", f->name, line, (int)text.n, (const char *)text.p);
     buf_release(&text);
-    r->has_mistakes = true;
 }
 
-static void check_name(struct reading *r, unsigned line, const char *queue) {
-    if (strlen(queue) > LIMIT_QUEUE_NAME)
-        say(r, line, NULL, "", "the name of a queue has at most 255 bytes");
+static unsigned line_of(const struct policy_file *f, const char *queue, const char *field) {
+    size_t queues = yaml_member(&f->yaml, 0, span_str("queues"));
+    return yaml_line(&f->yaml, yaml_member(&f->yaml, queues, span_str(queue)), field);
+}
+
+void policy_file_error(const struct cli *cli, const struct policy_file *f, const char *queue,
+                       const char *field, const char *message) {
+    print_error(cli, f, line_of(f, queue, field), queue, field, message);
+}
+
+static void say(struct reading *r, unsigned line, const char *queue, const char *field,
+                const char *message) {
+    print_error(r->cli, r->file, line, queue, field, message);
+    r->has_mistakes = true;
 }
 
 static bool read_queue(void *ctx, const char *name, const struct json *v) {
@@ -49,10 +100,10 @@ static bool read_queue(void *ctx, const char *name, const struct json *v) {
     buf_init(&e->stored_protocols, SIZE_MAX);
     buf_init(&e->amqp_arguments, SIZE_MAX);
     struct field_errors errors = {0};
-    size_t node = yaml_member(&r->file->yaml, r->queues, span_str(name));
-    check_name(r, r->file->yaml.nodes[node].line, name);
+    if (strlen(name) > LIMIT_QUEUE_NAME)
+        say(r, line_of(r->file, name, ""), NULL, "", "the name of a queue has at most 255 bytes");
     if (e->given != NULL && !json_is(v, JSON_OBJECT)) {
-        say(r, r->file->yaml.nodes[node].line, name, "", "must be a mapping of policy settings");
+        say(r, line_of(r->file, name, ""), name, "", "must be a mapping of policy settings");
         return true;
     }
     e->policy = policy_from_json(e->given, &errors, &e->memory, &e->texts);
@@ -61,7 +112,7 @@ static bool read_queue(void *ctx, const char *name, const struct json *v) {
     (void)rabbitmq_declaration_read(e->protocols, &errors, &e->amqp_arguments,
                                     &(struct queue_declare){0});
     for (unsigned i = 0; i < errors.count; i++)
-        say(r, yaml_line(&r->file->yaml, node, errors.items[i].field), name, errors.items[i].field,
+        say(r, line_of(r->file, name, errors.items[i].field), name, errors.items[i].field,
             errors.items[i].message);
     return true;
 }
@@ -70,6 +121,7 @@ static bool check_top(void *ctx, const char *name, const struct json *v) {
     struct reading *r = ctx;
 
     size_t node = yaml_member(&r->file->yaml, 0, span_str(name));
+    bool is_template = r->file->yaml.nodes[node].is_aliased || strncmp(name, "x-", 2) == 0;
     if (strcmp(name, "sources") == 0 && json_is(v, JSON_OBJECT))
         r->file->sources = v;
     else if (strcmp(name, "sources") == 0)
@@ -79,9 +131,10 @@ static bool check_top(void *ctx, const char *name, const struct json *v) {
     else if (strcmp(name, "topology") == 0)
         say(r, r->file->yaml.nodes[node].line, NULL, name,
             "may contain only the lists vhosts, policies, exchanges, bindings, nixie_policies and nixie_bindings");
-    else if (strcmp(name, "queues") != 0)
+    else if (strcmp(name, "queues") != 0 && !is_template)
         say(r, r->file->yaml.nodes[node].line, NULL, name,
-            "is not known: the only top-level keys are queues, sources and topology");
+            "is not known: the only top-level keys are queues, sources and topology, "
+            "and those beginning with x-");
     return true;
 }
 
@@ -89,11 +142,10 @@ static void read_all(struct reading *r) {
     const struct json *root = r->file->yaml.root, *queues = json_get(root, "queues");
     if (json_is(root, JSON_OBJECT))
         (void)json_each(root, check_top, r);
-    r->queues = yaml_member(&r->file->yaml, 0, span_str("queues"));
     if (queues == NULL && (r->file->sources != NULL || r->file->topology != NULL))
         return;
     if (!json_is(queues, JSON_OBJECT)) {
-        say(r, r->file->yaml.nodes[r->queues].line, NULL, "queues",
+        say(r, yaml_line(&r->file->yaml, 0, "queues"), NULL, "queues",
             json_is(queues, JSON_ARRAY)
                 ? "must map queue names to policies instead of being a list: write 'orders:' instead of '- name: orders'"
                 : "is required: the names of queues, each with its policy");
@@ -106,12 +158,11 @@ static void read_all(struct reading *r) {
 int policy_file_read(const struct cli *cli, const char *path, struct policy_file *ret) {
     struct buf text;
     struct yaml_error error;
-    struct reading r = {
-        .cli = cli, .path = strcmp(path, "-") == 0 ? "standard input" : path, .file = ret};
-    *ret = (struct policy_file){0};
+    struct reading r = {.cli = cli, .file = ret};
+    *ret = (struct policy_file){.name = strcmp(path, "-") == 0 ? "standard input" : path};
     buf_init(&text, POLICY_FILE_BYTES_MAX + 1);
     int code = input_read_text(cli, path, POLICY_FILE_BYTES_MAX, &text);
-    if (code < 0 && !yaml_read(buf_span(&text), true, &ret->yaml, &error))
+    if (code < 0 && !yaml_read(buf_span(&text), file_value_type, &ret->yaml, &error))
         say(&r, error.line, NULL, "", error.text);
     else if (code < 0)
         read_all(&r);

@@ -13,7 +13,7 @@
 #include "cli/shared/yaml.h"
 #include "model/policy/policy.h"
 
-#define POLICY_FILE_BYTES_MAX ((size_t)8 * 1024 * 1024)
+#define POLICY_FILE_BYTES_MAX ((size_t)64 * 1024 * 1024)
 
 struct policy_entry {
     const char *queue;
@@ -27,6 +27,7 @@ struct policy_entry {
 };
 
 struct policy_file {
+    const char *name; /* for error messages */
     struct yaml yaml;
     struct policy_entry *entries; /* in the order of the file */
     size_t count;
@@ -41,3 +42,10 @@ void policy_file_release(struct policy_file *f);
 
 /* The entry of a queue, or NULL. */
 const struct policy_entry *policy_file_find(const struct policy_file *f, struct span queue);
+
+/* Prints an error about a field of a queue's policy, with its line. */
+void policy_file_error(const struct cli *cli, const struct policy_file *f, const char *queue,
+                       const char *field, const char *message);
+
+/* The yaml_type_at of a document that is one policy. */
+enum yaml_type policy_value_type(const struct span *path, size_t count);

@@ -3,7 +3,7 @@
 #include "base/json_merge.h"
 #include "cli/input.h"
 #include "cli/shared/assignment.h"
-#include "cli/shared/yaml.h"
+#include "cli/shared/policy_file.h"
 
 #include <string.h>
 
@@ -61,7 +61,7 @@ static int add_item(const struct cli *cli, const char *item, struct buf *patch) 
     struct yaml_error error;
     buf_init(&text, SIZE_MAX);
     add_document(path, value, &text);
-    bool is_valid = yaml_read(buf_span(&text), true, &yaml, &error);
+    bool is_valid = yaml_read(buf_span(&text), policy_value_type, &yaml, &error);
     buf_release(&text);
     if (!is_valid)
         return cli_usage_error(cli, "--set %s: %s", item, error.text);

@@ -154,7 +154,7 @@ static bool read_yaml(struct reader *r, struct span text) {
         struct yaml yaml;
         struct yaml_error error;
         size_t n = yaml_bytes(text);
-        if (!yaml_read(span_of(text.p, n), false, &yaml, &error))
+        if (!yaml_read(span_of(text.p, n), NULL, &yaml, &error))
             return fail(r, r->line + error.line, error.text);
         struct json *tree = yaml.root;
         yaml.root = NULL;

@@ -1,5 +1,6 @@
 #include "cli/shared/yaml.h"
 
+#include "base/glob.h"
 #include "base/mem.h"
 #include "base/setting.h"
 #include "cli/text.h"
@@ -13,16 +14,32 @@
 
 /* -- reading --------------------------------------------------------------------------------- */
 
-/* The JSON text has each value on the line it had in the file, so that what the JSON parser finds
- * wrong (a member given twice) has the right line, too. */
+/* Aliases may expand a document to this multiple of its size, within the bounds below. */
+enum {
+    EXPANSION_FACTOR = 200,
+    EXPANDED_BYTES_MIN = 1024 * 1024,
+    EXPANDED_BYTES_MAX = 256 * 1024 * 1024,
+};
+
+struct anchor {
+    size_t name_at, name_bytes, node;
+};
+
+/* The text is first parsed into nodes, and these are then written as JSON. The JSON text has each value
+ * on the line it had in the file, so that what the JSON parser finds wrong (a member given twice) has
+ * the right line, too. */
 struct reader {
     yaml_parser_t parser;
     struct span text;
     struct yaml *y;
     struct yaml_error *error;
+    struct buf anchors; /* struct anchor, in document order */
     struct buf json;
     unsigned json_line;
-    bool reads_durations;
+    size_t merge_steps, work_max; /* the steps and the bytes of `json` count as work */
+    yaml_type_at *type_at;
+    struct span path[YAML_DEPTH_MAX + 1];
+    size_t path_count;
 };
 
 static bool fail_at(struct reader *r, size_t line, const char *text) {
@@ -56,6 +73,8 @@ static bool has_no_break_space(struct span line) {
 static bool fail_to_parse(struct reader *r, size_t line, const char *problem) {
     if (is_indented_by_tab(line_at(r->text, line)))
         return fail_at(r, line, "indented by a tab: YAML requires spaces");
+    if (glob_match(span_str("```*"), line_at(r->text, line)))
+        return fail_at(r, line, "a Markdown code fence (```) is not YAML: remove the line");
     for (size_t before = 0; before <= 1 && before <= line; before++) {
         if (has_no_break_space(line_at(r->text, line - before)))
             return fail_at(
@@ -74,21 +93,152 @@ static bool next(struct reader *r, yaml_event_t *ret) {
     return fail_to_parse(r, line, r->parser.problem);
 }
 
-static size_t add_node(struct reader *r, struct yaml_node node, size_t line) {
-    struct yaml *y = r->y;
+static struct span text_at(const struct yaml *y, size_t at, size_t bytes) {
+    return bytes > 0 ? span_of(y->texts.p + at, bytes) : span_str("");
+}
+
+static struct span name_of(const struct yaml *y, size_t node) {
+    return text_at(y, y->nodes[node].name_at, y->nodes[node].name_bytes);
+}
+
+/* Returns the offset of the copy. */
+static size_t keep_text(struct yaml *y, struct span text) {
+    buf_add_span(&y->texts, text);
+    return y->texts.n - text.n;
+}
+
+static size_t add_node(struct yaml *y, size_t line) {
     if (y->count == y->room) {
         y->room = y->room > 0 ? 2 * y->room : 64;
         y->nodes = mem_grow(y->nodes, y->room * sizeof *y->nodes);
     }
-    node.line = (unsigned)line + 1;
-    y->nodes[y->count] = node;
+    y->nodes[y->count] = (struct yaml_node){.line = (unsigned)line + 1, .target = y->count};
     return y->count++;
 }
 
-static void go_to_line(struct reader *r, size_t line) {
-    for (; r->json_line < line; r->json_line++)
-        buf_add_byte(&r->json, '\n');
+static struct span scalar_text(const yaml_event_t *e) {
+    return span_of(e->data.scalar.value, e->data.scalar.length);
 }
+
+/* Refuses a tag, and records an anchor. */
+static bool read_properties(struct reader *r, const yaml_event_t *e, size_t node) {
+    const yaml_char_t *anchor = NULL, *tag = NULL;
+    if (e->type == YAML_SCALAR_EVENT) {
+        anchor = e->data.scalar.anchor;
+        tag = e->data.scalar.tag;
+    } else if (e->type == YAML_SEQUENCE_START_EVENT) {
+        anchor = e->data.sequence_start.anchor;
+        tag = e->data.sequence_start.tag;
+    } else if (e->type == YAML_MAPPING_START_EVENT) {
+        anchor = e->data.mapping_start.anchor;
+        tag = e->data.mapping_start.tag;
+    }
+    if (anchor != NULL) {
+        struct span name = span_str((const char *)anchor);
+        const struct anchor a = {keep_text(r->y, name), name.n, node};
+        buf_add(&r->anchors, &a, sizeof a);
+    }
+    return tag == NULL || fail_at(r, e->start_mark.line, "tags (!) are not supported");
+}
+
+static bool read_alias(struct reader *r, const yaml_event_t *e, size_t node) {
+    struct yaml *y = r->y;
+    for (size_t at = r->anchors.n; at > 0; at -= sizeof(struct anchor)) {
+        struct anchor a;
+        memcpy(&a, r->anchors.p + at - sizeof a, sizeof a);
+        if (!span_equal_str(text_at(y, a.name_at, a.name_bytes),
+                            (const char *)e->data.alias.anchor))
+            continue;
+        if (y->nodes[a.node].end == 0)
+            return fail_at(r, e->start_mark.line, "an alias (*) is inside its own anchor (&)");
+        y->nodes[a.node].is_aliased = true;
+        y->nodes[node].kind = YAML_ALIAS;
+        y->nodes[node].target = a.node;
+        return true;
+    }
+    return fail_at(r, e->start_mark.line,
+                   "an alias (*) has no earlier anchor (&); quote text that begins with *");
+}
+
+static bool read_value(struct reader *r, const yaml_event_t *e, size_t node, unsigned depth);
+
+static bool read_member(struct reader *r, const yaml_event_t *key, size_t node, unsigned depth) {
+    if (key->type != YAML_SCALAR_EVENT)
+        return fail_at(r, key->start_mark.line, "a name must be text");
+    if (key->data.scalar.tag != NULL || key->data.scalar.anchor != NULL)
+        return fail_at(r, key->start_mark.line, "a name cannot have a tag (!) or an anchor (&)");
+    struct span name = scalar_text(key);
+    if (name.n == 0 || memchr(name.p, '\0', name.n) != NULL)
+        return fail_at(r, key->start_mark.line, "a name is empty or contains a NUL");
+    struct yaml_node *n = &r->y->nodes[node];
+    n->name_at = keep_text(r->y, name);
+    n->name_bytes = name.n;
+    n->is_merge = key->data.scalar.style == YAML_PLAIN_SCALAR_STYLE && span_equal_str(name, "<<");
+    yaml_event_t e;
+    if (!next(r, &e))
+        return false;
+    bool is_good = read_value(r, &e, node, depth);
+    yaml_event_delete(&e);
+    return is_good;
+}
+
+static bool read_children(struct reader *r, bool is_mapping, unsigned depth) {
+    for (;;) {
+        yaml_event_t e;
+        if (!next(r, &e))
+            return false;
+        bool is_end = e.type == YAML_MAPPING_END_EVENT || e.type == YAML_SEQUENCE_END_EVENT;
+        bool is_good = is_end || (is_mapping ? read_member : read_value)(
+                                     r, &e, add_node(r->y, e.start_mark.line), depth + 1);
+        yaml_event_delete(&e);
+        if (is_end || !is_good)
+            return is_good;
+    }
+}
+
+static bool read_value(struct reader *r, const yaml_event_t *e, size_t node, unsigned depth) {
+    if (depth > YAML_DEPTH_MAX)
+        return fail_at(r, e->start_mark.line, "nested too deeply");
+    if (!read_properties(r, e, node))
+        return false;
+    struct yaml_node *n = &r->y->nodes[node];
+    bool is_good = true;
+    if (e->type == YAML_ALIAS_EVENT) {
+        is_good = read_alias(r, e, node);
+    } else if (e->type == YAML_SCALAR_EVENT) {
+        n->is_plain = e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
+        n->text_at = keep_text(r->y, scalar_text(e));
+        n->text_bytes = e->data.scalar.length;
+    } else {
+        n->kind = e->type == YAML_MAPPING_START_EVENT ? YAML_MAPPING : YAML_SEQUENCE;
+        is_good = read_children(r, n->kind == YAML_MAPPING, depth);
+    }
+    r->y->nodes[node].end = r->y->count;
+    return is_good;
+}
+
+/* Passes over the event that must come; false when another does. */
+static bool skip(struct reader *r, yaml_event_type_t type, const char *otherwise) {
+    yaml_event_t e;
+    if (!next(r, &e))
+        return false;
+    bool is_it = e.type == type || fail_at(r, e.start_mark.line, otherwise);
+    yaml_event_delete(&e);
+    return is_it;
+}
+
+static bool read_document(struct reader *r) {
+    yaml_event_t e;
+    if (!skip(r, YAML_STREAM_START_EVENT, "no YAML") ||
+        !skip(r, YAML_DOCUMENT_START_EVENT, "the document is empty") || !next(r, &e))
+        return false;
+    bool is_good = read_value(r, &e, add_node(r->y, e.start_mark.line), 0);
+    yaml_event_delete(&e);
+    return is_good && skip(r, YAML_DOCUMENT_END_EVENT, "no YAML") &&
+           skip(r, YAML_STREAM_END_EVENT, "a second document is not allowed");
+}
+
+/* -- converting to JSON ---------------------------------------------------------------------- */
 
 static bool is_any_of(struct span s, const char *const names[]) {
     for (; *names != NULL; names++) {
@@ -123,181 +273,154 @@ static void add_string(struct buf *out, struct span text) {
     json_put_string(&w, text);
 }
 
-static struct span scalar_text(const yaml_event_t *e) {
-    return span_of(e->data.scalar.value, e->data.scalar.length);
-}
-
-/* True for the value of a member named *_seconds, and for the elements of such a list. */
-static bool is_in_seconds(const struct yaml *y, size_t node) {
-    const struct span suffix = span_str("_seconds");
-    const struct yaml_node *n = &y->nodes[y->nodes[node].is_element ? y->nodes[node].parent : node];
-    return n->name_bytes > suffix.n &&
-           span_equal(span_of(y->names.p + n->name_at + n->name_bytes - suffix.n, suffix.n),
-                      suffix);
-}
-
-/* Appends a duration with a unit, such as 5m, as seconds. Returns false for any other text. */
-static bool add_duration(struct buf *out, struct span text) {
-    int64_t ms;
-    if (setting_duration(text, &ms) != OK || text.p[text.n - 1] <= '9')
+/* Returns false, and appends nothing, if the scalar is no alternative spelling of the type. */
+static bool add_typed(struct buf *out, enum yaml_type type, struct span text, bool is_plain) {
+    char string[32];
+    int64_t number;
+    if (text.n == 0 || text.n >= sizeof string || text.p[text.n - 1] <= '9')
         return false;
-    buf_printf(out, "%.15g", (double)ms / 1000);
+    (void)snprintf(string, sizeof string, "%.*s", (int)text.n, (const char *)text.p);
+    if (type == YAML_SWITCH && is_plain && setting_switch(text) >= 0)
+        buf_add_str(out, setting_switch(text) ? "true" : "false");
+    else if (type == YAML_SECONDS && setting_duration(text, &number) == OK)
+        buf_printf(out, "%.15g", (double)number / 1000);
+    else if (type == YAML_BYTES && setting_number(string, true, 0, INT64_MAX, &number))
+        buf_printf(out, "%lld", (long long)number);
+    else
+        return false;
     return true;
 }
 
-static void read_scalar(struct reader *r, const yaml_event_t *e, size_t node) {
-    struct span text = scalar_text(e);
-    struct span json =
-        e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE ? plain_json(text) : span_str("");
-    if (json.n > 0)
+static void convert_scalar(struct reader *r, const struct yaml_node *n) {
+    struct span text = text_at(r->y, n->text_at, n->text_bytes);
+    struct span json = n->is_plain ? plain_json(text) : span_str("");
+    enum yaml_type type = r->type_at != NULL ? r->type_at(r->path, r->path_count) : YAML_ANY;
+    if (json.n > 0 && (type != YAML_TEXT || span_equal_str(json, "null")))
         buf_add_span(&r->json, json);
-    else if (!r->reads_durations || !is_in_seconds(r->y, node) || !add_duration(&r->json, text))
+    else if (!add_typed(&r->json, type, text, n->is_plain))
         add_string(&r->json, text);
 }
 
-static bool read_value(struct reader *r, const yaml_event_t *e, size_t node, unsigned depth);
-
-/* What is refused wherever a value may stand. */
-static bool check_event(struct reader *r, const yaml_event_t *e, unsigned depth) {
-    const yaml_char_t *anchor = NULL, *tag = NULL;
-    if (e->type == YAML_SCALAR_EVENT) {
-        anchor = e->data.scalar.anchor;
-        tag = e->data.scalar.tag;
-    } else if (e->type == YAML_SEQUENCE_START_EVENT) {
-        anchor = e->data.sequence_start.anchor;
-        tag = e->data.sequence_start.tag;
-    } else if (e->type == YAML_MAPPING_START_EVENT) {
-        anchor = e->data.mapping_start.anchor;
-        tag = e->data.mapping_start.tag;
-    }
-    if (e->type == YAML_ALIAS_EVENT || anchor != NULL)
-        return fail_at(r, e->start_mark.line, "anchors (&) and aliases (*) are not supported");
-    if (tag != NULL)
-        return fail_at(r, e->start_mark.line, "tags (!) are not supported");
+static bool check_limits(struct reader *r, size_t node, unsigned depth) {
     if (depth > YAML_DEPTH_MAX)
-        return fail_at(r, e->start_mark.line, "nested too deeply");
-    return true;
+        return fail_at(r, r->y->nodes[node].line - 1, "nested too deeply");
+    return r->json.n + r->merge_steps <= r->work_max ||
+           fail_at(r, r->json_line, "aliases (*) expand to too much data");
 }
 
-static bool read_elements(struct reader *r, size_t node, unsigned depth) {
-    yaml_event_t e;
-    buf_add_byte(&r->json, '[');
-    for (size_t i = 0;; i++) {
-        if (!next(r, &e))
+struct members {
+    size_t *nodes;
+    size_t count, room;
+};
+
+/* Appends the members of a mapping whose names are not yet taken: its own, then those that it merges. */
+static bool collect_members(struct reader *r, size_t node, unsigned depth, struct members *m) {
+    const struct yaml_node *nodes = r->y->nodes;
+    const size_t mapping = nodes[node].target, earlier = m->count;
+    if (!check_limits(r, node, depth))
+        return false;
+    if (nodes[mapping].kind != YAML_MAPPING)
+        return fail_at(r, nodes[node].line - 1, "<< must merge a mapping or a list of mappings");
+    r->merge_steps++;
+    for (size_t i = mapping + 1; i < nodes[mapping].end; i = nodes[i].end) {
+        size_t k = 0;
+        while (k < earlier && !span_equal(name_of(r->y, m->nodes[k]), name_of(r->y, i)))
+            k++;
+        r->merge_steps += 1 + k / 16; /* a comparison costs much less than writing a byte of JSON */
+        if (!check_limits(r, i, depth))
             return false;
-        bool is_end = e.type == YAML_SEQUENCE_END_EVENT, is_good = true;
-        if (!is_end) {
-            buf_add_str(&r->json, i > 0 ? "," : "");
-            const struct yaml_node element = {.parent = node, .index = i, .is_element = true};
-            is_good = read_value(r, &e, add_node(r, element, e.start_mark.line), depth + 1);
+        if (nodes[i].is_merge || k < earlier)
+            continue;
+        if (m->count == m->room) {
+            m->room = m->room > 0 ? 2 * m->room : 32;
+            m->nodes = mem_grow(m->nodes, m->room * sizeof *m->nodes);
         }
-        yaml_event_delete(&e);
-        if (is_end)
-            buf_add_byte(&r->json, ']');
-        if (is_end || !is_good)
-            return is_good;
+        m->nodes[m->count++] = i;
     }
-}
-
-/* The name of a member, and the node for it. */
-static bool read_name(struct reader *r, const yaml_event_t *e, size_t node, size_t *ret_node) {
-    if (!check_event(r, e, 0))
-        return false;
-    if (e->type != YAML_SCALAR_EVENT)
-        return fail_at(r, e->start_mark.line, "a name must be text");
-    struct span name = scalar_text(e);
-    if (name.n == 0 || memchr(name.p, '\0', name.n) != NULL)
-        return fail_at(r, e->start_mark.line, "a name is empty or contains a NUL");
-    struct yaml_node member = {.parent = node, .name_at = r->y->names.n, .name_bytes = name.n};
-    buf_add_span(&r->y->names, name);
-    *ret_node = add_node(r, member, e->start_mark.line);
-    go_to_line(r, e->start_mark.line);
-    add_string(&r->json, name);
-    buf_add_byte(&r->json, ':');
+    for (size_t i = mapping + 1; i < nodes[mapping].end; i = nodes[i].end) {
+        const size_t value = nodes[i].target;
+        const bool is_list = nodes[value].kind == YAML_SEQUENCE;
+        const size_t end = nodes[is_list ? value : i].end;
+        for (size_t k = is_list ? value + 1 : i; nodes[i].is_merge && k < end; k = nodes[k].end) {
+            if (!collect_members(r, k, depth + 1, m))
+                return false;
+        }
+    }
     return true;
 }
 
-static bool read_member(struct reader *r, const yaml_event_t *name, size_t node, unsigned depth) {
-    size_t member = 0;
-    yaml_event_t e;
-    if (!read_name(r, name, node, &member) || !next(r, &e))
-        return false;
-    bool is_good = read_value(r, &e, member, depth + 1);
-    yaml_event_delete(&e);
+static void go_to_line(struct reader *r, size_t node) {
+    for (; r->json_line + 1 < r->y->nodes[node].line; r->json_line++)
+        buf_add_byte(&r->json, '\n');
+}
+
+static bool convert(struct reader *r, size_t node, unsigned depth);
+
+static bool convert_mapping(struct reader *r, size_t node, unsigned depth) {
+    struct members m = {0};
+    bool is_good = collect_members(r, node, 0, &m);
+    buf_add_byte(&r->json, '{');
+    for (size_t i = 0; is_good && i < m.count; i++) {
+        buf_add_str(&r->json, i > 0 ? "," : "");
+        go_to_line(r, m.nodes[i]);
+        add_string(&r->json, name_of(r->y, m.nodes[i]));
+        buf_add_byte(&r->json, ':');
+        r->path[r->path_count++] = name_of(r->y, m.nodes[i]);
+        is_good = convert(r, m.nodes[i], depth + 1);
+        r->path_count--;
+    }
+    buf_add_byte(&r->json, '}');
+    free(m.nodes);
     return is_good;
 }
 
-static bool read_members(struct reader *r, size_t node, unsigned depth) {
-    yaml_event_t e;
-    buf_add_byte(&r->json, '{');
-    for (bool is_first = true;; is_first = false) {
-        if (!next(r, &e))
-            return false;
-        bool is_end = e.type == YAML_MAPPING_END_EVENT, is_good = true;
-        if (!is_end) {
-            buf_add_str(&r->json, is_first ? "" : ",");
-            is_good = read_member(r, &e, node, depth);
-        }
-        yaml_event_delete(&e);
-        if (is_end)
-            buf_add_byte(&r->json, '}');
-        if (is_end || !is_good)
-            return is_good;
-    }
-}
-
-static bool read_value(struct reader *r, const yaml_event_t *e, size_t node, unsigned depth) {
-    if (!check_event(r, e, depth))
+static bool convert(struct reader *r, size_t node, unsigned depth) {
+    const struct yaml_node *nodes = r->y->nodes;
+    go_to_line(r, node);
+    if (!check_limits(r, node, depth))
         return false;
-    go_to_line(r, e->start_mark.line);
-    if (e->type == YAML_SEQUENCE_START_EVENT)
-        return read_elements(r, node, depth);
-    if (e->type == YAML_MAPPING_START_EVENT)
-        return read_members(r, node, depth);
-    assert(e->type == YAML_SCALAR_EVENT);
-    read_scalar(r, e, node);
+    node = nodes[node].target;
+    if (nodes[node].kind == YAML_MAPPING)
+        return convert_mapping(r, node, depth);
+    if (nodes[node].kind == YAML_SCALAR) {
+        convert_scalar(r, &nodes[node]);
+        return true;
+    }
+    buf_add_byte(&r->json, '[');
+    for (size_t i = node + 1; i < nodes[node].end; i = nodes[i].end) {
+        buf_add_str(&r->json, i > node + 1 ? "," : "");
+        if (!convert(r, i, depth + 1))
+            return false;
+    }
+    buf_add_byte(&r->json, ']');
     return true;
 }
 
-/* Passes over the event that must come; false when another does. */
-static bool skip(struct reader *r, yaml_event_type_t type, const char *otherwise) {
-    yaml_event_t e;
-    if (!next(r, &e))
-        return false;
-    bool is_it = e.type == type || fail_at(r, e.start_mark.line, otherwise);
-    yaml_event_delete(&e);
-    return is_it;
-}
-
-static bool read_document(struct reader *r) {
-    yaml_event_t e;
-    if (!skip(r, YAML_STREAM_START_EVENT, "no YAML") ||
-        !skip(r, YAML_DOCUMENT_START_EVENT, "the document is empty") || !next(r, &e))
-        return false;
-    size_t root = add_node(r, (struct yaml_node){0}, e.start_mark.line);
-    bool is_good = read_value(r, &e, root, 0);
-    yaml_event_delete(&e);
-    if (!is_good || !skip(r, YAML_DOCUMENT_END_EVENT, "no YAML") ||
-        !skip(r, YAML_STREAM_END_EVENT, "a second document is not allowed"))
-        return false;
+static bool convert_document(struct reader *r) {
     struct json_error error;
+    r->work_max = EXPANDED_BYTES_MIN + EXPANSION_FACTOR * r->text.n;
+    if (r->work_max > EXPANDED_BYTES_MAX)
+        r->work_max = EXPANDED_BYTES_MAX;
+    if (!convert(r, 0, 0))
+        return false;
     r->y->root = json_parse(buf_span(&r->json), &error);
     return r->y->root != NULL || fail_at(r, (size_t)error.line - 1, error.text);
 }
 
-bool yaml_read(struct span text, bool reads_durations, struct yaml *ret,
+bool yaml_read(struct span text, yaml_type_at *type_at, struct yaml *ret,
                struct yaml_error *ret_error) {
-    struct reader r = {
-        .text = text, .y = ret, .error = ret_error, .reads_durations = reads_durations};
+    struct reader r = {.text = text, .y = ret, .error = ret_error, .type_at = type_at};
     int is_ready = yaml_parser_initialize(&r.parser);
     assert(is_ready);
     *ret = (struct yaml){0};
-    buf_init(&ret->names, SIZE_MAX);
+    buf_init(&ret->texts, SIZE_MAX);
+    buf_init(&r.anchors, SIZE_MAX);
     buf_init(&r.json, SIZE_MAX);
     yaml_parser_set_encoding(&r.parser, YAML_UTF8_ENCODING);
     yaml_parser_set_input_string(&r.parser, text.p, text.n);
-    bool is_good = read_document(&r);
+    bool is_good = read_document(&r) && convert_document(&r);
     yaml_parser_delete(&r.parser);
+    buf_release(&r.anchors);
     buf_release(&r.json);
     if (!is_good)
         yaml_release(ret);
@@ -307,25 +430,26 @@ bool yaml_read(struct span text, bool reads_durations, struct yaml *ret,
 void yaml_release(struct yaml *y) {
     json_free(y->root);
     free(y->nodes);
-    buf_release(&y->names);
+    buf_release(&y->texts);
     *y = (struct yaml){0};
 }
 
 /* -- lines ----------------------------------------------------------------------------------- */
 
 size_t yaml_member(const struct yaml *y, size_t node, struct span name) {
-    for (size_t i = node + 1; i < y->count; i++) {
-        const struct yaml_node *n = &y->nodes[i];
-        if (n->parent == node && !n->is_element &&
-            span_equal(span_of(y->names.p + n->name_at, n->name_bytes), name))
+    const struct yaml_node *nodes = y->nodes;
+    const size_t parent = nodes[node].target;
+    for (size_t i = parent + 1; i < nodes[parent].end; i = nodes[i].end) {
+        if (!nodes[i].is_merge && span_equal(name_of(y, i), name))
             return i;
     }
     return node;
 }
 
 static size_t element(const struct yaml *y, size_t node, size_t index) {
-    for (size_t i = node + 1; i < y->count; i++) {
-        if (y->nodes[i].parent == node && y->nodes[i].is_element && y->nodes[i].index == index)
+    const size_t parent = y->nodes[node].target;
+    for (size_t i = parent + 1; i < y->nodes[parent].end; i = y->nodes[i].end) {
+        if (index-- == 0)
             return i;
     }
     return node;

@@ -1,7 +1,7 @@
 /* YAML to JSON and back, as far as policies need it: one document of mappings, sequences and
- * scalars. Anchors, aliases and tags are refused: a file that declares what holds is written out.
+ * scalars, with anchors, aliases and merge keys (<<). Tags are refused.
  * Of plain scalars null (also ~, and nothing), true, false and numbers as JSON writes them are
- * that; everything else is text. One thread. */
+ * that; everything else is text, unless the caller expects another type there. One thread. */
 #pragma once
 
 #include "base/json.h"
@@ -13,30 +13,47 @@ struct yaml_error {
     char text[160];
 };
 
-/* Where each value of a document stood. */
+enum yaml_kind { YAML_SCALAR, YAML_SEQUENCE, YAML_MAPPING, YAML_ALIAS };
+
+/* A value as it was written. Nodes are in document order, so a node's children follow it. */
 struct yaml_node {
-    size_t parent;              /* index of a node; of the first, its own */
-    size_t name_at, name_bytes; /* of a mapping's member, in `names` */
-    size_t index;               /* of a sequence's element */
-    bool is_element;
+    enum yaml_kind kind;
     unsigned line; /* of the member's name, or of the value */
+    bool is_plain; /* a scalar without quotes */
+    bool is_merge; /* the value of a merge key */
+    bool is_aliased;
+    size_t name_at, name_bytes; /* of a mapping's member, in `texts` */
+    size_t text_at, text_bytes; /* of a scalar, in `texts` */
+    size_t target;              /* the node that an alias refers to; otherwise the node itself */
+    size_t end;                 /* the first node that is not below it; 0 while it is being read */
 };
 
 struct yaml {
     struct json *root; /* the value; objects without duplicate members */
     struct yaml_node *nodes;
     size_t count, room;
-    struct buf names;
+    struct buf texts;
 };
 
-/* False and *ret_error when the text is not well-formed or more than that. With `reads_durations`,
- * a value such as 5m becomes a number in members named *_seconds. */
-bool yaml_read(struct span text, bool reads_durations, struct yaml *ret,
+/* The type that a scalar is expected to have. A scalar that does not fit it is read as YAML_ANY. */
+enum yaml_type {
+    YAML_ANY,
+    YAML_TEXT,    /* also 5000 and true, as they were written */
+    YAML_SWITCH,  /* also yes, no, on and off */
+    YAML_SECONDS, /* also a duration, such as 5m */
+    YAML_BYTES,   /* also a size, such as 10MB */
+};
+
+/* `path` has the names of the members that lead to a scalar. Sequences add no name. */
+typedef enum yaml_type yaml_type_at(const struct span *path, size_t count);
+
+/* False and *ret_error when the text is malformed or unsupported. `type_at` may be NULL. */
+bool yaml_read(struct span text, yaml_type_at *type_at, struct yaml *ret,
                struct yaml_error *ret_error);
 void yaml_release(struct yaml *y);
 
 /* The node of a member of a node (the document's is 0); the node itself when it has none of that
- * name. */
+ * name, or has it only through a merge key. */
 size_t yaml_member(const struct yaml *y, size_t node, struct span name);
 /* The line of "rules[3].message_regex" below a node, or of as much of it as is there. */
 unsigned yaml_line(const struct yaml *y, size_t node, const char *field);

@@ -27,6 +27,17 @@ static const struct protocol_schema *schema_find(struct span name) {
     return NULL;
 }
 
+const struct protocol_field *protocol_field_find(struct span protocol, struct span name) {
+    const struct protocol_schema *schema = schema_find(protocol);
+    if (schema == NULL)
+        return NULL;
+    for (const struct protocol_field *f = schema->fields; f->stored_name != NULL; f++) {
+        if (f->name != NULL && span_equal_str(name, f->name))
+            return f;
+    }
+    return NULL;
+}
+
 static struct json *parse_stored(struct span stored) {
     struct json_error error;
     return stored.n > 0 ? json_parse(stored, &error) : NULL;

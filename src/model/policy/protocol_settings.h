@@ -17,6 +17,9 @@ struct protocol_schema {
     const struct protocol_field *fields; /* ends with a NULL stored_name */
 };
 
+/* The field with this public name, or NULL. */
+const struct protocol_field *protocol_field_find(struct span protocol, struct span name);
+
 /* Appends a member per protocol to an open JSON object. */
 void protocol_settings_export(struct span stored, struct buf *out);
 /* Validates the public form (NULL: no settings) and appends the stored form, which keeps the local
