@@ -195,10 +195,24 @@ void out_cell_pair(struct out *o, const struct json *v, const char *first, const
     buf_release(&text);
 }
 
+/* "sns, base64: {...}" */
+static void add_decoded_cell(struct out *o, const struct json *decoded) {
+    const struct json *wrappers = json_get(decoded, "wrappers");
+    struct buf text;
+    buf_init(&text, TEXT_BYTES_MAX);
+    for (size_t i = 0; json_is(wrappers, JSON_ARRAY) && i < json_count(wrappers); i++) {
+        add_value(json_at(wrappers, i), false, &text);
+        buf_add_str(&text, i + 1 < json_count(wrappers) ? ", " : ": ");
+    }
+    add_value(json_get(decoded, "value"), false, &text);
+    add_cell(o, buf_span(&text));
+    buf_release(&text);
+}
+
 void out_cell_payload(struct out *o, const struct json *message) {
     const struct json *decoded = json_get(message, "decoded");
     if (json_get(decoded, "value") != NULL) {
-        out_cell_member(o, decoded, "value");
+        add_decoded_cell(o, decoded);
         return;
     }
     const struct json *base64 = json_get(message, "payload_base64");

@@ -25,6 +25,7 @@
     X(subscribe)                                                                                   \
     X(unsubscribe)                                                                                 \
     TASK("Inspect or reschedule messages")                                                         \
+    X(find)                                                                                        \
     X(ls)                                                                                          \
     X(show)                                                                                        \
     X(cancel)                                                                                      \

@@ -26,14 +26,9 @@ static void add_expiry(struct out *o, const struct json *letter) {
     buf_release(&text);
 }
 
-static void add_queue(struct out *o, const struct json *letter) {
-    struct span source = reply_text(letter, "source_queue"), queue = reply_text(letter, "queue");
-    out_cell_queue(o, source.n > 0 ? source : queue, queue);
-}
-
 static const struct column columns[] = {
     {.title = "ID", .member = "id", .is_right = true},
-    {.title = "QUEUE", .cell = add_queue, .is_name = true},
+    {.title = "QUEUE", .cell = letter_add_queue, .is_name = true},
     {.title = "REASON", .member = "reason", .spare = 3},
     {.title = "ATTEMPTS", .member = "deliveries", .is_right = true, .spare = 2},
     {.title = "REDRIVES", .member = "death.redrive_count", .is_right = true, .spare = 5},
@@ -100,6 +95,7 @@ static int list(struct remote *r, struct listing *l) {
         code = explain_nothing(r, l);
     bool has_more = code < 0 && !l->letters.is_last && r->cli->format == FORMAT_TABLE;
     code = out_finish_list(&o, code);
+    subject_note_unjudged(r->cli, l->letters.unjudged);
     if (has_more)
         cli_note(r->cli, "there may be more: --cursor %s, or --all", l->letters.cursor);
     return code;

@@ -16,6 +16,9 @@
  * compared one by one. */
 enum { SIDE_BY_SIDE = 48, NESTED_MAX = 3, NAME_MAX_BYTES = 64 };
 
+/* For people, it is compared line by line, like a payload. */
+static const char DECODED_VALUE[] = "decoded.value";
+
 struct side {
     int64_t id, attempt; /* attempt -1: not given */
     char title[NAME_MAX_BYTES];
@@ -178,6 +181,7 @@ struct walk {
     struct facts *facts;
     const char *prefix; /* "" or "death." */
     int side, depth;
+    bool is_table;
 };
 
 static bool take_member(void *ctx, const char *name, const struct json *member) {
@@ -186,13 +190,15 @@ static bool take_member(void *ctx, const char *name, const struct json *member) 
     buf_init(&full, TEXT_BYTES_MAX);
     buf_printf(&full, "%s%s", walk->prefix, name);
     buf_add_byte(&full, '\0');
-    if (json_is(member, JSON_OBJECT) && walk->depth < NESTED_MAX) {
+    const bool is_whole = walk->is_table && strcmp((const char *)full.p, DECODED_VALUE) == 0;
+    if (json_is(member, JSON_OBJECT) && walk->depth < NESTED_MAX && !is_whole) {
         full.p[full.n - 1] = '.';
         buf_add_byte(&full, '\0');
         struct walk inner = {.facts = walk->facts,
                              .prefix = (const char *)full.p,
                              .side = walk->side,
-                             .depth = walk->depth + 1};
+                             .depth = walk->depth + 1,
+                             .is_table = walk->is_table};
         (void)json_each(member, take_member, &inner);
     } else if (!is_passed_over((const char *)full.p)) {
         fact_named(walk->facts, (const char *)full.p)->values[walk->side] = member;
@@ -201,9 +207,9 @@ static bool take_member(void *ctx, const char *name, const struct json *member) 
     return true;
 }
 
-static void facts_collect(struct facts *f, const struct side sides[static 2]) {
+static void facts_collect(struct facts *f, const struct side sides[static 2], bool is_table) {
     for (int i = 0; i < 2; i++) {
-        struct walk walk = {.facts = f, .prefix = "", .side = i, .depth = 1};
+        struct walk walk = {.facts = f, .prefix = "", .side = i, .depth = 1, .is_table = is_table};
         (void)json_each(sides[i].subject, take_member, &walk);
     }
 }
@@ -214,8 +220,8 @@ static bool is_same(const struct json *a, const struct json *b) {
     struct buf text_a, text_b;
     buf_init(&text_a, TEXT_BYTES_MAX);
     buf_init(&text_b, TEXT_BYTES_MAX);
-    json_dump(a, &text_a);
-    json_dump(b, &text_b);
+    json_dump_exact(a, &text_a);
+    json_dump_exact(b, &text_b);
     bool same = span_equal(buf_span(&text_a), buf_span(&text_b));
     buf_release(&text_a);
     buf_release(&text_b);
@@ -235,6 +241,8 @@ static bool is_long(const struct json *v) {
 
 /* A text over lines of its own: neither side is a value of another kind, one is long. */
 static bool is_text(const struct fact *f) {
+    if (strcmp(f->name, DECODED_VALUE) == 0)
+        return true;
     for (int i = 0; i < 2; i++) {
         const struct json *v = f->values[i];
         if (v != NULL && !json_is(v, JSON_STRING) && !json_is(v, JSON_NULL))
@@ -243,39 +251,57 @@ static bool is_text(const struct fact *f) {
     return is_long(f->values[0]) || is_long(f->values[1]);
 }
 
-/* Appends a text as it is compared: JSON in lines of its own, all else as it is. */
-static void add_lines(struct span text, struct buf *out) {
-    struct json_error ignored;
-    struct json *v = json_parse(text, &ignored);
-    if (json_is(v, JSON_OBJECT) || json_is(v, JSON_ARRAY)) {
+/* Appends a value as it is compared: JSON in lines of its own, also if it is in a string. */
+static void add_lines(const struct json *value, struct buf *out) {
+    struct json *parsed = json_parse(text_of(value), &(struct json_error){0});
+    const bool is_container = json_is(parsed, JSON_OBJECT) || json_is(parsed, JSON_ARRAY);
+    const struct json *v = is_container ? parsed : value;
+    if (v == NULL || json_is(v, JSON_STRING) || json_is(v, JSON_NULL)) {
+        buf_add_span(out, text_of(v));
+    } else {
         struct buf compact;
         buf_init(&compact, TEXT_BYTES_MAX);
-        json_dump(v, &compact);
+        json_dump_exact(v, &compact);
         text_add_json(buf_span(&compact), true, 0, out);
         buf_add_byte(out, '\n');
         buf_release(&compact);
-    } else {
-        buf_add_span(out, text);
     }
-    json_free(v);
+    json_free(parsed);
 }
 
-static void print_text(const struct fact *f) {
-    struct buf a, b, diff;
+/* "decoded.value (sns, base64)". Wrappers that differ are also a row of the table. */
+static void add_title(const struct fact *f, const struct side sides[static 2], struct buf *out) {
+    const struct json *message = sides[f->values[0] != NULL ? 0 : 1].message;
+    const struct json *wrappers = json_get(json_get(message, "decoded"), "wrappers");
+    buf_add_str(out, f->name);
+    if (strcmp(f->name, DECODED_VALUE) != 0 || !json_is(wrappers, JSON_ARRAY))
+        return;
+    for (size_t i = 0; i < json_count(wrappers); i++) {
+        buf_add_str(out, i == 0 ? " (" : ", ");
+        buf_add_span(out, text_of(json_at(wrappers, i)));
+        buf_add_str(out, i + 1 == json_count(wrappers) ? ")" : "");
+    }
+}
+
+static void print_text(const struct fact *f, const struct side sides[static 2]) {
+    struct buf a, b, diff, title;
     struct span left = text_of(f->values[0]), right = text_of(f->values[1]);
     buf_init(&a, TEXT_BYTES_MAX);
     buf_init(&b, TEXT_BYTES_MAX);
     buf_init(&diff, TEXT_BYTES_MAX);
-    add_lines(left, &a);
-    add_lines(right, &b);
+    buf_init(&title, TEXT_BYTES_MAX);
+    add_title(f, sides, &title);
+    add_lines(f->values[0], &a);
+    add_lines(f->values[1], &b);
     bool is_layout = span_equal(buf_span(&a), buf_span(&b)); /* of the same JSON */
     line_diff(is_layout ? left : buf_span(&a), is_layout ? right : buf_span(&b), &diff);
     out_line(span_str(""));
-    out_line(span_str(f->name));
+    out_line(buf_span(&title));
     out_lines(buf_span(&diff), 0);
     buf_release(&a);
     buf_release(&b);
     buf_release(&diff);
+    buf_release(&title);
 }
 
 /* People get the server's times as they are where the reader is; what users wrote stays as it is. */
@@ -290,7 +316,7 @@ static void put_value(const struct fact *f, int side, bool is_for_people, struct
         when_add(json_string(v), &text);
         json_put_string(w, buf_span(&text));
     } else {
-        json_dump(v, &text);
+        json_dump_exact(v, &text);
         json_put_raw(w, buf_span(&text));
     }
     buf_release(&text);
@@ -344,7 +370,7 @@ static int print(const struct cli *cli, const struct facts *facts,
     for (size_t i = 0; is_table && i < facts->n; i++) {
         const struct fact *f = &facts->items[i];
         if (is_text(f) && !is_same(f->values[0], f->values[1]))
-            print_text(f);
+            print_text(f, sides);
     }
     if (differences == 0)
         cli_note(cli, "%s and %s are identical in all compared fields", sides[0].title,
@@ -363,7 +389,7 @@ static int run_diff(struct cli *cli, char **args) {
         code = get_side(r, &sides[i], by_attempts);
     if (code < 0) {
         struct facts facts = {.n = 0};
-        facts_collect(&facts, sides);
+        facts_collect(&facts, sides, cli->format == FORMAT_TABLE);
         code = print(cli, &facts, sides);
         facts_release(&facts);
     }

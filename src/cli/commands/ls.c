@@ -59,7 +59,7 @@ struct listing {
     bool is_all, with_moved;
     bool is_over; /* a search has come to the end */
     struct ticker ticker;
-    uint64_t looked_at;
+    uint64_t looked_at, unjudged;
 };
 
 /* How the server counts on: it may have looked further than what it found. */
@@ -95,6 +95,7 @@ static int list_page(struct remote *r, struct listing *l, int64_t limit, struct 
     const struct json *messages = json_get(r->reply, "messages");
     size_t n = json_is(messages, JSON_ARRAY) ? json_count(messages) : 0;
     l->looked_at += (uint64_t)reply_number(r->reply, "looked_at", 0);
+    l->unjudged += (uint64_t)reply_number(r->reply, "unjudged", 0);
     if (n > 0)
         ticker_clear(&l->ticker);
     else if (l->looked_at > 0)
@@ -148,6 +149,7 @@ static int list(struct remote *r, struct listing *l) {
                  subject_has_filter(&l->subject) ? " that match the filter" : "");
     bool has_more = code < 0 && !l->is_over && left == 0 && r->cli->format == FORMAT_TABLE;
     code = out_finish_list(&o, code);
+    subject_note_unjudged(r->cli, l->unjudged);
     if (has_more)
         cli_note(r->cli, "there may be more: --after %lld, or --all", (long long)l->after);
     return code;
@@ -196,7 +198,7 @@ const struct command ls_command = {
     .help =
         "Filters use the syntax of nixie dead, limited to fields that apply to live messages, such as error,\n"
         "key and payload.PATH. worker also matches the current lease holder. The queue is scanned until\n"
-        "enough messages match.\n",
+        "enough messages match. nixie find searches all queues.\n",
     .examples = "  nixie ls emails\n"
                 "  nixie ls emails --status discarded\n"
                 "  nixie ls emails payload.customer.id:123 'age:>1h'\n"

@@ -258,7 +258,7 @@ static const char *kind_of(enum filter_word w) {
     case KIND_JSON:
         break;
     }
-    return "filter: value at a name";
+    return "filter: value at a path, such as items.sku";
 }
 
 static void add_filter_value(struct typed *t, enum filter_word w) {

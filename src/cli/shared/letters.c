@@ -17,6 +17,7 @@ static bool move_on(struct letters *l, const struct json *reply) {
     const struct json *next = json_get(reply, "next");
     l->is_last = next == NULL || json_is(next, JSON_NULL);
     l->looked_at += (uint64_t)reply_number(reply, "looked_at", 0);
+    l->unjudged += (uint64_t)reply_number(reply, "unjudged", 0);
     if (l->is_last)
         return true;
     if (!json_is(next, JSON_STRING) || !is_cursor(json_string(next)) ||
@@ -63,4 +64,9 @@ int letters_check_queue(struct remote *r, const char *queue) {
 
 const struct json *letter_death(const struct json *letter, const char *name) {
     return json_get(json_get(letter, "death"), name);
+}
+
+void letter_add_queue(struct out *o, const struct json *letter) {
+    struct span source = reply_text(letter, "source_queue"), queue = reply_text(letter, "queue");
+    out_cell_queue(o, source.n > 0 ? source : queue, queue);
 }

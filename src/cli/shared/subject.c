@@ -29,6 +29,12 @@ bool subject_is_filter(const char *arg) {
     return strchr(arg, ':') != NULL || arg[0] == '(';
 }
 
+bool subject_is_term(const char *arg) {
+    const char *word = arg + strspn(arg, "(-");
+    return (strchr(word, ':') != NULL && begins_with_word(word)) || strcmp(arg, "OR") == 0 ||
+           strcmp(arg, "(") == 0 || strcmp(arg, ")") == 0;
+}
+
 /* A name may hold a colon (queues:high), and a filter a mistake: then the server knows. */
 static bool names_queue(const struct cli *cli, const char *arg) {
     return !subject_is_filter(arg) || (!begins_with_word(arg) && is_queue(cli, arg));
@@ -87,6 +93,12 @@ void subject_add_query(const struct subject *s, struct remote *r) {
     if (subject_has_filter(s))
         remote_query(r, "q", subject_filter(s));
     remote_query(r, "queue", s->queue);
+}
+
+void subject_note_unjudged(const struct cli *cli, uint64_t count) {
+    if (count > 0)
+        cli_note(cli, "the filter could not be evaluated for %llu message%s, which may match too",
+                 (unsigned long long)count, count == 1 ? "" : "s");
 }
 
 /* -- what was wrong -------------------------------------------------------------------------- */

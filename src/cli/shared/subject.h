@@ -12,6 +12,9 @@ struct subject {
 /* True for what looks like a filter: it holds a colon, or begins with a parenthesis. */
 bool subject_is_filter(const char *arg);
 
+/* Stricter: true for an argument that begins with a known field, and for an operator. */
+bool subject_is_term(const char *arg);
+
 /* Reads arguments [QUEUE] [FILTER...]: the first is the queue unless it is a filter, which a name with a
  * colon may look like: where the word before it is none of filters, the server is asked for such a
  * queue. All others, joined by spaces, are the filter. With `queue` (from an option) all of them are.
@@ -26,6 +29,9 @@ const char *subject_filter(const struct subject *s); /* "" when there is none */
 
 /* Appends "q=FILTER" and "queue=QUEUE" to the query of r->path, as far as they were given. */
 void subject_add_query(const struct subject *s, struct remote *r);
+
+/* Reports the messages that a search could not evaluate, if there are any. */
+void subject_note_unjudged(const struct cli *cli, uint64_t count);
 
 /* As remote_check; when the filter is what was wrong, it is shown with marks under the place, and
  * that is CLI_USAGE. */
