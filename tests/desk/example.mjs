@@ -48,6 +48,7 @@ export async function createExample(api) {
     'tokens',
     'help',
     'search?q=51201',
+    'search?q=nowhere',
     `cause/${other.cause}?do=sample`,
     `letter/${other.id}?do=edit`,
     `letter/${other.id}?do=discard`,

@@ -29,7 +29,7 @@ def test_scenario(browser, serve, scenario):
     browser.run(scenario, client, cli=cli)
 
 
-@pytest.mark.parametrize("scenario", scenarios("access"))
+@pytest.mark.parametrize("scenario", scenarios("access", "search"))
 def test_access(browser, serve, scenario):
     browser.run(scenario, serve(token=SERVER_TOKEN))
 

@@ -1,10 +1,23 @@
 // Reads that take several requests, because the server bounds the work of each.
 import { count, number } from '../lib/format';
+import { member, parseTree } from '../lib/json';
+import { decodedText } from '../lib/payload';
 import { get, getText, request, type Params, type Task } from './client';
-import type { Message, Plan, Schema } from './types';
+import type { Message, Plan, Reply, Schema } from './types';
 
-/** Payload bytes per message in lists. */
-export const PREVIEW_BYTES = 200;
+/** Payload bytes per message in lists. The server omits a decoded value that is longer. */
+const PREVIEW_BYTES = 2048;
+
+/** Like `get`, but each `decoded.value` is text, which preserves the digits of its numbers. */
+export async function getMessages<P extends '/dead' | '/queues/{queue}/messages' | '/messages/{id}'>(path: P, params: Params, task?: Task) {
+  const text = await getText(path, params, task);
+  const reply = JSON.parse(text);
+  const tree = text.includes('"decoded"') ? parseTree(text) : undefined;
+  const nodes = (member(tree, 'letters') ?? member(tree, 'messages'))?.children ?? [tree];
+  for (const [index, { decoded }] of ((reply.letters ?? reply.messages ?? [reply]) as Message[]).entries())
+    if (decoded) decoded.value = decodedText(nodes[index]);
+  return reply as Reply<P>;
+}
 
 const searching = (scanned: number, found: number) => `Searching: ${count(scanned, 'message')} scanned, ${number(found)} found so far.`;
 
@@ -12,7 +25,7 @@ const searching = (scanned: number, found: number) => `Searching: ${count(scanne
 export async function findLetters(params: Params, limit: number, task: Task) {
   const letters: Message[] = [];
   for (let cursor = params.cursor, scanned = 0, unjudged = 0; ;) {
-    const page = await get('/dead', { preview: PREVIEW_BYTES, ...params, cursor, limit: limit - letters.length }, task);
+    const page = await getMessages('/dead', { preview: PREVIEW_BYTES, ...params, cursor, limit: limit - letters.length }, task);
     letters.push(...page.letters);
     unjudged += page.unjudged ?? 0;
     if (!page.next || letters.length === limit) return { letters, next: page.next, unjudged };
@@ -25,15 +38,16 @@ export async function findLetters(params: Params, limit: number, task: Task) {
 /** Returns a page of a queue's messages that is either full or the last. */
 export async function findMessages(params: Params, limit: number, task: Task) {
   const messages: Message[] = [];
-  for (let after = params.after, scanned = 0; ;) {
-    const page = await get(
+  for (let after = params.after, scanned = 0, unjudged = 0; ;) {
+    const page = await getMessages(
       '/queues/{queue}/messages',
       { ...params, preview: PREVIEW_BYTES, after, limit: limit + 1 - messages.length },
       task,
     );
     messages.push(...page.messages);
-    if (messages.length > limit) return { messages: messages.slice(0, limit), next: messages[limit - 1].id };
-    if (!page.next) return { messages, next: null };
+    unjudged += page.unjudged ?? 0;
+    if (messages.length > limit) return { messages: messages.slice(0, limit), next: messages[limit - 1].id, unjudged };
+    if (!page.next) return { messages, next: null, unjudged };
     after = page.next;
     scanned += page.looked_at ?? 0;
     task.progress(searching(scanned, messages.length));

@@ -1,14 +1,14 @@
 // The table of dead letters, with its selection and bulk actions.
 import { useRef, useState } from 'react';
 import { get, optional } from '../api/client';
-import { PREVIEW_BYTES } from '../api/scans';
 import type { Message } from '../api/types';
 import { DiscardDialog } from '../dialogs/discard';
 import { RedriveDialog } from '../dialogs/redrive';
-import { number } from '../lib/format';
+import { count, number, plain } from '../lib/format';
+import { describeDecoded } from '../lib/payload';
 import { href, useQuery, withQuery } from '../state/route';
 import { useSession } from '../state/session';
-import { QueueLink, Time } from './basics';
+import { Notice, QueueLink, Time } from './basics';
 import { REASONS } from './causes';
 import type { Action } from './dialog';
 import { Table } from './table';
@@ -32,11 +32,26 @@ export async function usableQueues(messages: Message[]) {
 
 export const SEVERAL_QUEUES = 'The messages are in several queues. Add queue:NAME to the filter.';
 
-export const PayloadPreview = ({ message }: { message: Message }) =>
-  message.decoded || message.payload == null ? (
-    <small>{message.decoded?.format ?? (message.payload_null ? 'null' : 'binary')}</small>
-  ) : (
-    <code>{message.payload.slice(0, PREVIEW_BYTES)}</code>
+const PREVIEW_LENGTH = 200;
+
+export function PayloadPreview({ message }: { message: Message }) {
+  const { decoded, payload } = message;
+  if (decoded?.value !== undefined)
+    return (
+      <>
+        <small title={describeDecoded(decoded)}>{decoded.wrappers?.join(', ') || decoded.format}</small>{' '}
+        <code>{plain(decoded.value).slice(0, PREVIEW_LENGTH)}</code>
+      </>
+    );
+  if (payload != null && !decoded?.schema) return <code>{payload.slice(0, PREVIEW_LENGTH)}</code>;
+  return <small>{decoded?.format ?? (message.payload_gone ? 'removed' : message.payload_null ? 'null' : 'binary')}</small>;
+}
+
+export const UnjudgedNotice = ({ total = 0 }: { total?: number }) =>
+  total > 0 && (
+    <Notice tone="warn">
+      The filter could not be evaluated for {count(total, 'message')}, for example because a payload is masked or is not JSON.
+    </Notice>
   );
 
 /** Selected messages stay selected when newer ones push them off the page. Another filter or page starts a new selection. */

@@ -52,6 +52,12 @@ export function parseTree(text: string): JsonNode | undefined {
   return root.children[0];
 }
 
+/** True if the text can be the beginning of JSON, judged by its strings, numbers and literals. */
+export const isJsonPrefix = (text: string) =>
+  Array.from(text.matchAll(TOKEN))
+    .slice(0, -1)
+    .every(([token]) => '{}[],:'.includes(token) || !jsonError(token));
+
 export const member = (node: JsonNode | undefined, key: string) => node?.children?.find((child) => child.key === key);
 
 /** Puts each member on its own line. Returns other text unchanged. */

@@ -1,6 +1,6 @@
 // Makes a payload readable: text, JSON, MessagePack, gzip, deflate, or else a hex dump.
 import type { Message } from '../api/types';
-import { jsonError, member, type JsonNode } from './json';
+import { jsonError, member, unquote, type JsonNode } from './json';
 import { hex, msgpackToJson } from './msgpack';
 
 export interface Payload {
@@ -9,6 +9,7 @@ export interface Payload {
   size: number;
   /** True if `text` is the payload itself rather than a rendering of it. */
   isText: boolean;
+  isInflated?: boolean;
 }
 
 const INFLATED_BYTES_MAX = 1 << 20;
@@ -51,8 +52,28 @@ function decode(data: Uint8Array) {
   }
 }
 
-/** The server's reading of an Avro or Protobuf payload. */
+/** The server's reading of an encoded or wrapped payload. */
 export const decodedValue = (message?: JsonNode) => member(member(message, 'decoded'), 'value');
+
+export function decodedText(message?: JsonNode) {
+  const source = decodedValue(message)?.source;
+  return source && member(member(message, 'decoded'), 'format')?.source === '"text"' ? unquote(source) : source;
+}
+
+const FORMATS: Record<string, string> = { json: 'JSON', avro: 'Avro', protobuf: 'Protobuf', amqp: 'AMQP' };
+const WRAPPERS: Record<string, string> = {
+  base64: 'encoded as base64',
+  gzip: 'compressed with gzip',
+  zlib: 'compressed with zlib',
+  sns: 'in an SNS notification',
+  celery: 'in a Celery message',
+};
+
+/** Names the format of a decoded payload, then its wrappers from the inside out. */
+export function describeDecoded({ format, schema, wrappers = [] }: NonNullable<Message['decoded']>) {
+  const layers = wrappers.map((name) => WRAPPERS[name] ?? name).reverse();
+  return [format && (FORMATS[format] ?? format), schema && `schema ${schema}`, ...layers].filter(Boolean).join(', ');
+}
 
 export async function readPayload(message: Message): Promise<Payload> {
   if (message.payload_gone || message.payload_null)
@@ -65,6 +86,7 @@ export async function readPayload(message: Message): Promise<Payload> {
   if (decoded) return { ...decoded, size };
   const compression = data[0] === 0x1f ? 'gzip' : 'deflate';
   const inflated = await inflate(data, compression).then(decode, () => null);
-  if (inflated) return { text: inflated.text, format: `${inflated.format}, compressed with ${compression}`, size, isText: false };
+  if (inflated)
+    return { text: inflated.text, format: `${inflated.format}, compressed with ${compression}`, size, isText: false, isInflated: true };
   return { text: hexDump(data), format: 'binary', size, isText: false };
 }

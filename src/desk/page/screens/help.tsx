@@ -20,11 +20,14 @@ const SHORTCUTS = {
 
 const FILTERS = {
   '4711': 'A message ID, or text',
-  '"card declined"': 'Text in a payload, key or error',
+  '"card declined"': 'Text in a payload, key, error or stack trace',
   'queue:orders': 'One queue',
   'error:Timeout*': 'An error class, with a wildcard',
   'age:<2h': 'Died in the last two hours',
   'payload.user:7': 'A JSON field',
+  'payload.items.sku:A7': 'A field of any item in an array',
+  'payload.args.0:7': 'An argument of a Celery task; also kwargs.NAME',
+  'payload."a.b":7': 'A name with dots, spaces or *',
   'header.region:eu': 'A header',
   '(a OR b) -c': 'Alternatives and negation',
 };

@@ -1,10 +1,10 @@
 // The dead letters that match a filter.
 import { get } from '../api/client';
 import { exportLetters, findLetters } from '../api/scans';
-import { Card, Notice, PageHeader } from '../components/basics';
+import { Card, PageHeader } from '../components/basics';
 import { Actions, Download } from '../components/dialog';
 import { FilterBox, withFilterError } from '../components/forms';
-import { LetterTable, SEVERAL_QUEUES, usableQueues, useBulkActions, useSelection } from '../components/letters';
+import { LetterTable, SEVERAL_QUEUES, UnjudgedNotice, usableQueues, useBulkActions, useSelection } from '../components/letters';
 import { defineScreen, type Loaded } from '../components/screen';
 import { Pager } from '../components/table';
 import { term, toFilter } from '../lib/filter';
@@ -61,11 +61,7 @@ function View({ filter, page, error, total, queue }: Data) {
       />
       <Card>
         <FilterBox placeholder="Text, or error:Timeout* age:<2h payload.currency:EUR" error={error} />
-        {page && page.unjudged > 0 && (
-          <Notice>
-            The filter could not be evaluated for {count(page.unjudged, 'message')}, for example because a payload is masked or is not JSON.
-          </Notice>
-        )}
+        <UnjudgedNotice total={page?.unjudged} />
         {page && <LetterTable letters={page.letters} filter={filter} selection={selection} />}
         <Pager next={page?.next} />
       </Card>

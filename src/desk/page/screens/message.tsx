@@ -14,9 +14,9 @@ import { EditDialog } from '../dialogs/edit';
 import { CancelMessageDialog, DeliverNowDialog, ParkDialog, UnparkDialog } from '../dialogs/queue';
 import { RecallDialog } from '../dialogs/recall';
 import { RedriveDialog } from '../dialogs/redrive';
-import { bytes, capitalize } from '../lib/format';
+import { bytes } from '../lib/format';
 import { indent, member, parseTree, unquote } from '../lib/json';
-import { decodedValue, readPayload } from '../lib/payload';
+import { decodedText, describeDecoded, readPayload } from '../lib/payload';
 import { REFRESH_MS } from '../state/resource';
 import { href, useQuery, withQuery, type Route } from '../state/route';
 
@@ -25,7 +25,10 @@ const LARGE_PAYLOAD_BYTES = 256 * 1024;
 async function loadContent(id: string) {
   const text = await getText('/messages/{id}', { id });
   const message: Message = JSON.parse(text);
-  return { message, payload: await readPayload(message), tree: parseTree(text) };
+  const payload = await readPayload(message);
+  // The browser reads compressed content that the server does not, such as MessagePack.
+  if (message.decoded?.error && payload.isInflated) delete message.decoded;
+  return { message, payload, tree: parseTree(text) };
 }
 
 /** The IDs of the next newer and older dead letters that match the filter. */
@@ -56,6 +59,7 @@ async function load({ id, query }: Route) {
 
 type Data = Loaded<typeof load>;
 const headersText = (tree: Data['tree']) => indent(member(tree, 'headers')?.source ?? '{}');
+const formatOf = ({ decoded }: Message, payload: Data['payload']) => (decoded && describeDecoded(decoded)) || payload.format;
 
 function Summary({ message }: { message: Message }) {
   const { status, discarded } = message;
@@ -131,7 +135,7 @@ function actionsOf({ message, queue, payload, tree, parked, original, copy }: Da
       name: 'edit',
       label: 'Edit and send',
       shortcut: 'e',
-      disabled: (!payload.isText || message.decoded != null) && 'The payload is not text. Use nixie edit to replace it.',
+      disabled: (!payload.isText || message.decoded?.schema != null) && 'The payload is not text. Use nixie edit to replace it.',
       dialog: <EditDialog queue={queue} message={message} payload={payload.text} headers={headersText(tree)} />,
     },
     dead && {
@@ -174,7 +178,7 @@ function Comparison(data: Data) {
   const describeAttempt = (attempt?: Attempt) =>
     `worker: ${attempt?.worker ?? ''} ${attempt?.worker_version ?? ''}\nerror: ${attempt?.error_class ?? ''} ${attempt?.error ?? ''}\n${attempt?.detail ?? ''}`;
   const describe = ({ message, payload, tree }: Loaded<typeof loadContent>) =>
-    `${indent(decodedValue(tree)?.source ?? payload.text)}\nheaders: ${headersText(tree)}\nerror: ${message.error_class ?? ''} ${message.last_error ?? ''}`;
+    `${indent(decodedText(tree) ?? payload.text)}\nformat: ${formatOf(message, payload)}\nheaders: ${headersText(tree)}\nerror: ${message.error_class ?? ''} ${message.last_error ?? ''}`;
   const [before, after] = data.other
     ? [data, data.other].map(describe)
     : [a, b].map((n) => describeAttempt(failures.find(({ attempt }) => attempt === Number(n))));
@@ -202,8 +206,7 @@ function Comparison(data: Data) {
 
 function PayloadCard({ message, queue, payload, tree }: Data) {
   const { decoded } = message;
-  const value = decodedValue(tree)?.source;
-  const format = decoded?.format ? `${capitalize(decoded.format)}${decoded.schema ? `, schema ${decoded.schema}` : ''}` : payload.format;
+  const value = decodedText(tree);
   const download = urlOf('/queues/{queue}/messages/{id}/payload', { queue, id: message.id });
   return (
     <Card
@@ -211,7 +214,7 @@ function PayloadCard({ message, queue, payload, tree }: Data) {
       aside={
         <>
           <small>
-            {bytes(payload.size)}, {format}
+            {bytes(payload.size)}, {formatOf(message, payload)}
           </small>
           <CopyButton text={value ?? payload.text} />
           <a href={download} download={message.id}>

@@ -6,7 +6,7 @@ import { Card, Empty, PageHeader, Stat, Stats, Time } from '../components/basics
 import { History, loadHistory } from '../components/charts';
 import { Actions, RowAction, type Action } from '../components/dialog';
 import { FilterBox, withFilterError } from '../components/forms';
-import { PayloadPreview } from '../components/letters';
+import { PayloadPreview, UnjudgedNotice } from '../components/letters';
 import { DeadLetterRoute, PolicyCard, loadPolicy } from '../components/policy';
 import { QueueBadge, causesHref, isBreakerOpen } from '../components/queues';
 import { defineScreen, type Loaded } from '../components/screen';
@@ -129,6 +129,7 @@ function Messages({ queue, tab, page }: Data) {
   return (
     <Card title="Messages" aside={<Tabs parameter="show" current={tab} tabs={tabs} />}>
       <FilterBox placeholder="Text, or key:acme payload.order:4711" error={page.error} />
+      <UnjudgedNotice total={page.result?.unjudged} />
       {page.result && (
         <Table
           label="Messages"

@@ -1,105 +1,210 @@
-// Searches message IDs, queue names, dead letters and waiting messages in all queues.
+// Searches message IDs, queue names, and the messages of all queues in any state.
 import { get, optional, type Task } from '../api/client';
-import { findLetters, findMessages } from '../api/scans';
+import { findLetters, findMessages, getMessages } from '../api/scans';
 import type { ListedQueue, Message } from '../api/types';
-import { Card, Notice, PageHeader, QueueLink } from '../components/basics';
+import { Card, Notice, PageHeader, QueueLink, Time } from '../components/basics';
 import { withFilterError } from '../components/forms';
-import { LetterTable, PayloadPreview, homeQueue } from '../components/letters';
-import { MessageBadge } from '../components/message';
+import { PayloadPreview, UnjudgedNotice, homeQueue } from '../components/letters';
+import { MessageBadge, isDead } from '../components/message';
 import { QueueTable } from '../components/queues';
-import { defineScreen, type Loaded } from '../components/screen';
+import { defineScreen } from '../components/screen';
 import { Table } from '../components/table';
 import { isId, term, toFilter } from '../lib/filter';
+import { count, sum } from '../lib/format';
 import type { LoadTask } from '../state/resource';
-import { href, type Route } from '../state/route';
+import { href, withQuery, type Route } from '../state/route';
 
 const ROWS = 20;
-const QUEUE_PAGE = 200;
+const ROWS_MAX = 500;
+const QUEUE_PAGE = 1000;
+const PARALLEL_SEARCHES = 5;
 /** Up to this many requests run without a progress report. */
 const QUIET_SEARCHES = 10;
 
+interface Matches {
+  messages: Message[];
+  unjudged: number;
+  hasMore: boolean;
+}
+
 interface Data {
   q: string;
+  rows: number;
   byId?: Message | null;
   queues?: ListedQueue[];
-  dead?: Loaded<typeof findLetters>;
-  waiting?: Message[];
+  dead?: Matches;
+  waiting?: Matches;
+  finished?: Matches;
+  /** The number of queues that were searched. Set when the search is complete. */
+  searched?: number;
   error?: string;
 }
 
-async function findWaiting(q: string, task: Task) {
-  const found: Message[] = [];
-  for (let after = '', searches = 0; ;) {
-    const { queues } = await get('/queues', { sort: 'name', after, limit: QUEUE_PAGE, policy: 'no' }, task);
-    for (const { queue, counts, moved_letters } of queues) {
-      // Dead letters in a dead-letter queue count as pending there.
-      const live = { pending: counts.pending - moved_letters, processing: counts.processing, parked: counts.parked };
-      for (const [status] of Object.entries(live).filter(([, n]) => n > 0)) {
-        if (++searches > QUIET_SEARCHES) task.progress(`Searching ${queue}.`);
-        found.push(...(await findMessages({ queue, status, q }, ROWS - found.length, task)).messages);
-        if (found.length === ROWS) return found;
-      }
-      after = queue;
-    }
-    if (queues.length < QUEUE_PAGE) return found;
+async function listQueues(task: Task) {
+  const all: ListedQueue[] = [];
+  for (;;) {
+    const { queues } = await get('/queues', { sort: 'name', after: all.at(-1)?.queue, limit: QUEUE_PAGE, policy: 'no' }, task);
+    all.push(...queues);
+    if (queues.length < QUEUE_PAGE) return all;
   }
 }
 
-async function load({ query: { q = '' } }: Route, task: LoadTask<Data>): Promise<Data> {
-  if (!q) return { q };
-  const [byId, named] = await Promise.all([
-    isId(q) ? optional(get('/messages/{id}', { id: q })) : null,
-    withFilterError(get('/queues', { sort: 'name', name: q, limit: ROWS, policy: 'no' })),
-  ]);
-  const quick = { q, byId, queues: named.result?.queues };
-  task.partial(quick);
-  const { result: dead, error } = await withFilterError(findLetters({ q: toFilter(q) }, ROWS, task));
-  task.partial({ ...quick, dead, error });
-  // A filter on fields that only dead letters have is rejected here, which omits the section.
-  const { result: waiting } = error ? {} : await withFilterError(findWaiting(toFilter(q), task));
-  return { ...quick, dead, error, waiting };
+// Dead letters in a dead-letter queue count as pending there.
+const waitingCounts = ({ counts: { pending, processing, parked }, moved_letters }: ListedQueue) => ({
+  parked,
+  pending: pending - moved_letters,
+  processing,
+});
+const finishedCounts = ({ counts: { succeeded, not_returned = 0, discarded } }: ListedQueue) => ({
+  succeeded: succeeded + not_returned,
+  discarded,
+});
+
+/** Searches each queue in the states in which it has messages, until there are more than `rows` matches. */
+async function findIn(
+  queues: ListedQueue[],
+  countsOf: (queue: ListedQueue) => Record<string, number>,
+  q: string,
+  rows: number,
+  task: Task,
+) {
+  const places = queues.flatMap((queue) =>
+    Object.entries(countsOf(queue)).flatMap(([status, n]) => (n > 0 ? [{ queue: queue.queue, status, q }] : [])),
+  );
+  const found: Message[] = [];
+  let unjudged = 0;
+  async function search(place: (typeof places)[number]) {
+    const messages: Message[] = [];
+    for (let after: number | null = 0; after != null && messages.length <= rows;) {
+      const page = await findMessages({ ...place, after }, rows, task);
+      messages.push(...page.messages.filter((message) => !isDead(message)));
+      unjudged += page.unjudged;
+      after = page.next as number | null;
+    }
+    return messages;
+  }
+  for (let i = 0; i < places.length && found.length <= rows; i += PARALLEL_SEARCHES) {
+    if (i >= QUIET_SEARCHES) task.progress(`Searching ${places[i].queue}.`);
+    found.push(...(await Promise.all(places.slice(i, i + PARALLEL_SEARCHES).map(search))).flat());
+  }
+  return { messages: found.slice(0, rows), unjudged, hasMore: found.length > rows };
 }
 
-const MessageTable = ({ label, messages }: { label: string; messages: Message[] }) => (
-  <Card title={label} aside={messages.length === ROWS && <small>First {ROWS} matches</small>}>
-    <Table
-      label={label}
-      rows={messages}
-      rowKey={(m) => m.id}
-      empty="No messages found."
-      columns={[
-        { title: 'ID', cell: (m) => <a href={href('letter', m.id)}>{m.id}</a> },
-        { title: 'Queue', cell: (m) => <QueueLink name={homeQueue(m)} /> },
-        { title: 'State', cell: (m) => <MessageBadge message={m} /> },
-        { title: 'Payload', className: 'clip', cell: (m) => <PayloadPreview message={m} /> },
-      ]}
-    />
-  </Card>
+async function load({ query: { q = '', more } }: Route, task: LoadTask<Data>): Promise<Data> {
+  const rows = more ? ROWS_MAX : ROWS;
+  if (!q.trim()) return { q: '', rows };
+  const [byId, named] = await Promise.all([
+    isId(q) ? optional(getMessages('/messages/{id}', { id: q })) : null,
+    withFilterError(get('/queues', { sort: 'name', name: q, limit: ROWS, policy: 'no' })),
+  ]);
+  let data: Data = { q, rows, byId, queues: named.result?.queues };
+  const publish = (part: Partial<Data>) => task.partial((data = { ...data, ...part }));
+  publish({});
+  // The message whose ID is an order number is not that order, so it is kept out of the matches.
+  const filter = toFilter(q, false);
+  const { result: dead, error } = await withFilterError(findLetters({ q: filter }, rows, task));
+  if (!dead) return { ...data, error };
+  publish({ dead: { messages: dead.letters, unjudged: dead.unjudged, hasMore: dead.next != null } });
+  const queues = await listQueues(task);
+  // A filter on fields that only dead letters have is rejected here, which omits the other sections.
+  publish({ waiting: (await withFilterError(findIn(queues, waitingCounts, filter, rows, task))).result });
+  if (data.waiting)
+    publish({ finished: (await withFilterError(findIn(await listQueues(task), finishedCounts, filter, rows, task))).result });
+  return { ...data, searched: queues.length };
+}
+
+const MessageTable = ({ label, messages, filter, empty }: { label: string; messages: Message[]; filter?: string; empty?: string }) => (
+  <Table
+    label={label}
+    rows={messages}
+    rowKey={(m) => `${m.id} ${m.status}`}
+    empty={empty ?? 'No messages found.'}
+    columns={[
+      { title: 'ID', cell: (m) => <a href={href('letter', m.id, { q: filter })}>{m.id}</a> },
+      { title: 'Queue', cell: (m) => <QueueLink name={homeQueue(m)} /> },
+      { title: 'State', cell: (m) => <MessageBadge message={m} /> },
+      filter != null && {
+        title: 'Error',
+        className: 'clip wide',
+        cell: (m) => (
+          <>
+            <b>{m.error_class}</b> {m.last_error}
+          </>
+        ),
+      },
+      { title: 'Payload', className: 'clip wide', cell: (m) => <PayloadPreview message={m} /> },
+      { title: 'Since', cell: (m) => <Time at={isDead(m) ? m.died_at : m.updated_at} /> },
+    ]}
+  />
 );
 
-const View = ({ q, byId, queues = [], dead, waiting, error }: Data) => (
-  <>
-    <PageHeader title={q ? `Results for ${q}` : 'Search'}>
-      Enter a message ID, any text, or a <a href={href('help')}>filter</a>.
-    </PageHeader>
-    {error && (
-      <Notice tone="bad">
-        {error} <a href={href('search', '', { q: term('text', q) })}>Search for this text instead</a>
-      </Notice>
-    )}
-    {byId && <MessageTable label="Message with this ID" messages={[byId]} />}
-    {queues.length > 0 && (
-      <Card title="Queues">
-        <QueueTable queues={queues} />
+function Section({ label, matches, rows }: { label: string; matches?: Matches; rows: number }) {
+  const more = matches?.hasMore && (
+    <small>
+      First {rows} matches. {rows < ROWS_MAX ? <a href={withQuery({ more: 'yes' })}>Show more</a> : 'Narrow the search to see the others.'}
+    </small>
+  );
+  return (
+    matches && (
+      <Card title={label} aside={more}>
+        <MessageTable label={label} messages={matches.messages} />
       </Card>
-    )}
-    {dead && (
-      <Card title="Dead letters" aside={dead.letters.length > 0 && <a href={href('letters', '', { q })}>View all matches</a>}>
-        <LetterTable letters={dead.letters} filter={toFilter(q)} />
-      </Card>
-    )}
-    {waiting && <MessageTable label="Waiting and in progress" messages={waiting} />}
-  </>
-);
+    )
+  );
+}
+
+function Coverage({ q, dead, waiting, finished, searched }: Data) {
+  if (searched === undefined) return null;
+  const sections = [dead, waiting, finished].filter((section) => section != null);
+  const isEmpty = sections.every(({ messages }) => messages.length === 0);
+  return (
+    <>
+      {!finished && <Notice>The filter has a field that only dead letters have, so only they were searched.</Notice>}
+      {finished && isEmpty && (
+        <Notice>
+          No message matches <code>{toFilter(q, false)}</code>. Searched dead, waiting, in-progress, succeeded and discarded messages in{' '}
+          {count(searched, 'queue')}. It may still have succeeded: succeeded messages are kept only for their queue's retention, and can
+          lose their payload when the disk is full.
+        </Notice>
+      )}
+      <UnjudgedNotice total={sum(sections.map(({ unjudged }) => unjudged))} />
+    </>
+  );
+}
+
+function View(data: Data) {
+  const { q, rows, byId, queues = [], dead, waiting, finished, error } = data;
+  const filter = toFilter(q, false);
+  return (
+    <>
+      <PageHeader title={q ? `Results for ${q}` : 'Search'}>
+        Enter a message ID, any text, or a <a href={href('help')}>filter</a>.
+      </PageHeader>
+      {error && (
+        <Notice tone="bad">
+          {error} <a href={href('search', '', { q: term('text', q) })}>Search for this text instead</a>
+        </Notice>
+      )}
+      <Coverage {...data} />
+      {byId && (
+        <Card title="Message with this ID">
+          <MessageTable label="Message with this ID" messages={[byId]} />
+        </Card>
+      )}
+      {queues.length > 0 && (
+        <Card title="Queues">
+          <QueueTable queues={queues} />
+        </Card>
+      )}
+      {dead && (
+        <Card title="Dead letters" aside={dead.messages.length > 0 && <a href={href('letters', '', { q: filter })}>View all matches</a>}>
+          <MessageTable label="Dead letters" messages={dead.messages} filter={filter} empty="No dead letters found." />
+        </Card>
+      )}
+      <Section label="Waiting and in progress" matches={waiting} rows={rows} />
+      <Section label="Succeeded and discarded" matches={finished} rows={rows} />
+    </>
+  );
+}
 
 export const Search = defineScreen(load, View);
