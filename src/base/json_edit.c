@@ -7,6 +7,8 @@
  * E3 A change replaces one run of bytes. */
 #include "base/json_edit.h"
 
+#include "base/mem.h"
+
 #include <assert.h>
 #include <string.h>
 
@@ -210,18 +212,18 @@ struct place {
     const uint8_t *before, *start, *value, *end;
 };
 
+static struct place place_after(const uint8_t *before, bool has_name) {
+    struct place at = {.before = before, .start = skip_space(skip_space(before) + 1)};
+    at.value = has_name ? skip_space(skip_space(skip_string(at.start)) + 1) : at.start;
+    at.end = skip_value(at.value);
+    return at;
+}
+
 /* Item `index` of the container at p, which has that many and one more. */
 static struct place place_find(const uint8_t *p, size_t index) {
-    bool has_names = *p == '{';
     struct place at = {.end = p};
-    for (size_t i = 0; i <= index; i++) {
-        at.before = at.end;
-        at.start = skip_space(skip_space(at.before) + 1);
-        at.value = at.start;
-        if (has_names)
-            at.value = skip_space(skip_space(skip_string(at.start)) + 1);
-        at.end = skip_value(at.value);
-    }
+    for (size_t i = 0; i <= index; i++)
+        at = place_after(at.end, *p == '{');
     return at;
 }
 
@@ -381,4 +383,59 @@ enum err json_edit_remove(struct span text, struct span path, struct buf *out) {
     buf_add_span(out, bytes_between(text.p, cut.p));
     buf_add_span(out, bytes_between(cut.p + cut.n, text.p + text.n));
     return OK;
+}
+
+/* -- walking --------------------------------------------------------------------------------- */
+
+size_t json_find(const struct json *object, struct span name, size_t hint) {
+    size_t count = json_count(object);
+    for (size_t i = 0; i < count; i++)
+        if (span_equal(json_name_at(object, (hint + i) % count), name))
+            return (hint + i) % count;
+    return count;
+}
+
+bool json_is_identical(const struct json *a, const struct json *b) {
+    if (json_kind_of(a) != json_kind_of(b) || json_count(a) != json_count(b))
+        return false;
+    switch (json_kind_of(a)) {
+    case JSON_BOOL:
+        return json_bool(a) == json_bool(b);
+    case JSON_INTEGER:
+        return json_integer(a) == json_integer(b);
+    case JSON_REAL:
+        return span_equal(json_real_text(a), json_real_text(b));
+    case JSON_STRING:
+        return span_equal(json_string(a), json_string(b));
+    case JSON_NULL:
+    case JSON_ARRAY:
+    case JSON_OBJECT:
+        break;
+    }
+    for (size_t i = 0; i < json_count(a); i++)
+        if ((json_is(a, JSON_OBJECT) && !span_equal(json_name_at(a, i), json_name_at(b, i))) ||
+            !json_is_identical(json_item(a, i), json_item(b, i)))
+            return false;
+    return true;
+}
+
+struct span json_trim(struct span text) {
+    const uint8_t *end = text.p + text.n;
+    while (end[-1] <= ' ')
+        end--;
+    return bytes_between(skip_space(text.p + json_mark_bytes(text)), end);
+}
+
+struct json_slice *json_slices(const struct json *container, struct span text) {
+    size_t count = json_count(container);
+    struct json_slice *slices = mem_alloc((count + 1) * sizeof *slices);
+    struct place at = {.end = text.p};
+    for (size_t i = 0; i < count; i++) {
+        at = place_after(at.end, json_is(container, JSON_OBJECT));
+        slices[i] = (struct json_slice){.separator = bytes_between(at.before, at.start),
+                                        .name = bytes_between(at.start, at.value),
+                                        .value = bytes_between(at.value, at.end)};
+    }
+    slices[count].separator = bytes_between(at.end, text.p + text.n);
+    return slices;
 }

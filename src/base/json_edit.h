@@ -29,3 +29,24 @@ enum err json_edit_set(struct span text, struct span path, struct span value,
  * which is OK. On an error out is unchanged: ERR_INVALID when text is no JSON, the path is not
  * valid or leads to one of several members of one name, ERR_TOO_LARGE when the result does not fit out. */
 enum err json_edit_remove(struct span text, struct span path, struct buf *out) MUST_CHECK;
+
+/* -- for code that walks a tree and its text side by side ------------------------------------ */
+
+/* The index of a member with this name, searching from `hint` on and then from the start. If there is none,
+ * the object's count. `object` may be NULL. */
+size_t json_find(const struct json *object, struct span name, size_t hint);
+/* True if both have the same members in the same order, and their numbers are written alike. */
+bool json_is_identical(const struct json *a, const struct json *b);
+
+/* Consecutive parts of the text of an array or object. */
+struct json_slice {
+    struct span separator; /* the opening bracket or the comma, with the spaces around it */
+    struct span name;      /* up to the value; empty in an array */
+    struct span value;
+};
+
+/* A valid JSON text without the byte order mark and the spaces around its value. */
+struct span json_trim(struct span text);
+/* Cuts the trimmed text of `container` into one slice per item. A last slice has only a separator, which
+ * ends with the closing bracket. The caller frees the result. */
+struct json_slice *json_slices(const struct json *container, struct span text);

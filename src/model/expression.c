@@ -60,20 +60,22 @@ static void give(void *p, void *ctx) {
 }
 
 /* NULL, PCRE2's error and where it is, when the text is no expression. */
-static pcre2_code *compile(struct span text, int *ret_error, size_t *ret_at) {
+static pcre2_code *compile(struct span text, uint32_t options, int *ret_error, size_t *ret_at) {
     pcre2_general_context *memory = pcre2_general_context_create(take, give, NULL);
     pcre2_compile_context *context = pcre2_compile_context_create(memory);
-    pcre2_code *code = pcre2_compile(text.n > 0 ? text.p : (PCRE2_SPTR) "", text.n,
-                                     TEXT_OPTIONS | PCRE2_NEVER_BACKSLASH_C | PCRE2_AUTO_CALLOUT,
-                                     ret_error, ret_at, context);
+    pcre2_code *code =
+        pcre2_compile(text.n > 0 ? text.p : (PCRE2_SPTR) "", text.n,
+                      options | TEXT_OPTIONS | PCRE2_NEVER_BACKSLASH_C | PCRE2_AUTO_CALLOUT,
+                      ret_error, ret_at, context);
     pcre2_compile_context_free(context);
     pcre2_general_context_free(memory);
     return code;
 }
 
-struct expression *expression_new(struct span text, struct expression_error *ret_error) {
+static struct expression *new_with(struct span text, uint32_t options,
+                                   struct expression_error *ret_error) {
     int error;
-    pcre2_code *code = compile(text, &error, &ret_error->at);
+    pcre2_code *code = compile(text, options, &error, &ret_error->at);
     if (code == NULL) {
         char why[128];
         (void)pcre2_get_error_message(error, (PCRE2_UCHAR *)why,
@@ -87,6 +89,18 @@ struct expression *expression_new(struct span text, struct expression_error *ret
     if (text.n > 0)
         memcpy(e->text, text.p, text.n);
     return e;
+}
+
+struct expression *expression_new(struct span text, struct expression_error *ret_error) {
+    return new_with(text, 0, ret_error);
+}
+
+struct expression *expression_new_ecma(struct span text) {
+    struct expression_error ignored;
+    return new_with(text,
+                    PCRE2_ALT_BSUX | PCRE2_DOLLAR_ENDONLY | PCRE2_ALLOW_EMPTY_CLASS |
+                        PCRE2_MATCH_UNSET_BACKREF,
+                    &ignored);
 }
 
 void expression_free(struct expression *e) {
@@ -165,13 +179,21 @@ static int pay(pcre2_callout_block *b, void *ctx) {
     return m->left < 0 ? PCRE2_ERROR_CALLOUT : 0;
 }
 
-bool expression_matches(const struct expression *e, struct span text, struct expression_memory *m) {
-    struct meter meter = {.expression = span_of(e->text, e->n), .left = BUDGET};
+bool expression_search(const struct expression *e, struct span text, struct expression_memory *m,
+                       int64_t *budget) {
+    struct meter meter = {.expression = span_of(e->text, e->n), .left = *budget};
     (void)pcre2_pattern_info(e->code, PCRE2_INFO_CAPTURECOUNT, &meter.groups);
     if (m->data == NULL)
         memory_make(m);
     if (text.n == 0)
         text = span_str(""); /* PCRE2 takes no NULL */
     (void)pcre2_set_callout(m->context, pay, &meter);
-    return pcre2_match(e->code, text.p, text.n, 0, 0, m->data, m->context) >= 0;
+    int result = pcre2_match(e->code, text.p, text.n, 0, 0, m->data, m->context);
+    *budget = result >= 0 || result == PCRE2_ERROR_NOMATCH ? meter.left : -1;
+    return result >= 0;
+}
+
+bool expression_matches(const struct expression *e, struct span text, struct expression_memory *m) {
+    int64_t budget = BUDGET;
+    return expression_search(e, text, m, &budget);
 }

@@ -12,6 +12,8 @@ struct expression_error {
 struct expression;
 /* Keeps no part of `text`. NULL and *ret_error when it is ill-formed. */
 struct expression *expression_new(struct span text, struct expression_error *ret_error);
+/* The same in the dialect of ECMAScript, which JSON Schema uses. */
+struct expression *expression_new_ecma(struct span text);
 void expression_free(struct expression *e); /* NULL is fine */
 
 /* What matching needs besides the expression, for any number of them: all zero at first. */
@@ -23,3 +25,7 @@ void expression_memory_release(struct expression_memory *m);
 /* True when it is found anywhere in the text. One that would take more than some milliseconds
  * (counted, not timed) is not found. */
 bool expression_matches(const struct expression *e, struct span text, struct expression_memory *m);
+/* The same within the caller's budget, which it reduces; a million is worth about a millisecond. If the
+ * budget is negative afterwards, the search was abandoned. */
+bool expression_search(const struct expression *e, struct span text, struct expression_memory *m,
+                       int64_t *budget);

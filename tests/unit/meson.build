@@ -102,6 +102,7 @@ unit_tests = [
   'runs',
   'secrets',
   'salvage',
+  'schema_encode',
   'scope',
   'send_window',
   'sets',

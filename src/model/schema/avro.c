@@ -9,8 +9,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { DECIMAL_BYTES_MAX = 64 };
-
 struct decoder {
     struct span in;
     struct buf *out;
@@ -57,7 +55,7 @@ static unsigned divide_by_ten(uint8_t *number, size_t n) {
 
 /* `bytes` is a big-endian two's complement number. */
 static void write_decimal(struct buf *out, struct span bytes, size_t scale) {
-    uint8_t magnitude[DECIMAL_BYTES_MAX], digits[3 * DECIMAL_BYTES_MAX + AVRO_SCALE_MAX];
+    uint8_t magnitude[AVRO_DECIMAL_BYTES_MAX], digits[3 * AVRO_DECIMAL_BYTES_MAX + AVRO_SCALE_MAX];
     bool is_negative = bytes.n > 0 && bytes.p[0] >= 0x80;
     unsigned carry = is_negative;
     for (size_t i = bytes.n; i-- > 0; carry >>= 8) {
@@ -85,7 +83,7 @@ static bool decode_bytes(struct decoder *d, const struct avro_type *t) {
         return false;
     struct json_writer w;
     json_writer_init(&w, d->out);
-    if (t->is_decimal && bytes.n <= DECIMAL_BYTES_MAX)
+    if (t->is_decimal && bytes.n <= AVRO_DECIMAL_BYTES_MAX)
         write_decimal(d->out, bytes, t->scale);
     else
         json_put_base64(&w, bytes);
@@ -256,4 +254,15 @@ bool avro_to_json(const struct avro_schema *schema, struct span data, struct buf
         buf_add_span(out, d.field);
     }
     return false;
+}
+
+struct span avro_take(const struct avro_type *t, struct span *data) {
+    struct buf ignored;
+    buf_init(&ignored, SIZE_MAX);
+    struct decoder d = {.in = *data, .out = &ignored};
+    (void)decode(&d, t, 0);
+    buf_release(&ignored);
+    struct span value = span_of(data->p, data->n - d.in.n);
+    *data = d.in;
+    return value;
 }

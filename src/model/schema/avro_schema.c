@@ -7,7 +7,11 @@
 
 static const char *const kind_names[] = {"null",   "boolean", "int",    "long",   "float",
                                          "double", "bytes",   "string", "record", "enum",
-                                         "fixed",  "array",   "map"};
+                                         "fixed",  "array",   "map",    "union"};
+
+const char *avro_kind_name(enum avro_kind kind) {
+    return kind_names[kind];
+}
 
 static const struct avro_type *compile(struct avro_schema *s, const struct json *v,
                                        struct span space, unsigned depth);
@@ -73,6 +77,7 @@ static bool compile_members(struct avro_schema *s, struct avro_type *t, const st
         const struct json *item = json_at(list, i);
         struct avro_member *m = &t->members[i];
         m->name = name_of(is_record ? json_get(item, "name") : item);
+        m->default_value = json_get(item, "default");
         if (t->kind != AVRO_UNION && m->name.n == 0)
             return false;
         if (t->kind == AVRO_ENUM)
@@ -85,16 +90,18 @@ static bool compile_members(struct avro_schema *s, struct avro_type *t, const st
 }
 
 /* The specification requires readers to ignore an invalid logical type. */
-static void read_decimal(struct avro_type *t, const struct json *v) {
-    const struct json *scale = json_get(v, "scale");
+static void read_logical_type(struct avro_type *t, const struct json *v) {
+    const struct json *scale = json_get(v, "scale"), *precision = json_get(v, "precision");
+    struct span name = name_of(json_get(v, "logicalType"));
+    t->is_uuid = span_equal_str(name, "uuid");
+    t->precision = json_is(precision, JSON_INTEGER) ? json_integer(precision) : 0;
     t->scale = json_is(scale, JSON_INTEGER) ? (size_t)json_integer(scale) : 0;
-    t->is_decimal = span_equal_str(name_of(json_get(v, "logicalType")), "decimal") &&
-                    t->scale <= AVRO_SCALE_MAX;
+    t->is_decimal = span_equal_str(name, "decimal") && t->scale <= AVRO_SCALE_MAX;
 }
 
 static bool compile_attributes(struct avro_schema *s, struct avro_type *t, const struct json *v,
                                struct span space, unsigned depth) {
-    read_decimal(t, v);
+    read_logical_type(t, v);
     if (t->kind == AVRO_RECORD || t->kind == AVRO_ENUM) {
         const struct json *list = json_get(v, t->kind == AVRO_RECORD ? "fields" : "symbols");
         return define_name(s, t, v, space) && compile_members(s, t, list, t->space, depth);

@@ -20,16 +20,22 @@ enum avro_kind {
     AVRO_UNION,
 };
 
-#define AVRO_SCALE_MAX 150 /* a decimal with a larger scale is treated as bytes */
+const char *avro_kind_name(enum avro_kind kind);
+
+/* A decimal over either limit is treated as bytes. */
+#define AVRO_SCALE_MAX 150
+#define AVRO_DECIMAL_BYTES_MAX 64
 
 struct avro_member {
     struct span name;
     const struct avro_type *type;
+    const struct json *default_value; /* of a field, or NULL */
 };
 
 struct avro_type {
     enum avro_kind kind;
-    bool is_decimal;
+    bool is_decimal, is_uuid;
+    int64_t precision;           /* of a decimal; 0 if the schema has none */
     size_t scale;                /* of a decimal */
     uint64_t size;               /* of a fixed */
     struct span space, name;     /* of a named type */

@@ -54,7 +54,7 @@ struct payload_frame payload_frame_of(struct span payload, struct span envelope)
     struct payload_frame frame = {.data = payload};
     struct span header = {0}, list = metadata_unpack(envelope).headers;
     for (struct typed_header h; typed_header_next(&list, &h);)
-        if (span_equal_str(h.name, "__value_schema_id"))
+        if (span_equal_str(h.name, SCHEMA_ID_HEADER))
             header = h.value.bytes;
     if (!read_guid(header, &frame) && !take_id(&header, &frame))
         frame.has_indexes = take_id(&frame.data, &frame);
@@ -120,8 +120,7 @@ static bool normalize(struct payload_decoder *d, struct span json, const char *e
     return ok || fail(d, error);
 }
 
-static bool decode(struct payload_decoder *d, struct span schemas,
-                   const struct decoded_payload *p) {
+static bool decode(struct payload_decoder *d, struct span schemas, struct decoded_payload *p) {
     struct span data = p->frame.data;
     if (data.n > DECODE_PAYLOAD_BYTES_MAX)
         return fail(d, "the payload is too large to decode");
@@ -131,7 +130,7 @@ static bool decode(struct payload_decoder *d, struct span schemas,
         return ((!p->frame.has_indexes || skip_indexes(&data)) &&
                 protobuf_to_json(data, &d->text)) ||
                fail(d, "invalid Protobuf message");
-    const struct avro_schema *schema = compile(d, schemas);
+    const struct avro_schema *schema = p->avro = compile(d, schemas);
     if (schema == NULL)
         return fail(d, "the schema is invalid or too large");
     if (avro_to_json(schema, data, &d->text))
@@ -139,6 +138,7 @@ static bool decode(struct payload_decoder *d, struct span schemas,
     if (schema->root->kind != AVRO_BYTES)
         return false;
     struct json_writer w; /* Confluent's serializer writes such a value without its length */
+    p->is_bare_bytes = true;
     buf_clear(&d->text);
     json_writer_init(&w, &d->text);
     json_put_base64(&w, data);
@@ -150,5 +150,6 @@ void payload_decode(struct payload_decoder *d, struct span schemas, struct decod
     buf_init(&d->text, SIZE_MAX); /* the decoders have their own limits */
     p->is_error = !decode(d, schemas, p);
     p->text = buf_span(&d->text);
-    p->cost_bytes = schemas.n + d->text.cap;
+    p->schemas = schemas;
+    p->cost_bytes = (p->format == PAYLOAD_AVRO ? schemas.n : 0) + d->text.cap;
 }

@@ -25,7 +25,9 @@ struct payload_frame {
     bool has_indexes; /* Protobuf data begins with message indexes */
 };
 
-/* Reads the id from the header __value_schema_id in the envelope, or else from the payload's prefix. */
+#define SCHEMA_ID_HEADER "__value_schema_id"
+
+/* Reads the id from that header in the envelope, or else from the payload's prefix. */
 struct payload_frame payload_frame_of(struct span payload, struct span envelope);
 
 struct decoded_payload {
@@ -35,6 +37,10 @@ struct decoded_payload {
     struct span text;             /* JSON, or an error message without payload data */
     const struct layers *wrapped; /* the layers that the value was unwrapped from, or NULL */
     size_t cost_bytes;            /* a measure of the work, for callers that limit theirs */
+    /* For encoding an edited value: */
+    struct span schemas;
+    const struct avro_schema *avro;
+    bool is_bare_bytes; /* an Avro `bytes` value without its length */
 };
 
 #define DECODER_CACHED_SCHEMAS 8
@@ -48,6 +54,6 @@ struct payload_decoder {
 };
 
 void payload_decoder_release(struct payload_decoder *d);
-/* Sets `text`, which is valid until the next call, and `is_error`. Only Avro needs `schemas`: the
- * referenced schemas and then the root, separated by commas. */
+/* Sets the results, which are valid until the next call. `schemas` are the referenced schemas and then the
+ * root, separated by commas. For JSON, each referenced schema follows its name, and decoding needs none. */
 void payload_decode(struct payload_decoder *d, struct span schemas, struct decoded_payload *p);
