@@ -130,7 +130,7 @@ static void put_payload(struct json_writer *w, const struct message_view *m) {
     *m->payload_place = w->out->n;
 }
 
-static void put_decoded(struct json_writer *w, const struct decoded_payload *p) {
+void view_decoded(struct json_writer *w, const struct decoded_payload *p) {
     json_name(w, "decoded");
     json_begin(w, '{');
     view_text_or_null(w, "format", span_str(payload_format_name(p->format)));
@@ -264,7 +264,7 @@ static void put_rare(struct json_writer *w, const struct message_view *m, unsign
     if (m->provenance.n > 0)
         origin_view(m->provenance, (flags & VIEW_EXACT) != 0, w);
     if (m->decoded != NULL && (flags & (VIEW_NO_PAYLOAD | VIEW_EXACT)) == 0)
-        put_decoded(w, m->decoded);
+        view_decoded(w, m->decoded);
     uint8_t priority = is_moved_export(m, flags) ? m->source_priority : m->priority;
     int64_t ttl_ms = is_moved_export(m, flags) ? m->source_ttl_ms : m->ttl_ms;
     if (priority != 0)

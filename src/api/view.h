@@ -72,5 +72,7 @@ void view_flag(struct json_writer *w, const char *name, bool value);
 /* A payload as `payload`; as `payload_base64`, beside a null, one that is no UTF-8, and a large one
  * that is shorter so: never more than 6 * LIMIT_PAYLOAD_ESCAPED or 4/3 of its bytes. */
 void view_payload(struct json_writer *w, struct span payload);
+void view_decoded(struct json_writer *w,
+                  const struct decoded_payload *p); /* the member `decoded` */
 /* The same behind the name `payload`. */
 void view_payload_value(struct json_writer *w, struct span payload);

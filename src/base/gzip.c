@@ -21,3 +21,16 @@ enum err gzip_inflate(struct span in, size_t bytes_max, struct buf *out) {
     inflateEnd(&z);
     return out->n > bytes_max ? ERR_TOO_LARGE : result == Z_STREAM_END ? OK : ERR_INVALID;
 }
+
+enum err gzip_deflate(struct span in, bool is_gzip, struct buf *out) {
+    z_stream z = {.next_in = in.p, .avail_in = (uInt)in.n};
+    if (deflateInit2(&z, Z_DEFAULT_COMPRESSION, Z_DEFLATED, MAX_WBITS + (is_gzip ? 16 : 0),
+                     MAX_MEM_LEVEL, Z_DEFAULT_STRATEGY) != Z_OK)
+        return ERR_MEMORY_FULL;
+    z.avail_out = (uInt)deflateBound(&z, in.n);
+    z.next_out = buf_reserve(out, z.avail_out);
+    int result = deflate(&z, Z_FINISH);
+    out->n += z.total_out;
+    deflateEnd(&z);
+    return result == Z_STREAM_END ? OK : ERR_TOO_LARGE;
+}

@@ -19,8 +19,6 @@ struct engine *engine_new(uint64_t seed) {
     buf_init(&e->title, SIZE_MAX);
     buf_init(&e->heads, SIZE_MAX);
     buf_init(&e->keys, SIZE_MAX);
-    buf_init(&e->texts[0], SIZE_MAX);
-    buf_init(&e->texts[1], SIZE_MAX);
     buf_init(&e->result, SIZE_MAX);
     buf_init(&e->envelope, SIZE_MAX);
     buf_init(&e->onward, SIZE_MAX);
@@ -47,8 +45,6 @@ void engine_free(struct engine *e) {
     buf_release(&e->title);
     buf_release(&e->heads);
     buf_release(&e->keys);
-    buf_release(&e->texts[0]);
-    buf_release(&e->texts[1]);
     buf_release(&e->result);
     buf_release(&e->envelope);
     buf_release(&e->onward);

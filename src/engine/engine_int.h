@@ -21,7 +21,6 @@ struct engine {
     struct buf title;             /* of a new cause group */
     struct buf heads;             /* of a walk over letters */
     struct buf keys;              /* of a message whose key matters (park.c) */
-    struct buf texts[2];          /* of a patched copy: headers, payload */
     struct buf result;            /* of an audit entry */
     struct buf envelope;          /* of what is published */
     struct buf onward;            /* of what is dead-lettered */

@@ -1,12 +1,15 @@
-/* Patches: an array of changes, each to one header or to one value of a JSON payload. */
+/* Patches: an array of changes, each to the headers or payload values that a path selects. */
 #include "model/triage.h"
 
 #include "base/json_edit.h"
 #include "base/limits.h"
+#include "model/content/path_edit.h"
+#include "model/content/rewrap.h"
 #include "model/fields.h"
 
 #include <assert.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum {
@@ -35,14 +38,15 @@ static void check_path(const struct fields *f) {
     struct span path = field_string(f, "path", SIZE_MAX);
     if (path.p == NULL)
         return;
-    bool is_good;
-    if (cut_start(&path, "header."))
-        is_good = path.n > 0 && memchr(path.p, '\0', path.n) == NULL;
-    else
-        is_good = cut_start(&path, "payload.") && json_path_is_valid(path);
-    if (!is_good)
-        field_error_add(f->errors, f->prefix, "path", "out_of_range",
-                        "must be header.NAME or payload.PATH");
+    const char *error = NULL;
+    struct path *p = path_parse(path, &error);
+    if (p == NULL || p->count == 0)
+        error = "must be header.NAME or payload.PATH";
+    else if (p->root == PATH_PAYLOAD) /* a new header can have any name */
+        error = p->warning;
+    if (error != NULL)
+        field_error_add(f->errors, f->prefix, "path", "out_of_range", "%s", error);
+    free(p);
 }
 
 static void check_change(const struct json *v, const char *prefix, struct field_errors *errors) {
@@ -93,62 +97,112 @@ static void swap(struct buf *a, struct buf *b) {
     *b = kept;
 }
 
-/* One change to a JSON text: path as base/json_edit.h has it; no value: it is removed. */
-static enum err text_change(struct buf *text, struct span path, struct span value) {
-    struct buf changed;
-    buf_init(&changed, text->max);
-    enum err e = value.n > 0 ? json_edit_set(buf_span(text), path, value, &changed)
-                             : json_edit_remove(buf_span(text), path, &changed);
-    if (e == OK)
-        swap(text, &changed);
-    buf_release(&changed);
+struct change {
+    struct span text; /* of the path, without its root */
+    const struct path *path;
+    struct span value; /* JSON; empty for a removal */
+    const char **error;
+};
+
+static bool has_quotes(const struct path *p) {
+    for (size_t i = 0; i < p->count; i++)
+        if (p->steps[i].is_quoted)
+            return true;
+    return false;
+}
+
+/* Dots are common in the names of headers, so the whole path is one name unless it is clearly a selection. */
+static enum err change_headers(const struct change *c, struct span headers, struct buf *out) {
+    const struct path *p = c->path;
+    if (headers.n == 0)
+        headers = span_str("{}");
+    struct json *root = json_parse_container(headers);
+    const struct span name = p->count == 1 ? p->steps[0].name : c->text;
+    const bool is_selection =
+        (c->value.n == 0 || path_has_wildcard(p) || has_quotes(p)) && json_is(root, JSON_OBJECT) &&
+        json_find(root, name, 0) == json_count(root) && path_reach(p, root) == p->count;
+    struct buf quoted = {.max = SIZE_MAX};
+    struct json_writer w;
+    json_writer_init(&w, &quoted);
+    json_put_string(&w, name);
+    *c->error = "several headers have that name";
+    enum err e = is_selection     ? path_edit(p, root, headers, c->value, out, c->error)
+                 : c->value.n > 0 ? json_edit_set(headers, buf_span(&quoted), c->value, out)
+                                  : json_edit_remove(headers, buf_span(&quoted), out);
+    if (span_equal_str(buf_span(out), "{}"))
+        buf_clear(out);
+    buf_release(&quoted);
+    json_free(root);
     return e;
 }
 
-/* True when a header's name is written as one of a payload's may be: as a JSON string. */
-static bool is_quoted(struct span name) {
-    struct json_error error;
-    struct json *v = name.p[0] == '"' ? json_parse(name, &error) : NULL;
-    json_free(v);
-    return v != NULL && json_path_is_valid(name);
+/* The outermost layer in which the path exists; otherwise the innermost of those with most of it. */
+static const struct layer *choose_layer(const struct layers *content, const struct path *p) {
+    const struct layer *best = NULL;
+    size_t best_reach = 0;
+    for (size_t i = 0; i < content->count && best_reach < p->count; i++) {
+        const struct layer *l = &content->layers[i];
+        const size_t reach = content->count > 1 ? path_reach(p, l->root) : 0;
+        if (l->root != NULL && reach >= best_reach) {
+            best = l;
+            best_reach = reach;
+        }
+    }
+    return best;
 }
 
-static enum err header_change(struct buf *headers, struct span name, struct span value) {
-    if (headers->n == 0)
-        buf_add_str(headers, "{}");
-    /* Quoted, so that a dot in it is part of the name. */
-    struct buf path;
-    buf_init(&path, 6 * name.n + 2);
-    struct json_writer w;
-    json_writer_init(&w, &path);
-    if (is_quoted(name))
-        buf_add_span(&path, name);
-    else
-        json_put_string(&w, name);
-    enum err e = text_change(headers, buf_span(&path), value);
-    buf_release(&path);
-    if (span_equal_str(buf_span(headers), "{}"))
-        buf_clear(headers);
+static enum err change_payload(const struct change *c, struct span payload, struct buf *out) {
+    if (payload.n > LIMIT_PAYLOAD_ESCAPED)
+        return ERR_TOO_LARGE; /* it would have to be read as JSON */
+    struct layers content;
+    content_open(&content, payload);
+    const struct layer *l = choose_layer(&content, c->path);
+    struct buf text = {.max = LIMIT_PAYLOAD_ESCAPED + VALUE_FACTOR * LIMIT_PATCH};
+    enum err e = ERR_INVALID;
+    *c->error = content.error != NULL ? content.error : "the payload is not JSON";
+    /* The path may be meant for a layer that could not be opened. */
+    if (l != NULL && (content.error == NULL || path_reach(c->path, l->root) > 0))
+        e = path_edit(c->path, l->root, l->text, c->value, &text, c->error);
+    if (e == OK) {
+        *c->error = "the payload cannot be wrapped again";
+        e = content_rewrap(&content, (size_t)(l - content.layers), buf_span(&text), out);
+    }
+    buf_release(&text);
+    content_release(&content);
     return e;
 }
 
 static enum err apply_change(const struct json *change, struct buf *value, struct buf *headers,
-                             struct buf *payload) {
+                             struct buf *payload, const char **ret_error) {
     buf_clear(value);
     if (span_equal_str(json_string(json_get(change, "op")), "set"))
         json_dump_exact(json_get(change, "value"), value);
-    struct span path = json_string(json_get(change, "path"));
-    if (cut_start(&path, "header."))
-        return header_change(headers, path, buf_span(value));
-    bool is_payload = cut_start(&path, "payload.");
-    assert(is_payload);
-    if (payload->n > LIMIT_PAYLOAD_ESCAPED)
-        return ERR_TOO_LARGE; /* it would have to be read as JSON */
-    return text_change(payload, path, buf_span(value));
+    struct span text = json_string(json_get(change, "path"));
+    struct path *p = path_parse(text, ret_error);
+    assert(p != NULL); /* it was checked */
+    const bool is_header = cut_start(&text, "header.");
+    const struct change c = {text, p, buf_span(value), ret_error};
+    struct buf *target = is_header ? headers : payload, changed = {.max = target->max};
+    enum err e = (is_header ? change_headers : change_payload)(&c, buf_span(target), &changed);
+    swap(target, &changed);
+    buf_release(&changed);
+    free(p);
+    return e;
+}
+
+bool patch_changes_payload(struct span patch) {
+    struct json *changes = json_parse_container(patch);
+    bool is_found = false;
+    for (size_t i = 0; i < json_count(changes) && !is_found; i++) {
+        struct span path = json_string(json_get(json_at(changes, i), "path"));
+        is_found = cut_start(&path, "payload.");
+    }
+    json_free(changes);
+    return is_found;
 }
 
 enum err patch_apply(struct span patch, struct span headers, struct span payload,
-                     struct buf *ret_headers, struct buf *ret_payload) {
+                     struct buf *ret_headers, struct buf *ret_payload, const char **ret_error) {
     if (headers.n > ret_headers->max || payload.n > ret_payload->max)
         return ERR_TOO_LARGE;
     struct json_error error;
@@ -163,7 +217,7 @@ enum err patch_apply(struct span patch, struct span headers, struct span payload
     buf_add_span(&new_payload, payload);
     enum err e = OK;
     for (size_t i = 0; i < json_count(changes) && e == OK; i++)
-        e = apply_change(json_at(changes, i), &value, &new_headers, &new_payload);
+        e = apply_change(json_at(changes, i), &value, &new_headers, &new_payload, ret_error);
     if (e == OK) {
         swap(ret_headers, &new_headers);
         swap(ret_payload, &new_payload);

@@ -84,10 +84,13 @@ bool job_counts_hold(const struct job_counts *c);
 
 /* Adds errors about `patch` (any JSON value) under `field`. */
 void patch_check(const struct json *patch, const char *field, struct field_errors *errors);
-/* Applies a checked patch (as JSON text) to headers and payload; the results replace the two
- * buffers. ERR_INVALID: the payload is no JSON, or a path leads nowhere. */
+bool patch_changes_payload(struct span patch);
+/* Applies a checked patch (as JSON text) to headers and payload, through its wrappers; the results replace
+ * the two buffers. ERR_TOO_LARGE, or ERR_INVALID with *ret_error. Schemas and masks are left to
+ * model/content/edit.h. */
 enum err patch_apply(struct span patch, struct span headers, struct span payload,
-                     struct buf *ret_headers, struct buf *ret_payload) MUST_CHECK;
+                     struct buf *ret_headers, struct buf *ret_payload,
+                     const char **ret_error) MUST_CHECK;
 
 /* -- the audit ------------------------------------------------------------------------------- */
 

@@ -23,6 +23,7 @@ struct fetch {
     long status;                      /* of the reply; 0 if there was none */
     uint64_t visited[REFERENCES_MAX]; /* hashes of the references' paths */
     size_t visited_count;
+    bool has_names; /* a JSON Schema refers to others by the name of the reference */
 };
 
 bool registry_check(struct source_context *context) {
@@ -66,13 +67,15 @@ static struct json *get(struct fetch *f, const char *path) {
     return NULL;
 }
 
-static bool add_schema(struct fetch *f, const struct json *reply, struct buf *out);
+static bool add_schema(struct fetch *f, const struct json *reply, const struct json *name,
+                       struct buf *out);
 
 static bool add_reference(struct fetch *f, const struct json *reference, struct buf *out) {
     const struct json *subject = json_get(reference, "subject"),
-                      *version = json_get(reference, "version");
-    if (!json_is(subject, JSON_STRING) || json_string(subject).n == 0 ||
-        !json_is(version, JSON_INTEGER))
+                      *version = json_get(reference, "version"),
+                      *name = json_get(reference, "name");
+    if ((f->has_names && !json_is(name, JSON_STRING)) || !json_is(subject, JSON_STRING) ||
+        json_string(subject).n == 0 || !json_is(version, JSON_INTEGER))
         return source_fail(f->context, "the schema registry returned an invalid reference");
     char path[PATH_SIZE];
     char *escaped = curl_easy_escape(f->curl, (const char *)json_string(subject).p,
@@ -80,7 +83,7 @@ static bool add_reference(struct fetch *f, const struct json *reference, struct 
     snprintf(path, sizeof path, "subjects/%.900s/versions/%" PRId64 "?deleted=true",
              escaped ? escaped : "", json_integer(version));
     curl_free(escaped);
-    uint64_t hash = hash64(span_str(path), 0);
+    uint64_t hash = hash64(span_str(path), f->has_names ? hash64(json_string(name), 0) : 0);
     for (size_t i = 0; i < f->visited_count; i++)
         if (f->visited[i] == hash)
             return true;
@@ -88,18 +91,23 @@ static bool add_reference(struct fetch *f, const struct json *reference, struct 
         return source_fail(f->context, "the schema has more than %d references", REFERENCES_MAX);
     f->visited[f->visited_count++] = hash;
     struct json *reply = get(f, path);
-    bool ok = reply != NULL && add_schema(f, reply, out);
+    bool ok = reply != NULL && add_schema(f, reply, f->has_names ? name : NULL, out);
     buf_add_byte(out, ',');
     json_free(reply);
     return ok;
 }
 
-/* Appends the schemas that a reply refers to, and then its own. */
-static bool add_schema(struct fetch *f, const struct json *reply, struct buf *out) {
+/* Appends the schemas that a reply refers to, and then its own after its name, if any. */
+static bool add_schema(struct fetch *f, const struct json *reply, const struct json *name,
+                       struct buf *out) {
     const struct json *references = json_get(reply, "references");
     for (size_t i = 0; json_is(references, JSON_ARRAY) && i < json_count(references); i++)
         if (!add_reference(f, json_at(references, i), out))
             return false;
+    if (name != NULL) {
+        json_dump(name, out);
+        buf_add_byte(out, ',');
+    }
     buf_add_span(out, json_string(json_get(reply, "schema")));
     return out->n < SCHEMA_BYTES_MAX || source_fail(f->context, "the schema is too large");
 }
@@ -130,8 +138,9 @@ static bool fetch_root(struct fetch *f, const char *id, struct buf *out) {
     enum payload_format format =
         json_is(type, JSON_STRING) ? payload_format_parse(json_string(type)) : PAYLOAD_AVRO;
     buf_add_byte(out, (uint8_t)format);
-    bool ok = format == PAYLOAD_AVRO
-                  ? add_schema(f, reply, out)
+    f->has_names = format == PAYLOAD_JSON;
+    bool ok = format == PAYLOAD_AVRO || format == PAYLOAD_JSON
+                  ? add_schema(f, reply, NULL, out)
                   : format != PAYLOAD_UNKNOWN ||
                         source_fail(f->context, "the schema type is not supported");
     json_free(reply);

@@ -31,6 +31,9 @@ static void record_result(struct schema_fetcher *f) {
         engine_schema_store(s->service->engine, now, f->runner->name, f->id, buf_span(&f->schema));
     } else {
         char error[SOURCE_TEXT_MAX];
+        if (f->schema.n > 0 && f->schema.p[0] == PAYLOAD_JSON) /* only edits need its text */
+            engine_schema_store(s->service->engine, now, f->runner->name, f->id,
+                                span_of(f->schema.p, 1));
         source_text_copy(s->context.error, error);
         engine_schema_fail(s->service->engine, now, f->runner->name, f->id, error);
         if (s->errors++ == 0)

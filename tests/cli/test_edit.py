@@ -1,4 +1,5 @@
 """nixie edit: in an editor and without one, what is shown, what is sent."""
+import base64
 import json
 import pathlib
 import re
@@ -66,6 +67,20 @@ def test_in_an_editor(cli, editor):
     assert editor.files() == []
     entry = next(e for e in get(cli, "/audit?order=newest")["entries"] if e["action"] == "edit")
     assert entry["reason"] == "typo"
+
+
+@pytest.mark.parametrize("mask", [None, ["payload.card"]])
+def test_a_wrapped_payload_is_edited_decoded(cli, editor, mask):
+    def wrapped(to):
+        return base64.b64encode(b'{"to": "%s",  "name": "Jos\\u00e9", "card": 4111}' % to)
+
+    a, b = bury(cli, 2, payload=wrapped(b"ann").decode())
+    cli.ok("queues", cli.queue, "--set", f"mask={json.dumps(mask)}")
+    code, text = Terminal(cli, "edit", cli.queue, a, "--yes", env=editor("""sed -i 's/^  "to": "ann"/"to": "bob"/' "$1" """)).end()
+    assert code == 0, text
+    done = cli.run("edit", cli.queue, b, "--set", "payload.to=bob", "--yes")
+    assert '-   "to": "ann",\n+   "to": "bob",' in done.stderr and ("4111" in done.stderr) == (mask is None)
+    assert [cli.ok("claim", cli.queue)[0]["payload"].encode() for _ in range(2)] == [wrapped(b"bob")] * 2
 
 
 def test_visual_comes_first_and_may_have_arguments(cli, editor):

@@ -22,7 +22,8 @@ static void try_patch(struct span patch, struct span headers, struct span payloa
     struct buf new_headers, new_payload;
     buf_init(&new_headers, LIMIT_HEADERS_OF_AMQP);
     buf_init(&new_payload, LIMIT_PAYLOAD);
-    enum err e = patch_apply(patch, headers, payload, &new_headers, &new_payload);
+    const char *error;
+    enum err e = patch_apply(patch, headers, payload, &new_headers, &new_payload, &error);
     assert(e == OK || e == ERR_INVALID || e == ERR_TOO_LARGE);
     if (e == OK) {
         assert(new_headers.n == 0 || is_json(buf_span(&new_headers)));

@@ -73,11 +73,12 @@ static void the_number_of_changes(void) {
 /* -- applying -------------------------------------------------------------------------------- */
 
 static struct buf headers, payload;
+static const char *reason;
 
 static enum err apply(const char *patch, const char *old_headers, const char *old_payload) {
     CHECK_EQ(check(patch), 0);
     return patch_apply(span_str(patch), span_str(old_headers), span_str(old_payload), &headers,
-                       &payload);
+                       &payload, &reason);
 }
 
 static bool gives(const char *new_headers, const char *new_payload) {
@@ -144,7 +145,8 @@ static void numbers_as_they_were_written(void) {
                  "[{\"op\": \"set\", \"path\": \"payload.n\", \"value\": [%s]}]", numbers[i]);
         snprintf(old, sizeof old, "{\"other\": %s, \"n\": 0}", numbers[i]);
         snprintf(new, sizeof new, "{\"other\": %s, \"n\": [%s]}", numbers[i], numbers[i]);
-        CHECK_EQ(patch_apply(span_str(patch), span_of(NULL, 0), span_str(old), &headers, &payload),
+        CHECK_EQ(patch_apply(span_str(patch), span_of(NULL, 0), span_str(old), &headers, &payload,
+                             &reason),
                  OK);
         CHECK(gives("", new));
     }
@@ -169,6 +171,49 @@ static void changes_in_order(void) {
     CHECK(gives("", "{\"n\":9e14}"));
 }
 
+/* An empty value removes. Single quotes stand for double ones; NULL expects a refusal. */
+static void paths_select_as_in_filters(void) {
+    static const char *const cases[][4] = {
+        {"i.s", "0", "{'i': [{'s': 1}, {}, {'s' : 2}]}", "{'i': [{'s': 0}, {}, {'s' : 0}]}"},
+        {"i.*.s", "0", " {'i': [{'s': 1}, {'s': 2}]} ", " {'i': [{'s': 0}, {'s': 0}]} "},
+        {"i.n", "0", "{'i': [{'s': 1}, 7, {}]}", "{'i': [{'s': 1,'n':0}, 7, {'n':0}]}"},
+        {"i.*.n.m", "0", "{'i': [{}]}", "{'i': [{'n':{'m':0}}]}"},
+        {"i.s", "", "{'i': [{ 's': 1, 't': 2 }, {'s': 2}]}", "{'i': [{ 't': 2 }, {}]}"},
+        {"**.s", "", "{'s': 1, 'a': [{'t': 1, 's': 2}]}", "{'a': [{'t': 1}]}"},
+        {"c_*", "0", "{'c_a': 1, 'd': 2, 'c_b': 3}", "{'c_a': 0, 'd': 2, 'c_b': 0}"},
+        {"*", "0", "{'*': 1, 'a': 2}", "{'*': 0, 'a': 2}"},
+        {"kwargs.a", "0", "[[{'a': 1}], {'a': 1}, {}]", "[[{'a': 1}], {'a': 0}, {}]"},
+        {"kwargs.n", "0", "[[], {}, {}]", "[[], {'n':0}, {}]"},
+        {"args.1", "0", "[[1], {}, {}]", "[[1,0], {}, {}]"},
+        {"d.a", "0", "{'d': '{\\'a\\': 1}'}", "{'d': '{\\'a\\': 0}'}"},
+        {"a.b", "0", "{'a.b': 1}", "{'a.b': 1,'a':{'b':0}}"},
+        {"a.b", "", "{'a.b': 1, 'c': 2}", "{'c': 2}"},
+        {"n", "0", "[[], {}, {}]", NULL},
+        {"i.*.s", "0", "{}", NULL},
+        {"i.5", "0", "{'i': [{}]}", NULL},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        char patch[100], texts[2][100];
+        const bool is_set = cases[i][1][0] != '\0';
+        snprintf(patch, sizeof patch, "[{\"op\": \"%s\", \"path\": \"payload.%s\"%s%s}]",
+                 is_set ? "set" : "remove", cases[i][0], is_set ? ", \"value\": " : "",
+                 cases[i][1]);
+        for (size_t t = 0; t < 2; t++) {
+            snprintf(texts[t], sizeof texts[t], "%s", cases[i][2 + t] ? cases[i][2 + t] : "");
+            for (char *p = texts[t]; (p = strchr(p, '\'')) != NULL;)
+                *p = '"';
+        }
+        CHECK_EQ(apply(patch, "", texts[0]), cases[i][3] != NULL ? OK : ERR_INVALID);
+        CHECK(cases[i][3] == NULL || gives("", texts[1]));
+    }
+    CHECK_EQ(apply("[{\"op\": \"remove\", \"path\": \"header.x-*\"},"
+                   "{\"op\": \"set\", \"path\": \"header.\\\"a\\\".b\", \"value\": 1}]",
+                   "{\"x-a\":1,\"a\":{\"b\":0},\"x-b\":2}", ""),
+             OK);
+    CHECK(gives("{\"a\":{\"b\":1}}", ""));
+    CHECK_EQ(check("[{\"op\": \"remove\", \"path\": \"payload.items[0].sku\"}]"), 1);
+}
+
 static void what_does_not_fit(void) {
     struct buf small_headers, small_payload;
     buf_init(&small_headers, 16);
@@ -185,7 +230,7 @@ static void what_does_not_fit(void) {
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
         CHECK_EQ(patch_apply(span_str(cases[i].patch), span_str(cases[i].headers),
-                             span_str(cases[i].payload), &small_headers, &small_payload),
+                             span_str(cases[i].payload), &small_headers, &small_payload, &reason),
                  cases[i].e);
     buf_release(&small_headers);
     buf_release(&small_payload);
@@ -203,6 +248,7 @@ int main(void) {
     RUN(numbers_as_they_were_written);
     RUN(quoted_names_of_headers);
     RUN(changes_in_order);
+    RUN(paths_select_as_in_filters);
     RUN(what_does_not_fit);
     buf_release(&headers);
     buf_release(&payload);

@@ -9,6 +9,8 @@
 
 #include "base/mem.h"
 #include "engine/masking.h"
+#include "engine/sources/schemas.h"
+#include "model/content/edit.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -29,9 +31,10 @@ struct planning {
     struct buf duplicates_filter;
 };
 
-static void put_parts(const struct planning *p, const char *name, struct message_view m,
-                      struct json_writer *w) {
-    engine_mask(p->work.api->service->engine, &m);
+static void put_side(struct engine *e, const char *name, struct message_view m,
+                     struct json_writer *w) {
+    engine_mask(e, &m);
+    engine_unwrap(e, &m);
     json_name(w, name);
     json_begin(w, '{');
     json_name(w, "headers");
@@ -40,30 +43,34 @@ static void put_parts(const struct planning *p, const char *name, struct message
     else
         json_put_null(w);
     view_payload(w, m.payload);
+    if (m.decoded != NULL)
+        view_decoded(w, m.decoded);
     json_end(w, '}');
 }
 
-/* A letter before and after the patch. */
+void view_before_and_after(struct engine *e, const struct message_view *letter,
+                           const struct edited_content *content, struct json_writer *w) {
+    struct message_view before = *letter;
+    engine_decode(e, &before);
+    put_side(e, "before", before, w);
+    if (content != NULL)
+        put_side(e, "after", engine_edited_view(e, letter, content), w);
+}
+
 static void put_preview(const struct planning *p, const struct message_view *m,
                         struct json_writer *w) {
-    struct buf headers, payload;
-    patched_init(&headers, &payload, m, p->work.api->service->limits.payload_bytes_most);
-    const struct span patch = p->body.job.patch;
-    enum err e = patch_apply(patch, m->headers, m->payload, &headers, &payload);
+    const struct service *s = p->work.api->service;
+    const struct content_edit edit = {.patch = p->body.job.patch};
+    struct edited_content content;
+    edited_content_init(&content, m, s->limits.payload_bytes_most);
+    enum err e = engine_edit_content(s->engine, m, &edit, &content);
     json_begin(w, '{');
     view_number(w, "id", m->id);
-    put_parts(p, "before", *m, w);
-    struct message_view after = *m;
-    after.headers = buf_span(&headers);
-    after.payload = buf_span(&payload);
-    after.envelope = (struct span){0};
-    if (e == OK)
-        put_parts(p, "after", after, w);
-    else
-        view_str(w, "error", patch_trouble(e, m->payload));
+    view_before_and_after(s->engine, m, e == OK ? &content : NULL, w);
+    if (e != OK)
+        view_str(w, "error", content.error);
     json_end(w, '}');
-    buf_release(&payload);
-    buf_release(&headers);
+    edited_content_release(&content);
 }
 
 /* Those that went while the rest was looked at are left out. */

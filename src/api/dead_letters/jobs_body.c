@@ -410,20 +410,27 @@ void edit_body_release(struct edit_body *b) {
 }
 
 static void read_payload(struct edit_body *b, const struct fields *f) {
-    b->edit.has_payload = json_get(f->object, "payload") != NULL;
-    if (json_get(f->object, "payload_base64") == NULL) {
-        b->edit.payload = field_string(f, "payload", SIZE_MAX);
-        return;
+    static const char *const names[] = {"payload", "payload_base64", "payload_decoded"};
+    const char *given = NULL;
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (json_get(f->object, names[i]) == NULL)
+            continue;
+        b->edit.has_payload = true;
+        if (given != NULL) {
+            field_error_add(f->errors, f->prefix, names[i], "conflict",
+                            "must not be given together with %s", given);
+            return;
+        }
+        given = names[i];
     }
-    if (b->edit.has_payload) {
-        field_error_add(f->errors, f->prefix, "payload_base64", "conflict",
-                        "must not be given together with payload");
+    if (given == NULL)
         return;
-    }
-    b->edit.has_payload = true;
-    struct span encoded = field_string(f, "payload_base64", SIZE_MAX);
-    if (encoded.p != NULL && base64_decode(encoded, &b->bytes) != OK)
-        field_error_add(f->errors, f->prefix, "payload_base64", "bad_encoding",
+    b->is_decoded = strcmp(given, "payload_decoded") == 0;
+    b->edit.payload = field_string(f, given, SIZE_MAX);
+    if (strcmp(given, "payload_base64") != 0 || b->edit.payload.p == NULL)
+        return;
+    if (base64_decode(b->edit.payload, &b->bytes) != OK)
+        field_error_add(f->errors, f->prefix, given, "bad_encoding",
                         "must be base64 (RFC 4648) with padding");
     b->edit.payload = buf_span(&b->bytes);
 }
@@ -450,8 +457,9 @@ static void read_headers(struct edit_body *b, const struct fields *f) {
 
 enum body_verdict edit_body_read(struct edit_body *b, const struct json *v,
                                  size_t payload_bytes_max, struct field_errors *errors) {
-    static const char *const names[] = {"payload", "payload_base64", "headers", "patch", "force",
-                                        "reason",  "topic",          "dry_run", NULL};
+    static const char *const names[] = {
+        "payload", "payload_base64", "payload_decoded", "headers", "patch",
+        "force",   "reason",         "topic",           "dry_run", NULL};
     if (!check_object(v, false, errors))
         return BODY_INVALID;
     const struct fields f = fields_of(v, errors);
@@ -471,31 +479,11 @@ enum body_verdict edit_body_read(struct edit_body *b, const struct json *v,
     b->edit.topic = read_name(&f, "topic", LIMIT_QUEUE_NAME);
     b->reason = read_reason(&f);
     fields_known(&f, names);
-    if (b->edit.payload.n > payload_bytes_max) {
+    if (!b->is_decoded && b->edit.payload.n > payload_bytes_max) {
         errors->count = 0;
         field_error_add(errors, "", "payload", "too_long", "must be at most %zu bytes",
                         payload_bytes_max);
         return BODY_TOO_LARGE;
     }
     return errors->count == 0 ? BODY_GOOD : BODY_INVALID;
-}
-
-/* -- patched letters ------------------------------------------------------------------------- */
-
-void patched_init(struct buf *headers, struct buf *payload, const struct message_view *letter,
-                  size_t payload_bytes_max) {
-    buf_init(headers, LIMIT_HEADERS_OF_AMQP);
-    buf_init(payload,
-             letter->payload.n > payload_bytes_max ? letter->payload.n : payload_bytes_max);
-}
-
-const char *patch_trouble(enum err e, struct span payload) {
-    if (e == ERR_TOO_LARGE)
-        return "the original or the patched message is too large";
-    struct json_error error;
-    struct json *v = json_parse(payload, &error);
-    json_free(v);
-    return v == NULL ? "the payload is not JSON"
-                     : "a path leads through a value that is neither object nor array, or past the "
-                       "end of an array";
 }

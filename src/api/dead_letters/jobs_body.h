@@ -63,6 +63,7 @@ struct span reason_body_read(const struct json *v, struct field_errors *errors);
 struct edit_body {
     struct edit edit;
     bool is_dry_run;
+    bool is_decoded; /* the payload in `edit` is the text of the decoded value */
     struct span reason;
     struct span patch; /* to be applied to the letter; then `edit` has no payload yet */
     struct buf bytes;  /* the payload decoded, or the patch's text */
@@ -73,12 +74,3 @@ void edit_body_init(struct edit_body *b);
 void edit_body_release(struct edit_body *b);
 enum body_verdict edit_body_read(struct edit_body *b, const struct json *v,
                                  size_t payload_bytes_max, struct field_errors *errors);
-
-/* -- patched letters ------------------------------------------------------------------------- */
-
-/* For what patch_apply gives of a letter: as large as a message may be, or the letter is. The
- * caller releases both. */
-void patched_init(struct buf *headers, struct buf *payload, const struct message_view *letter,
-                  size_t payload_bytes_max);
-/* Why a patch could not be applied to a payload, as a phrase. */
-const char *patch_trouble(enum err e, struct span payload);

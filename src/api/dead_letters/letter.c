@@ -1,15 +1,14 @@
 /* Acting on one dead letter. */
+#include "api/dead_letters/job_plan.h"
 #include "api/dead_letters/jobs_body.h"
 #include "api/dead_letters/redrive_access.h"
 #include "api/front.h"
 #include "api/parameters.h"
 #include "api/sources/send_check.h"
-#include "engine/masking.h"
 #include "engine/queues.h"
 #include "engine/sources/sources.h"
 #include "engine/sources/targets.h"
-#include "model/content/restore.h"
-#include "model/mask.h"
+#include "model/content/edit.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -119,7 +118,7 @@ static enum err check_state(struct call *c, bool force, struct message_view *ret
 
 /* True if the letter may be sent now. False when the reply is set, which it always is in a dry run. */
 static bool check_send(struct call *c, const struct edit *send, bool is_dry_run,
-                       const struct verb *verb) {
+                       struct span preview, const struct verb *verb) {
     if (!is_dry_run && send->topic.n == 0)
         return true; /* the engine makes the same tests */
     struct send_targets targets = {0};
@@ -132,7 +131,7 @@ static bool check_send(struct call *c, const struct edit *send, bool is_dry_run,
     else if (refusal)
         reply_problem(&c->reply, 409, "cannot be sent", "%s", refusal);
     else if (is_dry_run)
-        send_check_reply(c, &m, &targets);
+        send_check_reply(c, &m, &targets, preview);
     send_targets_release(&targets);
     return e == OK && !refusal && !is_dry_run;
 }
@@ -181,7 +180,7 @@ void handle_replay(struct call *c) {
     replay_body_read(&b, json, &c->api->errors);
     if (call_is_valid(c) && call_require_resend(c) && call_actor(c, &act.actor) &&
         check_send(c, &(struct edit){.topic = b.topic, .force = b.force}, b.is_dry_run,
-                   &replaying)) {
+                   (struct span){0}, &replaying)) {
         act.reason = b.reason;
         if (b.topic.n > 0)
             replay_to_topic(c, &b, &act);
@@ -254,10 +253,10 @@ static void refuse_copy(struct call *c, const struct edit *edit) {
     call_refuse_full(c, 1, m.payload.n);
 }
 
-static void edit(struct call *c, const struct edit_body *b) {
+static void edit(struct call *c, const struct edit_body *b, struct span preview) {
     struct act act = {.reason = b->reason};
     if (!call_require_resend(c) || !call_actor(c, &act.actor) ||
-        !check_send(c, &b->edit, b->is_dry_run, &editing))
+        !check_send(c, &b->edit, b->is_dry_run, preview, &editing))
         return;
     uint64_t id;
     enum err e = engine_edit(call_engine(c), c->now, c->queue, c->id, &b->edit, &act, &id);
@@ -273,8 +272,39 @@ static void edit(struct call *c, const struct edit_body *b) {
     c->reply.status = 201;
 }
 
-/* Applies the patch to the letter as it is, and edits it with what comes of that. */
-static void edit_patched(struct call *c, struct edit_body *b) {
+static void refuse_content(struct call *c, const struct edit_body *b, enum err e,
+                           const struct edited_content *content) {
+    if (e == ERR_TOO_LARGE && b->patch.n == 0) {
+        reply_error(&c->reply, e);
+        return;
+    }
+    field_error_add(&c->api->errors, "", content->field,
+                    e == ERR_TOO_LARGE ? "too_long" : "not_allowed", "%s%s",
+                    b->patch.n > 0 ? "cannot be applied: " : "", content->error);
+    reply_fields(&c->reply, &c->api->errors);
+}
+
+static void send_content(struct call *c, struct edit_body *b, const struct message_view *letter,
+                         const struct edited_content *content) {
+    const bool is_derived = b->patch.n > 0 || b->is_decoded;
+    b->edit.has_headers |= b->patch.n > 0;
+    b->edit.headers = buf_span(&content->headers);
+    b->edit.payload = buf_span(&content->payload);
+    if (is_derived) /* a null payload stays null, and a truncated one stays incomplete */
+        b->edit.has_payload = !span_equal(b->edit.payload, letter->payload);
+    struct buf preview = {.max = SIZE_MAX};
+    if (b->is_dry_run && is_derived && letter->payload.n <= LIMIT_PAYLOAD_ESCAPED) {
+        struct json_writer w;
+        json_writer_init(&w, &preview);
+        json_begin(&w, '{');
+        view_before_and_after(call_engine(c), letter, content, &w);
+        buf_consume(&preview, 1); /* the members join those of the check */
+    }
+    edit(c, b, buf_span(&preview));
+    buf_release(&preview);
+}
+
+static void edit_letter(struct call *c, struct edit_body *b) {
     struct message_view m;
     enum err e = engine_message_in_parts(call_engine(c), c->queue, c->id, &m, NULL);
     if (e == OK) /* with its whole payload, from whichever queue stores it */
@@ -285,56 +315,20 @@ static void edit_patched(struct call *c, struct edit_body *b) {
         refuse(c, e, &editing);
         return;
     }
-    struct buf headers, payload;
-    patched_init(&headers, &payload, &m, c->service->limits.payload_bytes_most);
-    e = patch_apply(b->patch, m.headers, m.payload, &headers, &payload);
-    if (e == OK) {
-        b->edit.has_headers = true;
-        /* A null payload stays null, and a truncated one stays incomplete. */
-        b->edit.has_payload = !span_equal(buf_span(&payload), m.payload);
-        b->edit.headers = buf_span(&headers);
-        b->edit.payload = buf_span(&payload);
-        edit(c, b);
-    } else {
-        field_error_add(&c->api->errors, "", "patch",
-                        e == ERR_TOO_LARGE ? "too_long" : "not_allowed", "cannot be applied: %s",
-                        patch_trouble(e, m.payload));
-        reply_fields(&c->reply, &c->api->errors);
-    }
-    buf_release(&payload);
-    buf_release(&headers);
-}
-
-static void restore(struct call *c, const char *field, struct span *edited, struct span shown,
-                    struct span original, struct buf *out) {
-    if (!mask_restore(*edited, shown, original, out))
-        field_error_add(&c->api->errors, "", field, "not_allowed",
-                        "must keep each " MASK_PLACEHOLDER
-                        " in its place or replace it; or use a patch");
-    *edited = buf_span(out);
-}
-
-/* The client edited the masked view, so its placeholders stand for the letter's values. */
-static void edit_replaced(struct call *c, struct edit_body *b) {
-    struct message_view m = {0}, shown = {0};
-    if (engine_message(call_engine(c), c->queue, c->id, &m) == OK) {
-        shown = m;
-        engine_mask(call_engine(c), &shown);
-    }
-    struct buf headers, payload;
-    buf_init(&headers, SIZE_MAX);
-    buf_init(&payload, SIZE_MAX);
-    if (shown.is_masked && b->edit.has_headers)
-        restore(c, "headers", &b->edit.headers, shown.headers, m.headers, &headers);
-    if (shown.is_masked && b->edit.has_payload)
-        restore(c, "payload", &b->edit.payload, shown.payload, m.payload, &payload);
-    if ((headers.n > LIMIT_HEADERS && headers.n > m.headers.n) ||
-        payload.n > c->service->limits.payload_bytes_most)
-        reply_error(&c->reply, ERR_TOO_LARGE);
-    else if (call_is_valid(c))
-        edit(c, b);
-    buf_release(&payload);
-    buf_release(&headers);
+    const struct content_edit change = {.patch = b->patch,
+                                        .has_headers = b->edit.has_headers,
+                                        .has_payload = b->edit.has_payload,
+                                        .is_decoded = b->is_decoded,
+                                        .headers = b->edit.headers,
+                                        .payload = b->edit.payload};
+    struct edited_content content;
+    edited_content_init(&content, &m, c->service->limits.payload_bytes_most);
+    e = engine_edit_content(call_engine(c), &m, &change, &content);
+    if (e == OK)
+        send_content(c, b, &m, &content);
+    else
+        refuse_content(c, b, e, &content);
+    edited_content_release(&content);
 }
 
 void handle_edit(struct call *c) {
@@ -344,12 +338,8 @@ void handle_edit(struct call *c) {
     struct edit_body b;
     edit_body_init(&b);
     size_t payload_bytes_max = c->service->limits.payload_bytes_most;
-    if (call_body_is_good(c, edit_body_read(&b, json, payload_bytes_max, &c->api->errors))) {
-        if (b.patch.n > 0)
-            edit_patched(c, &b);
-        else
-            edit_replaced(c, &b);
-    }
+    if (call_body_is_good(c, edit_body_read(&b, json, payload_bytes_max, &c->api->errors)))
+        edit_letter(c, &b);
     edit_body_release(&b);
     json_free(json);
 }

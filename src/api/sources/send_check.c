@@ -57,6 +57,7 @@ struct letter_check {
     struct kept queue;
     uint64_t id;
     bool has_source;
+    struct buf preview;
     struct job_view job; /* only for its warnings */
 };
 
@@ -73,20 +74,26 @@ static bool step(struct work *work) {
     if (k->has_source)
         send_check_write(&k->check, &w);
     view_warnings(&k->job, &w);
+    if (k->preview.n > 0)
+        json_put_raw(&w, buf_span(&k->preview));
     json_end(&w, '}');
     return true;
 }
 
 static void release(struct work *work) {
-    send_check_release(&((struct letter_check *)work)->check);
-    free(work);
+    struct letter_check *k = (struct letter_check *)work;
+    send_check_release(&k->check);
+    buf_release(&k->preview);
+    free(k);
 }
 
 void send_check_reply(struct call *c, const struct message_view *letter,
-                      const struct send_targets *targets) {
+                      const struct send_targets *targets, struct span preview) {
     struct letter_check *k = mem_alloc(sizeof *k);
     k->work = (struct work){.step = step, .release = release, .is_scan = true};
     k->id = letter->id;
+    buf_init(&k->preview, preview.n);
+    buf_add_span(&k->preview, preview);
     keep(&k->queue, letter->queue);
     struct source_view source;
     struct source_origin origin;

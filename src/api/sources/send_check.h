@@ -22,6 +22,7 @@ bool send_check_poll(struct send_check *check, struct job_warnings *warnings);
 void send_check_write(const struct send_check *check, struct json_writer *w);
 void send_check_release(struct send_check *check);
 
-/* Answers the dry run of a replay or an edit of this letter, whose destination is in `targets`. */
+/* Answers the dry run of a replay or an edit of this letter, whose destination is in `targets`. `preview` is
+ * further members as JSON text, or empty. */
 void send_check_reply(struct call *c, const struct message_view *letter,
-                      const struct send_targets *targets);
+                      const struct send_targets *targets, struct span preview);

@@ -12,7 +12,6 @@
 #include "cli/shared/story.h"
 #include "cli/text.h"
 #include "model/message.h"
-#include "model/triage.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -29,6 +28,9 @@ struct edit {
     bool force, is_sure, is_dry_run;
     bool is_collected; /* by a source */
     bool is_kept;      /* it was sent to the source's broker already */
+    bool is_masked;
+    bool is_decoded; /* the payloads below are the text of the decoded value */
+    bool is_json;    /* and that is JSON, which the editor shows indented */
 
     char what[300];                      /* queue and id, for messages */
     struct buf payload, headers;         /* of the letter; headers as JSON, empty: none */
@@ -79,6 +81,36 @@ static int check_dead(struct edit *e, const struct cli *cli, const struct json *
     return -1;
 }
 
+/* Replaces both buffers with the content of a letter, or of one side of a preview. False if it is invalid. */
+static bool read_content(const struct json *message, bool is_decoded, struct buf *headers,
+                         struct buf *payload) {
+    buf_clear(headers);
+    buf_clear(payload);
+    if (json_is(json_get(message, "headers"), JSON_OBJECT))
+        json_dump_exact(json_get(message, "headers"), headers);
+    const struct json *decoded = json_get(message, "decoded"), *value = json_get(decoded, "value");
+    struct span base64 = reply_text(message, "payload_base64");
+    if (is_decoded && span_equal_str(reply_text(decoded, "format"), "text") && value != NULL)
+        buf_add_span(payload, reply_text(decoded, "value"));
+    else if (is_decoded && value != NULL)
+        json_dump_exact(value, payload);
+    else if (base64.n > 0)
+        return base64_decode(base64, payload) == OK;
+    else
+        buf_add_span(payload, reply_text(message, "payload"));
+    return true;
+}
+
+static bool is_json_document(struct span text) {
+    struct json *root = json_parse_container(text);
+    json_free(root);
+    return root != NULL;
+}
+
+static bool uses_editor(const struct edit *e) {
+    return e->patch.n == 0 && e->file == NULL;
+}
+
 static int read_letter(struct edit *e, struct remote *r) {
     remote_begin_queue(r, e->queue);
     buf_printf(&r->path, "/messages/%lld", (long long)e->id);
@@ -88,16 +120,24 @@ static int read_letter(struct edit *e, struct remote *r) {
     if (code >= 0)
         return code;
     e->is_collected = json_get(r->reply, "source") != NULL;
-    const struct json *headers = json_get(r->reply, "headers");
-    if (json_is(headers, JSON_OBJECT))
-        json_dump_exact(headers, &e->headers);
-    struct span base64 = reply_text(r->reply, "payload_base64");
-    if (base64.n == 0)
-        buf_add_span(&e->payload, reply_text(r->reply, "payload"));
-    else if (base64_decode(base64, &e->payload) != OK) {
+    e->is_masked = json_get(r->reply, "masked") != NULL;
+    const struct json *decoded = json_get(r->reply, "decoded");
+    const struct span format = reply_text(decoded, "format");
+    e->is_decoded = uses_editor(e) && !e->is_headers && json_get(decoded, "value") != NULL;
+    e->is_json = e->is_decoded && !span_equal_str(format, "text");
+    if (e->is_decoded && (span_equal_str(format, "protobuf") || span_equal_str(format, "amqp"))) {
+        cli_error(r->cli,
+                  "%s: the fields of %s payload cannot be edited; replace it with --payload",
+                  e->what, span_equal_str(format, "amqp") ? "an AMQP-encoded" : "a Protobuf");
+        return CLI_FAILED;
+    }
+    if (!read_content(r->reply, e->is_decoded, &e->headers, &e->payload)) {
         cli_error(r->cli, "%s: the server sent invalid base64", e->what);
         return CLI_FAILED;
     }
+    /* The server then restores the formatting that a mask removed, or applies a source's schema. */
+    e->is_decoded |= uses_editor(e) && !e->is_headers && decoded == NULL &&
+                     (e->is_masked || e->is_collected) && is_json_document(buf_span(&e->payload));
     return -1;
 }
 
@@ -146,22 +186,20 @@ static int edit_headers(struct edit *e, const struct cli *cli) {
     return code;
 }
 
-static int apply_patch(struct edit *e, const struct cli *cli) {
-    enum err err = patch_apply(buf_span(&e->patch), buf_span(&e->headers), buf_span(&e->payload),
-                               &e->new_headers, &e->new_payload);
-    if (err == OK)
-        return -1;
-    cli_error(cli, "%s: %s", e->what,
-              err == ERR_TOO_LARGE
-                  ? "the copy would be too large"
-                  : "the payload is not JSON, or the path to set passes through a scalar value");
-    return CLI_FAILED;
+static int edit_payload(struct edit *e, const struct cli *cli) {
+    if (e->is_json) {
+        struct buf indented;
+        buf_init(&indented, REMOTE_REPLY_MAX);
+        text_add_json(buf_span(&e->payload), true, 0, &indented);
+        buf_add_byte(&indented, '\n');
+        buf_release(&e->payload);
+        e->payload = indented;
+    }
+    return editor_run(cli, buf_span(&e->payload), LIMIT_PAYLOAD_MOST, &e->new_payload);
 }
 
 /* Fills new_payload and new_headers. */
 static int make_copy(struct edit *e, const struct cli *cli) {
-    if (e->patch.n > 0)
-        return apply_patch(e, cli);
     if (e->is_headers) {
         buf_add_span(&e->new_payload, buf_span(&e->payload));
         return edit_headers(e, cli);
@@ -169,7 +207,12 @@ static int make_copy(struct edit *e, const struct cli *cli) {
     buf_add_span(&e->new_headers, buf_span(&e->headers));
     if (e->file != NULL)
         return input_read_payload(cli, e->file, LIMIT_PAYLOAD_MOST, &e->new_payload);
-    return editor_run(cli, buf_span(&e->payload), LIMIT_PAYLOAD_MOST, &e->new_payload);
+    int code = edit_payload(e, cli);
+    if (code >= 0 || !e->is_decoded || span_is_utf8(buf_span(&e->new_payload)))
+        return code;
+    cli_error(cli, "%s: the edited text is not UTF-8", e->what);
+    editor_keep(cli, buf_span(&e->new_payload));
+    return CLI_FAILED;
 }
 
 /* -- sending it ------------------------------------------------------------------------------ */
@@ -182,8 +225,8 @@ static void write_body(const struct edit *e, bool is_dry_run, struct json_writer
     } else if (e->is_headers) {
         json_name(w, "headers");
         json_put_raw(w, e->new_headers.n > 0 ? buf_span(&e->new_headers) : span_str("null"));
-    } else if (payload_is_text(buf_span(&e->new_payload))) {
-        json_name(w, "payload");
+    } else if (e->is_decoded || payload_is_text(buf_span(&e->new_payload))) {
+        json_name(w, e->is_decoded ? "payload_decoded" : "payload");
         json_put_string(w, buf_span(&e->new_payload));
     } else {
         json_name(w, "payload_base64");
@@ -205,13 +248,24 @@ static void post(const struct edit *e, struct remote *r, bool is_dry_run) {
     remote_run(r, "POST", is_dry_run ? SEND_CHECK_WAIT_S : 0);
 }
 
-static int print_check(const struct edit *e, struct remote *r) {
+/* Leaves the server's check in r->reply, if one is needed. The server applies a patch and validates a decoded
+ * value, so for those a refusal ends the command before any question. */
+static int check_copy(struct edit *e, struct remote *r) {
+    const bool is_required = e->is_dry_run || e->patch.n > 0 || e->is_decoded;
+    if (!is_required && (!e->is_collected || r->cli->quiet))
+        return -1;
     post(e, r, true);
-    int code = remote_check(r, e->what);
-    return code < 0 ? out_only(r->cli, r->reply) : code;
+    int code = is_required ? remote_check(r, e->what) : -1; /* else the edit reports any error */
+    if (code >= 0 || e->patch.n == 0)
+        return code;
+    if (read_content(json_get(r->reply, "before"), true, &e->headers, &e->payload) &&
+        read_content(json_get(r->reply, "after"), true, &e->new_headers, &e->new_payload))
+        return -1;
+    cli_error(r->cli, "%s: the server sent invalid base64", e->what);
+    return CLI_FAILED;
 }
 
-static int confirm(const struct edit *e, struct remote *r) {
+static int confirm(const struct edit *e, const struct remote *r) {
     const struct cli *cli = r->cli;
     struct buf text;
     buf_init(&text, TEXT_BYTES_MAX);
@@ -219,11 +273,8 @@ static int confirm(const struct edit *e, struct remote *r) {
     change_add("payload", buf_span(&e->payload), buf_span(&e->new_payload), &text);
     if (!e->is_sure || !cli->quiet)
         (void)fwrite(text.p, 1, text.n, stderr);
-    if (e->is_collected && !cli->quiet) {
-        post(e, r, true);
-        if (remote_is_success(r)) /* the edit itself reports any error */
-            send_check_show(cli, r->reply);
-    }
+    if (e->is_collected && !cli->quiet && remote_is_success(r))
+        send_check_show(cli, r->reply);
     buf_clear(&text);
     buf_add_str(&text, "Send this copy of ");
     text_escape(span_str(e->what), TEXT_ONE_LINE, &text);
@@ -252,22 +303,35 @@ static int send_copy(const struct edit *e, struct remote *r) {
     return out_one(r->cli, OUT_COLUMNS(columns), r->reply);
 }
 
+static bool is_unchanged(const struct edit *e) {
+    return span_equal(buf_span(&e->payload), buf_span(&e->new_payload)) &&
+           span_equal(buf_span(&e->headers), buf_span(&e->new_headers));
+}
+
+static int report_unchanged(const struct edit *e, const struct cli *cli) {
+    cli_note(cli, "%s: unchanged; nothing was sent", e->what);
+    return CLI_DONE;
+}
+
 static int run(struct edit *e, struct remote *r) {
     int code = read_letter(e, r);
-    if (code < 0)
+    if (code < 0 && e->patch.n == 0)
         code = make_copy(e, r->cli);
     if (code >= 0)
         return code;
-    if (span_equal(buf_span(&e->payload), buf_span(&e->new_payload)) &&
-        span_equal(buf_span(&e->headers), buf_span(&e->new_headers))) {
-        cli_note(r->cli, "%s: unchanged; nothing was sent", e->what);
-        return CLI_DONE;
+    if (e->patch.n == 0 && is_unchanged(e))
+        return report_unchanged(e, r->cli);
+    code = check_copy(e, r);
+    /* A preview does not show changes to masked values, and a very large letter has none. */
+    if (code < 0 && !e->is_masked && json_get(r->reply, "after") != NULL && is_unchanged(e))
+        return report_unchanged(e, r->cli);
+    if (code < 0) {
+        code = e->is_dry_run ? out_only(r->cli, r->reply) : confirm(e, r);
+        if (code >= 0)
+            return code;
+        code = send_copy(e, r);
     }
-    code = e->is_dry_run ? print_check(e, r) : confirm(e, r);
-    if (code >= 0)
-        return code;
-    code = send_copy(e, r);
-    if (code >= 0 && code != CLI_DONE && e->patch.n == 0 && e->file == NULL)
+    if (code != CLI_DONE && uses_editor(e))
         editor_keep(r->cli, buf_span(e->is_headers ? &e->new_headers : &e->new_payload));
     return code;
 }

@@ -5,7 +5,10 @@
 #include "engine/guard.h"
 #include "engine/masking.h"
 #include "engine/sources/kept.h"
+#include "engine/sources/schemas.h"
 #include "engine/sources/sources_int.h"
+#include "model/content/edit.h"
+#include "model/content/exposure.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -241,6 +244,53 @@ void renewal_release(struct renewal *n) {
 }
 
 /* -- an edited copy -------------------------------------------------------------------------- */
+
+struct message_view engine_edited_view(struct engine *e, const struct message_view *letter,
+                                       const struct edited_content *content) {
+    struct record_message copy = {.headers = letter->headers, .envelope = letter->envelope};
+    change_headers(e, &copy, buf_span(&content->headers));
+    if (!span_equal(letter->payload, buf_span(&content->payload)))
+        change_payload(e, &copy, buf_span(&content->payload));
+    struct message_view m = *letter;
+    m.headers = copy.headers;
+    m.envelope = copy.envelope;
+    m.payload = buf_span(&content->payload);
+    m.decoded = NULL;
+    engine_decode(e, &m);
+    return m;
+}
+
+static enum err check_exposure(struct engine *e, const struct message_view *letter,
+                               const struct message_view *shown, struct edited_content *content) {
+    struct exposure before, after;
+    exposure_init(&before, &e->reader, shown);
+    struct message_view copy = engine_edited_view(e, letter, content);
+    engine_mask(e, &copy);
+    exposure_init(&after, &e->reader, &copy);
+    const char *error = exposure_check(&before, &after, content->is_new_payload);
+    exposure_release(&after);
+    exposure_release(&before);
+    return error == NULL ? OK : edited_content_refuse(content, "%s", error);
+}
+
+enum err engine_edit_content(struct engine *e, const struct message_view *letter,
+                             const struct content_edit *edit, struct edited_content *out) {
+    struct message_view original = *letter;
+    engine_decode(e, &original);
+    struct message_view shown = original;
+    struct decoded_payload masked; /* masking replaces the decoded text */
+    if (original.decoded != NULL) {
+        masked = *original.decoded;
+        shown.decoded = &masked;
+    }
+    engine_mask(e, &shown);
+    struct edit_source source = {.original = &original, .shown = &shown, .reader = &e->reader};
+    struct source_origin origin;
+    if (source_origin_unpack(letter->provenance, &origin))
+        source.record_schema = origin.schema;
+    enum err err = content_edit_apply(edit, &source, out);
+    return err == OK && shown.is_masked ? check_exposure(e, letter, &shown, out) : err;
+}
 
 enum err engine_edit(struct engine *e, int64_t now, struct span queue, uint64_t id,
                      const struct edit *edit, const struct act *act, uint64_t *ret_id) {

@@ -38,6 +38,17 @@ struct edit {
 enum err engine_edit(struct engine *e, int64_t now, struct span queue, uint64_t id,
                      const struct edit *edit, const struct act *act, uint64_t *ret_id) MUST_CHECK;
 
+struct content_edit;
+struct edited_content;
+/* Makes the content of an edited copy (model/content/edit.h), and changes no state. ERR_INVALID also if the
+ * copy would show a masked value. Invalidates the results of engine_decode and engine_mask. */
+enum err engine_edit_content(struct engine *e, const struct message_view *letter,
+                             const struct content_edit *edit,
+                             struct edited_content *out) MUST_CHECK;
+/* The letter with that content, decoded but not masked. Valid until the next engine call. */
+struct message_view engine_edited_view(struct engine *e, const struct message_view *letter,
+                                       const struct edited_content *content);
+
 /* A dead letter is discarded, counted at once, gone LIMIT_UNDISCARD_MS later; until then undiscard
  * makes it the dead letter it was (with a new dead_seq). ERR_WRONG_STATE. */
 enum err engine_discard(struct engine *e, int64_t now, struct span queue, uint64_t id,

@@ -13,6 +13,7 @@
 #include "engine/jobs/jobs.h"
 #include "engine/storage/memory.h"
 #include "engine/storage/space.h"
+#include "model/content/edit.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -25,6 +26,7 @@
 /* What jobs have waiting for the disk: everybody else's message waits for it, too. */
 #define UNSYNCED_MOST ((uint64_t)1024 * 1024)
 #define MOVES_PER_LETTER 5 /* one that is written anew takes as long as so many changed in place */
+#define MOVES_PER_ENCODING (LIMIT_JOB_LETTERS / 8) /* for a patch through a schema or wrappers */
 #define SCARCE_OPEN_MAX                                                                            \
     100 /* unfinished messages at which a redrive waits if disk or memory is full */
 #define BUSY_PAUSE_MS 5
@@ -206,24 +208,17 @@ static uint64_t find_room(struct engine *e, struct job *j, uint64_t id, const st
     return room;
 }
 
-/* A changed copy goes in the letter's place. False when it cannot be made: skipped; or there is no
- * room. */
-static bool send_patched(struct engine *e, struct job *j, uint32_t slot, const struct queue *to,
-                         int64_t now) {
-    const struct slot *s = slot_at(&e->st, slot);
+static bool send_copy(struct engine *e, struct job *j, const struct slot *s, const struct queue *to,
+                      const struct edited_content *content, int64_t now) {
     struct record_message copy;
     read_message(e, s, &e->message, &copy);
     copy.headers = message_headers(e, &copy);
-    if (patch_apply(j->image.patch, copy.headers, copy.payload, &e->texts[0], &e->texts[1]) != OK) {
-        skip(e, j, s->id, SKIP_UNPATCHABLE);
-        return false;
-    }
     const struct queue *receiver = to ? to : queue_at(&e->st, s->queue);
-    if (!find_room(e, j, s->id, receiver, e->texts[1].n) || !is_in_use(e, receiver))
+    if (!find_room(e, j, s->id, receiver, content->payload.n) || !is_in_use(e, receiver))
         return false;
     copy_of(e, s, now, &copy);
-    change_headers(e, &copy, buf_span(&e->texts[0]));
-    copy.payload = buf_span(&e->texts[1]);
+    change_headers(e, &copy, buf_span(&content->headers));
+    copy.payload = buf_span(&content->payload);
     copy.image.letter.job = j->number;
     copy.image.letter.job_part = JOB_PART_OPEN;
     if (to)
@@ -254,14 +249,34 @@ static bool send_patched(struct engine *e, struct job *j, uint32_t slot, const s
     return true;
 }
 
+/* A changed copy goes in the letter's place. False when it cannot be made: skipped; or there is no
+ * room. */
+static bool send_patched(struct engine *e, struct job *j, uint32_t slot, const struct queue *to,
+                         int64_t now, uint32_t *extra_work) {
+    const struct slot *s = slot_at(&e->st, slot);
+    struct message_view letter = {0};
+    enum err err = engine_letter(e, s->id, &letter);
+    struct edited_content content;
+    edited_content_init(&content, &letter, SIZE_MAX);
+    if (err == OK)
+        err = engine_edit_content(e, &letter, &(struct content_edit){.patch = j->image.patch},
+                                  &content);
+    if (err != OK)
+        skip(e, j, s->id, SKIP_UNPATCHABLE);
+    *extra_work += content.was_costly ? MOVES_PER_ENCODING : 0;
+    bool was_sent = err == OK && send_copy(e, j, s, to, &content, now);
+    edited_content_release(&content);
+    return was_sent;
+}
+
 /* -- where to -------------------------------------------------------------------------------- */
 
 /* One letter a frame: to another queue, as a changed copy, or without its deaths. Returns how many were sent. */
 static uint32_t send_one(struct engine *e, struct job *j, uint32_t i, const struct queue *to,
-                         int64_t now) {
+                         int64_t now, uint32_t *extra_work) {
     bool was_sent = true;
     if (j->image.patch.n > 0)
-        was_sent = send_patched(e, j, i, to, now);
+        was_sent = send_patched(e, j, i, to, now, extra_work);
     else
         send_anew(e, j, i, to, now);
     return was_sent;
@@ -286,7 +301,7 @@ bool job_find_destination(struct engine *e, const struct record_job *r, const st
 /* Sends the next letter, and those behind it when they go the same way, many in a frame. 0 when it was
  * skipped, or there is no room: then j->full says where. */
 static uint32_t redrive_some(struct engine *e, struct job *j, struct queue *to, int64_t now,
-                             uint32_t most) {
+                             uint32_t most, uint32_t *extra_work) {
     uint32_t i = next_letter(e, j);
     if (!i)
         return 0;
@@ -303,7 +318,7 @@ static uint32_t redrive_some(struct engine *e, struct job *j, struct queue *to, 
     if (room == 0 || (!is_patched && !is_in_use(e, receiver)))
         return 0;
     if (sends_one_by_one(j, to) || receiver->number != j->image.queue)
-        return send_one(e, j, i, receiver->place == s->queue ? NULL : to, now);
+        return send_one(e, j, i, receiver->place == s->queue ? NULL : to, now, extra_work);
     if (j->image.home || room < most)
         most = j->image.home ? 1 : (uint32_t)room; /* the next may have another home */
     return change_in_place(e, j, now, most);
@@ -326,15 +341,16 @@ static bool has_room_for_next(struct engine *e, struct job *j) {
 }
 
 static uint32_t send_some(struct engine *e, struct job *j, struct queue *to, int64_t now,
-                          uint32_t most) {
+                          uint32_t most, uint32_t *extra_work) {
     uint32_t sent = 0, tries = 0;
-    while (sent < most && tries < LIMIT_JOB_LETTERS && j->image.counts.remaining > 0 &&
-           has_room_for_next(e, j) && log_unsynced_bytes(e->log) < UNSYNCED_MOST) {
+    while (sent < most && tries + *extra_work < LIMIT_JOB_LETTERS &&
+           j->image.counts.remaining > 0 && has_room_for_next(e, j) &&
+           log_unsynced_bytes(e->log) < UNSYNCED_MOST) {
         uint32_t left = most - sent;
         uint64_t remained = j->image.counts.remaining;
         uint32_t n = j->image.kind == JOB_PURGE     ? purge_some(e, j, left)
                      : j->image.kind == JOB_DISCARD ? change_in_place(e, j, now, left)
-                                                    : redrive_some(e, j, to, now, left);
+                                                    : redrive_some(e, j, to, now, left, extra_work);
         sent += n;
         tries += n <= 1 ? MOVES_PER_LETTER : n;
         if (n == 0 && j->image.counts.remaining == remained)
@@ -463,7 +479,8 @@ static uint32_t send_now(struct engine *e, struct job *j, int64_t now) {
     }
     uint64_t remained = r->counts.remaining;
     j->full = 0;
-    uint32_t most = quota(j, now), sent = most ? send_some(e, j, to, now, most) : 0;
+    uint32_t extra_work = 0; /* in letters that change in place */
+    uint32_t most = quota(j, now), sent = most ? send_some(e, j, to, now, most, &extra_work) : 0;
     if (r->rate_milli)
         j->due_ns += (int64_t)sent * interval_ns(r);
     bool is_held_up = most > 0 && remained > 0 && r->counts.remaining == remained;
@@ -472,7 +489,7 @@ static uint32_t send_now(struct engine *e, struct job *j, int64_t now) {
         plan_next(e, j, now + (j->full ? FULL_PAUSE_MS : BUSY_PAUSE_MS));
     else
         plan_next(e, j, r->rate_milli && by_rate > now ? by_rate : now);
-    return j->image.home || sends_one_by_one(j, to) ? sent * MOVES_PER_LETTER : sent;
+    return extra_work + (j->image.home || sends_one_by_one(j, to) ? sent * MOVES_PER_LETTER : sent);
 }
 
 bool job_due(struct engine *e, struct job *j, int64_t now, uint32_t *ret_done) {

@@ -111,6 +111,11 @@ void engine_schema_fail(struct engine *e, int64_t now, struct span source, const
         m->failures++;
 }
 
+/* A JSON Schema without its text still allows decoding. Releases before validation stored only that. */
+static bool is_incomplete(struct span schema) {
+    return schema.n == 1 && schema.p[0] == PAYLOAD_JSON;
+}
+
 static bool has_capacity(const struct engine *e, const struct record_source *r) {
     size_t count = 0, bytes = r->value.n;
     for (const struct source_entry *s;
@@ -126,7 +131,7 @@ void engine_schema_store(struct engine *e, int64_t now, struct span source, cons
     char name[ENTRY_NAME_SIZE];
     struct record_source r = key_of(source, registry, id, name);
     r.value = schema;
-    if (registry == 0)
+    if (registry == 0 || (is_incomplete(schema) && source_entry_find(&e->st.sources, &r) != NULL))
         return;
     if (!has_capacity(e, &r) || !log_has_room(e->log, LOG_USE_OPTIONAL, source_bytes(&r))) {
         engine_schema_fail(e, now, source, id, "there is no space to store the schema");
@@ -150,6 +155,8 @@ static struct payload_codec find_schema(struct engine *e, struct span source, ui
         return (struct payload_codec){.is_missing = true,
                                       .schema = span_str(list_missing(e, registry, id)->error)};
     const struct span value = entry->image.value;
+    if (is_incomplete(value))
+        (void)list_missing(e, registry, id);
     return (struct payload_codec){.format = value.p[0],
                                   .schema = span_of(value.p + 1, value.n - 1)};
 }

@@ -28,7 +28,8 @@ bool message_decode(struct payload_decoder *decoder, const struct payload_codec 
 /* The id of a missing schema that is due to be fetched, or NULL. Valid until the next operation. */
 const char *engine_schema_missing(const struct engine *e, int64_t now, struct span source);
 /* `schema` is one byte of enum payload_format, followed by the `schemas` of payload_decode. If it cannot
- * be stored, this acts as engine_schema_fail. */
+ * be stored, this acts as engine_schema_fail. The byte PAYLOAD_JSON alone allows decoding, but the schema
+ * still counts as missing. */
 void engine_schema_store(struct engine *e, int64_t now, struct span source, const char *id,
                          struct span schema);
 /* Views show the error, which must be UTF-8, until a later attempt succeeds. */

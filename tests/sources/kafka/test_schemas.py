@@ -1,9 +1,10 @@
-"""Avro and Protobuf payloads: decoding, filters, masks and the schema registry."""
+"""Avro and Protobuf payloads: decoding, filters, masks, edits and the schema registry."""
 import base64
 import decimal
 import io
 import json
 import random
+import re
 import struct
 import uuid
 
@@ -52,6 +53,11 @@ class Source(SourceClient):
         wait_for(lambda: "not been fetched" not in str(self.search()))
         decoded = [letter.get("decoded", {}) for letter in self.search()]
         return [d.get("value", d.get("error")) for d in decoded]
+
+    def preview(self, letter, **edit):
+        """The payload that the edit would send, or its error."""
+        reply = self.request("POST", f"/queues/orders/messages/{letter['id']}/edit", {**edit, "dry_run": True, "topic": self.topic})
+        return bytes_of(reply.json["after"], "payload") if reply.status == 200 else reply.json["errors"][0]["message"]
 
     def mask(self, *paths):
         self.call("PUT", "/queues/orders", {"mask": paths})
@@ -139,6 +145,55 @@ def test_random_schemas_decode_as_fastavro_does(registry, source):
     for letter, value in zip(letters, expected, strict=True):
         text = source.request("GET", f"/queues/orders/messages/{letter['id']}").body
         assert json.loads(text, parse_float=decimal.Decimal)["decoded"]["value"] == value
+
+
+def assign(path, value):
+    return [{"op": "set", "path": f"payload.{path}", "value": value}]
+
+
+def test_random_edits_encode_as_fastavro_does(registry, source):
+    rng = random.Random(2)
+    types = [random_type(rng) for _ in range(100)]
+    schema = record("All", **{f"f{i}": kind for i, (kind, _) in enumerate(types)})
+    values = [{f"f{i}": make() for i, (_, make) in enumerate(types)} for _ in range(4)]
+    prefix = registry.add(schema)
+    letters = source.collect([prefix + avro(schema, value) for value in values])
+    source.results()
+    for letter, value in zip(letters, reversed(values), strict=True):
+        text = re.sub(r'"#(.*?)"', r"\1", json.dumps(as_json(value), default=lambda number: f"#{number}"))
+        assert fastavro.schemaless_reader(io.BytesIO(source.preview(letter, payload_decoded=text).removeprefix(prefix)), schema) == value
+
+
+def test_records_are_edited_by_field_and_validated(kafka, registry, source):
+    references = [{"name": "bank.json", "subject": "bank", "version": 1}]
+    registry.add({"enum": ["north", "south"]}, "/subjects/bank/versions/1")
+    binary, text = registry.add(ORDER), registry.add({"properties": {"payment": {"properties": {"bank": {"$ref": "bank.json"}}}}},
+                                                     schemaType="JSON", references=references)
+    document = b'{"id": 1.0, "payment": {"card": "%s", "bank": "north"}}' % CARD.encode()
+    broken = registry.add({}, schemaType="JSON", references=[{**references[0], "version": 2}])
+    letters = source.collect([binary + order(1), text + document, registry.add("", schemaType="PROTOBUF") + b"\0\x08\1", broken + b"{}"])
+    assert source.results()[3] == {}
+    south = assign("payment.bank", "south")
+    expected = [binary + order(1).replace(b"north", b"south"), text + document.replace(b"north", b"south")]
+    assert [source.preview(letter, patch=south) for letter in letters[:2]] == expected
+    assert "a Protobuf payload cannot be edited" in source.preview(letters[2], patch=south)
+    assert "has not been fetched" in source.preview(letters[3], patch=south)
+    assert "payload.payment.bank must be of type string; digits" in source.preview(letters[0], patch=assign("payment.bank", 7))
+    plan = source.redrive(dry_run=True, topic=source.topic, patch=assign("payment.bank", "west"))["examples"]
+    assert plan[0]["after"]["decoded"]["value"]["payment"]["bank"] == "west"
+    assert plan[1]["error"] == 'payload.payment.bank must be one of ["north","south"]'
+
+    source.mask("payload.payment.card")
+    target = kafka.create_topic()
+    job = source.redrive(topic=target, patch=south)
+    assert [m.value() for m in wait_for(lambda: kafka.records(target)[1:] and kafka.records(target))] == expected
+    wait_for(lambda: source.call("GET", f"/redrives/{job['id']}")["skipped_by"] == {"unpatchable": 2})
+    shown = json.dumps({"id": 1.0, "payment": {"card": "[masked]", "bank": "south"}}, indent=2)
+    for letter in letters[:2]:
+        source.call("POST", f"/queues/orders/messages/{letter['id']}/edit", {"payload_decoded": shown, "topic": target, "force": True})
+    assert [m.value() for m in wait_for(lambda: kafka.records(target)[3:] and kafka.records(target))] == expected * 2
+    other_schema = [{"op": "set", "path": "header.__value_schema_id", "value": text.decode()}]
+    assert "schema of a masked payload" in source.preview(letters[0], patch=other_schema, force=True)
 
 
 def test_unusual_and_malformed_avro(registry, source):

@@ -1,6 +1,8 @@
 """Sending dead letters back. test_samples.py covers the stripped properties and the kept attributes."""
 import json
 
+import pytest
+
 from lib import pulsar_wire as wire
 from lib.pulsar import Namespace
 from lib.pulsar_source import DLQ
@@ -88,6 +90,20 @@ def test_a_redrive_to_the_retry_topic_keeps_only_the_origin(namespace, source):
     assert "Every subscription" in plan and "orders-ship-RETRY reaches only" in plan
     source.redrive(topic="orders-ship-RETRY")
     assert list(namespace.read("orders-ship-RETRY", 1)[0]["properties"]) == ["REAL_TOPIC", "nixie-redrive"]
+
+
+@pytest.mark.parametrize(("schema_type", "before", "after"), [(4, b"\2", b"\4"), (2, b'{"a": 1}', b'{"a": 2}')], ids=["avro", "json"])
+def test_a_patch_follows_the_schema(namespace, source, schema_type, before, after):
+    schema = {1: "", 3: json.dumps({"type": "record", "name": "R", "fields": [{"name": "a", "type": "int"}]}), 4: schema_type}
+    namespace.publish("orders", schema=schema)
+    version = namespace.publish(DLQ, schema=schema)
+    namespace.publish(DLQ, entry(before, {"REAL_TOPIC": namespace.full("orders")}, schema_version=version), schema=schema)
+    source.add()
+    path = f"/queues/orders/messages/{source.letters(1)[0]['id']}/edit"
+    change = {"op": "set", "path": "payload.a"}
+    assert "payload.a must be of type int" in str(source.request("POST", path, {"patch": [{**change, "value": "2"}]}).json)
+    source.call("POST", path, {"patch": [{**change, "value": 2}]})
+    assert namespace.read("orders", 1)[0]["value"] == after
 
 
 def test_the_schema_version_is_that_of_the_target_topic(namespace, source):

@@ -11,14 +11,26 @@ import { indent, jsonError, objectError, stringifyWithRaw } from '../lib/json';
 import { useResource } from '../state/resource';
 import { href } from '../state/route';
 
-/** Edits the payload and the headers as text, so everything that the user leaves alone is sent as it was written. */
-export function EditDialog({ queue, message, payload, headers }: { queue: string; message: Message; payload: string; headers: string }) {
+interface Props {
+  queue: string;
+  message: Message;
+  payload: string;
+  /** The text of the decoded value, which is then edited instead of the payload. */
+  decoded?: string;
+  headers: string;
+}
+
+/** Edits the payload and the headers as text. JSON is indented, and the server applies only its changes to the original. */
+export function EditDialog({ queue, message, payload: stored, decoded, headers }: Props) {
+  const isJson = decoded == null ? !message.decoded && !jsonError(stored) : message.decoded?.format !== 'text';
+  const payload = isJson ? indent(decoded ?? stored) : (decoded ?? stored);
+  const payloadMember = isJson || decoded != null ? 'payload_decoded' : 'payload';
   const [edited, setEdited] = useState({ payload, headers, topic: '' });
   const topic = edited.topic || undefined;
   const path = { queue, id: message.id };
   // Only the destination is checked, and whether the payload is replaced.
-  const dryRun = { dry_run: true, force: true, topic, ...(edited.payload === payload ? { headers: null } : { payload: '' }) };
-  const check = useResource(JSON.stringify(dryRun), async () =>
+  const dryRun = stringifyWithRaw({ dry_run: true, force: true, topic }, edited.payload === payload ? { headers } : { payload: '""' });
+  const check = useResource(dryRun, async () =>
     message.source ? ((await post('/queues/{queue}/messages/{id}/edit', path, dryRun)) as Schema['SendCheck']) : null,
   );
   const newPayload = edited.payload === payload ? undefined : edited.payload;
@@ -26,7 +38,7 @@ export function EditDialog({ queue, message, payload, headers }: { queue: string
   const error = (!jsonError(payload) && jsonError(edited.payload)) || objectError(edited.headers);
 
   async function submit({ reason, force }: Values) {
-    const body = stringifyWithRaw({ payload: newPayload, reason, topic, force: Boolean(force) }, { headers: newHeaders });
+    const body = stringifyWithRaw({ [payloadMember]: newPayload, reason, topic, force: Boolean(force) }, { headers: newHeaders });
     const copy = await post('/queues/{queue}/messages/{id}/edit', path, body);
     return href('letter', copy.id);
   }
@@ -56,7 +68,7 @@ export function EditDialog({ queue, message, payload, headers }: { queue: string
       )}
       {check.data && <Warnings of={check.data} />}
       {check.status === 'error' && <Notice tone="bad">{statusText(check)}</Notice>}
-      <TextArea name="payload" label="Payload" rows={8} defaultValue={payload} />
+      <TextArea name="payload" label="Payload" rows={12} defaultValue={payload} />
       <TextArea name="headers" label="Headers" rows={4} defaultValue={headers} />
       {!error && <Diff before={indent(payload)} after={indent(edited.payload)} />}
       <Diff before={headers} after={edited.headers} />
