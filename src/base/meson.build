@@ -21,6 +21,7 @@ core_sources += files(
   'notify.c',
   'number.c',
   'percent.c',
+  'redact.c',
   'rng.c',
   'secrets.c',
   'setting.c',

@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/redact.h"
 #include "net/loop.h"
 #include "outbound/pool.h"
 
@@ -18,7 +19,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-enum { EVENTS_MAX = 64, EXPIRE_MS = 100 };
+enum { EVENTS_MAX = 64, EXPIRE_MS = 100, SECRET_BYTES_MIN = 6 };
 
 struct webhook_client {
     struct loop *loop;
@@ -228,6 +229,34 @@ void webhook_client_flush(struct webhook_client *c) {
     loop_wake(c->loop);
 }
 
+/* Adds the parts of a text that are long enough to be a credential. */
+static void add_words(struct redactor *secrets, const char *text, const char *separators) {
+    for (size_t n; *text != '\0'; text += n + (text[n] != '\0')) {
+        n = strcspn(text, separators);
+        if (n >= SECRET_BYTES_MIN)
+            redactor_add(secrets, span_of(text, n));
+    }
+}
+
+static void hide_secrets(struct webhook_call *call) {
+    struct webhook_result *result = &call->result;
+    if (result->error_class[0] == '\0' && result->status <= 202) /* a success in every format */
+        return;
+    struct redactor secrets = {0};
+    const char *target = (const char *)url_target(call->url).p;
+    add_words(&secrets, target, "?#");
+    add_words(&secrets, target, "/?&=#%");
+    const char *lines = (const char *)call->headers.p;
+    for (size_t i = 0; i < call->secret_header_bytes; i += strlen(lines + i) + 1)
+        if (strncasecmp(lines + i, "Content-Type:", strlen("Content-Type:")) != 0)
+            add_words(&secrets, strchrnul(lines + i, ' '), " ?&=");
+    char *location = strstr(result->error, "(Location: ");
+    if (location != NULL) /* it may have been cut before the closing parenthesis */
+        redactor_overwrite(&secrets, (uint8_t *)location, strlen(location) - 1);
+    redactor_overwrite(&secrets, result->body.p, result->body.n);
+    redactor_release(&secrets);
+}
+
 static void report_finished(struct webhook_client *c) {
     struct call_list finished = TAILQ_HEAD_INITIALIZER(finished);
     c->has_finished = false;
@@ -236,6 +265,7 @@ static void report_finished(struct webhook_client *c) {
     pthread_mutex_unlock(&c->mutex);
     for (struct webhook_call *call = TAILQ_FIRST(&finished), *next; call != NULL; call = next) {
         next = TAILQ_NEXT(call, link);
+        hide_secrets(call);
         call->done(call);
     }
 }

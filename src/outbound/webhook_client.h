@@ -20,7 +20,8 @@ struct webhook_result {
     int64_t retry_after_seconds;
     char error_class
         [16]; /* empty for 2xx; else Http404, Resolve, Connect, Tls, Timeout, Transfer or AddressRefused */
-    char error[256]; /* contains no URL query */
+    /* Echoes of the URL's path and query, and of the secret headers, are overwritten in these two. */
+    char error[256];
     struct buf body; /* the first bytes of the response */
 };
 
@@ -28,7 +29,8 @@ struct webhook_result {
 struct webhook_call {
     char *url;
     struct url_origin origin;
-    struct buf headers; /* NUL-terminated lines */
+    struct buf headers;         /* NUL-terminated lines */
+    size_t secret_header_bytes; /* at the start of `headers` */
     struct buf body;
     int64_t timeout_ms; /* includes the name lookup */
     void (*done)(struct webhook_call *call);

@@ -19,7 +19,6 @@ enum {
     JSON_PARSE_BYTES_MAX = 16 * 1024 * 1024, /* a parsed tree takes ten times as much */
     MESSAGE_HEADERS_MAX = 128,
     HEADER_BYTES_MAX = 64 * 1024,
-    REDACTED_BYTES_MIN = 6,
     PUBLISH_TIME_SIZE = 32,
 };
 
@@ -179,7 +178,7 @@ void push_request_init(struct push_request *r, const struct push_template *t,
     memcpy(r->keys, t->keys, sizeof r->keys);
     r->key_count = t->key_count;
     r->format = t->format;
-    r->policy_header_bytes = t->call.headers.n;
+    r->call.secret_header_bytes = t->call.headers.n;
     r->payload = NULL;
     buf_init(&r->wrapper, SIZE_MAX);
     buf_add_span(&r->call.headers, buf_span(&t->call.headers));
@@ -257,28 +256,7 @@ void push_request_release(struct push_request *r) {
 
 /* -- the response ----------------------------------------------------------------------------- */
 
-/* Overwrites each occurrence of a word, including one that the end of the text cuts off. */
-static void redact(struct buf *text, const char *words) {
-    for (size_t n; *words != '\0'; words += n + (words[n] != '\0')) {
-        n = strcspn(words, " ?&=");
-        for (size_t i = 0; n >= REDACTED_BYTES_MIN && i + REDACTED_BYTES_MIN <= text->n; i++) {
-            size_t length = n < text->n - i ? n : text->n - i;
-            if (memcmp(text->p + i, words, length) == 0)
-                memset(text->p + i, '*', length);
-        }
-    }
-}
-
-void push_request_detail(struct push_request *r, struct buf *out) {
-    struct buf *body = &r->call.result.body;
-    if (body->n == 0)
-        return;
-    const char *lines = (const char *)r->call.headers.p;
-    for (size_t i = 0; i < r->policy_header_bytes; i += strlen(lines + i) + 1) {
-        if (strncasecmp(lines + i, "Content-Type:", strlen("Content-Type:")) != 0)
-            redact(body, strchrnul(lines + i, ' '));
-    }
-    redact(body, strchrnul(r->call.url, '?'));
-    encoding_repair(buf_span(body), out);
+void push_request_detail(const struct push_request *r, struct buf *out) {
+    encoding_repair(buf_span(&r->call.result.body), out);
     out->n = span_cut_utf8(buf_span(out), WEBHOOK_RESPONSE_KEPT).n;
 }

@@ -24,7 +24,6 @@ struct push_request {
     struct push_key keys[PUSH_SECRETS_MAX];
     size_t key_count;
     enum push_format format;
-    size_t policy_header_bytes; /* at the start of call.headers */
     struct log_part
         *payload;       /* optional: set by the caller if the message's payload was not read */
     struct buf wrapper; /* Pub/Sub's JSON up to the value of `data`, or empty */
@@ -44,5 +43,5 @@ void push_request_init(struct push_request *r, const struct push_template *t,
 void push_request_finish(struct push_request *r);
 void push_request_release(struct push_request *r);
 
-/* Appends the start of the response as UTF-8, without the header values and the query if the endpoint echoed them. */
-void push_request_detail(struct push_request *r, struct buf *out);
+/* Appends the start of the response as UTF-8. */
+void push_request_detail(const struct push_request *r, struct buf *out);

@@ -1,0 +1,331 @@
+#include "base/redact.h"
+
+#include "base/mem.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+enum {
+    LAYERS_MAX = 3,
+    STEPS_PER_TEXT_BYTE = 256, /* ordinary texts take under 20 */
+    STEPS_PER_VALUE_BYTE = 8,
+};
+
+struct secret {
+    size_t offset, bytes;
+    uint32_t next; /* in its bucket: an index plus one, or 0 */
+};
+
+static uint8_t fold(uint8_t c) {
+    return c >= 'A' && c <= 'Z' ? c | 0x20 : c;
+}
+
+static bool is_alphanumeric(uint8_t c) {
+    return (fold(c) >= 'a' && fold(c) <= 'z') || (c >= '0' && c <= '9');
+}
+
+/* -- the set ----------------------------------------------------------------------------------- */
+
+static struct secret *secrets_of(const struct redactor *r) {
+    return (struct secret *)(void *)r->values.p;
+}
+
+void redactor_add(struct redactor *r, struct span value) {
+    if (value.n < REDACT_BYTES_MIN)
+        return;
+    const struct secret secret = {.offset = r->bytes.n, .bytes = value.n};
+    r->bytes.max = r->values.max = SIZE_MAX;
+    buf_add(&r->values, &secret, sizeof secret);
+    buf_add_span(&r->bytes, value);
+    free(r->buckets);
+    r->buckets = NULL;
+}
+
+void redactor_release(struct redactor *r) {
+    buf_release(&r->bytes);
+    buf_release(&r->values);
+    free(r->buckets);
+    *r = (struct redactor){0};
+}
+
+static uint32_t *bucket_of(const struct redactor *r, const uint8_t *prefix, size_t bytes) {
+    uint64_t key = 0;
+    for (size_t i = 0; i < bytes; i++)
+        key = key << 8 | fold(prefix[i]);
+    return &r->buckets[((key * UINT64_C(0x9e3779b97f4a7c15)) >> 32) & (r->bucket_count - 1)];
+}
+
+static void build_index(struct redactor *r) {
+    struct secret *secrets = secrets_of(r);
+    const size_t count = r->values.n / sizeof *secrets;
+    for (r->bucket_count = 256; r->bucket_count < 4 * count;)
+        r->bucket_count *= 2;
+    r->buckets = mem_alloc(r->bucket_count * sizeof *r->buckets);
+    for (size_t i = 0; i < count; i++) {
+        struct secret *s = &secrets[i];
+        const uint8_t *p = r->bytes.p + s->offset;
+        uint32_t *bucket = bucket_of(r, p, MIN(s->bytes, REDACT_PREFIX_BYTES));
+        const struct secret *head = *bucket ? &secrets[*bucket - 1] : NULL;
+        if (head && head->bytes == s->bytes && memcmp(r->bytes.p + head->offset, p, s->bytes) == 0)
+            continue;
+        s->next = *bucket;
+        *bucket = (uint32_t)i + 1;
+    }
+}
+
+/* -- literal quotations ------------------------------------------------------------------------ */
+
+struct search {
+    const struct redactor *set;
+    bool finds_cut_values;
+    int64_t steps_left;
+};
+
+static bool is_cut_at(struct span text, size_t at) {
+    return at == text.n || (text.n - at >= 3 && (memcmp(text.p + at, "...", 3) == 0 ||
+                                                 memcmp(text.p + at, "\xe2\x80\xa6", 3) == 0));
+}
+
+/* The length of the value's quotation that begins at `at`, or 0. */
+static size_t quotation_bytes(struct search *s, const struct secret *secret, struct span text,
+                              size_t at) {
+    const uint8_t *value = s->set->bytes.p + secret->offset;
+    size_t n = 0;
+    while (n < secret->bytes && at + n < text.n && fold(value[n]) == fold(text.p[at + n]))
+        n++;
+    s->steps_left -= (int64_t)n + 1;
+    if (n < secret->bytes)
+        return s->finds_cut_values && n >= REDACT_PREFIX_BYTES && is_cut_at(text, at + n) ? n : 0;
+    bool is_word = (at == 0 || !is_alphanumeric(text.p[at - 1])) &&
+                   (at + n == text.n || !is_alphanumeric(text.p[at + n]));
+    return n >= REDACT_PREFIX_BYTES || is_word ? n : 0;
+}
+
+static bool mark_literals(struct search *s, struct span text, uint8_t *marks) {
+    bool is_found = false;
+    for (size_t at = 0; at < text.n && s->steps_left > 0; at++) {
+        for (size_t n = REDACT_BYTES_MIN; n <= REDACT_PREFIX_BYTES && at + n <= text.n; n++) {
+            for (uint32_t i = *bucket_of(s->set, text.p + at, n); i != 0;) {
+                const struct secret *secret = &secrets_of(s->set)[i - 1];
+                size_t bytes = quotation_bytes(s, secret, text, at);
+                memset(marks + at, 1, bytes);
+                is_found |= bytes > 0;
+                i = secret->next;
+            }
+        }
+    }
+    return is_found;
+}
+
+/* -- escapes ----------------------------------------------------------------------------------- */
+
+static int hex_digit(uint8_t c) {
+    c = fold(c);
+    return c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+}
+
+/* The number that `count` hexadecimal digits at `at` spell, or -1. */
+static int64_t hex_number(struct span text, size_t at, size_t count) {
+    int64_t number = 0;
+    for (size_t i = at; i < at + count; i++) {
+        if (i >= text.n || hex_digit(text.p[i]) < 0)
+            return -1;
+        number = number * 16 + hex_digit(text.p[i]);
+    }
+    return number;
+}
+
+static void add_utf8(struct buf *out, uint32_t c) {
+    static const uint8_t leads[] = {0, 0xc0, 0xe0, 0xf0};
+    unsigned more = (unsigned)((c >= 0x80) + (c >= 0x800) + (c >= 0x10000));
+    buf_add_byte(out, (uint8_t)(leads[more] | c >> 6 * more));
+    while (more-- > 0)
+        buf_add_byte(out, (uint8_t)(0x80 | (c >> 6 * more & 0x3f)));
+}
+
+/* Python writes both bytes and code points as \xNN. In a form, but not in a URL, "+" is a space. */
+enum escaping { BACKSLASH_BYTES, BACKSLASH_CODE_POINTS, PERCENT_URL, PERCENT_FORM, ESCAPING_COUNT };
+
+static size_t decode_backslash(struct span text, bool has_bytes, struct buf *out) {
+    static const char letters[] = "bfnrt", controls[] = "\b\f\n\r\t";
+    const uint8_t kind = text.p[1];
+    size_t digits = kind == 'x' ? 2 : kind == 'u' ? 4 : kind == 'U' ? 8 : 0;
+    int64_t c = digits > 0 ? hex_number(text, 2, digits) : -1;
+    if (c < 0 || c > 0x10ffff) {
+        const char *letter = memchr(letters, kind, sizeof letters - 1);
+        buf_add_byte(out, letter ? (uint8_t)controls[letter - letters] : kind);
+        return 2;
+    }
+    int64_t low = kind == 'u' ? hex_number(text, 8, 4) : -1;
+    if (c >> 10 == 0x36 && low >= 0xdc00 && low < 0xe000 && memcmp(text.p + 6, "\\u", 2) == 0) {
+        c = 0x10000 + ((c & 0x3ff) << 10 | (low & 0x3ff)); /* a surrogate pair */
+        digits += 6;
+    }
+    if (kind == 'x' && has_bytes)
+        buf_add_byte(out, (uint8_t)c);
+    else
+        add_utf8(out, (uint32_t)c);
+    return 2 + digits;
+}
+
+/* Appends the first character of a text, and returns its encoded length. The result is never longer. */
+static size_t decode_character(struct span text, enum escaping how, struct buf *out) {
+    if (how < PERCENT_URL && text.p[0] == '\\' && text.n > 1)
+        return decode_backslash(text, how == BACKSLASH_BYTES, out);
+    int64_t byte = how >= PERCENT_URL && text.p[0] == '%' ? hex_number(text, 1, 2) : -1;
+    if (byte >= 0) {
+        buf_add_byte(out, (uint8_t)byte);
+        return 3;
+    }
+    buf_add_byte(out, how == PERCENT_FORM && text.p[0] == '+' ? ' ' : text.p[0]);
+    return 1;
+}
+
+static bool mark(struct search *s, struct span text, unsigned layer, uint8_t *marks);
+
+static bool mark_escaped(struct search *s, struct span text, enum escaping how, unsigned layer,
+                         uint8_t *marks) {
+    static const char *const signs[ESCAPING_COUNT] = {"\\", "\\x", "%", "+"};
+    if (memmem(text.p, text.n, signs[how], strlen(signs[how])) == NULL)
+        return false;
+    struct buf decoded = {.max = SIZE_MAX};
+    for (size_t at = 0; at < text.n;)
+        at += decode_character(span_of(text.p + at, text.n - at), how, &decoded);
+    uint8_t *inner = mem_alloc(text.n);
+    bool is_found = mark(s, buf_span(&decoded), layer + 1, inner);
+    buf_clear(&decoded);
+    for (size_t at = 0; is_found && at < text.n;) { /* decodes again, to map the marks back */
+        size_t position = decoded.n;
+        size_t bytes = decode_character(span_of(text.p + at, text.n - at), how, &decoded);
+        if (inner[position])
+            memset(marks + at, 1, bytes);
+        at += bytes;
+    }
+    free(inner);
+    buf_release(&decoded);
+    return is_found;
+}
+
+/* -- base64 and hexadecimal digits ------------------------------------------------------------- */
+
+/* Accepts the standard and the URL-safe alphabet. */
+static int base64_digit(uint8_t c) {
+    if (is_alphanumeric(c))
+        return c <= '9' ? c - '0' + 52 : c <= 'Z' ? c - 'A' : c - 'a' + 26;
+    return c == '+' || c == '-' ? 62 : c == '/' || c == '_' ? 63 : -1;
+}
+
+struct radix {
+    int (*digit)(uint8_t c);
+    unsigned bits, alignments;
+};
+
+static const struct radix radixes[] = {{base64_digit, 6, 4}, {hex_digit, 4, 2}};
+
+/* The encoded data may begin at any digit of the run. */
+static bool run_has_quotation(struct search *s, struct span run, const struct radix *radix,
+                              unsigned layer) {
+    uint8_t *decoded = mem_alloc(2 * run.n), *unused_marks = decoded + run.n;
+    bool is_found = false;
+    for (size_t start = 0; start < radix->alignments && !is_found; start++) {
+        size_t n = 0;
+        uint32_t pending = 0, bits = 0;
+        for (size_t i = start; i < run.n; i++) {
+            pending = (pending & 0xff) << radix->bits | (uint32_t)radix->digit(run.p[i]);
+            bits += radix->bits;
+            if (bits >= 8) {
+                bits -= 8;
+                decoded[n++] = (uint8_t)(pending >> bits);
+            }
+        }
+        is_found = mark(s, span_of(decoded, n), layer + 1, unused_marks);
+    }
+    free(decoded);
+    return is_found;
+}
+
+static bool mark_runs(struct search *s, struct span text, const struct radix *radix, unsigned layer,
+                      uint8_t *marks) {
+    bool is_found = false;
+    for (size_t at = 0; at < text.n; at++) {
+        const size_t start = at;
+        while (at < text.n && radix->digit(text.p[at]) >= 0)
+            at++;
+        const struct span run = span_of(text.p + start, at - start);
+        if (run.n * radix->bits / 8 >= REDACT_BYTES_MIN &&
+            run_has_quotation(s, run, radix, layer)) {
+            memset(marks + start, 1, run.n);
+            is_found = true;
+        }
+    }
+    return is_found;
+}
+
+/* -- searching --------------------------------------------------------------------------------- */
+
+/* Sets the marks of the bytes that belong to a quotation. True if there is one. */
+static bool mark(struct search *s, struct span text, unsigned layer, uint8_t *marks) {
+    s->steps_left -= (int64_t)text.n;
+    if (text.n < REDACT_BYTES_MIN || s->steps_left <= 0)
+        return false;
+    bool is_found = mark_literals(s, text, marks);
+    if (layer == LAYERS_MAX)
+        return is_found;
+    for (size_t i = 0; i < sizeof radixes / sizeof radixes[0]; i++)
+        is_found |= mark_runs(s, text, &radixes[i], layer, marks);
+    for (enum escaping how = BACKSLASH_BYTES; how < ESCAPING_COUNT; how++)
+        is_found |= mark_escaped(s, text, how, layer, marks);
+    return is_found;
+}
+
+/* Returns a mark for each byte of the text, which the caller frees, or NULL if it has no quotation. */
+static uint8_t *find_marks(struct redactor *r, struct span text, bool finds_cut_values) {
+    if (r->values.n == 0 || text.n < REDACT_BYTES_MIN)
+        return NULL;
+    if (r->buckets == NULL)
+        build_index(r);
+    struct search s = {r, finds_cut_values,
+                       (int64_t)(STEPS_PER_TEXT_BYTE * text.n + STEPS_PER_VALUE_BYTE * r->bytes.n)};
+    uint8_t *marks = mem_alloc(text.n);
+    bool is_found = mark(&s, text, 0, marks);
+    if (s.steps_left <= 0)
+        return memset(marks, 1, text.n);
+    if (is_found)
+        return marks;
+    free(marks);
+    return NULL;
+}
+
+bool redactor_finds(struct redactor *r, struct span text) {
+    uint8_t *marks = find_marks(r, text, false);
+    bool is_found = marks != NULL;
+    free(marks);
+    return is_found;
+}
+
+bool redactor_replace(struct redactor *r, struct span text, const char *placeholder,
+                      struct buf *out) {
+    uint8_t *marks = find_marks(r, text, true);
+    if (marks == NULL)
+        return false;
+    for (size_t i = text.n - 1; i > 0; i--) /* never splits a UTF-8 character */
+        marks[i - 1] |= marks[i] && (text.p[i] & 0xc0) == 0x80;
+    for (size_t i = 0; i < text.n; i++) {
+        bool follows_mark = i > 0 && marks[i - 1];
+        marks[i] |= follows_mark && (text.p[i] & 0xc0) == 0x80;
+        if (!marks[i])
+            buf_add_byte(out, text.p[i]);
+        else if (!follows_mark)
+            buf_add_str(out, placeholder);
+    }
+    free(marks);
+    return true;
+}
+
+void redactor_overwrite(struct redactor *r, uint8_t *text, size_t bytes) {
+    uint8_t *marks = find_marks(r, span_of(text, bytes), true);
+    for (size_t i = 0; marks != NULL && i < bytes; i++)
+        if (marks[i])
+            text[i] = '*';
+    free(marks);
+}

@@ -1,0 +1,31 @@
+/* Finds quotations of secret values in a text (docs/decisions/0105-redaction.md).
+ *
+ * A value is found in any ASCII case, as it is or under up to three layers of backslash escapes, percent-encoding, base64 or
+ * hexadecimal digits. The time is linear in the sizes of the text and the values: a text that would take longer counts as one
+ * quotation. Any thread. */
+#pragma once
+
+#include "base/bytes.h"
+
+#define REDACT_BYTES_MIN 4 /* a shorter value is ignored */
+/* A shorter value is found only as a whole word. A longer one is also found if it was cut after this many bytes. */
+#define REDACT_PREFIX_BYTES 6
+
+/* A set of values. All zero is an empty one. */
+struct redactor {
+    struct buf bytes, values;
+    uint32_t *buckets; /* built by the first search */
+    size_t bucket_count;
+};
+
+/* Copies the value. */
+void redactor_add(struct redactor *r, struct span value);
+void redactor_release(struct redactor *r);
+
+/* True if the text quotes a whole value. Cut values are ignored, so that the author of a text cannot guess one byte by byte. */
+bool redactor_finds(struct redactor *r, struct span text);
+/* Appends the text with `placeholder` instead of each quotation. Returns false, and appends nothing, if it has none. */
+bool redactor_replace(struct redactor *r, struct span text, const char *placeholder,
+                      struct buf *out);
+/* Overwrites each byte of a quotation with an asterisk. */
+void redactor_overwrite(struct redactor *r, uint8_t *text, size_t bytes);
