@@ -27,6 +27,7 @@ core_sources += files(
   'admin/doctor.c',
   'admin/events.c',
   'admin/info.c',
+  'admin/mask_findings.c',
   'admin/metrics.c',
   'admin/metrics_server.c',
   'admin/session.c',

@@ -1,6 +1,7 @@
 /* The audit: what people do with one message is written here, other entries by whoever does what they speak
  * of (append_audit); and all are read. */
 #include "engine/engine_int.h"
+#include "engine/masking.h"
 
 #include <assert.h>
 
@@ -92,6 +93,7 @@ void engine_audit(struct engine *e, const struct audit_query *query,
         assert(p);
         struct audit_entry entry = read_entry(e, p);
         if (is_wanted(query, &entry)) {
+            mask_audit_entry(e, &entry);
             f(ctx, &entry);
             found++;
         }

@@ -17,6 +17,9 @@ struct engine *engine_new(uint64_t seed) {
     buf_init(&e->story, SIZE_MAX);
     buf_init(&e->cause, SIZE_MAX);
     buf_init(&e->title, SIZE_MAX);
+    buf_init(&e->masked.envelope, SIZE_MAX);
+    buf_init(&e->masked.filter, SIZE_MAX);
+    buf_init(&e->masked.patch, SIZE_MAX);
     buf_init(&e->heads, SIZE_MAX);
     buf_init(&e->keys, SIZE_MAX);
     buf_init(&e->result, SIZE_MAX);
@@ -58,6 +61,10 @@ void engine_free(struct engine *e) {
     buf_release(&e->scoped);
     buf_release(&e->shared_head);
     reader_release(&e->reader);
+    reader_release(&e->masked.cause);
+    buf_release(&e->masked.envelope);
+    buf_release(&e->masked.filter);
+    buf_release(&e->masked.patch);
     routes_release(&e->published);
     routes_release(&e->routed);
     free(e->ids);

@@ -9,6 +9,7 @@
 #include "model/content/reader.h"
 #include "model/fingerprint/fingerprint.h"
 
+#define OTHER_CAUSES_TITLE "(other causes)"
 #define BREAKERS_TURNED 64 /* kept for engine_breakers_turned */
 
 struct engine {
@@ -33,6 +34,11 @@ struct engine {
     struct buf shared_head;       /* of read_shared_message */
     struct decoding *decoding;    /* engine/sources/schemas.c; NULL until it is needed */
     struct source_lanes *lanes;   /* engine/sources/lanes.c */
+    struct {                      /* the other results of masking.c and mask_scope.c */
+        struct message_reader cause;
+        struct buf envelope, filter, patch;
+        uint8_t trail[TRAIL_MAX * TRAIL_ENTRY_BYTES];
+    } masked;
     struct letter_upgrade upgrade;
     struct checkpoint_use checkpoint;
     struct routes published, routed;

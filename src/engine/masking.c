@@ -1,186 +1,328 @@
 #include "engine/masking.h"
 
-#include "base/glob.h"
-#include "engine/dead_letters/envelopes.h"
-#include "engine/dead_letters/letter_source.h"
-#include "engine/routing/topic_keys.h"
+#include "engine/dead_letters/error_report.h"
+#include "engine/mask_scope.h"
 #include "engine/sources/schemas.h"
-#include "model/mask.h"
+#include "model/content/mask_request.h"
 #include "model/metadata/envelope.h"
-#include "model/policy/policy_extensions.h"
-#include "model/scope.h"
+#include "wire/amqp1/native.h"
 
 #include <assert.h>
 
 static_assert(MASK_PAYLOAD_BYTES <= LIMIT_PAYLOAD_AT_ONCE, "an unread payload is never parsed");
 
-/* The links to a deleted queue's mask are stored in the table of the topics' idempotency keys. */
-#define LINK_SALT (UINT64_C(1) << 61)
-#define LINK_UNTIL INT64_C(253402300799000) /* the year 9999 */
+enum {
+    MASKS_MAX = 64,                       /* with more queues, everything is hidden */
+    RETITLE_BYTES_MAX = 16 * 1024 * 1024, /* of letters read for one change of a mask */
+};
 
-static const struct json *mask_of(const struct engine *e, struct span queue) {
-    const struct queue *q = queue.n > 0 ? queue_by_name(&e->st, queue) : NULL;
-    return q ? policy_extension(q->extensions, "mask") : NULL;
-}
-
-static struct hash128 link_key(const char *kind, uint64_t number) {
-    return key_hash(number | LINK_SALT, span_str(kind));
-}
-
-static uint64_t follow_link(const struct engine *e, const char *kind, uint64_t number) {
-    const struct topic_key *link = topic_key_by_hash(&e->st.topology.keys, link_key(kind, number));
-    return link != NULL ? link->image.id : 0;
-}
-
-/* The queue with this number or, after its deletion, the one that has inherited its mask. */
-static const struct queue *queue_or_heir(const struct engine *e, uint64_t number) {
-    uint64_t name_id = follow_link(e, "name", number);
-    return queue_by_number(&e->st, name_id != 0 ? follow_link(e, "heir", name_id) : number);
-}
-
-/* Forwarding adds entries without a reason, and sets no origin. */
-static bool was_forwarded(struct span trail) {
-    for (size_t at = TRAIL_ENTRY_BYTES - 1; at < trail.n; at += TRAIL_ENTRY_BYTES)
-        if (trail.p[at] == REASON_NONE)
-            return true;
-    return false;
-}
-
-bool mask_queues_each(const struct engine *e, const struct message_view *m,
-                      bool (*f)(void *ctx, struct span queue), void *ctx) {
-    if (!f(ctx, m->queue) || !f(ctx, m->origin) || !f(ctx, m->source))
-        return false;
-    if (m->origin.n == 0 && !was_forwarded(m->trail))
-        return true;
-    if (!f(ctx, m->first_origin))
-        return false;
-    for (size_t i = 0; trail_queue(m->trail, i) != 0; i++) {
-        const struct queue *q = queue_or_heir(e, trail_queue(m->trail, i));
-        if (q != NULL && !f(ctx, span_of(q->name, q->name_bytes)))
-            return false;
-    }
-    /* x-death also names the queues that did not fit the trail. */
-    struct envelope v;
-    if (envelope_unpack(m->envelope, &v) != OK)
-        return true;
-    struct span vhost, name;
-    scope_split(m->origin.n > 0 ? m->origin : m->queue, &vhost, &name);
-    struct buf scoped;
-    buf_init(&scoped, SIZE_MAX);
-    bool is_complete = true;
-    for (unsigned i = 0; is_complete && i < v.death_count; i++)
-        if (!span_equal(v.deaths[i].queue, name) && scope_name(vhost, v.deaths[i].queue, &scoped))
-            is_complete = f(ctx, buf_span(&scoped));
-    buf_release(&scoped);
-    return is_complete;
-}
+/* -- compiling the masks of several queues ------------------------------------------------------- */
 
 struct collection {
     const struct engine *engine;
-    struct mask *mask;
-    const struct json *last; /* a queue is often named several times in a row */
+    struct mask mask;
+    const struct json *added[MASKS_MAX];
+    size_t count;
 };
 
-static bool add_mask_of(void *ctx, struct span queue) {
+/* False once everything is hidden. */
+static bool collect(void *ctx, struct span queue) {
     struct collection *c = ctx;
-    const struct json *entries = mask_of(c->engine, queue);
-    if (entries != NULL && entries != c->last) {
-        mask_add(c->mask, entries);
-        c->last = entries;
+    const struct json *entries = queue_mask(c->engine, queue);
+    if (entries == NULL || c->count == MASKS_MAX)
+        return c->count < MASKS_MAX;
+    for (size_t i = 0; i < c->count; i++)
+        if (c->added[i] == entries)
+            return true;
+    c->added[c->count++] = entries;
+    mask_add(&c->mask, entries);
+    if (c->count == MASKS_MAX) {
+        mask_add_entry(&c->mask, span_str("payload"));
+        mask_add_entry(&c->mask, span_str("header.*"));
     }
     return true;
 }
 
-void mask_compile(const struct engine *e, const struct message_view *m, struct mask *ret) {
-    (void)mask_queues_each(e, m, add_mask_of, &(struct collection){.engine = e, .mask = ret});
+static bool has_masks(const struct engine *e) {
+    return e->st.topology.has_had_masks;
 }
 
-static bool has_no_mask(void *engine, struct span queue) {
-    return json_count(mask_of(engine, queue)) == 0;
+struct mask mask_compile(const struct engine *e, const struct message_view *m) {
+    if (!has_masks(e))
+        return (struct mask){0};
+    struct collection c = {.engine = e};
+    (void)mask_queues_each(e, m, collect, &c);
+    return c.mask;
 }
 
-/* The response of a webhook can quote masked values, in any encoding. */
-static bool is_response(struct span error_class, struct span detail) {
-    return detail.n > 0 && glob_match(span_str("Http*"), error_class) &&
-           error_class.n == strlen("Http422");
+/* Releases the mask. */
+static void read_masked(struct engine *e, struct message_reader *r, struct message_view *m,
+                        struct mask mask) {
+    if (mask.payload.count > 0 && m->decoded == NULL)
+        engine_decode(e, m);
+    reader_open(r, m, &mask);
+    mask_release(&mask);
 }
 
-struct span mask_detail(struct engine *e, const struct slot *s, struct span error_class,
-                        struct span detail) {
-    if (!is_response(error_class, detail))
-        return detail;
-    const struct queue *q = queue_at(&e->st, s->queue);
-    struct buf storage; /* the caller may hold a view in the engine's buffers */
-    buf_init(&storage, SIZE_MAX);
+/* Uses none of the engine's buffers for messages, in which the caller may hold a view. */
+static struct message_view read_view(struct engine *e, const struct slot *s, size_t payload_max,
+                                     struct buf *storage) {
     struct record_message stored;
-    read_message_but(e, s, 0, &storage, &stored);
-    const struct message_view m = {.queue = span_of(q->name, q->name_bytes),
-                                   .origin = stored.origin,
-                                   .first_origin = stored.first_origin,
-                                   .trail = stored.trail,
-                                   .source = slot_source(&e->st, s),
-                                   .envelope = stored.envelope};
-    bool is_visible = mask_queues_each(e, &m, has_no_mask, e);
+    read_message_but(e, s, payload_max, storage, &stored);
+    return mask_view_of(e, s, &stored);
+}
+
+/* Afterwards, only the reader's `quotes` may be used. Without a mask, the payload is not read. */
+static void read_hidden_values(struct engine *e, const struct slot *s, struct message_reader *r) {
+    struct buf storage = {.max = SIZE_MAX};
+    struct message_view m = read_view(e, s, 0, &storage);
+    struct mask mask = mask_compile(e, &m);
+    if (mask.payload.count > 0)
+        m = read_view(e, s, MASK_PAYLOAD_BYTES, &storage);
+    read_masked(e, r, &m, mask);
     buf_release(&storage);
-    return is_visible ? detail : span_str(MASK_PLACEHOLDER);
+}
+
+/* -- messages ------------------------------------------------------------------------------------ */
+
+/* The reader drops the native part of an envelope, which it cannot parse. This puts back its sections other than the
+ * application properties, such as the subject, unless they quote a hidden value. */
+static void restore_native(struct engine *e, struct span original, struct message_view *m) {
+    struct envelope v;
+    if (envelope_unpack(original, &v) != OK || v.native.n == 0)
+        return;
+    const struct span native = v.native;
+    const struct span removed = amqp1_native_read(native).application_properties.encoded;
+    if (envelope_unpack(m->envelope, &v) != OK || v.native.n > 0)
+        return;
+    static const uint8_t empty_map[] = {0xc1, 1, 0};
+    struct buf kept = {.max = SIZE_MAX};
+    const size_t start = removed.n > 0 ? (size_t)(removed.p - native.p) : native.n;
+    buf_add(&kept, native.p, start);
+    buf_add(&kept, empty_map, removed.n > 0 ? sizeof empty_map : 0);
+    buf_add(&kept, native.p + start + removed.n, native.n - start - removed.n);
+    v.native = buf_span(&kept);
+    if (!redactor_finds(&e->reader.quotes.hidden, v.native)) {
+        buf_clear(&e->masked.envelope);
+        envelope_pack(&e->masked.envelope, &v);
+        m->envelope = buf_span(&e->masked.envelope);
+    }
+    buf_release(&kept);
 }
 
 void engine_mask(struct engine *e, struct message_view *m) {
-    if (is_response(m->error_class, m->detail) && !mask_queues_each(e, m, has_no_mask, e)) {
-        m->detail = span_str(MASK_PLACEHOLDER);
-        m->is_masked = true;
-    }
-    const struct span headers = m->headers;
-    struct mask mask = {0};
-    mask_compile(e, m, &mask);
-    if (mask.payload.count > 0 && m->decoded == NULL)
-        engine_decode(e, m);
-    reader_open(&e->reader, m, &mask);
-    mask_release(&mask);
-    if (m->headers.p != headers.p) { /* the envelope has a typed copy of them */
-        struct record_message copy = {.headers = headers, .envelope = m->envelope};
-        change_headers(e, &copy, m->headers);
-        m->envelope = copy.envelope;
-    }
+    const struct span envelope = m->envelope;
+    read_masked(e, &e->reader, m, mask_compile(e, m));
+    if (m->envelope.p != envelope.p)
+        restore_native(e, envelope, m);
 }
 
 void engine_unwrap(struct engine *e, struct message_view *m) {
     reader_unwrap(&e->reader, m);
 }
 
-bool engine_mask_is_kept(const struct engine *e, struct span from, struct span to) {
-    return mask_includes(mask_of(e, to), mask_of(e, from));
+size_t engine_mask_sample(const struct engine *e, struct span queue, uint64_t *ret_ids,
+                          size_t max) {
+    const struct queue *q = queue_by_name(&e->st, queue);
+    uint32_t heads[SET_COUNT] = {0};
+    for (enum set set = 0; q != NULL && set < SET_COUNT; set++)
+        heads[set] = set_before(&e->st, q, set, LINES - 1, LIMIT_ID);
+    for (size_t n = 0; n < max; n++) {
+        const struct slot *newest = NULL;
+        for (enum set set = 0; set < SET_COUNT; set++)
+            if (heads[set] != 0 && (newest == NULL || slot_at(&e->st, heads[set])->id > newest->id))
+                newest = slot_at(&e->st, heads[set]);
+        if (newest == NULL)
+            return n;
+        ret_ids[n] = newest->id;
+        heads[slot_set(newest)] = set_before(&e->st, q, slot_set(newest), slot_line(newest),
+                                             slot_arrival(&e->st, newest));
+    }
+    return max;
 }
 
-bool mask_tombstone(const struct engine *e, const struct queue *q, struct buf *storage,
-                    struct record_queue *ret) {
-    const struct json *mask = policy_extension(q->extensions, "mask");
-    if (mask == NULL)
+bool engine_mask_entry_matches(struct engine *e, struct span entry, struct message_view m) {
+    struct mask mask = {0};
+    mask_add_entry(&mask, entry);
+    read_masked(e, &e->reader, &m, mask);
+    return e->reader.is_mask_matched;
+}
+
+void mask_history_line(struct engine *e, const struct slot *s, struct masked_history *h,
+                       struct history_entry *line) {
+    /* The texts of other lines are the server's or a person's. */
+    const bool is_failure = line->event == EVENT_FAILED || line->event == EVENT_RELEASED ||
+                            line->event == EVENT_WITHDRAWN || line->event == EVENT_EXPIRED ||
+                            line->event == EVENT_LEASE_EXPIRED;
+    if (!has_masks(e) || !is_failure)
+        return;
+    if (!h->is_read)
+        read_hidden_values(e, s, &h->reader);
+    h->is_read = true;
+    (void)quotes_hide_in_failure(&h->reader.quotes,
+                                 (struct failure_texts){&line->error_class, &line->error,
+                                                        &line->detail, &line->fingerprint});
+}
+
+/* -- jobs and audit entries ---------------------------------------------------------------------- */
+
+static bool collect_group(struct collection *c, const struct group *g) {
+    const struct queue *q = queue_at(&c->engine->st, g->queue);
+    return collect(c, span_of(q->name, q->name_bytes)) && collect(c, g->image.source);
+}
+
+/* Adds the masks of a queue and of the queues that its dead letters came from; without a name, those of all dead letters. */
+static void collect_letters(struct engine *e, struct collection *c, struct span queue) {
+    for (uint32_t i = 1; queue.n == 0 && i <= e->st.group_count; i++)
+        if (e->st.groups[i] && e->st.groups[i]->position && !collect_group(c, e->st.groups[i]))
+            return;
+    const struct queue *q = queue.n > 0 ? queue_by_name(&e->st, queue) : NULL;
+    if (q == NULL || !collect(c, queue))
+        return;
+    for (uint32_t i = q->first_group; i != 0; i = group_at(&e->st, i)->next_of_queue)
+        (void)collect_group(c, group_at(&e->st, i));
+    /* Only a message knows the masks that were copied with it. */
+    uint64_t id;
+    size_t n;
+    engine_list(e, queue, &(struct list){.state = -1, .limit = 1}, &id, &n);
+    if (n == 0)
+        return;
+    struct buf storage = {.max = SIZE_MAX};
+    const struct message_view m = read_view(e, slot_at(&e->st, slot_find(&e->st, id)), 0, &storage);
+    (void)mask_queues_each(e, &m, collect, c);
+    buf_release(&storage);
+}
+
+/* Releases the collection. */
+static void mask_request(struct engine *e, struct collection *c, struct span *filter,
+                         struct span *patch) {
+    buf_clear(&e->masked.filter);
+    buf_clear(&e->masked.patch);
+    if (mask_filter(&c->mask, *filter, &e->masked.filter))
+        *filter = buf_span(&e->masked.filter);
+    if (patch != NULL && mask_patch(&c->mask, *patch, &e->masked.patch))
+        *patch = buf_span(&e->masked.patch);
+    mask_release(&c->mask);
+}
+
+void mask_job(struct engine *e, struct job_view *job) {
+    if (!has_masks(e) || job->filter.n + job->patch.n == 0)
+        return;
+    struct collection c = {.engine = e};
+    collect_letters(e, &c, job->queue);
+    (void)collect(&c, job->to);
+    mask_request(e, &c, &job->filter, &job->patch);
+}
+
+void mask_audit_entry(struct engine *e, struct audit_entry *entry) {
+    if (!has_masks(e) || entry->scope.n == 0 || !memchr(entry->scope.p, ':', entry->scope.n))
+        return; /* the scope is no filter */
+    struct collection c = {.engine = e};
+    collect_letters(e, &c, entry->queue);
+    for (struct span rest = entry->related, queue; audit_related_next(&rest, &queue);)
+        (void)collect(&c, queue);
+    mask_request(e, &c, &entry->scope, NULL);
+}
+
+/* -- causes -------------------------------------------------------------------------------------- */
+
+static bool may_quote(const struct engine *e, const struct failure_facts *facts) {
+    return has_masks(e) && facts->error_class.n + facts->error.n + facts->fingerprint.n > 0;
+}
+
+/* The stack trace stays as it is: only a hash of its frames is kept, and a value may be the name of a function. */
+static struct failure_facts hide_in_facts(struct engine *e, struct failure_facts facts) {
+    struct span detail = {0};
+    (void)quotes_hide_in_failure(
+        &e->masked.cause.quotes,
+        (struct failure_texts){&facts.error_class, &facts.error, &detail, &facts.fingerprint});
+    return facts;
+}
+
+struct failure_facts mask_cause(struct engine *e, const struct slot *s,
+                                struct failure_facts facts) {
+    if (!may_quote(e, &facts))
+        return facts;
+    read_hidden_values(e, s, &e->masked.cause);
+    return hide_in_facts(e, facts);
+}
+
+struct failure_facts mask_cause_of_new(struct engine *e, struct message_view m,
+                                       struct failure_facts facts) {
+    if (!may_quote(e, &facts))
+        return facts;
+    read_masked(e, &e->masked.cause, &m, mask_compile(e, &m));
+    return hide_in_facts(e, facts);
+}
+
+static bool is_other_queue(void *q, struct span name) {
+    const struct queue *queue = q;
+    return !span_equal(name, span_of(queue->name, queue->name_bytes));
+}
+
+/* True if the mask of `q` applies to the group, judged by one of its letters, which may be NULL. */
+static bool is_group_under(struct engine *e, const struct group *g, const struct slot *letter,
+                           const struct queue *q) {
+    if (g->queue == q->place || span_equal(g->image.source, span_of(q->name, q->name_bytes)))
+        return true;
+    if (letter == NULL || (q->ledger.moved_out == 0 && q->effective.forward_to.n == 0))
         return false;
-    buf_add(storage, q->name, q->name_bytes);
-    buf_add_str(storage, "{\"mask\":");
-    json_dump(mask, storage);
-    buf_add_byte(storage, '}');
-    const struct policy_texts texts = {
-        .extensions = span_of(storage->p + q->name_bytes, storage->n - q->name_bytes)};
-    *ret = new_queue(e, q->created_at, span_of(storage->p, q->name_bytes), NULL, &texts);
-    ret->deleted_at = q->created_at != 0 ? q->created_at : 1; /* a test clock starts at 0 */
-    return true;
+    const struct message_view m = read_view(e, letter, 0, &e->message);
+    return !mask_queues_each(e, &m, is_other_queue, (void *)(uintptr_t)q);
 }
 
-size_t mask_links(const struct engine *e, const struct queue *q,
-                  const struct record_queue *tombstone, struct record_topic_key *ret) {
-    uint64_t name_id = key_hash(0, tombstone->name).lo % LIMIT_ID + 1;
-    bool is_in_trails = q->ledger.moved_out > 0 || q->effective.forward_to.n > 0;
-    if (!log_allows_format(e->log, SOURCE_FORMAT) ||
-        (!is_in_trails && follow_link(e, "heir", name_id) == 0))
-        return 0;
-    ret[0] = (struct record_topic_key){link_key("heir", name_id), tombstone->queue, LINK_UNTIL};
-    ret[1] = (struct record_topic_key){link_key("name", q->number), name_id, LINK_UNTIL};
-    return is_in_trails ? 2 : 1;
+static struct span class_or_placeholder(struct span error_class) {
+    return quotes_is_class_name(error_class) ? error_class : span_str(MASK_PLACEHOLDER);
 }
 
-bool queue_is_tombstone(const struct queue *q) {
-    return q->deleted_at && queue_dead(q) + q->count[STATE_DISCARDED] == 0 &&
-           policy_extension(q->extensions, "mask") != NULL;
+/* Without a letter, the values that the title may quote are unknown. */
+static enum err retitle(struct engine *e, const struct group *g, const struct slot *letter) {
+    struct record_group image = g->image;
+    struct failure_facts facts = {.error_class = class_or_placeholder(image.error_class),
+                                  .error = span_str(MASK_PLACEHOLDER)};
+    struct record_event failure;
+    if (letter != NULL)
+        facts = mask_cause(e, letter, error_group_by(e, letter, letter_facts(e, letter, &failure)));
+    fingerprint_title(&facts, &e->title);
+    image.group = g->number;
+    image.title = buf_span(&e->title);
+    image.error_class = facts.error_class;
+    if (span_equal(image.title, g->image.title) &&
+        span_equal(image.error_class, g->image.error_class))
+        return OK;
+    if (!log_has_room(e->log, LOG_USE_CLAIM, group_bytes(&image)))
+        return ERR_DISK_FULL;
+    log_frame_begin(e->log, group_bytes(&image));
+    append_group(e, &image);
+    log_frame_end(e->log);
+    return OK;
+}
+
+static bool has_fixed_title(const struct group *g) {
+    return span_equal_str(g->image.title, reason_name(g->image.reason)) ||
+           span_equal_str(g->image.title, OTHER_CAUSES_TITLE);
+}
+
+enum err mask_stored_causes(struct engine *e, const struct queue *q) {
+    enum err err = OK;
+    size_t read_bytes = 0;
+    for (uint32_t i = 1; i <= e->st.group_count && err == OK; i++) {
+        const struct group *g = e->st.groups[i];
+        if (g == NULL || g->position == 0 || has_fixed_title(g))
+            continue;
+        uint32_t first = letters_first(&e->st, g->dead.count > 0 ? &g->dead : &g->moved);
+        const struct slot *letter = first ? slot_at(&e->st, letter_at(&e->st, first)->slot) : NULL;
+        if (!is_group_under(e, g, letter, q))
+            continue;
+        read_bytes += letter ? letter->payload_bytes : 0;
+        err = retitle(e, g, read_bytes <= RETITLE_BYTES_MAX ? letter : NULL);
+    }
+    if (err != OK || quotes_is_class_name(q->breaker_cause))
+        return err;
+    if (!log_has_room(e->log, LOG_USE_CLAIM, queue_room(q)))
+        return ERR_DISK_FULL;
+    struct record_queue image = queue_image(q);
+    image.breaker_cause = span_str(MASK_PLACEHOLDER);
+    emit_queue(e, &image);
+    return OK;
 }

@@ -17,6 +17,7 @@ core_sources += files(
   'key_locks.c',
   'length.c',
   'lookup.c',
+  'mask_scope.c',
   'masking.c',
   'park.c',
   'purge.c',

@@ -1,6 +1,5 @@
 #include "engine/dead_letters/vacate.h"
 #include "engine/guard.h"
-#include "engine/masking.h"
 #include "engine/seek/archive_masks.h"
 #include "engine/sources/sources.h"
 #include "model/policy/alert.h"
@@ -11,6 +10,8 @@
 #include "base/number.h"
 #include "engine/backlog.h"
 #include "engine/dead_letters/retention.h"
+#include "engine/mask_scope.h"
+#include "model/mask.h"
 #include "model/policy/policy_report.h"
 #include "model/policy/protocol_settings.h"
 
@@ -201,12 +202,23 @@ static enum err configure(struct engine *e, int64_t now, struct span queue,
     return err;
 }
 
+static bool extends_mask(const struct queue *q, struct span extensions) {
+    struct json *members = json_parse_container(extensions);
+    bool does =
+        !mask_includes(policy_extension(q->extensions, "mask"), policy_extension(members, "mask"));
+    json_free(members);
+    return does;
+}
+
 enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue,
                                 const struct queue_config *config, const struct act *act,
                                 bool *ret_created) {
     const struct queue *q = queue_by_name(&e->st, queue);
     if (q && !q->deleted_at) { /* only such a queue can have bindings */
+        const bool hides_more = config->policy && extends_mask(q, config->texts->extensions);
         enum err err = configure(e, now, queue, config, act, ret_created);
+        if (err == OK && hides_more)
+            err = mask_stored_causes(e, q);
         return err == OK ? archives_inherit_masks(e, now, q, NULL) : err;
     }
     if (!q || !config->texts || config->is_patch)

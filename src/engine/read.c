@@ -295,11 +295,12 @@ enum err engine_history(struct engine *e, struct span queue, uint64_t id,
         told += ev.attempt > 0 && ev.attempt != newest;
         newest = ev.attempt;
     }
+    struct masked_history masked = {0};
     const struct place *place = (const struct place *)(const void *)places.p;
     for (size_t n = places.n / sizeof *place; n > 0; n--) {
         read_event(e, place[n - 1].at, &e->story, &ev, &bytes);
         struct history_entry entry = entry_of(&ev);
-        entry.detail = mask_detail(e, s, ev.error_class, ev.detail);
+        mask_history_line(e, s, &masked, &entry);
         entry.is_unconfirmed = ev.event == EVENT_SUCCEEDED && was_sent_to_broker(e, s, n == 1);
         f(ctx, &entry);
     }
@@ -309,6 +310,7 @@ enum err engine_history(struct engine *e, struct span queue, uint64_t id,
                    .event = EVENT_SUCCEEDED, .attempt = deliveries, .at = (int64_t)s->updated_at});
         told = 1;
     }
+    reader_release(&masked.reader);
     buf_release(&places);
     *ret_omitted = deliveries > told ? deliveries - told : 0;
     return OK;

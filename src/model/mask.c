@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "model/content/path.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 
 enum { DEPTH_MAX = 32 }; /* deeper values on a masked path are hidden whole */
@@ -80,14 +81,17 @@ static void paths_release(struct mask_paths *paths) {
     free(paths->items);
 }
 
+void mask_add_entry(struct mask *m, struct span entry) {
+    const char *error;
+    struct path *p = path_parse(entry, &error);
+    if (p == NULL) /* fail closed */
+        p = path_parse(span_str("payload"), &error);
+    paths_add(p->root == PATH_HEADER ? &m->headers : &m->payload, p);
+}
+
 void mask_add(struct mask *m, const struct json *entries) {
-    for (size_t i = 0; i < json_count(entries); i++) {
-        const char *error;
-        struct path *p = path_parse(json_string(json_at(entries, i)), &error);
-        if (p == NULL) /* fail closed */
-            p = path_parse(span_str("payload"), &error);
-        paths_add(p->root == PATH_HEADER ? &m->headers : &m->payload, p);
-    }
+    for (size_t i = 0; i < json_count(entries); i++)
+        mask_add_entry(m, json_string(json_at(entries, i)));
 }
 
 void mask_release(struct mask *m) {
@@ -98,31 +102,74 @@ void mask_release(struct mask *m) {
 
 /* -- hidden values --------------------------------------------------------------------------- */
 
-static void note_text(struct buf *hidden, struct span text) {
-    buf_add(hidden, &text.n, sizeof text.n);
-    buf_add_span(hidden, text);
+/* A UUID is also quoted without its dashes, and stored as 16 bytes. */
+static void note_uuid(struct redactor *hidden, struct span text) {
+    uint8_t bytes[16];
+    if (text.n != 36 || text.p[8] != '-')
+        return;
+    for (size_t i = 0, at = 0; i < sizeof bytes; i++, at += 2) {
+        at += at == 8 || at == 13 || at == 18 || at == 23;
+        if (!isxdigit(text.p[at]) || !isxdigit(text.p[at + 1]))
+            return;
+        const char digits[] = {(char)text.p[at], (char)text.p[at + 1], '\0'};
+        bytes[i] = (uint8_t)strtoul(digits, NULL, 16);
+    }
+    redactor_add(hidden, span_of(bytes, sizeof bytes));
 }
 
-static void note_value(struct buf *hidden, const struct json *v) {
+static void note_value(struct redactor *hidden, const struct json *v) {
     for (size_t i = 0; i < json_count(v); i++)
         note_value(hidden, json_item(v, i));
+    struct buf bytes = {.max = SIZE_MAX};
+    const struct json *binary = json_is(v, JSON_OBJECT) ? json_get(v, "base64") : NULL;
     if (json_is(v, JSON_STRING)) {
-        note_text(hidden, json_string(v));
+        redactor_add(hidden, json_string(v));
+        note_uuid(hidden, json_string(v));
+        struct json *embedded = json_parse_container(json_string(v));
+        if (embedded != NULL)
+            note_value(hidden, embedded);
+        json_free(embedded);
     } else if (json_is(v, JSON_INTEGER) || json_is(v, JSON_REAL)) {
-        struct buf number = {.max = SIZE_MAX};
-        json_dump_exact(v, &number);
-        note_text(hidden, buf_span(&number));
-        buf_release(&number);
+        json_dump_exact(v, &bytes);
+    } else if (json_is(binary, JSON_STRING) && base64_decode(json_string(binary), &bytes) != OK) {
+        buf_clear(&bytes);
     }
+    redactor_add(hidden, buf_span(&bytes));
+    buf_release(&bytes);
 }
 
-bool mask_hidden_next(struct span *hidden, struct span *ret) {
-    if (hidden->n == 0)
-        return false;
-    memcpy(&ret->n, hidden->p, sizeof ret->n);
-    ret->p = hidden->p + sizeof ret->n;
-    *hidden = span_of(ret->p + ret->n, hidden->n - sizeof ret->n - ret->n);
-    return true;
+/* The length of the quoted string at the start of a text, or 0. */
+static size_t quoted_bytes(struct span text) {
+    for (size_t i = 1; text.p[0] == '"' && i < text.n; i += text.p[i] == '\\' ? 2 : 1)
+        if (text.p[i] == '"')
+            return i + 1;
+    return 0;
+}
+
+static bool is_word_byte(uint8_t c) {
+    return isalnum(c) || c >= 0x80;
+}
+
+/* The values of a text that is not JSON are its words. It may be truncated JSON, so strings count too, but not their names. */
+static void note_words(struct redactor *hidden, struct span text) {
+    redactor_add(hidden, text);
+    bool has_strings = true;
+    for (size_t at = 0, n; at<text.n; at += n> 0 ? n : 1) {
+        n = has_strings ? quoted_bytes(span_of(text.p + at, text.n - at)) : 0;
+        if (n > 0 && at + n < text.n && text.p[at + n] == ':')
+            continue;
+        struct json *string =
+            n > 0 ? json_parse_foreign(span_of(text.p + at, n), &(struct json_error){0}) : NULL;
+        if (string != NULL) {
+            note_value(hidden, string);
+            json_free(string);
+            continue;
+        }
+        for (n = 0; at + n < text.n && is_word_byte(text.p[at + n]);)
+            n++;
+        has_strings &= text.p[at] != '"'; /* else each further quote would be scanned to the end */
+        redactor_add(hidden, span_of(text.p + at, n));
+    }
 }
 
 /* -- one JSON document ----------------------------------------------------------------------- */
@@ -134,7 +181,8 @@ struct masking {
     const char *carrier;       /* a member of the root that is hidden, or NULL */
     bool hides_summaries;
     bool is_numbered, is_celery;
-    struct buf *out, *hidden;
+    struct buf *out;
+    struct redactor *hidden;
 };
 
 static struct path_state *states_at(const struct masking *k, unsigned depth) {
@@ -172,8 +220,7 @@ static bool enter_item(const struct masking *k, const struct json *container, si
                        path_enter(path, k->states[p], k->root, is_args ? 0 : 1, PATH_ANY_INDEX));
     }
     return (depth == 0 && k->carrier != NULL && span_equal_str(name, k->carrier)) ||
-           (k->hides_summaries &&
-            (span_equal_str(name, "argsrepr") || span_equal_str(name, "kwargsrepr")));
+           (k->hides_summaries && mask_is_summary(name));
 }
 
 static struct path_state states_sum(const struct path_state *states, size_t count) {
@@ -183,8 +230,7 @@ static struct path_state states_sum(const struct path_state *states, size_t coun
     return sum;
 }
 
-/* A string may be an encoded object that contains the masked field. */
-static bool may_embed_object(const struct json *v) {
+bool mask_may_embed_object(const struct json *v) {
     struct span text = json_is(v, JSON_STRING) ? json_string(v) : (struct span){0};
     return text.n > 0 && memchr(text.p, '{', text.n) != NULL;
 }
@@ -196,7 +242,7 @@ static void write_placeholder(struct buf *out) {
 /* True if it hid anything. */
 static bool write_masked(const struct masking *k, const struct json *v, unsigned depth) {
     const struct path_state sum = states_sum(states_at(k, depth), k->paths->count);
-    if (sum.is_match || (sum.open != 0 && (depth == DEPTH_MAX || may_embed_object(v)))) {
+    if (sum.is_match || (sum.open != 0 && (depth == DEPTH_MAX || mask_may_embed_object(v)))) {
         note_value(k->hidden, v);
         write_placeholder(k->out);
         return true;
@@ -235,7 +281,7 @@ static bool mask_document(struct masking *k, const struct path_state *start) {
 }
 
 bool mask_headers(const struct mask *m, struct span headers, bool hides_summaries, struct buf *out,
-                  struct buf *hidden) {
+                  struct redactor *hidden) {
     if (headers.n == 0 || (m->headers.count == 0 && !hides_summaries))
         return false;
     struct json *root = json_parse_container(headers);
@@ -258,12 +304,15 @@ bool mask_headers(const struct mask *m, struct span headers, bool hides_summarie
 /* -- layers ---------------------------------------------------------------------------------- */
 
 /* Hides layer i whole, and removes the layers within it. */
-static void hide_layer(struct layers *c, size_t i, struct buf *hidden) {
+static void hide_layer(struct layers *c, size_t i, struct redactor *hidden) {
     const struct layer *last = content_last(c);
     if (last->root != NULL)
         note_value(hidden, last->root);
-    else if (last->text.p != NULL)
-        note_text(hidden, last->text);
+    else if (last->text.n <= MASK_PAYLOAD_BYTES && last->text.p != NULL)
+        note_words(hidden, last->text);
+    for (size_t k = i; k + 1 < c->count; k++) /* a redactor does not decompress */
+        if (c->layers[k].root == NULL)
+            redactor_add(hidden, c->layers[k].text);
     content_truncate(c, i + 1);
     layer_replace(&c->layers[i], span_str(MASK_PLACEHOLDER));
 }
@@ -284,7 +333,7 @@ static struct path_state *states_within(const struct mask_paths *paths, const st
 }
 
 static bool mask_layer(const struct mask_paths *paths, struct layers *c, size_t i,
-                       const struct path_state *start, bool is_numbered, struct buf *hidden) {
+                       const struct path_state *start, bool is_numbered, struct redactor *hidden) {
     struct layer *l = &c->layers[i];
     if (l->text.n == 0)
         return false;
@@ -300,8 +349,10 @@ static bool mask_layer(const struct mask_paths *paths, struct layers *c, size_t 
         free(inner);
     }
     if (l->root == NULL) {
-        if (is_inner_masked)
+        if (is_inner_masked) {
+            redactor_add(hidden, l->text);
             layer_replace(l, span_str(MASK_PLACEHOLDER));
+        }
         return is_inner_masked;
     }
     struct buf out = {.max = SIZE_MAX};
@@ -326,7 +377,8 @@ static bool is_field_number(struct span name) {
     return true;
 }
 
-bool mask_content(const struct mask *m, struct layers *c, bool is_numbered, struct buf *hidden) {
+bool mask_content(const struct mask *m, struct layers *c, bool is_numbered,
+                  struct redactor *hidden) {
     if (m->payload.count == 0)
         return false;
     struct path_state *start = states_begin(&m->payload);
@@ -340,4 +392,8 @@ bool mask_content(const struct mask *m, struct layers *c, bool is_numbered, stru
 
 bool mask_is_placeholder(const struct json *value) {
     return json_is(value, JSON_STRING) && span_equal_str(json_string(value), MASK_PLACEHOLDER);
+}
+
+bool mask_is_summary(struct span name) {
+    return span_equal_str(name, "argsrepr") || span_equal_str(name, "kwargsrepr");
 }

@@ -3,6 +3,7 @@
  * Pure functions; any thread. */
 #pragma once
 
+#include "base/redact.h"
 #include "model/content/content.h"
 #include "model/fields.h"
 
@@ -30,22 +31,26 @@ struct mask {
 };
 
 void mask_add(struct mask *m, const struct json *entries); /* NULL adds nothing */
+void mask_add_entry(struct mask *m, struct span entry);
 void mask_release(struct mask *m);
 
 static inline bool mask_is_empty(const struct mask *m) {
     return m->payload.count + m->headers.count == 0;
 }
 
-/* Both return true if they hid anything, and append the hidden strings and numbers to `hidden`. */
+/* Both return true if they hid anything, and add the hidden strings and numbers to `hidden`. */
 
 /* Masks every layer in place. With `is_numbered`, members are Protobuf field numbers: nested types are only
  * inferred and names are unknown, so a path hides its whole first field, or everything. */
-bool mask_content(const struct mask *m, struct layers *c, bool is_numbered, struct buf *hidden);
+bool mask_content(const struct mask *m, struct layers *c, bool is_numbered,
+                  struct redactor *hidden);
 /* Appends the masked headers; ignore `out` if the result is false. `hides_summaries` also hides the
  * headers in which a framework repeats the payload. */
 bool mask_headers(const struct mask *m, struct span headers, bool hides_summaries, struct buf *out,
-                  struct buf *hidden);
-/* Removes the first value from the contents of `hidden`. False at the end. */
-bool mask_hidden_next(struct span *hidden, struct span *ret);
+                  struct redactor *hidden);
 
+/* True for a header in which a framework repeats the payload. */
+bool mask_is_summary(struct span name);
+/* True for a string that may be an encoded object, which may contain a masked field. */
+bool mask_may_embed_object(const struct json *value);
 bool mask_is_placeholder(const struct json *value);

@@ -7,8 +7,10 @@
 #include "api/view.h"
 #include "api/work.h"
 
+#include "api/admin/mask_findings.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "engine/masking.h"
 #include "engine/routing/topology.h"
 #include "engine/sources/sources.h"
 #include "engine/storage/memory.h"
@@ -59,6 +61,7 @@ struct round {
     struct kept sharer_seen; /* how far that has come; empty: it begins */
     size_t sharer_looks;     /* left in this step */
     size_t key_bytes;        /* read for keys */
+    size_t mask_bytes;       /* examined for masks */
     struct doctor_keys keys;
     size_t redrive_count;
     struct redrive redrives[LIMIT_JOBS_ACTIVE];
@@ -214,8 +217,10 @@ static bool look_at_keys(struct round *d, struct span name) {
         struct message_view m;
         if (engine_message_in_parts(d->engine, name, ids[i], &m, NULL) != OK)
             continue;
-        doctor_add_key(&d->keys, span_is_utf8(m.key) ? m.key : (struct span){0});
         d->key_bytes += m.payload.n + m.headers.n;
+        engine_mask(d->engine, &m);
+        bool is_shown = span_is_utf8(m.key) && !span_equal_str(m.key, MASK_PLACEHOLDER);
+        doctor_add_key(&d->keys, is_shown ? m.key : (struct span){0});
     }
     return d->key_bytes < KEYS_READ_MAX;
 }
@@ -344,6 +349,7 @@ static void check_patient(struct round *d, const struct patient *p) {
                                        .state = &s};
     doctor_check_queue(&facts, put_finding, d);
     policy_report(&sources, check_override, &(struct override_check){&facts, d});
+    mask_findings(d->engine, name, &d->mask_bytes, put_finding, d);
     struct source_status source;
     if (!sources_status(d->work.api->service->sources, name, &source))
         return;

@@ -37,8 +37,10 @@ static bool require_destination(struct call *c, struct span queue, uint64_t id, 
         to = m.source;
     if (to.n == 0) /* an edited original is dead in its dead-letter queue, but returns if forced */
         to = m.origin.n > 0 && (home || m.state != STATE_DEAD || m.edited_to) ? m.origin : m.queue;
+    const bool stays = m.origin.n == 0 && span_equal(to, m.queue); /* and keeps all its masks */
     return call_require(c, ACTION_ROUTE_TO, to) &&
-           mask_queues_each(call_engine(c), &m, require_mask_of, &(struct destination){c, to});
+           (stays ||
+            mask_queues_each(call_engine(c), &m, require_mask_of, &(struct destination){c, to}));
 }
 
 bool call_require_resend(struct call *c) {

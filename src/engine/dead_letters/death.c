@@ -8,6 +8,7 @@
 #include "engine/guard.h"
 #include "engine/routing/unrouted.h"
 
+#include "engine/masking.h"
 #include "model/fingerprint/fingerprint.h"
 #include "model/metadata/told.h"
 
@@ -61,7 +62,7 @@ static struct failure_facts with_stored_reason(const struct engine *e, const str
 static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, int64_t now,
                        const struct failure_facts *reported, bool is_exhausted) {
     const struct slot *s = slot_at(&e->st, slot);
-    struct failure_facts grouped = error_group_by(e, s, *reported);
+    struct failure_facts grouped = mask_cause(e, s, error_group_by(e, s, *reported));
     const struct failure_facts *facts = &grouped;
     struct queue *q = queue_at(&e->st, s->queue);
     r->image.is_deferred = false;
@@ -90,7 +91,7 @@ static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, 
     }
     if (is_exhausted && target.count == 0 && !target.is_deferred && slot_source(&e->st, s).n > 0 &&
         r->image.letter.dead_seq)
-        grouped = error_group_by(e, s, with_stored_reason(e, s, *reported));
+        grouped = mask_cause(e, s, error_group_by(e, s, with_stored_reason(e, s, *reported)));
     set_dead(e, &r->image, now, facts->reason);
     r->image.is_unroutable = target.is_unroutable;
     r->image.next_at = target.is_deferred ? now : 0;
@@ -222,8 +223,20 @@ static bool is_last_delivery(const struct queue *q, uint32_t tries) {
            (q->effective.failures_are_returns && tries > q->effective.returns_max);
 }
 
+/* The masked error class, copied because the message may be gone when the breaker opens. Empty if it cannot open. */
+static struct span breaker_cause(struct engine *e, const struct slot *s, struct span error_class,
+                                 uint8_t storage[static LIMIT_ERROR_CLASS]) {
+    const struct queue *q = queue_at(&e->st, s->queue);
+    if (!q->effective.base.breaker.is_on && q->breaker == BREAKER_CLOSED && q->rules == NULL)
+        return (struct span){0};
+    const struct failure_facts facts = {.error_class = error_class};
+    const struct span cause = span_cut_utf8(mask_cause(e, s, facts).error_class, LIMIT_ERROR_CLASS);
+    return cause.n > 0 ? span_of(memcpy(storage, cause.p, cause.n), cause.n) : cause;
+}
+
 static struct verdict_of_failure judge(struct engine *e, struct queue *q, const struct slot *s,
-                                       int64_t now, const struct failure *f, struct rule *rule) {
+                                       int64_t now, const struct failure *f, struct span cause,
+                                       struct rule *rule) {
     struct verdict_of_failure v = {.what = RETRIES,
                                    .max_retries = (uint8_t)s->max_retries,
                                    .backoff = &q->effective.base.backoff,
@@ -236,7 +249,7 @@ static struct verdict_of_failure judge(struct engine *e, struct queue *q, const 
     }
     int64_t free_ms = q->breaker == BREAKER_HALF_OPEN ? 0 : -1; /* a probe gets no backoff */
     if (has_rule && rule->action == RULE_PAUSE)
-        breaker_open(e, q, now, f->error_class);
+        breaker_open(e, q, now, cause);
     if (has_rule && (rule->action == RULE_RELEASE || rule->action == RULE_PAUSE)) {
         v.what = FREE;
         v.is_seen = rule->action == RULE_PAUSE;
@@ -285,7 +298,9 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
     uint32_t i = slot_find(&e->st, s->id);
     struct queue *q = queue_at(&e->st, s->queue);
     struct rule rule;
-    struct verdict_of_failure v = judge(e, q, s, now, f, &rule);
+    uint8_t storage[LIMIT_ERROR_CLASS];
+    const struct span cause = breaker_cause(e, s, f->error_class, storage);
+    struct verdict_of_failure v = judge(e, q, s, now, f, cause, &rule);
     bool was_in_company = slot_extra(&e->st, s)->in_company;
     bool was_closed = q->breaker == BREAKER_CLOSED;
     duration_note(q, now - (int64_t)s->updated_at);
@@ -338,7 +353,7 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
     if (v.what == RETRIES)
         failing_note(&e->st, q, s->id, r.image.first_failed_at);
     if (v.is_seen && (was_closed || q->breaker == BREAKER_HALF_OPEN))
-        breaker_note(e, q, now, false, f->error_class);
+        breaker_note(e, q, now, false, cause);
     else
         breaker_probe_back(e, q);
 }
@@ -486,6 +501,8 @@ static void come_back(const struct queue *q, const struct slot *s, enum tried tr
 void return_message(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
     uint32_t i = slot_find(&e->st, s->id);
     struct queue *q = queue_at(&e->st, s->queue);
+    uint8_t storage[LIMIT_ERROR_CLASS];
+    const struct span cause = breaker_cause(e, s, item->error_class, storage);
     struct record_event attached;
     bool is_failure = tells_error(item) || error_find_specific(e, s, false, &attached);
     struct record_state r =
@@ -506,7 +523,7 @@ void return_message(struct engine *e, struct slot *s, int64_t now, const struct 
         emit_state(e, &r);
     }
     if (q->breaker == BREAKER_HALF_OPEN && item->tried != WAS_BUFFERED)
-        breaker_open(e, q, now, item->error_class.n ? item->error_class : span_str("requeued"));
+        breaker_open(e, q, now, cause.n ? cause : span_str("requeued"));
     else
         breaker_probe_back(e, q);
 }

@@ -1,6 +1,7 @@
 #include "engine/dead_letters/deferred_moves.h"
 
 #include "engine/dead_letters/error_report.h"
+#include "engine/masking.h"
 #include "engine/routing/unrouted.h"
 #include "engine/storage/space.h"
 
@@ -36,7 +37,8 @@ static bool try_move(struct engine *e, const struct queue *q, uint32_t slot, int
         !space_allows_deferred_move(e, slot_record_bytes(s)))
         return false;
     struct record_event error;
-    const struct failure_facts facts = error_group_by(e, s, letter_facts(e, s, &error));
+    const struct failure_facts facts =
+        mask_cause(e, s, error_group_by(e, s, letter_facts(e, s, &error)));
     struct target t;
     target_begin(&t);
     t.is_resumed = true;

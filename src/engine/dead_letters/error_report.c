@@ -1,7 +1,7 @@
 #include "engine/dead_letters/error_report.h"
 
 #include "engine/dead_letters/envelopes.h"
-#include "engine/masking.h"
+#include "engine/mask_scope.h"
 #include "engine/sources/schemas.h"
 #include "model/fingerprint/group_by.h"
 #include "model/policy/policy_extensions.h"
@@ -99,18 +99,10 @@ struct failure_facts error_group_by(struct engine *e, const struct slot *s,
     struct span field = grouping_field(e, &facts);
     if (field.n == 0)
         return facts;
-    const struct queue *q = queue_at(&e->st, s->queue);
     struct record_message stored;
     read_message_but(e, s, group_by_needs_payload(field) ? LIMIT_PAYLOAD_AT_ONCE : 0, &e->message,
                      &stored);
-    struct message_view m = {.queue = span_of(q->name, q->name_bytes),
-                             .origin = stored.origin,
-                             .first_origin = stored.first_origin,
-                             .trail = stored.trail,
-                             .source = slot_source(&e->st, s),
-                             .headers = message_headers(e, &stored),
-                             .envelope = stored.envelope,
-                             .provenance = stored.provenance,
-                             .payload = stored.payload};
+    struct message_view m = mask_view_of(e, s, &stored);
+    m.headers = message_headers(e, &stored);
     return error_group_by_content(e, &m, facts);
 }

@@ -99,8 +99,9 @@ void group_choose(struct engine *e, int64_t now, const struct queue *q,
                   const struct failure_facts *facts, struct span worker_version, bool stays,
                   struct group_choice *ret) {
     /* Where causes that do not fit any more go. */
-    const struct failure_facts other = {
-        .queue = facts->queue, .reason = facts->reason, .fingerprint = span_str("(other causes)")};
+    const struct failure_facts other = {.queue = facts->queue,
+                                        .reason = facts->reason,
+                                        .fingerprint = span_str(OTHER_CAUSES_TITLE)};
     uint64_t key = fingerprint_v1(facts);
     struct group *g = find_group(e, q, facts->queue, &key);
     if (!g && !cause_primary(&e->st, key)) { /* those that are there keep their letters */

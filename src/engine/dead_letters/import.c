@@ -5,6 +5,7 @@
 #include "engine/sources/sources_int.h"
 #include "engine/storage/memory.h"
 
+#include "engine/masking.h"
 #include "model/fingerprint/fingerprint.h"
 #include "model/metadata/metadata.h"
 #include "model/scope.h"
@@ -200,7 +201,8 @@ static void append_letter(struct engine *e, int64_t now, const struct queue *q,
                                    .payload = l->payload,
                                    .envelope = l->envelope,
                                    .provenance = l->provenance};
-    facts = error_group_by_content(e, &content, facts);
+    const struct message_view original = content;
+    facts = mask_cause_of_new(e, original, error_group_by_content(e, &content, facts));
     struct group_choice choice;
     group_choose(e, now, q, &facts, version, true, &choice);
     group_append(e, &choice);

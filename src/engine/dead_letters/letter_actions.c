@@ -3,7 +3,7 @@
 #include "engine/dead_letters/letter_source.h"
 #include "engine/dead_letters/vacate.h"
 #include "engine/guard.h"
-#include "engine/masking.h"
+#include "engine/mask_scope.h"
 #include "engine/sources/kept.h"
 #include "engine/sources/schemas.h"
 #include "engine/sources/sources_int.h"
@@ -256,6 +256,7 @@ struct message_view engine_edited_view(struct engine *e, const struct message_vi
     m.envelope = copy.envelope;
     m.payload = buf_span(&content->payload);
     m.decoded = NULL;
+    m.parent_id = letter->id;
     engine_decode(e, &m);
     return m;
 }
@@ -361,7 +362,8 @@ void copy_of(struct engine *e, const struct slot *s, int64_t now, struct record_
     const struct queue *q = queue_at(&e->st, s->queue);
     m->parent_id = m->id;
     m->origin_id = m->publish_id = m->shared_payload = 0;
-    m->trail = (struct span){0};
+    const struct message_view original = mask_view_of(e, s, m);
+    m->trail = mask_carry(e, &original, NULL, (struct span){0});
     m->id = e->st.next_id;
     m->queue = q->number;
     m->how = MESSAGE_COPIED;

@@ -5,6 +5,7 @@
 #include "engine/jobs/jobs.h"
 #include "engine/storage/space.h"
 
+#include "engine/masking.h"
 #include "model/fingerprint/fingerprint.h"
 
 #include <assert.h>
@@ -26,7 +27,8 @@ static void choose_group(struct engine *e, int64_t now, const struct slot *s,
                                         .error_class = failure.error_class,
                                         .error = failure.error,
                                         .detail = failure.detail};
-    group_choose(e, now, q, &facts, (struct span){0}, false, ret);
+    const struct failure_facts masked = mask_cause(e, s, facts);
+    group_choose(e, now, q, &masked, (struct span){0}, false, ret);
     if (ret->is_written && !ret->image.first_seen) /* no death says when it was seen */
         ret->image.first_seen = ret->image.last_seen = now;
 }

@@ -2,6 +2,7 @@
  * job_plan.c. */
 #include "engine/jobs/jobs.h"
 
+#include "engine/masking.h"
 #include "engine/state/pause_bypass.h"
 #include "engine/storage/space.h"
 
@@ -191,9 +192,10 @@ static void view_newcomers(struct engine *e, struct job *j, struct job_view *v) 
 }
 
 /* Of a job that is at work: with what holds it up. */
-static struct job_view view_job(const struct engine *e, int64_t now, const struct job *j) {
+static struct job_view view_job(struct engine *e, int64_t now, const struct job *j) {
     struct record_job image = job_image(j);
     struct job_view v = view_of_job(e, now, &image);
+    mask_job(e, &v);
     const struct queue *full = j->full ? queue_by_number(&e->st, j->full) : NULL;
     if (full && !job_has_ended(j))
         v.warnings.full = span_of(full->name, full->name_bytes);

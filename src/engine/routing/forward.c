@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "engine/mask_scope.h"
 #include "engine/transaction.h"
 #include "model/metadata/metadata.h"
 
@@ -31,12 +32,13 @@ static const struct refusal too_many_hops = {"MaxTransferHopCountExceeded",
 
 /* Adds a hop, which is an entry without a reason, to a copy of the message's trail. After a redrive the earlier hops no longer
  * count, but stay for their masks. False if there are too many. */
-static bool add_hop(const struct message_view *v, const struct queue *q,
+static bool add_hop(struct engine *e, const struct message_view *v, const struct queue *q,
                     uint8_t trail[static TRAIL_MAX * TRAIL_ENTRY_BYTES], size_t *ret_bytes) {
     unsigned hops = 0;
-    if (!trail_add(v->trail, q->number, REASON_NONE, trail, ret_bytes))
+    const struct span carried = mask_carry(e, v, q, v->trail);
+    if (!trail_add(carried, q->number, REASON_NONE, trail, ret_bytes))
         return false;
-    for (size_t at = TRAIL_ENTRY_BYTES - 1; at < v->trail.n; at += TRAIL_ENTRY_BYTES) {
+    for (size_t at = TRAIL_ENTRY_BYTES - 1; at < carried.n; at += TRAIL_ENTRY_BYTES) {
         if (trail[at] == REASON_NONE && v->redrive_count > 0)
             trail[at] = REASON_MANUAL;
         hops += trail[at] == REASON_NONE;
@@ -69,7 +71,7 @@ static enum err transfer(struct engine *e, const struct queue *q, const struct m
                          int64_t now, struct refusal *ret) {
     uint8_t trail[TRAIL_MAX * TRAIL_ENTRY_BYTES];
     struct publish p = {.count = 1, .trail.p = trail};
-    if (!add_hop(v, q, trail, &p.trail.n)) {
+    if (!add_hop(e, v, q, trail, &p.trail.n)) {
         *ret = too_many_hops;
         return OK;
     }

@@ -1,7 +1,7 @@
 #include "engine/dead_letters/vacate.h"
 
 #include "base/mem.h"
-#include "engine/masking.h"
+#include "engine/mask_scope.h"
 #include "engine/routing/topic_keys.h"
 #include "engine/seek/archive_masks.h"
 #include "model/predicate/binding_filter.h"
@@ -324,8 +324,10 @@ static enum err add_binding(struct engine *e, const struct binding_new *b) {
 
 enum err engine_bind(struct engine *e, int64_t now, const struct binding_new *b) {
     enum err err = add_binding(e, b);
-    if (err != OK || b->to_exchange)
+    if (err != OK)
         return err;
+    if (b->to_exchange)
+        return archives_inherit_masks(e, now, NULL, exchange_by_name(&e->st, b->destination));
     return archives_inherit_masks(e, now, queue_by_name(&e->st, b->destination),
                                   exchange_by_name(&e->st, b->source));
 }

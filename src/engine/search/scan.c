@@ -144,7 +144,7 @@ void scan_learn(struct scan *s, struct engine *e, const struct slot *slot,
     c->key.max = c->schema.max = SIZE_MAX;
     buf_add_span(&c->key, buf_span(&s->key));
     c->hash = hash64(buf_span(&c->key), 0);
-    mask_compile(e, m, &c->mask);
+    c->mask = mask_compile(e, m);
     c->codec = engine_codec(e, m);
     buf_add_span(&c->schema, c->codec.schema);
     c->codec.schema = buf_span(&c->schema);

@@ -1,5 +1,5 @@
-/* An archive holds a copy of everything that a topic's subscriptions receive, so it inherits their masks. The entries are
- * copied into its policy, where they outlast the subscriptions. Internal to src/engine/. */
+/* An archive inherits the mask of each queue that can receive the same messages, also through exchange-to-exchange bindings.
+ * The entries are copied into its policy, where they outlast those queues. Internal to src/engine/. */
 #pragma once
 
 #include "base/bytes.h"
@@ -10,8 +10,8 @@ struct engine;
 struct exchange;
 struct queue;
 
-/* Call it after `q` was bound to `topic`, or with NULL for all its topics after its policy changed. Does nothing unless
- * `q` is an archive or has a mask. ERR_DISK_FULL, ERR_TOO_LARGE. */
+/* Call it after `q` was bound to `topic`, with no topic after the policy of `q` changed, and with no queue after `topic` was
+ * bound to another exchange. ERR_DISK_FULL, ERR_TOO_LARGE. */
 enum err archives_inherit_masks(struct engine *e, int64_t now, const struct queue *q,
                                 const struct exchange *topic) MUST_CHECK;
 

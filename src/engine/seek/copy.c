@@ -1,5 +1,7 @@
 #include "engine/seek/seek_int.h"
 
+#include "engine/mask_scope.h"
+
 #define GONE_ONE_BYTES 64 /* the record that removes one message */
 
 void scan_begin_step(struct scan *s) {
@@ -25,10 +27,11 @@ const struct slot *scan_next(struct engine *e, const struct queue *q, struct sca
 }
 
 size_t copy_frame_bytes(const struct slot *s) {
-    return slot_record_bytes(s) + STATE_RECORD_BYTES + GONE_ONE_BYTES;
+    return slot_record_bytes(s) + TRAIL_MAX * TRAIL_ENTRY_BYTES + STATE_RECORD_BYTES +
+           GONE_ONE_BYTES;
 }
 
-static void make_copy(const struct engine *e, int64_t now, const struct slot *s,
+static void make_copy(struct engine *e, int64_t now, const struct slot *s,
                       const struct record_message *old, const struct queue *to,
                       struct record_message *ret) {
     const struct extra *x = slot_extra(&e->st, s);
@@ -52,7 +55,8 @@ static void make_copy(const struct engine *e, int64_t now, const struct slot *s,
     /* These select the masks that apply to it. */
     ret->origin = old->origin;
     ret->first_origin = old->first_origin;
-    ret->trail = old->trail;
+    const struct message_view original = mask_view_of(e, s, old);
+    ret->trail = mask_carry(e, &original, to, old->trail);
     if (is_own && x->idempotency_until > now) {
         ret->idempotency_hash = old->idempotency_hash;
         ret->idempotency_until = x->idempotency_until;

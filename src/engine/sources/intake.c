@@ -5,6 +5,7 @@
 #include "engine/storage/memory.h"
 
 #include "base/mem.h"
+#include "engine/mask_scope.h"
 
 #include <stdlib.h>
 
@@ -79,16 +80,21 @@ static struct failure_facts cause_of(const struct frame *f, const struct source_
                                    .payload = item->payload,
                                    .envelope = item->envelope,
                                    .provenance = item->provenance};
+    struct message_view original = content;
+    original.envelope = item->envelope;
+    original.provenance = item->provenance;
     facts.fingerprint.n = 0;
     facts = error_group_by_content(f->engine, &content, facts);
-    return facts.fingerprint.n > 0 ? facts : facts_of(f, item);
+    return mask_cause_of_new(f->engine, original,
+                             facts.fingerprint.n > 0 ? facts : facts_of(f, item));
 }
 
 /* Neighbouring records often have the same stack trace, and comparing it is cheaper than parsing it. */
 static uint64_t cause_key(struct frame *f, struct failure_facts cause) {
     const struct failure_facts *last = &f->last_cause;
-    if (cause.fingerprint.n + last->fingerprint.n > 0 || cause.reason != last->reason ||
-        !span_equal(cause.error_class, last->error_class) ||
+    const bool is_masked = queue_mask(f->engine, f->name) != NULL; /* its last texts are gone */
+    if (is_masked || cause.fingerprint.n + last->fingerprint.n > 0 ||
+        cause.reason != last->reason || !span_equal(cause.error_class, last->error_class) ||
         !span_equal(cause.error, last->error) || !span_equal(cause.detail, last->detail))
         f->last_key = fingerprint_v1(&cause);
     f->last_cause = cause;

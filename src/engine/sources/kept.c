@@ -2,6 +2,7 @@
 
 #include "engine/dead_letters/error_report.h"
 #include "engine/engine_int.h"
+#include "engine/masking.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -101,8 +102,8 @@ static void choose_cause(struct engine *e, const struct slot *s, int64_t now,
     struct failure_facts grouped = own;
     grouped.fingerprint.n = 0; /* as at collection, the queue's group_by takes precedence */
     grouped = error_group_by(e, s, grouped);
-    group_choose(e, now, q, grouped.fingerprint.n > 0 ? &grouped : &own, (struct span){0}, false,
-                 ret);
+    grouped = mask_cause(e, s, grouped.fingerprint.n > 0 ? grouped : own);
+    group_choose(e, now, q, &grouped, (struct span){0}, false, ret);
     if (ret->image.total == 0) { /* the group is new, and a recall counts no death */
         ret->image.total = 1;
         ret->image.first_seen = ret->image.last_seen = d->at;

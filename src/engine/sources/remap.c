@@ -2,6 +2,7 @@
 
 #include "engine/dead_letters/error_report.h"
 #include "engine/engine_int.h"
+#include "engine/masking.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -28,6 +29,7 @@ static void choose_cause(struct engine *e, const struct slot *s, int64_t now,
     facts = error_group_by(e, s, facts); /* as at collection, group_by takes precedence */
     if (facts.fingerprint.n == 0)
         facts.fingerprint = item->fingerprint;
+    facts = mask_cause(e, s, facts);
     group_choose(e, now, q, &facts, (struct span){0}, false, ret);
     if (ret->group == image.letter.group)
         return;

@@ -85,6 +85,7 @@ struct topology {
     uint32_t pattern_count, pattern_cap;
     uint32_t routing; /* the number of the last one */
     uint64_t trials;
+    bool has_had_archives, has_had_masks; /* since the start; they let other servers skip masking */
     struct topic_key_table keys;
     /* Queues that may be longer than their settings say: to be looked at; and those that somebody
      * waits at, who comes first. */

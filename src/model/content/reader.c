@@ -1,13 +1,19 @@
 #include "model/content/reader.h"
 
+#include "model/metadata/metadata.h"
+#include "model/metadata/value.h"
+
 enum { SCRATCH_KEPT_BYTES = 256 * 1024 };
 
 void reader_close(struct message_reader *r) {
     content_release(&r->content);
     json_free(r->headers);
     r->headers = NULL;
-    r->hidden.max = r->masked_headers.max = SIZE_MAX;
-    buf_clear(&r->hidden);
+    r->is_mask_matched = false;
+    if (r->quotes.has_mask)
+        quotes_release(&r->quotes);
+    r->stored_headers.max = r->masked_headers.max = SIZE_MAX;
+    buf_clear(&r->stored_headers);
     buf_clear(&r->masked_headers);
     for (size_t i = 0; i < sizeof r->scratch / sizeof *r->scratch; i++)
         if (r->scratch[i].cap > SCRATCH_KEPT_BYTES)
@@ -16,7 +22,7 @@ void reader_close(struct message_reader *r) {
 
 void reader_release(struct message_reader *r) {
     reader_close(r);
-    buf_release(&r->hidden);
+    buf_release(&r->stored_headers);
     buf_release(&r->masked_headers);
     payload_decoder_release(&r->decoder);
     for (size_t i = 0; i < sizeof r->scratch / sizeof *r->scratch; i++)
@@ -46,24 +52,50 @@ static bool mask_payload(struct message_reader *r, struct message_view *m,
     else
         (void)reader_content(r);
     const bool is_numbered = has_value && m->decoded->format == PAYLOAD_PROTOBUF;
-    const bool is_masked = mask_content(mask, &r->content, is_numbered, &r->hidden);
+    const struct layer *last = content_last(&r->content);
+    r->quotes.is_incomplete =
+        r->content.error != NULL || (last->root == NULL && last->text.n > 0 &&
+                                     (last->text.n > MASK_PAYLOAD_BYTES || last->text.p == NULL));
+    r->is_mask_matched = mask_content(mask, &r->content, is_numbered, &r->quotes.hidden);
     const struct layer *first = &r->content.layers[0];
     r->source = first->text;
     m->payload = m->decoded != NULL ? span_str(MASK_PLACEHOLDER) : first->text;
     if (has_value)
         m->decoded->text = first->root != NULL ? first->text : span_str("\"" MASK_PLACEHOLDER "\"");
-    return is_masked || m->decoded != NULL;
+    return r->is_mask_matched || m->decoded != NULL;
+}
+
+/* A collected letter may have its headers only in the envelope. */
+static struct span stored_headers(struct message_reader *r, const struct message_view *m) {
+    if (m->headers.n > 0 || m->provenance.n == 0)
+        return m->headers;
+    const struct span list = metadata_unpack(m->envelope).headers;
+    if (list.n > 0)
+        headers_to_json(list, NULL, &r->stored_headers);
+    return buf_span(&r->stored_headers);
+}
+
+static void mask_message(struct message_reader *r, struct message_view *m,
+                         const struct mask *mask) {
+    r->quotes.has_mask = true;
+    const bool is_payload_masked = mask->payload.count > 0 && mask_payload(r, m, mask);
+    r->quotes.is_incomplete |= m->is_emptied;
+    const struct span headers = m->headers = stored_headers(r, m);
+    const bool is_header_masked =
+        mask_headers(mask, headers, is_payload_masked, &r->masked_headers, &r->quotes.hidden);
+    if (is_header_masked)
+        m->headers = buf_span(&r->masked_headers);
+    r->is_mask_matched |= is_header_masked && mask->headers.count > 0;
+    m->is_masked |= is_payload_masked || is_header_masked;
+    m->is_masked |=
+        quotes_hide_in_message(&r->quotes, m, is_header_masked ? headers : (struct span){0});
 }
 
 void reader_open(struct message_reader *r, struct message_view *m, const struct mask *mask) {
     reader_close(r);
     r->source = m->decoded != NULL && !m->decoded->is_error ? m->decoded->text : m->payload;
-    const bool is_payload_masked = mask->payload.count > 0 && mask_payload(r, m, mask);
-    m->is_masked |= is_payload_masked;
-    if (mask_headers(mask, m->headers, is_payload_masked, &r->masked_headers, &r->hidden)) {
-        m->headers = buf_span(&r->masked_headers);
-        m->is_masked = true;
-    }
+    if (!mask_is_empty(mask))
+        mask_message(r, m, mask);
     r->header_text = m->headers;
 }
 

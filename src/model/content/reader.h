@@ -3,6 +3,7 @@
 #pragma once
 
 #include "model/content/content.h"
+#include "model/content/quotes.h"
 #include "model/mask.h"
 #include "model/message.h"
 #include "model/schema/payload.h"
@@ -13,8 +14,9 @@ struct message_reader {
     struct layers content; /* not opened yet if its count is 0 */
     struct span header_text;
     struct json *headers;
-    struct buf hidden; /* the values that the mask hid; see mask_hidden_next */
-    struct buf masked_headers;
+    bool is_mask_matched; /* a path of the mask hid something */
+    struct quotes quotes;
+    struct buf stored_headers, masked_headers;
     struct payload_decoder decoder;
     struct decoded_payload unwrapped;
     struct buf scratch[3]; /* for text search */

@@ -1,0 +1,29 @@
+/* Which masks apply to a message, and how they follow its copies and outlive their queues (docs/decisions/0046-masking.md).
+ * Internal to src/engine/. */
+#pragma once
+
+#include "engine/engine_int.h"
+#include "engine/masking.h"
+
+/* The queue's policy member, or NULL. */
+const struct json *queue_mask(const struct engine *e, struct span queue);
+
+/* A view with only the content of a stored message and the members that select its masks. The headers of a collected letter stay in
+ * its envelope. */
+struct message_view mask_view_of(const struct engine *e, const struct slot *s,
+                                 const struct record_message *stored);
+
+/* Returns the trail for a copy of `original` in the queue `to`: `trail`, and an entry for each other queue whose mask applies to the
+ * original. Every operation that copies a message calls it. The result is valid until the next call. */
+struct span mask_carry(struct engine *e, const struct message_view *original,
+                       const struct queue *to, struct span trail);
+
+/* The image of an empty, deleted queue that keeps the name and mask of `q`. Its texts are appended to the
+ * empty buffer `storage`. False if `q` has no mask. */
+bool mask_tombstone(const struct engine *e, const struct queue *q, struct buf *storage,
+                    struct record_queue *ret);
+/* Trails name a queue by its number, which ends with it. These records lead from that number to an id of
+ * the name, and from there to the name's latest tombstone. Writes at most two, and returns their count. */
+size_t mask_links(const struct engine *e, const struct queue *q,
+                  const struct record_queue *tombstone, struct record_topic_key *ret);
+bool queue_is_tombstone(const struct queue *q);

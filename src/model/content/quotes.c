@@ -1,0 +1,205 @@
+#include "model/content/quotes.h"
+
+#include "base/glob.h"
+#include "base/limits.h"
+#include "model/mask.h"
+#include "model/metadata/envelope.h"
+#include "model/metadata/properties.h"
+#include "model/source_record.h"
+
+#include <ctype.h>
+
+enum { CLASS_DIGITS_MAX = 3 };
+
+void quotes_release(struct quotes *q) {
+    redactor_release(&q->hidden);
+    buf_release(&q->headers);
+    buf_release(&q->envelope);
+    buf_release(&q->provenance);
+    for (size_t i = 0; i < sizeof q->failure / sizeof *q->failure; i++)
+        buf_release(&q->failure[i]);
+    *q = (struct quotes){0};
+}
+
+static bool hide(struct span *text) {
+    const bool is_set = text->n > 0;
+    if (is_set)
+        *text = span_str(MASK_PLACEHOLDER);
+    return is_set;
+}
+
+/* A partly hidden key or header would look like a value, and an edit would store it as one. */
+static bool hide_if_quoting(struct quotes *q, struct span *text) {
+    return redactor_finds(&q->hidden, *text) && hide(text);
+}
+
+/* -- failures ---------------------------------------------------------------------------------- */
+
+bool quotes_is_class_name(struct span text) {
+    size_t digits = 0;
+    for (size_t i = 0; i < text.n; i++) {
+        digits += isdigit(text.p[i]) != 0;
+        if (!isalnum(text.p[i]) && memchr("._:$\\", text.p[i], 5) == NULL)
+            return false;
+    }
+    return digits <= CLASS_DIGITS_MAX;
+}
+
+static bool redact(struct quotes *q, struct span *text, size_t bytes_max, struct buf *storage) {
+    struct buf redacted = {.max = SIZE_MAX};
+    if (!redactor_replace(&q->hidden, *text, MASK_PLACEHOLDER, &redacted))
+        return false;
+    buf_release(storage);
+    *storage = redacted;
+    *text = span_cut_utf8(buf_span(storage), bytes_max);
+    return true;
+}
+
+static bool redact_name(struct quotes *q, struct span *text, size_t bytes_max,
+                        struct buf *storage) {
+    return q->is_incomplete && !quotes_is_class_name(*text) ? hide(text)
+                                                            : redact(q, text, bytes_max, storage);
+}
+
+bool quotes_hide_in_failure(struct quotes *q, struct failure_texts t) {
+    if (!q->has_mask)
+        return false;
+    /* The response of a webhook can be a page or a compressed body that repeats the request. */
+    const bool is_response =
+        t.error_class->n == strlen("Http422") && glob_match(span_str("Http*"), *t.error_class);
+    bool is_hidden = q->is_incomplete || is_response
+                         ? hide(t.detail)
+                         : redact(q, t.detail, LIMIT_DETAIL, &q->failure[0]);
+    is_hidden |= q->is_incomplete ? hide(t.error) : redact(q, t.error, LIMIT_ERROR, &q->failure[1]);
+    is_hidden |= redact_name(q, t.error_class, LIMIT_ERROR_CLASS, &q->failure[2]);
+    is_hidden |= redact_name(q, t.fingerprint, LIMIT_FINGERPRINT, &q->failure[3]);
+    return is_hidden;
+}
+
+/* -- headers ----------------------------------------------------------------------------------- */
+
+/* `name` ends with a NUL. */
+static bool is_error_header(struct span name) {
+    static const char *const words[] = {"error", "exception", "fault", "reason", "stack"};
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        if (strcasestr((const char *)name.p, words[i]) != NULL)
+            return true;
+    return false;
+}
+
+static bool hide_in_headers(struct quotes *q, bool hides_errors, struct span *headers) {
+    if (!hides_errors && !redactor_finds(&q->hidden, *headers))
+        return false;
+    struct json *root = json_parse_container(*headers);
+    struct buf *out = &q->headers;
+    bool is_hidden = false;
+    buf_init(out, SIZE_MAX);
+    for (size_t i = 0; json_is(root, JSON_OBJECT) && i < json_count(root); i++) {
+        struct json_writer w;
+        buf_add_byte(out, i > 0 ? ',' : '{');
+        json_writer_init(&w, out);
+        json_put_string(&w, json_name_at(root, i));
+        buf_add_byte(out, ':');
+        const size_t start = out->n;
+        json_dump_exact(json_member_at(root, i), out);
+        if ((hides_errors && is_error_header(json_name_at(root, i))) ||
+            redactor_finds(&q->hidden, span_of(out->p + start, out->n - start))) {
+            out->n = start;
+            buf_add_str(out, "\"" MASK_PLACEHOLDER "\"");
+            is_hidden = true;
+        }
+    }
+    json_free(root);
+    buf_add_byte(out, '}');
+    if (is_hidden)
+        *headers = buf_span(out);
+    return is_hidden;
+}
+
+/* -- the envelope ------------------------------------------------------------------------------ */
+
+static bool hide_in_keys(struct quotes *q, struct span *keys, size_t count) {
+    bool is_hidden = false;
+    for (size_t i = 0; i < count; i++)
+        is_hidden |= hide_if_quoting(q, &keys[i]);
+    return is_hidden;
+}
+
+/* Replaces the property list with one in the empty `storage`, if it has anything to hide. */
+static bool hide_in_properties(struct quotes *q, struct span *list, struct buf *storage) {
+    struct properties p;
+    if (!properties_read(*list, &p))
+        return false;
+    struct span *texts[] = {&p.correlation_id, &p.message_id, &p.reply_to,  &p.type,
+                            &p.user_id,        &p.app_id,     &p.cluster_id};
+    bool is_hidden = false;
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        is_hidden |= hide_if_quoting(q, texts[i]);
+    if (is_hidden) {
+        properties_write(&p, storage);
+        *list = buf_span(storage);
+    }
+    return is_hidden;
+}
+
+/* The envelope has a typed copy of the headers, and its native part may have another. */
+static void hide_in_envelope(struct quotes *q, struct message_view *m,
+                             struct span original_headers) {
+    struct envelope v;
+    if (m->envelope.n == 0 || envelope_unpack(m->envelope, &v) != OK)
+        return;
+    struct buf with_headers = {.max = SIZE_MAX}, properties = {.max = SIZE_MAX};
+    bool is_hidden = original_headers.n > 0;
+    if (is_hidden) {
+        properties_change_headers(v.properties, original_headers, m->headers, &with_headers);
+        v.properties = buf_span(&with_headers);
+    }
+    if (is_hidden || redactor_finds(&q->hidden, v.native)) {
+        v.native = (struct span){0};
+        is_hidden = true;
+    }
+    is_hidden |= hide_in_properties(q, &v.properties, &properties);
+    is_hidden |= hide_in_keys(q, v.keys, v.key_count);
+    for (size_t i = 0; i < v.death_count; i++)
+        is_hidden |= hide_in_keys(q, v.deaths[i].keys, v.deaths[i].key_count);
+    if (is_hidden) {
+        buf_init(&q->envelope, SIZE_MAX);
+        envelope_pack(&q->envelope, &v);
+        m->envelope = buf_span(&q->envelope);
+    }
+    buf_release(&with_headers);
+    buf_release(&properties);
+}
+
+/* -- the message ------------------------------------------------------------------------------- */
+
+/* A source may have read these texts from masked fields. The connector's data is opaque, so it is left out. */
+static void hide_in_provenance(struct quotes *q, struct span *provenance) {
+    struct source_origin o;
+    if (!source_origin_unpack(*provenance, &o))
+        return;
+    struct span *texts[] = {&o.topic, &o.consumer, &o.message_id, &o.root_class, &o.note};
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        (void)hide_if_quoting(q, texts[i]);
+    o.native = (struct span){0};
+    buf_init(&q->provenance, SIZE_MAX);
+    source_origin_pack(&o, &q->provenance);
+    *provenance = buf_span(&q->provenance);
+}
+
+bool quotes_hide_in_message(struct quotes *q, struct message_view *m,
+                            struct span original_headers) {
+    bool is_hidden = quotes_hide_in_failure(
+        q, (struct failure_texts){&m->error_class, &m->error, &m->detail, &m->fingerprint});
+    /* The headers of an edited copy may quote values that the edit replaced. */
+    const bool hides_errors = q->is_incomplete || m->parent_id != 0;
+    const struct span headers = m->headers;
+    if (hide_in_headers(q, hides_errors, &m->headers) && original_headers.n == 0)
+        original_headers = headers;
+    if (!m->is_masked && original_headers.n == 0) /* then no value is hidden */
+        return is_hidden;
+    (void)hide_if_quoting(q, &m->key);
+    hide_in_envelope(q, m, original_headers);
+    hide_in_provenance(q, &m->provenance);
+    return true;
+}

@@ -1,0 +1,31 @@
+/* Hides copies of the values that a mask hid, in the other parts of a message (docs/decisions/0105-redaction.md).
+ * reader_open calls it. Pure functions; any thread. */
+#pragma once
+
+#include "base/redact.h"
+#include "model/message.h"
+
+/* Starts as zeros. */
+struct quotes {
+    struct redactor hidden;
+    bool has_mask;
+    bool
+        is_incomplete; /* the mask hid content that was not inspected, so `hidden` lacks its values */
+    struct buf headers, envelope, provenance, failure[4];
+};
+
+void quotes_release(struct quotes *q);
+
+/* Masks the headers, key, envelope, provenance and error of `m`, after its payload and headers were masked by path. If that changed
+ * the headers, `original_headers` are the former ones. The new texts are valid until the release. True if it hid anything. */
+bool quotes_hide_in_message(struct quotes *q, struct message_view *m, struct span original_headers);
+
+struct failure_texts {
+    struct span *error_class, *error, *detail, *fingerprint;
+};
+
+/* Masks one failure of the message. The new texts are valid until the next call. True if it hid anything. */
+bool quotes_hide_in_failure(struct quotes *q, struct failure_texts texts);
+
+/* True for a text such as "java.io.IOException" or "Http503", which is shown even if the hidden values are unknown. */
+bool quotes_is_class_name(struct span text);
