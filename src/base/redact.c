@@ -2,11 +2,13 @@
 
 #include "base/mem.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
 enum {
     LAYERS_MAX = 3,
+    RUN_BYTES_MIN = 12, /* a shorter run of base64 is decoded only if a whole value fits in it */
     STEPS_PER_TEXT_BYTE = 256, /* ordinary texts take under 20 */
     STEPS_PER_VALUE_BYTE = 8,
 };
@@ -55,15 +57,25 @@ static uint32_t *bucket_of(const struct redactor *r, const uint8_t *prefix, size
     return &r->buckets[((key * UINT64_C(0x9e3779b97f4a7c15)) >> 32) & (r->bucket_count - 1)];
 }
 
+static unsigned beginning_of(const uint8_t *p) {
+    uint32_t bytes;
+    static_assert(REDACT_BYTES_MIN == sizeof bytes, "every value has them");
+    memcpy(&bytes, p, sizeof bytes);
+    return ((bytes | 0x20202020) * 0x9e3779b1) >> 21; /* ignores case; 11 bits */
+}
+
 static void build_index(struct redactor *r) {
     struct secret *secrets = secrets_of(r);
     const size_t count = r->values.n / sizeof *secrets;
     for (r->bucket_count = 256; r->bucket_count < 4 * count;)
         r->bucket_count *= 2;
     r->buckets = mem_alloc(r->bucket_count * sizeof *r->buckets);
+    r->shortest_bytes = SIZE_MAX;
     for (size_t i = 0; i < count; i++) {
         struct secret *s = &secrets[i];
         const uint8_t *p = r->bytes.p + s->offset;
+        r->beginnings[beginning_of(p) / 64] |= UINT64_C(1) << beginning_of(p) % 64;
+        r->shortest_bytes = MIN(r->shortest_bytes, s->bytes);
         uint32_t *bucket = bucket_of(r, p, MIN(s->bytes, REDACT_PREFIX_BYTES));
         const struct secret *head = *bucket ? &secrets[*bucket - 1] : NULL;
         if (head && head->bytes == s->bytes && memcmp(r->bytes.p + head->offset, p, s->bytes) == 0)
@@ -103,7 +115,10 @@ static size_t quotation_bytes(struct search *s, const struct secret *secret, str
 
 static bool mark_literals(struct search *s, struct span text, uint8_t *marks) {
     bool is_found = false;
-    for (size_t at = 0; at < text.n && s->steps_left > 0; at++) {
+    for (size_t at = 0; at + REDACT_BYTES_MIN <= text.n && s->steps_left > 0; at++) {
+        const unsigned beginning = beginning_of(text.p + at);
+        if ((s->set->beginnings[beginning / 64] >> beginning % 64 & 1) == 0)
+            continue;
         for (size_t n = REDACT_BYTES_MIN; n <= REDACT_PREFIX_BYTES && at + n <= text.n; n++) {
             for (uint32_t i = *bucket_of(s->set, text.p + at, n); i != 0;) {
                 const struct secret *secret = &secrets_of(s->set)[i - 1];
@@ -192,7 +207,8 @@ static bool mark_escaped(struct search *s, struct span text, enum escaping how, 
     for (size_t at = 0; at < text.n;)
         at += decode_character(span_of(text.p + at, text.n - at), how, &decoded);
     uint8_t *inner = mem_alloc(text.n);
-    bool is_found = mark(s, buf_span(&decoded), layer + 1, inner);
+    bool is_found =
+        !span_equal(text, buf_span(&decoded)) && mark(s, buf_span(&decoded), layer + 1, inner);
     buf_clear(&decoded);
     for (size_t at = 0; is_found && at < text.n;) { /* decodes again, to map the marks back */
         size_t position = decoded.n;
@@ -222,25 +238,37 @@ struct radix {
 
 static const struct radix radixes[] = {{base64_digit, 6, 4}, {hex_digit, 4, 2}};
 
+/* Most runs are ordinary words. They decode to noise, in which no further encoding needs to be tried. */
+static bool is_text(struct span bytes) {
+    size_t printable = 0;
+    for (size_t i = 0; i < bytes.n; i++)
+        printable += bytes.p[i] >= ' ' && bytes.p[i] < 0x7f;
+    return 4 * printable >= 3 * bytes.n || span_is_utf8(bytes);
+}
+
 /* The encoded data may begin at any digit of the run. */
 static bool run_has_quotation(struct search *s, struct span run, const struct radix *radix,
                               unsigned layer) {
-    uint8_t *decoded = mem_alloc(2 * run.n), *unused_marks = decoded + run.n;
+    uint8_t *digits = mem_grow(NULL, 3 * run.n), *decoded = digits + run.n;
+    uint8_t *unused_marks = decoded + run.n;
+    for (size_t i = 0; i < run.n; i++)
+        digits[i] = (uint8_t)radix->digit(run.p[i]);
     bool is_found = false;
     for (size_t start = 0; start < radix->alignments && !is_found; start++) {
         size_t n = 0;
         uint32_t pending = 0, bits = 0;
         for (size_t i = start; i < run.n; i++) {
-            pending = (pending & 0xff) << radix->bits | (uint32_t)radix->digit(run.p[i]);
+            pending = (pending & 0xff) << radix->bits | digits[i];
             bits += radix->bits;
             if (bits >= 8) {
                 bits -= 8;
                 decoded[n++] = (uint8_t)(pending >> bits);
             }
         }
-        is_found = mark(s, span_of(decoded, n), layer + 1, unused_marks);
+        const struct span data = span_of(decoded, n);
+        is_found = mark(s, data, is_text(data) ? layer + 1 : LAYERS_MAX, unused_marks);
     }
-    free(decoded);
+    free(digits);
     return is_found;
 }
 
@@ -252,7 +280,7 @@ static bool mark_runs(struct search *s, struct span text, const struct radix *ra
         while (at < text.n && radix->digit(text.p[at]) >= 0)
             at++;
         const struct span run = span_of(text.p + start, at - start);
-        if (run.n * radix->bits / 8 >= REDACT_BYTES_MIN &&
+        if (run.n * radix->bits / 8 >= MIN(s->set->shortest_bytes, RUN_BYTES_MIN) &&
             run_has_quotation(s, run, radix, layer)) {
             memset(marks + start, 1, run.n);
             is_found = true;
@@ -273,8 +301,15 @@ static bool mark(struct search *s, struct span text, unsigned layer, uint8_t *ma
         return is_found;
     for (size_t i = 0; i < sizeof radixes / sizeof radixes[0]; i++)
         is_found |= mark_runs(s, text, &radixes[i], layer, marks);
-    for (enum escaping how = BACKSLASH_BYTES; how < ESCAPING_COUNT; how++)
-        is_found |= mark_escaped(s, text, how, layer, marks);
+    /* An escaped value has no line break, so only the lines with escapes are decoded. */
+    for (size_t at = 0; at < text.n;) {
+        const uint8_t *end = memchr(text.p + at, '\n', text.n - at);
+        const struct span line =
+            span_of(text.p + at, end ? (size_t)(end - text.p) + 1 - at : text.n - at);
+        for (enum escaping how = BACKSLASH_BYTES; how < ESCAPING_COUNT; how++)
+            is_found |= mark_escaped(s, line, how, layer, marks + at);
+        at += line.n;
+    }
     return is_found;
 }
 

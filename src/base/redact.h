@@ -14,8 +14,10 @@
 /* A set of values. All zero is an empty one. */
 struct redactor {
     struct buf bytes, values;
-    uint32_t *buckets; /* built by the first search */
-    size_t bucket_count;
+    /* The index, which the first search builds. */
+    uint32_t *buckets;
+    size_t bucket_count, shortest_bytes;
+    uint64_t beginnings[32]; /* a bit for the hash of each value's first bytes */
 };
 
 /* Copies the value. */

@@ -202,23 +202,22 @@ static enum err configure(struct engine *e, int64_t now, struct span queue,
     return err;
 }
 
+/* `q` is NULL for a new queue. */
 static bool extends_mask(const struct queue *q, struct span extensions) {
     struct json *members = json_parse_container(extensions);
-    bool does =
-        !mask_includes(policy_extension(q->extensions, "mask"), policy_extension(members, "mask"));
+    bool does = !mask_includes(q ? policy_extension(q->extensions, "mask") : NULL,
+                               policy_extension(members, "mask"));
     json_free(members);
     return does;
 }
 
-enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue,
-                                const struct queue_config *config, const struct act *act,
-                                bool *ret_created) {
+/* Archives inherit the new mask, and a deleted queue's mask is inherited by its successor. */
+static enum err configure_inheriting(struct engine *e, int64_t now, struct span queue,
+                                     const struct queue_config *config, const struct act *act,
+                                     bool *ret_created) {
     const struct queue *q = queue_by_name(&e->st, queue);
     if (q && !q->deleted_at) { /* only such a queue can have bindings */
-        const bool hides_more = config->policy && extends_mask(q, config->texts->extensions);
         enum err err = configure(e, now, queue, config, act, ret_created);
-        if (err == OK && hides_more)
-            err = mask_stored_causes(e, q);
         return err == OK ? archives_inherit_masks(e, now, q, NULL) : err;
     }
     if (!q || !config->texts || config->is_patch)
@@ -234,6 +233,15 @@ enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue
                        : configure(e, now, queue, &inherited, act, ret_created);
     buf_release(&storage);
     return err;
+}
+
+enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue,
+                                const struct queue_config *config, const struct act *act,
+                                bool *ret_created) {
+    const bool hides_more =
+        config->policy && extends_mask(queue_by_name(&e->st, queue), config->texts->extensions);
+    enum err err = configure_inheriting(e, now, queue, config, act, ret_created);
+    return err == OK && hides_more ? mask_stored_causes(e, queue_by_name(&e->st, queue)) : err;
 }
 
 enum err engine_queue_pause(struct engine *e, int64_t now, struct span queue, bool paused,

@@ -1,5 +1,6 @@
 /* The input is a mask, a newline and a payload. No path of the mask reaches a visible value afterwards, and
- * restoring an edit puts no hidden value where the mask would show it. */
+ * restoring an edit puts no hidden value where the mask would show it. The payload also serves as an error text and a filter. */
+#include "model/content/mask_request.h"
 #include "model/content/path.h"
 #include "model/content/reader.h"
 #include "model/content/restore.h"
@@ -16,8 +17,9 @@ static bool is_hidden(void *ctx, enum path_visit visit, const struct json *value
 /* Appends the payload as it is shown. True if the mask hid anything. */
 static bool show(const struct mask *mask, struct span payload, struct buf *out) {
     struct message_reader r = {0};
-    struct message_view m = {.payload = payload};
+    struct message_view m = {.payload = payload, .error = payload, .key = payload};
     reader_open(&r, &m, mask);
+    assert(span_is_utf8(m.error) || !span_is_utf8(payload));
     const struct layers *c = reader_content(&r);
     for (size_t p = 0; p < mask->payload.count; p++) {
         for (size_t i = 0; i < c->count; i++) {
@@ -46,6 +48,8 @@ static void check(const struct mask *mask, struct span payload) {
                 assert(span_equal(buf_span(&again), buf_span(&shown)));
         }
     }
+    buf_clear(&again);
+    (void)mask_filter(mask, payload, &again);
     buf_release(&shown);
     buf_release(&again);
     buf_release(&restored);

@@ -72,8 +72,9 @@ class Markers:
 
 def quoting(value, *others):
     """A failure that quotes the values as workers do."""
-    quotes = [(v, repr(v), ascii(v), repr(v.encode()), json.dumps(v), json.dumps(json.dumps(v)), urllib.parse.quote(v), v.encode().upper().decode(),
-               urllib.parse.quote_plus(v), b64(b"a" + v.encode()), v.encode().hex(), v[:10] + "...") for v in (value, *others)]
+    quotes = [(v, repr(v), ascii(v), repr(v.encode()), json.dumps(v), json.dumps(json.dumps(v)), urllib.parse.quote(v),
+               urllib.parse.quote_plus(v), v.encode().upper().decode(), b64(b"a" + v.encode()), v.encode().hex(), v[:10] + "...")
+              for v in (value, *others)]
     return {"error_class": f"Invalid {value}", "error": f"no account {value}", "fingerprint": f"account {value}",
             "detail": "Traceback (most recent call last):\n" + "\n".join(quote for forms in quotes for quote in forms)}
 
@@ -112,7 +113,7 @@ class Scenario:
     def fail_all(self, queue):
         """The worker receives the original values, and quotes them."""
         letters = []
-        for m in queue.claim_many(100):
+        for m in queue.claim_many(100, worker="worker"):
             secrets = [v for k, v in m.get("headers", {}).items() if k.startswith("secret") and isinstance(v, str)]
             letters.append(queue.fail(m, permanent=True, **quoting(*secrets, json.loads(m["payload"])["iban"])))
         assert letters
@@ -165,7 +166,8 @@ class Scenario:
 
     def plant_amqp(self):
         payload, headers = self.content("amqp")
-        headers |= {"secret-table": {"a": [self.markers.text("amqp table")]}, "secret-bytes": b"\xff" + self.markers.word("amqp bytes").encode()}
+        headers |= {"secret-table": {"a": [self.markers.text("amqp table")]},
+                    "secret-bytes": b"\xff" + self.markers.word("amqp bytes").encode()}
         queue, quote = self.queue("amqp"), json.loads(payload)["iban"]
         parameters = pika.ConnectionParameters("127.0.0.1", self.admin.server.amqp_port,
                                                credentials=pika.PlainCredentials("application", self.user))
@@ -207,13 +209,16 @@ class Scenario:
     # -- copies -------------------------------------------------------------------------------------------------------------------
 
     def copy_to_a_dead_letter_queue(self):
-        """An administrator may send patched copies to a queue without a mask."""
+        """An administrator may send letters and patched copies to a queue without a mask."""
         dlq = self.plain_queue("dlq")
         queue = self.queue("target", dead_target={"queue": "dlq"})
         for name in ("target", "target again"):
             self.send(name, queue.path)
         self.fail_all(queue)
         dlq.fail(dlq.claim(), permanent=True)
+        self.send("redriven", self.queue("redriven").path)
+        self.fail_all(self.admin.queue("redriven"))
+        self.run_job("/redrives", queue="redriven", all=True, to=self.plain_queue("redriven-to").name, sample=0)
         self.run_job("/redrives", queue="dlq", all=True, to=self.plain_queue("elsewhere").name, sample=0,
                      patch=[{"op": "set", "path": "payload.n", "value": 2}])
 

@@ -1,4 +1,5 @@
 """No route shows a masked value to a restricted role. The routes come from the server's tables, so a new one joins by itself."""
+import collections
 import contextlib
 import http.client
 import itertools
@@ -60,7 +61,7 @@ class Visitor:
     """Calls everything with one role, and keeps the replies."""
 
     def __init__(self, admin, role):
-        self.admin, self.client, self.replies, self.served = admin, grant(admin, role), {}, set()
+        self.admin, self.role, self.client, self.replies, self.served = admin, role, grant(admin, role), {}, set()
         self.bearer = {"Authorization": f"Bearer {self.client.token}"}
         self.events = http.client.HTTPConnection(admin.server.host, admin.server.port, timeout=60)
         self.events.request("GET", "/events", headers=self.bearer)
@@ -86,12 +87,13 @@ class Visitor:
     def call_route(self, method, template, objects, queries):
         name, last = f"{method} {template}", template.rpartition("/")[2]
         bodies = [None] if method in ("GET", "DELETE") else BODIES.get(last, [{}])
-        requests = {(re.sub(r"\{(\w+)\}", lambda m, o=o: encode(str(o.get(m[1], 1))), template) + query,
-                     json.dumps(body).replace("{queue}", o["queue"])): None
-                    for o in objects for body in bodies for query in queries}
+        paths = [(o["queue"], template.format_map(collections.defaultdict(lambda: 1, o))) for o in objects]
+        requests = dict.fromkeys((path + query, body.replace("{queue}", urllib.parse.unquote(queue)))
+                                 for body in map(json.dumps, bodies) for queue, path in paths for query in queries)
         for path, body in requests:
-            if self.send(name, method, path, json.loads(body)) == 403 and name not in self.served and method == "GET":
-                break
+            status = self.send(name, method, path, json.loads(body))
+            if status == 403 and self.role != "operate" and name not in self.served:
+                break  # the role is refused; an operator may be refused only for some messages
 
     def call_sqs(self, queues):
         for operation, queue in itertools.product(sorted(SQS_OPERATIONS, key=lambda name: name == "PurgeQueue"), queues):
@@ -126,9 +128,10 @@ def list_objects(admin):
     """Values for the parameters of paths: every queue, message, cause and job."""
     queues = [q["queue"] for q in admin.get("/queues?limit=1000").json["queues"]]
     objects = [{"queue": queue, "id": m["id"]} for queue in queues for m in admin.queue(queue).all() or [{"id": 1}]]
-    objects += [{"queue": "http", "key": key} for key in ("/", "middle", *(group["key"] for group in admin.groups(limit=1000)))]
+    objects += [{"queue": "http", "key": key} for key in ("/", "middle", *(group["key"] for group in admin.groups(limit=1000, all="yes")))]
     objects += [{"queue": "bound", "job": job} for job in range(1, 12)]
-    return [{"vhost": "/", "exchange": "middle", "destination": "lower", **o} for o in objects]
+    common = {"vhost": "/", "exchange": "middle", "destination": "lower"}
+    return [{name: encode(str(value)) for name, value in (common | o).items()} for o in objects]
 
 
 def queries_of(openapi, template):
@@ -150,7 +153,8 @@ def visit(tmp_path, mask, roles):
     """Runs the scenario and calls everything. Returns the scenario and a visitor for each role."""
     flags = "--token", SERVER_TOKEN, "--push-allow", "127.0.0.1", "--alerts-private"
     with (Server(tmp_path / "broker", test_clock=False) as broker,
-          Server(tmp_path / "data", *flags, test_clock=False, amqp="127.0.0.1:0") as server, Endpoint() as endpoint, Endpoint(200) as pager):
+          Server(tmp_path / "data", *flags, test_clock=False, amqp="127.0.0.1:0") as server,
+          Endpoint() as endpoint, Endpoint(200) as pager):
         admin = Client(server, token=SERVER_TOKEN)
         scenario = Scenario(admin, broker, endpoint, pager, mask)
         scenario.mask_existing_data()
@@ -160,18 +164,20 @@ def visit(tmp_path, mask, roles):
         openapi, objects = admin.get("/openapi.json").json, list_objects(admin)
         routes = [(method, path) for method, path, _ in ROUTES + MANAGEMENT_ROUTES if path != "/events"]
         reads = [(path, queries_of(openapi, path)) for method, path in routes if method == "GET"]
-        writes = sorted((route for route in routes if route[0] != "GET"), key=lambda r: (r[0] == "DELETE" or "purge" in r[1], "get" not in r[1]))
-        for role, visitor in visitors.items():
+        # Requests that only look come first, and those that remove messages last.
+        writes = sorted((route for route in routes if route[0] != "GET"),
+                        key=lambda r: (r[0] == "DELETE" or "purge" in r[1], not r[1].endswith(("/get", "/redrives", "/discards"))))
+        one_of_each_queue = sorted({o["queue"]: o for o in reversed(objects)}.values(), key=lambda o: o["queue"] != "http")
+        for visitor in visitors.values():
             for path, queries in reads:
                 visitor.call_route("GET", path, objects, queries)
             visitor.call_servicebus()
-            if mask:
-                one_of_each_queue = {o["queue"]: o for o in reversed(objects)}.values()
-                for method, path in writes:
-                    visitor.call_route(method, path, one_of_each_queue if role == "operate" or "get" in path else objects[:1] + [
-                        o for o in objects if o["queue"] == "http"][:1], [""])
-                visitor.call_pubsub()
-                visitor.call_sqs(["sqs", "dlq"])
+            if not mask:
+                continue
+            for method, path in writes:
+                visitor.call_route(method, path, one_of_each_queue, [""])
+            visitor.call_pubsub()
+            visitor.call_sqs(["sqs", "dlq"])
         admin.queue("the-end").dead()  # every role sees its cause
         for visitor in visitors.values():
             visitor.read_events(b"the-end")
@@ -203,7 +209,15 @@ def test_without_the_mask_every_marker_is_found(tmp_path):
     scenario, visitors = visit(tmp_path, None, ["read"])
     found = leaks(scenario.markers, visitors["read"])
     assert set().union(*found.values()) == set(scenario.markers.forms)
-    assert {"GET /events", "alert", "GET /audit", "GET /redrives", "GET /groups", "GET /queues/{queue}", "GET /queues/{queue}/export"} <= set(found)
+    paths = "events audit redrives groups queues/{queue} queues/{queue}/export".split()
+    assert {"alert", *(f"GET /{path}" for path in paths)} <= set(found)
+
+
+def test_the_route_table_is_read_completely(client):
+    paths = client.get("/openapi.json").json["paths"]
+    described = {(method.upper(), path) for path, item in paths.items() for method in item if method != "parameters"}
+    assert {(method, re.sub(r"\{\w+\}", "", path)) for method, path, _ in ROUTES} == {(m, re.sub(r"\{\w+\}", "", p)) for m, p in described}
+    assert len(MANAGEMENT_ROUTES) == len(table("api/management/routes.c", r"\{METHOD_"))
 
 
 @pytest.mark.parametrize("padding", [b"", b"a", b"ab"])

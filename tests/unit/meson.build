@@ -88,6 +88,7 @@ unit_tests = [
   'record',
   'record_topology',
   'record_triage',
+  'redact',
   'redrive_to_broker',
   'relay',
   'report',

@@ -1,0 +1,115 @@
+"""What stays visible when copies of masked values are hidden. tests/matrix/test_markers.py shows that the values do not."""
+import json
+
+import pytest
+
+from lib.access import grant
+from lib.client import Client
+from lib.observe import eventually
+
+IBAN, HIDDEN = "ACCOUNT-of-Ann", "[masked]"
+MASK = ["payload.customer.iban", "header.auth*"]
+PAYLOAD = json.dumps({"customer": {"iban": IBAN}, "n": 1})
+
+
+def die(queue, payload=PAYLOAD, error=f"no account {IBAN} here", error_class="Invalid", **fields):
+    queue.enqueue(payload, **fields)
+    return queue.fail(queue.claim(), permanent=True, error_class=error_class, error=error)
+
+
+def test_only_the_quotation_is_hidden(queue):
+    queue.put(mask=MASK)
+    letter = die(queue, key=IBAN, headers={"x-exception-message": f"bad {IBAN}", "shop": "north"})
+    assert (letter["last_error"], letter["key"]) == (f"no account {HIDDEN} here", HIDDEN)
+    assert letter["headers"] == {"x-exception-message": HIDDEN, "shop": "north"}
+    assert queue.attempts(letter)[-1]["error"] == letter["last_error"]
+    die(queue, PAYLOAD.replace("Ann", "Bob"), "no account ACCOUNT-of-Bob here")
+    assert [(g["title"], g["count"]) for g in queue.groups()] == [(f"Invalid: no account {HIDDEN} here", 2)]
+    assert [len(queue.letters(q)) for q in (f"message:*{IBAN}*", f"text:{IBAN}", f"key:{IBAN}", "text:here")] == [0, 0, 0, 2]
+
+
+def test_a_filter_cannot_probe_an_error_that_quotes_a_header(queue):
+    queue.put(mask=MASK)
+    die(queue, "{}", headers={"auth": IBAN})
+    assert [len(queue.letters(q)) for q in ("message:*ACCOUNT*", "message:*here")] == [0, 1]
+
+
+@pytest.mark.parametrize("payload, error", [(f'{{"account": "{IBAN}", "n', f"no account {HIDDEN} here"),
+                                            pytest.param(PAYLOAD + " " * 300_000, HIDDEN, id="large")])
+def test_the_error_of_a_payload_that_is_hidden_whole(queue, payload, error):
+    queue.put(mask=MASK)
+    letter = die(queue, payload)
+    assert (letter["error_class"], letter["last_error"]) == ("Invalid", error)
+
+
+def test_a_new_mask_rewrites_titles(start):
+    client = Client(start(test_clock=False))
+    queue = client.queue("q")
+    queue.replay(die(queue, error_class="Gone"))
+    queue.succeed(queue.claim())
+    die(queue)
+    keys = {g["key"] for g in queue.groups(all="yes")}
+    queue.put(mask=MASK)
+    client.server.restart()
+    groups = Client(client.server).groups(all="yes")
+    assert sorted(g["title"] for g in groups) == [f"Gone: {HIDDEN}", f"Invalid: no account {HIDDEN} here"]
+    assert {g["key"] for g in groups} == keys
+
+
+def test_a_mask_of_a_recreated_queue_rewrites_titles(start):
+    client = Client(start(test_clock=False))
+    client.queue("dlq").put()
+    queue = client.queue("q")
+    queue.put(dead_target={"queue": "dlq"})
+    die(queue)
+    queue.delete()
+    queue.put(mask=MASK)
+    assert [g["title"] for g in client.groups()] == [f"Invalid: no account {HIDDEN} here"]
+
+
+def test_a_job_shows_what_is_not_masked(client, queue):
+    queue.put(mask=MASK)
+    die(queue)
+    patch = [{"op": "set", "path": "payload.n", "value": 2}, {"op": "set", "path": "payload.customer", "value": {"iban": "new"}}]
+    terms = 'payload.n:1 OR -(payload.customer.iban:{} header.shop:a) payload.**.x:{} header."auth:a":{} text:{}'
+    job = client.post("/redrives", {"queue": queue.name, "filter": terms.format('"a b"', 1, "c*", "d"), "patch": patch}).json
+    assert job["patch"] == [patch[0], {**patch[1], "value": HIDDEN}]
+    assert job["filter"] == client.audit(queue=queue.name, order="newest")[0]["scope"] == terms.format(*[HIDDEN] * 4)
+    eventually(queue.claim)
+
+
+def test_a_patched_copy_hides_the_error_headers_of_its_original(queue):
+    queue.put(mask=MASK)
+    letter = die(queue, headers={"x-exception-message": f"bad {IBAN}"})
+    queue.edit(letter, patch=[{"op": "remove", "path": "payload.customer"}])
+    assert queue.list(status="pending")[0]["headers"] == {"x-exception-message": HIDDEN}
+    assert queue.claim()["headers"] == {"x-exception-message": f"bad {IBAN}"}
+
+
+def test_an_operator_can_replay_and_edit_a_message_with_a_copied_mask(start):
+    admin = Client(start(test_clock=False))
+    target, operator = admin.queue("target"), grant(admin, "operate").queue("target")
+    target.put()
+    admin.queue("source").put(mask=MASK, forward_to="target")
+    admin.queue("source").enqueue(PAYLOAD)
+    eventually(target.list)
+    operator.replay(target.fail(target.claim(), permanent=True))
+    operator.edit(target.fail(target.claim(), permanent=True), patch=[{"op": "set", "path": "payload.n", "value": 2}])
+    admin.server.restart(kill=True)
+    shown = Client(admin.server).queue("target").all()
+    assert len(shown) == 2 and IBAN not in json.dumps(shown)
+
+
+def test_the_doctor_reports_entries_that_match_nothing(client, queue):
+    def facts():
+        return [f["fact"] for f in client.get(f"/doctor?queue={queue.name}").json["findings"] if f["code"] == "D30"]
+
+    queue.put(mask=[*MASK, "payload.Email"])
+    assert facts() == []
+    die(queue)
+    queue.enqueue('{"email": "a"}', priority=5)
+    assert facts() == ["the mask hides nothing at header.auth*, payload.Email in 2 recent messages"]
+    queue.enqueue('{"Email": "a"}', headers={"auth": "a"})
+    assert facts() == []
+    queue.batch([{"payload": "{}"}] * 100)
+    assert "payload.customer.iban" in facts()[0]
