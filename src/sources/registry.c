@@ -144,7 +144,7 @@ static bool fetch_root(struct fetch *f, const char *id, struct buf *out) {
                   : format != PAYLOAD_UNKNOWN ||
                         source_fail(f->context, "the schema type is not supported");
     json_free(reply);
-    return ok;
+    return ok && (!f->has_names || out->n > 1 || source_fail(f->context, "the schema is empty"));
 }
 
 /* Call fetch_close even if this fails. */

@@ -2,6 +2,7 @@
  * to the payload as an edited text gives the same value. */
 #include "base/json_edit.h"
 #include "model/content/restore.h"
+#include "model/fields.h"
 #include "model/triage.h"
 
 #include <assert.h>

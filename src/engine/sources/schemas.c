@@ -216,10 +216,11 @@ bool message_decode(struct payload_decoder *decoder, const struct payload_codec 
         (metadata_unpack(m->envelope).flags & ENVELOPE_NULL_PAYLOAD))
         return false;
     *ret = (struct decoded_payload){.format = codec->format,
-                                    .frame = has_own ? (struct payload_frame){.data = m->payload}
-                                                     : payload_frame_of(m->payload, m->envelope),
+                                    .frame.data = m->payload,
                                     .is_error = codec->is_missing,
                                     .text = codec->schema};
+    if (!has_own)
+        ret->frame = payload_frame_of(m->payload, m->envelope);
     if (!codec->is_missing)
         payload_decode(decoder, codec->schema, ret);
     return true;

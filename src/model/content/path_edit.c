@@ -114,9 +114,8 @@ static void edit_items(struct editor *e, const struct json *v, struct span text,
     size_t count = json_count(v), kept = 0;
     e->depth++;
     for (size_t i = 0; i < count && !e->is_too_large; i++) {
-        /* A missing member is created in each item of an array. */
-        const struct path_state next = at.is_match ? (struct path_state){.is_match = true}
-                                                   : path_enter(e->path, at, v, i, PATH_EXACT);
+        struct path_state next = path_enter(e->path, at, v, i, PATH_EXACT);
+        next.is_match |= at.is_match; /* a missing member is created in each item of an array */
         if (next.is_match && e->value.n == 0) {
             e->changes++;
             continue;

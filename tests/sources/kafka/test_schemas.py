@@ -170,14 +170,12 @@ def test_records_are_edited_by_field_and_validated(kafka, registry, source):
     binary, text = registry.add(ORDER), registry.add({"properties": {"payment": {"properties": {"bank": {"$ref": "bank.json"}}}}},
                                                      schemaType="JSON", references=references)
     document = b'{"id": 1.0, "payment": {"card": "%s", "bank": "north"}}' % CARD.encode()
-    broken = registry.add({}, schemaType="JSON", references=[{**references[0], "version": 2}])
-    letters = source.collect([binary + order(1), text + document, registry.add("", schemaType="PROTOBUF") + b"\0\x08\1", broken + b"{}"])
-    assert source.results()[3] == {}
+    letters = source.collect([binary + order(1), text + document, registry.add("", schemaType="PROTOBUF") + b"\0\x08\1"])
+    source.results()
     south = assign("payment.bank", "south")
     expected = [binary + order(1).replace(b"north", b"south"), text + document.replace(b"north", b"south")]
     assert [source.preview(letter, patch=south) for letter in letters[:2]] == expected
     assert "a Protobuf payload cannot be edited" in source.preview(letters[2], patch=south)
-    assert "has not been fetched" in source.preview(letters[3], patch=south)
     assert "payload.payment.bank must be of type string; digits" in source.preview(letters[0], patch=assign("payment.bank", 7))
     plan = source.redrive(dry_run=True, topic=source.topic, patch=assign("payment.bank", "west"))["examples"]
     assert plan[0]["after"]["decoded"]["value"]["payment"]["bank"] == "west"
@@ -187,13 +185,21 @@ def test_records_are_edited_by_field_and_validated(kafka, registry, source):
     target = kafka.create_topic()
     job = source.redrive(topic=target, patch=south)
     assert [m.value() for m in wait_for(lambda: kafka.records(target)[1:] and kafka.records(target))] == expected
-    wait_for(lambda: source.call("GET", f"/redrives/{job['id']}")["skipped_by"] == {"unpatchable": 2})
+    wait_for(lambda: source.call("GET", f"/redrives/{job['id']}")["skipped_by"] == {"unpatchable": 1})
     shown = json.dumps({"id": 1.0, "payment": {"card": "[masked]", "bank": "south"}}, indent=2)
     for letter in letters[:2]:
         source.call("POST", f"/queues/orders/messages/{letter['id']}/edit", {"payload_decoded": shown, "topic": target, "force": True})
     assert [m.value() for m in wait_for(lambda: kafka.records(target)[3:] and kafka.records(target))] == expected * 2
     other_schema = [{"op": "set", "path": "header.__value_schema_id", "value": text.decode()}]
     assert "schema of a masked payload" in source.preview(letters[0], patch=other_schema, force=True)
+
+
+def test_a_json_schema_is_fetched_again_until_it_is_complete(registry, source):
+    prefix = registry.add({"$ref": "n"}, schemaType="JSON", references=[{"name": "n", "subject": "n", "version": 1}])
+    [letter] = source.collect([prefix + b"{}"])
+    assert source.results() == [{}] and "has not been fetched" in source.preview(letter, patch=assign("a", 1))
+    registry.add({"required": ["b"]}, "/subjects/n/versions/1")
+    wait_for(lambda: "payload.b is required" in source.preview(letter, patch=assign("a", 1)))
 
 
 def test_unusual_and_malformed_avro(registry, source):
