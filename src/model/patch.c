@@ -190,38 +190,40 @@ static enum err apply_change(const struct json *change, struct buf *value, struc
     return e;
 }
 
+static bool is_for_payload(const struct json *change) {
+    struct span path = json_string(json_get(change, "path"));
+    return cut_start(&path, "payload.");
+}
+
 bool patch_changes_payload(struct span patch) {
     struct json *changes = json_parse_container(patch);
     bool is_found = false;
-    for (size_t i = 0; i < json_count(changes) && !is_found; i++) {
-        struct span path = json_string(json_get(json_at(changes, i), "path"));
-        is_found = cut_start(&path, "payload.");
-    }
+    for (size_t i = 0; i < json_count(changes) && !is_found; i++)
+        is_found = is_for_payload(json_at(changes, i));
     json_free(changes);
     return is_found;
 }
 
 enum err patch_apply(struct span patch, struct span headers, struct span payload,
                      struct buf *ret_headers, struct buf *ret_payload, const char **ret_error) {
-    if (headers.n > ret_headers->max || payload.n > ret_payload->max)
+    struct buf new_headers = {.max = ret_headers->max};
+    struct buf new_payload = {.max = ret_payload != NULL ? ret_payload->max : 0};
+    if (headers.n > new_headers.max || payload.n > new_payload.max)
         return ERR_TOO_LARGE;
-    struct json_error error;
-    struct json *changes = json_parse_foreign(patch, &error);
+    struct json *changes = json_parse_container(patch);
     assert(json_is(changes, JSON_ARRAY)); /* it was checked */
 
-    struct buf value, new_headers, new_payload;
-    buf_init(&value, VALUE_FACTOR * patch.n);
-    buf_init(&new_headers, ret_headers->max);
-    buf_init(&new_payload, ret_payload->max);
+    struct buf value = {.max = VALUE_FACTOR * patch.n};
     buf_add_span(&new_headers, headers);
     buf_add_span(&new_payload, payload);
     enum err e = OK;
     for (size_t i = 0; i < json_count(changes) && e == OK; i++)
-        e = apply_change(json_at(changes, i), &value, &new_headers, &new_payload, ret_error);
-    if (e == OK) {
+        if (ret_payload != NULL || !is_for_payload(json_at(changes, i)))
+            e = apply_change(json_at(changes, i), &value, &new_headers, &new_payload, ret_error);
+    if (e == OK)
         swap(ret_headers, &new_headers);
+    if (e == OK && ret_payload != NULL)
         swap(ret_payload, &new_payload);
-    }
     buf_release(&new_payload);
     buf_release(&new_headers);
     buf_release(&value);

@@ -87,7 +87,7 @@ void patch_check(const struct json *patch, const char *field, struct field_error
 bool patch_changes_payload(struct span patch);
 /* Applies a checked patch (as JSON text) to headers and payload, through its wrappers; the results replace
  * the two buffers. ERR_TOO_LARGE, or ERR_INVALID with *ret_error. Schemas and masks are left to
- * model/content/edit.h. */
+ * model/content/edit.h. If `ret_payload` is NULL, only the changes to headers are applied. */
 enum err patch_apply(struct span patch, struct span headers, struct span payload,
                      struct buf *ret_headers, struct buf *ret_payload,
                      const char **ret_error) MUST_CHECK;

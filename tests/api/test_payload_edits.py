@@ -96,3 +96,12 @@ def test_a_masked_argument_is_removed_together_with_its_summary(client, queue):
     letter = die(client, queue, celery(dumps({"iban": SECRET})), headers=SUMMARY)
     queue.edit(letter, patch=[remove("payload.kwargs.iban"), remove("header.kwargsrepr")])
     assert receive(queue) == celery(b"{}")
+
+
+def test_a_header_that_quotes_a_masked_value_can_be_replaced_but_not_uncovered(client, queue):
+    queue.put(mask=["payload.iban"])
+    letter = die(client, queue, dumps(ORDER), headers={"note": f"pay {SECRET}"})
+    queue.edit(letter, patch=[assign("payload.iban", "other")], expect=422)
+    queue.edit(letter, payload="{}", headers={"note": HIDDEN}, expect=422)
+    for edit in ({"patch": [assign("payload.iban", "other"), assign("header.note", "new")]}, {"headers": {"note": "new"}}):
+        assert queue.edit(letter, force=True, **edit)["headers"] == {"note": "new"}

@@ -262,9 +262,11 @@ struct message_view engine_edited_view(struct engine *e, const struct message_vi
 }
 
 static enum err check_exposure(struct engine *e, const struct message_view *letter,
-                               const struct message_view *shown, struct edited_content *content) {
+                               const struct message_view *shown, const struct content_edit *edit,
+                               struct edited_content *content) {
     struct exposure before, after;
     exposure_init(&before, &e->reader, shown);
+    exposure_apply(&before, edit, shown->headers);
     struct message_view copy = engine_edited_view(e, letter, content);
     engine_mask(e, &copy);
     exposure_init(&after, &e->reader, &copy);
@@ -290,7 +292,7 @@ enum err engine_edit_content(struct engine *e, const struct message_view *letter
     if (source_origin_unpack(letter->provenance, &origin))
         source.record_schema = origin.schema;
     enum err err = content_edit_apply(edit, &source, out);
-    return err == OK && shown.is_masked ? check_exposure(e, letter, &shown, out) : err;
+    return err == OK && shown.is_masked ? check_exposure(e, letter, &shown, edit, out) : err;
 }
 
 enum err engine_edit(struct engine *e, int64_t now, struct span queue, uint64_t id,

@@ -1,10 +1,13 @@
 #include "model/content/exposure.h"
 
 #include "base/json_edit.h"
+#include "base/limits.h"
 #include "model/content/path.h"
+#include "model/triage.h"
 
 void exposure_init(struct exposure *x, struct message_reader *r, const struct message_view *shown) {
     *x = (struct exposure){.headers = json_parse_container(shown->headers)};
+    x->has_schema_header = json_get(x->headers, SCHEMA_ID_HEADER) != NULL;
     const struct layers *c = reader_content(r);
     for (size_t i = 0; i < c->count; i++) {
         x->roots[i] = c->layers[i].root ? json_parse_container(c->layers[i].text) : NULL;
@@ -18,6 +21,19 @@ void exposure_release(struct exposure *x) {
     json_free(x->headers);
     for (size_t i = 0; i < CONTENT_LAYERS_MAX; i++)
         json_free(x->roots[i]);
+}
+
+void exposure_apply(struct exposure *x, const struct content_edit *edit,
+                    struct span shown_headers) {
+    struct buf patched = {.max = LIMIT_HEADERS_OF_AMQP};
+    const char *ignored;
+    if (edit->has_headers ||
+        (edit->patch.n > 0 && patch_apply(edit->patch, shown_headers, (struct span){0}, &patched,
+                                          NULL, &ignored) == OK)) {
+        json_free(x->headers);
+        x->headers = json_parse_container(edit->has_headers ? edit->headers : buf_span(&patched));
+    }
+    buf_release(&patched);
 }
 
 /* True if `after` has a visible value where `before` has a placeholder. */
@@ -44,14 +60,14 @@ static bool uncovers(const struct json *before, const struct json *after) {
 /* A new header takes effect when the copy is collected from a broker again. */
 static bool has_same_schema(const struct exposure *a, const struct exposure *b) {
     return strcmp(a->schema_id, b->schema_id) == 0 &&
-           (json_get(a->headers, SCHEMA_ID_HEADER) != NULL ||
-            json_get(b->headers, SCHEMA_ID_HEADER) == NULL);
+           (a->has_schema_header || !b->has_schema_header);
 }
 
 const char *exposure_check(const struct exposure *before, const struct exposure *after,
                            bool is_new_payload) {
-    static const char uncovered[] = "it would uncover a masked value, such as the header "
-                                    "kwargsrepr of a Celery task; remove that value too";
+    static const char uncovered[] =
+        "it would uncover a copy of a masked value, such as a header that quotes it or "
+        "Celery's kwargsrepr; remove that copy too";
     if (uncovers(before->headers, after->headers))
         return uncovered;
     if (is_new_payload)
