@@ -1,6 +1,12 @@
 core_sources += files(
   'content.c',
+  'edit.c',
+  'exposure.c',
+  'mask_request.c',
   'path.c',
+  'path_edit.c',
+  'quotes.c',
   'reader.c',
   'restore.c',
+  'rewrap.c',
 )
