@@ -206,10 +206,10 @@ static bool enter_item(const struct masking *k, const struct json *container, si
                        unsigned depth) {
     const struct span name =
         json_is(container, JSON_OBJECT) ? json_name_at(container, i) : (struct span){0};
-    /* The options of a Celery task hold the arguments of the tasks that follow it. */
+    /* The options of a Celery task hold the arguments of the tasks that follow it. The member `task`
+     * does not decide, because an edit can remove it. */
     const bool is_args = span_equal_str(name, "args");
-    const bool is_signature = k->is_celery && (is_args || span_equal_str(name, "kwargs")) &&
-                              json_get(container, "task") != NULL;
+    const bool is_signature = k->is_celery && (is_args || span_equal_str(name, "kwargs"));
     for (size_t p = 0; p < k->paths->count; p++) {
         const struct path *path = k->paths->items[p];
         struct path_state *next = &states_at(k, depth + 1)[p];

@@ -69,7 +69,7 @@ def test_a_masked_replacement_keeps_spaces_and_escapes(client, queue):
     assert receive(queue) == b'\n{ "n\\u00e4me" : "M\\u00fcller\\/",\r\n  "card": [ 1.10 ], "list": [ "\\u0061" ], "n": 2, "new":{"a":1} }\n'
 
 
-CHAIN = dumps([[], {}, {**OPTIONS, "chain": [{"task": "next", "args": [], "kwargs": {"iban": SECRET}}]}])
+CHAIN = dumps([[], {}, {**OPTIONS, "chain": [{}, {"task": "next", "args": [], "kwargs": {"iban": SECRET}}]}])
 SUMMARY = {"kwargsrepr": repr({"iban": SECRET})}
 
 
@@ -78,10 +78,11 @@ SUMMARY = {"kwargsrepr": repr({"iban": SECRET})}
     (celery(dumps(ORDER)), SUMMARY, {"payload": "{}"}),
     (celery_on_sqs(dumps(ORDER)), {}, {"patch": [remove("payload.kwargs.iban")]}),
     (celery_on_sqs(dumps(ORDER)), {}, {"patch": [remove("payload.body")]}),
-    (CHAIN, {}, {"patch": [remove("payload.2.chain.0.task")]}),
+    (CHAIN, {}, {"patch": [remove("payload.2.chain.1.task")]}),
+    (CHAIN, {}, {"patch": [remove("payload.2.chain.0"), remove("payload.2.chain.0.task")]}),
     (CHAIN, {}, {"patch": [assign("payload.3", 0)]}),
     (CHAIN, {}, {"patch": [remove("payload.0")]}),
-], ids=range(7))
+], ids=range(8))
 def test_an_edit_never_uncovers_a_masked_value(client, queue, data, headers, edit):
     queue.put(mask=["payload.kwargs.iban"])
     letter = die(client, queue, data, headers=headers)

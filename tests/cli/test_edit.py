@@ -78,6 +78,10 @@ def test_a_wrapped_payload_is_edited_decoded(cli, editor, mask):
     cli.ok("queues", cli.queue, "--set", f"mask={json.dumps(mask)}")
     code, text = Terminal(cli, "edit", cli.queue, a, "--yes", env=editor("""sed -i 's/^  "to": "ann"/"to": "bob"/' "$1" """)).end()
     assert code == 0, text
+    terminal = Terminal(cli, "redrive", cli.queue, "--all", "--set", "payload.to=bob")
+    terminal.until(r"\[y/N\] ")
+    terminal.type("n\n")
+    assert '+   "to": "bob",' in terminal.end()[1]
     done = cli.run("edit", cli.queue, b, "--set", "payload.to=bob", "--yes")
     assert '-   "to": "ann",\n+   "to": "bob",' in done.stderr and ("4111" in done.stderr) == (mask is None)
     assert [cli.ok("claim", cli.queue)[0]["payload"].encode() for _ in range(2)] == [wrapped(b"bob")] * 2

@@ -130,13 +130,15 @@ static void add_unjudged_row(const struct json *plan, struct buf *out) {
 
 /* -- what a patch does ----------------------------------------------------------------------- */
 
-/* Headers of a side as JSON text; its payload as it is. */
+/* Headers of a side as JSON text; its payload decoded, or else as it is. */
 static void add_member_text(const struct json *side, const char *name, struct buf *out) {
-    const struct json *v = json_get(side, name);
+    const struct json *v = json_get(json_get(side, "decoded"), "value");
+    if (v == NULL || strcmp(name, "payload") != 0)
+        v = json_get(side, name);
     if (json_is(v, JSON_STRING))
         buf_add_span(out, json_string(v));
     else if (v != NULL && !json_is(v, JSON_NULL))
-        json_dump(v, out);
+        json_dump_exact(v, out);
 }
 
 static void add_change(const struct json *example, const char *name, struct buf *out) {

@@ -97,5 +97,11 @@ export async function wrappedPayloadsAreShownDecoded(ui, api, { token }) {
   await ui.open(`letter/${ids[0]}?with=${ids[1]}`);
   await ui.sees(/JSON, encoded as base64, in a Celery message, encoded as base64.*12345678901234567890/);
   await ui.sees(/- 12345678901234567890 \+ 12345678901234567891/, '.diff');
-  assert(await ui.button('Edit and send').isEnabled());
+  await ui.press('Edit and send');
+  const indented = await ui.field('Payload').inputValue();
+  assert.match(indented, /^\[\n {2}\[\n {4}12345678901234567890\n/);
+  await ui.fill('Payload', indented.replace('{}', '{ "n": 1 }'));
+  await ui.confirm('Send the copy');
+  await ui.sees(/Pending/, 'h1');
+  assert.equal((await api.work('tasks', 1))[0].payload, celery('[[12345678901234567890],{"n":1},null]'));
 }

@@ -61,6 +61,11 @@ type Data = Loaded<typeof load>;
 const headersText = (tree: Data['tree']) => indent(member(tree, 'headers')?.source ?? '{}');
 const formatOf = ({ decoded }: Message, payload: Data['payload']) => (decoded && describeDecoded(decoded)) || payload.format;
 
+function isEditable({ decoded }: Message, payload: Data['payload']) {
+  if (decoded?.value === undefined) return payload.isText && decoded?.schema == null;
+  return decoded.format !== 'protobuf' && decoded.format !== 'amqp';
+}
+
 function Summary({ message }: { message: Message }) {
   const { status, discarded } = message;
   const due = message.retry_after ?? message.available_at;
@@ -135,8 +140,8 @@ function actionsOf({ message, queue, payload, tree, parked, original, copy }: Da
       name: 'edit',
       label: 'Edit and send',
       shortcut: 'e',
-      disabled: (!payload.isText || message.decoded?.schema != null) && 'The payload is not text. Use nixie edit to replace it.',
-      dialog: <EditDialog queue={queue} message={message} payload={payload.text} headers={headersText(tree)} />,
+      disabled: !isEditable(message, payload) && 'The payload is not text. Use nixie edit to replace it.',
+      dialog: <EditDialog queue={queue} message={message} payload={payload.text} decoded={decodedText(tree)} headers={headersText(tree)} />,
     },
     dead && {
       name: 'discard',
