@@ -1,13 +1,11 @@
 #include "engine/routing/topics.h"
 
-#include "base/mem.h"
 #include "engine/dead_letters/vacate.h"
 #include "engine/seek/archive.h"
 #include "engine/seek/archive_masks.h"
+#include "engine/state/binding_order.h"
 #include "model/policy/policy_extensions.h"
 #include "model/predicate/binding_filter.h"
-
-#include <stdlib.h>
 
 static struct audit_entry topic_entry(int64_t now, enum audit_action action, struct span topic,
                                       struct span queue, const struct act *act) {
@@ -75,30 +73,17 @@ enum err engine_topic_delete(struct engine *e, int64_t now, struct span topic, b
     return err;
 }
 
-static int compare_bindings(const void *a, const void *b) {
-    uint64_t x = (*(const struct binding *const *)a)->number,
-             y = (*(const struct binding *const *)b)->number;
-    return x < y ? -1 : x > y;
-}
-
 void engine_topic_bindings(const struct engine *e, struct span topic, uint64_t after,
                            bool (*f)(void *ctx, uint64_t number, const struct binding_new *b),
                            void *ctx) {
     const struct exchange *x = exchange_by_name(&e->st, topic);
-    if (!x || x->from == 0)
-        return;
-    const struct binding **found = mem_alloc(x->from * sizeof *found);
-    size_t n = 0;
-    for (uint32_t i = x->first; i; i = binding_at(&e->st, i)->next)
-        if (binding_at(&e->st, i)->number > after)
-            found[n++] = binding_at(&e->st, i);
-    qsort(found, n, sizeof *found, compare_bindings);
-    for (size_t i = 0; i < n; i++) {
-        const struct binding_new view = binding_view(&e->st, found[i]);
-        if (!f(ctx, found[i]->number, &view))
+    for (uint32_t i; x && (i = binding_after(&e->st, x, after));) {
+        const struct binding *b = binding_at(&e->st, i);
+        const struct binding_new view = binding_view(&e->st, b);
+        after = b->number;
+        if (!f(ctx, after, &view))
             break;
     }
-    free(found);
 }
 
 /* The first binding from the exchange to the queue at or after index `i` of a destination chain; 0 = none. */

@@ -101,11 +101,10 @@ static enum err put_archive(struct engine *e, int64_t now, struct span name,
 
 const struct queue *topic_retention(const struct engine_state *st, const struct exchange *topic) {
     const struct queue *found = NULL;
-    for (uint32_t i = topic ? topic->first : 0; i; i = binding_at(st, i)->next) {
-        const struct binding *b = binding_at(st, i);
-        const struct queue *q = b->to_exchange ? NULL : queue_at(st, b->to);
-        if (q && q->effective.archive.is_set && !q->effective.archive.first_id &&
-            (!found || q->number < found->number))
+    for (uint32_t i = topic ? topic->first_to_archive : 0; i;
+         i = binding_at(st, i)->next_to_archive) {
+        const struct queue *q = queue_at(st, binding_at(st, i)->to);
+        if (!q->effective.archive.first_id && (!found || q->number < found->number))
             found = q;
     }
     return found;

@@ -53,6 +53,7 @@ static const struct treap_kind all = {at, links, number, is_before, is_behind};
 static const struct treap_kind sources = {at, source_links, number, is_before, is_behind};
 
 void queue_leave_order(struct engine_state *st, struct queue *q) {
+    st->topology.queue_listing.is_current = false;
     if (!q->name || q->dropping)
         return;
     struct queue_place p = queue_place_of(q, false);

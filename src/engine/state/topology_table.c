@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "base/number.h"
+#include "engine/state/binding_order.h"
 #include "model/predicate/binding_filter.h"
 #include "model/rabbitmq/rabbitmq_policy.h"
 #include "model/scope.h"
@@ -270,6 +271,7 @@ static void binding_remove(struct engine_state *st, uint32_t place) {
     if (b->is_keyed)
         hash_index_remove(&t->bindings_by_key, place);
     unlink_from_source(st, b);
+    binding_order_remove(st, place);
     if (b->to_exchange)
         exchange_at(st, b->to)->to--;
     st->live_bytes -= b->image_bytes;
@@ -324,6 +326,7 @@ void apply_binding(struct engine_state *st, const struct record_binding *r, uint
     hash_index_add(&t->bindings_by_identity, place);
     hash_index_add(&t->bindings_by_destination, place);
     link_to_source(st, place);
+    binding_order_add(st, place);
     index_by_key(st, place);
     if (b->to_exchange)
         exchange_at(st, b->to)->to++;
@@ -402,6 +405,7 @@ void queue_take_settings(struct engine_state *st, struct queue *q) {
     struct span name = span_of(q->name, q->name_bytes);
     queue_compile_policy(
         st, q, q->dropping ? NULL : pattern_for(st, name, true, queue_declaration(q).type));
+    binding_order_update_queue(st, q);
 }
 
 /* (RabbitMQ's default exchange has no alternate one, whatever a policy says: what is published to a
@@ -581,6 +585,8 @@ void topology_release(struct engine_state *st) {
     free(t->free_bindings);
     free(t->patterns);
     expression_memory_release(&t->expression_memory);
+    free(t->queue_listing.names);
+    free(t->subscription_listing.names);
     free(t->over.items);
     free(t->forwarding.items);
     free(t->over_awaited.items);

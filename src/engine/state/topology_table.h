@@ -18,12 +18,13 @@ struct exchange {
     /* derived: its own alternate exchange or a policy's; the name within the vhost */
     bool has_alternate;
     struct span alternate;
-    int64_t idempotency_window_ms; /* derived from its arguments */
-    struct sender_limits intake;   /* the same */
-    uint32_t first, last;          /* places of the bindings from it, in order of creation */
-    uint64_t from, to;             /* how many there are from it, and to it */
-    uint64_t losing;               /* of those from it, while a verb looks what it takes; else 0 */
-    uint32_t routed;               /* the routing that came by last */
+    int64_t idempotency_window_ms;        /* derived from its arguments */
+    struct sender_limits intake;          /* the same */
+    uint32_t first, last;                 /* places of the bindings from it, in order of creation */
+    uint32_t by_number, first_to_archive; /* indexes of them (binding_order.h) */
+    uint64_t from, to;                    /* how many there are from it, and to it */
+    uint64_t losing; /* of those from it, while a verb looks what it takes; else 0 */
+    uint32_t routed; /* the routing that came by last */
     uint64_t position;
     size_t image_bytes;
     uint32_t next_by_number, next_by_name;
@@ -33,7 +34,7 @@ struct binding {
     uint64_t number;
     uint64_t destination; /* number */
     uint32_t source, to;  /* places; to: of a queue or an exchange */
-    bool to_exchange;
+    bool to_exchange, to_archive;
     bool is_keyed;      /* it is in the index by key */
     uint32_t key_bytes; /* texts: the key, then the arguments */
     uint32_t arguments_bytes;
@@ -44,6 +45,7 @@ struct binding {
     struct predicate *filter;    /* compiled from the arguments, or NULL */
     struct routing_rules *rules; /* the same */
     uint32_t next, previous;
+    uint32_t left, right, next_to_archive; /* binding_order.h */
     uint32_t next_by_number, next_by_key, next_by_identity, next_by_destination;
 };
 
@@ -62,6 +64,14 @@ struct pattern {
 struct queue_numbers {
     uint64_t *items;
     size_t count, cap;
+};
+
+/* The last result of a function of engine/routing/listings.h. */
+struct listing_cache {
+    bool is_current;
+    uint64_t exchange; /* the number of the topic whose subscriptions it lists */
+    struct span *names;
+    size_t count;
 };
 
 /* Exchanges and bindings by place (0 is unused), policies in order of creation. */
@@ -86,6 +96,7 @@ struct topology {
     uint32_t routing; /* the number of the last one */
     uint64_t trials;
     struct topic_key_table keys;
+    struct listing_cache queue_listing, subscription_listing;
     /* Queues that may be longer than their settings say: to be looked at; and those that somebody
      * waits at, who comes first. */
     struct queue_numbers over, over_awaited;
