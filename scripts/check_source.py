@@ -18,14 +18,14 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 VERBS = {"engine/dead_letters/letter_leases.h", "engine/key_locks.h", "engine/lookup.h", "engine/transaction.h",
          "engine/backlog.h", "engine/dead_letters/late_success.h", "engine/masking.h", "engine/tokens.h",
          "engine/happened.h", "engine/dead_letters/letters.h", "engine/messages.h", "engine/queues.h", "engine/routing/topology.h",
-         "engine/routing/topics.h", "engine/routing/topology_walk.h", "engine/dead_letters/retention.h",
+         "engine/routing/topics.h", "engine/routing/topology_walk.h", "engine/routing/listings.h", "engine/dead_letters/retention.h",
          "engine/sources/schemas.h", "engine/sources/sources.h", "engine/storage/memory.h", "engine/routing/vhosts.h",
          "engine/seek/archive.h", "engine/seek/seek.h", "engine/sources/kept.h", "engine/sources/lanes.h", "engine/sources/remap.h",
          "engine/search/scan.h", "engine/sources/samples.h", "engine/sources/targets.h"}
 PROTOCOL = VERBS | {"base", "model", "net", "service/barrier.h", "service/failures.h", "service/front.h", "service/identity.h", "service/receipt.h",
                     "service/connections.h", "service/credit.h", "service/long_poll.h", "service/settler.h", "service/unsettled.h",
                     "service/http_call.h", "service/service.h", "service/setting.h", "service/settings.h",
-                    "service/subscribers.h", "service/principal.h"}
+                    "service/subscribers.h", "service/principal.h", "service/topic_access.h"}
 MAY_INCLUDE = {
     "base": set(),
     "model": {"base"},

@@ -3,6 +3,7 @@
 
 #include "model/predicate/binding_filter.h"
 #include "model/topic.h"
+#include "service/topic_access.h"
 
 #include <string.h>
 
@@ -163,6 +164,11 @@ static void delete_exchange(struct channel *c, const amqp_exchange_delete_t *m) 
     }
     if (!access_exchange(c, ACTION_CONFIGURE, x.plain, method))
         return;
+    if (!m->if_unused &&
+        !authorize_unsubscribing_all(a->service, &c->session->principal, x.scoped)) {
+        channel_fail(c, CODE_ACCESS_REFUSED, method, FOREIGN_SUBSCRIPTIONS);
+        return;
+    }
     enum err e =
         engine_exchange_delete(a->service->engine, service_now(a->service), x.scoped, m->if_unused);
     if (e == ERR_IN_USE)

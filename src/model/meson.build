@@ -24,6 +24,7 @@ core_sources += files(
   'dialect/view.c',
   'doctor/doctor.c',
   'doctor/doctor_ignored.c',
+  'doctor/doctor_no_effect.c',
   'doctor/doctor_push.c',
   'doctor/doctor_resources.c',
   'doctor/doctor_subscription.c',

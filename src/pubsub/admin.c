@@ -80,6 +80,12 @@ bool pubsub_refuse_if(struct rpc *c, bool is_set, const char *field) {
     return !is_set || rpc_fail(c, GRPC_UNIMPLEMENTED, "Nixie does not implement %s.", field);
 }
 
+bool pubsub_refuse_unknown(struct rpc *c, const ProtobufCMessage *resource) {
+    return resource->n_unknown_fields == 0 ||
+           rpc_fail(c, GRPC_UNIMPLEMENTED, "Nixie does not implement field %" PRIu32 " of %s.",
+                    resource->unknown_fields[0].tag, resource->descriptor->short_name);
+}
+
 bool pubsub_mask_check(struct rpc *c, const Ps__FieldMask *mask,
                        const char *const mutable_fields[]) {
     if (mask == NULL || mask->n_paths == 0)
@@ -142,4 +148,12 @@ ProtobufCBinaryData pubsub_page_token(const struct pubsub_page *page) {
     char text[24];
     snprintf(text, sizeof text, "%" PRIu64, page->after);
     return rpc_copy(page->call, span_str(page->has_more ? text : ""));
+}
+
+/* Schemas cannot be created, so the list is empty. */
+void pubsub_list_schemas(struct rpc *c) {
+    const Ps__ListSchemasRequest *request = c->request;
+    struct scoped_name prefix;
+    if (pubsub_project_parse(c, request->parent, &prefix))
+        rpc_reply(c, NULL);
 }

@@ -5,6 +5,8 @@
 #include "base/json.h"
 #include "pubsub/names.h"
 
+struct pubsub_subscription;
+
 void pubsub_create_topic(struct rpc *c);
 void pubsub_get_topic(struct rpc *c);
 void pubsub_update_topic(struct rpc *c);
@@ -20,6 +22,16 @@ void pubsub_delete_subscription(struct rpc *c);
 void pubsub_detach_subscription(struct rpc *c);
 void pubsub_list_subscriptions(struct rpc *c);
 
+void pubsub_get_iam_policy(struct rpc *c);
+void pubsub_set_iam_policy(struct rpc *c);
+void pubsub_list_schemas(struct rpc *c);
+
+/* Both replace one of the resource's Pub/Sub settings with a JSON value, or remove it if `value` is empty. */
+bool pubsub_topic_store(struct rpc *c, const struct exchange_view *x, const char *setting,
+                        struct span value) MUST_CHECK;
+bool pubsub_subscription_store(struct rpc *c, const struct pubsub_subscription *s,
+                               const char *setting, struct span value) MUST_CHECK;
+
 /* -- fields ---------------------------------------------------------------------------------- */
 
 /* Validates labels and appends them as a JSON object, or nothing if there are none. `field` is for the error. */
@@ -34,6 +46,8 @@ Ps__Duration *pubsub_duration_new(struct rpc *c, int64_t ms);
 
 /* Ends the call with UNIMPLEMENTED if `is_set`. */
 bool pubsub_refuse_if(struct rpc *c, bool is_set, const char *field) MUST_CHECK;
+/* The same if a resource has a field of a later version of the API, which might change its behavior. */
+bool pubsub_refuse_unknown(struct rpc *c, const ProtobufCMessage *resource) MUST_CHECK;
 
 /* Requires a mask that names at least one field, and only fields among the NULL-terminated `mutable_fields`. */
 bool pubsub_mask_check(struct rpc *c, const Ps__FieldMask *mask,

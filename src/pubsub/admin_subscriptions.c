@@ -10,10 +10,25 @@
 #include "pubsub/subscription_view.h"
 #include "push/push.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 /* Call after a subscription was created, changed or deleted. */
 static void notify(struct rpc *c, struct span queue) {
     push_refresh(c->service->push, queue);
     pubsub_consumers_refresh(c->pubsub, queue);
+}
+
+static bool unsubscribe(struct rpc *c, struct span queue) {
+    struct engine *e = c->service->engine;
+    const struct act act = rpc_act(c);
+    for (struct binding_new b; engine_oldest_binding(e, queue, &b);) {
+        const struct subscription none = {.topic = pb_span(rpc_copy(c, b.source)), .queue = queue};
+        bool existed;
+        if (!rpc_check(c, engine_subscribe(e, c->now, &none, &act, &existed)))
+            return false;
+    }
+    return true;
 }
 
 static void reply_subscription(struct rpc *c, struct span queue) {
@@ -32,6 +47,13 @@ void pubsub_get_subscription(struct rpc *c) {
 }
 
 /* -- creating -------------------------------------------------------------------------------- */
+
+/* The calling token's id as JSON. It has 64 bits, so it is a string. */
+static struct span creator_of(struct rpc *c) {
+    char text[24];
+    snprintf(text, sizeof text, "\"%016" PRIx64 "\"", c->principal.credential);
+    return pb_span(rpc_copy(c, span_str(text)));
+}
 
 static bool create(struct rpc *c, struct span queue, struct span topic,
                    const struct queue_config *config) {
@@ -83,8 +105,13 @@ void pubsub_create_subscription(struct rpc *c) {
     struct subscription_draft draft;
     struct queue_config config;
     draft_init(&draft, c, queue, NULL);
-    if (draft_apply(&draft, request, NULL) && draft_finish(&draft, &config) &&
-        pubsub_project_ensure(c, queue) && create(c, queue, topic.name, &config)) {
+    if (request->detached)
+        draft_set(&draft, "detached", span_str("true"));
+    if (c->principal.kind == PRINCIPAL_NAMED_TOKEN)
+        draft_set(&draft, "creator", creator_of(c));
+    if (pubsub_refuse_unknown(c, &request->base) && draft_apply(&draft, request, NULL) &&
+        draft_finish(&draft, &config) && pubsub_project_ensure(c, queue) &&
+        create(c, queue, topic.name, &config) && (!request->detached || unsubscribe(c, queue))) {
         notify(c, queue);
         reply_subscription(c, queue);
     }
@@ -101,6 +128,17 @@ static bool save(struct rpc *c, struct span queue, const struct queue_config *co
         return false;
     notify(c, queue);
     return true;
+}
+
+bool pubsub_subscription_store(struct rpc *c, const struct pubsub_subscription *s,
+                               const char *setting, struct span value) {
+    struct subscription_draft draft;
+    struct queue_config config;
+    draft_init(&draft, c, scoped_span(&s->name), &s->queue);
+    draft_set(&draft, setting, value);
+    bool is_saved = draft_finish(&draft, &config) && save(c, draft.queue, &config);
+    draft_release(&draft);
+    return is_saved;
 }
 
 static void on_update_cancelled(struct rpc *c) {
@@ -205,12 +243,31 @@ static void delete_step(struct rpc *c) {
     }
 }
 
+static struct json *parse(struct span text) {
+    return text.n > 0 ? json_parse(text, &(struct json_error){0}) : NULL;
+}
+
+/* A token may delete a subscription that it created, unless that would remove an administrator's mask or push endpoint. */
+static bool is_callers_own(struct rpc *c, const struct pubsub_subscription *s) {
+    struct json *protocols = parse(s->queue.protocols);
+    struct json *extensions = parse(s->queue.texts->extensions);
+    const struct json *creator = json_get(json_get(protocols, "pubsub"), "creator");
+    const struct span quoted = creator_of(c);
+    bool is_own = c->principal.kind == PRINCIPAL_NAMED_TOKEN && json_is(creator, JSON_STRING) &&
+                  span_equal(json_string(creator), span_of(quoted.p + 1, quoted.n - 2)) &&
+                  !s->is_push && json_get(extensions, "mask") == NULL;
+    json_free(protocols);
+    json_free(extensions);
+    return is_own;
+}
+
 void pubsub_delete_subscription(struct rpc *c) {
     static const struct rpc_hooks hooks = {.cancelled = on_removal_cancelled, .step = delete_step};
     const Ps__NameRequest *request = c->request;
     struct pubsub_subscription s;
     struct source_view source;
-    if (!pubsub_subscription_resolve(c, request->name, ACTION_CONFIGURE, &s))
+    if (!pubsub_subscription_resolve(c, request->name, ACTION_CONSUME, &s) ||
+        (!is_callers_own(c, &s) && !rpc_authorize(c, ACTION_CONFIGURE, scoped_span(&s.name))))
         return;
     if (engine_source(c->service->engine, scoped_span(&s.name), &source))
         (void)rpc_fail(c, GRPC_FAILED_PRECONDITION,
@@ -232,32 +289,14 @@ static void detach_step(struct rpc *c) {
         rpc_continue(c);
 }
 
-static bool unsubscribe(struct rpc *c, struct span queue) {
-    struct engine *e = c->service->engine;
-    const struct act act = rpc_act(c);
-    for (struct binding_new b; engine_oldest_binding(e, queue, &b);) {
-        const struct subscription none = {.topic = pb_span(rpc_copy(c, b.source)), .queue = queue};
-        bool existed;
-        if (!rpc_check(c, engine_subscribe(e, c->now, &none, &act, &existed)))
-            return false;
-    }
-    return true;
-}
-
 void pubsub_detach_subscription(struct rpc *c) {
     static const struct rpc_hooks hooks = {.cancelled = on_removal_cancelled, .step = detach_step};
     const Ps__NameRequest *request = c->request;
     struct pubsub_subscription s;
     if (!pubsub_subscription_resolve(c, request->name, ACTION_CONFIGURE, &s))
         return;
-    struct subscription_draft draft;
-    draft_init(&draft, c, scoped_span(&s.name), &s.queue);
-    draft_set_detached(&draft);
-    struct queue_config config;
-    bool is_detached = draft_finish(&draft, &config) && save(c, draft.queue, &config) &&
-                       unsubscribe(c, scoped_span(&s.name));
-    draft_release(&draft);
-    if (is_detached)
+    if (pubsub_subscription_store(c, &s, "detached", span_str("true")) &&
+        unsubscribe(c, scoped_span(&s.name)))
         begin_removal(c, &s, &hooks);
 }
 

@@ -6,6 +6,7 @@
 #include "engine/seek/archive.h"
 #include "model/topic.h"
 #include "pubsub/subscription.h"
+#include "service/topic_access.h"
 
 static const char *const mutable_fields[] = {
     "labels",          "message_retention_duration",     "message_storage_policy", "kms_key_name",
@@ -45,38 +46,35 @@ static bool is_supported(struct rpc *c, const Ps__Topic *t, const Ps__FieldMask 
                               features[i].field))
             return false;
     }
-    return true;
+    return mask != NULL || pubsub_refuse_unknown(c, &t->base);
 }
 
-static bool edit_settings(struct rpc *c, const Ps__Topic *t, const Ps__FieldMask *mask,
-                          struct buf *settings, struct buf *value) {
-    if (pubsub_mask_has(mask, "labels")) {
-        if (!pubsub_labels_read(c, "labels", t->labels, t->n_labels, value))
-            return false;
-        json_set_member(settings, "labels", buf_span(value));
-    }
-    return true;
+static bool set_setting(struct rpc *c, struct buf *arguments, const char *name, struct span value) {
+    struct buf settings = {.max = SIZE_MAX};
+    struct json *protocols = topic_protocols_parse(buf_span(arguments));
+    if (json_is(json_get(protocols, "pubsub"), JSON_OBJECT))
+        json_dump(json_get(protocols, "pubsub"), &settings);
+    json_set_member(&settings, name, value);
+    topic_protocols_set(arguments, "pubsub", buf_span(&settings));
+    json_free(protocols);
+    buf_release(&settings);
+    return arguments->n <= LIMIT_ARGUMENTS ||
+           rpc_fail(
+               c, GRPC_INVALID_ARGUMENT,
+               "The topic's labels and IAM policy must together be less than %d bytes as JSON.",
+               LIMIT_ARGUMENTS);
 }
 
 /* Applies the masked fields to the topic's arguments. */
 static bool edit_arguments(struct rpc *c, const Ps__Topic *t, const Ps__FieldMask *mask,
                            struct buf *arguments) {
-    struct buf settings, value;
-    buf_init(&settings, SIZE_MAX);
-    buf_init(&value, SIZE_MAX);
-    struct json *protocols = topic_protocols_parse(buf_span(arguments));
-    if (json_is(json_get(protocols, "pubsub"), JSON_OBJECT))
-        json_dump(json_get(protocols, "pubsub"), &settings);
-    bool is_valid = is_supported(c, t, mask) && edit_settings(c, t, mask, &settings, &value);
-    if (is_valid)
-        topic_protocols_set(arguments, "pubsub", buf_span(&settings));
-    json_free(protocols);
-    buf_release(&settings);
-    buf_release(&value);
-    return is_valid && (arguments->n <= LIMIT_ARGUMENTS ||
-                        rpc_fail(c, GRPC_INVALID_ARGUMENT,
-                                 "The topic's labels must together be less than %d bytes as JSON.",
-                                 LIMIT_ARGUMENTS));
+    struct buf labels = {.max = SIZE_MAX};
+    bool is_valid = is_supported(c, t, mask) &&
+                    (!pubsub_mask_has(mask, "labels") ||
+                     (pubsub_labels_read(c, "labels", t->labels, t->n_labels, &labels) &&
+                      set_setting(c, arguments, "labels", buf_span(&labels))));
+    buf_release(&labels);
+    return is_valid;
 }
 
 /* -- one topic ------------------------------------------------------------------------------- */
@@ -183,6 +181,18 @@ void pubsub_update_topic(struct rpc *c) {
     buf_release(&arguments);
 }
 
+bool pubsub_topic_store(struct rpc *c, const struct exchange_view *x, const char *setting,
+                        struct span value) {
+    const struct act act = rpc_act(c);
+    struct buf arguments = {.max = SIZE_MAX};
+    buf_add_span(&arguments, x->arguments);
+    bool is_stored = check_not_reserved(c, x->name) && set_setting(c, &arguments, setting, value) &&
+                     rpc_check(c, engine_topic_configure(c->service->engine, c->now, x->name,
+                                                         buf_span(&arguments), &act));
+    buf_release(&arguments);
+    return is_stored;
+}
+
 void pubsub_delete_topic(struct rpc *c) {
     const Ps__NameRequest *request = c->request;
     struct exchange_view x;
@@ -191,7 +201,9 @@ void pubsub_delete_topic(struct rpc *c) {
         return;
     const struct span name = pb_span(rpc_copy(c, x.name));
     const struct act act = rpc_act(c);
-    if (rpc_check(c, engine_topic_delete(c->service->engine, c->now, name, false, &act)))
+    if (!authorize_unsubscribing_all(c->service, &c->principal, name))
+        (void)rpc_fail(c, GRPC_PERMISSION_DENIED, FOREIGN_SUBSCRIPTIONS);
+    else if (rpc_check(c, engine_topic_delete(c->service->engine, c->now, name, false, &act)))
         rpc_reply(c, NULL);
 }
 

@@ -27,11 +27,14 @@ struct rpc_method {
 
 #define PUBLISHER "/google.pubsub.v1.Publisher/"
 #define SUBSCRIBER "/google.pubsub.v1.Subscriber/"
+#define SCHEMAS "/google.pubsub.v1.SchemaService/"
+#define IAM "/google.iam.v1.IAMPolicy/"
 /* Patterns for REST targets. A "+" matches one path segment. */
 #define REST_PROJECT "projects/+"
 #define REST_TOPIC "projects/+/topics/+"
 #define REST_SUBSCRIPTION "projects/+/subscriptions/+"
 #define REST_SNAPSHOT "projects/+/snapshots/+"
+#define REST_RESOURCE "projects/+/+/+"
 
 extern const struct rpc_method pubsub_admin_methods[], pubsub_data_methods[], pubsub_seek_methods[];
 
@@ -59,6 +62,7 @@ struct rpc {
     const char *peer; /* "127.0.0.1:5555" */
     int64_t now;      /* service_now, updated before each handler and hook */
     void *user;       /* from rpc_defer */
+    bool is_rest;
 };
 
 /* -- ending a call --------------------------------------------------------------------------- */

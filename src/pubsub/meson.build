@@ -11,6 +11,7 @@ core_sources += files(
   'directory.c',
   'front.c',
   'grpc.c',
+  'iam.c',
   'names.c',
   'publish.c',
   'pull.c',

@@ -266,6 +266,7 @@ static enum outcome handle(void *user, const struct request *r, struct reply *re
         route.method = NULL;
     struct rpc_call *c = rpc_call_new(client->server, &transport, client, route.method,
                                       connection_peer(client->connection));
+    c->rpc.is_rest = true;
     client->call = c;
     client->json_flags = 0;
     if (rpc_call_admit(c, r))

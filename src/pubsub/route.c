@@ -57,8 +57,8 @@ static bool contains(struct span text, const char *part) {
 }
 
 const char *route_unimplemented(struct span path) {
-    if (contains(path, "IamPolicy") || contains(path, "IamPermissions"))
-        return "IAM policies are not implemented: access is controlled by Nixie tokens";
+    if (contains(path, "IamPermissions"))
+        return "IAM policies grant nothing: access is controlled by Nixie tokens";
     if (contains(path, ".SchemaService/") || contains(path, "/schemas"))
         return "schemas are not implemented";
     return NULL;

@@ -13,7 +13,6 @@ enum {
     ACK_DEADLINE_SECONDS_DEFAULT = 10,
     ACK_DEADLINE_SECONDS_EXACTLY_ONCE = 60,
     ACK_DEADLINE_SECONDS_MAX = 600,
-    ATTEMPTS_DEFAULT = 5,
     ATTEMPTS_MAX = 100,
     MIN_BACKOFF_MS_DEFAULT = 10000,
     RETENTION_SECONDS_DEFAULT = 7 * 86400,
@@ -169,6 +168,7 @@ static bool set_dead_letter_policy(struct subscription_draft *d, const Ps__Subsc
         if (has_member(&d->extensions, "dead_letter_topic"))
             d->policy.max_retries = LIMIT_POLICY_RETRIES;
         store(d, &d->extensions, "dead_letter_topic");
+        store_flag(&d->settings, "default_attempts", false);
         return true;
     }
     struct exchange_view topic;
@@ -177,9 +177,10 @@ static bool set_dead_letter_policy(struct subscription_draft *d, const Ps__Subsc
     if (!rpc_authorize(d->call, ACTION_DIVERT, d->queue) ||
         !pubsub_topic_resolve(d->call, p->dead_letter_topic, ACTION_DIVERT_TO, &topic))
         return false;
-    d->policy.max_retries =
-        (uint8_t)(p->max_delivery_attempts > 0 ? p->max_delivery_attempts : ATTEMPTS_DEFAULT);
+    d->policy.max_retries = (uint8_t)(p->max_delivery_attempts > 0 ? p->max_delivery_attempts
+                                                                   : PUBSUB_ATTEMPTS_DEFAULT);
     d->policy.deliveries_max = 0;
+    store_flag(&d->settings, "default_attempts", p->max_delivery_attempts == 0);
     store_text(d, &d->extensions, "dead_letter_topic", topic.name);
     return true;
 }
@@ -220,6 +221,7 @@ static bool set_expiration_policy(struct subscription_draft *d, const Ps__Subscr
     if (seconds < 0 || seconds > INT32_MAX)
         return invalid(d, "expiration_policy.ttl must be from 0 to 68 years.");
     store_number(d, "expiration_seconds", p != NULL ? seconds : -1);
+    store_number(d, "expiration_nanos", seconds > 0 && p->ttl->nanos > 0 ? p->ttl->nanos : -1);
     return true;
 }
 
@@ -232,9 +234,19 @@ static bool set_labels(struct subscription_draft *d, const Ps__Subscription *s) 
 
 /* -- push ------------------------------------------------------------------------------------ */
 
+/* Other consumers of a push queue receive nothing. Pub/Sub's own clients expect that, but those of other protocols do not. */
+static bool would_displace_consumers(const struct queue_view *q) {
+    return q != NULL && !q->effective->is_push && q->waiting > 0 &&
+           !protocol_settings_has(q->protocols, &pubsub_schema);
+}
+
 static bool check_endpoint(struct subscription_draft *d, struct span url) {
     if (span_equal_str(d->queue, ALERTS_QUEUE))
         return invalid(d, "The queue of alerts cannot have a push_endpoint.");
+    if (would_displace_consumers(d->current))
+        return rpc_fail(d->call, GRPC_FAILED_PRECONDITION,
+                        "The queue was created through another protocol and has consumers, which "
+                        "a push_endpoint would leave without messages.");
     const char *error = push_url_error(url);
     if (error != NULL)
         return rpc_fail(d->call, GRPC_INVALID_ARGUMENT, "push_endpoint %s.", error);
@@ -243,21 +255,43 @@ static bool check_endpoint(struct subscription_draft *d, struct span url) {
            rpc_fail(d->call, GRPC_INVALID_ARGUMENT, "push_endpoint is refused: %s.", error);
 }
 
-/* Secrets and headers, which only the HTTP API sets, stay as long as the URL's origin does. */
-static void add_push_credentials(struct subscription_draft *d, struct span url) {
-    static const char *const members[] = {"secrets", "headers"};
+static void copy_member(const struct json *from, const char *name, struct buf *out) {
+    if (json_get(from, name) == NULL)
+        return;
+    json_add_name(span_str(name), out);
+    json_dump(json_get(from, name), out);
+}
+
+/* Only the HTTP API can set secrets and headers, so a Pub/Sub client must not lose them. They are withheld while the subscription
+ * has no endpoint or one of another origin. */
+static void withhold_push_credentials(struct subscription_draft *d) {
     struct json *extensions = push_policy_parse(buf_span(&d->extensions));
     const struct json *push = json_get(extensions, "push");
-    bool is_same_origin =
-        push != NULL &&
-        span_equal(push_url_origin(url), push_url_origin(json_string(json_get(push, "url"))));
-    for (size_t i = 0; is_same_origin && i < sizeof members / sizeof *members; i++) {
-        if (json_get(push, members[i]) == NULL)
-            continue;
-        json_add_name(span_str(members[i]), &d->value);
-        json_dump(json_get(push, members[i]), &d->value);
+    if (push_has_credentials(push)) {
+        buf_add_byte(&d->value, '{');
+        json_add_string(span_str("origin"), push_url_origin(json_string(json_get(push, "url"))),
+                        &d->value);
+        copy_member(push, "secrets", &d->value);
+        copy_member(push, "headers", &d->value);
+        buf_add_byte(&d->value, '}');
+        store(d, &d->settings, "push_credentials");
+        store_flag(&d->settings, "push_credentials_withheld", true);
     }
     json_free(extensions);
+}
+
+/* Appends them to the open object d->value if they belong to the URL's origin. */
+static void restore_push_credentials(struct subscription_draft *d, struct span url) {
+    struct json *settings = parse(buf_span(&d->settings));
+    const struct json *withheld = json_get(settings, "push_credentials");
+    if (withheld != NULL && json_get(settings, "push_credentials_withheld") != NULL &&
+        span_equal(push_url_origin(url), json_string(json_get(withheld, "origin")))) {
+        copy_member(withheld, "secrets", &d->value);
+        copy_member(withheld, "headers", &d->value);
+        draft_set(d, "push_credentials", span_str(""));
+        store_flag(&d->settings, "push_credentials_withheld", false);
+    }
+    json_free(settings);
 }
 
 static bool names_secrets(const struct buf *push) {
@@ -275,7 +309,10 @@ static bool store_push(struct subscription_draft *d, const Ps__PushConfig *p) {
     buf_add_byte(&d->value, '{');
     json_add_string(span_str("url"), pb_span(p->push_endpoint), &d->value);
     json_add_string(span_str("format"), span_str(push_format_name(format)), &d->value);
-    add_push_credentials(d, pb_span(p->push_endpoint));
+    restore_push_credentials(d, pb_span(p->push_endpoint));
+    struct json *current = push_policy_parse(buf_span(&d->extensions));
+    copy_member(json_get(current, "push"), "forward_headers", &d->value);
+    json_free(current);
     buf_add_byte(&d->value, '}');
     /* Named secrets belong to the whole server, and the endpoint receives them. */
     if (names_secrets(&d->value) && !rpc_authorize(d->call, ACTION_ADMINISTER, WHOLE_SERVER))
@@ -287,6 +324,7 @@ static bool store_push(struct subscription_draft *d, const Ps__PushConfig *p) {
 
 static bool set_push_config(struct subscription_draft *d, const Ps__Subscription *s) {
     const Ps__PushConfig *p = s->push_config;
+    withhold_push_credentials(d);
     if (p == NULL || p->push_endpoint.len == 0) {
         store(d, &d->extensions, "push");
         store(d, &d->settings, "push_attributes");
@@ -366,8 +404,8 @@ bool draft_apply(struct subscription_draft *d, const Ps__Subscription *s,
     return true;
 }
 
-void draft_set_detached(struct subscription_draft *d) {
-    store_flag(&d->settings, "detached", true);
+void draft_set(struct subscription_draft *d, const char *setting, struct span value) {
+    json_set_member(&d->settings, setting, value);
 }
 
 /* Both parts go through the validation of the HTTP API, so that they have the same stored form. */
@@ -381,16 +419,18 @@ static void normalize_extensions(struct subscription_draft *d, struct field_erro
 }
 
 static void normalize_protocols(struct subscription_draft *d, struct field_errors *errors) {
-    struct span stored = d->current != NULL ? d->current->protocols : span_of(NULL, 0);
+    struct buf stored = {.max = SIZE_MAX};
+    if (d->current != NULL)
+        buf_add_span(&stored, d->current->protocols);
+    json_set_member(&stored, "pubsub", d->settings.n > 0 ? buf_span(&d->settings) : span_str("{}"));
     buf_add_byte(&d->protocols, '{');
-    protocol_settings_export(stored, &d->protocols);
+    protocol_settings_export(buf_span(&stored), &d->protocols);
     buf_add_byte(&d->protocols, '}');
-    json_set_member(&d->protocols, "pubsub",
-                    d->settings.n > 0 ? buf_span(&d->settings) : span_str("{}"));
     struct json *given = parse(buf_span(&d->protocols));
     buf_clear(&d->protocols);
-    protocol_settings_import(given, stored, &d->protocols, errors);
+    protocol_settings_import(given, buf_span(&stored), &d->protocols, errors);
     json_free(given);
+    buf_release(&stored);
     d->stored_protocols = buf_span(&d->protocols);
 }
 

@@ -26,7 +26,8 @@ void draft_release(struct subscription_draft *d);
 bool draft_apply(struct subscription_draft *d, const Ps__Subscription *s,
                  const Ps__FieldMask *mask) MUST_CHECK;
 bool draft_check_mask(struct rpc *c, const Ps__FieldMask *mask) MUST_CHECK;
-void draft_set_detached(struct subscription_draft *d);
+/* Replaces a member of the Pub/Sub settings with a JSON value, or removes it if `value` is empty. */
+void draft_set(struct subscription_draft *d, const char *setting, struct span value);
 
 /* `ret` borrows from the draft. */
 bool draft_finish(struct subscription_draft *d, struct queue_config *ret) MUST_CHECK;

@@ -62,7 +62,8 @@ static Ps__RetryPolicy *describe_retries(struct rpc *c, struct backoff backoff,
     return p;
 }
 
-static Ps__DeadLetterPolicy *describe_dead_letters(struct rpc *c, const struct queue_view *q) {
+static Ps__DeadLetterPolicy *describe_dead_letters(struct rpc *c, const struct queue_view *q,
+                                                   const struct json *settings) {
     const struct dead_topic *topic = &q->effective->dead_topic;
     if (!topic->is_set || topic->name.n == 0)
         return NULL;
@@ -75,6 +76,10 @@ static Ps__DeadLetterPolicy *describe_dead_letters(struct rpc *c, const struct q
     ps__dead_letter_policy__init(p);
     p->dead_letter_topic = pubsub_name_format(c, buf_span(&scoped), RESOURCE_TOPIC);
     p->max_delivery_attempts = (int32_t)attempt_limit_of(q->policy).count;
+    /* Terraform, which uses REST, takes a value that it did not set for a difference. */
+    if (c->is_rest && p->max_delivery_attempts == PUBSUB_ATTEMPTS_DEFAULT &&
+        json_get(settings, "default_attempts") != NULL)
+        p->max_delivery_attempts = 0;
     buf_release(&scoped);
     return p;
 }
@@ -122,8 +127,10 @@ static Ps__ExpirationPolicy *describe_expiration(struct rpc *c, const struct jso
     int64_t seconds = stored_number(settings, "expiration_seconds", EXPIRATION_SECONDS_DEFAULT);
     Ps__ExpirationPolicy *p = rpc_alloc(c, sizeof *p);
     ps__expiration_policy__init(p);
-    if (seconds > 0)
+    if (seconds > 0) {
         p->ttl = pubsub_duration_new(c, 1000 * seconds);
+        p->ttl->nanos = (int32_t)stored_number(settings, "expiration_nanos", 0);
+    }
     return p;
 }
 
@@ -146,7 +153,7 @@ Ps__Subscription *pubsub_subscription_describe(struct rpc *c, const struct pubsu
     out->retain_acked_messages = s->retains_acked;
     out->message_retention_duration = ttl_ms > 0 ? pubsub_duration_new(c, ttl_ms) : NULL;
     out->retry_policy = describe_retries(c, q->policy->backoff, settings);
-    out->dead_letter_policy = describe_dead_letters(c, q);
+    out->dead_letter_policy = describe_dead_letters(c, q, settings);
     out->push_config = describe_push(c, q, settings);
     out->expiration_policy = describe_expiration(c, settings);
     out->labels = pubsub_labels_of(c, json_get(settings, "labels"), &out->n_labels);

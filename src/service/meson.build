@@ -15,6 +15,7 @@ core_sources += files(
   'settings.c',
   'settler.c',
   'subscribers.c',
+  'topic_access.c',
   'unsettled.c',
   'workers.c',
 )

@@ -119,13 +119,18 @@ def method_table():
         table[f"Delete{kind}"] = ("NameRequest", "Empty")
     for name in "ListTopics ListSubscriptions ListSnapshots ListTopicSubscriptions ListTopicSnapshots".split():
         table[name] = ("ListRequest", f"{name}Response")
-    return table
+    table["ListSchemas"] = ("ListSchemasRequest", "Empty")
+    return table | {f"{verb}IamPolicy": (f"{verb}IamPolicyRequest", "Policy") for verb in ("Get", "Set")}
 
 
 METHODS = method_table()
 
 
 def method_path(method):
+    if "Iam" in method:
+        return f"/google.iam.v1.IAMPolicy/{method}"
+    if "Schema" in method:
+        return f"/google.pubsub.v1.SchemaService/{method}"
     is_publisher = "Topic" in method or method in ("Publish", "DetachSubscription")
     return f"/google.pubsub.v1.{'Publisher' if is_publisher else 'Subscriber'}/{method}"
 

@@ -113,7 +113,6 @@ def test_a_bad_request_fails_alone(pubsub, project, name):
 
 @pytest.mark.parametrize("path, headers, text", [
     ("/google.pubsub.v1.SchemaService/CreateSchema", {}, "schemas are not implemented"),
-    ("/google.iam.v1.IAMPolicy/GetIamPolicy", {}, "Nixie tokens"),
     ("/google.iam.v1.IAMPolicy/TestIamPermissions", {}, "Nixie tokens"),
     ("/grpc.health.v1.Health/Check", {}, "unknown method /grpc.health.v1.Health/Check"),
     ("ListTopics", {"grpc-encoding": "snappy"}, "gzip"),

@@ -1,6 +1,7 @@
 """Every Pub/Sub method is authorized by role, and on each topic and subscription that it uses."""
 import re
 
+import pika
 import pytest
 
 from lib.access import ALLOWED, ROLES, SERVER_TOKEN, grant, revoke
@@ -26,7 +27,8 @@ PROJECT_LISTS = {"ListTopics": "topics", "ListSubscriptions": "subscriptions", "
 
 @pytest.fixture(scope="module")
 def guarded(tmp_path_factory):
-    with Server(tmp_path_factory.mktemp("roles") / "data", "--token", SERVER_TOKEN, "--push-allow", "127.0.0.1") as server:
+    with Server(tmp_path_factory.mktemp("roles") / "data", "--token", SERVER_TOKEN, "--push-allow", "127.0.0.1",
+                amqp="127.0.0.1:0") as server:
         yield server
 
 
@@ -145,3 +147,41 @@ def test_revocation_ends_streams_and_waiting_pulls(admin, project):
                     assert call.receive()["received_messages"] == []
             assert e.value.code == "UNAUTHENTICATED"
     assert len(admin.call("Pull", subscription=name, max_messages=1)["received_messages"]) == 1
+
+
+def test_a_consumer_deletes_only_the_subscriptions_that_it_created(admin, project):
+    topic = admin.call("CreateTopic", name=f"{project}/topics/orders")["name"]
+    plain, masked = (f"{project}/subscriptions/{name}" for name in ("plain", "masked"))
+    with connect(admin, "consume") as creator, connect(admin, "consume") as other:
+        for name in (plain, masked):
+            creator.call("CreateSubscription", name=name, topic=topic)
+        admin.call("UpdateSubscription", subscription={"name": plain, "labels": {"a": "b"}}, update_mask=["labels"])
+        assert admin.http.patch(f"/queues/%2F%2F{project.removeprefix('projects/')}%2Fmasked", {"mask": ["payload.card"]}).status == 200
+        assert [status(user, "DeleteSubscription", name=name) for user, name in ((other, plain), (creator, masked), (creator, plain))] == [
+            "PERMISSION_DENIED", "PERMISSION_DENIED", "OK"]
+
+
+def test_deleting_a_topic_needs_access_to_its_subscriptions(admin):
+    topic = admin.call("CreateTopic", name="projects/default/topics/team-events", message_retention_duration=600)["name"]
+    names = [admin.call("CreateSubscription", name=f"projects/default/subscriptions/{name}", topic=topic)["name"]
+             for name in ("team-audit", "foreign")]
+    with connect(admin, "admin", queues=["team-*"]) as user:
+        assert status(user, "DeleteTopic", name=topic) == "PERMISSION_DENIED"
+        assert user.http.delete("/topics/team-events?force=true").status == 403
+        login = pika.PlainCredentials(user.http.name, user.token)
+        with pika.BlockingConnection(pika.ConnectionParameters(admin.server.host, admin.server.amqp_port, credentials=login)) as amqp, \
+                pytest.raises(pika.exceptions.ChannelClosedByBroker, match="ACCESS_REFUSED"):
+            amqp.channel().exchange_delete("team-events")
+        assert admin.call("ListTopicSubscriptions", parent=topic)["subscriptions"] == names
+        admin.call("DeleteSubscription", name=names[1])
+        assert user.http.delete("/topics/team-events?force=true").status == 204
+
+
+def test_setting_an_iam_policy_needs_the_admin_role_and_grants_nothing(admin, project):
+    topic = admin.call("CreateTopic", name=f"{project}/topics/orders")["name"]
+    request = {"resource": topic, "policy": {"bindings": [{"role": "roles/pubsub.admin", "members": ["allUsers"]}]}}
+    admin.call("SetIamPolicy", **request)
+    with connect(admin, "consume") as user, connect(admin, "admin", queues=["elsewhere"]) as stranger:
+        assert [status(c, "SetIamPolicy", **request) for c in (user, stranger)] == ["PERMISSION_DENIED"] * 2
+        assert [status(c, "GetIamPolicy", resource=topic) for c in (user, stranger)] == ["OK", "PERMISSION_DENIED"]
+        assert status(user, "Publish", topic=topic, messages=[{"data": b"x"}]) == "PERMISSION_DENIED"

@@ -1,6 +1,7 @@
 """Push subscriptions. Calls go only to the test's own listeners."""
 import base64
 import json
+import socket
 
 import pytest
 
@@ -141,3 +142,38 @@ def test_refused_endpoints(pubsub, project):
             error = pubsub.error("CreateSubscription", name=f"{project}/subscriptions/hook", topic=topic, push_config=config)
             assert error.code == "INVALID_ARGUMENT" and text in error.message
     assert pubsub.call("ListSubscriptions", parent=project)["subscriptions"] == []
+
+
+def findings(push):
+    return {f["code"] for f in push.client.get("/doctor?queue=hook").json["findings"]} - {"D11"}
+
+
+def test_credentials_return_with_their_origin_and_the_doctor_reports_their_absence(push):
+    push.subscribe({"oidc_token": {"service_account_email": "a@example.com"}})
+    secret = "whsec_" + base64.b64encode(bytes(32)).decode()
+    assert push.client.patch("/queues/hook", {"push": {"secrets": [secret], "headers": {"Authorization": "Bearer key"}}}).status == 200
+    assert findings(push) == set()
+    for config, codes in ({}, set()), ({"push_endpoint": push.endpoint.url.replace("127.0.0.1", "localhost")}, {"D97"}):
+        push.modify(**config)
+        assert findings(push) == codes
+        for path in ("/queues/hook", "/queues/hook/effective", "/definitions", "/audit"):
+            assert b"whsec_" not in push.client.get(path).body and b"Bearer key" not in push.client.get(path).body
+    push.modify(push_endpoint=push.endpoint.url)
+    push.publish()
+    headers = push.answer(200).headers
+    assert headers["Authorization"] == "Bearer key" and headers["webhook-signature"] and findings(push) == set()
+
+
+def test_the_doctor_reports_a_format_version_without_effect(push):
+    push.subscribe({"attributes": {"x-goog-version": "v1beta1"}})
+    assert findings(push) == {"D98"}
+
+
+def test_an_endpoint_does_not_displace_the_consumers_of_another_protocol(push):
+    push.client.queue("hook").put()
+    with socket.create_connection((push.client.server.host, push.client.server.port)) as worker:
+        worker.sendall(b'POST /queues/hook/claim HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n'
+                       b'Content-Length: 19\r\n\r\n{"wait_seconds":20}')
+        eventually(lambda: push.queue()["consumers"] == 1)
+        with pytest.raises(RpcError, match="FAILED_PRECONDITION"):
+            push.modify(push_endpoint=push.endpoint.url)

@@ -59,3 +59,11 @@ def test_a_declaration_cannot_be_changed(http, name):
     queue.put(owner="ann", protocols={"amqp": {"arguments": {}}}, expect=409)
     assert http.patch(queue.path, {"protocols": {"amqp": None}}).status == 409
     assert queue.info() == before
+
+
+def test_the_doctor_reports_attributes_without_effect(boto, http, name):
+    url = boto.create_queue(QueueName=name)["QueueUrl"]
+    for attributes, codes in ({"SqsManagedSseEnabled": "true", "Policy": '{"Statement": []}'}, ["D95", "D96"]), \
+                             ({"SqsManagedSseEnabled": "false", "Policy": ""}, []):
+        boto.set_queue_attributes(QueueUrl=url, Attributes=attributes)
+        assert [f["code"] for f in http.get(f"/doctor?queue={name}").json["findings"] if f["code"] >= "D95"] == codes

@@ -14,6 +14,7 @@
 #include "engine/storage/memory.h"
 #include "model/doctor/doctor.h"
 #include "model/doctor/doctor_ignored.h"
+#include "model/doctor/doctor_no_effect.h"
 #include "model/doctor/doctor_resources.h"
 #include "model/metadata/told.h"
 #include "model/policy/push_policy.h"
@@ -382,6 +383,11 @@ static void check_patient(struct round *d, const struct patient *p) {
 
 /* -- the reply ------------------------------------------------------------------------------- */
 
+static bool add_topic(void *ctx, const struct exchange_view *x) {
+    doctor_add_topic(ctx, x->arguments);
+    return true;
+}
+
 static void check_server(struct round *d) {
     const struct service *s = d->work.api->service;
     const struct doctor_server facts = {
@@ -398,6 +404,9 @@ static void check_server(struct round *d) {
                                          .uploads_waiting = s->bodies.waiting};
     doctor_check_memory(&memory, put_finding, d);
     doctor_check_certificate(s->certificate_expires_at, clock_now_ms(), put_finding, d);
+    struct doctor_topics topics = {0};
+    engine_exchanges(d->engine, add_topic, &topics);
+    doctor_check_topics(&topics, put_finding, d);
 }
 
 static void check_cluster(struct round *d) {

@@ -7,6 +7,7 @@
 #include "model/policy/protocol_settings.h"
 #include "model/scope.h"
 #include "model/topic.h"
+#include "service/topic_access.h"
 
 enum { PAGE_DEFAULT = 100, PAGE_MAX = 1000, PAGE_BYTES = 1024 * 1024 };
 
@@ -234,6 +235,10 @@ void handle_topic_delete(struct call *c) {
     if (!call_topic(c, ACTION_CONFIGURE, &x) || !check_not_reserved(c) ||
         !call_topic_act(c, &act, &force))
         return;
+    if (force && !authorize_unsubscribing_all(c->service, &c->principal, c->key)) {
+        reply_problem(&c->reply, 403, "forbidden", FOREIGN_SUBSCRIPTIONS);
+        return;
+    }
     enum err e = engine_topic_delete(call_engine(c), c->now, c->key, !force, &act);
     if (e == ERR_IN_USE)
         reply_problem(&c->reply, 409, "topic in use",

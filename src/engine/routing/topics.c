@@ -171,6 +171,16 @@ bool engine_subscription_binding(const struct engine *e, struct span topic, stru
     return oldest != NULL;
 }
 
+size_t engine_subscription_binding_count(const struct engine *e, struct span topic,
+                                         struct span queue) {
+    const struct exchange *x = exchange_by_name(&e->st, topic);
+    const struct queue *q = queue_in_use(&e->st, queue);
+    size_t count = 0;
+    for (uint32_t i = x ? first_binding(&e->st, x->place, q) : 0; i; count++)
+        i = next_binding(&e->st, binding_at(&e->st, i)->next_by_destination, x->place, q);
+    return count;
+}
+
 enum err engine_subscribe(struct engine *e, int64_t now, const struct subscription *s,
                           const struct act *act, bool *ret_existed) {
     const struct exchange *x = exchange_by_name(&e->st, s->topic);

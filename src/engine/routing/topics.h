@@ -40,6 +40,9 @@ enum err engine_subscription_create(struct engine *e, int64_t now,
 bool engine_subscription_binding(const struct engine *e, struct span topic, struct span queue,
                                  struct binding_new *ret) MUST_CHECK;
 
+size_t engine_subscription_binding_count(const struct engine *e, struct span topic,
+                                         struct span queue);
+
 /* False if no binding leads to the queue. */
 bool engine_oldest_binding(const struct engine *e, struct span queue,
                            struct binding_new *ret) MUST_CHECK;

@@ -1,5 +1,6 @@
 #include "model/doctor/doctor_subscription.h"
 
+#include "model/doctor/doctor_no_effect.h"
 #include "model/policy/pubsub_settings.h"
 #include "model/policy/servicebus_settings.h"
 
@@ -35,31 +36,16 @@ bool doctor_check_abandon(const struct doctor_queue *q, doctor_found *found, voi
     return true;
 }
 
-static bool wants_oidc_token(const struct policy_sources *sources) {
-    if (!sources->effective->is_push || sources->protocols.n == 0)
-        return false;
-    struct json *protocols = json_parse(sources->protocols, &(struct json_error){0});
-    bool does = json_get(json_get(protocols, "pubsub"), "oidc_token") != NULL;
-    json_free(protocols);
-    return does;
-}
-
 void doctor_check_subscription(const struct doctor_queue *q, doctor_found *found, void *ctx) {
-    struct finding f = {.severity = SEVERITY_WARN, .queue = q->name};
-    if (q->sources != NULL && wants_oidc_token(q->sources)) {
-        f.code = "D73";
-        f.fact = span_str("the subscription has an oidc_token, but pushes carry none, because only "
-                          "Google can sign it");
-        f.fix = span_str("authenticate pushes with push.secrets or push.headers instead");
-        found(ctx, &f);
-    }
     if (q->state != NULL && q->state->is_dead_topic_unbound) {
-        f.code = "D74";
-        f.fact =
-            span_str("the dead-letter topic is missing or has no subscription, so dead letters "
-                     "stay in this queue");
-        f.fix = span_str("subscribe to the topic if a consumer should receive them");
-        f.severity = SEVERITY_INFO;
+        const struct finding f = {
+            .code = "D74",
+            .severity = SEVERITY_INFO,
+            .queue = q->name,
+            .fact = span_str("the dead-letter topic is missing or has no subscription, so dead "
+                             "letters stay in this queue"),
+            .fix = span_str("subscribe to the topic if a consumer should receive them")};
         found(ctx, &f);
     }
+    doctor_check_no_effect(q, found, ctx);
 }

@@ -27,6 +27,10 @@ static const char *check_oidc_token(const struct json *v) {
                : "must have the strings service_account_email and audience, of up to 1024 bytes";
 }
 
+static const char *check_iam_policy(const struct json *v) {
+    return json_is(v, JSON_OBJECT) ? NULL : "must be an object";
+}
+
 static const struct protocol_field subscription_fields[] = {
     {"exactly_once", "exactly_once", .kind = JSON_BOOL},
     {"retain_acked", "retain_acked", .kind = JSON_BOOL},
@@ -35,7 +39,14 @@ static const struct protocol_field subscription_fields[] = {
     {"filter", "filter", JSON_STRING, .max = ATTRIBUTE_FILTER_BYTES_MAX},
     {"min_backoff_ms", "min_backoff_ms", JSON_INTEGER, 0, PUBSUB_BACKOFF_MS_MAX, NULL},
     {"max_backoff_ms", "max_backoff_ms", JSON_INTEGER, 0, PUBSUB_BACKOFF_MS_MAX, NULL},
+    {"expiration_nanos", "expiration_nanos", JSON_INTEGER, 0, 999999999, NULL},
+    {"default_attempts", "default_attempts", .kind = JSON_BOOL},
+    /* The secrets and headers of a former push endpoint, with its URL (pubsub/subscription_draft.c). */
+    {.stored_name = "push_credentials"},
+    {"push_credentials_withheld", "push_credentials_withheld", .kind = JSON_BOOL},
+    {.stored_name = "creator"}, /* the id of a token that may delete the subscription */
     /* These have no effect. */
+    {"iam_policy", "iam_policy", JSON_OBJECT, .check = check_iam_policy},
     {"expiration_seconds", "expiration_seconds", JSON_INTEGER, 0, INT32_MAX, NULL}, /* 0: never */
     {"labels", "labels", JSON_OBJECT, .check = check_labels},
     {"push_attributes", "push_attributes", JSON_OBJECT, .check = check_labels},
@@ -44,6 +55,7 @@ static const struct protocol_field subscription_fields[] = {
 };
 
 static const struct protocol_field topic_fields[] = {
+    {"iam_policy", "iam_policy", JSON_OBJECT, .check = check_iam_policy},
     {"labels", "labels", JSON_OBJECT, .check = check_labels},
     {0},
 };

@@ -9,6 +9,7 @@
 #define PUBSUB_LABEL_BYTES_MAX 128
 #define PUBSUB_RETENTION_SECONDS_MIN 600
 #define PUBSUB_RETENTION_SECONDS_MAX (31 * 86400)
+#define PUBSUB_ATTEMPTS_DEFAULT 5
 #define PUBSUB_BACKOFF_MS_MAX 600000
 
 extern const struct protocol_schema pubsub_schema, pubsub_topic_schema;

@@ -193,6 +193,10 @@ bool push_policy_names_secrets(const struct push_policy *p) {
     return is_found;
 }
 
+bool push_has_credentials(const struct json *push) {
+    return json_count(json_get(push, "secrets")) + json_count(json_get(push, "headers")) > 0;
+}
+
 struct json *push_policy_parse(struct span extensions) {
     struct json *root = extensions.n > 0 ? json_parse(extensions, &(struct json_error){0}) : NULL;
     if (json_get(root, "push") != NULL)

@@ -31,6 +31,8 @@ struct push_policy {
 struct push_policy push_policy_read(const struct json *push, struct field_errors *errors);
 void push_policy_check(const struct json *push, struct field_errors *errors);
 bool push_policy_names_secrets(const struct push_policy *p);
+/* True if the member `push` (may be NULL) has a signing secret or a header. */
+bool push_has_credentials(const struct json *push);
 
 /* Parses the extensions, or returns NULL if they have no member `push`. The caller frees the result. */
 struct json *push_policy_parse(struct span extensions);

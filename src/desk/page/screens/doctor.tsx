@@ -78,6 +78,10 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D91: ['Maximum size is not enforced'],
   D92: ['Delayed retries are not in effect'],
   D93: ['RabbitMQ settings without effect'],
+  D95: ['Access policy is not enforced'],
+  D96: ['Messages are not encrypted'],
+  D97: ['Push credentials are withheld'],
+  D98: ['Push format is not in effect'],
 };
 
 async function load({ query: { queue } }: Route, task: LoadTask<Data>): Promise<Data> {
