@@ -209,6 +209,8 @@ static bool zero_begin(struct log *log) {
 }
 
 bool log_zero_ahead(struct log *log) {
+    if (log->skip_sync) /* zeros only make syncs cheaper */
+        return false;
     if (log->batch_bytes_average >= BULK_BATCH_BYTES || (log->zero_handle < 0 && !zero_begin(log)))
         return false;
     bool is_rest = log->unzeroed_segment == log->last_segment;
