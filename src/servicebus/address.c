@@ -78,14 +78,6 @@ static struct span find_topic(const struct engine *e, struct span name) {
     return s.found;
 }
 
-static bool match_binding(void *ctx, uint64_t number, const struct binding_new *b) {
-    (void)number;
-    struct search *s = ctx;
-    if (!b->to_exchange && names_match(b->destination, s->wanted))
-        s->found = b->destination;
-    return s->found.n == 0;
-}
-
 /* A subscription is the queue with its whole path as the name, or else a queue that is bound to the topic. */
 static void find_entity(const struct engine *e, struct span path, struct sb_entity *ret) {
     const struct span marker = span_str(SUBSCRIPTIONS);
@@ -101,11 +93,9 @@ static void find_entity(const struct engine *e, struct span path, struct sb_enti
     struct span topic = find_topic(e, ret->is_subscription ? span_of(path.p, at) : path);
     if (topic.n > 0 && !ret->is_subscription) {
         set_entity(ret, SB_TOPIC, topic);
-    } else if (topic.n > 0) {
-        struct search s = {.wanted = after(path, at + marker.n)};
-        engine_topic_bindings(e, topic, 0, match_binding, &s);
-        if (s.found.n > 0)
-            set_entity(ret, SB_QUEUE, s.found);
+    } else if (topic.n > 0 && engine_queue_resolve(e, after(path, at + marker.n), &name) == OK &&
+               engine_subscription_binding_count(e, topic, name) > 0) {
+        set_entity(ret, SB_QUEUE, name);
     }
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/json_merge.h"
 #include "base/mem.h"
+#include "engine/routing/listings.h"
 #include "engine/routing/topics.h"
 #include "model/predicate/message_fields.h"
 
@@ -271,15 +272,12 @@ bool sb_subscriptions_list(struct engine *e, struct span topic, size_t skip, sb_
     struct sb_entity found = {0};
     if (!find_topic(e, topic, &found))
         return false;
-    struct name_list l = {.topic = found.name};
+    const struct name_listing l = engine_subscription_listing(e, found.name);
     struct queue_view q;
-    engine_topic_bindings(e, found.name, 0, add_subscription, &l);
-    list_sort(&l);
     for (size_t i = skip; i < l.count; i++)
-        if (engine_queue_brief(e, l.items[i].stored, &q) == OK &&
-            !describe_queue(&q, l.items[i].shown, f, ctx))
+        if (engine_queue_brief(e, l.names[i], &q) == OK &&
+            !describe_queue(&q, subscription_name(found.name, l.names[i]), f, ctx))
             break;
-    free(l.items);
     return true;
 }
 

@@ -94,26 +94,12 @@ bool sb_rules_begin(const struct routing_rule *rule, struct buf *arguments,
     return write_arguments(NULL, 0, rule != NULL ? rule : &everything, arguments, error);
 }
 
-struct binding_count {
-    struct span queue;
-    size_t found;
-};
-
-static bool count_binding(void *ctx, uint64_t number, const struct binding_new *b) {
-    (void)number;
-    struct binding_count *count = ctx;
-    count->found += !b->to_exchange && span_equal(b->destination, count->queue);
-    return true;
-}
-
 /* A rule neither subscribes a queue nor removes its routing keys. */
 static bool check_bindings(const struct sb_change *c, const struct stored_rules *old) {
-    struct binding_count count = {.queue = old->queue.name};
-    engine_topic_bindings(c->engine, old->topic.name, 0, count_binding, &count);
-    return count.found == 1 ||
+    size_t count = engine_subscription_binding_count(c->engine, old->topic.name, old->queue.name);
+    return count == 1 ||
            sb_fail(c->error, SB_NOT_ALLOWED,
-                   "Rules need exactly one binding from the topic, but the queue has %zu.",
-                   count.found);
+                   "Rules need exactly one binding from the topic, but the queue has %zu.", count);
 }
 
 static bool store(const struct sb_change *c, const struct stored_rules *old, size_t index,

@@ -168,6 +168,7 @@ def test_deleting_a_topic_needs_access_to_its_subscriptions(admin):
     with connect(admin, "admin", queues=["team-*"]) as user:
         assert status(user, "DeleteTopic", name=topic) == "PERMISSION_DENIED"
         assert user.http.delete("/topics/team-events?force=true").status == 403
+        assert user.http.raw("DELETE", "/api/exchanges/%2F/team-events", None, {"Authorization": f"Bearer {user.token}"}).status == 403
         login = pika.PlainCredentials(user.http.name, user.token)
         with pika.BlockingConnection(pika.ConnectionParameters(admin.server.host, admin.server.amqp_port, credentials=login)) as amqp, \
                 pytest.raises(pika.exceptions.ChannelClosedByBroker, match="ACCESS_REFUSED"):

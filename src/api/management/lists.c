@@ -4,6 +4,7 @@
 #include "api/work.h"
 
 #include "base/mem.h"
+#include "engine/routing/listings.h"
 #include "engine/routing/topology_walk.h"
 
 #include <stdlib.h>
@@ -90,8 +91,23 @@ static uint64_t each_queue(struct listing *l, uint64_t cursor,
     return 0;
 }
 
+/* If the caller sees all queues, a page in the default order needs no look at the others. */
+static bool add_queue_page(struct listing *l) {
+    const struct principal *p = &l->work.principal;
+    if (l->form != AS_LIST || l->rows.page == 0 || p->kind == PRINCIPAL_USER ||
+        !authorize(l->service, p, ACTION_INSPECT, WHOLE_SERVER))
+        return false;
+    const struct name_listing all = engine_queue_listing(l->service->engine, l->filters[BY_VHOST]);
+    size_t first, end;
+    if (!rows_select_page(&l->rows, all.count, &first, &end))
+        return false;
+    for (size_t i = first; i < end; i++)
+        add_queue(l, all.names[i]);
+    return true;
+}
+
 static uint64_t walk_queues(struct listing *l, uint64_t cursor) {
-    return each_queue(l, cursor, add_queue);
+    return cursor == 0 && add_queue_page(l) ? 0 : each_queue(l, cursor, add_queue);
 }
 
 static void add_exchange(void *ctx, const struct exchange_view *x) {

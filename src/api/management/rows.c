@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 #include <strings.h>
+#include <sys/param.h>
 
 enum { TEXTS_BYTES_MAX = 64 * 1024 * 1024, PAGE_SIZE_DEFAULT = 100, PAGE_SIZE_MAX = 500 };
 
@@ -61,6 +62,15 @@ static bool name_matches(struct rows *r, struct span name) {
             return true;
     }
     return r->name.n == 0;
+}
+
+bool rows_select_page(struct rows *r, size_t total, size_t *ret_first, size_t *ret_end) {
+    if (r->page == 0 || r->name.n > 0 || r->sort.n > 0 || r->is_reversed)
+        return false;
+    r->selected_from = total;
+    *ret_first = MIN((r->page - 1) * r->page_size, total);
+    *ret_end = MIN(*ret_first + r->page_size, total);
+    return true;
 }
 
 struct json_writer *rows_begin(struct rows *r, struct span name) {
@@ -172,7 +182,7 @@ static void write_page(const struct rows *r, struct json_writer *w, size_t count
     size_t from = (r->page - 1) * r->page_size,
            to = from + r->page_size < count ? from + r->page_size : count;
     json_begin(w, '{');
-    view_number(w, "total_count", r->unfiltered_count);
+    view_number(w, "total_count", MAX(r->unfiltered_count, r->selected_from));
     view_number(w, "filtered_count", count);
     view_number(w, "item_count", to - from);
     view_number(w, "page", r->page);
@@ -180,7 +190,8 @@ static void write_page(const struct rows *r, struct json_writer *w, size_t count
     view_number(w, "page_count", (count + r->page_size - 1) / r->page_size);
     json_name(w, "items");
     json_begin(w, '[');
-    write_rows(r, w, from, to);
+    size_t omitted = r->selected_from > 0 ? from : 0;
+    write_rows(r, w, from - omitted, to - omitted);
     json_end(w, ']');
     json_end(w, '}');
 }
@@ -194,6 +205,7 @@ void rows_reply(struct rows *r, bool is_single, struct reply *reply) {
     size_t count = r->index.n / sizeof(struct row);
     if (count > 1)
         qsort_r(r->index.p, count, sizeof(struct row), compare_rows, r->texts.p);
+    count = MAX(count, r->selected_from);
     struct json_writer w;
     json_writer_init(&w, reply->body);
     if (is_single && count == 0) {

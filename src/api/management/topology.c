@@ -5,6 +5,7 @@
 #include "base/percent.h"
 #include "engine/routing/vhosts.h"
 #include "service/long_poll.h"
+#include "service/topic_access.h"
 
 static void refuse(struct management_call *m, const char *reason) {
     reply_problem(&m->call->reply, 400, "precondition failed", "%s", reason);
@@ -143,7 +144,9 @@ void management_exchange_put(struct management_call *m) {
 void management_exchange_delete(struct management_call *m) {
     struct call *c = m->call;
     bool if_unused = management_flag(c, "if-unused");
-    if (check_not_reserved(m, m->exchange))
+    if (!if_unused && !authorize_unsubscribing_all(c->service, &c->principal, m->exchange))
+        (void)management_deny(m, "the bindings of exchange", local_name(m->exchange));
+    else if (check_not_reserved(m, m->exchange))
         management_finish(
             m, engine_topic_delete(call_engine(c), c->now, m->exchange, if_unused, &m->act), 204);
 }
