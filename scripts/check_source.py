@@ -23,9 +23,9 @@ VERBS = {"engine/dead_letters/letter_leases.h", "engine/key_locks.h", "engine/lo
          "engine/seek/archive.h", "engine/seek/seek.h", "engine/sources/kept.h", "engine/sources/lanes.h", "engine/sources/remap.h",
          "engine/search/scan.h", "engine/sources/samples.h", "engine/sources/targets.h"}
 PROTOCOL = VERBS | {"base", "model", "net", "service/barrier.h", "service/failures.h", "service/front.h", "service/identity.h", "service/receipt.h",
-                    "service/connections.h", "service/credit.h", "service/long_poll.h", "service/settler.h", "service/unsettled.h",
-                    "service/http_call.h", "service/service.h", "service/setting.h", "service/settings.h",
-                    "service/subscribers.h", "service/principal.h", "service/topic_access.h"}
+                    "service/connections.h", "service/consumers/consumer.h", "service/consumers/long_poll.h", "service/consumers/settler.h",
+                    "service/http_call.h", "service/service.h", "service/setting.h", "service/settings.h", "service/principal.h",
+                    "service/topic_access.h"}
 MAY_INCLUDE = {
     "base": set(),
     "model": {"base"},
@@ -217,6 +217,16 @@ def engine_reads_only_the_effective_policy():
                     yield f"{name}:{number}: {m.group()} is protocol-specific; read the effective policy"
 
 
+def only_the_consumer_service_claims():
+    """Front ends get messages through service/consumers/consumer.h, so that its rules hold for every protocol."""
+    pattern = re.compile(r"\bengine_(claim(?!_info\b)\w*|key_lock\w*|watch|woken)\b")
+    for name in tree("src/*.[ch]"):
+        if not name.startswith(("src/engine/", "src/service/consumers/")):
+            for number, line in enumerate(code_of(name).splitlines(), 1):
+                if m := pattern.search(line):
+                    yield f"{name}:{number}: {m.group()} is only for the engine and service/consumers/"
+
+
 def prose_wraps():
     """Tables, headings and code are as wide as they are; so is one word, which a code span is, too."""
     for name in tree("*.md"):
@@ -244,6 +254,7 @@ RULES = [
     files_and_functions_are_short,
     no_banned_function,
     engine_reads_only_the_effective_policy,
+    only_the_consumer_service_claims,
     prose_wraps,
     nothing_is_left_to_do,
 ]

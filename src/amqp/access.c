@@ -14,9 +14,9 @@ static bool has_token(const struct session *s) {
 static void recheck_consumers(struct session *s) {
     for (uint32_t i = 0; i < s->channel_cap; i++) {
         struct channel *c = s->channels[i];
-        for (struct consumer *k = c != NULL ? c->consumers : NULL; k != NULL; k = k->next) {
+        for (struct amqp_consumer *k = c != NULL ? c->consumers : NULL; k != NULL; k = k->next) {
             struct span vhost, name;
-            scope_split(k->queue->name, &vhost, &name);
+            scope_split(k->base.queue, &vhost, &name);
             if (!access_queue(c, ACTION_CONSUME, name, AMQP_BASIC_CONSUME_METHOD))
                 break; /* closing the channel freed its consumers */
         }

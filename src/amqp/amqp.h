@@ -26,14 +26,8 @@ extern const struct protocol amqp_protocol; /* listener ctx: the struct amqp */
 /* When all input of a turn was worked on: what it amounts to is done together, and what takes more than a
  * turn goes on. */
 void amqp_work(struct amqp *a);
-/* Gives the consumers what is ready, as far as they have room: a bounded amount, unless a limit would
- * drop the rest. */
-void amqp_serve(struct amqp *a);
-/* Once a turn, at its end: heartbeats, queues that expire, connection.blocked. Returns when to
- * be called again at the latest (milliseconds of service_now), TIME_NEVER = no need. */
-int64_t amqp_turn(struct amqp *a, int64_t now);
-/* True when something became ready for a consumer after amqp_turn: there should be another turn. */
-bool amqp_is_busy(const struct amqp *a);
+/* Last in a loop iteration: sends the output, and unblocks publishers if there is disk space again. */
+void amqp_turn(struct amqp *a);
 
 /* Draining: consumers get nothing more; connections are closed with 320 when their publishings are
  * confirmed. */

@@ -16,12 +16,11 @@ static void qos(struct channel *c, const amqp_basic_qos_t *m) {
     }
     if (m->global) {
         c->credit.limit = m->prefetch_count;
-        channel_schedule(c);
     } else {
         c->prefetch = m->prefetch_count;
         c->credit.limit = 0; /* so RabbitMQ, against the specification: the later one holds */
-        channel_schedule(c);
     }
+    channel_wake_consumers(c);
     amqp_basic_qos_ok_t ok = {0};
     channel_send(c, false, AMQP_BASIC_QOS_OK_METHOD, &ok);
 }
@@ -67,12 +66,9 @@ static bool read_integer(const amqp_field_value_t *v, int64_t *ret) {
 
 /* False: the channel failed. */
 static bool read_consumer(struct channel *c, const struct place *q, const amqp_basic_consume_t *m,
-                          struct consumer *ret) {
-    *ret = (struct consumer){
-        .no_ack = m->no_ack,
-        .is_exclusive = m->exclusive,
-        .credit = {.limit = c->prefetch},
-    };
+                          struct amqp_consumer *ret) {
+    *ret =
+        (struct amqp_consumer){.base = {.is_presettled = m->no_ack, .is_exclusive = m->exclusive}};
     const amqp_field_value_t *v = find_argument(&m->arguments, "x-priority");
     int64_t priority = 0;
     if (v != NULL && !read_integer(v, &priority)) {
@@ -84,7 +80,7 @@ static bool read_consumer(struct channel *c, const struct place *q, const amqp_b
     }
     if (priority < INT32_MIN || priority > INT32_MAX)
         priority = priority < 0 ? INT32_MIN : INT32_MAX;
-    ret->priority = (int32_t)priority;
+    ret->base.priority = (int32_t)priority;
     v = find_argument(&m->arguments, "x-nixie-ids");
     ret->wants_ids = v != NULL && v->kind == AMQP_FIELD_KIND_BOOLEAN && v->value.boolean;
     return true;
@@ -99,7 +95,7 @@ static bool read_tag(struct channel *c, const amqp_basic_consume_t *m, struct sp
         *ret = buf_span(&a->scratch);
         return true;
     }
-    if (consumer_find(c, *ret) == NULL && !reply_has_tag(c, *ret))
+    if (amqp_consumer_find(c, *ret) == NULL && !reply_has_tag(c, *ret))
         return true;
     session_fail(c->session, CODE_NOT_ALLOWED, AMQP_BASIC_CONSUME_METHOD,
                  "attempt to reuse consumer tag '%.*s'", TEXT(*ret));
@@ -123,7 +119,7 @@ static void consume(struct channel *c, const amqp_basic_consume_t *m) {
     }
     struct place q;
     struct queue_amqp_view view;
-    struct consumer like;
+    struct amqp_consumer like;
     if (c->session->consumer_count >= LIMIT_AMQP_CONSUMERS) {
         session_fail(c->session, CODE_NOT_ALLOWED, method,
                      "number of consumers (%u) has reached the maximum of a connection",
@@ -139,30 +135,24 @@ static void consume(struct channel *c, const amqp_basic_consume_t *m) {
         channel_fail_err(c, method, ERR_PUSH_QUEUE);
         return;
     }
-    const struct amqp_queue *known = registry_find(a, q.scoped);
-    if (known != NULL && known->consumer_count > 0 &&
-        (m->exclusive || known->has_exclusive_consumer)) {
+    like.tag = tag;
+    like.is_quorum = view.type == QUEUE_QUORUM;
+    enum err e = amqp_consumer_new(c, q.scoped, &like);
+    if (e == ERR_IN_USE)
         channel_fail(c, CODE_ACCESS_REFUSED, method,
                      "queue '%.*s' in vhost '%.*s' in exclusive use", TEXT(q.plain),
                      TEXT(session_vhost(c->session)));
-        return;
-    }
-    struct amqp_queue *queue = registry_need(a, q.scoped);
-    if (queue->consumer_count == 0) {
-        queue->is_single = view.effective.single_active_consumer;
-        queue->is_auto_delete = view.auto_delete;
-        queue->is_quorum = view.type == QUEUE_QUORUM;
-    }
-    like.tag = tag;
-    consume_ok(c, m, tag);
-    consumer_new(c, queue, &like);
+    else if (e != OK)
+        channel_fail_err(c, method, e);
+    else
+        consume_ok(c, m, c->consumers->tag);
 }
 
 static void cancel(struct channel *c, const amqp_basic_cancel_t *m) {
     struct span tag = method_span(m->consumer_tag);
-    struct consumer *k = consumer_find(c, tag);
+    struct amqp_consumer *k = amqp_consumer_find(c, tag);
     if (k != NULL)
-        consumer_free(k);
+        amqp_consumer_cancel(k);
     else if (reply_has_tag(c, tag))
         reply_free(c);
     amqp_basic_cancel_ok_t ok = {.consumer_tag = m->consumer_tag};
@@ -186,8 +176,6 @@ static void get(struct channel *c, const amqp_basic_get_t *m) {
                      TEXT(q.plain), TEXT(session_vhost(c->session)));
         return;
     }
-    if (view.effective.expires_ms >= 0)
-        registry_touch(a, q.scoped, view.effective.expires_ms);
     enum err e = queue_get(c, &q, m->no_ack, view.type == QUEUE_QUORUM);
     if (e != OK)
         channel_fail_err(c, method, e);

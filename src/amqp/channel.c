@@ -43,7 +43,7 @@ static void wind_up(struct channel *c) {
      * consumer takes them with it. */
     deliveries_free(c);
     while (c->consumers != NULL)
-        consumer_free(c->consumers);
+        amqp_consumer_cancel(c->consumers);
 }
 
 static void send_close(struct channel *c, enum code code, uint32_t method, const char *text) {

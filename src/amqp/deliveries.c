@@ -1,4 +1,4 @@
-/* AMQP's acknowledgements, on top of service/unsettled.h and service/settler.h.
+/* AMQP's acknowledgements, on top of service/consumers/.
  *
  * D1 Until it is settled, a delivery counts in its session, its credits and its queue's references,
  *    even while a transaction holds it outside the ring.
@@ -8,21 +8,7 @@
  *    once, because clients can observe their order. */
 #include "amqp/front.h"
 
-#include <stddef.h>
-
 #define REJECT_SETTLES 5 /* a rejection may copy the message, which costs this many settlements */
-
-static struct amqp_queue *queue_of(struct delivery_source *s) {
-    return (struct amqp_queue *)(void *)((char *)s - offsetof(struct amqp_queue, source));
-}
-
-static void on_source_unreferenced(struct delivery_source *s) {
-    registry_release(queue_of(s));
-}
-
-static void on_consumer_settled(void *consumer) {
-    consumer_settled(consumer);
-}
 
 static void on_returned(void *session) {
     struct session *s = session;
@@ -30,18 +16,9 @@ static void on_returned(void *session) {
         session_settled(s);
 }
 
-const struct settler_hooks amqp_settler_hooks = {on_source_unreferenced, on_consumer_settled,
-                                                 on_returned};
-
 void delivery_add(struct channel *c, const struct delivery *d) {
-    struct consumer *k = d->consumer;
     unsettled_add(&c->unacked, d)->given_s = c->session->amqp->awake_s;
     d->source->refs++;
-    c->session->unacked++;
-    if (k != NULL) { /* basic.get uses no credit */
-        k->credit.used++;
-        c->credit.used++;
-    }
 }
 
 bool deliveries_take(struct channel *c, uint64_t tag, bool multiple, delivery_taken *f, void *ctx) {
@@ -55,29 +32,19 @@ bool deliveries_take(struct channel *c, uint64_t tag, bool multiple, delivery_ta
 
 /* -- what becomes of them -------------------------------------------------------------------- */
 
-/* Nothing is out any more: what has to go alone may go, or others after it. */
-static void session_emptied(struct session *s) {
-    if (s->awaits_suspect != NULL)
-        queue_schedule(s->awaits_suspect->queue);
-    if (s->has_suspect) {
-        s->has_suspect = false;
-        session_schedule(s);
-    }
+static void return_credit(void *channel, const struct delivery *d) {
+    if (d->consumer != NULL)
+        amqp_consumer_settled(d->consumer);
+    else
+        consumer_group_settled(&((struct channel *)channel)->session->group);
 }
 
 void delivery_settle(struct channel *c, const struct delivery *d, enum settle_action action,
                      enum tried tried) {
-    settler_add(c->session->amqp->settler, d->source, d->id, d->lease, action,
+    settler_add(c->session->amqp->service->settler, d->source, d->id, d->lease, action,
                 action == SETTLE_RETURN ? tried : WAS_TRIED);
-    if (--c->session->unacked == 0)
-        session_emptied(c->session);
-    d->source->refs--;
-    if (d->consumer != NULL) {
-        c->credit.used--;
-        if (c->credit.limit == 0) /* else its queues take turns: channel_schedule */
-            queue_schedule(queue_of(d->source));
-        consumer_settled(d->consumer);
-    }
+    d->source->refs--; /* the settler holds another */
+    return_credit(c, d);
 }
 
 struct to_settle {
@@ -93,9 +60,9 @@ static void settle_taken(void *ctx, const struct delivery *d) {
 
 static void after_settling(struct channel *c, enum settle_action action) {
     if (action != SETTLE_SUCCEED)
-        settler_flush(c->session->amqp->settler);
-    if (c->credit.limit != 0)
-        channel_schedule(c);
+        settler_flush(c->session->amqp->service->settler);
+    if (c->is_full)
+        channel_wake_consumers(c);
 }
 
 /* Of those up to `settle_to` as many as one turn takes, the oldest first; true when there are more. */
@@ -198,16 +165,16 @@ void deliveries_free(struct channel *c) {
     c->settle_tried = tried_at_end(c);
     if (settle_some(c)) {
         struct session *s = c->session;
-        s->unacked -= c->unacked.count - c->unacked.holes;
+        unsettled_each(&c->unacked, return_credit, c);
         s->leaving += !s->is_wound_up;
-        settler_abandon(s->amqp->settler, &c->unacked, c->settle_tried, s->is_wound_up ? NULL : s);
+        settler_abandon(s->amqp->service->settler, &c->unacked, c->settle_tried, on_returned,
+                        s->is_wound_up ? NULL : s);
     }
     unsettled_release(&c->unacked);
-    c->credit.used = 0;
 }
 
 void deliveries_forget(struct session *s) {
     if (s->leaving > 0)
-        settler_forget(s->amqp->settler, s);
+        settler_forget(s->amqp->service->settler, s);
     s->leaving = 0;
 }

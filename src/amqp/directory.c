@@ -5,16 +5,16 @@
 
 static void visit_consumers(const struct channel *c, const struct connection_info *connection,
                             const struct connection_visitor *visitor) {
-    for (const struct consumer *k = c->consumers; k != NULL; k = k->next) {
+    for (const struct amqp_consumer *k = c->consumers; k != NULL; k = k->next) {
         const struct consumer_info info = {
             .connection = connection,
-            .queue = k->queue->name,
+            .queue = k->base.queue,
             .tag = k->tag,
             .channel = c->number,
-            .prefetch = k->credit.limit,
-            .requires_ack = !k->no_ack,
-            .is_exclusive = k->is_exclusive,
-            .is_active = !k->queue->is_single || k->queue->active == k,
+            .prefetch = k->base.credit.limit,
+            .requires_ack = !k->base.is_presettled,
+            .is_exclusive = k->base.is_exclusive,
+            .is_active = consumer_is_active(&k->base),
         };
         visitor->consumer(visitor->ctx, &info);
     }
@@ -49,13 +49,7 @@ static void visit(void *self, const struct connection_visitor *visitor) {
     }
 }
 
-static unsigned count_consumers(void *self, struct span queue) {
-    const struct amqp_queue *q = registry_find(self, queue);
-    return q != NULL ? q->consumer_count : 0;
-}
-
 void directory_register(struct amqp *a) {
-    a->directory = (struct connection_directory){
-        .visit = visit, .count_consumers = count_consumers, .self = a};
+    a->directory = (struct connection_directory){.visit = visit, .self = a};
     connections_register(a->service, &a->directory);
 }

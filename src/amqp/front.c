@@ -57,10 +57,7 @@ static void trim(struct buf *b) {
         buf_release(b);
 }
 
-int64_t amqp_turn(struct amqp *a, int64_t now) {
-    int64_t next = registry_expire(a, now);
-    if (next <= now)
-        loop_again(a->service->loop);
+void amqp_turn(struct amqp *a) {
     if (a->awaits_disk_space && service_has_room(a->service)) {
         session_look_at_disk(a);
         loop_again(a->service->loop); /* to commit and deliver the messages that waited */
@@ -74,11 +71,6 @@ int64_t amqp_turn(struct amqp *a, int64_t now) {
     trim(&a->headers);
     trim(&a->scratch);
     trim(&a->sink);
-    return next;
-}
-
-bool amqp_is_busy(const struct amqp *a) {
-    return a->scheduled_first != NULL && !a->is_draining && !a->is_stuck;
 }
 
 void amqp_drain(struct amqp *a) {
@@ -91,7 +83,7 @@ void amqp_drain(struct amqp *a) {
 }
 
 unsigned amqp_inflight(const struct amqp *a) {
-    unsigned n = settler_is_returning(a->settler);
+    unsigned n = settler_is_returning(a->service->settler);
     for (const struct session *s = a->sessions; s != NULL; s = s->next)
         n += byte_queue_size(&s->held) > 0 || s->bodies != NULL;
     return n;
@@ -122,20 +114,14 @@ static void reauthorize(void *self) {
         access_renew(s);
 }
 
-static void serve(void *self) {
-    amqp_serve(self);
-}
-
 static void work(void *self) {
     amqp_work(self);
 }
 
 static int64_t turn(void *self, int64_t now) {
-    return amqp_turn(self, now);
-}
-
-static bool is_busy(const void *self) {
-    return amqp_is_busy(self);
+    (void)now;
+    amqp_turn(self);
+    return TIME_NEVER;
 }
 
 static void drain(void *self) {
@@ -175,9 +161,7 @@ const struct front amqp_front = {
     .reauthorize = reauthorize,
     .protocol = &amqp_protocol,
     .work = work,
-    .serve = serve,
     .turn = turn,
-    .is_busy = is_busy,
     .drain = drain,
     .inflight = inflight,
     .gauges = gauges,

@@ -1,11 +1,9 @@
 /* The inside of the AMQP front end, shared by the files of src/amqp: its state. Loop thread.
  *
- *   struct amqp            one: users, the registry of queues with consumers or an owner
+ *   struct amqp            one: users and connections
  *     struct session       a connection: handshake, heartbeat, its channels      (session.c)
  *       struct channel     one at work: publishing, unacknowledged deliveries    (channel.c)
- *         struct consumer  of one queue                                          (consumer.c)
- *     struct amqp_queue    what only lives in memory of a queue: its consumers, whose it is, when it
- *                          was last used                                         (registry.c)
+ *         struct amqp_consumer  of one queue                                     (consumer.c)
  *
  * Invariants:
  * A1 What a client is told happened (confirm, declare-ok, deliver) goes out when what was done until
@@ -22,9 +20,8 @@
 #include "engine/messages.h"
 #include "engine/routing/topology.h"
 #include "service/connections.h"
-#include "service/credit.h"
+#include "service/consumers/settler.h"
 #include "service/identity.h"
-#include "service/settler.h"
 #include "wire/amqp/frame.h"
 #include "wire/amqp/method.h"
 
@@ -38,8 +35,7 @@
 
 struct session;
 struct channel;
-struct consumer;
-struct amqp_queue;
+struct amqp_consumer;
 
 struct amqp {
     struct service *service;
@@ -48,22 +44,14 @@ struct amqp {
     struct session *sessions; /* all */
     unsigned session_count;
     unsigned inflight;
-    bool is_draining, is_blocked; /* blocked: the disk is full */
-    struct hash_table queues;     /* by name (registry.c) */
-    /* queues that have something for somebody, in the order they will be looked at (consumer.c) */
-    struct amqp_queue *scheduled_first, **scheduled_last;
-    bool is_stuck; /* there was no room on the disk to hand out: tried again in a later turn */
+    bool is_draining, is_blocked;  /* blocked: the disk is full */
     struct channel *going_on;      /* channels whose publishing goes to more queues (publish.c) */
     struct purging *purgings;      /* purges with more to remove (purge.c) */
     struct channel *unconfirmed;   /* channels with confirms to be written (publish.c) */
     struct channel *unsettled;     /* channels with more to settle (deliveries.c) */
     struct reply_address *replies; /* reply.c */
-    struct settler *settler;
-    unsigned left_count; /* queues of connections that ended (registry.c) */
-    uint64_t consumer_numbers;
-    struct envelope *envelope; /* of the message at work: it is large */
-    int64_t expire_at;         /* the next x-expires is due then, or later (registry.c) */
-    struct method_pool *pool;  /* memory of the method at work */
+    struct envelope *envelope;     /* of the message at work: it is large */
+    struct method_pool *pool;      /* memory of the method at work */
     struct buf scratch, name, json, packed, packed_envelope, headers;
     /* sessions: those that were written to, those that failed and must still give back what they
      * have (session.c); heartbeats (heartbeat.c) */
@@ -103,13 +91,10 @@ struct session {
     bool has_published, was_told_blocked;
     struct channel **channels; /* by number; NULL = not open */
     uint32_t channel_cap, channel_count;
-    uint32_t consumer_count; /* of all channels */
-    uint32_t unacked;        /* the same of deliveries */
-    /* What may be poison goes alone: it is out; or this consumer is to get it when nothing else is. */
-    bool has_suspect;
-    struct consumer *awaits_suspect;
-    struct channel *no_room; /* waits for disk space or memory; NULL = none */
-    size_t kept_bytes;       /* of all channels: publishings that are not whole, transactions */
+    uint32_t consumer_count;     /* of all channels */
+    struct consumer_group group; /* its consumers, deliveries and exclusive queues */
+    struct channel *no_room;     /* waits for disk space or memory; NULL = none */
+    size_t kept_bytes;           /* of all channels: publishings that are not whole, transactions */
     struct reservation reservation; /* for kept_bytes; the session is not read while it waits */
     int64_t contended_since; /* amqp.awake_ms since which other connections wait for that memory */
     int64_t heard_at, sent_at; /* loop_now: for heartbeats */
@@ -136,7 +121,6 @@ struct session {
     unsigned leaving;            /* ended channels of it whose deliveries are still going back */
     struct session *next_dirty, **link_dirty;   /* of amqp.dirty; link NULL = not on it */
     struct session *next_failed, **link_failed; /* the same of amqp.failed */
-    struct amqp_queue *exclusive;               /* queues that are this connection's */
     int64_t connected_at;
     struct principal principal;
 };
@@ -150,7 +134,7 @@ void session_flush(struct session *s);
 /* Bytes of unsent output, held or not, beyond the send window. */
 size_t session_backlog(const struct session *s);
 /* True when its output is more than may pile up: no deliveries until it drained, when
- * session_schedule is called. `is_pressed`: more may, as what does not go is dropped. */
+ * its consumers are woken. `is_pressed`: more may, as what does not go is dropped. */
 bool session_is_congested(struct session *s, bool is_pressed);
 /* Output that waits for its client, when that is not read any more. */
 size_t session_unsent_max(const struct amqp *a);
@@ -267,9 +251,8 @@ struct channel {
     bool is_recovering;                               /* and then it is told so */
     struct channel *next_unsettled, **link_unsettled; /* of amqp.unsettled; or NULL */
     struct purging *purging;                          /* purge.c; NULL = none */
-    struct consumer *consumers;
-    struct consumer
-        *turn; /* whose queue comes first when there is room; NULL = the first of them */
+    struct amqp_consumer *consumers;
+    bool is_full;                /* a consumer found too many deliveries in `unacked` */
     struct reply_address *reply; /* direct reply-to (reply.c); NULL = not asked for */
 };
 
@@ -408,7 +391,7 @@ bool reply_is_there(const struct amqp *a, struct span key);
 
 /* -- deliveries (deliveries.c) ----------------------------------------------------------------------- */
 
-/* Outstanding from now on; counts. */
+/* Outstanding from now on. The consumer service has already counted it. */
 void delivery_add(struct channel *c, const struct delivery *d);
 /* Takes those up to `tag` out (multiple; 0: all), or that one, and gives each to f, the oldest first.
  * They still count. False: unknown tag. */
@@ -431,7 +414,6 @@ void deliveries_free(struct channel *c);
 bool deliveries_are_late(const struct channel *c, uint32_t time_s);
 /* The session ends: nobody waits for what is still going back. */
 void deliveries_forget(struct session *s);
-extern const struct settler_hooks amqp_settler_hooks;
 
 /* -- what goes out (handout.c) ----------------------------------------------------------------------- */
 
@@ -456,91 +438,27 @@ void handout_reply(struct channel *to, struct span tag, const struct publication
 
 /* -- consumers and deliveries (consumer.c) --------------------------------------------------------- */
 
-struct consumer {
+struct amqp_consumer {
+    struct consumer base; /* first */
     struct channel *channel;
-    struct amqp_queue *queue;
-    struct consumer *next, **link;                      /* the channel's */
-    struct consumer *next_of_queue, *previous_of_queue; /* a ring: the next to be served */
-    struct span tag;                                    /* owned */
-    bool no_ack, is_exclusive, wants_ids;
-    bool is_gone; /* from channel and queue; its memory stays while deliveries name it */
-    int32_t priority;
-    uint64_t number; /* rising in the order of their coming */
-    struct credit credit;
-    uint32_t worker; /* its number (service/workers.h) */
+    struct amqp_consumer *next, **link; /* in the channel's list */
+    struct span tag;
+    bool wants_ids, is_quorum;
 };
 
-struct consumer *consumer_find(const struct channel *c, struct span tag); /* NULL = none */
-/* Of a queue that is there. */
-void consumer_new(struct channel *c, struct amqp_queue *q, const struct consumer *like);
-/* It ends; its deliveries stay outstanding on the channel. A queue that is deleted with its last consumer
- * is. */
-void consumer_free(struct consumer *k);
-/* A delivery of it was settled. */
-void consumer_settled(struct consumer *k);
-/* The queue is gone: tells the client, if it can hear it, and frees the consumer. */
-void consumer_end(struct consumer *k);
-/* Has the queue looked at in this turn, or the next. */
-void queue_schedule(struct amqp_queue *q);
-/* The queue's consumers as a subscriber (service/subscribers.h). */
-bool queue_take(struct subscriber *s, bool is_shared);
-/* The same for all queues that the channel, or the session, consumes from: there is room again. Those of
- * a channel come in turns, as what it may have is shared between them. */
-void channel_schedule(struct channel *c);
-void session_schedule(struct session *s);
+struct amqp_consumer *amqp_consumer_find(const struct channel *c,
+                                         struct span tag); /* NULL = none */
+/* Attaches a copy of `options` to an existing queue. Errors are those of consumer_attach. */
+enum err amqp_consumer_new(struct channel *c, struct span queue,
+                           const struct amqp_consumer *options) MUST_CHECK;
+/* Its deliveries stay outstanding on the channel, and it is freed with the last of them. */
+void amqp_consumer_cancel(struct amqp_consumer *k);
+/* One of its deliveries is no longer outstanding. */
+void amqp_consumer_settled(struct amqp_consumer *k);
+void channel_wake_consumers(struct channel *c);
 /* Claims one message for the channel and sends get-ok, or get-empty. */
 enum err queue_get(struct channel *c, const struct place *queue, bool no_ack,
                    bool is_quorum) MUST_CHECK;
-/* Delivers what is scheduled, a bounded amount. */
-void queues_deliver(struct amqp *a);
-
-/* -- queues in memory (registry.c) ------------------------------------------------------------------- */
-
-struct amqp_queue {
-    struct hash_link by_name; /* first */
-    struct amqp *amqp;
-    struct span name;             /* scoped; owned */
-    struct subscriber subscriber; /* while it has consumers */
-    struct consumer *consumers;   /* the next to be served; a ring */
-    struct consumer *active;      /* is_single: the one that is served */
-    int32_t priority_most;        /* of them, or more */
-    unsigned consumer_count;
-    bool has_exclusive_consumer;
-    bool is_single, is_auto_delete, is_quorum; /* as declared, when the first consumer came */
-    struct session *owner;                     /* exclusive */
-    bool is_left;                              /* its owner has gone: to be deleted soon */
-    struct amqp_queue *next_owned, **link_owned;
-    struct delivery_source source;
-    bool is_gone; /* deleted; waits for refs */
-    bool is_scheduled;
-    struct amqp_queue *next_scheduled;
-    int64_t used_at;    /* for x-expires */
-    int64_t expires_ms; /* -1 = never */
-};
-
-struct amqp_queue *registry_find(struct amqp *a, struct span scoped); /* NULL = nothing known */
-struct amqp_queue *registry_need(struct amqp *a, struct span scoped);
-/* Forgets it when nothing is left that it would remember. */
-void registry_release(struct amqp_queue *q);
-/* While it has consumers. */
-void registry_watch(struct amqp_queue *q);
-void registry_unwatch(struct amqp_queue *q);
-void registry_own(struct amqp_queue *q, struct session *s);
-/* Deletes the queue in the engine and ends its consumers (basic.cancel to those that can hear it).
- * `actor` is who did it, for the audit. */
-enum err registry_delete(struct amqp *a, struct span scoped, struct span actor,
-                         const char *reason) MUST_CHECK;
-/* The queue is no longer there: what is known of it goes, its consumers end. */
-void registry_gone(struct amqp_queue *q);
-/* The connection ends: its queues are deleted, of more than LIMIT_TICK_QUEUES the rest in later turns.
- * All channels are freed before. */
-void registry_session_end(struct session *s);
-/* Somebody is about to look at the name: such a queue goes now. */
-void registry_forget_left(struct amqp *a, struct span scoped);
-/* It was used, or its settings may have changed. */
-void registry_touch(struct amqp *a, struct span scoped, int64_t expires_ms);
-/* Queues whose x-expires has run out are deleted; returns when the next one does. */
-int64_t registry_expire(struct amqp *a, int64_t now);
 
 /* -- buffered.c ------------------------------------------------------------------------------ */
 

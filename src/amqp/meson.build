@@ -26,7 +26,6 @@ core_sources += files(
   'publish_options.c',
   'purge.c',
   'queue_methods.c',
-  'registry.c',
   'reply.c',
   'session.c',
   'settings.c',

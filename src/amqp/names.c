@@ -33,7 +33,7 @@ bool name_read(struct channel *c, amqp_bytes_t given, uint32_t method, struct bu
     }
     ret->plain = plain;
     ret->scoped = buf_span(into);
-    registry_forget_left(c->session->amqp, ret->scoped);
+    consumers_reap(c->session->amqp->service->consumers, ret->scoped);
     return true;
 }
 
@@ -49,8 +49,9 @@ bool name_read_queue(struct channel *c, amqp_bytes_t given, uint32_t method, str
 }
 
 bool name_may_use(struct channel *c, const struct place *queue, uint32_t method) {
-    const struct amqp_queue *q = registry_find(c->session->amqp, queue->scoped);
-    if (q == NULL || q->owner == NULL || q->owner == c->session)
+    const struct consumer_group *owner =
+        consumers_owner(c->session->amqp->service->consumers, queue->scoped);
+    if (owner == NULL || owner == &c->session->group)
         return true;
     channel_fail(c, CODE_RESOURCE_LOCKED, method,
                  "cannot obtain exclusive access to locked queue '%.*s' in vhost '%.*s'. It could "
@@ -68,9 +69,8 @@ bool name_find_queue(struct channel *c, amqp_bytes_t given, enum action action, 
         return false;
     if (engine_queue_amqp(a->service->engine, ret->scoped, ret_view) == OK)
         return name_may_use(c, ret, method);
-    struct amqp_queue *q = registry_find(a, ret->scoped);
-    if (q != NULL)
-        registry_gone(q); /* deleted over another protocol */
+    consumers_refresh(a->service->consumers,
+                      ret->scoped); /* another protocol may have deleted it */
     channel_fail(c, CODE_NOT_FOUND, method, "no queue '%.*s' in vhost '%.*s'", TEXT(ret->plain),
                  TEXT(session_vhost(c->session)));
     return false;

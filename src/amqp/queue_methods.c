@@ -22,8 +22,7 @@ static uint64_t ready_in(struct amqp *a, struct span scoped) {
 }
 
 static unsigned consumers_of(struct amqp *a, struct span scoped) {
-    const struct amqp_queue *q = registry_find(a, scoped);
-    return q != NULL ? q->consumer_count : 0;
+    return consumers_count(a->service->consumers, scoped);
 }
 
 static void remember(struct channel *c, struct span name) {
@@ -39,9 +38,9 @@ static void remember(struct channel *c, struct span name) {
 /* A queue that AMQP never declared has no arguments yet: the first declaration gives it some. */
 static bool is_equivalent(struct channel *c, const struct place *q,
                           const struct queue_declare *want, const struct queue_amqp_view *is) {
-    const struct amqp_queue *known = registry_find(c->session->amqp, q->scoped);
-    struct session *owner = known != NULL ? known->owner : NULL;
-    if (owner != (want->exclusive ? c->session : NULL)) {
+    const struct consumer_group *owner =
+        consumers_owner(c->session->amqp->service->consumers, q->scoped);
+    if (owner != (want->exclusive ? &c->session->group : NULL)) {
         channel_fail(c, CODE_RESOURCE_LOCKED, DECLARE,
                      "cannot obtain exclusive access to locked queue '%.*s' in vhost '%.*s'. It "
                      "could be originally declared on another connection or the exclusive property "
@@ -119,9 +118,8 @@ static bool declare_so(struct channel *c, const struct place *q, struct queue_de
     struct settings_error error;
     struct queue_amqp_view is;
     bool is_there = engine_queue_amqp(engine, q->scoped, &is) == OK;
-    struct amqp_queue *known = registry_find(a, q->scoped);
-    if (!is_there && known != NULL)
-        registry_gone(known); /* deleted over another protocol */
+    if (!is_there) /* another protocol may have deleted it */
+        consumers_refresh(a->service->consumers, q->scoped);
     if (is_there && !is_equivalent(c, q, want, &is))
         return false;
     /* The first declaration of another protocol's queue changes it, and could make it drop messages. */
@@ -145,10 +143,9 @@ static bool declare_so(struct channel *c, const struct place *q, struct queue_de
             return false;
         }
         if (created && want->exclusive)
-            registry_own(registry_need(a, q->scoped), c->session);
+            consumer_group_own(a->service->consumers, &c->session->group, q->scoped);
     }
-    if (engine_queue_amqp(engine, q->scoped, &is) == OK)
-        registry_touch(a, q->scoped, is.effective.expires_ms);
+    consumers_touch(a->service->consumers, q->scoped);
     return true;
 }
 
@@ -245,7 +242,7 @@ static void declare(struct channel *c, const amqp_queue_declare_t *m) {
     if (m->passive) {
         if (!name_find_queue(c, m->queue, ACTION_INSPECT, DECLARE, &a->name, &q, &view))
             return;
-        registry_touch(a, q.scoped, view.effective.expires_ms);
+        consumers_touch(a->service->consumers, q.scoped);
     } else {
         if (!name_new(c, m->queue, &q) || !declare_active(c, m, &q))
             return;
@@ -275,7 +272,7 @@ bool queue_declare_waits(struct session *s, struct span in) {
     struct span name = span_of(p.p + name_at + 1, p.p[name_at]);
     if (!scope_name(session_vhost(s), name_strip(a, method_bytes(name)), &a->name))
         return false;
-    registry_forget_left(a, buf_span(&a->name));
+    consumers_reap(a->service->consumers, buf_span(&a->name));
     return !engine_queue_is_free(a->service->engine, buf_span(&a->name));
 }
 
@@ -389,8 +386,9 @@ static bool may_delete(struct channel *c, const struct place *q, const amqp_queu
 
 /* A connection may delete its own exclusive queue, which disconnecting would also do. */
 static enum action action_to_delete(const struct session *s, const struct place *queue) {
-    const struct amqp_queue *q = registry_find(s->amqp, queue->scoped);
-    return q != NULL && q->owner == s ? ACTION_DECLARE : ACTION_CONFIGURE;
+    return consumers_owner(s->amqp->service->consumers, queue->scoped) == &s->group
+               ? ACTION_DECLARE
+               : ACTION_CONFIGURE;
 }
 
 static void delete_queue(struct channel *c, const amqp_queue_delete_t *m) {
@@ -404,7 +402,8 @@ static void delete_queue(struct channel *c, const amqp_queue_delete_t *m) {
     uint64_t ready = ready_in(a, q.scoped);
     if (!may_delete(c, &q, m, ready))
         return;
-    enum err e = registry_delete(a, q.scoped, span_str(c->session->user), "queue.delete over AMQP");
+    enum err e = consumers_delete_queue(a->service->consumers, q.scoped, span_str(c->session->user),
+                                        "queue.delete over AMQP");
     if (e == ERR_IN_USE) {
         channel_fail(c, CODE_PRECONDITION_FAILED, method,
                      "the queue has a source: remove the source first");

@@ -218,7 +218,7 @@ static inline bool must_wait(struct session *s) {
 static void resume(struct session *s) {
     if (s->is_starved && !session_is_congested(s, false)) {
         s->is_starved = false;
-        session_schedule(s);
+        consumer_group_wake(&s->group);
     }
     if (!s->is_paused || is_blocked(s) || is_at_work(s) || s->stall.link != NULL || is_clogged(s) ||
         reservation_is_waiting(&s->reservation))
@@ -306,11 +306,11 @@ void session_wind_up(struct session *s) {
         return;
     s->is_wound_up = true;
     deliveries_forget(s);
-    s->had_several = s->unacked > 1;
+    s->had_several = s->group.in_flight > 1;
     for (uint32_t i = 0; i < s->channel_cap; i++)
         if (s->channels[i] != NULL)
             channel_free(s->channels[i]);
-    registry_session_end(s);
+    consumer_group_end(&s->group);
 }
 
 void session_finish(struct session *s, enum close_reason reason) {
@@ -526,6 +526,7 @@ static bool on_opened(struct conn *c, void *listener_ctx) {
     s->conn = c;
     s->frame_max = FRAME_MAX_FIRST;
     s->heard_at = s->sent_at = loop_now(a->service->loop);
+    consumer_group_init(&s->group);
     s->commit.done = on_commit;
     s->stall.done = on_stall;
     s->reservation =

@@ -158,7 +158,8 @@ static enum published_how try_all(struct channel *c, const struct tx *t,
 
 static void reserve_frame(struct channel *c, const struct tx *t, size_t bytes) {
     struct service *s = c->session->amqp->service;
-    settler_flush(c->session->amqp->settler); /* other channels' outcomes are not reserved for */
+    settler_flush(
+        c->session->amqp->service->settler); /* other channels' outcomes are not reserved for */
     for (size_t i = 0; i < t->settle_count; i++) {
         const struct delivery *d = &t->settles[i].delivery;
         const struct settle item = {.action = t->settles[i].action, .id = d->id};
@@ -192,9 +193,9 @@ static void finish_commit(struct channel *c, struct tx *t) {
     c->tx = NULL;
     for (size_t i = 0; i < t->settle_count; i++)
         delivery_settle(c, &t->settles[i].delivery, t->settles[i].action, WAS_TRIED);
-    settler_flush(c->session->amqp->settler);
+    settler_flush(c->session->amqp->service->settler);
     release(c, t);
-    channel_schedule(c);
+    channel_wake_consumers(c);
     amqp_tx_commit_ok_t ok = {0};
     if (is_refused)
         channel_fail(c, CODE_PRECONDITION_FAILED, AMQP_TX_COMMIT_METHOD, "partial tx completion");

@@ -330,13 +330,6 @@ void fronts_work(struct fronts *f) {
     }
 }
 
-void fronts_serve(struct fronts *f) {
-    for (unsigned i = 0; i < f->count; i++) {
-        if (f->all[i].front->serve != NULL)
-            f->all[i].front->serve(f->all[i].self);
-    }
-}
-
 int64_t fronts_turn(struct fronts *f, int64_t now) {
     int64_t first = TIME_NEVER;
     for (unsigned i = 0; i < f->count; i++) {

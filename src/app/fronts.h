@@ -65,7 +65,6 @@ void fronts_say_where(const struct fronts *f);
 
 void fronts_reauthorize(struct fronts *f);
 void fronts_work(struct fronts *f);
-void fronts_serve(struct fronts *f);
 int64_t fronts_turn(struct fronts *f, int64_t now);
 bool fronts_are_busy(const struct fronts *f);
 

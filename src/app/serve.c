@@ -35,6 +35,7 @@
 #include "replica/files.h"
 #include "service/cluster.h"
 #include "service/commits.h"
+#include "service/consumers/consumer.h"
 #include "service/dispatcher.h"
 #include "service/failures.h"
 #include "sources/budget.h"
@@ -89,8 +90,7 @@ struct serve {
 
 static void serve(struct service *s) {
     struct serve *v = (struct serve *)(void *)((char *)s - offsetof(struct serve, service));
-    subscribers_wake(&s->subscribers);
-    fronts_serve(&v->fronts);
+    consumers_serve(s->consumers);
     v->trim_at = engine_trim(s->engine, service_now(s));
 }
 
@@ -141,20 +141,19 @@ static void on_serving_turn(struct serve *v) {
     }
     int64_t due = TIME_NEVER;
     begin_engine(v, now);
-    subscribers_wake(&v->service.subscribers);
     if (!v->service.test_clock || now > 0) /* a test clock that was not set yet stands nowhere */
         due = engine_tick(v->service.engine, now);
-    subscribers_wake(&v->service.subscribers);
     fronts_work(&v->fronts);
+    consumers_work(v->service.consumers);
     serve(&v->service);
     int64_t fronts_due = fronts_turn(&v->fronts, now);
-    subscribers_wake(&v->service.subscribers); /* what they gave back or sent on */
     alerts_turn(v->service.alerts, now);
     /* engine_begin releases all claims without a lease, so the dispatcher waits for it. */
     int64_t dispatch_due = v->has_begun ? dispatcher_turn(v->service.dispatcher, now) : TIME_NEVER;
-    if (fronts_are_busy(&v->fronts) || dispatch_due <= now)
+    int64_t consumers_due = consumers_due_at(v->service.consumers, now);
+    if (fronts_are_busy(&v->fronts) || dispatch_due <= now || consumers_due <= now)
         loop_again(v->service.loop);
-    plan_due(v, now, MIN(MIN(due, fronts_due), MIN(dispatch_due, v->trim_at)));
+    plan_due(v, now, MIN(MIN(due, fronts_due), MIN(MIN(dispatch_due, consumers_due), v->trim_at)));
     history_turn(v->service.history, now);
     if (engine_upgrade_letters(v->service.engine))
         loop_again(v->service.loop);
@@ -406,7 +405,7 @@ static bool prepare(struct serve *v, uint64_t *ret_seed, struct log_config *ret)
     }
     if (getrandom(ret_seed, sizeof *ret_seed, 0) != sizeof *ret_seed)
         *ret_seed = (uint64_t)clock_now_ms();
-    v->service.engine = v->service.subscribers.engine = engine_new(*ret_seed);
+    v->service.engine = engine_new(*ret_seed);
     *ret = (struct log_config){
         .io = &log_io_posix,
         .io_ctx = v->dir,
@@ -478,6 +477,7 @@ static bool begin_serving(struct serve *v) {
     engine_keep_succeeded(v->service.engine, v->config->succeeded_percent);
     resources_limit_memory(&v->service, v->config->memory_bytes_max);
     begin_engine(v, service_now(&v->service));
+    v->service.consumers = consumers_new(&v->service);
     v->service.dispatcher = dispatcher_new(&v->service);
     v->service.alerts = alerts_new(&v->service, v->config->alerts_private);
     v->service.history = history_new(&v->service);
@@ -601,6 +601,7 @@ static void release(struct serve *v) {
     fronts_stop(&v->fronts);
     alerts_free(v->service.alerts);
     dispatcher_free(v->service.dispatcher);
+    consumers_free(v->service.consumers);
     commits_release(&v->commits);
     if (v->is_handing_over && !v->has_failed)
         v->has_failed = !cluster_prepare_restart(v->cluster);
@@ -612,7 +613,6 @@ static void release(struct serve *v) {
     loop_finish_asides(v->service.loop);
     checkpoints_release(&v->checkpoints);
     history_free(v->service.history);
-    subscribers_release(&v->service.subscribers);
     workers_release(&v->service.workers);
     engine_free(v->service.engine);
     log_free(v->service.log);

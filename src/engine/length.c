@@ -10,10 +10,6 @@
  * are noted apart, and looked at when those were served (engine_trim). */
 #include "engine/engine_int.h"
 
-bool engine_is_over(const struct queue *q) {
-    return queue_is_over(q);
-}
-
 /* Of the lowest priority in that lane the one that is there for longest: the first of its last line. */
 static uint32_t head_of_lane(const struct engine_state *st, const struct queue *q, enum lane lane) {
     uint32_t i = set_before(st, q, SET_READY, (lane + 1) * LANE_LINES, 0);

@@ -11,7 +11,6 @@ core_sources += files(
   'due.c',
   'engine.c',
   'enqueue.c',
-  'expiry.c',
   'guard.c',
   'happened.c',
   'key_locks.c',

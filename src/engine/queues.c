@@ -637,3 +637,27 @@ struct queue *engine_watched(const struct engine *e, struct span queue) {
 struct queue *engine_woken(struct engine *e) {
     return state_woken(&e->st);
 }
+
+struct watch_view engine_watch_view(const struct queue *q) {
+    return (struct watch_view){.name = span_of(q->name, q->name_bytes),
+                               .policy = &q->effective,
+                               .backlog = q->ready + q->held - q->parked,
+                               .is_over = queue_is_over(q),
+                               .is_deleted = q->dropping || q->deleted_at != 0};
+}
+
+bool engine_queue_changed(struct engine *e, struct span *ret_queue, int64_t *ret_idle_expiry_ms) {
+    struct queue_numbers *l = &e->st.topology.expires;
+    while (l->count > 0) {
+        struct queue *q = queue_by_number(&e->st, l->items[--l->count]);
+        if (!q)
+            continue;
+        q->on_expires_list = false;
+        if (q->dropping)
+            continue;
+        *ret_queue = span_of(q->name, q->name_bytes);
+        *ret_idle_expiry_ms = q->effective.idle_expiry_ms;
+        return true;
+    }
+    return false;
+}

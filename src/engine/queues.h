@@ -186,3 +186,16 @@ void engine_unwatch(struct engine *e, struct queue *q);
 /* The handle of a queue that is watched; NULL when nobody waits for it. */
 struct queue *engine_watched(const struct engine *e, struct span queue);
 struct queue *engine_woken(struct engine *e); /* NULL when there is none (any more) */
+
+struct watch_view {
+    struct span name;
+    const struct effective_policy *policy;
+    uint64_t backlog; /* messages that are ready, or behind the head of their key */
+    bool is_over;     /* more are ready than its length limit allows */
+    bool is_deleted;
+};
+struct watch_view engine_watch_view(const struct queue *q);
+
+/* Reports, once each, the watched queues whose settings were written, and the queues whose idle expiry has changed.
+ * After a start these are all queues that expire. Returns false if there are no more. */
+bool engine_queue_changed(struct engine *e, struct span *ret_queue, int64_t *ret_idle_expiry_ms);

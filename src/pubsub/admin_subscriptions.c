@@ -5,10 +5,10 @@
 #include "engine/routing/topics.h"
 #include "engine/sources/sources.h"
 #include "model/predicate/binding_filter.h"
-#include "pubsub/data.h"
 #include "pubsub/subscription_draft.h"
 #include "pubsub/subscription_view.h"
 #include "push/push.h"
+#include "service/consumers/consumer.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,7 +16,7 @@
 /* Call after a subscription was created, changed or deleted. */
 static void notify(struct rpc *c, struct span queue) {
     push_refresh(c->service->push, queue);
-    pubsub_consumers_refresh(c->pubsub, queue);
+    consumers_refresh(c->service->consumers, queue);
 }
 
 static bool unsubscribe(struct rpc *c, struct span queue) {

@@ -7,8 +7,6 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* Clients drop a response over 4 MiB. The rest is a margin for ack ids and dead-letter attributes. */
-#define RECORD_BYTES_MAX ((size_t)2 * 1024 * 1024)
 #define ACK_ID_BYTES_MAX 48
 
 struct received {
@@ -17,10 +15,26 @@ struct received {
     uint8_t ack_id[ACK_ID_BYTES_MAX];
 };
 
-void deliveries_refuse(struct rpc *c, const struct pubsub_subscription *s) {
-    rpc_fail(c, GRPC_FAILED_PRECONDITION, "%s",
-             s->is_detached ? "The subscription is detached from its topic."
-                            : "This method is not supported for a push subscription.");
+enum err deliveries_prepare(struct service *service, struct consumer *c,
+                            struct pubsub_subscription *ret) {
+    if (!pubsub_subscription_load(service, c->queue, ret))
+        return ERR_NO_QUEUE;
+    c->claim.is_one_per_key = ret->is_exactly_once;
+    return deliveries_refusal(ret);
+}
+
+void deliveries_fail(struct rpc *call, struct span queue, enum err why) {
+    if (why == ERR_NO_QUEUE)
+        pubsub_fail_not_found(call, queue);
+    else if (why == ERR_REFUSED)
+        rpc_fail(call, GRPC_FAILED_PRECONDITION, "The subscription is detached from its topic.");
+    else if (why == ERR_PUSH_QUEUE)
+        rpc_fail(call, GRPC_FAILED_PRECONDITION,
+                 "This method is not supported for a push subscription.");
+    else if (why == ERR_IN_USE)
+        rpc_fail(call, GRPC_FAILED_PRECONDITION, "The subscription has an exclusive consumer.");
+    else
+        rpc_check(call, why);
 }
 
 static void received_init(struct received *r, struct service *service,
@@ -37,29 +51,20 @@ static void received_init(struct received *r, struct service *service,
     r->wire.delivery_attempt = s->has_dead_letter_policy ? r->message.delivery_attempt : 0;
 }
 
-enum err deliveries_claim(struct service *service, const struct pubsub_subscription *s,
-                          struct claim claim, struct deliveries *ret) {
-    uint64_t ids[LIMIT_BATCH];
-    size_t count;
-    *ret = (struct deliveries){0};
-    claim.record_bytes_max = RECORD_BYTES_MAX;
-    claim.is_one_per_key = s->is_exactly_once;
-    enum err e = engine_claim(service->engine, service_now(service), scoped_span(&s->name), &claim,
-                              ids, &count);
-    if (e != OK || count == 0)
-        return e;
-    ret->count = count;
-    ret->items = mem_grow(NULL, count * sizeof *ret->items);
-    ret->messages = mem_grow(NULL, count * sizeof(Ps__ReceivedMessage *));
+void deliveries_init(struct deliveries *d, struct service *service,
+                     const struct pubsub_subscription *s, const uint64_t *ids, size_t count) {
+    *d = (struct deliveries){.count = count};
+    if (count == 0)
+        return;
+    d->items = mem_grow(NULL, count * sizeof *d->items);
+    d->messages = mem_grow(NULL, count * sizeof(Ps__ReceivedMessage *));
     struct buf scratch;
     buf_init(&scratch, ACK_ID_BYTES_MAX);
     for (size_t i = 0; i < count; i++) {
-        received_init(&ret->items[i], service, s, ids[i], &scratch);
-        ret->messages[i] = &ret->items[i].wire;
-        ret->bytes += ret->items[i].message.wire.data.len;
+        received_init(&d->items[i], service, s, ids[i], &scratch);
+        d->messages[i] = &d->items[i].wire;
     }
     buf_release(&scratch);
-    return OK;
 }
 
 void deliveries_release(struct deliveries *d) {
@@ -67,10 +72,4 @@ void deliveries_release(struct deliveries *d) {
         pubsub_message_release(&d->items[i].message);
     free(d->items);
     free(d->messages);
-}
-
-bool deliveries_reload(struct service *service, struct span queue, const struct subscriber *waiter,
-                       struct pubsub_subscription *ret) {
-    return engine_watched(service->engine, queue) == subscriber_queue(waiter) &&
-           pubsub_subscription_load(service, queue, ret);
 }

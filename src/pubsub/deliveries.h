@@ -1,27 +1,30 @@
-/* Claims messages and formats them for a Pull or StreamingPull response. Loop thread. */
+/* Formats claimed messages for a Pull or StreamingPull response. Loop thread. */
 #pragma once
 
-#include "engine/messages.h"
 #include "pubsub/subscription.h"
+#include "service/consumers/consumer.h"
 
 struct deliveries {
-    size_t count, bytes; /* bytes of payload */
+    size_t count;
     Ps__ReceivedMessage **messages;
     struct received *items; /* private */
 };
 
-static inline bool deliveries_are_allowed(const struct pubsub_subscription *s) {
-    return !s->is_push && !s->is_detached;
+/* OK, ERR_REFUSED if it is detached from its topic, or ERR_PUSH_QUEUE. */
+static inline enum err deliveries_refusal(const struct pubsub_subscription *s) {
+    return s->is_detached ? ERR_REFUSED : s->is_push ? ERR_PUSH_QUEUE : OK;
 }
-/* Ends the call with the reason why they are not. */
-void deliveries_refuse(struct rpc *c, const struct pubsub_subscription *s);
 
-/* Claims as many messages as `claim` and the size of a response allow. An ack id is the receipt of its
- * delivery (service/receipt.h). `ret` is empty after an error of engine_claim. */
-enum err deliveries_claim(struct service *service, const struct pubsub_subscription *s,
-                          struct claim claim, struct deliveries *ret) MUST_CHECK;
+/* Clients drop a response over 4 MiB. The rest is a margin for ack ids and dead-letter attributes. */
+#define DELIVERIES_RECORD_BYTES_MAX ((size_t)2 * 1024 * 1024)
+
+/* For the `room` of a pull or stream: loads its subscription, and adapts its claims. Returns a refusal, or OK. */
+enum err deliveries_prepare(struct service *service, struct consumer *c,
+                            struct pubsub_subscription *ret) MUST_CHECK;
+/* For its `ended`: fails the call. */
+void deliveries_fail(struct rpc *call, struct span queue, enum err why);
+
+/* An ack id is the receipt of its delivery (service/receipt.h). */
+void deliveries_init(struct deliveries *d, struct service *service,
+                     const struct pubsub_subscription *s, const uint64_t *ids, size_t count);
 void deliveries_release(struct deliveries *d);
-
-/* Loads the subscription that `waiter` waits for. False if it was deleted, even if its name is in use again. */
-bool deliveries_reload(struct service *service, struct span queue, const struct subscriber *waiter,
-                       struct pubsub_subscription *ret) MUST_CHECK;

@@ -53,7 +53,7 @@ static void visit_connection(void *ctx, const struct grpc_connection_view *view)
                                                .channel = grpc_stream_id(s),
                                                .prefetch = c->prefetch,
                                                .requires_ack = true,
-                                               .is_active = true};
+                                               .is_active = pull_stream_is_active(&c->rpc)};
         v->visitor->consumer(v->visitor->ctx, &consumer);
     }
 }
@@ -63,12 +63,7 @@ static void visit(void *self, const struct connection_visitor *visitor) {
     grpc_server_each(s->grpc, visit_connection, &(struct visit){s->service, visitor});
 }
 
-static unsigned count_consumers(void *self, struct span queue) {
-    return pull_streams_count(((const struct rpc_server *)self)->service, queue);
-}
-
 void rpc_directory_register(struct rpc_server *s) {
-    s->directory = (struct connection_directory){
-        .visit = visit, .count_consumers = count_consumers, .self = s};
+    s->directory = (struct connection_directory){.visit = visit, .self = s};
     connections_register(s->service, &s->directory);
 }

@@ -1,5 +1,4 @@
 /* The front end's life cycle (service/front.h). It shares the HTTP port. */
-#include "pubsub/data.h"
 #include "pubsub/pubsub.h"
 #include "pubsub/transport.h"
 
@@ -48,17 +47,12 @@ static void *start(struct service *s, const void *settings) {
     load_settings(s, settings);
     struct pubsub *p = mem_alloc(sizeof *p);
     p->service = s;
-    p->streams = pull_streams_new(s);
     p->server = rpc_server_new(p);
     return p;
 }
 
 static void reauthorize(void *self) {
     rpc_server_reauthorize(((struct pubsub *)self)->server);
-}
-
-static void serve(void *self) {
-    pull_streams_serve(((struct pubsub *)self)->streams);
 }
 
 static int64_t turn(void *self, int64_t now) {
@@ -69,7 +63,7 @@ static int64_t turn(void *self, int64_t now) {
 
 static bool is_busy(const void *self) {
     const struct pubsub *p = self;
-    return rpc_server_is_busy(p->server) || pull_streams_are_busy(p->streams);
+    return rpc_server_is_busy(p->server);
 }
 
 static void drain(void *self) {
@@ -99,7 +93,6 @@ static unsigned gauges(const void *self, struct gauge gauges[FRONT_GAUGES]) {
 static void release(void *self) {
     struct pubsub *p = self;
     rpc_server_free(p->server);
-    pull_streams_free(p->streams);
     free(p);
 }
 
@@ -112,7 +105,6 @@ const struct front pubsub_front = {
     .start = start,
     .reload = reload,
     .reauthorize = reauthorize,
-    .serve = serve,
     .turn = turn,
     .is_busy = is_busy,
     .drain = drain,

@@ -2,7 +2,7 @@
 
 #include "base/mem.h"
 #include "pubsub/deliveries.h"
-#include "service/long_poll.h"
+#include "service/consumers/long_poll.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -13,32 +13,18 @@
 struct pull {
     struct long_poll poll; /* first */
     struct rpc *call;
+    struct pubsub_subscription subscription;
 };
 
-static void reply(struct rpc *c, const struct deliveries *d) {
-    Ps__PullResponse response = PS__PULL_RESPONSE__INIT;
-    response.n_received_messages = d->count;
-    response.received_messages = d->messages;
-    rpc_reply(c, &response);
-}
-
-/* Returns false if there are no messages, and the call continues. */
-static bool try_reply(struct rpc *c, const struct pubsub_subscription *s, uint32_t worker) {
-    const Ps__PullRequest *r = c->request;
-    const struct claim claim = {.count = MIN((size_t)r->max_messages, LIMIT_BATCH),
-                                .bytes_max = SIZE_MAX,
-                                .holder = worker};
+static void reply(struct rpc *c, const struct pubsub_subscription *s, const uint64_t *ids,
+                  size_t n) {
     struct deliveries d;
-    if (!deliveries_are_allowed(s)) {
-        deliveries_refuse(c, s);
-        return true;
-    }
-    if (!rpc_check(c, deliveries_claim(c->service, s, claim, &d)))
-        return true;
-    if (d.count > 0)
-        reply(c, &d);
+    deliveries_init(&d, c->service, s, ids, n);
+    Ps__PullResponse response = PS__PULL_RESPONSE__INIT;
+    response.n_received_messages = d.count;
+    response.received_messages = d.messages;
+    rpc_reply(c, &response);
     deliveries_release(&d);
-    return d.count > 0;
 }
 
 static void pull_free(struct pull *p) {
@@ -46,43 +32,45 @@ static void pull_free(struct pull *p) {
     free(p);
 }
 
-static bool resume(struct pull *p, bool is_expired) {
-    struct rpc *c = p->call;
-    struct pubsub_subscription s;
-    if (!deliveries_reload(c->service, p->poll.queue, &p->poll.subscriber, &s))
-        pubsub_fail_not_found(c, p->poll.queue);
-    else if (is_expired)
-        reply(c, &(struct deliveries){0});
-    else if (!try_reply(c, &s, p->poll.worker))
-        return false;
+static struct room on_room(struct consumer *c, bool is_urgent) {
+    struct pull *p = (struct pull *)c;
+    struct room room = long_poll_room(c, is_urgent);
+    room.refusal = deliveries_prepare(p->call->service, c, &p->subscription);
+    return room;
+}
+
+static void on_deliver(struct consumer *c, const uint64_t *ids, size_t n) {
+    struct pull *p = (struct pull *)c;
+    reply(p->call, &p->subscription, ids, n);
     pull_free(p);
-    return true;
 }
 
-static bool on_ready(struct long_poll *p) {
-    return resume((struct pull *)p, false);
-}
-
-static void on_expired(struct long_poll *p) {
-    (void)resume((struct pull *)p, true);
+static void on_ended(struct consumer *c, enum err why) {
+    struct pull *p = (struct pull *)c;
+    if (why == OK)
+        reply(p->call, &p->subscription, NULL, 0);
+    else
+        deliveries_fail(p->call, c->queue, why);
+    pull_free(p);
 }
 
 static void on_drain(struct rpc *c) {
-    (void)resume(c->user, true);
+    consumer_end(c->user, OK);
 }
 
 static void on_cancelled(struct rpc *c) {
     pull_free(c->user);
 }
 
-static void wait_for_messages(struct rpc *c, struct span queue, uint32_t worker) {
-    static const struct long_poll_hooks poll_hooks = {.claim = on_ready, .expire = on_expired};
+static void wait_for_messages(struct rpc *c, struct span queue, const struct claim *claim) {
+    static const struct consumer_ops ops = {
+        .room = on_room, .deliver = on_deliver, .ended = on_ended};
     static const struct rpc_hooks call_hooks = {.cancelled = on_cancelled, .drain = on_drain};
     int64_t left_ms = MAX(rpc_remaining_ms(c), 0);
     int64_t wait_ms = MIN(WAIT_MS, left_ms - MIN(left_ms / 4, DEADLINE_MARGIN_MS));
     struct pull *p = mem_alloc(sizeof *p);
     p->call = c;
-    if (rpc_check(c, long_poll_start(&p->poll, c->service, &poll_hooks, queue, worker, wait_ms)))
+    if (rpc_check(c, long_poll_start(&p->poll, c->service, &ops, queue, claim, wait_ms)))
         rpc_defer(c, &call_hooks, p);
     else
         free(p);
@@ -99,16 +87,23 @@ void pubsub_pull(struct rpc *c) {
         return;
     }
     struct span queue = scoped_span(&s.name);
-    const struct queue *watched = engine_watched(service->engine, queue);
-    if (watched != NULL) /* consumers that already wait go first */
-        subscribers_serve(&service->subscribers, watched);
+    consumers_serve_queue(service->consumers, queue);
     const struct worker_who who = {
         .protocol = "pubsub", .queue = queue, .address = span_str(c->peer)};
-    uint32_t worker = workers_ask(&service->workers, c->now, &who);
-    if (try_reply(c, &s, worker))
-        return;
-    if (r->return_immediately || service->draining)
-        reply(c, &(struct deliveries){0});
+    const struct claim claim = {.count = MIN((size_t)r->max_messages, LIMIT_BATCH),
+                                .bytes_max = SIZE_MAX,
+                                .record_bytes_max = DELIVERIES_RECORD_BYTES_MAX,
+                                .holder = workers_ask(&service->workers, c->now, &who),
+                                .is_one_per_key = s.is_exactly_once};
+    uint64_t ids[LIMIT_BATCH];
+    size_t n = 0;
+    enum err e = deliveries_refusal(&s);
+    if (e == OK)
+        e = consumers_fetch(service->consumers, queue, &claim, NULL, ids, &n);
+    if (e != OK)
+        deliveries_fail(c, queue, e);
+    else if (n > 0 || r->return_immediately || service->draining)
+        reply(c, &s, ids, n);
     else
-        wait_for_messages(c, queue, worker);
+        wait_for_messages(c, queue, &claim);
 }

@@ -5,6 +5,5 @@
 
 struct pubsub {
     struct service *service;
-    struct rpc_server *server;    /* pubsub/transport.h */
-    struct pull_streams *streams; /* pubsub/data.h */
+    struct rpc_server *server; /* pubsub/transport.h */
 };

@@ -19,10 +19,3 @@ void connections_visit(const struct service *s, const struct connection_visitor 
     for (const struct connection_directory *d = s->connections; d != NULL; d = d->next)
         d->visit(d->self, visitor);
 }
-
-unsigned connections_count_consumers(const struct service *s, struct span queue) {
-    unsigned count = 0;
-    for (const struct connection_directory *d = s->connections; d != NULL; d = d->next)
-        count += d->count_consumers(d->self, queue);
-    return count;
-}

@@ -32,7 +32,6 @@ struct connection_visitor {
 
 struct connection_directory {
     void (*visit)(void *self, const struct connection_visitor *visitor);
-    unsigned (*count_consumers)(void *self, struct span queue);
     void *self;
     struct connection_directory *next;
 };
@@ -41,4 +40,3 @@ struct connection_directory {
 void connections_register(struct service *s, struct connection_directory *d);
 void connections_unregister(struct service *s, const struct connection_directory *d);
 void connections_visit(const struct service *s, const struct connection_visitor *visitor);
-unsigned connections_count_consumers(const struct service *s, struct span queue);

@@ -1,5 +1,5 @@
 /* D1 A dispatch is in exactly one list of its target: claimed, sent or completed. The first two fill the window.
- * D2 Only dispatcher_turn writes to the log, so a target can be closed after leadership is lost.
+ * D2 Closing a target writes nothing to the log, so it is safe after leadership is lost.
  * D3 A target is in the active list while it may have work. The others cost nothing. */
 #include "service/dispatcher.h"
 
@@ -7,6 +7,7 @@
 #include "engine/dead_letters/letters.h"
 #include "engine/messages.h"
 #include "engine/queues.h"
+#include "service/consumers/consumer.h"
 #include "service/service.h"
 
 #include <assert.h>
@@ -41,7 +42,7 @@ struct dispatch {
 TAILQ_HEAD(dispatch_list, dispatch);
 
 struct dispatch_target {
-    struct subscriber subscriber; /* first */
+    struct consumer consumer; /* first */
     TAILQ_ENTRY(dispatch_target) link, active_link;
     struct dispatcher *all;
     struct dispatch_config config;
@@ -49,8 +50,8 @@ struct dispatch_target {
     struct dispatch_list claimed, sent, completed;
     struct dispatch_window used;
     int64_t held_until;
-    uint32_t worker;
-    bool is_active, is_closed, may_have_messages;
+    bool is_active, is_closed;
+    bool needs_fill; /* the consumer service may have found it without room */
 };
 TAILQ_HEAD(target_list, dispatch_target);
 
@@ -61,7 +62,6 @@ struct dispatcher {
     uint64_t unsettled;
     int64_t rescan_at;
     bool has_worked; /* in this turn, which may have set timers or woken other queues */
-    uint64_t ids[LIMIT_BATCH];
     struct settle settles[LIMIT_BATCH];
     enum err results[LIMIT_BATCH];
 };
@@ -76,42 +76,6 @@ static void activate(struct dispatch_target *t) {
     if (!t->is_active)
         TAILQ_INSERT_TAIL(&t->all->active, t, active_link);
     t->is_active = true;
-}
-
-/* -- watching the queue ----------------------------------------------------------------------- */
-
-static bool on_messages(struct subscriber *s, bool is_shared) {
-    (void)is_shared;
-    dispatch_wake((struct dispatch_target *)s);
-    return false;
-}
-
-static void unsubscribe(struct dispatch_target *t) {
-    if (t->subscriber.at == NULL)
-        return;
-    subscribers_remove(&t->all->service->subscribers, &t->subscriber);
-    workers_leave(&t->all->service->workers, t->worker);
-}
-
-/* Follows the name, because the queue may be deleted and created again. Returns false if there is nothing to claim from. */
-static bool subscribe(struct dispatch_target *t, int64_t now, struct queue_view *ret) {
-    struct service *s = t->all->service;
-    struct span name = t->config.queue;
-    if (t->is_closed || is_stopped(s) || engine_queue_brief(s->engine, name, ret) != OK ||
-        ret->deleted_at != 0) {
-        unsubscribe(t);
-        return false;
-    }
-    if (t->subscriber.at != NULL &&
-        subscriber_queue(&t->subscriber) == engine_watched(s->engine, name))
-        return true;
-    unsubscribe(t);
-    if (subscribers_add(&s->subscribers, now, name, &t->subscriber) != OK)
-        return false;
-    const struct worker_who who = {
-        .protocol = t->config.protocol, .queue = name, .name = span_str(WORKER_NAME)};
-    t->worker = workers_join(&s->workers, now, &who);
-    return true;
 }
 
 /* -- claiming --------------------------------------------------------------------------------- */
@@ -160,33 +124,56 @@ static void add_claimed(struct dispatch_target *t, uint64_t id, struct claim_inf
     t->all->unsettled++;
 }
 
-/* Returns true if it claimed a message. */
-static bool claim_step(struct dispatch_target *t, int64_t now) {
-    struct dispatcher *all = t->all;
-    struct queue_view q;
-    t->may_have_messages = t->may_have_messages && subscribe(t, now, &q);
-    if (!t->may_have_messages || now < t->held_until || !TAILQ_EMPTY(&t->completed))
+static struct room on_room(struct consumer *c, bool is_urgent) {
+    (void)is_urgent;
+    struct dispatch_target *t = (struct dispatch_target *)c;
+    struct service *s = t->all->service;
+    struct dispatch_window window = free_window(t);
+    if (t->is_closed || is_stopped(s) || service_now(s) < t->held_until ||
+        !TAILQ_EMPTY(&t->completed))
+        window.messages = 0;
+    if (window.messages == 0)
+        dispatch_wake(t);
+    return (struct room){.messages = window.messages, .bytes = window.bytes};
+}
+
+static void on_deliver(struct consumer *c, const uint64_t *ids, size_t n) {
+    struct dispatch_target *t = (struct dispatch_target *)c;
+    for (size_t i = 0; i < n; i++)
+        add_claimed(t, ids[i], engine_claim_info(t->all->service->engine, ids[i]));
+    activate(t);
+    t->all->has_worked = true;
+}
+
+/* A target follows the name, because the queue may be created again. */
+static void on_ended(struct consumer *c, enum err why) {
+    (void)why;
+    dispatch_wake((struct dispatch_target *)c);
+}
+
+/* Returns false if there is nothing to claim from. */
+static bool attach(struct dispatch_target *t) {
+    struct service *s = t->all->service;
+    if (t->is_closed || is_stopped(s)) {
+        consumer_detach(&t->consumer);
         return false;
-    size_t batch = t->config.is_serial_per_key && q.policy->order == ORDER_BATCH ? 1 : LIMIT_BATCH;
-    size_t total = 0;
-    for (struct dispatch_window room;
-         t->may_have_messages && total < STEP_MESSAGES && (room = free_window(t)).messages > 0;) {
-        const struct claim claim = {.count = MIN(batch, room.messages),
-                                    .lease_ms = CLAIM_HELD,
-                                    .bytes_max = room.bytes,
-                                    .worker = span_str(WORKER_NAME),
-                                    .holder = t->worker,
-                                    .is_push = t->config.is_push};
-        size_t n = 0;
-        if (engine_claim(all->service->engine, now, t->config.queue, &claim, all->ids, &n) != OK)
-            break; /* the target stays active and tries again */
-        for (size_t i = 0; i < n; i++)
-            add_claimed(t, all->ids[i], engine_claim_info(all->service->engine, all->ids[i]));
-        total += n;
-        t->may_have_messages = n > 0;
-        all->has_worked = true;
     }
-    return total > 0;
+    struct queue_view q;
+    const struct worker_who who = {
+        .protocol = t->config.protocol, .queue = t->config.queue, .name = span_str(WORKER_NAME)};
+    return t->consumer.source != NULL ||
+           (engine_queue_brief(s->engine, who.queue, &q) == OK && q.deleted_at == 0 &&
+            consumer_attach(s->consumers, &t->consumer, who.queue, &who) == OK);
+}
+
+/* Returns true if it claimed a message. */
+static bool fill(struct dispatch_target *t) {
+    uint64_t before = t->all->unsettled;
+    bool is_needed = t->needs_fill;
+    t->needs_fill = false;
+    if (is_needed && attach(t))
+        (void)consumer_fill(&t->consumer);
+    return t->all->unsettled > before;
 }
 
 /* -- sending ---------------------------------------------------------------------------------- */
@@ -308,8 +295,15 @@ static void settle_step(struct dispatch_target *t, int64_t now) {
 
 struct dispatch_target *dispatch_open(struct dispatcher *all,
                                       const struct dispatch_config *config) {
+    static const struct consumer_ops ops = {
+        .room = on_room, .deliver = on_deliver, .ended = on_ended};
     struct dispatch_target *t = mem_alloc(sizeof *t);
-    t->subscriber = (struct subscriber){.take = on_messages, .is_group = true};
+    t->consumer = (struct consumer){.ops = &ops,
+                                    .kind = CONSUMER_OUTBOUND,
+                                    .claim = {.lease_ms = CLAIM_HELD,
+                                              .worker = span_str(WORKER_NAME),
+                                              .is_one_per_key = config->is_serial_per_key,
+                                              .is_push = config->is_push}};
     t->all = all;
     t->config = *config;
     t->name = spans_keep(&t->config.queue, 1);
@@ -333,7 +327,7 @@ void dispatch_close(struct dispatch_target *t) {
 
 static void target_free(struct dispatch_target *t) {
     assert(t->is_closed);
-    unsubscribe(t);
+    consumer_detach(&t->consumer);
     free_completed(t, SIZE_MAX);
     TAILQ_REMOVE(&t->all->targets, t, link);
     free(t->name);
@@ -351,7 +345,7 @@ void dispatch_hold(struct dispatch_target *t, int64_t until) {
 }
 
 void dispatch_wake(struct dispatch_target *t) {
-    t->may_have_messages = true;
+    t->needs_fill = true;
     activate(t);
 }
 
@@ -390,22 +384,22 @@ void dispatcher_free(struct dispatcher *all) {
 static void rescan(struct dispatcher *all, int64_t now) {
     all->rescan_at = now + RESCAN_MS;
     for (struct dispatch_target *t = TAILQ_FIRST(&all->targets); t; t = TAILQ_NEXT(t, link)) {
-        if (t->subscriber.at == NULL)
+        if (t->consumer.source == NULL)
             dispatch_wake(t);
     }
 }
 
 static bool has_work(const struct dispatch_target *t) {
     return !TAILQ_EMPTY(&t->claimed) || !TAILQ_EMPTY(&t->completed) ||
-           (t->may_have_messages && t->used.messages < t->config.window.messages);
+           (t->needs_fill && t->used.messages < t->config.window.messages);
 }
 
 /* A target that claims moves to the end of the active list, so the targets of a full pool take turns. */
-static void claim_all(struct dispatcher *all, int64_t now) {
+static void fill_all(struct dispatcher *all) {
     struct target_list served = TAILQ_HEAD_INITIALIZER(served);
     for (struct dispatch_target *t = TAILQ_FIRST(&all->active), *next; t != NULL; t = next) {
         next = TAILQ_NEXT(t, active_link);
-        if (claim_step(t, now)) {
+        if (fill(t)) {
             TAILQ_REMOVE(&all->active, t, active_link);
             TAILQ_INSERT_TAIL(&served, t, active_link);
         } else if (!has_work(t)) {
@@ -424,14 +418,14 @@ int64_t dispatcher_turn(struct dispatcher *all, int64_t now) {
         rescan(all, now);
     if (TAILQ_EMPTY(&all->active))
         return TIME_NEVER;
-    all->has_worked = false;
     struct dispatch_target *t;
     for (t = TAILQ_FIRST(&all->active); t != NULL; t = TAILQ_NEXT(t, active_link)) {
         send_step(t, now);
         settle_step(t, now);
     }
-    claim_all(all, now);
+    fill_all(all);
     int64_t due = all->has_worked ? now : TIME_NEVER;
+    all->has_worked = false;
     for (t = TAILQ_FIRST(&all->active); t != NULL; t = TAILQ_NEXT(t, active_link)) {
         const struct dispatch *last = TAILQ_LAST(&t->claimed, dispatch_list);
         if (last != NULL && all->commit.link == NULL && !service_is_committed(s, last->position))

@@ -2,7 +2,7 @@
  * them: nothing else of the server knows what protocols there are.
  *
  *     settings_new -> set ... -> check -> start -> (it listens at its doors)
- *         -> each turn of the loop: work, serve, turn (reload) -> drain -> free, settings_free
+ *         -> each turn of the loop: work, turn (reload) -> drain -> free, settings_free
  *
  * `self` is what start returned. Loop thread. Where it says "may be NULL", a front end has nothing to do
  * there. */
@@ -57,8 +57,6 @@ struct front {
     const struct protocol *protocol; /* of its connections; the listeners' ctx is self */
     /* First in a turn: does what the input amounts to, and goes on with what was begun. May be NULL. */
     void (*work)(void *self);
-    /* Gives what is ready to whoever waits, a bounded amount. May be NULL. */
-    void (*serve)(void *self);
     /* Last in a turn; returns when to be called again at the latest (TIME_NEVER: no need). May be NULL. */
     int64_t (*turn)(void *self, int64_t now);
     /* Something became ready after `turn`: there should be another one. May be NULL. */

@@ -37,6 +37,12 @@ void service_wait(struct service *s, struct barrier_waiter *w) {
     barrier_wait(&s->barrier, w, log_end(s->log));
 }
 
+void service_step_done(struct service *s) {
+    enum { STEP_BYTES = 256 * 1024 };
+    if (service_position(s) - s->step_end > STEP_BYTES)
+        s->step_end = service_position(s);
+}
+
 bool service_has_room(const struct service *s) {
     return log_has_room(s->log, LOG_USE_ACCEPT, 0);
 }

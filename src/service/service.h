@@ -13,9 +13,9 @@
 #pragma once
 
 #include "base/clock.h"
+#include "base/err.h"
 #include "net/budget.h"
 #include "service/barrier.h"
-#include "service/subscribers.h"
 #include "service/workers.h"
 
 struct alerts;        /* alerts/alerts.h */
@@ -66,7 +66,8 @@ struct service {
     struct engine *engine;
     struct log *log;
     struct barrier barrier;
-    struct subscribers subscribers;
+    struct consumers *consumers; /* service/consumers/consumer.h */
+    struct settler *settler;     /* service/consumers/settler.h */
     struct workers workers;
     struct loop *loop;
     struct dispatcher *dispatcher;
@@ -127,6 +128,9 @@ bool service_is_committed(const struct service *s, uint64_t position);
 uint64_t service_committed(const struct service *s);
 /* Calls w->done when all that was done so far is on disk; barrier_cancel ends the wait. */
 void service_wait(struct service *s, struct barrier_waiter *w);
+/* Call after a step of work that takes several loop iterations. Moves `step_end` once enough has been written, so that
+ * other clients never wait for the disk behind much of it. */
+void service_step_done(struct service *s);
 /* False: the disk is full. No new messages are accepted; settling goes on from a reserve. */
 bool service_has_room(const struct service *s);
 /* True when so much waits for the disk that nothing more should be taken in. */

@@ -1,45 +1,19 @@
 #include "servicebus/directory.h"
 
-#include "base/hash.h"
-
-#include <stddef.h>
-
-void sb_directory_add_consumer(struct sb_link *l) {
-    hash_table_add(&l->sb->consumers, &l->by_queue, hash64(l->entity.name, 0));
-    l->is_consumer = true;
-}
-
-void sb_directory_remove_consumer(struct sb_link *l) {
-    if (l->is_consumer)
-        hash_table_remove(&l->sb->consumers, &l->by_queue);
-    l->is_consumer = false;
-}
-
-static unsigned count_consumers(void *self, struct span queue) {
-    const struct servicebus *sb = self;
-    unsigned n = 0;
-    for (const struct hash_link *h = hash_table_first(&sb->consumers, hash64(queue, 0)); h != NULL;
-         h = hash_table_next(h)) {
-        const struct sb_link *l =
-            (const void *)((const char *)h - offsetof(struct sb_link, by_queue));
-        n += span_equal(l->entity.name, queue);
-    }
-    return n;
-}
-
 static void visit_consumers(const struct sb_connection *c, const struct connection_info *connection,
                             const struct connection_visitor *visitor) {
     for (const struct sb_link *l = LIST_FIRST(&c->links); l != NULL;
          l = LIST_NEXT(l, in_connection)) {
+        if (l->consumer.worker == NULL)
+            continue;
         const struct consumer_info info = {.connection = connection,
                                            .queue = l->entity.name,
                                            .tag = span_str(l->worker_name),
                                            .channel = l->amqp->session->channel,
                                            .prefetch = l->amqp->credit,
-                                           .requires_ack = !l->deletes,
-                                           .is_active = true};
-        if (l->is_consumer)
-            visitor->consumer(visitor->ctx, &info);
+                                           .requires_ack = !l->sends_settled,
+                                           .is_active = consumer_is_active(&l->consumer)};
+        visitor->consumer(visitor->ctx, &info);
     }
 }
 
@@ -69,12 +43,10 @@ static void visit(void *self, const struct connection_visitor *visitor) {
 }
 
 void sb_directory_register(struct servicebus *sb) {
-    sb->directory = (struct connection_directory){
-        .visit = visit, .count_consumers = count_consumers, .self = sb};
+    sb->directory = (struct connection_directory){.visit = visit, .self = sb};
     connections_register(sb->service, &sb->directory);
 }
 
 void sb_directory_unregister(struct servicebus *sb) {
     connections_unregister(sb->service, &sb->directory);
-    hash_table_release(&sb->consumers);
 }

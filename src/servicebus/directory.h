@@ -5,7 +5,3 @@
 
 void sb_directory_register(struct servicebus *sb);
 void sb_directory_unregister(struct servicebus *sb);
-
-void sb_directory_add_consumer(struct sb_link *l);
-/* Does nothing if the link was not added. */
-void sb_directory_remove_consumer(struct sb_link *l);

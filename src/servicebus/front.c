@@ -4,7 +4,6 @@
 #include "base/mem.h"
 #include "servicebus/admin/admin.h"
 #include "servicebus/directory.h"
-#include "servicebus/receive.h"
 #include "servicebus/session.h"
 #include "servicebus/settings.h"
 
@@ -22,9 +21,7 @@ static void *start(struct service *s, const void *settings) {
     struct servicebus *sb = mem_alloc(sizeof *sb);
     sb->service = s;
     sb->settings = settings;
-    sb->retry_at = sb->sessions_due_at = TIME_NEVER;
-    TAILQ_INIT(&sb->polled);
-    TAILQ_INIT(&sb->woken_sessions);
+    sb->sessions_due_at = TIME_NEVER;
     TAILQ_INIT(&sb->transactions);
     amqp1_converter_init(&sb->converter);
     buf_init(&sb->message, SIZE_MAX);
@@ -63,9 +60,8 @@ static void reauthorize(void *self) {
         sb_links_reauthorize(c);
 }
 
-static void serve(void *self) {
-    sb_receivers_poll(self);
-    sb_sessions_serve(self);
+static void work(void *self) {
+    sb_sessions_review(self);
 }
 
 static int64_t turn(void *self, int64_t now) {
@@ -74,12 +70,12 @@ static int64_t turn(void *self, int64_t now) {
     sb_connections_flush(sb);
     if (sb->message.cap + sb->reply_body.cap + sb->converter.payload.cap > SCRATCH_KEEP_BYTES)
         release_scratch(sb);
-    return sb->retry_at < sb->sessions_due_at ? sb->retry_at : sb->sessions_due_at;
+    return sb->sessions_due_at;
 }
 
 static bool is_busy(const void *self) {
     const struct servicebus *sb = self;
-    return !LIST_EMPTY(&sb->dirty) || sb_receivers_are_due(sb) || !TAILQ_EMPTY(&sb->woken_sessions);
+    return !LIST_EMPTY(&sb->dirty);
 }
 
 static void drain(void *self) {
@@ -118,7 +114,7 @@ const struct front servicebus_front = {
     .start = start,
     .reload = reload,
     .reauthorize = reauthorize,
-    .serve = serve,
+    .work = work,
     .turn = turn,
     .is_busy = is_busy,
     .drain = drain,

@@ -2,6 +2,7 @@
  * client's: a sender link brings messages, and a receiver link gets them. Loop thread. */
 #pragma once
 
+#include "service/consumers/settler.h"
 #include "servicebus/connection.h"
 
 #define SB_CREDIT 1000 /* granted to links that bring messages or requests */
@@ -23,7 +24,7 @@ struct sb_link_type {
 };
 
 struct sb_link {
-    struct subscriber subscriber; /* first; of a receiver */
+    struct consumer consumer; /* first; of a receiver */
     const struct sb_link_type *type;
     struct amqp1_link *amqp;
     struct sb_connection *connection;
@@ -31,13 +32,11 @@ struct sb_link {
     LIST_ENTRY(sb_link) in_connection;
 
     /* Of a receiver. */
-    bool deletes;               /* receive-and-delete */
     struct sb_session *session; /* or NULL */
-    bool is_polled;
-    TAILQ_ENTRY(sb_link) in_polled;
-    bool is_consumer; /* in sb->consumers */
-    struct hash_link by_queue;
-    uint32_t worker;
+    bool sends_settled;
+    bool returns_unsettled;     /* when it closes; otherwise locks outlive it */
+    struct unsettled unsettled; /* only with returns_unsettled */
+    uint64_t last_delivery;     /* its id, extended so that it does not wrap around */
     char worker_name[LIMIT_WORKER + 1];
 
     /* Of a node's reply link. */

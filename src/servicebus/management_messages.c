@@ -198,8 +198,8 @@ bool sb_receive_deferred(const struct sb_request *r, struct sb_reply *reply) {
         return false;
     enum err e = l->entity.is_transfer
                      ? ERR_NO_MESSAGE
-                     : engine_claim_deferred(s->engine, service_now(s), l->entity.name, &claim,
-                                             l->entity.is_dead_letter, sequences, ids);
+                     : consumers_fetch_deferred(s->consumers, l->entity.name, &claim,
+                                                l->entity.is_dead_letter, sequences, ids);
     if (e == ERR_NO_MESSAGE)
         return sb_fail(error, SB_MESSAGE_NOT_FOUND,
                        "A sequence number does not belong to an unlocked deferred message.");

@@ -1,172 +1,125 @@
-/* R1 A receiver that can take a message waits: as a subscriber of its queue, in sb->polled, or for its session's wake.
- * R2 One that cannot (no credit, session window or output space) need not wait, because on_flow is called when
- *    that changes. A drain that is cut short by these stays pending. */
 #include "servicebus/receive.h"
 
-#include "engine/dead_letters/letter_leases.h"
 #include "engine/queues.h"
 #include "engine/routing/topology.h"
-#include "servicebus/directory.h"
+#include "service/receipt.h"
 #include "servicebus/session.h"
 #include "servicebus/settle.h"
 
 #include <assert.h>
 #include <stdio.h>
+#include <sys/param.h>
 
-enum { CLAIM_MESSAGES = 128, CLAIM_BYTES = 64 * 1024, DISK_RETRY_MS = 1000 };
+enum { DELIVERY_MESSAGES_MAX = 128, DELIVERY_BYTES_MAX = 64 * 1024 };
+enum { SOURCE_DISTRIBUTION_MODE = 6, SOURCE_DEFAULT_OUTCOME = 8 }; /* positions of fields */
 
-/* -- waiting --------------------------------------------------------------------------------- */
-
-static void stop_waiting(struct sb_link *l) {
-    if (l->subscriber.at != NULL)
-        subscribers_remove(&l->sb->service->subscribers, &l->subscriber);
-    if (l->is_polled)
-        TAILQ_REMOVE(&l->sb->polled, l, in_polled);
-    l->is_polled = false;
+static bool is_browser(const struct sb_link *l) {
+    return l->consumer.mode == BROWSE_MESSAGES || l->consumer.mode == BROWSE_LETTERS;
 }
 
-static void start_polling(struct sb_link *l) {
-    TAILQ_INSERT_TAIL(&l->sb->polled, l, in_polled);
-    l->is_polled = true;
+static bool fail_refused(const struct sb_link *l, enum err why, struct sb_error *error) {
+    if (why == ERR_REFUSED)
+        return sb_fail(error, SB_ENTITY_DISABLED,
+                       "The messaging entity '%.*s' is currently disabled for receiving.",
+                       SB_TEXT(l->entity.path));
+    if (why == ERR_IN_USE)
+        return sb_fail(error, SB_NOT_ALLOWED, "The queue has an exclusive consumer.");
+    return sb_check(error, why, l->entity.path);
 }
 
-static void retry_later(struct sb_link *l) {
-    start_polling(l);
-    if (l->sb->retry_at == TIME_NEVER)
-        l->sb->retry_at = service_now(l->sb->service) + DISK_RETRY_MS;
-}
-
-static uint32_t room_of(struct sb_link *l) {
-    uint32_t room = amqp1_room(l->amqp);
-    return room == 0 || sb_connection_is_congested(l->connection) ? 0 : room;
+static enum err refusal_of(const struct effective_policy *p) {
+    return p->refuses_receives ? ERR_REFUSED : p->is_push ? ERR_PUSH_QUEUE : OK;
 }
 
 /* -- delivering ------------------------------------------------------------------------------ */
 
-static void deliver(struct sb_link *l, uint64_t id) {
+static uint32_t transport_room(struct sb_link *l) {
+    uint32_t room = amqp1_room(l->amqp);
+    return room == 0 || sb_connection_is_congested(l->connection) ? 0 : room;
+}
+
+static struct room on_room(struct consumer *c, bool is_urgent) {
+    (void)is_urgent;
+    struct sb_link *l = (struct sb_link *)c;
+    enum err refusal =
+        l->entity.is_dead_letter || is_browser(l) ? OK : refusal_of(consumer_policy(c));
+    uint32_t messages = refusal == OK ? transport_room(l) : 0;
+    return (struct room){MIN(messages, DELIVERY_MESSAGES_MAX), DELIVERY_BYTES_MAX, refusal};
+}
+
+static void remember_unsettled(struct sb_link *l, uint32_t delivery_id,
+                               const struct sb_lock *lock) {
+    l->last_delivery += delivery_id - (uint32_t)l->last_delivery;
+    const struct delivery d = {.tag = l->last_delivery,
+                               .id = lock->id,
+                               .lease = lock->lease,
+                               .source = l->consumer.source};
+    unsettled_add(&l->unsettled, &d)->source->refs++;
+}
+
+static void send_message(struct sb_link *l, uint64_t id) {
     struct servicebus *sb = l->sb;
     struct engine *e = sb->service->engine;
-    struct sb_lock lock = {.id = id, .lease = engine_claim_info(e, id).lease};
+    bool is_locked = !l->sends_settled && !is_browser(l);
+    struct sb_lock lock = {.id = id,
+                           .lease = is_locked ? engine_claim_info(e, id).lease : RECEIPT_NONE};
     struct message_view m;
     enum err err = engine_message(e, l->entity.name, id, &m);
-    assert(err == OK); /* it has just been claimed */
+    assert(err == OK); /* the consumer service has just found it */
     lock.generation = m.generation;
     uint8_t tag[AMQP1_UUID_BYTES];
     sb_lock_write(&lock, SB_TOKEN_TAG, tag);
     buf_clear(&sb->message);
-    sb_message_encode(sb, &m, l->deletes ? NULL : &lock, &sb->message);
-    amqp1_send(l->amqp, &(struct amqp1_delivery){.is_settled = l->deletes,
-                                                 .tag = span_of(tag, sizeof tag),
-                                                 .message = buf_span(&sb->message)});
-    if (l->deletes)
-        sb_complete_later(l, &lock);
+    sb_message_encode(sb, &m, is_locked ? &lock : NULL, &sb->message);
+    const struct amqp1_delivery d = {.is_settled = l->sends_settled,
+                                     .tag = span_of(tag, sizeof tag),
+                                     .message = buf_span(&sb->message)};
+    uint32_t delivery_id = amqp1_send(l->amqp, &d);
+    if (is_locked && l->returns_unsettled)
+        remember_unsettled(l, delivery_id, &lock);
 }
 
-/* Claims and delivers up to `count` messages. */
-static enum err deliver_some(struct sb_link *l, uint32_t count, size_t *ret_n) {
-    struct service *s = l->sb->service;
-    const struct claim claim = {.count = count < CLAIM_MESSAGES ? count : CLAIM_MESSAGES,
-                                .bytes_max = CLAIM_BYTES,
-                                .worker = span_str(l->worker_name),
-                                .lock = sb_session_lock(l),
-                                .holder = l->worker};
-    uint64_t ids[CLAIM_MESSAGES];
-    *ret_n = 0;
-    if (l->entity.is_transfer) /* a failed forward is an ordinary dead letter */
-        return OK;
-    enum err e = (l->entity.is_dead_letter ? engine_claim_letters : engine_claim)(
-        s->engine, service_now(s), l->entity.name, &claim, ids, ret_n);
-    for (size_t i = 0; e == OK && i < *ret_n; i++)
-        deliver(l, ids[i]);
-    sb_completions_flush(l->sb);
-    if (*ret_n > 0)
-        sb_connection_touch(l->connection);
-    return e;
+static void on_deliver(struct consumer *c, const uint64_t *ids, size_t n) {
+    struct sb_link *l = (struct sb_link *)c;
+    for (size_t i = 0; i < n; i++)
+        send_message(l, ids[i]);
+    sb_connection_touch(l->connection);
 }
 
-/* Closes the link if its queue was deleted. */
-static bool check_queue(struct sb_link *l) {
-    struct queue_view q;
-    if (engine_queue_brief(l->sb->service->engine, l->entity.name, &q) == OK && q.deleted_at == 0)
-        return true;
+static void on_ended(struct consumer *c, enum err why) {
+    struct sb_link *l = (struct sb_link *)c;
     struct sb_error error;
-    sb_fail_not_found(&error, l->entity.path);
+    fail_refused(l, why, &error);
     sb_link_close(l, &error);
-    return false;
 }
 
-/* Waits for the next message, behind the queue's other receivers. `e` is the result of the last claim. */
-static void wait_again(struct sb_link *l, enum err e) {
-    struct service *s = l->sb->service;
-    struct sb_error error;
-    if (e == OK && (l->session != NULL || room_of(l) == 0))
-        return;
-    if (e == OK && !l->entity.is_dead_letter)
-        e = subscribers_add(&s->subscribers, service_now(s), l->entity.name, &l->subscriber);
-    else if (e == OK)
-        start_polling(l);
-    if (e == ERR_DISK_FULL)
-        retry_later(l);
-    else if (!sb_check(&error, e, l->entity.path))
-        sb_link_close(l, &error);
-}
-
-/* Dead letters, sessions and drains cannot wait for the queue to offer messages. */
+/* A drain that the session's window or the connection cuts short stays pending, and this is called again. */
 static void on_flow(struct sb_link *l) {
-    bool claims_now = l->entity.is_dead_letter || l->session != NULL || l->amqp->is_draining;
-    if (l->session != NULL && sb_session_lock(l) == NULL)
+    consumer_wake(&l->consumer);
+    if (!l->amqp->is_draining)
         return;
-    if (l->subscriber.at != NULL && !claims_now && l->amqp->credit > 0)
-        return;
-    stop_waiting(l);
-    if (!check_queue(l))
-        return;
-    enum err e = OK;
-    size_t n = 1;
-    for (uint32_t room; claims_now && e == OK && n > 0 && (room = room_of(l)) > 0;)
-        e = deliver_some(l, room, &n);
-    if (l->amqp->is_draining && (n == 0 || l->amqp->credit == 0)) {
+    while (consumer_fill(&l->consumer))
+        continue;
+    if (l->amqp->credit == 0 || transport_room(l) > 0) {
         amqp1_drained(l->amqp);
         sb_connection_touch(l->connection);
     }
-    wait_again(l, e);
 }
 
-/* False tells the caller that the queue is empty, so a link that merely steps aside returns true. */
-static bool on_offer(struct subscriber *subscriber, bool is_shared) {
-    struct sb_link *l = (struct sb_link *)subscriber;
-    uint32_t room = room_of(l);
-    size_t n = 0;
-    if (!check_queue(l))
-        return true;
-    bool is_replaced =
-        engine_watched(l->sb->service->engine, l->entity.name) != subscriber_queue(subscriber);
-    enum err e = room > 0 && !is_replaced ? deliver_some(l, is_shared ? 1 : room, &n) : OK;
-    if (e == OK && n == 0 && room > 0 && !is_replaced)
-        return false;
-    stop_waiting(l);
-    wait_again(l, e);
-    return true;
+static void forget_unsettled(void *ctx, const struct delivery *d) {
+    (void)ctx;
+    delivery_source_unref(d->source);
 }
 
-bool sb_receivers_are_due(const struct servicebus *sb) {
-    return !TAILQ_EMPTY(&sb->polled) &&
-           sb->letter_arrivals != engine_letter_arrivals(sb->service->engine);
-}
-
-void sb_receivers_poll(struct servicebus *sb) {
-    bool is_retry_due = sb->retry_at <= service_now(sb->service);
-    if (!is_retry_due && !sb_receivers_are_due(sb))
-        return;
-    sb->letter_arrivals = engine_letter_arrivals(sb->service->engine);
-    if (is_retry_due)
-        sb->retry_at = TIME_NEVER;
-    size_t count = 0;
-    for (const struct sb_link *l = TAILQ_FIRST(&sb->polled); l != NULL;
-         l = TAILQ_NEXT(l, in_polled))
-        count++;
-    while (count-- > 0)
-        on_flow(TAILQ_FIRST(&sb->polled)); /* takes it off the front */
+static void on_outcome(struct sb_link *l, const struct amqp1_outcome *o) {
+    if (l->returns_unsettled) {
+        uint32_t age = (uint32_t)l->last_delivery - o->id;
+        (void)unsettled_take(&l->unsettled, l->last_delivery - age, forget_unsettled, NULL);
+    }
+    if (!is_browser(l))
+        sb_settle_outcome(l, o);
+    else if (!o->is_settled)
+        amqp1_settle(l->amqp, o->id, &(struct amqp1_state){.outcome = o->state->outcome});
 }
 
 /* -- the link -------------------------------------------------------------------------------- */
@@ -184,20 +137,17 @@ static bool check_source(const struct sb_link *l, const struct amqp1_attach *att
     if (engine_queue_amqp(e, l->entity.name, &declared) == OK && declared.exclusive)
         return sb_fail(error, SB_NOT_ALLOWED,
                        "The queue is exclusive to an AMQP 0-9-1 connection.");
-    if (q.effective->refuses_receives && !l->entity.is_dead_letter)
-        return sb_fail(error, SB_ENTITY_DISABLED,
-                       "The messaging entity '%.*s' is currently disabled for receiving.",
-                       SB_TEXT(l->entity.path));
+    bool takes_messages = !l->entity.is_dead_letter && !is_browser(l);
+    if (takes_messages && !fail_refused(l, refusal_of(q.effective), error))
+        return false;
     if (q.effective->forward_to.n > 0 && !l->entity.is_dead_letter)
         return sb_fail(
             error, SB_NOT_ALLOWED,
             "Cannot create a message receiver on an entity with auto-forwarding enabled.");
-    if (q.effective->is_push && !l->entity.is_dead_letter)
-        return sb_check(error, ERR_PUSH_QUEUE, l->entity.path);
     const struct amqp1_value filters = amqp1_decode(attach->source.filter);
     struct amqp1_value session;
     bool wants_session = amqp1_map_find(&filters, span_str(SB_SESSION_FILTER), &session);
-    bool has_sessions = q.effective->requires_key && !l->entity.is_dead_letter;
+    bool has_sessions = q.effective->requires_key && takes_messages;
     if (has_sessions && !wants_session)
         return sb_fail(
             error, SB_NOT_ALLOWED,
@@ -209,7 +159,7 @@ static bool check_source(const struct sb_link *l, const struct amqp1_attach *att
            sb_fail(error, SB_NOT_IMPLEMENTED, "Filters on a link are not supported.");
 }
 
-static void join_workers(struct sb_link *l, const struct amqp1_attach *attach) {
+static void name_worker(struct sb_link *l, const struct amqp1_attach *attach) {
     struct service *s = l->sb->service;
     struct sb_connection *c = l->connection;
     const struct amqp1_value properties = amqp1_decode(attach->properties);
@@ -222,43 +172,84 @@ static void join_workers(struct sb_link *l, const struct amqp1_attach *attach) {
         snprintf(l->worker_name, sizeof l->worker_name, "%.*s@%s",
                  SB_TEXT(span_cut_utf8(principal_name(s, p), LIMIT_WORKER / 2)),
                  conn_peer(c->conn));
-    if (l->entity.is_dead_letter) /* it does not work on the queue */
-        return;
+}
+
+static struct amqp1_value source_field(const struct amqp1_attach *attach, unsigned position) {
+    const struct amqp1_value list = amqp1_decode(attach->source.fields);
+    struct amqp1_items items = amqp1_items_of(&list);
+    struct amqp1_value field;
+    for (unsigned i = 0; amqp1_next(&items, &field); i++) {
+        if (i == position)
+            return field;
+    }
+    return (struct amqp1_value){.type = AMQP1_NULL};
+}
+
+static enum consumer_mode mode_of(const struct sb_link *l, const struct amqp1_attach *attach,
+                                  bool has_session) {
+    const struct amqp1_value distribution = source_field(attach, SOURCE_DISTRIBUTION_MODE);
+    if (span_equal_str(amqp1_text(&distribution), "copy"))
+        return l->entity.is_dead_letter ? BROWSE_LETTERS : BROWSE_MESSAGES;
+    return l->entity.is_dead_letter ? CONSUME_LETTERS : has_session ? CONSUME_KEY : CONSUME_READY;
+}
+
+static enum err attach_consumer(struct sb_link *l) {
+    static const struct consumer_ops ops = {
+        .room = on_room, .deliver = on_deliver, .ended = on_ended, .locked = sb_session_on_locked};
     const struct worker_who who = {.protocol = "servicebus",
                                    .queue = l->entity.name,
                                    .name = span_str(l->worker_name),
-                                   .address = span_str(conn_peer(c->conn)),
-                                   .client = span_str(c->client)};
-    l->worker = workers_join(&s->workers, service_now(s), &who);
-    sb_directory_add_consumer(l);
+                                   .address = span_str(conn_peer(l->connection->conn)),
+                                   .client = span_str(l->connection->client)};
+    if (l->entity.is_transfer) /* it is always empty: a failed forward is an ordinary dead letter */
+        return OK;
+    l->consumer.ops = &ops;
+    l->consumer.claim.worker = who.name;
+    l->consumer.is_presettled = l->sends_settled;
+    bool is_worker = !l->entity.is_dead_letter && !is_browser(l);
+    return consumer_attach(l->sb->service->consumers, &l->consumer, who.queue,
+                           is_worker ? &who : NULL);
 }
 
 static bool on_attach(struct sb_link *l, const struct amqp1_attach *attach,
                       struct sb_error *error) {
-    if (!check_source(l, attach, error))
-        return false;
-    l->deletes = attach->send_mode == AMQP1_SEND_SETTLED;
-    l->subscriber.take = on_offer;
-    join_workers(l, attach);
     const struct amqp1_value filters = amqp1_decode(attach->source.filter);
     struct amqp1_value session;
-    if (amqp1_map_find(&filters, span_str(SB_SESSION_FILTER), &session))
+    bool has_session = amqp1_map_find(&filters, span_str(SB_SESSION_FILTER), &session);
+    l->consumer.mode = mode_of(l, attach, has_session);
+    if (!check_source(l, attach, error))
+        return false;
+    l->sends_settled = attach->send_mode == AMQP1_SEND_SETTLED;
+    l->returns_unsettled =
+        !has_session && source_field(attach, SOURCE_DEFAULT_OUTCOME).type != AMQP1_NULL;
+    name_worker(l, attach);
+    if (!fail_refused(l, attach_consumer(l), error))
+        return false;
+    if (has_session)
         return sb_session_attach(l, attach, &session, error);
     amqp1_accept(l->amqp, l->sb->service->limits.payload_bytes_most, span_of(NULL, 0),
                  span_of(NULL, 0));
     return true;
 }
 
-/* Locks outlive the link, except in a session. */
+/* A link that closes in order has only prefetched its messages. If the connection broke, one of them may be the cause. */
+static enum tried tried_at_end(const struct sb_link *l) {
+    const struct amqp1_connection *c = &l->connection->amqp;
+    if (c->phase != AMQP1_CLOSED || c->is_closed_by_peer || l->sb->is_draining)
+        return WAS_BUFFERED;
+    return unsettled_has_several(&l->unsettled, UINT64_MAX) ? MAY_BE_POISON : WAS_TRIED;
+}
+
 static void on_release(struct sb_link *l) {
     sb_session_release(l);
-    stop_waiting(l);
-    sb_directory_remove_consumer(l);
-    workers_leave(&l->sb->service->workers, l->worker);
+    if (l->unsettled.count > 0)
+        settler_abandon(l->sb->service->settler, &l->unsettled, tried_at_end(l), NULL, NULL);
+    unsettled_release(&l->unsettled);
+    consumer_detach(&l->consumer);
 }
 
 const struct sb_link_type sb_receiver = {.action = ACTION_CONSUME,
                                          .attach = on_attach,
                                          .flow = on_flow,
-                                         .outcome = sb_settle_outcome,
+                                         .outcome = on_outcome,
                                          .release = on_release};

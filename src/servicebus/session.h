@@ -13,11 +13,12 @@ bool sb_session_attach(struct sb_link *l, const struct amqp1_attach *attach,
 /* Returns the link's unsettled messages. That counts as a failure only if the connection broke or the lock expired. */
 void sb_session_release(struct sb_link *l);
 
-/* NULL if the link has no session, or waits for one. */
-struct key_lock *sb_session_lock(const struct sb_link *l);
+/* The `locked` callback of receivers: answers the attach. */
+void sb_session_on_locked(struct consumer *c, struct span key);
+
 /* The lock that a receiver of the connection of `node` holds on this session of its entity. Else NULL, with an error. */
 struct key_lock *sb_session_find(const struct sb_link *node, struct span id,
                                  struct sb_error *error);
 
-/* Ends expired locks and waits, and serves the sessions whose messages have changed. */
-void sb_sessions_serve(struct servicebus *sb);
+/* Ends expired locks and waits. */
+void sb_sessions_review(struct servicebus *sb);

@@ -17,25 +17,17 @@ static struct settle item_of(const struct sb_lock *lock) {
 /* -- completions without an answer ------------------------------------------------------------- */
 
 void sb_completions_flush(struct servicebus *sb) {
-    if (sb->completing == NULL)
-        return;
-    enum err results[SB_COMPLETIONS_MAX];
-    struct sb_error error;
-    struct sb_link *l = sb->completing;
-    enum err e = engine_settle(sb->service->engine, service_now(sb->service), l->entity.name,
-                               sb->completions, sb->completion_count, results);
-    sb->completing = NULL;
-    sb->completion_count = 0;
-    if (!sb_check(&error, e, l->entity.path))
-        sb_connection_log_failure(l->connection, "complete", &error);
+    settler_flush(sb->service->settler);
 }
 
 void sb_complete_later(struct sb_link *l, const struct sb_lock *lock) {
-    struct servicebus *sb = l->sb;
-    if (sb->completing != l || sb->completion_count == SB_COMPLETIONS_MAX)
-        sb_completions_flush(sb);
-    sb->completing = l;
-    sb->completions[sb->completion_count++] = item_of(lock);
+    struct service *s = l->sb->service;
+    struct delivery_source *attached = l->consumer.source;
+    struct delivery_source *source =
+        attached != NULL ? attached : delivery_source_ref(s->consumers, l->entity.name);
+    settler_add(s->settler, source, lock->id, lock->lease, SETTLE_SUCCEED, WAS_TRIED);
+    if (attached == NULL)
+        delivery_source_unref(source);
 }
 
 /* -- settlements ----------------------------------------------------------------------------- */

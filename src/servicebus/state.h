@@ -8,8 +8,6 @@
 
 #include <sys/queue.h>
 
-#define SB_COMPLETIONS_MAX 256
-
 struct sb_connection;
 struct sb_link;
 struct sb_session;
@@ -25,20 +23,8 @@ struct servicebus {
     struct sb_connection_list dirty; /* have output or a state change for sb_connections_flush */
     unsigned connection_count, link_count;
     struct connection_directory directory;
-    struct hash_table consumers; /* the receivers of queues, by the queue's name */
-
-    /* Receivers that no queue wakes: those of dead letters, and those that found the disk full. */
-    TAILQ_HEAD(sb_link_queue, sb_link) polled;
-    uint64_t letter_arrivals;
-    int64_t retry_at;
-
-    /* Completions of one link that need no answer. They reach the engine together. */
-    struct sb_link *completing;
-    size_t completion_count;
-    struct settle completions[SB_COMPLETIONS_MAX];
 
     LIST_HEAD(sb_session_list, sb_session) sessions;
-    TAILQ_HEAD(sb_session_queue, sb_session) woken_sessions;
     int64_t sessions_due_at;
 
     TAILQ_HEAD(sb_transaction_queue, sb_transaction) transactions; /* open ones, oldest first */

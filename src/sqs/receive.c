@@ -12,12 +12,13 @@
 
 #include "base/mem.h"
 #include "net/loop.h"
-#include "service/long_poll.h"
+#include "service/consumers/long_poll.h"
 
 #include <assert.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum { MESSAGES_MOST = 10, VISIBILITY_MOST = 43200 };
 #define BYTES_MOST (2 * SQS_MESSAGE_MAX) /* of one reply, unless its first message is larger */
@@ -182,24 +183,15 @@ static void give_back(struct call *c, const uint64_t *ids, size_t n) {
     }
 }
 
-/* True when it got some, or failed: the result is said. Who waits for messages is not told that too many are in
- * flight, as at Amazon. */
-static bool take(struct call *c, const struct receive *r) {
-    uint64_t ids[MESSAGES_MOST], most = (uint64_t)c->sqs->settings->inflight_max;
+/* The number of messages that the request and the queue's limit on messages in flight allow. */
+static size_t allowed_count(const struct call *c, const struct receive *r) {
+    uint64_t max = (uint64_t)c->sqs->settings->inflight_max;
     uint64_t inflight = c->queue.count[STATE_PROCESSING];
-    struct claim claim = r->claim;
-    size_t n = 0;
-    if (inflight >= most)
-        return r->wait_s == 0 &&
-               !call_fail(c, FAULT_OVER_LIMIT,
-                          "The maximum number of in flight messages of a queue, %llu, is reached.",
-                          (unsigned long long)most);
-    if (claim.count > most - inflight)
-        claim.count = (size_t)(most - inflight);
-    if (!call_check(c, engine_claim(c->service->engine, c->now, c->queue_name, &claim, ids, &n)))
-        return true;
-    if (n == 0)
-        return false;
+    return inflight < max ? (size_t)MIN(r->claim.count, max - inflight) : 0;
+}
+
+static void answer_messages(struct call *c, const struct receive *r, const uint64_t *ids,
+                            size_t n) {
     struct handle handles[MESSAGES_MOST];
     answer_list(&c->out, "Messages", "Message");
     for (size_t i = 0; i < n; i++)
@@ -209,7 +201,25 @@ static bool take(struct call *c, const struct receive *r) {
         attempts_note(&c->sqs->attempts, c->now, r->attempt, handles, n);
     if (r->is_never_hidden)
         give_back(c, ids, n);
-    return true;
+}
+
+/* Returns true if the call has messages or an error. As at Amazon, a long poll does not fail when too many are in flight. */
+static bool take(struct call *c, const struct receive *r) {
+    uint64_t ids[MESSAGES_MOST];
+    struct claim claim = r->claim;
+    size_t n = 0;
+    claim.count = allowed_count(c, r);
+    if (claim.count == 0)
+        return r->wait_s == 0 &&
+               !call_fail(c, FAULT_OVER_LIMIT,
+                          "The maximum number of in flight messages of a queue, %llu, is reached.",
+                          (unsigned long long)c->sqs->settings->inflight_max);
+    if (!call_check(c,
+                    consumers_fetch(c->service->consumers, c->queue_name, &claim, NULL, ids, &n)))
+        return true;
+    if (n > 0)
+        answer_messages(c, r, ids, n);
+    return n > 0;
 }
 
 /* Nobody has received, deleted or changed it since. */
@@ -266,16 +276,27 @@ static void waiter_end(struct waiter *w) {
     free(w);
 }
 
-/* Tries again, or replies that there was nothing. True when it replied. */
-static bool answer(struct waiter *w, bool is_over) {
+static struct room on_room(struct consumer *consumer, bool is_urgent) {
+    (void)is_urgent;
+    struct waiter *w = (struct waiter *)consumer;
+    struct call *c = &w->call;
+    c->now = service_now(c->service);
+    view_again(c);
+    if (!access_recheck(c, &w->credential))
+        return (struct room){.refusal = ERR_REFUSED};
+    return (struct room){.messages = (uint32_t)allowed_count(c, &w->receive), .bytes = BYTES_MOST};
+}
+
+static void answer(struct waiter *w, const uint64_t *ids, size_t n, enum err e) {
     struct call *c = &w->call;
     struct reply r;
     c->now = service_now(c->service);
     reply_init(&r, &c->sqs->later_body);
     wire_begin(c, r.body);
-    view_again(c);
-    if (access_recheck(c, &w->credential) && !is_over && !take(c, &w->receive))
-        return false;
+    if (n > 0)
+        answer_messages(c, &w->receive, ids, n);
+    else if (access_recheck(c, &w->credential) && e != ERR_NO_QUEUE)
+        (void)!call_check(c, e);
     struct call done = *c;
     uint8_t region[SQS_REGION_MAX];
     memcpy(region, w->region, sizeof region);
@@ -283,11 +304,14 @@ static bool answer(struct waiter *w, bool is_over) {
     waiter_end(w);
     call_complete(&done, &r);
     connection_answer(done.connection, &r);
-    return true;
 }
 
-static void on_expiry(struct long_poll *p) {
-    (void)answer((struct waiter *)p, true);
+static void on_deliver(struct consumer *c, const uint64_t *ids, size_t n) {
+    answer((struct waiter *)c, ids, n, OK);
+}
+
+static void on_ended(struct consumer *c, enum err why) {
+    answer((struct waiter *)c, NULL, 0, why);
 }
 
 static struct waiter *waiter_of(struct later *l) {
@@ -299,19 +323,16 @@ static void on_closed(struct later *l) {
 }
 
 static void on_drain(struct later *l) {
-    (void)answer(waiter_of(l), true);
-}
-
-static bool on_ready(struct long_poll *p) {
-    return answer((struct waiter *)p, false);
+    consumer_end(&waiter_of(l)->poll.consumer, OK);
 }
 
 static void wait(struct call *c, const struct receive *r) {
     struct service *s = c->service;
     struct waiter *w = mem_alloc(sizeof *w);
-    static const struct long_poll_hooks hooks = {.claim = on_ready, .expire = on_expiry};
-    if (!call_check(c, long_poll_start(&w->poll, s, &hooks, c->queue_name, r->claim.holder,
-                                       r->wait_s * 1000))) {
+    static const struct consumer_ops ops = {
+        .room = on_room, .deliver = on_deliver, .ended = on_ended};
+    if (!call_check(
+            c, long_poll_start(&w->poll, s, &ops, c->queue_name, &r->claim, r->wait_s * 1000))) {
         free(w);
         return;
     }
@@ -325,7 +346,7 @@ static void wait(struct call *c, const struct receive *r) {
     access_save(c, &w->credential);
     memcpy(w->region, c->region.p, c->region.n);
     w->call.region = span_of(w->region, c->region.n);
-    w->call.queue_name = w->poll.queue;
+    w->call.queue_name = w->poll.consumer.queue;
     /* A client that is gone must be given nothing. */
     w->later = (struct later){.closed = on_closed, .drain = on_drain, .ends_with_peer = true};
     connection_set_later(c->connection, &w->later);
@@ -333,7 +354,7 @@ static void wait(struct call *c, const struct receive *r) {
 
 /* -- the request --------------------------------------------------------------------------------- */
 
-static bool read(struct call *c, struct receive *r) {
+static bool read_request(struct call *c, struct receive *r) {
     const struct json *old; /* the same names, as they were asked for before 2024 */
     const struct profile_limits p = profile_limits(c);
     int64_t wait_s = p.wait_s, visibility_s = p.is_never_hidden ? 0 : -1, count;
@@ -363,15 +384,14 @@ static bool read(struct call *c, struct receive *r) {
 
 void receive_message(struct call *c) {
     struct receive r = {0};
-    if (!read(c, &r))
+    if (!read_request(c, &r))
         return;
     const struct worker_who who = {.protocol = "sqs",
                                    .queue = c->queue_name,
                                    .address = span_str(connection_peer(c->connection))};
     r.claim.holder = workers_ask(&c->service->workers, c->now, &who);
-    struct queue *q = engine_watched(c->service->engine, c->queue_name);
-    if (q != NULL) { /* who waits already comes first */
-        subscribers_serve(&c->service->subscribers, q);
+    if (c->queue.waiting > 0) {
+        consumers_serve_queue(c->service->consumers, c->queue_name);
         view_again(c);
     }
     if (!repeat(c, &r) && !take(c, &r) && r.wait_s > 0 && !c->service->draining)

@@ -131,8 +131,7 @@ static void look_at_output(struct conn *c) {
 static struct amqp *front;
 
 static void serve(struct service *s) {
-    subscribers_wake(&s->subscribers);
-    amqp_serve(front);
+    consumers_serve(s->consumers);
     (void)engine_trim(s->engine, s->now);
 }
 
@@ -177,8 +176,9 @@ static void turn(void) {
         note_published(&conns[i]);
     (void)engine_tick(service.engine, service.now);
     amqp_work(front);
+    consumers_work(service.consumers);
     serve(&service);
-    (void)amqp_turn(front, service.now);
+    amqp_turn(front);
     (void)engine_clean(service.engine);
     for (unsigned i = 0; i < CONNS; i++) {
         struct conn *c = &conns[i];
@@ -544,7 +544,8 @@ static void begin(struct crash_io *disk) {
     service.limits.connections_max = 10;
     service.failures = failures_new();
     service.limits.payload_bytes_most = PAYLOAD_MAX;
-    service.engine = service.subscribers.engine = engine_new(1);
+    service.engine = engine_new(1);
+    service.consumers = consumers_new(&service);
     barrier_init(&service.barrier);
     struct log_reader reader = engine_reader(service.engine);
     enum err e = log_open(&config, &reader, &service.log, &found, &trouble);
@@ -576,7 +577,7 @@ static void end(struct crash_io *disk) {
     enum err e = engine_queues(service.engine, (struct span){0}, check_queue, NULL);
     assert(e == OK);
     amqp_free(front);
-    subscribers_release(&service.subscribers);
+    consumers_free(service.consumers);
     workers_release(&service.workers);
     failures_free(service.failures, 0);
     engine_free(service.engine);

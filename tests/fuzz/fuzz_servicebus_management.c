@@ -81,8 +81,9 @@ static bool transfer(struct amqp1_connection *from, struct amqp1_connection *to)
 static void exchange(void) {
     do {
         (void)transfer(&client, &server.amqp);
-        subscribers_wake(&service.subscribers);
-        servicebus_front.serve(server.sb);
+        servicebus_front.work(server.sb);
+        consumers_work(service.consumers);
+        consumers_serve(service.consumers);
     } while (transfer(&server.amqp, &client));
 }
 
@@ -132,7 +133,7 @@ static bool on_authenticate(struct amqp1_connection *c, struct span mechanism,
 }
 
 static void serve(struct service *s) {
-    subscribers_wake(&s->subscribers);
+    consumers_serve(s->consumers);
 }
 
 static void start_service(struct crash_io *disk) {
@@ -151,7 +152,8 @@ static void start_service(struct crash_io *disk) {
                                .identities = &identities,
                                .failures = failures_new()};
     service.limits.payload_bytes_most = PAYLOAD_BYTES_MAX;
-    service.engine = service.subscribers.engine = engine_new(1);
+    service.engine = engine_new(1);
+    service.consumers = consumers_new(&service);
     barrier_init(&service.barrier);
     struct log_reader reader = engine_reader(service.engine);
     enum err e = log_open(&config, &reader, &service.log, &(struct log_findings){0},
@@ -220,7 +222,7 @@ static void stop_service(void) {
         assert(false);
     }
     servicebus_front.free(server.sb);
-    subscribers_release(&service.subscribers);
+    consumers_free(service.consumers);
     workers_release(&service.workers);
     failures_free(service.failures, 0);
     engine_free(service.engine);

@@ -3,6 +3,7 @@
 
 #include "base/rng.h"
 #include "engine/routing/topology.h"
+#include "service/consumers/consumer.h"
 #include "service/dispatcher.h"
 #include "service/service.h"
 
@@ -29,12 +30,12 @@ static void on_flush(void *ctx) {
 }
 
 static void start(uint32_t messages, size_t bytes, struct dispatch_pool *pool) {
-    service =
-        (struct service){.engine = rig.engine, .log = rig.log, .subscribers.engine = rig.engine};
+    service = (struct service){.engine = rig.engine, .log = rig.log, .has_now = true};
     barrier_init(&service.barrier);
     workers_init(&service.workers, rig.engine);
     while (engine_begin(rig.engine, rig.now))
         rig_commit(&rig);
+    service.consumers = consumers_new(&service);
     service.dispatcher = dispatcher_new(&service);
     for (int i = 0; i < SINKS; i++) {
         const struct dispatch_config config = {.queue = span_str(names[i]),
@@ -53,8 +54,8 @@ static void stop(void) {
     for (int i = 0; i < SINKS; i++)
         dispatch_close(sinks[i].target);
     dispatcher_free(service.dispatcher);
+    consumers_free(service.consumers);
     CHECK(log_end(rig.log) == position);
-    subscribers_release(&service.subscribers);
     workers_release(&service.workers);
 }
 
@@ -78,8 +79,10 @@ static void enqueue(int sink, unsigned count) {
 
 static bool turn(void) {
     (void)engine_tick(rig.engine, rig.now);
-    subscribers_wake(&service.subscribers);
-    return dispatcher_turn(service.dispatcher, rig.now) <= rig.now;
+    service.now = rig.now;
+    consumers_serve(service.consumers);
+    return dispatcher_turn(service.dispatcher, rig.now) <= rig.now ||
+           consumers_due_at(service.consumers, rig.now) <= rig.now;
 }
 
 static void run_after(int64_t ms) {

@@ -189,7 +189,6 @@ static void it_goes_on_when_settings_are_read_again(void) {
     fronts_reload(&fronts, &next, NULL);
     fronts_free(&next);
     fronts_work(&fronts);
-    fronts_serve(&fronts);
     CHECK(fronts_turn(&fronts, 0) == TIME_NEVER);
     CHECK(!fronts_are_busy(&fronts));
     end();

@@ -359,7 +359,7 @@ static const char *changed(struct rig *r) {
     static char text[300];
     struct span queue;
     int64_t ms;
-    if (!engine_expires_changed(r->engine, &queue, &ms))
+    if (!engine_queue_changed(r->engine, &queue, &ms))
         return "";
     snprintf(text, sizeof text, "%.*s %lld", (int)queue.n, (const char *)queue.p, (long long)ms);
     return text;
@@ -433,10 +433,10 @@ static void lengths_of_what_is_left(void) {
     CHECK(engine_watch(r.engine, r.now, s("reject"), &reject) == OK);
     for (int i = 0; i < 5; i++)
         CHECK(publish(&r, "", "drop") == 1);
-    CHECK(ready(&r, "drop") == 5 && engine_is_over(drop));
+    CHECK(ready(&r, "drop") == 5 && engine_watch_view(drop).is_over);
     CHECK(engine_tick(r.engine, r.now) > r.now && ready(&r, "drop") == 5);
     CHECK(engine_trim(r.engine, r.now) > r.now);
-    CHECK(ready(&r, "drop") == 2 && !engine_is_over(drop));
+    CHECK(ready(&r, "drop") == 2 && !engine_watch_view(drop).is_over);
     CHECK(publish(&r, "", "reject") == 1);
     const struct message_new m = {.routing_key = s("reject"), .payload = s("x")};
     struct publish p = {.messages = &m, .count = 1, .is_partial = true, .consumers_first = true};

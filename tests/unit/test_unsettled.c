@@ -1,8 +1,8 @@
 /* The ring of unsettled deliveries, compared with an array of flags; and credit. */
 #include "check.h"
 
-#include "service/credit.h"
-#include "service/unsettled.h"
+#include "service/consumers/credit.h"
+#include "service/consumers/unsettled.h"
 
 enum { TAGS = 3000 };
 static bool is_open[TAGS + 1];

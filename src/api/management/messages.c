@@ -2,6 +2,7 @@
 #include "api/management/internal.h"
 #include "api/management/properties.h"
 #include "api/work.h"
+#include "service/consumers/consumer.h"
 
 #include "base/mem.h"
 #include "engine/masking.h"
@@ -106,7 +107,7 @@ static enum err consume(struct management_call *m, struct get *g) {
                                 .bytes_max = LIMIT_REPLY,
                                 .worker = span_cut_utf8(m->act.actor, LIMIT_WORKER)};
     size_t n = 0;
-    enum err err = engine_claim(e, c->now, m->queue, &claim, c->api->ids, &n);
+    enum err err = consumers_fetch(c->service->consumers, m->queue, &claim, NULL, c->api->ids, &n);
     if (err != OK || n == 0)
         return err;
     struct settle *items = mem_alloc(n * sizeof *items);

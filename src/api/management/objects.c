@@ -1,5 +1,6 @@
 /* Queues, exchanges, bindings and connections with RabbitMQ's member names. */
 #include "api/management/internal.h"
+#include "service/consumers/consumer.h"
 
 #include "base/hash.h"
 #include "base/percent.h"
@@ -27,7 +28,7 @@ static void write_arguments(struct json_writer *w, struct span arguments) {
 /* -- queues ----------------------------------------------------------------------------------- */
 
 unsigned management_consumers(const struct service *s, struct span queue) {
-    return connections_count_consumers(s, queue);
+    return consumers_count(s->consumers, queue);
 }
 
 /* Sums the previous and the current minute. */

@@ -4,7 +4,7 @@
 #include "api/topology/topology_body.h"
 #include "base/percent.h"
 #include "engine/routing/vhosts.h"
-#include "service/long_poll.h"
+#include "service/consumers/consumer.h"
 #include "service/topic_access.h"
 
 static void refuse(struct management_call *m, const char *reason) {
@@ -102,14 +102,12 @@ void management_queue_delete(struct management_call *m) {
     if (management_flag(c, "if-empty") &&
         q.count[STATE_PENDING] + q.count[STATE_PROCESSING] + q.count[STATE_PARKED] > 0) {
         refuse(m, "the queue is not empty");
-    } else if (management_flag(c, "if-unused") &&
-               q.waiting + management_consumers(c->service, m->queue) > 0) {
+    } else if (management_flag(c, "if-unused") && q.waiting > 0) {
         refuse(m, "the queue is in use");
     } else {
-        const struct queue *watched = engine_watched(engine, m->queue);
         enum err e = engine_queue_vacate(engine, c->now, m->queue, &m->act);
         if (e == OK)
-            long_polls_expire(c->service, watched);
+            consumers_refresh(c->service->consumers, m->queue);
         if (e == ERR_IN_USE)
             refuse(m, "the queue has a source: remove the source first");
         else

@@ -2,6 +2,7 @@
 
 #include "api/parts.h"
 #include "api/view.h"
+#include "service/consumers/consumer.h"
 
 #include <assert.h>
 
@@ -77,9 +78,7 @@ void claim_reply_error(struct reply *r, enum claim_shape shape, enum err e) {
 }
 
 void claim_let_others_first(struct call *c) {
-    struct queue *q = engine_watched(call_engine(c), c->queue);
-    if (q != NULL)
-        subscribers_serve(&c->service->subscribers, q);
+    consumers_serve_queue(c->service->consumers, c->queue);
 }
 
 static uint32_t worker_of(struct call *c, const struct claim *claim) {
@@ -95,7 +94,7 @@ void claim_or_wait(struct call *c, struct claim_body *body, enum claim_shape sha
     struct api *api = c->api;
     size_t n = 0;
     body->claim.holder = worker_of(c, &body->claim);
-    enum err e = engine_claim(call_engine(c), c->now, c->queue, &body->claim, api->ids, &n);
+    enum err e = consumers_fetch(c->service->consumers, c->queue, &body->claim, NULL, api->ids, &n);
     if (e == OK && n == 0 && body->wait_ms > 0) {
         e = waiter_add(c, body, shape, buf_span(c->reply.body));
         if (e == OK)

@@ -3,7 +3,7 @@
 #include "api/messages/claims.h"
 
 #include "base/mem.h"
-#include "service/long_poll.h"
+#include "service/consumers/long_poll.h"
 
 #include <stddef.h>
 #include <stdlib.h>
@@ -15,13 +15,12 @@ struct waiter {
     struct connection *connection;
     struct api *api;
     enum claim_shape shape;
-    struct claim claim; /* its texts are those below */
     uint8_t worker[LIMIT_WORKER], worker_version[LIMIT_WORKER];
     struct buf results;
 };
 
-static bool claim_now(struct long_poll *p);
-static void expire(struct long_poll *p);
+static void on_deliver(struct consumer *c, const uint64_t *ids, size_t n);
+static void on_ended(struct consumer *c, enum err why);
 static void waiter_free(struct waiter *w);
 
 /* -- life ------------------------------------------------------------------------------------ */
@@ -35,7 +34,7 @@ static void on_closed(struct later *l) {
 }
 
 static void on_drain(struct later *l) {
-    expire(&waiter_of(l)->poll);
+    consumer_end(&waiter_of(l)->poll.consumer, OK);
 }
 
 static struct span copy(uint8_t *to, struct span from) {
@@ -47,9 +46,12 @@ static struct span copy(uint8_t *to, struct span from) {
 enum err waiter_add(struct call *c, const struct claim_body *claim, enum claim_shape shape,
                     struct span results) {
     struct waiter *w = mem_alloc(sizeof *w);
-    static const struct long_poll_hooks hooks = {.claim = claim_now, .expire = expire};
-    enum err e = long_poll_start(&w->poll, c->service, &hooks, c->queue, claim->claim.holder,
-                                 claim->wait_ms);
+    static const struct consumer_ops ops = {
+        .room = long_poll_room, .deliver = on_deliver, .ended = on_ended};
+    struct claim kept = claim->claim;
+    kept.worker = copy(w->worker, kept.worker);
+    kept.worker_version = copy(w->worker_version, kept.worker_version);
+    enum err e = long_poll_start(&w->poll, c->service, &ops, c->queue, &kept, claim->wait_ms);
     if (e != OK) {
         free(w);
         return e;
@@ -57,9 +59,6 @@ enum err waiter_add(struct call *c, const struct claim_body *claim, enum claim_s
     w->connection = c->connection;
     w->api = c->api;
     w->shape = shape;
-    w->claim = claim->claim;
-    w->claim.worker = copy(w->worker, claim->claim.worker);
-    w->claim.worker_version = copy(w->worker_version, claim->claim.worker_version);
     buf_init(&w->results, results.n);
     buf_add_span(&w->results, results);
 
@@ -90,28 +89,22 @@ static void finish(struct waiter *w, struct reply *r) {
     call_answer(k, r);
 }
 
-static void expire(struct long_poll *p) {
-    struct waiter *w = (struct waiter *)p;
+static void on_deliver(struct consumer *c, const uint64_t *ids, size_t n) {
+    struct waiter *w = (struct waiter *)c;
     struct reply r;
     begin_reply(w, &r);
-    claim_reply(w->api, &r, w->poll.queue, w->shape, NULL, 0, 0);
+    claim_reply(w->api, &r, c->queue, w->shape, ids, n, service_now(w->api->service));
     finish(w, &r);
 }
 
-static bool claim_now(struct long_poll *p) {
-    struct waiter *w = (struct waiter *)p;
-    struct api *api = w->api;
-    int64_t now = service_now(api->service);
-    size_t n = 0;
-    enum err e = engine_claim(api->service->engine, now, w->poll.queue, &w->claim, api->ids, &n);
-    if (e == OK && n == 0)
-        return false;
+static void on_ended(struct consumer *c, enum err why) {
+    struct waiter *w = (struct waiter *)c;
+    if (why == OK || why == ERR_NO_QUEUE) {
+        on_deliver(c, NULL, 0);
+        return;
+    }
     struct reply r;
     begin_reply(w, &r);
-    if (e == OK)
-        claim_reply(api, &r, w->poll.queue, w->shape, api->ids, n, now);
-    else
-        claim_reply_error(&r, w->shape, e);
+    claim_reply_error(&r, w->shape, why);
     finish(w, &r);
-    return true;
 }

@@ -1,4 +1,4 @@
-/* Claims that wait for a message (service/long_poll.h). A waiter is made when a claim
+/* Claims that wait for a message (service/consumers/long_poll.h). A waiter is made when a claim
  * found nothing, and ends with its reply: because a message came, its time is up, its queue was
  * deleted, or the server drains. When its client goes, it just ends: nothing is claimed for nobody.
  * Loop thread. */

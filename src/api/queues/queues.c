@@ -15,7 +15,7 @@
 #include "model/policy/servicebus_settings.h"
 #include "model/predicate/binding_filter.h"
 #include "push/push.h"
-#include "service/long_poll.h"
+#include "service/consumers/consumer.h"
 #include "wire/pubsub/resource.h"
 
 #include <inttypes.h>
@@ -261,7 +261,6 @@ void handle_queue_delete(struct call *c) {
     if (!call_actor(c, &act.actor) || !call_is_valid(c) ||
         (values[2].p != NULL && !is_as_shown(c, fence)))
         return;
-    const struct queue *watched = engine_watched(call_engine(c), c->queue);
     enum err e = engine_queue_delete(call_engine(c), c->now, c->queue, discard, &act);
     if (e == ERR_NOT_EMPTY) {
         reply_not_empty(c);
@@ -271,7 +270,7 @@ void handle_queue_delete(struct call *c) {
     } else if (e != OK) {
         reply_error(&c->reply, e);
     } else {
-        long_polls_expire(c->service, watched);
+        consumers_refresh(c->service->consumers, c->queue);
         c->reply.status = 204;
     }
 }

@@ -130,10 +130,6 @@ enum err engine_queue_vacate(struct engine *e, int64_t now, struct span queue,
  * time, no more for all who ask than LIMIT_TICK_MESSAGES until the next engine_trim. */
 bool engine_queue_is_free(struct engine *e, struct span queue) MUST_CHECK;
 
-/* Queues whose `effective.expires_ms` is another than it was, however that came about, and at first all
- * that have one: one after the other, each once. False: there is none (any more). */
-bool engine_expires_changed(struct engine *e, struct span *ret_queue, int64_t *ret_ms);
-
 /* -- policies by pattern ----------------------------------------------------------------------- */
 
 /* Takes effect at once on queues and exchanges that are there, and on their messages' ways from now
@@ -152,8 +148,6 @@ void engine_pattern_policies(const struct engine *e,
  * called: when those who wait were given what they could take. The rest dies of max_length as it would
  * have at once. Returns when to call engine_tick again; TIME_NEVER = not for this. */
 int64_t engine_trim(struct engine *e, int64_t now);
-/* More is ready than its settings allow. */
-bool engine_is_over(const struct queue *q);
 
 /* -- after a start ------------------------------------------------------------------------------ */
 

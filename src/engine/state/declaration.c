@@ -82,7 +82,7 @@ void queue_compile_policy(struct engine_state *st, struct queue *q, const struct
     servicebus_settings_compile(q->extras, &q->effective);
     st->topology.has_had_archives |= q->effective.archive.is_set;
     st->topology.has_had_masks |= policy_extension(q->extensions, "mask") != NULL;
-    if (q->effective.idle_expiry_ms != idle_expiry_ms)
+    if (q->effective.idle_expiry_ms != idle_expiry_ms || q->watchers > 0)
         queue_note_expires(st, q);
     if (q->effective.keep_sent_ms != keep_sent_ms)
         queue_plan_kept_copies(st, q);

@@ -4,7 +4,7 @@
 
 #include "base/bytes.h"
 
-/* A queue that deliveries refer to, embedded in a front end's own state for it. */
+/* A queue that deliveries refer to, as the consumer service knows it. */
 struct delivery_source {
     struct span name;
     unsigned refs; /* it must not be freed while this is above 0 */
@@ -39,6 +39,8 @@ bool unsettled_has(const struct unsettled *r, uint64_t tag);
 bool unsettled_has_several(const struct unsettled *r, uint64_t last_tag);
 const struct delivery *unsettled_oldest(const struct unsettled *r); /* NULL if empty */
 
+/* Calls f for each delivery, without removing it. */
+void unsettled_each(const struct unsettled *r, delivery_taken *f, void *ctx);
 /* Returns false if there is no such delivery. */
 bool unsettled_take(struct unsettled *r, uint64_t tag, delivery_taken *f, void *ctx);
 /* Removes at most `max` deliveries up to a tag, oldest first. Returns true if more remain up to it. */

@@ -1,4 +1,4 @@
-#include "service/unsettled.h"
+#include "service/consumers/unsettled.h"
 
 #include "base/mem.h"
 
@@ -93,6 +93,13 @@ bool unsettled_has_several(const struct unsettled *r, uint64_t last_tag) {
 
 const struct delivery *unsettled_oldest(const struct unsettled *r) {
     return r->count > 0 ? at(r, 0) : NULL;
+}
+
+void unsettled_each(const struct unsettled *r, delivery_taken *f, void *ctx) {
+    for (uint32_t i = 0; i < r->count; i++) {
+        if (at(r, i)->id != 0)
+            f(ctx, at(r, i));
+    }
 }
 
 static void take(struct unsettled *r, uint32_t i, delivery_taken *f, void *ctx) {

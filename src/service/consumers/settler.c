@@ -1,7 +1,7 @@
-#include "service/settler.h"
+#include "service/consumers/settler.h"
 
 #include "base/mem.h"
-#include "service/service.h"
+#include "service/consumers/internal.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +14,7 @@ struct deferred {
 
 struct abandoned {
     struct abandoned *next;
+    void (*returned)(void *owner);
     void *owner;
     struct unsettled deliveries;
     enum tried tried;
@@ -22,7 +23,6 @@ struct abandoned {
 /* Every batched or deferred outcome holds a reference to its source. */
 struct settler {
     struct service *service;
-    const struct settler_hooks *hooks;
     struct delivery_source *source; /* of the whole batch */
     size_t n;
     struct settle batch[LIMIT_BATCH];
@@ -40,8 +40,7 @@ static bool settle(struct settler *t, struct delivery_source *source, const stru
     enum err e = engine_settle(s->engine, service_now(s), source->name, items, n, t->results);
     if (e != OK && e != ERR_NO_QUEUE)
         return false;
-    source->refs -= (unsigned)n;
-    t->hooks->source_unreferenced(source);
+    queue_unref(queue_of(source), (unsigned)n);
     return true;
 }
 
@@ -84,9 +83,10 @@ void settler_add(struct settler *t, struct delivery_source *source, uint64_t id,
 }
 
 void settler_abandon(struct settler *t, struct unsettled *deliveries, enum tried tried,
-                     void *owner) {
+                     void (*returned)(void *owner), void *owner) {
     struct abandoned *a = mem_alloc(sizeof *a);
-    *a = (struct abandoned){.owner = owner, .deliveries = *deliveries, .tried = tried};
+    *a = (struct abandoned){
+        .returned = returned, .owner = owner, .deliveries = *deliveries, .tried = tried};
     *deliveries = (struct unsettled){0};
     *t->abandoned_end = a;
     t->abandoned_end = &a->next;
@@ -100,10 +100,8 @@ void settler_forget(struct settler *t, const void *owner) {
 }
 
 static void drop_delivery(void *ctx, const struct delivery *d) {
-    const struct settler *t = ctx;
-    d->source->refs--;
-    if (d->consumer != NULL)
-        t->hooks->consumer_settled(d->consumer);
+    (void)ctx;
+    delivery_source_unref(d->source);
 }
 
 static void return_delivery(void *ctx, const struct delivery *d) {
@@ -120,35 +118,43 @@ static void take_abandoned(struct settler *t, uint32_t max, delivery_taken *f) {
     if (t->abandoned == NULL)
         t->abandoned_end = &t->abandoned;
     if (a->owner != NULL)
-        t->hooks->returned(a->owner);
+        a->returned(a->owner);
     unsettled_release(&a->deliveries);
     free(a);
 }
 
-bool settler_return_some(struct settler *t, uint32_t max) {
-    if (t->abandoned != NULL)
-        take_abandoned(t, max, return_delivery);
-    return t->abandoned != NULL;
+static bool may_return(const struct settler *t) {
+    return t->abandoned != NULL && service_is_committed(t->service, t->service->step_end);
+}
+
+void settler_return_abandoned(struct settler *t) {
+    if (!may_return(t))
+        return;
+    take_abandoned(t, LIMIT_AMQP_LEAVE, return_delivery);
+    service_step_done(t->service);
+}
+
+bool settler_is_busy(const struct settler *t) {
+    return t->n > 0 || may_return(t);
 }
 
 bool settler_is_returning(const struct settler *t) {
     return t->abandoned != NULL;
 }
 
-struct settler *settler_new(struct service *s, const struct settler_hooks *hooks) {
+struct settler *settler_new(struct service *s) {
     struct settler *t = mem_alloc(sizeof *t);
     t->service = s;
-    t->hooks = hooks;
     t->abandoned_end = &t->abandoned;
     return t;
 }
 
 void settler_free(struct settler *t) {
-    if (t == NULL)
-        return;
     while (t->abandoned != NULL)
         take_abandoned(t, UINT32_MAX, drop_delivery);
     settler_flush(t);
+    for (size_t i = 0; i < t->deferred_count; i++)
+        delivery_source_unref(t->deferred[i].source);
     free(t->deferred);
     free(t);
 }

@@ -1,0 +1,88 @@
+/* The state that the files of the consumer service share. Loop thread. */
+#pragma once
+
+#include "engine/queues.h"
+#include "service/consumers/settler.h"
+#include "service/service.h"
+
+/* In order of priority, then of arrival in the list. */
+struct consumer_list {
+    struct consumer_tailq items;
+    unsigned count;
+};
+
+/* The in-memory state of a queue. It exists while it is referenced, owned or expiring. Each consumer, each unsettled
+ * delivery and the `due` list hold a reference. */
+struct consumer_queue {
+    struct delivery_source source; /* first */
+    struct hash_link by_name;
+    struct consumers *all;
+    bool is_deleted; /* it is not in the table, so that the name can be used again */
+
+    struct consumer_tailq consumers; /* all of them, oldest first */
+    struct queue *handle;            /* while `watchers` is above 0 */
+    unsigned watchers;               /* the consumers of its messages */
+    unsigned stream_count;           /* the streams among them */
+    bool has_exclusive, is_auto_delete;
+
+    /* Turns (scheduler.c). */
+    struct consumer_list streams, polls, deferred, key_waiters;
+    TAILQ_ENTRY(consumer_queue) in_due;
+    bool is_due, was_poll;
+
+    /* Single active consumer. */
+    struct consumer *active;
+    bool is_single_active;
+    bool
+        is_preemptive; /* a higher priority replaces the active consumer, as in RabbitMQ's quorum queues */
+    bool
+        is_preempted; /* the active consumer gets nothing more, and is replaced when it has settled */
+
+    /* Deletion (lifecycle.c). */
+    struct consumer_group *owner;
+    struct consumer_queue *next_owned, **link_owned;
+    bool is_orphan; /* its owner has ended */
+    int64_t used_at;
+    int64_t idle_ms; /* -1 = it does not expire */
+};
+
+struct consumers {
+    struct service *service;
+    struct hash_table queues;
+    struct settler *settler;
+
+    TAILQ_HEAD(consumer_queue_tailq, consumer_queue) due;
+    unsigned due_count;
+    struct consumer_list due_consumers; /* those that take no turns */
+    bool is_busy;                       /* false if all that is due waits for disk space */
+
+    /* The engine reports nothing to these consumers, so a change of a counter wakes them all. */
+    struct consumer_list letter_waiters, browsers;
+    uint64_t letter_arrivals, log_position;
+
+    int64_t expiry_at; /* no queue expires earlier */
+    unsigned orphan_count;
+};
+
+static inline struct consumer_queue *queue_of(struct delivery_source *source) {
+    return (struct consumer_queue *)source;
+}
+
+/* -- lifecycle.c ------------------------------------------------------------------------------ */
+
+struct consumer_queue *queue_find(const struct consumers *all, struct span name);
+/* Drops references, and frees the state if nothing needs it. */
+void queue_unref(struct consumer_queue *q, unsigned count);
+/* If the queue was deleted, ends its consumers and returns false. The caller holds a reference. */
+bool queue_check(struct consumer_queue *q);
+/* Chooses the single active consumer. */
+void queue_elect(struct consumer_queue *q);
+/* Applies the engine's reports of changed settings. */
+void queues_follow_changes(struct consumers *all);
+
+/* -- scheduler.c ------------------------------------------------------------------------------ */
+
+/* Moves it to the end of its priority in a list. With NULL, it is in no list until it is woken. */
+void consumer_move(struct consumer *c, struct consumer_list *to);
+/* Lets the rest of its group receive again, if they were held back for it. */
+void consumer_stop_awaiting(struct consumer *c);

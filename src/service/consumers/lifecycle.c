@@ -1,0 +1,455 @@
+/* Attaching and ending consumers, the single active consumer, and the deletion of queues that are no longer used. */
+#include "service/consumers/internal.h"
+
+#include "base/hash.h"
+#include "base/logging.h"
+#include "base/mem.h"
+#include "engine/routing/topology.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#define EXPIRY_RETRY_MS 1000
+/* For the audit log. */
+#define ACTOR "amqp"
+#define OWNER_ENDED "its connection ended"
+
+/* -- the table of queues ---------------------------------------------------------------------- */
+
+static struct consumer_queue *queue_of_link(struct hash_link *l) {
+    return (struct consumer_queue *)(void *)((char *)l - offsetof(struct consumer_queue, by_name));
+}
+
+struct consumer_queue *queue_find(const struct consumers *all, struct span name) {
+    if (all->queues.count == 0)
+        return NULL;
+    struct hash_link *l = hash_table_first(&all->queues, hash64(name, 0));
+    while (l != NULL && !span_equal(queue_of_link(l)->source.name, name))
+        l = hash_table_next(l);
+    return l != NULL ? queue_of_link(l) : NULL;
+}
+
+/* Finds or creates the state, and takes a reference. */
+static struct consumer_queue *queue_ref(struct consumers *all, struct span name) {
+    struct consumer_queue *q = queue_find(all, name);
+    if (q == NULL) {
+        q = mem_alloc(sizeof *q + name.n);
+        q->source.name = span_of(memcpy(q + 1, name.p, name.n), name.n);
+        q->all = all;
+        q->idle_ms = -1;
+        TAILQ_INIT(&q->consumers);
+        TAILQ_INIT(&q->streams.items);
+        TAILQ_INIT(&q->polls.items);
+        TAILQ_INIT(&q->deferred.items);
+        TAILQ_INIT(&q->key_waiters.items);
+        hash_table_add(&all->queues, &q->by_name, hash64(name, 0));
+    }
+    q->source.refs++;
+    return q;
+}
+
+void queue_unref(struct consumer_queue *q, unsigned count) {
+    q->source.refs -= count;
+    if (q->source.refs > 0 || (!q->is_deleted && (q->owner != NULL || q->idle_ms >= 0)))
+        return;
+    if (!q->is_deleted)
+        hash_table_remove(&q->all->queues, &q->by_name);
+    free(q);
+}
+
+struct delivery_source *delivery_source_ref(struct consumers *all, struct span queue) {
+    return &queue_ref(all, queue)->source;
+}
+
+void delivery_source_unref(struct delivery_source *source) {
+    queue_unref(queue_of(source), 1);
+}
+
+unsigned consumers_count(const struct consumers *all, struct span queue) {
+    const struct consumer_queue *q = queue_find(all, queue);
+    return q != NULL ? q->stream_count : 0;
+}
+
+/* -- deletion --------------------------------------------------------------------------------- */
+
+static void disown(struct consumer_queue *q) {
+    if (q->owner == NULL)
+        return;
+    *q->link_owned = q->next_owned;
+    if (q->next_owned != NULL)
+        q->next_owned->link_owned = q->link_owned;
+    q->owner = NULL;
+}
+
+/* The caller holds a reference. */
+static void queue_forget(struct consumer_queue *q) {
+    if (q->is_deleted)
+        return;
+    q->is_deleted = true;
+    q->all->orphan_count -= q->is_orphan;
+    hash_table_remove(&q->all->queues, &q->by_name);
+    disown(q);
+    while (!TAILQ_EMPTY(&q->consumers))
+        consumer_end(TAILQ_FIRST(&q->consumers), ERR_NO_QUEUE);
+}
+
+bool queue_check(struct consumer_queue *q) {
+    struct queue_amqp_view view;
+    if (q->handle != NULL
+            ? engine_watch_view(q->handle).is_deleted
+            : engine_queue_amqp(q->all->service->engine, q->source.name, &view) != OK ||
+                  ((q->owner != NULL || q->is_orphan) && !view.exclusive))
+        queue_forget(q);
+    return !q->is_deleted;
+}
+
+enum err consumers_delete_queue(struct consumers *all, struct span queue, struct span actor,
+                                const char *reason) {
+    const struct act act = {.actor = actor, .reason = span_str(reason)};
+    struct consumer_queue *q = queue_ref(all, queue);
+    enum err e = engine_queue_vacate(all->service->engine, service_now(all->service), queue, &act);
+    if (e == OK || e == ERR_NO_QUEUE)
+        queue_forget(q);
+    queue_unref(q, 1);
+    return e;
+}
+
+/* Returns false if the queue still exists. Otherwise `q` may have been freed. */
+static bool delete_unused(struct consumer_queue *q, const char *reason) {
+    enum err e = consumers_delete_queue(q->all, q->source.name, span_str(ACTOR), reason);
+    return e == OK || e == ERR_NO_QUEUE;
+}
+
+/* -- idle expiry ------------------------------------------------------------------------------ */
+
+static void touch(struct consumer_queue *q) {
+    if (q->idle_ms < 0)
+        return;
+    q->used_at = service_now(q->all->service);
+    q->all->expiry_at = MIN(q->all->expiry_at, q->used_at + q->idle_ms);
+}
+
+void consumers_touch(struct consumers *all, struct span queue) {
+    struct consumer_queue *q = queue_find(all, queue);
+    if (q != NULL)
+        touch(q);
+}
+
+/* Accounts for the uses that only the engine sees. Returns true if the queue has still been idle for too long. */
+static bool confirm_idle(struct consumer_queue *q, int64_t now) {
+    struct queue_view v;
+    if (q->is_orphan || engine_queue_brief(q->all->service->engine, q->source.name, &v) != OK)
+        return true;
+    q->used_at = MAX(q->used_at, MAX(v.claimed_at, v.created_at));
+    q->idle_ms = v.effective->idle_expiry_ms;
+    return q->idle_ms >= 0 && q->used_at + q->idle_ms <= now;
+}
+
+/* Returns true if it deleted the queue. Otherwise plans the next check. */
+static bool expire_if_idle(struct consumer_queue *q, int64_t now) {
+    if (q->idle_ms < 0 || (!TAILQ_EMPTY(&q->consumers) && !q->is_orphan))
+        return false;
+    q->source.refs++;
+    bool is_due = q->used_at + q->idle_ms <= now && queue_check(q) && confirm_idle(q, now);
+    bool is_deleted = is_due && delete_unused(q, q->is_orphan ? OWNER_ENDED : "x-expires");
+    if (is_due) /* if it stays, the disk is full or it has a source */
+        q->used_at = now + EXPIRY_RETRY_MS - q->idle_ms;
+    if (!q->is_deleted && q->idle_ms >= 0)
+        q->all->expiry_at = MIN(q->all->expiry_at, q->used_at + q->idle_ms);
+    queue_unref(q, 1);
+    return is_deleted;
+}
+
+static void expire_queues(struct consumers *all, int64_t now) {
+    unsigned deleted = 0;
+    all->expiry_at = TIME_NEVER;
+    for (unsigned i = 0; i < all->queues.bucket_count && deleted < LIMIT_TICK_QUEUES; i++) {
+        for (struct hash_link *l = all->queues.buckets[i], *next; l != NULL; l = next) {
+            next = l->next;
+            deleted += expire_if_idle(queue_of_link(l), now);
+        }
+    }
+    if (deleted > 0) /* there may be more, and the engine has messages to remove */
+        all->expiry_at = now;
+}
+
+/* -- exclusive queues ------------------------------------------------------------------------- */
+
+void consumer_group_own(struct consumers *all, struct consumer_group *g, struct span queue) {
+    struct consumer_queue *q = queue_ref(all, queue);
+    assert(q->owner == NULL);
+    q->owner = g;
+    q->next_owned = g->owned;
+    q->link_owned = &g->owned;
+    if (q->next_owned != NULL)
+        q->next_owned->link_owned = &q->next_owned;
+    g->owned = q;
+    queue_unref(q, 1);
+}
+
+const struct consumer_group *consumers_owner(const struct consumers *all, struct span queue) {
+    const struct consumer_queue *q = queue_find(all, queue);
+    return q != NULL ? q->owner : NULL;
+}
+
+/* If that fails, idle expiry tries again. */
+static void delete_orphan(struct consumer_queue *q) {
+    q->source.refs++;
+    if (queue_check(q) && !delete_unused(q, OWNER_ENDED))
+        log_warn("an exclusive queue is not deleted yet: %s", err_text(ERR_DISK_FULL));
+    queue_unref(q, 1);
+}
+
+void consumer_group_end(struct consumer_group *g) {
+    for (unsigned n = 0; g->owned != NULL; n++) {
+        struct consumer_queue *q = g->owned;
+        disown(q);
+        q->is_orphan = true;
+        q->all->orphan_count++;
+        q->idle_ms = 0;
+        touch(q);
+        if (n < LIMIT_TICK_QUEUES)
+            delete_orphan(q);
+    }
+}
+
+void consumers_reap(struct consumers *all, struct span queue) {
+    struct consumer_queue *q = all->orphan_count > 0 ? queue_find(all, queue) : NULL;
+    if (q != NULL && q->is_orphan)
+        delete_orphan(q);
+}
+
+/* -- settings --------------------------------------------------------------------------------- */
+
+/* The oldest stream of the highest priority. */
+static struct consumer *best_stream(const struct consumer_queue *q) {
+    struct consumer *best = NULL;
+    for (struct consumer *c = TAILQ_FIRST(&q->consumers); c != NULL; c = TAILQ_NEXT(c, in_queue)) {
+        if (c->kind == CONSUMER_STREAM && c->mode == CONSUME_READY &&
+            (best == NULL || c->priority > best->priority))
+            best = c;
+    }
+    return best;
+}
+
+void queue_elect(struct consumer_queue *q) {
+    struct consumer *active = q->active, *best = q->is_single_active ? best_stream(q) : NULL;
+    bool is_outranked =
+        q->is_preemptive && active != NULL && best != NULL && best->priority > active->priority;
+    q->is_preempted = is_outranked && active->credit.used > 0;
+    if (active == NULL || (is_outranked && !q->is_preempted))
+        q->active = best;
+    if (active != NULL && q->active != active)
+        consumer_stop_awaiting(active);
+    if (q->active != NULL && !q->is_preempted)
+        consumer_wake(q->active);
+}
+
+static void load_declaration(struct consumer_queue *q) {
+    struct queue_amqp_view v;
+    if (engine_queue_amqp(q->all->service->engine, q->source.name, &v) != OK)
+        return;
+    q->is_single_active = v.effective.single_active_consumer;
+    q->is_preemptive = v.type == QUEUE_QUORUM;
+    q->is_auto_delete = v.auto_delete;
+}
+
+/* Ends the consumers that the settings no longer allow, and wakes the others. The caller holds a reference. */
+static void queue_refresh(struct consumer_queue *q) {
+    if (!queue_check(q) || q->handle == NULL)
+        return;
+    load_declaration(q);
+    for (struct consumer *c = TAILQ_FIRST(&q->consumers), *next; c != NULL; c = next) {
+        next = TAILQ_NEXT(c, in_queue);
+        enum err refusal = c->ops->room(c, false).refusal;
+        if (refusal != OK)
+            consumer_end(c, refusal);
+        else
+            consumer_wake(c);
+    }
+    queue_elect(q);
+}
+
+void consumers_refresh(struct consumers *all, struct span queue) {
+    struct consumer_queue *q = queue_find(all, queue);
+    if (q == NULL)
+        return;
+    q->source.refs++;
+    queue_refresh(q);
+    queue_unref(q, 1);
+}
+
+/* The idle time starts again when its limit changes, and when the server starts. */
+void queues_follow_changes(struct consumers *all) {
+    struct span name;
+    for (int64_t idle_ms; engine_queue_changed(all->service->engine, &name, &idle_ms);) {
+        consumers_refresh(all, name);
+        struct consumer_queue *q = queue_ref(all, name);
+        if (q->idle_ms != idle_ms && !q->is_orphan) {
+            q->idle_ms = idle_ms;
+            touch(q);
+        }
+        queue_unref(q, 1);
+    }
+}
+
+/* -- consumers -------------------------------------------------------------------------------- */
+
+/* Browsers and consumers of dead letters do not work on the queue, so the engine does not count them. */
+static bool is_watcher(const struct consumer *c) {
+    return c->mode == CONSUME_READY || c->mode == CONSUME_KEY;
+}
+
+static bool is_stream(const struct consumer *c) {
+    return c->kind == CONSUMER_STREAM && is_watcher(c);
+}
+
+static void on_lease_ended(void *consumer) {
+    consumer_settled(consumer);
+}
+
+static void join_workers(struct consumer *c, const struct worker_who *who) {
+    struct service *s = c->all->service;
+    bool follows_leases = !c->reports_settlements && !c->is_presettled;
+    c->claim.holder = workers_join(&s->workers, service_now(s), who);
+    if (c->claim.holder != 0)
+        c->worker =
+            workers_follow(&s->workers, c->claim.holder, follows_leases ? on_lease_ended : NULL, c);
+}
+
+static void join_group(struct consumer *c) {
+    if (c->group == NULL || c->group == &c->own_group) {
+        c->group = &c->own_group;
+        consumer_group_init(c->group);
+    }
+    TAILQ_INSERT_TAIL(&c->group->members, c, in_group);
+}
+
+enum err consumer_attach(struct consumers *all, struct consumer *c, struct span queue,
+                         const struct worker_who *who) {
+    struct service *s = all->service;
+    struct consumer_queue *q = queue_ref(all, queue);
+    if (q->handle != NULL && !queue_check(q)) { /* the name now belongs to another queue */
+        queue_unref(q, 1);
+        q = queue_ref(all, queue);
+    }
+    enum err e = OK;
+    if (is_stream(c) && q->stream_count > 0 && (c->is_exclusive || q->has_exclusive))
+        e = ERR_IN_USE;
+    else if (is_watcher(c))
+        e = engine_watch(s->engine, service_now(s), queue, &q->handle);
+    if (e != OK) {
+        queue_unref(q, 1);
+        return e;
+    }
+    c->all = all;
+    c->source = &q->source;
+    c->queue = q->source.name;
+    c->credit.used = 0;
+    TAILQ_INSERT_TAIL(&q->consumers, c, in_queue);
+    q->watchers += is_watcher(c);
+    join_group(c);
+    if (who != NULL)
+        join_workers(c, who);
+    if (c->kind != CONSUMER_STREAM) { /* engine_watch has scheduled the queue if it has messages */
+        consumer_move(c, &q->polls);
+        return OK;
+    }
+    if (is_stream(c) && q->stream_count++ == 0) {
+        q->has_exclusive = c->is_exclusive;
+        load_declaration(q);
+    }
+    if (q->active == NULL || c->priority > q->active->priority)
+        queue_elect(q);
+    consumer_wake(c);
+    return OK;
+}
+
+/* The caller takes over the consumer's reference to the queue. */
+static struct consumer_queue *detach(struct consumer *c) {
+    struct service *s = c->all->service;
+    struct consumer_queue *q = queue_of(c->source);
+    consumer_move(c, NULL);
+    c->source = NULL;
+    TAILQ_REMOVE(&q->consumers, c, in_queue);
+    TAILQ_REMOVE(&c->group->members, c, in_group);
+    consumer_stop_awaiting(c);
+    if (c->worker != NULL)
+        workers_leave(&s->workers, c->claim.holder);
+    c->worker = NULL;
+    q->stream_count -= is_stream(c);
+    if (q->active == c)
+        q->active = NULL;
+    if ((q->active == NULL || q->is_preempted) && !q->is_deleted)
+        queue_elect(q);
+    if (is_watcher(c)) {
+        engine_unwatch(s->engine, q->handle);
+        if (--q->watchers == 0)
+            q->handle = NULL;
+    }
+    touch(q);
+    return q;
+}
+
+void consumer_detach(struct consumer *c) {
+    if (c->source == NULL)
+        return;
+    struct consumer_queue *q = queue_of(c->source);
+    bool is_last = is_stream(c) && q->stream_count == 1 && q->is_auto_delete &&
+                   !engine_watch_view(q->handle).is_deleted;
+    (void)detach(c);
+    if (is_last) /* on a full disk it stays until it has been used again */
+        (void)delete_unused(q, "auto-delete");
+    queue_unref(q, 1);
+}
+
+void consumer_end(struct consumer *c, enum err why) {
+    struct consumer_queue *q = detach(c);
+    c->ops->ended(c, why);
+    queue_unref(q, 1);
+}
+
+const struct effective_policy *consumer_policy(const struct consumer *c) {
+    return engine_watch_view(queue_of(c->source)->handle).policy;
+}
+
+/* -- the service ------------------------------------------------------------------------------ */
+
+struct consumers *consumers_new(struct service *s) {
+    struct consumers *all = mem_alloc(sizeof *all);
+    all->service = s;
+    all->expiry_at = TIME_NEVER;
+    TAILQ_INIT(&all->due);
+    TAILQ_INIT(&all->due_consumers.items);
+    TAILQ_INIT(&all->letter_waiters.items);
+    TAILQ_INIT(&all->browsers.items);
+    all->settler = s->settler = settler_new(s);
+    return all;
+}
+
+void consumers_free(struct consumers *all) {
+    if (all == NULL)
+        return;
+    settler_free(all->settler);
+    for (struct consumer_queue *q = TAILQ_FIRST(&all->due), *next; q != NULL; q = next) {
+        next = TAILQ_NEXT(q, in_due);
+        queue_unref(q, 1);
+    }
+    for (unsigned i = 0; i < all->queues.bucket_count; i++) {
+        for (struct hash_link *l = all->queues.buckets[i], *next; l != NULL; l = next) {
+            next = l->next;
+            free(queue_of_link(l));
+        }
+    }
+    hash_table_release(&all->queues);
+    free(all);
+}
+
+void consumers_work(struct consumers *all) {
+    int64_t now = service_now(all->service);
+    settler_return_abandoned(all->settler);
+    if (now >= all->expiry_at)
+        expire_queues(all, now);
+}

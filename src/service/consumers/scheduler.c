@@ -1,0 +1,495 @@
+/* Turns, credit and isolation.
+ *
+ * S1 A CONSUME_READY consumer that may have room is in a list of its queue. It leaves when it is found without room, and
+ *    consumer_wake puts it back. So a delivery costs the same however many consumers are full.
+ * S2 A queue that may have a message for such a consumer is in the `due` list.
+ * S3 Streams take turns by priority. Polls and the dispatcher take turns in a second list, and the two lists alternate.
+ * S4 A consumer that must settle its messages before it can take an isolated one is `deferred` until the queue's next step.
+ * S5 In the other modes, each consumer sees different messages, so it is scheduled on its own. */
+#include "service/consumers/internal.h"
+
+#include "engine/dead_letters/letter_leases.h"
+#include "engine/lookup.h"
+
+#include <sys/param.h>
+
+/* The work of one step, in bytes of payload. Each message counts for MESSAGE_COST more. */
+enum { STEP_BUDGET = 4 * 1024 * 1024, MESSAGE_COST = 4096 };
+
+/* -- lists ------------------------------------------------------------------------------------ */
+
+void consumer_move(struct consumer *c, struct consumer_list *to) {
+    if (c->list != NULL) {
+        TAILQ_REMOVE(&c->list->items, c, in_list);
+        c->list->count--;
+    }
+    c->list = to;
+    if (to == NULL)
+        return;
+    to->count++;
+    struct consumer *previous = TAILQ_LAST(&to->items, consumer_tailq);
+    while (previous != NULL && previous->priority < c->priority)
+        previous = TAILQ_PREV(previous, consumer_tailq, in_list);
+    if (previous != NULL)
+        TAILQ_INSERT_AFTER(&to->items, previous, c, in_list);
+    else
+        TAILQ_INSERT_HEAD(&to->items, c, in_list);
+}
+
+static struct consumer *first_of(const struct consumer_list *l) {
+    return TAILQ_FIRST(&l->items);
+}
+
+static struct consumer_list *turns_of(const struct consumer *c) {
+    struct consumer_queue *q = queue_of(c->source);
+    return c->kind == CONSUMER_STREAM ? &q->streams : &q->polls;
+}
+
+static void restore_deferred(struct consumer_queue *q) {
+    for (struct consumer *c; (c = first_of(&q->deferred)) != NULL;)
+        consumer_move(c, turns_of(c));
+}
+
+/* Without `is_busy`, the queue waits for the next loop iteration but does not cause one. */
+static void schedule(struct consumer_queue *q, bool is_busy) {
+    if (q->is_due)
+        return;
+    q->is_due = true;
+    q->source.refs++;
+    TAILQ_INSERT_TAIL(&q->all->due, q, in_due);
+    q->all->due_count++;
+    q->all->is_busy |= is_busy;
+}
+
+static bool awaits_key(const struct consumer *c) {
+    return c->mode == CONSUME_KEY && c->claim.lock == NULL;
+}
+
+void consumer_wake(struct consumer *c) {
+    if (c->source == NULL || awaits_key(c))
+        return;
+    if (c->mode == CONSUME_READY) {
+        if (c->list == NULL)
+            consumer_move(c, turns_of(c));
+        schedule(queue_of(c->source), true);
+    } else if (c->list != &c->all->due_consumers) {
+        consumer_move(c, &c->all->due_consumers);
+        c->all->is_busy = true;
+    }
+}
+
+static void wake_list(struct consumer_list *l) {
+    while (l->count > 0)
+        consumer_wake(first_of(l));
+}
+
+/* Schedules the queues and consumers that have new messages. */
+static void collect_wakes(struct consumers *all) {
+    struct service *s = all->service;
+    for (const struct queue *handle; (handle = engine_woken(s->engine)) != NULL;) {
+        struct consumer_queue *q = queue_find(all, engine_watch_view(handle).name);
+        if (q != NULL)
+            schedule(q, true);
+    }
+    if (all->letter_waiters.count > 0 &&
+        all->letter_arrivals != engine_letter_arrivals(s->engine)) {
+        all->letter_arrivals = engine_letter_arrivals(s->engine);
+        wake_list(&all->letter_waiters);
+    }
+    if (all->browsers.count > 0 && all->log_position != service_position(s)) {
+        all->log_position = service_position(s);
+        wake_list(&all->browsers);
+    }
+}
+
+/* -- credit and isolation --------------------------------------------------------------------- */
+
+void consumer_group_init(struct consumer_group *g) {
+    *g = (struct consumer_group){0};
+    TAILQ_INIT(&g->members);
+}
+
+/* With `credit`, only the members that share it. */
+static void wake_members(struct consumer_group *g, const struct credit *credit) {
+    for (struct consumer *c = TAILQ_FIRST(&g->members); c != NULL; c = TAILQ_NEXT(c, in_group)) {
+        if (credit == NULL || c->shared_credit == credit)
+            consumer_wake(c);
+    }
+}
+
+void consumer_group_wake(struct consumer_group *g) {
+    wake_members(g, NULL);
+}
+
+void consumer_group_settled(struct consumer_group *g) {
+    if (--g->in_flight == 0 && (g->holds_isolated || g->awaiting != NULL)) {
+        g->holds_isolated = false;
+        consumer_group_wake(g);
+    }
+}
+
+void consumer_settled(struct consumer *c) {
+    c->credit.used--;
+    consumer_group_settled(c->group);
+    if (c->shared_credit != NULL && c->shared_credit->used-- == c->shared_credit->limit)
+        wake_members(c->group, c->shared_credit);
+    consumer_wake(c);
+}
+
+void consumer_stop_awaiting(struct consumer *c) {
+    if (c->group->awaiting != c)
+        return;
+    c->group->awaiting = NULL;
+    consumer_group_wake(c->group);
+}
+
+static void use_credit(struct consumer *c, uint32_t n, bool is_isolated) {
+    struct consumer_group *g = c->group;
+    if (c->is_presettled || !(c->reports_settlements || c->worker != NULL))
+        return;
+    c->credit.used += n;
+    if (c->shared_credit != NULL)
+        c->shared_credit->used += n;
+    g->in_flight += n;
+    g->holds_isolated = is_isolated;
+}
+
+static uint64_t bytes_in_flight(const struct consumer *c) {
+    return c->worker != NULL ? c->worker->bytes_in_hand : 0;
+}
+
+bool consumer_is_active(const struct consumer *c) {
+    const struct consumer_queue *q = queue_of(c->source);
+    return !q->is_single_active || q->active == c || c->kind != CONSUMER_STREAM ||
+           c->mode != CONSUME_READY;
+}
+
+static struct room room_of(struct consumer *c, bool is_urgent) {
+    const struct consumer_queue *q = queue_of(c->source);
+    const struct consumer_group *g = c->group;
+    if (g->holds_isolated || (g->awaiting != NULL && g->awaiting != c) || !consumer_is_active(c) ||
+        (q->is_preempted && q->active == c) ||
+        (c->bytes_max > 0 && bytes_in_flight(c) >= c->bytes_max))
+        return (struct room){0};
+    struct room room = c->ops->room(c, is_urgent);
+    room.messages = MIN(room.messages, LIMIT_BATCH);
+    if (c->is_presettled)
+        return room;
+    room.messages = credit_allows(&c->credit, room.messages);
+    if (c->shared_credit != NULL)
+        room.messages = credit_allows(c->shared_credit, room.messages);
+    if (c->bytes_max > 0)
+        room.bytes = MIN(room.bytes, c->bytes_max - bytes_in_flight(c));
+    return room;
+}
+
+/* -- one delivery ----------------------------------------------------------------------------- */
+
+/* Returns false if it stopped only to bound the work. */
+static bool browse(struct consumer *c, struct room room, uint64_t *ids, size_t *ret_n) {
+    struct engine *e = c->all->service->engine;
+    struct peek peek = {
+        .from = c->browse_from, .count = room.messages, .is_letters = c->mode == BROWSE_LETTERS};
+    *ret_n = 0;
+    bool is_done = engine_peek(e, c->queue, &peek, ids, ret_n);
+    size_t fitting = 0;
+    for (size_t bytes = 0; fitting < *ret_n && bytes < room.bytes; fitting++)
+        bytes += engine_claim_info(e, ids[fitting]).payload_bytes;
+    if (fitting < *ret_n) {
+        room.messages = (uint32_t)fitting;
+        return browse(c, room, ids, ret_n);
+    }
+    c->browse_from = peek.from;
+    return is_done;
+}
+
+static void settle_delivered(struct consumer *c, const uint64_t *ids, size_t n) {
+    const struct engine *e = c->all->service->engine;
+    for (size_t i = 0; i < n; i++)
+        settler_add(c->all->settler, c->source, ids[i], engine_claim_info(e, ids[i]).lease,
+                    SETTLE_SUCCEED, WAS_TRIED);
+}
+
+enum offer {
+    OFFER_TAKEN,
+    OFFER_EMPTY,
+    OFFER_DEFERRED,  /* the next message is isolated, and the group has others in flight */
+    OFFER_DISK_FULL, /* to be retried */
+    OFFER_REFUSED,   /* a poll has ended; other consumers wait for a change of the policy */
+};
+
+static enum offer offer_failed(struct consumer *c, enum err e) {
+    if (c->kind == CONSUMER_POLL)
+        consumer_end(c, e);
+    else if (e == ERR_DISK_FULL)
+        return OFFER_DISK_FULL;
+    else
+        consumer_move(c, NULL);
+    return OFFER_REFUSED;
+}
+
+/* Claims and delivers what fits into the room, and charges the budget. A poll is freed unless the result is OFFER_EMPTY. */
+static enum offer offer(struct consumer *c, struct room room, int64_t *budget) {
+    struct service *s = c->all->service;
+    struct consumer_group *g = c->group;
+    uint64_t ids[LIMIT_BATCH], bytes_before = bytes_in_flight(c);
+    size_t n = 0;
+    if (c->mode == BROWSE_MESSAGES || c->mode == BROWSE_LETTERS) {
+        bool is_done = browse(c, room, ids, &n);
+        *budget -= is_done ? (int64_t)n * MESSAGE_COST : STEP_BUDGET;
+        if (n > 0)
+            c->ops->deliver(c, ids, n);
+        return n == 0 && is_done ? OFFER_EMPTY : OFFER_TAKEN;
+    }
+    bool is_isolated = false;
+    struct claim claim = c->claim;
+    claim.count = room.messages;
+    claim.bytes_max = room.bytes;
+    claim.is_busy = g->in_flight > 0;
+    claim.ret_alone = &is_isolated;
+    enum err e = c->mode == CONSUME_LETTERS
+                     ? engine_claim_letters(s->engine, service_now(s), c->queue, &claim, ids, &n)
+                     : engine_claim(s->engine, service_now(s), c->queue, &claim, ids, &n);
+    if (is_isolated && n == 0) {
+        g->awaiting = c;
+        return OFFER_DEFERRED;
+    }
+    consumer_stop_awaiting(c);
+    if (e != OK || n == 0)
+        return e != OK ? offer_failed(c, e) : OFFER_EMPTY;
+
+    *budget -= (int64_t)(n * MESSAGE_COST + (MAX(bytes_in_flight(c), bytes_before) - bytes_before));
+    use_credit(c, (uint32_t)n, is_isolated);
+    if (TAILQ_NEXT(c, in_group) != NULL) {
+        TAILQ_REMOVE(&g->members, c, in_group);
+        TAILQ_INSERT_TAIL(&g->members, c, in_group);
+    }
+    if (c->list != NULL && TAILQ_NEXT(c, in_list) != NULL)
+        consumer_move(c, c->list);
+    if (is_isolated)
+        restore_deferred(queue_of(c->source));
+    bool is_presettled = c->is_presettled;
+    c->ops->deliver(c, ids, n);
+    if (is_presettled)
+        settle_delivered(c, ids, n);
+    return OFFER_TAKEN;
+}
+
+/* -- one consumer ----------------------------------------------------------------------------- */
+
+/* Puts a consumer that has room where the end of its wait finds it. */
+static void wait_after(struct consumer *c, enum offer result) {
+    struct consumers *all = c->all;
+    if (c->mode == CONSUME_READY) {
+        if (c->list == NULL)
+            consumer_move(c, turns_of(c));
+        if (result == OFFER_DISK_FULL)
+            schedule(queue_of(c->source), false);
+    } else if (result == OFFER_DISK_FULL) {
+        consumer_move(c, &all->due_consumers);
+    } else if (c->mode != CONSUME_KEY) { /* which its lock wakes */
+        consumer_move(c, c->mode == BROWSE_MESSAGES ? &all->browsers : &all->letter_waiters);
+    }
+}
+
+static bool fill(struct consumer *c) {
+    for (int64_t budget = STEP_BUDGET; budget > 0;) {
+        const struct room room = room_of(c, false);
+        if (room.messages == 0 || c->all->service->draining)
+            return false;
+        enum offer result = offer(c, room, &budget);
+        if (result != OFFER_TAKEN && result != OFFER_REFUSED)
+            wait_after(c, result);
+        if (result != OFFER_TAKEN)
+            return false;
+    }
+    consumer_wake(c);
+    return true;
+}
+
+bool consumer_fill(struct consumer *c) {
+    if (c->source == NULL || awaits_key(c))
+        return false;
+    bool has_more = fill(c);
+    if (c->is_presettled)
+        settler_flush(c->all->settler);
+    return has_more;
+}
+
+static void on_key_wake(struct key_lock *lock) {
+    consumer_wake((struct consumer *)(void *)((char *)lock - offsetof(struct consumer, lock)));
+}
+
+enum err consumer_lock_key(struct consumer *c, const struct span *key) {
+    struct service *s = c->all->service;
+    struct span locked = key != NULL ? *key : span_of(NULL, 0);
+    c->lock.wake = on_key_wake;
+    enum err e = key != NULL
+                     ? engine_key_lock(s->engine, service_now(s), c->queue, locked, &c->lock)
+                     : engine_key_lock_next(s->engine, service_now(s), c->queue, &c->lock, &locked);
+    if (e == ERR_NO_MESSAGE && c->list == NULL)
+        consumer_move(c, &queue_of(c->source)->key_waiters);
+    if (e != OK)
+        return e;
+    c->claim.lock = &c->lock;
+    c->ops->locked(c, locked);
+    consumer_wake(c);
+    return OK;
+}
+
+/* -- one queue -------------------------------------------------------------------------------- */
+
+struct step {
+    uint32_t share;   /* of the backlog, for each stream */
+    bool is_urgent;   /* the queue is over its length limit */
+    bool skips_polls; /* the first poll has no room, and keeps its place */
+};
+
+/* Returns the consumer whose turn it is, or NULL if none has room. */
+static struct consumer *next_turn(struct consumer_queue *q, struct step *step,
+                                  struct room *ret_room) {
+    for (;;) {
+        bool has_polls = q->polls.count > 0 && !step->skips_polls;
+        bool is_poll = has_polls && !(q->was_poll && q->streams.count > 0);
+        struct consumer *c = first_of(is_poll ? &q->polls : &q->streams);
+        if (c == NULL)
+            return NULL;
+        *ret_room = room_of(c, step->is_urgent);
+        if (ret_room->refusal != OK) {
+            consumer_end(c, ret_room->refusal);
+        } else if (ret_room->messages > 0) {
+            const struct consumer *next = TAILQ_NEXT(c, in_list);
+            bool has_peer = next != NULL && next->priority == c->priority;
+            if (!is_poll && (has_polls || has_peer))
+                ret_room->messages =
+                    has_polls || c->is_round_robin ? 1 : MIN(ret_room->messages, step->share);
+            return c;
+        } else if (c->kind == CONSUMER_POLL) {
+            step->skips_polls = true;
+        } else {
+            consumer_move(c, NULL);
+        }
+    }
+}
+
+static void take_turns(struct consumer_queue *q, struct watch_view view) {
+    struct step step = {.share = LIMIT_BATCH, .is_urgent = view.is_over};
+    if (q->streams.count > 1 && view.backlog > 0)
+        step.share = (uint32_t)MIN((view.backlog - 1) / q->streams.count + 1, LIMIT_BATCH);
+    int64_t budget = STEP_BUDGET;
+    struct room room;
+    for (struct consumer *c; (c = next_turn(q, &step, &room)) != NULL;) {
+        bool is_poll = c->kind != CONSUMER_STREAM;
+        enum offer result = offer(c, room, &budget);
+        if (result == OFFER_DISK_FULL)
+            schedule(q, false);
+        if (result == OFFER_EMPTY || result == OFFER_DISK_FULL || q->handle == NULL)
+            return;
+        if (result == OFFER_DEFERRED)
+            consumer_move(c, &q->deferred);
+        if (result != OFFER_TAKEN)
+            continue;
+        q->was_poll = is_poll;
+        view = engine_watch_view(q->handle);
+        step.is_urgent = view.is_over;
+        if (view.backlog == 0)
+            return;
+        if (budget <= 0 && !view.is_over) {
+            schedule(q, true);
+            return;
+        }
+    }
+}
+
+/* The caller holds a reference. */
+static void serve_queue(struct consumer_queue *q) {
+    if (q->handle == NULL)
+        return;
+    const struct watch_view view = engine_watch_view(q->handle);
+    if ((view.is_deleted && !queue_check(q)) || q->all->service->draining)
+        return;
+    if (q->is_preempted)
+        queue_elect(q);
+    restore_deferred(q);
+    struct consumer *c;
+    for (c = TAILQ_FIRST(&q->consumers); view.is_over && c != NULL; c = TAILQ_NEXT(c, in_queue)) {
+        if (c->mode == CONSUME_READY && c->list == NULL) /* it may have room for urgent messages */
+            consumer_move(c, turns_of(c));
+    }
+    while ((c = first_of(&q->key_waiters)) != NULL && consumer_lock_key(c, NULL) == OK)
+        continue;
+    take_turns(q, view);
+}
+
+void consumers_serve_queue(struct consumers *all, struct span queue) {
+    struct consumer_queue *q = queue_find(all, queue);
+    if (q == NULL)
+        return;
+    q->source.refs++;
+    serve_queue(q);
+    settler_flush(all->settler);
+    queue_unref(q, 1);
+}
+
+/* -- all queues ------------------------------------------------------------------------------- */
+
+/* What becomes due meanwhile waits for the next call. */
+void consumers_serve(struct consumers *all) {
+    settler_flush(all->settler);
+    queues_follow_changes(all);
+    collect_wakes(all);
+    all->is_busy = false;
+    if (all->due_count + all->due_consumers.count == 0)
+        return;
+    for (unsigned n = all->due_count; n > 0 && all->due_count > 0; n--) {
+        struct consumer_queue *q = TAILQ_FIRST(&all->due);
+        TAILQ_REMOVE(&all->due, q, in_due);
+        all->due_count--;
+        q->is_due = false;
+        serve_queue(q);
+        queue_unref(q, 1);
+    }
+    for (unsigned n = all->due_consumers.count; n > 0 && all->due_consumers.count > 0; n--) {
+        struct consumer *c = first_of(&all->due_consumers);
+        struct consumer_queue *q = queue_of(c->source);
+        consumer_move(c, NULL);
+        q->source.refs++;
+        if (queue_check(q))
+            (void)fill(c);
+        queue_unref(q, 1);
+    }
+    settler_flush(all->settler);
+}
+
+int64_t consumers_due_at(struct consumers *all, int64_t now) {
+    collect_wakes(all);
+    return all->is_busy || settler_is_busy(all->settler) ? now : all->expiry_at;
+}
+
+/* -- single requests -------------------------------------------------------------------------- */
+
+enum err consumers_fetch(struct consumers *all, struct span queue, const struct claim *claim,
+                         struct consumer_group *group, uint64_t *ret_ids, size_t *ret_n) {
+    struct service *s = all->service;
+    if (group == NULL)
+        return engine_claim(s->engine, service_now(s), queue, claim, ret_ids, ret_n);
+    *ret_n = 0;
+    if (group->holds_isolated)
+        return OK;
+    bool is_isolated = false;
+    struct claim grouped = *claim;
+    grouped.is_busy = group->in_flight > 0;
+    grouped.ret_alone = &is_isolated;
+    enum err e = engine_claim(s->engine, service_now(s), queue, &grouped, ret_ids, ret_n);
+    group->in_flight += (uint32_t)*ret_n;
+    group->holds_isolated = is_isolated && *ret_n > 0;
+    return e;
+}
+
+enum err consumers_fetch_deferred(struct consumers *all, struct span queue,
+                                  const struct claim *claim, bool is_letters,
+                                  const uint64_t *sequences, uint64_t *ret_ids) {
+    struct service *s = all->service;
+    return engine_claim_deferred(s->engine, service_now(s), queue, claim, is_letters, sequences,
+                                 ret_ids);
+}

@@ -1,0 +1,34 @@
+/* Settles the deliveries whose outcome needs no answer. It batches outcomes by queue, retries them while the disk is full,
+ * and returns the deliveries of a disconnected consumer in bounded steps. Loop thread. */
+#pragma once
+
+#include "service/consumers/consumer.h"
+
+struct settler;
+
+/* A reference to a queue by name, for deliveries that have no attached consumer. */
+struct delivery_source *delivery_source_ref(struct consumers *all, struct span queue);
+void delivery_source_unref(struct delivery_source *source);
+
+/* The outcome reaches the engine no later than the next settler_flush. */
+void settler_add(struct settler *t, struct delivery_source *source, uint64_t id, uint32_t lease,
+                 enum settle_action action, enum tried tried);
+void settler_flush(struct settler *t);
+
+/* Takes over the deliveries of a disconnected consumer, with their references, and empties `deliveries`. Calls `returned`
+ * when all are back in their queues, unless `owner` is NULL. */
+void settler_abandon(struct settler *t, struct unsettled *deliveries, enum tried tried,
+                     void (*returned)(void *owner), void *owner);
+/* Cancels the `returned` calls for an owner that is being freed. */
+void settler_forget(struct settler *t, const void *owner);
+bool settler_is_returning(const struct settler *t);
+
+/* -- for the consumer service ----------------------------------------------------------------- */
+
+struct settler *settler_new(struct service *s);
+/* Drops abandoned deliveries; the next start of the server, or the end of their leases, returns them. */
+void settler_free(struct settler *t);
+/* Returns some abandoned deliveries to their queues, oldest first. */
+void settler_return_abandoned(struct settler *t);
+/* True if it has work that need not wait for the disk. */
+bool settler_is_busy(const struct settler *t);
