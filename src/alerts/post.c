@@ -2,6 +2,7 @@
 
 #include "alerts/alerts.h"
 #include "alerts/sign.h"
+#include "base/json_member.h"
 #include "base/logging.h"
 #include "base/mem.h"
 #include "engine/messages.h"
@@ -101,17 +102,12 @@ static void fail(struct dispatch *d, enum dispatch_result result, const char *er
     dispatch_complete(d, &outcome);
 }
 
-static struct span text_member(const struct json *v, const char *name) {
-    const struct json *member = json_get(v, name);
-    return json_is(member, JSON_STRING) ? json_string(member) : span_of(NULL, 0);
-}
-
 /* The alert of a message, as the policy has it now, into *ret; false when there is none. */
 static bool find_alert(struct engine *e, const struct json *headers, struct alert *ret) {
     struct queue_view q;
-    struct span url = text_member(headers, "url");
-    int kind = alert_kind_parse(text_member(headers, "kind"));
-    if (engine_queue_brief(e, text_member(headers, "queue"), &q) != OK)
+    struct span url = member_text(headers, "url");
+    int kind = alert_kind_parse(member_text(headers, "kind"));
+    if (engine_queue_brief(e, member_text(headers, "queue"), &q) != OK)
         return false;
     struct alert *alerts = mem_alloc(ALERTS_MAX * sizeof *alerts);
     size_t n = alerts_read(q.texts->alerts, alerts, ALERTS_MAX);
@@ -235,7 +231,7 @@ static void send_alert(void *ctx, int64_t now, struct dispatch *d, const struct 
     (void)now;
     struct json_error ignored;
     struct json *headers = json_parse(m->headers, &ignored);
-    struct receiver *r = need_receiver(ctx, text_member(headers, "url"));
+    struct receiver *r = need_receiver(ctx, member_text(headers, "url"));
     json_free(headers);
     if (r->count == RECEIVER_BACKLOG_MAX) {
         dispatch_complete(

@@ -2,6 +2,7 @@
 
 #include "alerts/source_alerts.h"
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "base/percent.h"
 #include "engine/dead_letters/letters.h"
@@ -133,16 +134,6 @@ struct causes {
     char key[GROUP_KEY_SIZE]; /* of the last group written */
 };
 
-static void put_text(struct json_writer *w, const char *name, struct span text) {
-    json_name(w, name);
-    json_put_string(w, text);
-}
-
-static void put_number(struct json_writer *w, const char *name, uint64_t value) {
-    json_name(w, name);
-    json_put_u64(w, value);
-}
-
 static void put_time(struct json_writer *w, const char *name, int64_t ms) {
     char text[TIME_TEXT_SIZE];
     json_name(w, name);
@@ -167,13 +158,13 @@ static void add_cause(void *ctx, const struct group_view *g) {
     group_key_write(g->key, c->key);
     struct json_writer *w = &c->w;
     json_begin(w, '{');
-    put_text(w, "key", span_str(c->key));
+    member_put_text(w, "key", span_str(c->key));
     put_link(w, c->desk, "cause", span_str(c->key));
-    put_text(w, "title", span_cut_utf8(g->title, TITLE_SHOWN));
-    put_text(w, "error_class", g->error_class);
-    put_text(w, "reason", span_str(reason_name(g->reason)));
-    put_number(w, "count", g->count);
-    put_number(w, "total", g->total);
+    member_put_text(w, "title", span_cut_utf8(g->title, TITLE_SHOWN));
+    member_put_text(w, "error_class", g->error_class);
+    member_put_text(w, "reason", span_str(reason_name(g->reason)));
+    member_put_number(w, "count", g->count);
+    member_put_number(w, "total", g->total);
     put_time(w, "first_seen", g->first_seen);
     put_time(w, "last_seen", g->last_seen);
     json_end(w, '}');
@@ -236,12 +227,12 @@ static void add_stopped(struct causes *c, const struct watch *w, struct engine *
         json_begin(&c->w, '{');
         char number[24];
         snprintf(number, sizeof number, "%" PRIu32, job.number);
-        put_number(&c->w, "redrive", job.number);
+        member_put_number(&c->w, "redrive", job.number);
         put_link(&c->w, c->desk, "redrive", span_str(number));
-        put_text(&c->w, "title", span_cut_utf8(job.stop_reason, TITLE_SHOWN));
-        put_number(&c->w, "sent", job.sent);
-        put_number(&c->w, "died_again", job.counts.died_again);
-        put_number(&c->w, "remaining", job.counts.remaining);
+        member_put_text(&c->w, "title", span_cut_utf8(job.stop_reason, TITLE_SHOWN));
+        member_put_number(&c->w, "sent", job.sent);
+        member_put_number(&c->w, "died_again", job.counts.died_again);
+        member_put_number(&c->w, "remaining", job.counts.remaining);
         put_time(&c->w, "stopped_at", job.changed_at);
         json_end(&c->w, '}');
     }
@@ -347,8 +338,8 @@ static void write_body(struct watch *w, const struct alert *a, const struct queu
     struct json_writer writer, *out = &writer;
     json_writer_init(out, body);
     json_begin(out, '{');
-    put_text(out, "kind", span_str(alert_kind_name(a->kind)));
-    put_text(out, "queue", watch_name(w));
+    member_put_text(out, "kind", span_str(alert_kind_name(a->kind)));
+    member_put_text(out, "queue", watch_name(w));
     if (c->n == 1 && (a->kind == ALERT_NEW_GROUP || a->kind == ALERT_REGRESSED_GROUP))
         put_link(out, w->desk_url, "cause", span_str(c->key));
     else
@@ -359,18 +350,18 @@ static void write_body(struct watch *w, const struct alert *a, const struct queu
     else
         json_put_null(out);
     put_time(out, "at", now);
-    put_text(out, "summary", buf_span(&summary));
-    put_number(out, "dead", q->dead_letters);
+    member_put_text(out, "summary", buf_span(&summary));
+    member_put_number(out, "dead", q->dead_letters);
     put_time(out, "oldest_death", q->oldest_death_at);
     put_time(out, "soonest_expiry", q->soonest_expiry);
-    put_number(out, "deaths_a_minute", deaths_a_minute(w, q, now));
+    member_put_number(out, "deaths_a_minute", deaths_a_minute(w, q, now));
     if (a->kind == ALERT_BREAKER_OPENED) {
-        put_text(out, "breaker", span_str(breaker_state_name(q->breaker)));
-        put_text(out, "breaker_cause", q->breaker_cause);
+        member_put_text(out, "breaker", span_str(breaker_state_name(q->breaker)));
+        member_put_text(out, "breaker_cause", q->breaker_cause);
     }
     if (alert_is_about_source(a->kind))
         source_alert_put_status(w->source, out);
-    put_number(out, "causes_total", c->n);
+    member_put_number(out, "causes_total", c->n);
     json_name(out, "causes");
     json_put_raw(out, buf_span(&c->out));
     json_end(out, '}');

@@ -7,11 +7,31 @@
 
 #include <curl/curl.h>
 #include <locale.h>
+#include <stdio.h>
 #include <stdlib.h>
+
+/* Sets cli->subcommand. Returns -1, or the exit code of a usage error. */
+static int find_subcommand(struct cli *cli, const char *name) {
+    const char *const *names = cli->command->subcommands;
+    char list[256] = "";
+    for (int n = 0, i = 0; names[i] != NULL; i++) {
+        cli->subcommand = i;
+        if (strcmp(name, names[i]) == 0)
+            return -1;
+        n += snprintf(list + n, sizeof list - (size_t)n, "%s%s",
+                      i == 0         ? ""
+                      : names[i + 1] ? ", "
+                                     : " or ",
+                      names[i]);
+    }
+    return cli_usage_error(cli, "%s: must be %s", name, list);
+}
 
 static int run_command(struct cli *cli, int argc, char **argv) {
     char **args;
     int code = options_parse(cli, argc, argv, &args);
+    if (code < 0 && cli->command->subcommands != NULL)
+        code = find_subcommand(cli, args[0]);
     if (code >= 0)
         return code;
     remote_init(cli->remote, cli);

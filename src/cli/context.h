@@ -20,6 +20,8 @@ struct command {
     const char *help;                  /* further paragraphs, or NULL */
     const char *examples;              /* lines, each with its newline */
     const struct option_spec *options; /* beside the common ones, ended by OPTION_END; NULL: none */
+    /* The first argument must be one of these, and cli->subcommand is its index. Ends with NULL; NULL: none. */
+    const char *const *subcommands;
     int args_min;
     int args_max;     /* -1: any number */
     bool takes_queue; /* the first argument, if there is one, is a queue's name */
@@ -32,6 +34,7 @@ enum format { FORMAT_AUTO, FORMAT_TABLE, FORMAT_JSON, FORMAT_NDJSON };
 
 struct cli {
     const struct command *command; /* NULL before it is known */
+    int subcommand;                /* index in command->subcommands */
     const char *server;            /* the value of --server; once parsed, its first URL */
     struct servers *servers;       /* cli/servers.h */
     const char *token;             /* NULL: none */

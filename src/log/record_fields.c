@@ -41,7 +41,7 @@ void code_text(struct codec *c, struct span *text, size_t length_bytes) {
         return;
     }
     const uint8_t *p = take(&c->in, text->n);
-    *text = c->in.bad ? (struct span){0} : span_of(p, text->n);
+    *text = span_of(p, c->in.bad ? 0 : text->n);
 }
 
 static void code_data_bytes(struct codec *c, struct span *data, size_t bytes) {

@@ -1,6 +1,7 @@
 #include "model/backup.h"
 
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "base/number.h"
 
 #include <inttypes.h>
@@ -76,30 +77,25 @@ bool backup_read(const struct json *v, struct backup *ret) {
     return true;
 }
 
-static void put(struct json_writer *w, const char *name, uint64_t v) {
-    json_name(w, name);
-    json_put_u64(w, v);
-}
-
 void backup_write(const struct backup *b, struct buf *out) {
     char at[TIME_TEXT_SIZE];
     time_format(b->at, at);
     struct json_writer w;
     json_writer_init(&w, out);
     json_begin(&w, '{');
-    put(&w, "nixie_backup", BACKUP_VERSION);
-    put(&w, "segment_bytes", b->segment_bytes);
-    put(&w, "first_segment", b->first_segment);
-    put(&w, "last_segment", b->last_segment);
-    put(&w, "last_segment_bytes", b->last_segment_bytes);
+    member_put_number(&w, "nixie_backup", BACKUP_VERSION);
+    member_put_number(&w, "segment_bytes", b->segment_bytes);
+    member_put_number(&w, "first_segment", b->first_segment);
+    member_put_number(&w, "last_segment", b->last_segment);
+    member_put_number(&w, "last_segment_bytes", b->last_segment_bytes);
     json_name(&w, "at");
     json_put_str(&w, at);
-    put(&w, "at_ms", (uint64_t)b->at);
+    member_put_number(&w, "at_ms", (uint64_t)b->at);
     backup_id_put(&w, "log_id", b->log_id);
-    put(&w, "generation", b->generation);
+    member_put_number(&w, "generation", b->generation);
     backup_id_put(&w, "backup_id", b->id);
-    put(&w, "anchor", b->anchor);
-    put(&w, "audit_entry", b->audit_entry);
+    member_put_number(&w, "anchor", b->anchor);
+    member_put_number(&w, "audit_entry", b->audit_entry);
     json_end(&w, '}');
     buf_add_byte(out, '\n');
 }

@@ -1,14 +1,10 @@
 #include "model/topic.h"
 
+#include "base/json_member.h"
 #include "base/json_merge.h"
 #include "model/policy/servicebus_settings.h"
 
 #define DELAY_MS_MAX (LIMIT_DELAY_SECONDS * INT64_C(1000))
-
-static struct json *parse(struct span text) {
-    struct json_error error;
-    return text.n > 0 ? json_parse(text, &error) : NULL;
-}
 
 static bool is_window(const struct json *v) {
     return json_is(v, JSON_INTEGER) && json_integer(v) >= 1 &&
@@ -24,7 +20,7 @@ bool topic_type_read(struct exchange_new *x, struct span name) {
 }
 
 const char *topic_arguments_read(struct exchange_new *x) {
-    struct json *arguments = parse(x->arguments);
+    struct json *arguments = json_parse_stored(x->arguments);
     const struct json *window = json_get(arguments, TOPIC_WINDOW_ARGUMENT);
     const struct json *routing = json_get(arguments, TOPIC_ROUTING_ARGUMENT);
     int type = json_is(routing, JSON_STRING) ? exchange_type_parse(json_string(routing)) : -1;
@@ -49,7 +45,7 @@ const char *topic_type_name(enum exchange_type type, bool is_delayed) {
 }
 
 int64_t topic_idempotency_window_ms(struct span arguments) {
-    struct json *object = parse(arguments);
+    struct json *object = json_parse_stored(arguments);
     const struct json *v = json_get(object, TOPIC_WINDOW_ARGUMENT);
     int64_t seconds = is_window(v) ? json_integer(v) : TOPIC_WINDOW_SECONDS_DEFAULT;
     json_free(object);
@@ -81,7 +77,7 @@ static double decimal(struct span text) {
 }
 
 int64_t topic_delay_ms(struct span headers) {
-    struct json *object = parse(headers);
+    struct json *object = json_parse_stored(headers);
     const struct json *v = json_get(object, "x-delay");
     double ms = 0;
     if (json_is(v, JSON_INTEGER) || json_is(v, JSON_REAL))
@@ -93,7 +89,7 @@ int64_t topic_delay_ms(struct span headers) {
 }
 
 static void add_protocols(struct span arguments, struct buf *out) {
-    struct json *object = parse(arguments);
+    struct json *object = json_parse_stored(arguments);
     const struct json *protocols = json_get(object, TOPIC_PROTOCOLS_ARGUMENT);
     if (json_is(protocols, JSON_OBJECT))
         json_dump(protocols, out);
@@ -104,7 +100,7 @@ struct json *topic_protocols_parse(struct span arguments) {
     struct buf text;
     buf_init(&text, SIZE_MAX);
     add_protocols(arguments, &text);
-    struct json *protocols = parse(buf_span(&text));
+    struct json *protocols = json_parse_stored(buf_span(&text));
     buf_release(&text);
     return protocols;
 }

@@ -1,7 +1,7 @@
 /* Any message, subscription or metric in a reply is read into valid names and records, and a redriven
  * message has the content of the original. */
+#include "base/json_member.h"
 #include "model/metadata/properties.h"
-#include "sources/members.h"
 #include "sources/pubsub/evidence.h"
 #include "sources/pubsub/message.h"
 

@@ -10,9 +10,10 @@
 #include "cli/shared/topology.h"
 #include "cli/text.h"
 
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "model/policy/alert.h"
-#include "model/policy/policy_extensions.h"
+#include "model/policy/fields.h"
 #include "model/policy/protocol_settings.h"
 #include "model/rabbitmq/exchange.h"
 #include "model/source_record.h"
@@ -129,11 +130,10 @@ static bool compare_member(void *ctx, const char *name, const struct json *value
 
 /* Optional members are absent from a policy that does not set them. */
 static void compare_removed_extensions(struct comparison *c) {
-    const char *names[POLICY_EXTENSIONS_MAX + 1];
-    policy_extension_names(names);
-    for (const char **name = names; *name != NULL; name++) {
-        if (json_get(c->old, *name) != NULL && json_get(c->new, *name) == NULL)
-            put_difference(c, *name);
+    for (const struct policy_field *f = policy_fields; f->name != NULL; f++) {
+        if (f->storage == POLICY_AS_EXTENSION && json_get(c->old, f->name) != NULL &&
+            json_get(c->new, f->name) == NULL)
+            put_difference(c, f->name);
     }
 }
 
@@ -234,8 +234,7 @@ static struct json *policy_json(const struct policy *p, const struct policy_text
 
 /* A secret in the file may be another than the one on the server, which does not show it. */
 static bool has_secret(const struct policy_texts *t) {
-    struct json_error error;
-    struct json *alerts = t->alerts.n > 0 ? json_parse(t->alerts, &error) : NULL;
+    struct json *alerts = json_parse_stored(t->alerts);
     bool has = false;
     for (size_t i = 0; i < json_count(alerts) && !has; i++) {
         struct span secret = reply_text(json_at(alerts, i), "secret");

@@ -8,6 +8,7 @@
 #include "cli/text.h"
 
 #include "base/clock.h"
+#include "base/json_member.h"
 
 #include <string.h>
 #include <time.h>
@@ -18,15 +19,10 @@ enum {
     CONFIRMED_MOST_MS = 1500, /* then nobody is answered who asks for messages */
 };
 
-static bool is_true(const struct json *v, const char *name) {
-    const struct json *member = json_get(v, name);
-    return json_is(member, JSON_BOOL) && json_bool(member);
-}
-
 static void add_role(struct out *o, const struct json *node) {
-    out_cell(o, span_str(is_true(node, "away")    ? "away"
-                         : is_true(node, "leads") ? "leader"
-                                                  : "standby"));
+    out_cell(o, span_str(member_is_true(node, "away")    ? "away"
+                         : member_is_true(node, "leads") ? "leader"
+                                                         : "standby"));
 }
 
 static void add_behind(struct out *o, const struct json *node) {
@@ -45,7 +41,7 @@ static void add_behind(struct out *o, const struct json *node) {
 }
 
 static void add_disk(struct out *o, const struct json *node) {
-    out_cell(o, span_str(is_true(node, "full") ? "full" : "ok"));
+    out_cell(o, span_str(member_is_true(node, "full") ? "full" : "ok"));
 }
 
 static void add_heard(struct out *o, const struct json *node) {

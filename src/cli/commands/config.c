@@ -1,4 +1,5 @@
 /* nixie config. */
+#include "base/json_member.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"
 #include "cli/out.h"
@@ -22,23 +23,18 @@ static const struct column columns[] = {
     {.title = "FROM", .cell = put_from},
 };
 
-static bool is_true(const struct json *v, const char *name) {
-    const struct json *member = json_get(v, name);
-    return json_is(member, JSON_BOOL) && json_bool(member);
-}
-
 /* What was changed, and does not hold yet. */
 static void tell_changes(const struct cli *cli, const struct json *reply) {
     const struct json *settings = json_get(reply, "settings");
     for (size_t i = 0; i < json_count(settings); i++) {
         const struct json *s = json_at(settings, i);
         struct span name = reply_text(s, "name");
-        if (is_true(s, "awaits_restart"))
+        if (member_is_true(s, "awaits_restart"))
             cli_note(cli, "%.*s was changed and takes effect after a restart", (int)name.n,
                      (const char *)name.p);
     }
     struct span file = reply_text(reply, "file");
-    if (is_true(reply, "file_has_changed"))
+    if (member_is_true(reply, "file_has_changed"))
         cli_note(cli,
                  "%.*s was changed after the server read it: systemctl reload nixie, or SIGHUP",
                  (int)file.n, (const char *)file.p);

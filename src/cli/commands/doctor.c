@@ -1,5 +1,6 @@
 /* nixie doctor: what is likely to hurt, of a running server or of policies in a file. */
 #include "model/doctor/doctor.h"
+#include "base/json_member.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"
 #include "cli/out.h"
@@ -112,11 +113,6 @@ static int ask_server(const struct cli *cli, const char *queue) {
 
 /* -- of a file ------------------------------------------------------------------------------- */
 
-static void put_member(struct json_writer *w, const char *name, struct span text) {
-    json_name(w, name);
-    json_put_string(w, text);
-}
-
 static void add_finding(void *ctx, const struct finding *f) {
     struct buf text;
     struct json_writer w;
@@ -124,11 +120,11 @@ static void add_finding(void *ctx, const struct finding *f) {
     buf_init(&text, TEXT_BYTES_MAX);
     json_writer_init(&w, &text);
     json_begin(&w, '{');
-    put_member(&w, "code", span_str(f->code));
-    put_member(&w, "severity", span_str(severity_name(f->severity)));
-    put_member(&w, "queue", f->queue);
-    put_member(&w, "fact", f->fact);
-    put_member(&w, "fix", f->fix);
+    member_put_text(&w, "code", span_str(f->code));
+    member_put_text(&w, "severity", span_str(severity_name(f->severity)));
+    member_put_text(&w, "queue", f->queue);
+    member_put_text(&w, "fact", f->fact);
+    member_put_text(&w, "fix", f->fix);
     json_end(&w, '}');
     struct json *finding = json_parse(buf_span(&text), &error);
     report_add(ctx, finding);

@@ -25,9 +25,8 @@ struct import {
     struct servicebus_config config;
     enum status *statuses; /* by entity */
     int64_t counts[ATOM_RULE + 1][SKIPPED + 1];
-    struct buf skipped, text;
-    struct json_writer skipped_writer;
-    int64_t skipped_count;
+    struct buf text;
+    struct import_report report;
     int code; /* -1, or the exit code of a failure that ends the import */
     bool is_dry;
 };
@@ -36,16 +35,9 @@ struct import {
 
 /* im->text names the item. */
 static enum status skip_text(struct import *im, struct span why) {
-    struct json_writer *w = &im->skipped_writer;
-    json_begin(w, '{');
-    json_name(w, "what");
-    json_put_string(w,
-                    span_is_utf8(buf_span(&im->text)) ? buf_span(&im->text) : span_str("a member"));
-    json_name(w, "why");
-    json_put_string(w, why);
-    json_end(w, '}');
+    struct span item = buf_span(&im->text);
+    import_report_skip(&im->report, span_is_utf8(item) ? item : span_str("a member"), why);
     buf_clear(&im->text);
-    im->skipped_count++;
     return SKIPPED;
 }
 
@@ -77,7 +69,6 @@ static void put_warnings(struct import *im, struct json_writer *w) {
     buf_add_str(&im->text,
                 " will discard messages after DefaultMessageTimeToLive (by default one hour); "
                 "set DeadLetteringOnMessageExpiration to keep them");
-    json_name(w, "warnings");
     json_begin(w, '[');
     if (n > 0)
         json_put_string(w, buf_span(&im->text));
@@ -85,30 +76,16 @@ static void put_warnings(struct import *im, struct json_writer *w) {
 }
 
 static int report(struct import *im, bool is_strict) {
-    struct buf text;
+    for (size_t i = 0; sections[i] != NULL; i++)
+        import_report_section(&im->report, sections[i], im->counts[i][CREATED],
+                              im->counts[i][EXISTING]);
+    struct buf warnings;
     struct json_writer w;
-    struct json_error error;
-    buf_init(&text, TEXT_BYTES_MAX);
-    json_writer_init(&w, &text);
-    json_begin(&w, '{');
-    json_name(&w, "dry_run");
-    json_put_bool(&w, im->is_dry);
-    for (size_t kind = 0; sections[kind] != NULL; kind++) {
-        json_name(&w, sections[kind]);
-        json_begin(&w, '{');
-        body_put_number(&w, "made", im->counts[kind][CREATED]);
-        body_put_number(&w, "there", im->counts[kind][EXISTING]);
-        json_end(&w, '}');
-    }
-    body_put_number(&w, "not_carried_count", im->skipped_count);
-    json_name(&w, "not_carried");
-    json_put_raw(&w, buf_span(&im->skipped));
+    buf_init(&warnings, TEXT_BYTES_MAX);
+    json_writer_init(&w, &warnings);
     put_warnings(im, &w);
-    json_end(&w, '}');
-    struct json *v = json_parse(buf_span(&text), &error);
-    int code = carried_print(im->cli, v, sections, is_strict);
-    json_free(v);
-    buf_release(&text);
+    int code = import_report_print(&im->report, im->cli, sections, buf_span(&warnings), is_strict);
+    buf_release(&warnings);
     return code;
 }
 
@@ -247,15 +224,12 @@ static enum status visit(struct import *im, const struct config_entity *e, unsig
 
 static int import(struct import *im, bool is_strict) {
     im->statuses = mem_alloc((im->config.count + 1) * sizeof *im->statuses);
-    json_writer_init(&im->skipped_writer, &im->skipped);
-    json_begin(&im->skipped_writer, '[');
     for (const struct config_unknown *u = im->config.unknown; u != NULL; u = u->next) {
         buf_add_str(&im->text, u->place);
         skip_text(im, span_str("is not a known member here"));
     }
     for (size_t i = 0; i < im->config.count && im->code < 0; i++)
         visit(im, &im->config.entities[i], 0);
-    json_end(&im->skipped_writer, ']');
     if (im->code < 0)
         return report(im, is_strict);
     int64_t created = 0;
@@ -296,13 +270,13 @@ static const struct option_spec options[] = {
 static int run_import_servicebus(struct cli *cli, char **args) {
     struct import im = {.cli = cli, .is_dry = is_dry, .code = -1};
     admin_remote_init(&im.admin, cli);
-    buf_init(&im.skipped, TEXT_BYTES_MAX);
+    import_report_init(&im.report, is_dry);
     buf_init(&im.text, TEXT_BYTES_MAX);
     int code = read_file(&im, args[0]);
     if (code < 0)
         code = import(&im, is_strict);
     free(im.statuses);
-    buf_release(&im.skipped);
+    import_report_release(&im.report);
     buf_release(&im.text);
     servicebus_config_release(&im.config);
     admin_remote_release(&im.admin);

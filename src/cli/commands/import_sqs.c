@@ -26,9 +26,7 @@ struct import {
     struct remote *remote;
     struct sqs_export found; /* by name once they are read */
     enum stand *stands;
-    struct buf text; /* the items that are not carried */
-    struct json_writer items;
-    int64_t left;
+    struct import_report report;
     bool is_dry;
 };
 
@@ -41,13 +39,7 @@ static void leave(struct import *im, const struct sqs_queue *q, const char *attr
     buf_printf(&what, "%s%squeue '", attribute, attribute[0] != '\0' ? " of " : "");
     buf_add_span(&what, q->name);
     buf_add_byte(&what, '\'');
-    json_begin(&im->items, '{');
-    json_name(&im->items, "what");
-    json_put_string(&im->items, buf_span(&what));
-    json_name(&im->items, "why");
-    json_put_string(&im->items, why);
-    json_end(&im->items, '}');
-    im->left++;
+    import_report_skip(&im->report, buf_span(&what), why);
     buf_release(&what);
 }
 
@@ -263,47 +255,18 @@ static int64_t count(const struct import *im, enum stand stand) {
     return n;
 }
 
-static int report(struct import *im, bool is_strict) {
-    static const char *const sections[] = {"queues", NULL};
-    struct buf text;
-    struct json_writer w;
-    struct json_error error;
-    buf_init(&text, TEXT_BYTES_MAX);
-    json_writer_init(&w, &text);
-    json_begin(&w, '{');
-    json_name(&w, "dry_run");
-    json_put_bool(&w, im->is_dry);
-    json_name(&w, "queues");
-    json_begin(&w, '{');
-    json_name(&w, "made");
-    json_put_i64(&w, count(im, STAND_MADE));
-    json_name(&w, "there");
-    json_put_i64(&w, count(im, STAND_THERE));
-    json_end(&w, '}');
-    json_name(&w, "not_carried_count");
-    json_put_i64(&w, im->left);
-    json_name(&w, "not_carried");
-    json_put_raw(&w, buf_span(&im->text));
-    json_end(&w, '}');
-    struct json *v = json_parse(buf_span(&text), &error);
-    int code = carried_print(im->cli, v, sections, is_strict);
-    json_free(v);
-    buf_release(&text);
-    return code;
-}
-
 static int import(struct import *im, bool is_strict) {
     struct sqs_export *e = &im->found;
     if (e->count > 0)
         qsort(e->queues, e->count, sizeof *e->queues, compare);
     im->stands = mem_alloc((e->count + 1) * sizeof *im->stands);
-    json_begin(&im->items, '[');
     leave_doubles(im);
     int code = carry_all(im);
-    json_end(&im->items, ']');
     if (code >= 0)
         return count(im, STAND_MADE) > 0 && !im->is_dry ? CLI_PARTLY : code;
-    return report(im, is_strict);
+    import_report_section(&im->report, "queues", count(im, STAND_MADE), count(im, STAND_THERE));
+    return import_report_print(&im->report, im->cli, OPTION_CHOICES("queues"), span_of(NULL, 0),
+                               is_strict);
 }
 
 /* -- files ----------------------------------------------------------------------------------- */
@@ -381,8 +344,7 @@ static int run_import_sqs(struct cli *cli, char **args) {
     sign(&remote);
     struct import im = {.cli = cli, .remote = &remote, .is_dry = is_dry};
     struct stat s;
-    buf_init(&im.text, TEXT_BYTES_MAX);
-    json_writer_init(&im.items, &im.text);
+    import_report_init(&im.report, is_dry);
     int code = -1;
     for (size_t i = 0; args[i] != NULL && code < 0; i++) {
         bool is_folder = stat(args[i], &s) == 0 && S_ISDIR(s.st_mode);
@@ -392,7 +354,7 @@ static int run_import_sqs(struct cli *cli, char **args) {
         code = import(&im, is_strict);
     free(im.stands);
     sqs_export_release(&im.found);
-    buf_release(&im.text);
+    import_report_release(&im.report);
     remote_release(&remote);
     return code;
 }

@@ -122,14 +122,14 @@ static int check_definition(const struct cli *cli, const char *text) {
     return -1;
 }
 
+enum { SUB_PUT, SUB_DELETE };
+
 /* The arguments are the verb, the name, and what the verb needs. */
 static int read_arguments(const struct cli *cli, struct change *c, char **args) {
     int n = 1;
-    bool is_put = strcmp(args[0], "put") == 0;
+    bool is_put = cli->subcommand == SUB_PUT;
     while (args[n] != NULL)
         n++;
-    if (!is_put && strcmp(args[0], "delete") != 0)
-        return cli_usage_error(cli, "%s: must be put or delete", args[0]);
     if (n != (is_put ? 4 : 2))
         return cli_usage_error(cli, "%s needs %s", args[0],
                                is_put ? "NAME PATTERN DEFINITION" : "NAME");
@@ -189,5 +189,6 @@ const struct command policy_command = {
     .args_min = 1,
     .args_max = 4,
     .options = policy_options,
+    .subcommands = OPTION_CHOICES("put", "delete"),
     .run = run_policy,
 };

@@ -1,5 +1,6 @@
 /* nixie replay. */
 #include "base/hash.h"
+#include "base/json_member.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"
 #include "cli/shared/job.h"
@@ -65,7 +66,7 @@ static void check_destination(struct remote *r, const char *queue, uint64_t id) 
     if (!remote_is_success(r))
         return;
     has_no_source = json_get(r->reply, "topics") == NULL;
-    is_outbound |= job_flag(r->reply, "outbound");
+    is_outbound |= member_is_true(r->reply, "outbound");
     buf_add(&checked, &hash, sizeof hash);
     send_check_show(r->cli, r->reply);
 }

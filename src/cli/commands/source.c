@@ -1,5 +1,6 @@
 /* nixie source: attaches queues to other brokers. */
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/source_letters.h"
 #include "cli/commands/source_skip.h"
@@ -208,10 +209,6 @@ static int write_definition(struct remote *r, const char *url) {
     return -1;
 }
 
-static bool is_true(const struct json *object, const char *name) {
-    return json_is(json_get(object, name), JSON_BOOL) && json_bool(json_get(object, name));
-}
-
 static void print_effect(const struct json *reply) {
     int64_t max = reply_number(reply, "max", 0), since = reply_number(reply, "since_ms", 0);
     if (max > 0)
@@ -224,7 +221,7 @@ static void print_effect(const struct json *reply) {
         (void)printf("Dead letters from before %s UTC are not collected.\n", time);
     }
     out_line(span_str(
-        is_true(reply, "removes_records")
+        member_is_true(reply, "removes_records")
             ? "Collecting removes messages from the broker: Nixie then holds the only copy."
             : "Collecting does not remove records from the broker."));
 }
@@ -241,7 +238,7 @@ static void print_findings(const struct json *reply) {
         buf_add_span(&line, reply_text(topic, "name"));
         if (records >= 0)
             buf_printf(&line, " (%" PRId64 " record%s)", records, records == 1 ? "" : "s");
-        out_fact(is_true(topic, "live") ? "consumes" : "collects", buf_span(&line));
+        out_fact(member_is_true(topic, "live") ? "consumes" : "collects", buf_span(&line));
     }
     buf_release(&line);
     for (size_t i = 0; json_is(notes, JSON_ARRAY) && i < json_count(notes); i++) {
@@ -303,15 +300,30 @@ static int list_sources(struct remote *r) {
     return out_finish(&o, CLI_DONE);
 }
 
+enum {
+    SUB_ADD,
+    SUB_LIST,
+    SUB_SHOW,
+    SUB_PAUSE,
+    SUB_RESUME,
+    SUB_REMOVE,
+    SUB_WITHDRAW,
+    SUB_RETURN,
+    SUB_RECALL,
+    SUB_REMAP,
+    SUB_STALLS,
+    SUB_SKIP
+};
+
 static const struct action {
-    const char *name, *method, *suffix;
+    const char *method, *suffix;
     const char *result; /* NULL: prints the reply */
-} actions[] = {
-    {"show", "GET", "", NULL},
-    {"pause", "POST", "/pause", "paused"},
-    {"resume", "POST", "/resume", "resumed"},
-    {"withdraw", "POST", "/withdraw", NULL},
-    {"remove", "DELETE", "", "removed; its queue and dead letters remain"},
+} actions[SUB_SKIP + 1] = {
+    [SUB_SHOW] = {"GET", "", NULL},
+    [SUB_PAUSE] = {"POST", "/pause", "paused"},
+    [SUB_RESUME] = {"POST", "/resume", "resumed"},
+    [SUB_WITHDRAW] = {"POST", "/withdraw", NULL},
+    [SUB_REMOVE] = {"DELETE", "", "removed; its queue and dead letters remain"},
 };
 
 static int act(struct remote *r, const struct action *action, const char *name) {
@@ -378,20 +390,11 @@ static int check_options(const struct cli *cli, const char *verb) {
 
 static int run(struct cli *cli, char **args) {
     const char *verb = args[0], *name = args[1];
-    const struct action *action = NULL;
-    for (size_t i = 0; i < sizeof actions / sizeof actions[0]; i++)
-        if (strcmp(verb, actions[i].name) == 0)
-            action = &actions[i];
-    if (action == NULL && !is_one_of(verb, OPTION_CHOICES("add", "list", "return", "recall",
-                                                          "remap", "stalls", "skip")))
-        return cli_usage_error(
-            cli,
-            "%s: must be add, list, show, pause, resume, remove, withdraw, return, recall, remap, stalls or skip",
-            verb);
+    const struct action *action = &actions[cli->subcommand];
     int code = check_options(cli, verb);
     if (code >= 0)
         return code;
-    if (strcmp(verb, "list") == 0)
+    if (cli->subcommand == SUB_LIST)
         return name == NULL ? list_sources(cli->remote)
                             : cli_usage_error(cli, "list takes no name");
     if (name == NULL)
@@ -401,22 +404,22 @@ static int run(struct cli *cli, char **args) {
     letters.reason = given.reason;
     letters.is_sure = given.is_sure;
     letters.is_dry_run = given.is_dry_run;
-    if (strcmp(verb, "return") == 0)
+    if (cli->subcommand == SUB_RETURN)
         return source_return_run(cli, name, args + 2, &letters);
-    if (strcmp(verb, "recall") == 0)
+    if (cli->subcommand == SUB_RECALL)
         return source_recall_run(cli, name, args + 2, &letters);
-    bool is_add = strcmp(verb, "add") == 0;
+    bool is_add = cli->subcommand == SUB_ADD;
     const char *extra = is_add && args[2] ? args[3] : args[2];
     if (extra != NULL)
         return cli_usage_error(cli, "%s: one argument too many", extra);
     if (is_add)
         return add_source(cli->remote, name, args[2]);
-    if (strcmp(verb, "remap") == 0)
+    if (cli->subcommand == SUB_REMAP)
         return source_remap_run(cli, name, &letters);
-    if (action != NULL)
+    if (action->method != NULL)
         return act(cli->remote, action, name);
-    return strcmp(verb, "skip") == 0 ? skip_records(cli->remote, name)
-                                     : source_stalls_run(cli->remote, name);
+    return cli->subcommand == SUB_SKIP ? skip_records(cli->remote, name)
+                                       : source_stalls_run(cli->remote, name);
 }
 
 const struct command source_command = {
@@ -447,5 +450,7 @@ const struct command source_command = {
     .args_min = 1,
     .args_max = -1,
     .options = options,
+    .subcommands = OPTION_CHOICES("add", "list", "show", "pause", "resume", "remove", "withdraw",
+                                  "return", "recall", "remap", "stalls", "skip"),
     .run = run,
 };

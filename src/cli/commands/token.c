@@ -123,11 +123,11 @@ static int list_tokens(struct remote *r) {
     return out_finish(&o, CLI_DONE);
 }
 
+enum { SUB_CREATE, SUB_LIST, SUB_REVOKE };
+
 static int run(struct cli *cli, char **args) {
     const char *name = args[1];
-    bool is_create = strcmp(args[0], "create") == 0, is_list = strcmp(args[0], "list") == 0;
-    if (!is_create && !is_list && strcmp(args[0], "revoke") != 0)
-        return cli_usage_error(cli, "%s: must be create, list or revoke", args[0]);
+    bool is_create = cli->subcommand == SUB_CREATE, is_list = cli->subcommand == SUB_LIST;
     if (!is_create && (given.roles.n + given.queues.n > 0 || given.expires_s != OPTION_NOT_GIVEN))
         return cli_usage_error(cli, "--role, --queues and --expires apply only to create");
     remote_begin(cli->remote);
@@ -164,5 +164,6 @@ const struct command token_command = {
     .args_min = 1,
     .args_max = 2,
     .options = options,
+    .subcommands = OPTION_CHOICES("create", "list", "revoke"),
     .run = run,
 };

@@ -100,11 +100,11 @@ static int send_delete(struct remote *r, const char *topic) {
     return code < 0 ? CLI_DONE : code;
 }
 
+enum { SUB_CREATE, SUB_DELETE };
+
 static int run_topic(struct cli *cli, char **args) {
     struct remote *r = cli->remote;
-    bool is_create = strcmp(args[0], "create") == 0;
-    if (!is_create && strcmp(args[0], "delete") != 0)
-        return cli_usage_error(cli, "%s: must be create or delete", args[0]);
+    bool is_create = cli->subcommand == SUB_CREATE;
     if (is_create && given.force)
         return cli_usage_error(cli, "--force applies only to delete");
     if (!is_create &&
@@ -163,6 +163,7 @@ const struct command topic_command = {
     .args_min = 2,
     .args_max = 2,
     .options = topic_options,
+    .subcommands = OPTION_CHOICES("create", "delete"),
     .run = run_topic,
 };
 

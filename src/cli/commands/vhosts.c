@@ -163,10 +163,10 @@ static const struct option_spec options[] = {
     OPTION_END,
 };
 
+enum { SUB_PUT, SUB_DELETE };
+
 static int run_vhost(struct cli *cli, char **args) {
-    bool is_put = strcmp(args[0], "put") == 0;
-    if (!is_put && strcmp(args[0], "delete") != 0)
-        return cli_usage_error(cli, "%s: must be put or delete", args[0]);
+    bool is_put = cli->subcommand == SUB_PUT;
     if (args[1][0] == '\0')
         return cli_usage_error(cli, "the vhost's name is empty");
     given.name = args[1];
@@ -189,5 +189,6 @@ const struct command vhost_command = {
     .args_min = 2,
     .args_max = 2,
     .options = options,
+    .subcommands = OPTION_CHOICES("put", "delete"),
     .run = run_vhost,
 };

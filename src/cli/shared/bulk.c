@@ -1,5 +1,6 @@
 #include "cli/shared/bulk.h"
 
+#include "base/json_member.h"
 #include "base/number.h"
 #include "cli/ask.h"
 #include "cli/out.h"
@@ -93,16 +94,16 @@ static void add_sample_row(const struct json *plan, struct buf *out) {
 }
 
 static void add_evidence_row(const struct json *plan, struct buf *out) {
-    if (!job_flag(plan, "outbound") || job_number(plan, "sample") == 0)
+    if (!member_is_true(plan, "outbound") || job_number(plan, "sample") == 0)
         return;
     const struct json *warnings = json_get(plan, "warnings");
     bool is_blind = false;
     for (size_t i = 0; json_is(warnings, JSON_ARRAY) && i < json_count(warnings); i++)
-        is_blind |= job_flag(json_at(warnings, i), "blind");
+        is_blind |= member_is_true(json_at(warnings, i), "blind");
     begin_row("evidence", out);
     buf_add_str(
         out,
-        job_flag(plan, "without_evidence")
+        member_is_true(plan, "without_evidence")
             ? "not required: the sample passes even if no consumer takes it\n"
         : is_blind
             ? "a second failure would not be seen, so the job will stop after the sample; --without-evidence overrides that\n"
@@ -325,7 +326,7 @@ static int print_started(const struct bulk *b, const struct cli *cli, const stru
     if (cli->format != FORMAT_TABLE)
         return out_only(cli, job);
     job_print_counts(job);
-    if (job_flag(job, "selecting") && b->planned > 0)
+    if (member_is_true(job, "selecting") && b->planned > 0)
         (void)printf("%11s in the plan\n", number_grouped(b->planned).text);
     cli_note(cli, "see its progress with nixie jobs %llu",
              (unsigned long long)job_number(job, "id"));

@@ -1,5 +1,6 @@
 #include "cli/shared/carried.h"
 
+#include "base/json_member.h"
 #include "cli/out.h"
 #include "cli/remote.h"
 #include "cli/text.h"
@@ -63,4 +64,55 @@ int carried_print(const struct cli *cli, const struct json *report, const char *
         out_document(cli, report);
     bool is_whole = reply_number(report, "not_carried_count", 0) == 0;
     return out_check(cli, is_strict && !is_whole ? CLI_FAILED : CLI_DONE);
+}
+
+void import_report_init(struct import_report *r, bool is_dry_run) {
+    buf_init(&r->text, TEXT_BYTES_MAX);
+    buf_init(&r->skipped, TEXT_BYTES_MAX);
+    json_writer_init(&r->writer, &r->text);
+    json_writer_init(&r->skipped_writer, &r->skipped);
+    r->skipped_count = 0;
+    json_begin(&r->skipped_writer, '[');
+    json_begin(&r->writer, '{');
+    json_name(&r->writer, "dry_run");
+    json_put_bool(&r->writer, is_dry_run);
+}
+
+void import_report_release(struct import_report *r) {
+    buf_release(&r->text);
+    buf_release(&r->skipped);
+}
+
+void import_report_skip(struct import_report *r, struct span item, struct span reason) {
+    json_begin(&r->skipped_writer, '{');
+    member_put_text(&r->skipped_writer, "what", item);
+    member_put_text(&r->skipped_writer, "why", reason);
+    json_end(&r->skipped_writer, '}');
+    r->skipped_count++;
+}
+
+void import_report_section(struct import_report *r, const char *name, int64_t created,
+                           int64_t existing) {
+    json_name(&r->writer, name);
+    json_begin(&r->writer, '{');
+    body_put_number(&r->writer, "made", created);
+    body_put_number(&r->writer, "there", existing);
+    json_end(&r->writer, '}');
+}
+
+int import_report_print(struct import_report *r, const struct cli *cli, const char *const *sections,
+                        struct span warnings, bool is_strict) {
+    json_end(&r->skipped_writer, ']');
+    body_put_number(&r->writer, "not_carried_count", r->skipped_count);
+    json_name(&r->writer, "not_carried");
+    json_put_raw(&r->writer, buf_span(&r->skipped));
+    if (warnings.n > 0) {
+        json_name(&r->writer, "warnings");
+        json_put_raw(&r->writer, warnings);
+    }
+    json_end(&r->writer, '}');
+    struct json *v = json_parse_stored(buf_span(&r->text));
+    int code = carried_print(cli, v, sections, is_strict);
+    json_free(v);
+    return code;
 }

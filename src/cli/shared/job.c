@@ -1,5 +1,6 @@
 #include "cli/shared/job.h"
 
+#include "base/json_member.h"
 #include "cli/out.h"
 #include "cli/remote.h"
 #include "cli/text.h"
@@ -29,12 +30,9 @@ const char *job_done_member(const struct json *job) {
 }
 
 const char *job_done_words(const struct json *job) {
-    return job_flag(job, "return") ? "put back" : job_flag(job, "outbound") ? "not returned" : "ok";
-}
-
-bool job_flag(const struct json *job, const char *name) {
-    const struct json *v = json_get(job, name);
-    return json_is(v, JSON_BOOL) && json_bool(v);
+    return member_is_true(job, "return")     ? "put back"
+           : member_is_true(job, "outbound") ? "not returned"
+                                             : "ok";
 }
 
 bool job_is_over(const struct json *job) {
@@ -165,7 +163,7 @@ static void add_row(uint64_t n, const char *words, struct buf *out) {
 }
 
 static void add_rows(const struct json *job, struct buf *out) {
-    if (job_flag(job, "selecting") && !job_is_over(job)) {
+    if (member_is_true(job, "selecting") && !job_is_over(job)) {
         add_row(job_number(job, "selected"), "found so far; the job is still selecting", out);
         return;
     }
@@ -175,7 +173,7 @@ static void add_rows(const struct json *job, struct buf *out) {
     } rows[] = {
         {job_number(job, "succeeded"), "succeeded"},
         {job_number(job, "not_returned"),
-         job_flag(job, "return") ? "put back" : "sent and not returned"},
+         member_is_true(job, "return") ? "put back" : "sent and not returned"},
         {job_number(job, "died_again"), "died again"},
         {sent_and_open(job), "sent, and not finished yet"},
         {job_number(job, "unsent"), "unsent: not confirmed by the broker"},
@@ -214,8 +212,8 @@ void job_advise(const struct cli *cli, const struct json *job) {
             cli,
             "the job stopped automatically; use nixie jobs %llu --resume to continue, or --cancel",
             id);
-    if (job_state(job) == JOB_STOPPED && job_flag(job, "outbound") &&
-        !job_flag(job, "awaiting_approval")) {
+    if (job_state(job) == JOB_STOPPED && member_is_true(job, "outbound") &&
+        !member_is_true(job, "awaiting_approval")) {
         struct buf queue = {.max = TEXT_BYTES_MAX};
         add_escaped(job, "queue", " ", &queue);
         buf_add_byte(&queue, '\0');
@@ -236,7 +234,7 @@ void job_advise(const struct cli *cli, const struct json *job) {
 void job_print_counts(const struct json *job) {
     struct buf text;
     buf_init(&text, TEXT_BYTES_MAX);
-    if (job_flag(job, "return"))
+    if (member_is_true(job, "return"))
         buf_add_str(&text, "return");
     else
         add_escaped(job, "kind", "", &text);

@@ -8,7 +8,6 @@
 
 /* A member that is a whole number, 0 or more; else 0. */
 uint64_t job_number(const struct json *job, const char *name);
-bool job_flag(const struct json *job, const char *name);
 int job_state(const struct json *job); /* enum job_state; -1: none that is known */
 /* A redrive sends letters again; all other kinds discard them. */
 bool job_is_redrive(const struct json *job);

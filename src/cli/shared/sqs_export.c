@@ -1,6 +1,7 @@
 #include "cli/shared/sqs_export.h"
 
 #include "base/encoding.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "cli/shared/yaml.h"
 #include "model/arn.h"
@@ -34,26 +35,21 @@ static void keep(struct sqs_export *e, struct json *tree) {
     e->trees[e->tree_count++] = tree;
 }
 
-static struct span text_of(const struct json *v, const char *name) {
-    const struct json *member = json_get(v, name);
-    return json_is(member, JSON_STRING) ? json_string(member) : span_of(NULL, 0);
-}
-
 /* The policy is JSON in a text. */
 static struct span find_target(struct sqs_export *e, const struct json *attributes) {
     struct json_error ignored;
-    struct span policy = text_of(attributes, "RedrivePolicy"), name;
+    struct span policy = member_text(attributes, "RedrivePolicy"), name;
     struct json *tree = policy.n > 0 ? json_parse_foreign(policy, &ignored) : NULL;
     if (tree == NULL)
         return span_of(NULL, 0);
     keep(e, tree);
-    return queue_of_arn(text_of(tree, "deadLetterTargetArn"), &name) ? name : span_of(NULL, 0);
+    return queue_of_arn(member_text(tree, "deadLetterTargetArn"), &name) ? name : span_of(NULL, 0);
 }
 
 static bool add_queue(struct reader *r, const struct json *v) {
     const struct json *attributes = json_get(v, "Attributes");
     struct sqs_queue q = {.attributes = json_is(attributes, JSON_OBJECT) ? attributes : v};
-    q.arn = text_of(q.attributes, "QueueArn");
+    q.arn = member_text(q.attributes, "QueueArn");
     if (!json_is(v, JSON_OBJECT) || (q.arn.n == 0 && attributes == NULL))
         return fail(r, r->line + 1, "has no attributes of a queue" HOW);
     if (!queue_of_arn(q.arn, &q.name))

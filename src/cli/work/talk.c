@@ -1,6 +1,7 @@
 #include "cli/work/work.h"
 
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "cli/text.h"
 
 #include <assert.h>
@@ -180,11 +181,6 @@ void work_talk_start(struct work *w, int64_t now_ms) {
 
 /* -- replies --------------------------------------------------------------------------------- */
 
-static int64_t member_integer(const struct json *v, const char *name) {
-    const struct json *member = json_get(v, name);
-    return json_is(member, JSON_INTEGER) ? json_integer(member) : 0;
-}
-
 /* Says "ID: BEFORE: why". */
 static void say_problem(const struct work *w, const struct task *task, const char *before,
                         const struct json *problem) {
@@ -223,7 +219,7 @@ static void lose(struct work *w, struct task *task, const struct json *problem, 
 
 static void take_renewal(struct work *w, const struct talk *x, struct task *task,
                          const struct json *problem, int64_t now_ms) {
-    int64_t status = member_integer(problem, "status");
+    int64_t status = member_integer(problem, "status", 0);
     if (task->state != TASK_RUNNING)
         return; /* its result comes next */
     bool knows_stop = x->tells_stop || w->stops == 0 || w->is_stop_unknown;
@@ -237,7 +233,7 @@ static void take_renewal(struct work *w, const struct talk *x, struct task *task
 
 static void take_result(struct work *w, struct task *task, const struct json *result,
                         const struct json *problem, int64_t now_ms) {
-    int64_t status = member_integer(problem, "status");
+    int64_t status = member_integer(problem, "status", 0);
     const struct json *state = json_get(result, "status");
     bool is_dead = json_is(state, JSON_STRING) && span_equal_str(json_string(state), "dead");
     if (status == 429 || status >= 500) {
@@ -367,7 +363,7 @@ static void take_messages(struct work *w, const struct talk *x, int64_t now_ms) 
 
 /* The results were accepted, but the claim in the same request was refused. */
 static void take_claim_error(struct work *w, const struct json *problem, int64_t now_ms) {
-    int status = (int)member_integer(problem, "status");
+    int status = (int)member_integer(problem, "status", 0);
     if (status == 429 || status >= 500) {
         w->claim_hold_until_ms = now_ms + WORK_ITEM_HOLD_MS;
         return;
@@ -389,7 +385,7 @@ static bool results_fit(const struct talk *x) {
     if (!json_is(results, JSON_ARRAY) || json_count(results) != x->item_count)
         return false;
     for (unsigned i = 0; i < x->item_count; i++) {
-        if (member_integer(json_at(results, i), "id") != (int64_t)x->items[i].task->id)
+        if (member_integer(json_at(results, i), "id", 0) != (int64_t)x->items[i].task->id)
             return false;
     }
     return true;

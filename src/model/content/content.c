@@ -2,6 +2,7 @@
 
 #include "base/encoding.h"
 #include "base/gzip.h"
+#include "base/json_member.h"
 #include "base/text_search.h"
 #include "model/ascii.h"
 
@@ -56,11 +57,6 @@ static bool has_known_form(struct span text) {
     return root != NULL || compression_of(text) != WRAPPER_NONE;
 }
 
-static struct span string_member(const struct json *object, const char *name) {
-    const struct json *v = json_get(object, name);
-    return json_is(v, JSON_STRING) ? json_string(v) : (struct span){0};
-}
-
 static bool is_encoded_document(struct span text) {
     struct buf decoded = {.max = SIZE_MAX};
     bool is_document = decode_base64(text, &decoded) && has_known_form(buf_span(&decoded));
@@ -70,12 +66,12 @@ static bool is_encoded_document(struct span text) {
 
 /* The marker members only add envelopes whose content has no known form. */
 static enum wrapper envelope_of(const struct json *root) {
-    struct span text = string_member(root, wrapper_member(WRAPPER_SNS));
+    struct span text = member_text(root, wrapper_member(WRAPPER_SNS));
     if (text.n > 0 &&
         (json_get(root, "TopicArn") != NULL || has_known_form(text) || is_encoded_document(text)))
         return WRAPPER_SNS;
-    text = string_member(root, wrapper_member(WRAPPER_CELERY));
-    const struct span encoding = string_member(json_get(root, "properties"), "body_encoding");
+    text = member_text(root, wrapper_member(WRAPPER_CELERY));
+    const struct span encoding = member_text(json_get(root, "properties"), "body_encoding");
     return text.n > 0 && (span_equal_str(encoding, "base64") || is_encoded_document(text))
                ? WRAPPER_CELERY
                : WRAPPER_NONE;
@@ -141,7 +137,7 @@ static enum wrapper unwrap(struct layers *c, size_t *room, struct buf *out) {
     if (l->root != NULL) {
         const enum wrapper envelope = envelope_of(l->root);
         if (envelope != WRAPPER_NONE)
-            buf_add_span(out, string_member(l->root, wrapper_member(envelope)));
+            buf_add_span(out, member_text(l->root, wrapper_member(envelope)));
         return envelope;
     }
     if (compression_of(l->text) != WRAPPER_NONE)

@@ -1,5 +1,6 @@
 #include "model/doctor/doctor_ignored.h"
 
+#include "base/json_member.h"
 #include "model/policy/servicebus_settings.h"
 #include "model/rabbitmq/exchange.h"
 
@@ -51,7 +52,7 @@ static bool is_unsupported_key(struct span name) {
 }
 
 static void add_names(struct span object, bool (*is_wanted)(struct span name), struct buf *out) {
-    struct json *members = object.n > 0 ? json_parse(object, &(struct json_error){0}) : NULL;
+    struct json *members = json_parse_stored(object);
     for (size_t i = 0; i < json_count(members); i++) {
         if (!is_wanted(json_name_at(members, i)))
             continue;

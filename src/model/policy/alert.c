@@ -1,5 +1,7 @@
 #include "model/policy/alert.h"
 
+#include "base/json_member.h"
+
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>
@@ -166,11 +168,6 @@ bool alerts_need_format_3(struct span json) {
 
 /* -- secrets that are not shown -------------------------------------------------------------- */
 
-static struct span text_of(const struct json *alert, const char *name) {
-    const struct json *v = json_get(alert, name);
-    return json_is(v, JSON_STRING) ? json_string(v) : span_of(NULL, 0);
-}
-
 /* One alert, written anew with another secret. */
 struct rewriting {
     struct json_writer *w;
@@ -216,7 +213,7 @@ static void mask(struct span json, bool masks_urls, struct buf *out) {
     json_begin(&w, '[');
     for (size_t i = 0; i < json_count(alerts); i++) {
         const struct json *alert = json_at(alerts, i);
-        bool is_signed = text_of(alert, "secret").n > 0;
+        bool is_signed = member_text(alert, "secret").n > 0;
         rewrite(alert, span_str(is_signed ? ALERT_SECRET_MASK : ""), masks_urls, &w);
     }
     json_end(&w, ']');
@@ -236,13 +233,13 @@ static struct span find_secret(const struct json *present, const struct json *al
     struct span found = {0};
     for (size_t i = 0; i < json_count(present); i++) {
         const struct json *other = json_at(present, i);
-        if (!span_equal(text_of(other, "url"), text_of(alert, "url")) ||
-            text_of(other, "secret").n == 0)
+        if (!span_equal(member_text(other, "url"), member_text(alert, "url")) ||
+            member_text(other, "secret").n == 0)
             continue;
-        if (span_equal(text_of(other, "kind"), text_of(alert, "kind")))
-            return text_of(other, "secret");
+        if (span_equal(member_text(other, "kind"), member_text(alert, "kind")))
+            return member_text(other, "secret");
         if (found.n == 0)
-            found = text_of(other, "secret");
+            found = member_text(other, "secret");
     }
     return found;
 }
@@ -254,16 +251,16 @@ void alerts_unmask(struct span json, struct span present, struct buf *out,
     struct json_error error;
     struct json_writer w;
     struct json *alerts = json_parse(json, &error);
-    struct json *known = present.n > 0 ? json_parse(present, &error) : NULL;
+    struct json *known = json_parse_stored(present);
     assert(json_is(alerts, JSON_ARRAY) && (present.n == 0 || json_is(known, JSON_ARRAY)));
     json_writer_init(&w, out);
     json_begin(&w, '[');
     for (size_t i = 0; i < json_count(alerts); i++) {
         const struct json *alert = json_at(alerts, i);
-        struct span secret = text_of(alert, "secret");
+        struct span secret = member_text(alert, "secret");
         char prefix[PREFIX_SIZE];
         snprintf(prefix, sizeof prefix, "alerts[%zu].", i);
-        if (span_equal_str(text_of(alert, "url"), ALERT_URL_MASK)) {
+        if (span_equal_str(member_text(alert, "url"), ALERT_URL_MASK)) {
             field_error_add(errors, prefix, "url", "required",
                             "is masked: read the policy again with the role admin");
         } else if (span_equal_str(secret, ALERT_SECRET_MASK)) {

@@ -1,26 +1,22 @@
 #include "model/policy/policy_extensions.h"
 
+#include "base/json_member.h"
 #include "base/limits.h"
 #include "model/policy/effective_policy.h"
 #include "model/policy/fields.h"
 
-#include <assert.h>
-
 #define DUMP_BYTES_MAX (2 * 1024 * 1024)
 
 bool policy_expires_moved(const struct json *members) {
-    const struct json *value = policy_extension(members, "expire_moved");
-    return json_is(value, JSON_BOOL) && json_bool(value);
+    return member_is_true(members, "expire_moved");
 }
 
 struct span policy_dead_letter_topic(const struct json *members) {
-    const struct json *value = policy_extension(members, "dead_letter_topic");
-    return json_is(value, JSON_STRING) ? json_string(value) : (struct span){0};
+    return member_text(members, "dead_letter_topic");
 }
 
 struct span policy_forward_to(const struct json *members) {
-    const struct json *value = policy_extension(members, "forward_to");
-    return json_is(value, JSON_STRING) ? json_string(value) : (struct span){0};
+    return member_text(members, "forward_to");
 }
 
 void policy_extensions_compile(const struct json *members, struct effective_policy *p) {
@@ -32,11 +28,8 @@ void policy_extensions_compile(const struct json *members, struct effective_poli
         p->origins[COMPILED_DISCARDS] = POLICY_FROM_QUEUE;
         return;
     }
-    const struct json *keep_sent = policy_extension(members, "keep_sent_seconds");
-    if (json_is(keep_sent, JSON_INTEGER))
-        p->keep_sent_ms = json_integer(keep_sent) * 1000;
-    const struct json *rewinds = policy_extension(members, "rewind");
-    p->rewinds = json_is(rewinds, JSON_BOOL) && json_bool(rewinds) && p->base.order == ORDER_BATCH;
+    p->keep_sent_ms = member_integer(members, "keep_sent_seconds", p->keep_sent_ms / 1000) * 1000;
+    p->rewinds = member_is_true(members, "rewind") && p->base.order == ORDER_BATCH;
     p->forward_to = policy_forward_to(members);
     struct span topic = policy_dead_letter_topic(members);
     if (topic.n == 0)
@@ -51,15 +44,6 @@ static const struct policy_field *next_extension(const struct policy_field *f) {
     while (f->name && f->storage != POLICY_AS_EXTENSION)
         f++;
     return f->name ? f : NULL;
-}
-
-void policy_extension_names(const char *ret[static POLICY_EXTENSIONS_MAX + 1]) {
-    size_t n = 0;
-    for (const struct policy_field *x = policy_fields; (x = next_extension(x)); x++) {
-        assert(n < POLICY_EXTENSIONS_MAX);
-        ret[n++] = x->name;
-    }
-    ret[n] = NULL;
 }
 
 static void check_extension(const struct policy_field *x, const struct json *v,

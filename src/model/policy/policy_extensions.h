@@ -7,10 +7,6 @@
 
 struct effective_policy;
 
-#define POLICY_EXTENSIONS_MAX 32
-
-/* Fills in their names, followed by NULL. */
-void policy_extension_names(const char *ret[static POLICY_EXTENSIONS_MAX + 1]);
 /* Validates the extensions of a policy object and appends their stored form, if any is set. */
 void policy_extensions_read(const struct fields *policy, struct buf *out);
 /* Returns `stored`, with the mask of `former` if it has none. The empty `storage` may hold the result. */

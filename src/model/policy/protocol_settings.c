@@ -1,5 +1,6 @@
 #include "model/policy/protocol_settings.h"
 
+#include "base/json_member.h"
 #include "base/json_merge.h"
 #include "base/limits.h"
 #include "model/policy/pubsub_settings.h"
@@ -38,11 +39,6 @@ const struct protocol_field *protocol_field_find(struct span protocol, struct sp
     return NULL;
 }
 
-static struct json *parse_stored(struct span stored) {
-    struct json_error error;
-    return stored.n > 0 ? json_parse(stored, &error) : NULL;
-}
-
 static void add_member(const char *name, const struct json *value, struct buf *out) {
     if (name == NULL || value == NULL)
         return;
@@ -51,7 +47,7 @@ static void add_member(const char *name, const struct json *value, struct buf *o
 }
 
 void protocol_settings_export(struct span stored, struct buf *out) {
-    struct json *all = parse_stored(stored);
+    struct json *all = json_parse_stored(stored);
     for (size_t i = 0; i < SCHEMAS; i++) {
         const struct json *settings = json_get(all, schemas[i]->name);
         if (settings == NULL)
@@ -108,7 +104,7 @@ void protocol_settings_import(const struct json *protocols, struct span stored, 
         field_error_add(errors, "", "protocols", "wrong_type", "must be an object or null");
         return;
     }
-    struct json *old = parse_stored(stored);
+    struct json *old = json_parse_stored(stored);
     buf_add_byte(out, '{');
     for (size_t i = 0; i < json_count(old); i++) {
         if (schema_find(json_name_at(old, i)) == NULL)
@@ -167,7 +163,7 @@ bool protocol_settings_equal(struct span a, struct span b) {
 }
 
 bool protocol_settings_has(struct span stored, const struct protocol_schema *protocol) {
-    struct json *all = parse_stored(stored);
+    struct json *all = json_parse_stored(stored);
     bool has = json_get(all, protocol->name) != NULL;
     json_free(all);
     return has;

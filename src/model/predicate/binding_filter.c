@@ -1,16 +1,12 @@
 #include "model/predicate/binding_filter.h"
 
+#include "base/json_member.h"
 #include "base/limits.h"
 #include "model/predicate/attribute_filter.h"
 
-static struct json *parse(struct span arguments) {
-    struct json_error error;
-    return arguments.n > 0 ? json_parse(arguments, &error) : NULL;
-}
-
 bool binding_filter_compile(struct span arguments, struct predicate **ret,
                             struct predicate_error *ret_error) {
-    struct json *object = parse(arguments);
+    struct json *object = json_parse_stored(arguments);
     const struct json *filter = json_get(object, BINDING_FILTER_ARGUMENT);
     struct predicate *p = NULL;
     if (json_is(filter, JSON_STRING))
@@ -32,7 +28,7 @@ static bool may_have_rules(struct span arguments) {
 
 bool binding_rules_compile(struct span arguments, struct routing_rules **ret,
                            struct rule_error *ret_error) {
-    struct json *object = may_have_rules(arguments) ? parse(arguments) : NULL;
+    struct json *object = may_have_rules(arguments) ? json_parse_stored(arguments) : NULL;
     const struct json *array = json_get(object, BINDING_RULES_ARGUMENT);
     struct routing_rules *rules = array != NULL ? routing_rules_compile(array, ret_error) : NULL;
     bool is_valid = array == NULL || rules != NULL;
@@ -43,7 +39,7 @@ bool binding_rules_compile(struct span arguments, struct routing_rules **ret,
 }
 
 bool binding_rules_text(struct span arguments, struct buf *out) {
-    struct json *object = may_have_rules(arguments) ? parse(arguments) : NULL;
+    struct json *object = may_have_rules(arguments) ? json_parse_stored(arguments) : NULL;
     const struct json *array = json_get(object, BINDING_RULES_ARGUMENT);
     bool has_rules = json_is(array, JSON_ARRAY);
     if (has_rules)
@@ -53,7 +49,7 @@ bool binding_rules_text(struct span arguments, struct buf *out) {
 }
 
 bool binding_is_filtered(struct span arguments) {
-    struct json *object = parse(arguments);
+    struct json *object = json_parse_stored(arguments);
     bool is_filtered = json_get(object, BINDING_FILTER_ARGUMENT) != NULL ||
                        json_get(object, BINDING_RULES_ARGUMENT) != NULL;
     json_free(object);
@@ -103,7 +99,7 @@ static void add_member(struct span name, const struct json *value, bool is_first
 }
 
 void binding_filter_split(struct span arguments, struct buf *filter, struct buf *others) {
-    struct json *object = parse(arguments);
+    struct json *object = json_parse_stored(arguments);
     const struct json *text = json_get(object, BINDING_FILTER_ARGUMENT);
     if (json_is(text, JSON_STRING))
         buf_add_span(filter, json_string(text));

@@ -1,5 +1,6 @@
 #include "model/predicate/routing_rules.h"
 
+#include "base/json_member.h"
 #include "base/json_merge.h"
 #include "base/mem.h"
 #include "model/predicate/operators.h"
@@ -48,19 +49,14 @@ bool routing_rule_write(const struct routing_rule *rule, struct buf *out) {
     return is_valid;
 }
 
-static struct span text_of(const struct json *object, const char *name) {
-    const struct json *v = json_get(object, name);
-    return json_is(v, JSON_STRING) ? json_string(v) : span_of(NULL, 0);
-}
-
 void routing_rule_read(const struct json *object, struct buf *storage, struct routing_rule *ret) {
     const struct json *correlation = json_get(object, "correlation");
-    *ret = (struct routing_rule){.name = text_of(object, "name"),
-                                 .sql = text_of(object, "sql"),
+    *ret = (struct routing_rule){.name = member_text(object, "name"),
+                                 .sql = member_text(object, "sql"),
                                  .is_correlation = correlation != NULL,
-                                 .action = text_of(object, "action")};
+                                 .action = member_text(object, "action")};
     for (size_t i = 0; i < FIELD_TEXT_COUNT; i++)
-        ret->fields[i] = text_of(correlation, field_names[i]);
+        ret->fields[i] = member_text(correlation, field_names[i]);
     const struct json *objects[] = {json_get(object, "parameters"),
                                     json_get(correlation, "properties"),
                                     json_get(object, "action_parameters")};
@@ -125,7 +121,7 @@ static bool check_rule(const struct json *rule, struct rule_error *error) {
         return refuse(
             error, "",
             "must be an object with name, sql, parameters, correlation, action or action_parameters");
-    struct span name = text_of(rule, "name");
+    struct span name = member_text(rule, "name");
     if (name.n == 0 || name.n > RULE_NAME_BYTES_MAX || memchr(name.p, 0, name.n) != NULL)
         return refuse(error, "name", "must have 1 to 255 bytes, without NUL");
     const struct json *correlation = json_get(rule, "correlation");
@@ -156,7 +152,7 @@ static struct predicate *compile_correlation(const struct json *correlation) {
         if (json_get(correlation, field_names[i]) != NULL)
             all = add_condition(p, all, PREDICATE_FIELD,
                                 (struct value){.type = VALUE_INT64, .integer = i},
-                                value_string(text_of(correlation, field_names[i])));
+                                value_string(member_text(correlation, field_names[i])));
     const struct json *properties = json_get(correlation, "properties");
     struct value wanted;
     for (size_t i = 0; i < json_count(properties); i++)
@@ -170,7 +166,7 @@ static bool compile_rule(const struct json *rule, struct routing_rules *rules,
                          struct rule_error *error) {
     if (!check_rule(rule, error))
         return false;
-    struct span name = text_of(rule, "name");
+    struct span name = member_text(rule, "name");
     for (size_t i = 0; i < rules->count; i++)
         if (names_match(rules->items[i].name, name))
             return refuse(error, "name", "is the name of another rule");
@@ -178,14 +174,14 @@ static bool compile_rule(const struct json *rule, struct routing_rules *rules,
     c->name = name;
     c->memory = spans_keep(&c->name, 1);
     error->member = "sql";
-    c->filter =
-        json_get(rule, "sql") != NULL
-            ? sql_filter_parse(text_of(rule, "sql"), json_get(rule, "parameters"), &error->cause)
-            : compile_correlation(json_get(rule, "correlation"));
+    c->filter = json_get(rule, "sql") != NULL
+                    ? sql_filter_parse(member_text(rule, "sql"), json_get(rule, "parameters"),
+                                       &error->cause)
+                    : compile_correlation(json_get(rule, "correlation"));
     if (c->filter == NULL || json_get(rule, "action") == NULL)
         return c->filter != NULL;
     error->member = "action";
-    c->action = sql_action_parse(text_of(rule, "action"), json_get(rule, "action_parameters"),
+    c->action = sql_action_parse(member_text(rule, "action"), json_get(rule, "action_parameters"),
                                  &error->cause);
     return c->action != NULL;
 }

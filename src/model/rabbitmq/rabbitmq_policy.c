@@ -1,5 +1,6 @@
 #include "model/rabbitmq/rabbitmq_policy.h"
 
+#include "base/json_member.h"
 #include "base/number.h"
 
 bool rabbitmq_policy_applies(enum policy_applies applies, enum queue_type type) {
@@ -81,8 +82,7 @@ struct queue_settings rabbitmq_policy_compile(const struct rabbitmq_sources *fro
                                               struct effective_policy *p) {
     const struct queue_declare *d = from->declaration;
     bool is_quorum = d && d->type == QUEUE_QUORUM;
-    struct json_error error;
-    struct json *arguments = d && d->arguments.n ? json_parse(d->arguments, &error) : NULL;
+    struct json *arguments = d ? json_parse_stored(d->arguments) : NULL;
     struct queue_settings own = d ? d->settings : queue_settings_none();
     own.consumer_timeout_ms = consumer_timeout_ms(arguments);
     struct queue_settings s =

@@ -1,7 +1,7 @@
 #include "sources/pubsub/audience.h"
 
+#include "base/json_member.h"
 #include "base/mem.h"
-#include "sources/members.h"
 #include "sources/pubsub/message.h"
 
 #include <assert.h>

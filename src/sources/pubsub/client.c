@@ -1,7 +1,7 @@
 #include "sources/pubsub/client.h"
 
+#include "base/json_member.h"
 #include "base/percent.h"
-#include "sources/members.h"
 
 #include <stdio.h>
 #include <stdlib.h>

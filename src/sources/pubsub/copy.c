@@ -3,7 +3,7 @@
 #include "sources/pubsub/copy.h"
 
 #include "base/hash.h"
-#include "sources/members.h"
+#include "base/json_member.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 
 #include "base/clock.h"
 #include "base/glob.h"
-#include "sources/members.h"
+#include "base/json_member.h"
 
 #include <openssl/err.h>
 #include <openssl/evp.h>

@@ -4,9 +4,9 @@
 #include "sources/pubsub/evidence.h"
 
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "base/number.h"
 #include "base/percent.h"
-#include "sources/members.h"
 #include "sources/pubsub/audience.h"
 #include "wire/pubsub/json.h"
 

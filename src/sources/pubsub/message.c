@@ -1,9 +1,9 @@
 #include "sources/pubsub/message.h"
 
 #include "base/glob.h"
+#include "base/json_member.h"
 #include "base/number.h"
 #include "model/metadata/value.h"
-#include "sources/members.h"
 #include "wire/pubsub/json.h"
 #include "wire/pubsub/message.h"
 

@@ -1,7 +1,7 @@
 #include "sources/pubsub/probe.h"
 
+#include "base/json_member.h"
 #include "base/mem.h"
-#include "sources/members.h"
 #include "sources/pubsub/copy.h"
 #include "sources/pubsub/evidence.h"
 

@@ -8,8 +8,8 @@
 #include "sources/pubsub/reader.h"
 
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "base/mem.h"
-#include "sources/members.h"
 #include "sources/polling.h"
 #include "sources/pubsub/copy.h"
 #include "sources/pubsub/message.h"

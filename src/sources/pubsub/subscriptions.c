@@ -1,7 +1,7 @@
 #include "sources/pubsub/subscriptions.h"
 
 #include "base/glob.h"
-#include "sources/members.h"
+#include "base/json_member.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -20,11 +20,6 @@ struct discovery {
     const char *pattern;
     bool is_live, has_match;
 };
-
-static bool read_flag(const struct json *object, const char *name) {
-    const struct json *v = json_get(object, name);
-    return json_is(v, JSON_BOOL) && json_bool(v);
-}
 
 static int64_t read_count(const struct json *object, const char *name, int64_t fallback,
                           int64_t max) {
@@ -66,8 +61,8 @@ struct remote_subscription pubsub_subscription_read(const char *project,
         .topic = pubsub_name_read(project, PUBSUB_TOPICS, member_text(resource, "topic")),
         .dead_letter_topic =
             pubsub_name_read(project, PUBSUB_TOPICS, member_text(policy, "deadLetterTopic")),
-        .is_detached = read_flag(resource, "detached"),
-        .is_ordered = read_flag(resource, "enableMessageOrdering")};
+        .is_detached = member_is_true(resource, "detached"),
+        .is_ordered = member_is_true(resource, "enableMessageOrdering")};
     s.cannot_be_pulled = member_text(json_get(resource, "pushConfig"), "pushEndpoint").n > 0 ||
                          json_count(json_get(resource, "bigqueryConfig")) > 0 ||
                          json_count(json_get(resource, "cloudStorageConfig")) > 0 || s.is_detached;

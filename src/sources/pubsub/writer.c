@@ -5,8 +5,8 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
+#include "base/json_member.h"
 #include "base/mem.h"
-#include "sources/members.h"
 #include "sources/pubsub/audience.h"
 #include "sources/pubsub/destinations.h"
 #include "sources/pubsub/evidence.h"

@@ -1,5 +1,6 @@
 #include "sources/rabbitmq/copy.h"
 
+#include "base/json_member.h"
 #include "sources/rabbitmq/requests.h"
 
 #include <stdio.h>
@@ -8,9 +9,9 @@
 enum { COPY_LENGTH_MAX = 100000, COPY_EXPIRES_MS = 3 * 86400 * 1000 };
 
 static bool is_binding_of(const struct json *binding, const char *queue) {
-    return span_equal_str(rabbit_management_text(binding, "destination"), queue) &&
-           span_equal_str(rabbit_management_text(binding, "destination_type"), "queue") &&
-           rabbit_management_text(binding, "source").n > 0;
+    return span_equal_str(member_text(binding, "destination"), queue) &&
+           span_equal_str(member_text(binding, "destination_type"), "queue") &&
+           member_text(binding, "source").n > 0;
 }
 
 /* Other types, such as a consistent hash, may divide the messages among their queues. */
@@ -29,11 +30,10 @@ static bool check_queue(struct source_context *context, const struct rabbit_topo
         const struct json *binding = json_at(t->bindings, i);
         if (!is_binding_of(binding, q->name))
             continue;
-        const struct span exchange = rabbit_management_text(binding, "source");
+        const struct span exchange = member_text(binding, "source");
         if (exchange.n > RABBIT_NAME_MAX ||
-            rabbit_management_text(binding, "routing_key").n > RABBIT_NAME_MAX ||
-            !delivers_to_all(
-                rabbit_management_text(rabbit_management_find(t->exchanges, exchange), "type")))
+            member_text(binding, "routing_key").n > RABBIT_NAME_MAX ||
+            !delivers_to_all(member_text(rabbit_management_find(t->exchanges, exchange), "type")))
             return source_fail(
                 context,
                 "cannot copy %s: a second queue could take messages of the exchange %.*s away from it",
@@ -73,9 +73,8 @@ static uint32_t write_binding(struct rabbit_client *c, uint16_t channel,
                               const struct rabbit_request *r) {
     const struct json *binding = r->argument, *arguments = json_get(binding, "arguments");
     amqp_queue_bind_t bind = {.queue = method_bytes(r->queue),
-                              .exchange = method_bytes(rabbit_management_text(binding, "source")),
-                              .routing_key =
-                                  method_bytes(rabbit_management_text(binding, "routing_key"))};
+                              .exchange = method_bytes(member_text(binding, "source")),
+                              .routing_key = method_bytes(member_text(binding, "routing_key"))};
     if (json_is(arguments, JSON_OBJECT))
         bind.arguments = table_from_json(c->pool, arguments);
     method_write(&c->out, channel, AMQP_QUEUE_BIND_METHOD, &bind);

@@ -1,5 +1,6 @@
 #include "sources/rabbitmq/management.h"
 
+#include "base/json_member.h"
 #include "base/percent.h"
 #include "sources/transport.h"
 
@@ -88,14 +89,9 @@ struct json *rabbit_management_queue(const struct rabbit_client *c, struct span 
     return request(c, "queues", name, columns);
 }
 
-struct span rabbit_management_text(const struct json *object, const char *name) {
-    const struct json *value = json_get(object, name);
-    return json_is(value, JSON_STRING) ? json_string(value) : (struct span){0};
-}
-
 const struct json *rabbit_management_find(const struct json *listing, struct span name) {
     for (size_t i = 0; i < json_count(listing); i++)
-        if (span_equal(rabbit_management_text(json_at(listing, i), "name"), name))
+        if (span_equal(member_text(json_at(listing, i), "name"), name))
             return json_at(listing, i);
     return NULL;
 }

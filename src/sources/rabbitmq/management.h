@@ -13,7 +13,5 @@ struct json *rabbit_management_list(const struct rabbit_client *c, const char *k
 /* One queue, with its statistics if the broker collects them. The caller frees it. NULL after source_fail(). */
 struct json *rabbit_management_queue(const struct rabbit_client *c, struct span name,
                                      const char *columns);
-/* A string member; p is NULL if there is none. */
-struct span rabbit_management_text(const struct json *object, const char *name);
 /* The object with this name, or NULL. */
 const struct json *rabbit_management_find(const struct json *listing, struct span name);

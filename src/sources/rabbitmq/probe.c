@@ -1,6 +1,7 @@
 /* No test receives a message: returning it would count towards its delivery limit. */
 #include "sources/rabbitmq/probe.h"
 
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "sources/rabbitmq/copy.h"
 #include "sources/rabbitmq/router.h"
@@ -111,7 +112,7 @@ static bool check_kinds(struct rabbit_client *c, struct rabbit_topology *t,
                 c->context,
                 "%s is an auto-delete queue, which RabbitMQ would delete with its messages when Nixie stops consuming",
                 name);
-        if (span_equal_str(rabbit_management_text(queue, "type"), "stream"))
+        if (span_equal_str(member_text(queue, "type"), "stream"))
             source_report_note(
                 report, true,
                 "%s is a stream, so Nixie misses all messages that arrive while it is not consuming, including those stored now.",

@@ -1,5 +1,6 @@
 #include "sources/rabbitmq/topology.h"
 
+#include "base/json_member.h"
 #include "engine/routing/route.h"
 
 #include <stdio.h>
@@ -38,10 +39,10 @@ void rabbit_topology_release(struct rabbit_topology *t) {
 
 /* The argument wins. A policy's key is the argument's name without "x-". */
 static struct span text_setting(const struct json *queue, const char *argument) {
-    const struct span own = rabbit_management_text(json_get(queue, "arguments"), argument);
-    return own.p != NULL ? own
-                         : rabbit_management_text(json_get(queue, "effective_policy_definition"),
-                                                  argument + 2);
+    const struct span own = member_text(json_get(queue, "arguments"), argument);
+    return own.p != NULL
+               ? own
+               : member_text(json_get(queue, "effective_policy_definition"), argument + 2);
 }
 
 /* The lower one wins. */
@@ -59,8 +60,8 @@ static int64_t limit_setting(const struct json *queue, const char *argument) {
 bool rabbit_topology_settings(const struct rabbit_topology *t, struct span queue,
                               struct rabbit_settings *ret) {
     const struct json *q = rabbit_management_find(t->queues, queue);
-    if (q == NULL || (rabbit_management_text(q, "policy").n > 0 &&
-                      json_get(q, "effective_policy_definition") == NULL))
+    if (q == NULL ||
+        (member_text(q, "policy").n > 0 && json_get(q, "effective_policy_definition") == NULL))
         return false;
     const struct span overflow = text_setting(q, "x-overflow");
     *ret = (struct rabbit_settings){
@@ -107,7 +108,7 @@ static void reach_exchange(struct trace *t, struct span name) {
 
 static void follow_bindings(struct trace *t, struct span name, struct rabbit_hop hop) {
     const struct json *exchange = rabbit_management_find(t->topology->exchanges, name);
-    const struct span type = rabbit_management_text(exchange, "type");
+    const struct span type = member_text(exchange, "type");
     const bool is_fanout = span_equal_str(type, "fanout"), is_topic = span_equal_str(type, "topic");
     if (!is_fanout && !is_topic && !span_equal_str(type, "direct")) {
         t->fate.is_uncertain |= exchange != NULL;
@@ -116,25 +117,25 @@ static void follow_bindings(struct trace *t, struct span name, struct rabbit_hop
     bool is_routed = false;
     for (size_t i = 0; i < json_count(t->topology->bindings); i++) {
         const struct json *binding = json_at(t->topology->bindings, i);
-        if (!span_equal(rabbit_management_text(binding, "source"), name))
+        if (!span_equal(member_text(binding, "source"), name))
             continue;
-        const struct span pattern = rabbit_management_text(binding, "routing_key");
+        const struct span pattern = member_text(binding, "routing_key");
         if (!is_fanout &&
             !(is_topic ? topic_matches(pattern, hop.key) : span_equal(pattern, hop.key)))
             continue;
         is_routed = true;
-        hop.queue = rabbit_management_text(binding, "destination");
-        if (span_equal_str(rabbit_management_text(binding, "destination_type"), "queue"))
+        hop.queue = member_text(binding, "destination");
+        if (span_equal_str(member_text(binding, "destination_type"), "queue"))
             reach_queue(t, hop);
         else
             reach_exchange(t, hop.queue);
     }
     const struct span alternate =
-        rabbit_management_text(json_get(exchange, "arguments"), "alternate-exchange");
+        member_text(json_get(exchange, "arguments"), "alternate-exchange");
     if (!is_routed && alternate.n > 0)
         reach_exchange(t, alternate);
     else if (!is_routed) /* a policy may name an alternate exchange */
-        t->fate.is_uncertain |= rabbit_management_text(exchange, "policy").n > 0;
+        t->fate.is_uncertain |= member_text(exchange, "policy").n > 0;
 }
 
 static void publish(struct trace *t, struct rabbit_hop hop) {

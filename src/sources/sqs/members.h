@@ -1,8 +1,8 @@
 /* Members of the JSON requests and replies of SQS. */
 #pragma once
 
+#include "base/json_member.h"
 #include "base/number.h"
-#include "sources/members.h"
 
 /* SQS sends numbers as strings. Returns -1 if missing. */
 static inline int64_t sqs_number(const struct json *object, const char *name) {

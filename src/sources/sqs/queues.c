@@ -1,6 +1,7 @@
 #include "sources/sqs/queues.h"
 
 #include "base/glob.h"
+#include "base/json_member.h"
 #include "model/arn.h"
 #include "sources/sqs/members.h"
 #include "sources/sqs/message.h"
@@ -84,9 +85,8 @@ void sqs_queues_find(struct sqs_client *c, struct sqs_queue *queues, size_t coun
 }
 
 static void read_redrive_policy(const struct json *all, struct sqs_attributes *a) {
-    struct json_error error;
     const struct span text = member_text(all, "RedrivePolicy");
-    struct json *policy = text.n > 0 ? json_parse(text, &error) : NULL;
+    struct json *policy = json_parse_stored(text);
     struct span name;
     if (queue_of_arn(member_text(policy, "deadLetterTargetArn"), &name)) {
         snprintf(a->dead_letter_queue, sizeof a->dead_letter_queue, "%.*s", (int)name.n, name.p);

@@ -1,5 +1,6 @@
 #include "wire/sqs/attributes.h"
 
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "base/number.h"
 #include "model/metadata/value.h"
@@ -328,9 +329,8 @@ static bool has_header(const struct attributes *a, const char *name) {
 
 void attributes_of_message(const struct message_view *m, const struct json *names,
                            struct attributes *a) {
-    struct json_error error;
     attributes_init(a);
-    a->memory = m->headers.n > 0 ? json_parse(m->headers, &error) : NULL;
+    a->memory = json_parse_stored(m->headers);
     a->trace = system_text(a->memory, TRACE);
     a->deduplication = system_text(a->memory, DEDUPLICATION);
     if (json_count(names) == 0 || m->headers.n + m->envelope.n == 0)
