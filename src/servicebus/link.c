@@ -44,6 +44,13 @@ static struct span address_of(const struct amqp1_attach *attach) {
     return amqp1_is_text(&destination) ? destination.bytes : attach->target.address;
 }
 
+/* The property tells RabbitMQ's node from a queue with the name `management`. */
+static bool is_rabbitmq_node(const struct amqp1_attach *attach) {
+    const struct amqp1_value properties = amqp1_decode(attach->properties);
+    return span_equal_str(address_of(attach), "/management") &&
+           amqp1_map_get(&properties, "paired").number != 0;
+}
+
 /* Sets the entity and the type. */
 static bool route(struct sb_link *l, const struct amqp1_attach *attach, struct sb_error *error) {
     bool is_sender = attach->role == AMQP1_SENDER;
@@ -60,6 +67,8 @@ static bool route(struct sb_link *l, const struct amqp1_attach *attach, struct s
         return false;
     if (names_match(l->entity.path, span_str("$cbs")))
         l->type = is_sender ? &sb_cbs_requests : &sb_cbs_replies;
+    else if (is_rabbitmq_node(attach))
+        l->type = is_sender ? &sb_rabbitmq_requests : &sb_rabbitmq_replies;
     else if (l->entity.is_management)
         l->type = is_sender ? &sb_management_requests : &sb_management_replies;
     else

@@ -19,6 +19,7 @@ core_sources += files(
   'management_rules.c',
   'management_sessions.c',
   'node.c',
+  'rabbitmq_node.c',
   'receive.c',
   'rules.c',
   'send.c',

@@ -5,6 +5,8 @@
 #include "servicebus/settle.h"
 #include "wire/amqp1/writer.h"
 
+#include <stdio.h>
+
 enum {
     CBS_BYTES_MAX =
         16 * 1024, /* of a request, and of the replies that wait; anybody may send these */
@@ -67,28 +69,45 @@ static struct sb_link *find_reply_link(const struct sb_link *requests, struct sp
     return first;
 }
 
-static void write_reply(const struct sb_node *node, const struct amqp1_value *request_id,
-                        const struct sb_reply *reply, bool is_good, struct buf *out) {
-    amqp1_put_descriptor(out, AMQP1_PROPERTIES);
-    size_t mark = amqp1_begin_list(out);
-    for (unsigned i = 0; i < AMQP1_PROPERTY_FIELDS; i++)
-        amqp1_put_encoded(out, i == AMQP1_CORRELATION_ID ? request_id->encoded : span_of(NULL, 0));
-    amqp1_end(out, mark);
-
+static void write_status(const struct sb_node *node, int status, const struct sb_error *error,
+                         struct buf *out) {
     amqp1_put_descriptor(out, AMQP1_APPLICATION_PROPERTIES);
-    mark = amqp1_begin_map(out);
+    size_t mark = amqp1_begin_map(out);
     amqp1_put_string(out, span_str(node->status_name));
-    amqp1_put_int(out, is_good ? reply->status : sb_error_status(&reply->error));
+    amqp1_put_int(out, status);
     amqp1_put_string(out, span_str(node->description_name));
-    amqp1_put_string(out, span_str(is_good ? "OK" : reply->error.description));
-    if (!is_good) {
+    amqp1_put_string(out, span_str(error == NULL ? "OK" : error->description));
+    if (error != NULL) {
         amqp1_put_string(out, span_str(node->condition_name));
-        amqp1_put_symbol(out, sb_error_to_amqp(&reply->error).condition);
+        amqp1_put_symbol(out, sb_error_to_amqp(error).condition);
     }
     amqp1_end(out, mark);
+}
+
+static void write_reply(const struct sb_node *node, const struct amqp1_value *request_id,
+                        const struct sb_reply *reply, bool is_good, struct buf *out) {
+    int status = is_good ? reply->status : sb_error_status(&reply->error);
+    bool uses_subject = node->status_name == NULL;
+    char subject[12];
+    amqp1_put_descriptor(out, AMQP1_PROPERTIES);
+    size_t mark = amqp1_begin_list(out);
+    for (unsigned i = 0; i < AMQP1_PROPERTY_FIELDS; i++) {
+        if (i == AMQP1_SUBJECT && uses_subject)
+            amqp1_put_string(
+                out, span_of(subject, (size_t)snprintf(subject, sizeof subject, "%d", status)));
+        else
+            amqp1_put_encoded(out,
+                              i == AMQP1_CORRELATION_ID ? request_id->encoded : span_of(NULL, 0));
+    }
+    amqp1_end(out, mark);
+    if (!uses_subject)
+        write_status(node, status, is_good ? NULL : &reply->error, out);
 
     amqp1_put_descriptor(out, AMQP1_VALUE);
-    amqp1_put_encoded(out, is_good ? buf_span(reply->body) : span_of(NULL, 0));
+    if (!is_good && uses_subject)
+        amqp1_put_string(out, span_str(reply->error.description));
+    else
+        amqp1_put_encoded(out, is_good ? buf_span(reply->body) : span_of(NULL, 0));
 }
 
 bool sb_node_request(const struct sb_node *node, struct sb_link *l, const struct amqp1_delivery *d,

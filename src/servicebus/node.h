@@ -18,7 +18,8 @@ struct sb_reply {
 };
 
 struct sb_node {
-    const char *status_name, *description_name, *condition_name; /* of the reply's properties */
+    /* Of the reply's application properties. If they are NULL, the status is the subject, and an error is the body. */
+    const char *status_name, *description_name, *condition_name;
     /* False replies with the error instead of the status and body. Must not close a link of the node. */
     bool (*handle)(const struct sb_request *request, struct sb_reply *reply);
 };
@@ -30,4 +31,5 @@ bool sb_node_request(const struct sb_node *node, struct sb_link *l, const struct
 void sb_node_flow(struct sb_link *l);
 void sb_node_release(struct sb_link *l);
 
-extern const struct sb_link_type sb_cbs_requests, sb_cbs_replies; /* cbs.c */
+extern const struct sb_link_type sb_cbs_requests, sb_cbs_replies;           /* cbs.c */
+extern const struct sb_link_type sb_rabbitmq_requests, sb_rabbitmq_replies; /* rabbitmq_node.c */
