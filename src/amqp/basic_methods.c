@@ -69,6 +69,14 @@ static bool read_consumer(struct channel *c, const struct place *q, const amqp_b
                           struct amqp_consumer *ret) {
     *ret =
         (struct amqp_consumer){.base = {.is_presettled = m->no_ack, .is_exclusive = m->exclusive}};
+    /* A stream's reader expects the messages to stay. */
+    if (find_argument(&m->arguments, "x-stream-offset") != NULL) {
+        channel_fail(
+            c, CODE_PRECONDITION_FAILED, AMQP_BASIC_CONSUME_METHOD,
+            "invalid arg 'x-stream-offset' for queue '%.*s' in vhost '%.*s': streams are not supported",
+            TEXT(q->plain), TEXT(session_vhost(c->session)));
+        return false;
+    }
     const amqp_field_value_t *v = find_argument(&m->arguments, "x-priority");
     int64_t priority = 0;
     if (v != NULL && !read_integer(v, &priority)) {

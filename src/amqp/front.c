@@ -3,13 +3,10 @@
 #include "amqp/settings.h"
 
 #include "base/mem.h"
+#include "model/rabbitmq/version.h"
 
 #include <assert.h>
 #include <stdlib.h>
-
-/* What clients are told to speak to, beside the product's name: some leave when it is no number of three
- * parts, or an old one. The dialect is that of this version. */
-#define VERSION_TOLD "4.2.5"
 
 enum {
     KEEP_BYTES = 256 * 1024,        /* a buffer that grew larger is freed after the turn */
@@ -21,6 +18,7 @@ struct amqp *amqp_new(struct service *s, const struct amqp_config *config) {
     struct amqp *a = mem_alloc(sizeof *a);
     a->service = s;
     a->config = *config;
+    s->amqp_product = span_str(config->product);
     a->pool = method_pool_new();
     buf_init(&a->scratch, PACKED_MOST);
     buf_init(&a->name, PACKED_MOST);
@@ -94,7 +92,7 @@ unsigned amqp_inflight(const struct amqp *a) {
 static struct amqp_config config_of(const struct amqp_settings *t) {
     return (struct amqp_config){.product = t->product,
                                 .keeps_integers = t->keeps_integers,
-                                .version = VERSION_TOLD,
+                                .version = RABBITMQ_VERSION,
                                 .ack_timeout_ms = t->ack_timeout_ms};
 }
 
@@ -106,6 +104,7 @@ static void *start(struct service *s, const void *settings) {
 static void reload(void *self, const void *settings) {
     struct amqp *a = self;
     a->config = config_of(settings);
+    a->service->amqp_product = span_str(a->config.product);
 }
 
 static void reauthorize(void *self) {

@@ -53,14 +53,17 @@ static void count_time(struct amqp *a, int64_t now) {
     a->beat_at = now;
 }
 
-/* How long the oldest delivery of a channel may take: what its queue says, or else the server; 0 = any
- * time. */
+int64_t heartbeat_ack_timeout_ms(const struct amqp *a, struct span queue) {
+    struct queue_amqp_view q;
+    bool has_own = engine_queue_amqp(a->service->engine, queue, &q) == OK &&
+                   q.effective.consumer_timeout_ms >= 0;
+    return has_own ? q.effective.consumer_timeout_ms : a->config.ack_timeout_ms;
+}
+
+/* Of the channel's oldest delivery. */
 static int64_t ack_timeout_ms(const struct amqp *a, const struct channel *c) {
     const struct delivery *d = unsettled_oldest(&c->unacked);
-    struct queue_amqp_view q;
-    bool is_said = d != NULL && engine_queue_amqp(a->service->engine, d->source->name, &q) == OK &&
-                   q.effective.consumer_timeout_ms >= 0;
-    return is_said ? q.effective.consumer_timeout_ms : a->config.ack_timeout_ms;
+    return d != NULL ? heartbeat_ack_timeout_ms(a, d->source->name) : a->config.ack_timeout_ms;
 }
 
 static void look_at_channel(struct channel *c) {

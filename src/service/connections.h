@@ -20,6 +20,8 @@ struct consumer_info {
     struct span queue; /* scoped */
     struct span tag;
     uint32_t channel, prefetch;
+    int32_t priority;
+    int64_t ack_timeout_ms; /* 0: none */
     bool requires_ack, is_exclusive, is_active;
 };
 

@@ -79,6 +79,7 @@ struct service {
     struct history *history;
     struct http_server *http; /* of Nixie's own API: others may share its port */
     struct amqp_guest amqp_guest;
+    struct span amqp_product;            /* the name that both AMQP versions report */
     struct failures *failures;           /* for the log */
     const struct cluster_calls *cluster; /* NULL: it belongs to none */
     struct service_limits limits;

@@ -319,15 +319,18 @@ static void on_expired(struct conn *conn) {
 /* -- life ------------------------------------------------------------------------------------ */
 
 /* RabbitMQ's clients disconnect unless the product and version suit them. */
-static void write_properties(struct buf *out) {
-    const char *const entries[][2] = {{"product", "RabbitMQ"},
-                                      {"version", RABBITMQ_VERSION},
-                                      {"platform", "Nixie " NIXIE_VERSION},
-                                      {"node", "nixie"}};
+static void write_properties(const struct service *s, struct buf *out) {
+    const struct {
+        const char *name;
+        struct span value;
+    } entries[] = {{"product", s->amqp_product},
+                   {"version", span_str(RABBITMQ_VERSION)},
+                   {"platform", span_str("Nixie " NIXIE_VERSION)},
+                   {"node", span_str("nixie")}};
     size_t mark = amqp1_begin_map(out);
     for (size_t i = 0; i < sizeof entries / sizeof entries[0]; i++) {
-        amqp1_put_symbol(out, span_str(entries[i][0]));
-        amqp1_put_string(out, span_str(entries[i][1]));
+        amqp1_put_symbol(out, span_str(entries[i].name));
+        amqp1_put_string(out, entries[i].value);
     }
     amqp1_end(out, mark);
 }
@@ -347,7 +350,7 @@ static bool on_opened(struct conn *conn, void *listener_ctx) {
         return false;
     struct sb_connection *c = mem_alloc(sizeof *c);
     buf_init(&c->properties, SIZE_MAX);
-    write_properties(&c->properties);
+    write_properties(s, &c->properties);
     const struct amqp1_config config = {.hooks = &hooks,
                                         .container_id = span_str("nixie"),
                                         .capability = span_str("DELAYED_DELIVERY"),

@@ -11,6 +11,7 @@ static void visit_consumers(const struct sb_connection *c, const struct connecti
                                            .tag = span_str(l->worker_name),
                                            .channel = l->amqp->session->channel,
                                            .prefetch = l->amqp->credit,
+                                           .priority = l->consumer.priority,
                                            .requires_ack = !l->sends_settled,
                                            .is_active = consumer_is_active(&l->consumer)};
         visitor->consumer(visitor->ctx, &info);

@@ -34,8 +34,9 @@ struct sb_link {
     /* Of a receiver. */
     struct sb_session *session; /* or NULL */
     bool sends_settled;
-    bool returns_unsettled;     /* when it closes; otherwise locks outlive it */
-    struct unsettled unsettled; /* only with returns_unsettled */
+    /* Not a Service Bus SDK's: its unsettled messages return when it closes, and it cannot defer. */
+    bool is_plain;
+    struct unsettled unsettled; /* only with is_plain */
     uint64_t last_delivery;     /* its id, extended so that it does not wrap around */
     char worker_name[LIMIT_WORKER + 1];
 

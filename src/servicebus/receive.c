@@ -75,7 +75,7 @@ static void send_message(struct sb_link *l, uint64_t id) {
                                      .tag = span_of(tag, sizeof tag),
                                      .message = buf_span(&sb->message)};
     uint32_t delivery_id = amqp1_send(l->amqp, &d);
-    if (is_locked && l->returns_unsettled)
+    if (is_locked && l->is_plain)
         remember_unsettled(l, delivery_id, &lock);
 }
 
@@ -112,7 +112,7 @@ static void forget_unsettled(void *ctx, const struct delivery *d) {
 }
 
 static void on_outcome(struct sb_link *l, const struct amqp1_outcome *o) {
-    if (l->returns_unsettled) {
+    if (l->is_plain) {
         uint32_t age = (uint32_t)l->last_delivery - o->id;
         (void)unsettled_take(&l->unsettled, l->last_delivery - age, forget_unsettled, NULL);
     }
@@ -176,13 +176,25 @@ static void name_worker(struct sb_link *l, const struct amqp1_attach *attach) {
 
 static struct amqp1_value source_field(const struct amqp1_attach *attach, unsigned position) {
     const struct amqp1_value list = amqp1_decode(attach->source.fields);
-    struct amqp1_items items = amqp1_items_of(&list);
-    struct amqp1_value field;
-    for (unsigned i = 0; amqp1_next(&items, &field); i++) {
-        if (i == position)
-            return field;
-    }
-    return (struct amqp1_value){.type = AMQP1_NULL};
+    return amqp1_list_field(&list, position);
+}
+
+static bool check_options(const struct amqp1_attach *attach, struct sb_error *error) {
+    const struct amqp1_value mode = source_field(attach, SOURCE_DISTRIBUTION_MODE);
+    const struct amqp1_value outcome = source_field(attach, SOURCE_DEFAULT_OUTCOME);
+    if (mode.type != AMQP1_NULL && !span_equal_str(amqp1_text(&mode), "move") &&
+        !span_equal_str(amqp1_text(&mode), "copy"))
+        return sb_fail(error, SB_NOT_IMPLEMENTED, "The distribution mode must be move or copy.");
+    return outcome.type == AMQP1_NULL || outcome.number == AMQP1_RELEASED ||
+           outcome.number == AMQP1_MODIFIED ||
+           sb_fail(error, SB_NOT_IMPLEMENTED, "The default outcome must be released or modified.");
+}
+
+static int32_t priority_of(const struct amqp1_attach *attach) {
+    const struct amqp1_value properties = amqp1_decode(attach->properties);
+    const struct amqp1_value given = amqp1_map_get(&properties, "rabbitmq:priority");
+    int64_t priority;
+    return amqp1_integer(&given, &priority) ? (int32_t)MAX(MIN(priority, INT32_MAX), INT32_MIN) : 0;
 }
 
 static enum consumer_mode mode_of(const struct sb_link *l, const struct amqp1_attach *attach,
@@ -217,11 +229,12 @@ static bool on_attach(struct sb_link *l, const struct amqp1_attach *attach,
     struct amqp1_value session;
     bool has_session = amqp1_map_find(&filters, span_str(SB_SESSION_FILTER), &session);
     l->consumer.mode = mode_of(l, attach, has_session);
-    if (!check_source(l, attach, error))
+    if (!check_source(l, attach, error) || !check_options(attach, error))
         return false;
     l->sends_settled = attach->send_mode == AMQP1_SEND_SETTLED;
-    l->returns_unsettled =
-        !has_session && source_field(attach, SOURCE_DEFAULT_OUTCOME).type != AMQP1_NULL;
+    l->is_plain = !has_session && (l->entity.is_rabbitmq ||
+                                   source_field(attach, SOURCE_DEFAULT_OUTCOME).type != AMQP1_NULL);
+    l->consumer.priority = priority_of(attach);
     name_worker(l, attach);
     if (!fail_refused(l, attach_consumer(l), error))
         return false;

@@ -49,9 +49,17 @@ static struct span valid_text(struct span text) {
     return span_is_utf8(text) ? text : span_of(NULL, 0);
 }
 
-struct sb_settlement sb_settlement_of(const struct amqp1_state *state) {
+/* The Service Bus SDKs defer with undeliverable-here, and set delivery-failed arbitrarily. */
+static enum sb_action action_of_modified(const struct amqp1_state *state, bool is_plain) {
+    if (state->undeliverable_here)
+        return is_plain ? SB_DEAD_LETTER : SB_DEFER;
+    return is_plain && !state->delivery_failed ? SB_RELEASE : SB_ABANDON;
+}
+
+/* Spans point into the state. */
+static struct sb_settlement settlement_of(const struct amqp1_state *state, bool is_plain_link) {
     if (state->outcome == AMQP1_MODIFIED)
-        return (struct sb_settlement){.action = state->undeliverable_here ? SB_DEFER : SB_ABANDON,
+        return (struct sb_settlement){.action = action_of_modified(state, is_plain_link),
                                       .properties = amqp1_decode(state->annotations)};
     if (state->outcome != AMQP1_REJECTED)
         return (struct sb_settlement){.action = state->outcome == AMQP1_ACCEPTED ? SB_COMPLETE
@@ -121,7 +129,8 @@ void sb_settle_outcome(struct sb_link *l, const struct amqp1_outcome *o) {
         return;
     }
     sb_completions_flush(l->sb);
-    const struct sb_settlement s = sb_settlement_of(state);
+    struct sb_settlement s = settlement_of(state, l->is_plain);
+    s.is_presettled = o->is_settled;
     struct amqp1_state answer = {.outcome = state->outcome,
                                  .transaction = state->transaction,
                                  .delivery_failed = state->delivery_failed,

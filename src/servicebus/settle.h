@@ -10,10 +10,8 @@ struct sb_settlement {
     enum sb_action action;
     struct span reason, description; /* of SB_DEAD_LETTER; may be empty */
     struct amqp1_value properties;   /* a map to merge into the application properties, or null */
+    bool is_presettled; /* the client has forgotten the delivery, and cannot settle it again */
 };
-
-/* Spans point into the state. */
-struct sb_settlement sb_settlement_of(const struct amqp1_state *state);
 
 /* Translates a settlement for the engine. If it changes properties, ret->amendment is `amendment`, whose spans
  * point into sb->converter. */

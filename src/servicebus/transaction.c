@@ -24,6 +24,7 @@ struct operation {
     struct sb_batch batch;
     struct publish publish;
     struct queue_settle settle;
+    bool is_presettled;
     struct amendment amendment;
     struct key_state_change state;
 };
@@ -33,7 +34,7 @@ struct sb_transaction {
     struct sb_link *coordinator;
     int64_t
         expires_at; /* 0 until its first operation, because a JMS session declares one in advance */
-    bool has_failed;
+    bool has_failed, is_committed;
     size_t operation_count, bytes;
     STAILQ_HEAD(operation_queue, operation) operations;
     LIST_ENTRY(sb_transaction) in_connection;
@@ -46,9 +47,25 @@ static void operation_free(struct operation *o) {
     free(o);
 }
 
+/* The client cannot settle the message again, so it does not stay locked. If this fails, the lock expires. */
+static void abandon(struct servicebus *sb, const struct queue_settle *s) {
+    struct settle item = s->item;
+    item.action = SETTLE_FAIL;
+    item.is_generic = true;
+    item.error_class = span_of(NULL, 0);
+    item.error = span_str("the transaction was rolled back");
+    item.amendment = NULL;
+    enum err result;
+    enum err e =
+        engine_settle(sb->service->engine, service_now(sb->service), s->queue, &item, 1, &result);
+    (void)e;
+}
+
 static void transaction_free(struct servicebus *sb, struct sb_transaction *t) {
     for (struct operation *o = STAILQ_FIRST(&t->operations), *next; o != NULL; o = next) {
         next = STAILQ_NEXT(o, link);
+        if (o->is_presettled && !t->is_committed)
+            abandon(sb, &o->settle);
         operation_free(o);
     }
     sb->transaction_bytes -= t->bytes;
@@ -141,6 +158,7 @@ bool sb_transaction_settle(struct sb_link *l, struct span id, const struct sb_lo
         return false;
     struct operation *o = operation_new(OPERATION_SETTLE);
     struct settle *item = &o->settle.item;
+    o->is_presettled = s->is_presettled;
     if (!sb_settle_prepare(l->sb, &l->entity, lock, s, &o->amendment, item, error)) {
         t->has_failed = true;
         operation_free(o);
@@ -238,7 +256,8 @@ static bool discharge(struct sb_link *l, const struct amqp1_value *fields, struc
     struct sb_transaction *t = find(l, id.bytes, error);
     if (t == NULL)
         return false;
-    bool is_done = fail.number != 0 || commit(l->sb, t, error);
+    t->is_committed = fail.number == 0 && commit(l->sb, t, error);
+    bool is_done = t->is_committed || fail.number != 0;
     transaction_free(l->sb, t);
     return is_done;
 }

@@ -286,3 +286,22 @@ def test_a_node_has_the_members_that_rabbitmqadmin_requires(api):
     [shown] = api("GET", "nodes")
     assert shown["being_drained"] is False and shown["os_pid"].isdigit()
     assert {"uptime", "run_queue", "processors", "fd_total", "proc_total", "disk_free_limit", "rates_mode", "enabled_plugins"} < set(shown)
+
+
+def test_a_consumer_shows_its_priority_and_timeout(api, node):
+    with connect(node) as connection:
+        channel = connection.channel()
+        channel.queue_declare("a", durable=True)
+        channel.queue_declare("b", durable=True, arguments={"x-consumer-timeout": 90000})
+        channel.basic_consume("a", print)
+        channel.basic_consume("b", print, arguments={"x-priority": -2})
+        assert {c["queue"]["name"]: (c["arguments"], c["consumer_timeout"]) for c in api("GET", "consumers")} == {
+            "a": ({}, 1800000), "b": ({"x-priority": -2}, 90000)}
+
+
+def test_a_stream_reader_is_refused(node):
+    with connect(node) as connection:
+        channel = connection.channel()
+        channel.queue_declare("q", durable=True)
+        with pytest.raises(pika.exceptions.ChannelClosedByBroker, match="406.*x-stream-offset"):
+            channel.basic_consume("q", print, arguments={"x-stream-offset": "first"})

@@ -149,9 +149,11 @@ class Endpoints:
 
 
 class Sender(Endpoints):
-    def __init__(self, connection, address):
+    def __init__(self, connection, address, properties=None):
         self.connection, self.link = connection, connection.session.sender(f"sender-{next(numbers)}")
         self.link.target.address = address
+        if properties:
+            self.link.properties = {symbol(k): v for k, v in properties.items()}
         connection.attach(self.link)
 
     def start(self, what):

@@ -1,16 +1,32 @@
 """What Qpid JMS and RabbitMQ's AMQP 1.0 clients depend on, and the options that are refused."""
 import pytest
-from proton import Delivery, symbol, timestamp, uint
+from proton import Delivery, int32, symbol, timestamp, uint
 
 from lib import servicebus as sb
-from lib.servicebus import Raw, Refused, create_queue, message
-from lib.servicebus_operations import T0_MS, move_clock
+from lib.servicebus import Raw, Refused, create_queue, described, message
+from lib.servicebus_operations import T0_MS, TRANSACTIONAL_STATE, Coordinator, move_clock
 
 
 def test_the_open_frame_describes_the_server(amqp):
     properties = amqp.connection.remote_properties
     assert (properties["product"], properties["version"], properties["node"]) == ("RabbitMQ", "4.2.5", "nixie")
     assert "DELAYED_DELIVERY" in amqp.connection.remote_offered_capabilities
+
+
+def test_the_product_is_a_setting(start):
+    with sb.Connection(start("--amqp-product", "Other", amqp="127.0.0.1:0")) as amqp:
+        assert amqp.connection.remote_properties["product"] == "Other"
+
+
+def test_the_management_node_attaches_and_refuses_requests(amqp, http):
+    queue = create_queue(http, "management")
+    queue.enqueue("kept")
+    paired = {"paired": True}
+    sender, receiver = sb.Sender(amqp, "/management", paired), amqp.receiver("/management", delete=True, properties=paired)
+    sender.send(message({}, id="7", subject="PUT", address="/queues/new"))
+    reply = receiver.receive().message
+    assert (reply.subject, reply.correlation_id) == ("501", "7") and "not supported" in reply.body
+    assert [r.body for r in amqp.receiver("/management").drain()] == [b"kept"]
 
 
 def test_only_the_default_vhost_is_served(broker, http):
@@ -30,6 +46,57 @@ def test_an_exchange_address_has_the_routing_key(amqp, http, queue):
     for address in "/exchanges/missing/a", "/exchanges//a", f"/exchanges/{queue.name}-x/{'k' * 256}":
         with pytest.raises(Refused, match="not-found"):
             amqp.sender(address)
+
+
+def test_modified_has_its_standard_meaning_on_a_plain_link(amqp, queue):
+    queue.enqueue()
+    receiver = amqp.receiver(f"/queues/{queue.name}")
+    receiver.receive().abandon(note="not failed")
+    received = receiver.receive()
+    assert (received.message.delivery_count, received.properties) == (0, {"note": "not failed"})
+    received.delivery.local.failed = True
+    received.abandon()
+    received = receiver.receive()
+    assert received.message.delivery_count == 1
+    received.defer()
+    assert queue.counts()["dead"] == 1
+
+
+def test_a_rabbitmq_receiver_returns_its_messages_when_it_closes(amqp, queue):
+    queue.enqueue()
+    receiver = amqp.receiver(f"/queues/{queue.name}")
+    receiver.receive()
+    receiver.close()
+    assert amqp.receiver(queue.name).receive().message.delivery_count == 0
+
+
+def test_a_receiver_with_a_higher_priority_goes_first(amqp, queue):
+    low, high = (amqp.receiver(f"/queues/{queue.name}", properties={"rabbitmq:priority": int32(p)}) for p in (0, 5))
+    low.link.flow(5)
+    high.link.flow(5)
+    amqp.sender(queue.name).send(message(), message())
+    amqp.until(lambda: low.link.queued + high.link.queued == 2)
+    assert high.link.queued == 2
+
+
+def test_a_rollback_redelivers_what_the_client_has_settled(amqp, queue):
+    queue.enqueue()
+    receiver, coordinator = amqp.receiver(queue.name, confirm=False), Coordinator(amqp)
+    for count, fails in enumerate([True, False]):
+        transaction, received = coordinator.declare(), receiver.receive()
+        assert received.message.delivery_count == count
+        received.delivery.local.data = [transaction.id, described(sb.ACCEPTED, [])]
+        received.settle(TRANSACTIONAL_STATE)
+        transaction.discharge(fails)
+    assert queue.counts()["succeeded"] == 1
+
+
+@pytest.mark.parametrize("fields", [[symbol("random")], [None, None, described(sb.ACCEPTED, [])], [None, None, described(sb.REJECTED, [])]])
+def test_unsupported_source_options_are_refused(broker, queue, fields):
+    with Raw(broker) as raw:
+        raw.send(sb.ATTACH, "r", uint(0), True, None, None, described(sb.SOURCE, [queue.name, *[None] * 5, *fields]))
+        raw.expect(sb.ATTACH)
+        assert raw.expect(sb.DETACH)[2].value[0] == "amqp:not-implemented"
 
 
 def test_a_jms_delivery_delay(amqp, http, queue):

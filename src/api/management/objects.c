@@ -201,6 +201,14 @@ void write_consumer(struct json_writer *w, const struct consumer_info *c) {
     view_flag(w, "exclusive", c->is_exclusive);
     view_flag(w, "active", c->is_active);
     view_number(w, "prefetch_count", c->prefetch);
+    view_number(w, "consumer_timeout", (uint64_t)c->ack_timeout_ms);
+    json_name(w, "arguments");
+    json_begin(w, '{');
+    if (c->priority != 0) {
+        json_name(w, "x-priority");
+        json_put_i64(w, c->priority);
+    }
+    json_end(w, '}');
     json_name(w, "queue");
     json_begin(w, '{');
     write_name(w, c->queue);
