@@ -178,13 +178,18 @@ void message_for(const struct engine *e, const struct queue *q, int64_t now,
                  const struct message_new *m, struct record_message *ret);
 /* For so long in that queue: its settings' time to live, when ttl_ms (-1 = none) is not less. */
 void set_ttl(struct record_message *m, const struct queue *q, int64_t now, int64_t ttl_ms);
-/* The priority level of a message that arrives from another queue. */
-uint8_t priority_of_letter(const struct queue *q, uint8_t priority);
+/* Gives a message that is already in `q` a position among the messages of its key, if the queue is ordered. */
+void set_order(struct message_image *image, const struct queue *q, uint64_t id, struct span key);
 
-/* Gives a message its place in the line of its key in that queue; none when the queue has no order. */
-void take_place(struct message_image *image, const struct queue *q, uint64_t id, struct span key);
-/* A message that comes to a fair queue remembers how many of its key there are. */
-void take_crowd(const struct engine *e, const struct queue *q, struct record_message *m);
+struct entry_request {
+    int64_t ttl_ms; /* -1 = none */
+    uint8_t priority;
+    bool is_binding; /* the priority is no hint (effective_priority) */
+    bool is_resent;  /* a replayed or redriven message has no fairness tier */
+};
+/* Sets the queue, TTL, priority, order and fairness tier of a message that enters `q`. Its id and key must be set. */
+void message_enter(const struct engine *e, const struct queue *q, int64_t now,
+                   struct entry_request request, struct record_message *m);
 
 /* A change to a message, begun from its present image; `job_was` is set. */
 struct record_state change_of(const struct engine *e, const struct slot *s, int64_t now,

@@ -76,6 +76,7 @@ unit_tests = [
   'net_close',
   'node_state',
   'origin',
+  'outcome',
   'park',
   'patch',
   'plan',

@@ -1,10 +1,9 @@
-/* How messages fail and die. What a failure means is decided in this order: permanent, the queue's
- * rules, the breaker (a failure while it is not closed costs no attempt), the limits. A death is one
- * frame: the cause group when it is new or has something new to say, the message, and where its
- * queue names a target, the move there. */
+/* Carries out the failure decision (engine/delivery/outcome.h). A death is one frame: the cause group if
+ * it is new or changes, the message, and its move to the queue's dead-letter target. */
 #include "engine/dead_letters/envelopes.h"
 #include "engine/dead_letters/error_report.h"
 #include "engine/dead_letters/letter_source.h"
+#include "engine/delivery/outcome.h"
 #include "engine/guard.h"
 #include "engine/routing/unrouted.h"
 
@@ -199,28 +198,44 @@ static void die_of_failure(struct engine *e, struct record_state *r, uint32_t sl
     emit_death(e, r, slot, now, &facts, is_generic && reason != REASON_PERMANENT);
 }
 
-static void back(struct engine *e, struct record_state *r, int64_t now, int64_t delay_ms) {
+/* Decides, and puts the decision into the change `r`. For a dead letter, the caller does the rest. */
+static struct decision decide(const struct engine *e, const struct slot *s, struct attempt attempt,
+                              struct record_state *r) {
+    const struct queue *q = queue_at(&e->st, s->queue);
+    const struct extra *x = slot_extra(&e->st, s);
+    attempt.breaker = q->breaker;
+    attempt.retry_count = x->retry_count;
+    attempt.max_retries = (uint8_t)s->max_retries;
+    attempt.deliveries = tries_of(&e->st, s);
+    attempt.is_batched = x->in_company;
+    attempt.is_isolated = x->is_alone;
+    const struct decision d = outcome_decide(&q->effective, &attempt);
     r->image.state = STATE_PENDING;
-    r->image.next_at = now + delay_ms;
-    r->image.is_retry = true;
+    r->image.next_at = 0;
     r->image.in_company = false;
-    emit_state(e, r);
+    r->image.retry_count = d.retry_count;
+    r->image.is_alone = d.is_isolated;
+    if (d.is_exempt && r->image.untried < UINT16_MAX)
+        r->image.untried++;
+    return d;
 }
 
-/* What the queue makes of a failure. */
-struct verdict_of_failure {
-    enum { RETRIES, DIES, FREE } what; /* FREE: it costs no attempt */
-    enum reason reason;
-    uint8_t max_retries;
-    const struct backoff *backoff;
-    int64_t delay_ms; /* -1 = the backoff */
-    bool is_seen;     /* by the breaker: bad data, and what a rule releases, tell of no outage */
-};
-
-/* True if a message that fails after so many deliveries may not be delivered again. */
-static bool is_last_delivery(const struct queue *q, uint32_t tries) {
-    return (q->effective.base.deliveries_max && tries >= q->effective.base.deliveries_max) ||
-           (q->effective.failures_are_returns && tries > q->effective.returns_max);
+/* `rule` may be NULL. A free retry waits as after a first failure, and a probe does not wait. */
+static int64_t retry_delay_ms(struct engine *e, const struct queue *q, const struct failure *f,
+                              const struct rule *rule, const struct decision *d, bool is_probe) {
+    const enum rule_action action = rule ? rule->action : RULE_RETRY;
+    bool is_free = d->action == DECISION_FREE_RETRY;
+    int64_t ms = action == RULE_RELEASE              ? rule->delay_ms
+                 : action == RULE_PAUSE && !is_probe ? -1
+                 : is_free                           ? 0
+                                                     : f->delay_ms;
+    if (ms < 0) {
+        bool has_own = rule && action == RULE_RETRY && rule->has_backoff;
+        ms =
+            backoff_delay_ms(has_own ? &rule->backoff : &q->effective.base.backoff,
+                             is_free || d->retry_count == 0 ? 1 : d->retry_count, rng_u64(&e->rng));
+    }
+    return ms > f->delay_min_ms ? ms : f->delay_min_ms;
 }
 
 /* The masked error class, copied because the message may be gone when the breaker opens. Empty if it cannot open. */
@@ -234,75 +249,16 @@ static struct span breaker_cause(struct engine *e, const struct slot *s, struct 
     return cause.n > 0 ? span_of(memcpy(storage, cause.p, cause.n), cause.n) : cause;
 }
 
-static struct verdict_of_failure judge(struct engine *e, struct queue *q, const struct slot *s,
-                                       int64_t now, const struct failure *f, struct span cause,
-                                       struct rule *rule) {
-    struct verdict_of_failure v = {.what = RETRIES,
-                                   .max_retries = (uint8_t)s->max_retries,
-                                   .backoff = &q->effective.base.backoff,
-                                   .delay_ms = f->delay_ms};
-    bool has_rule = !f->permanent && rules_find(q->rules, f->error_class, f->error, rule);
-    if (f->permanent || (has_rule && rule->action == RULE_DEAD)) {
-        v.what = DIES;
-        v.reason = REASON_PERMANENT;
-        return v;
-    }
-    int64_t free_ms = q->breaker == BREAKER_HALF_OPEN ? 0 : -1; /* a probe gets no backoff */
-    if (has_rule && rule->action == RULE_PAUSE)
-        breaker_open(e, q, now, cause);
-    if (has_rule && (rule->action == RULE_RELEASE || rule->action == RULE_PAUSE)) {
-        v.what = FREE;
-        v.is_seen = rule->action == RULE_PAUSE;
-        v.delay_ms = v.is_seen ? free_ms : rule->delay_ms;
-        return v;
-    }
-    if (has_rule && rule->max_retries)
-        v.max_retries = rule->max_retries;
-    if (has_rule && rule->has_backoff)
-        v.backoff = &rule->backoff;
-    /* During an outage, a worker that hangs cannot report the class that the breaker filters on. */
-    v.is_seen = breaker_sees(q, f->error_class) ||
-                (q->breaker != BREAKER_CLOSED && f->event == EVENT_LEASE_EXPIRED);
-    if (q->breaker != BREAKER_CLOSED && v.is_seen) {
-        v.what = FREE;
-        v.delay_ms = 0;
-    }
-    return v;
-}
-
-/* n: of how many failures the backoff is; none counted yet is as one. */
-static int64_t delay_of(struct engine *e, const struct verdict_of_failure *v, unsigned n,
-                        int64_t min_ms) {
-    int64_t ms =
-        v->delay_ms >= 0 ? v->delay_ms : backoff_delay_ms(v->backoff, n ? n : 1, rng_u64(&e->rng));
-    return ms > min_ms ? ms : min_ms;
-}
-
-/* Near its limit after a lease that ran out, a message goes alone the next time: when one of a claim
- * of many killed the worker, the others must not die with it. */
-static bool goes_alone(const struct queue *q, const struct record_state *r,
-                       const struct verdict_of_failure *v, uint32_t tries) {
-    bool near_retries = r->image.retry_count + 1 >= v->max_retries;
-    return near_retries || is_last_delivery(q, tries + 1);
-}
-
-/* max_retries cannot exceed LIMIT_POLICY_RETRIES. At that value it yields to a higher max_deliveries: the failure count
- * stops short of the last two attempts, which are treated specially. */
-static void saturate_retries(const struct queue *q, uint8_t max_retries, struct message_image *m) {
-    if (max_retries == LIMIT_POLICY_RETRIES && q->effective.base.deliveries_max > max_retries &&
-        m->retry_count > max_retries - 3)
-        m->retry_count = LIMIT_POLICY_RETRIES - 3;
-}
-
 static void count_failure(struct engine *e, struct slot *s, int64_t now, const struct failure *f) {
-    uint32_t i = slot_find(&e->st, s->id);
     struct queue *q = queue_at(&e->st, s->queue);
-    struct rule rule;
+    struct rule found;
+    const struct rule *rule =
+        !f->permanent && rules_find(q->rules, f->error_class, f->error, &found) ? &found : NULL;
     uint8_t storage[LIMIT_ERROR_CLASS];
     const struct span cause = breaker_cause(e, s, f->error_class, storage);
-    struct verdict_of_failure v = judge(e, q, s, now, f, cause, &rule);
-    bool was_in_company = slot_extra(&e->st, s)->in_company;
-    bool was_closed = q->breaker == BREAKER_CLOSED;
+    bool is_probe = q->breaker == BREAKER_HALF_OPEN;
+    if (rule && rule->action == RULE_PAUSE)
+        breaker_open(e, q, now, cause);
     duration_note(q, now - (int64_t)s->updated_at);
 
     struct record_state r = change_of(e, s, now, f->event);
@@ -310,49 +266,27 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
     r.event.error = f->error;
     r.event.detail = f->detail;
     r.event.fingerprint = f->fingerprint;
-    r.image.is_alone = r.image.is_alone && v.what == FREE && !was_closed;
     if (!r.image.first_failed_at)
         r.image.first_failed_at = now;
-    uint32_t tries = tries_of(&e->st, s);
-    bool is_expiry = f->event == EVENT_LEASE_EXPIRED;
-    if (v.what == RETRIES) {
-        saturate_retries(q, v.max_retries, &r.image);
-        bool is_spent = is_last_delivery(q, tries_of(&e->st, s)),
-             is_spared = is_expiry && was_in_company;
-        bool is_last = r.image.retry_count + 1 >= v.max_retries || is_spent;
-        if (is_last && is_spared && !is_spent) {
-            /* It gets one more chance, alone. */
-            if (r.image.retry_count + 2 <= v.max_retries)
-                r.image.retry_count++;
-            r.image.is_alone = true;
-        } else {
-            r.image.retry_count++;
-            if (r.image.retry_count >= v.max_retries && !is_spared) {
-                v.what = DIES;
-                v.reason = is_expiry ? REASON_LEASE_EXPIRED : REASON_MAX_RETRIES;
-            } else if (is_last) {
-                v.what = DIES;
-                v.reason = REASON_DELIVERY_LIMIT;
-            } else {
-                r.image.is_alone = is_expiry && goes_alone(q, &r, &v, tries);
-            }
-        }
-    } else if (v.what == DIES) {
-        r.image.retry_count++;
+    const struct attempt attempt = {.outcome = f->permanent ? OUTCOME_PERMANENT
+                                               : f->event == EVENT_LEASE_EXPIRED
+                                                   ? OUTCOME_LEASE_EXPIRED
+                                                   : OUTCOME_FAILED,
+                                    .rule = rule,
+                                    .matches_breaker = breaker_sees(q, f->error_class)};
+    const struct decision d = decide(e, s, attempt, &r);
+    if (d.action == DECISION_DEAD_LETTER) {
+        if (f->is_generic)
+            (void)use_specific_error(e, s, true, &r.event);
+        die_of_failure(e, &r, slot_find(&e->st, s->id), now, d.reason, f->is_generic);
     } else {
-        breaker_exempt_delivery(q, &r);
+        r.image.next_at = now + retry_delay_ms(e, q, f, rule, &d, is_probe);
+        r.image.is_retry = true;
+        emit_state(e, &r);
     }
-    /* What is free of cost waits as after a first failure. */
-    unsigned failures = v.what == FREE || r.image.retry_count == 0 ? 1 : r.image.retry_count;
-    if (v.what == DIES && f->is_generic)
-        (void)use_specific_error(e, s, true, &r.event);
-    if (v.what == DIES)
-        die_of_failure(e, &r, i, now, v.reason, f->is_generic);
-    else
-        back(e, &r, now, delay_of(e, &v, failures, f->delay_min_ms));
-    if (v.what == RETRIES)
+    if (d.action == DECISION_RETRY)
         failing_note(&e->st, q, s->id, r.image.first_failed_at);
-    if (v.is_seen && (was_closed || q->breaker == BREAKER_HALF_OPEN))
+    if (d.is_outage_sign && q->breaker != BREAKER_OPEN)
         breaker_note(e, q, now, false, cause);
     else
         breaker_probe_back(e, q);
@@ -457,7 +391,6 @@ static struct record_state change_by_receiver(struct engine *e, const struct slo
     r.event.fingerprint = span_cut_utf8(item->fingerprint, LIMIT_FINGERPRINT);
     if (event == EVENT_FAILED && !r.image.first_failed_at)
         r.image.first_failed_at = now;
-    r.image.in_company = false;
     return r;
 }
 
@@ -466,36 +399,16 @@ void reject_message(struct engine *e, struct slot *s, int64_t now, const struct 
     struct queue *q = queue_at(&e->st, s->queue);
     duration_note(q, now - (int64_t)s->updated_at);
     struct record_state r = change_by_receiver(e, s, now, EVENT_FAILED, item);
+    const struct decision d = decide(e, s, (struct attempt){.outcome = OUTCOME_REJECTED}, &r);
     bool has_error = use_specific_error(e, s, !tells_error(item), &r.event) || tells_error(item);
     struct record_event failure = has_error ? r.event : read_failure(e, s);
-    struct failure_facts facts = facts_of(e, s, &failure, REASON_REJECTED);
+    struct failure_facts facts = facts_of(e, s, &failure, d.reason);
     if (!has_error) {
         r.event.error_class = failure.error_class;
         r.event.error = failure.error.n ? failure.error : span_str("rejected");
     }
-    if (r.image.retry_count < UINT8_MAX)
-        r.image.retry_count++;
     emit_death(e, &r, i, now, &facts, false);
     breaker_probe_back(e, q);
-}
-
-/* So many more tries, and it is over the limit of its queue's settings: 0 = it is. */
-static int64_t tries_left(const struct engine *e, const struct queue *q, const struct slot *s) {
-    int64_t limit = q->effective.returns_max;
-    int64_t left = limit < 0 ? INT64_MAX : limit + 1 - (int64_t)tries_of(&e->st, s);
-    return left > 0 ? left : 0;
-}
-
-/* Back in its queue. What may be poison has its last try alone, so that no other dies of it. */
-static void come_back(const struct queue *q, const struct slot *s, enum tried tried, int64_t left,
-                      uint32_t tries, struct record_state *r) {
-    r->image.state = STATE_PENDING;
-    r->image.next_at = 0;
-    if (tried == WAS_BUFFERED && s->untried < UINT16_MAX)
-        r->image.untried++;
-    if (tried == MAY_BE_POISON)
-        r->image.is_alone = left <= 1 || (q->effective.base.deliveries_max &&
-                                          tries + 1 >= q->effective.base.deliveries_max);
 }
 
 void return_message(struct engine *e, struct slot *s, int64_t now, const struct settle *item) {
@@ -507,22 +420,23 @@ void return_message(struct engine *e, struct slot *s, int64_t now, const struct 
     bool is_failure = tells_error(item) || error_find_specific(e, s, false, &attached);
     struct record_state r =
         change_by_receiver(e, s, now, is_failure ? EVENT_FAILED : EVENT_RELEASED, item);
-    int64_t left = tries_left(e, q, s);
-    enum tried tried = q->breaker == BREAKER_CLOSED ? item->tried : WAS_BUFFERED; /* exempt */
-    bool is_fatal = left == 0 && tried == WAS_TRIED;
+    const enum outcome outcome = item->tried == WAS_BUFFERED    ? OUTCOME_NEVER_ATTEMPTED
+                                 : item->tried == MAY_BE_POISON ? OUTCOME_CONSUMER_LOST
+                                                                : OUTCOME_RETURNED;
+    const struct decision d = decide(e, s, (struct attempt){.outcome = outcome}, &r);
+    bool is_fatal = d.action == DECISION_DEAD_LETTER;
     if (is_failure)
         (void)use_specific_error(e, s, is_fatal, &r.event);
     if (is_fatal) {
         struct record_event failure = is_failure ? r.event : read_failure(e, s);
-        struct failure_facts facts = facts_of(e, s, &failure, REASON_DELIVERY_LIMIT);
+        struct failure_facts facts = facts_of(e, s, &failure, d.reason);
         if (!is_failure)
             r.event.event = EVENT_EXPIRED;
         emit_death(e, &r, i, now, &facts, true);
     } else {
-        come_back(q, s, tried, left, tries_of(&e->st, s), &r);
         emit_state(e, &r);
     }
-    if (q->breaker == BREAKER_HALF_OPEN && item->tried != WAS_BUFFERED)
+    if (q->breaker == BREAKER_HALF_OPEN && d.is_outage_sign)
         breaker_open(e, q, now, cause.n ? cause : span_str("requeued"));
     else
         breaker_probe_back(e, q);

@@ -180,7 +180,7 @@ static bool was_routed_from(const struct queue *q, struct span envelope) {
 static void restore_position(const struct queue *q, const struct letter_new *l,
                              struct record_message *m) {
     if (q->effective.base.order != ORDER_PARK && m->key.n > 0)
-        take_place(&m->image, q, first_id(l), m->key);
+        set_order(&m->image, q, first_id(l), m->key);
 }
 
 static void append_letter(struct engine *e, int64_t now, const struct queue *q,

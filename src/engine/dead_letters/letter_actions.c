@@ -37,8 +37,9 @@ bool find_way(struct engine *e, const struct slot *s, struct queue *via, struct 
     return *ret || !letter_is_moved(e, s) || (find_home(e, s, ret) && *ret);
 }
 
-/* In another queue its settings hold, too. */
-static void take_settings(struct record_message *m, const struct queue *to, int64_t now) {
+/* Puts `m`, the letter `s` or its edited copy, into another queue. */
+static void enter_destination(const struct engine *e, const struct slot *s, const struct queue *to,
+                              int64_t now, struct record_message *m) {
     m->image.state = STATE_PENDING; /* for its workers, even if a source collected it */
     if (m->image.letter.is_outbound) {
         m->image.reason = REASON_NONE;
@@ -46,18 +47,23 @@ static void take_settings(struct record_message *m, const struct queue *to, int6
         m->image.letter.deliveries_before = m->image.deliveries;
     }
     m->image.letter.is_outbound = false;
-    set_ttl(m, to, now, m->ttl_ms ? m->ttl_ms : -1);
+    const struct source_image saved = source_settings(e, s, to, m);
+    const struct entry_request request = {
+        .ttl_ms = saved.ttl_ms ? saved.ttl_ms : -1, .priority = saved.priority, .is_resent = true};
+    message_enter(e, to, now, request, m);
+    m->source = (struct source_image){0};
+    m->image.max_retries = saved.max_retries;
     m->image.expires_at = expiry_of_sent(to, now, m->ttl_ms);
-    m->image.priority = priority_of_letter(to, m->image.priority);
+    if (m->image.is_ordered && saved.order_rank && saved.queue == to->number) {
+        m->image.order_key = saved.order_key;
+        m->image.order_rank = saved.order_rank;
+    }
 }
 
 void copy_to(struct engine *e, const struct slot *s, struct record_message *copy,
              const struct queue *to, int64_t now) {
     restore_publishing(e, copy);
-    copy->queue = to->number;
-    take_place(&copy->image, to, copy->id, copy->key); /* not in the line of the other queue */
-    source_restore(e, s, to, copy);
-    take_settings(copy, to, now);
+    enter_destination(e, s, to, now, copy);
 }
 
 /* -- sending again --------------------------------------------------------------------------- */
@@ -75,7 +81,7 @@ void send_again(struct engine *e, const struct slot *s, int64_t now, struct reco
     if (r->image.expires_at || r->image.letter.redrive_count > 0 || wants_place)
         read_message_head(e, s, &e->message, &m);
     if (wants_place)
-        take_place(&r->image, q, m.id, m.key);
+        set_order(&r->image, q, m.id, m.key);
     r->image.state = STATE_PENDING;
     r->image.reason = REASON_NONE;
     r->image.retry_count = 0;
@@ -175,13 +181,11 @@ static void plan_move(struct engine *e, const struct slot *s, const struct queue
     struct span home = m->origin, name = span_of(to->name, to->name_bytes);
     m->how = MESSAGE_MOVED;
     m->moved_from = from->number;
-    m->queue = r->queue = to->number;
+    r->queue = to->number;
     r->image.letter.group = 0; /* in the record of the move, a group would count a death */
     r->image.letter.version = VERSION_NONE;
     m->image = r->image;
-    take_place(&m->image, to, m->id, m->key); /* it stood in a line of the other queue */
-    source_restore(e, s, to, m);
-    take_settings(m, to, r->image.updated_at);
+    enter_destination(e, s, to, r->image.updated_at, m);
     r->image = m->image;
     /* Back in its source, it stays open in its cause until the outcome is known. */
     uint64_t key = group_at(&e->st, slot_letter(&e->st, s)->group)->image.key;
@@ -388,7 +392,7 @@ void copy_of(struct engine *e, const struct slot *s, int64_t now, struct record_
                    .version = VERSION_NONE},
     };
     if (!p)
-        take_place(&m->image, q, m->id, m->key);
+        set_order(&m->image, q, m->id, m->key);
     outbound_divert(e, s, &m->image);
 }
 

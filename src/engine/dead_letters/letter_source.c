@@ -57,22 +57,15 @@ void source_save(const struct queue *q, struct record_message *m) {
     };
 }
 
-void source_restore(const struct engine *e, const struct slot *s, const struct queue *to,
-                    struct record_message *m) {
-    const struct source_image saved = m->source;
-    m->source = (struct source_image){0};
+struct source_image source_settings(const struct engine *e, const struct slot *s,
+                                    const struct queue *to, const struct record_message *m) {
+    struct source_image current = {
+        .ttl_ms = m->ttl_ms, .max_retries = m->image.max_retries, .priority = m->image.priority};
     if (!letter_is_moved(e, s) && slot_source(&e->st, s).n == 0)
-        return;
-    if (!saved.queue) { /* moved in an older record format */
-        m->ttl_ms = to->effective.base.ttl_ms;
-        m->image.max_retries = to->effective.base.max_retries;
-        return;
-    }
-    m->ttl_ms = saved.ttl_ms;
-    m->image.max_retries = saved.max_retries;
-    m->image.priority = saved.priority;
-    if (m->image.is_ordered && saved.order_rank && saved.queue == to->number) {
-        m->image.order_key = saved.order_key;
-        m->image.order_rank = saved.order_rank;
-    }
+        return current;
+    if (m->source.queue)
+        return m->source;
+    current.ttl_ms = to->effective.base.ttl_ms; /* moved in an older record format */
+    current.max_retries = to->effective.base.max_retries;
+    return current;
 }

@@ -23,7 +23,6 @@ void letter_supersede(struct message_image *image, uint64_t copy_id);
 
 /* Saves the settings of a message that is about to leave the queue where it failed. */
 void source_save(const struct queue *q, struct record_message *m);
-/* Replaces the dead-letter queue's settings in `m`, the letter or its edited copy, which is sent to
- * `to`. Call it after take_place. */
-void source_restore(const struct engine *e, const struct slot *s, const struct queue *to,
-                    struct record_message *m);
+/* The settings with which `m`, the letter or its edited copy, is sent to `to`: not those of a dead-letter queue. */
+struct source_image source_settings(const struct engine *e, const struct slot *s,
+                                    const struct queue *to, const struct record_message *m);

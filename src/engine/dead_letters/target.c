@@ -214,6 +214,12 @@ static void keep_cause(struct engine *e, int64_t now, const struct queue *to, co
     m->letter.version = choice.version;
 }
 
+/* The TTL that the sender asked for applied to the queue that the message leaves. */
+static void enter_target(const struct engine *e, const struct queue *to, int64_t now,
+                         const struct target *t, struct record_message *m) {
+    message_enter(e, to, now, (struct entry_request){.ttl_ms = -1, .priority = t->priority}, m);
+}
+
 /* The others that it goes to get copies, which are letters of their own. */
 static void append_copies(struct engine *e, int64_t now, const struct queue *from,
                           const struct failure_facts *facts, const struct record_state *death,
@@ -227,7 +233,6 @@ static void append_copies(struct engine *e, int64_t now, const struct queue *fro
         const struct queue *q = t->queues[i];
         struct record_message copy = t->message;
         copy.id = e->st.next_id;
-        copy.queue = q->number;
         copy.how = MESSAGE_ACCEPTED;
         copy.moved_from = 0;
         if (!from->effective.dead_topic.is_own)
@@ -242,15 +247,12 @@ static void append_copies(struct engine *e, int64_t now, const struct queue *fro
             copy.first_origin = first;
         copy.image = (struct message_image){.state = STATE_PENDING,
                                             .max_retries = q->effective.base.max_retries,
-                                            .priority = priority_of_letter(q, t->priority),
                                             .updated_at = now,
                                             .reason = original->reason,
                                             .has_letter = original->reason != REASON_NONE};
         copy.image.letter =
             (struct letter_image){.died_at = original->letter.died_at, .version = VERSION_NONE};
-        set_ttl(&copy, q, now, -1);
-        take_place(&copy.image, q, copy.id, copy.key);
-        take_crowd(e, q, &copy);
+        enter_target(e, q, now, t, &copy);
         if (stays_letter(from, q, &copy))
             join_group(e, now, q, (struct span){0}, facts, version_of(death), &copy.image);
         append_message(e, &copy);
@@ -289,16 +291,13 @@ void target_append(struct engine *e, uint32_t slot, int64_t now, const struct fa
     append_copies(e, now, from, facts, death, t);
     if (t->by_exchange) /* it goes behind what is in the queue already, as what is published does */
         m->image.arrival = e->st.next_id;
-    m->image.priority = priority_of_letter(to, t->priority);
     m->image.state = STATE_PENDING;
     m->image.next_at = 0;
     m->image.is_retry = m->image.is_alone = m->image.in_company = false;
     m->image.is_unroutable = false;
     m->image.retry_count = 0;
     m->image.max_retries = to->effective.base.max_retries;
-    set_ttl(m, to, now, -1); /* what was asked for was for where it came from */
-    take_place(&m->image, to, m->id, m->key);
-    take_crowd(e, to, m);
+    enter_target(e, to, now, t, m);
     if (!m->image.has_letter) { /* it never died: what it was handed out for is remembered there */
         m->image.has_letter = m->image.deliveries > 0;
         m->image.letter.version = VERSION_NONE;

@@ -12,7 +12,7 @@ bool queue_fits(const struct queue *q, uint64_t messages, uint64_t bytes) {
            (!p->bytes_max || held + bytes <= p->bytes_max);
 }
 
-void take_place(struct message_image *image, const struct queue *q, uint64_t id, struct span key) {
+void set_order(struct message_image *image, const struct queue *q, uint64_t id, struct span key) {
     /* Where lines take turns, a message without a key is a line of its own, unless consumers lock keys. */
     bool takes_turns = q->effective.base.order == ORDER_BATCH;
     if (key.n == 0 && takes_turns && !q->effective.requires_key)
@@ -22,7 +22,8 @@ void take_place(struct message_image *image, const struct queue *q, uint64_t id,
     image->order_rank = image->is_ordered ? id : 0;
 }
 
-void take_crowd(const struct engine *e, const struct queue *q, struct record_message *m) {
+static void set_fairness_tier(const struct engine *e, const struct queue *q,
+                              struct record_message *m) {
     m->image.crowd = CROWD_NONE;
     if (!q->effective.base.is_fair || q->effective.base.order != ORDER_NONE || m->key.n == 0)
         return;
@@ -47,8 +48,16 @@ void set_ttl(struct record_message *m, const struct queue *q, int64_t now, int64
     m->image.expires_at = ttl_ms < 0 ? 0 : now + ttl_ms;
 }
 
-uint8_t priority_of_letter(const struct queue *q, uint8_t priority) {
-    return effective_priority(&q->effective, priority, true);
+void message_enter(const struct engine *e, const struct queue *q, int64_t now,
+                   struct entry_request request, struct record_message *m) {
+    m->queue = q->number;
+    m->image.priority = effective_priority(&q->effective, request.priority, !request.is_binding);
+    set_ttl(m, q, now, request.ttl_ms);
+    set_order(&m->image, q, m->id, m->key);
+    if (request.is_resent)
+        m->image.crowd = CROWD_NONE;
+    else
+        set_fairness_tier(e, q, m);
 }
 
 enum intake intake_of(const struct queue *q, uint64_t messages, uint64_t bytes) {
@@ -68,10 +77,8 @@ void message_for(const struct engine *e, const struct queue *q, int64_t now,
     int64_t ttl_ms = m->ttl_ms < 0 ? p->ttl_ms : m->ttl_ms; /* 0 = none */
     *ret = (struct record_message){
         .id = e->st.next_id,
-        .queue = q->number,
         .image = {.state = STATE_PENDING,
                   .max_retries = m->max_retries ? m->max_retries : p->max_retries,
-                  .priority = effective_priority(&q->effective, m->priority, m->priority_is_hint),
                   .updated_at = now,
                   .next_at = delay_ms > 0 ? now + delay_ms : 0},
         .created_at = now,
@@ -80,15 +87,16 @@ void message_for(const struct engine *e, const struct queue *q, int64_t now,
         .envelope = m->envelope,
         .payload = m->payload,
     };
-    set_ttl(ret, q, now,
-            smaller_ttl(m->ttl_max_ms > 0 ? m->ttl_max_ms : -1, ttl_ms > 0 ? ttl_ms : -1));
+    const struct entry_request request = {
+        .ttl_ms = smaller_ttl(m->ttl_max_ms > 0 ? m->ttl_max_ms : -1, ttl_ms > 0 ? ttl_ms : -1),
+        .priority = m->priority,
+        .is_binding = !m->priority_is_hint};
+    message_enter(e, q, now, request, ret);
     if (ret->image.expires_at &&
         (ret->image.expires_at <= ret->image.next_at || q->effective.ttl_starts_when_due))
         ret->image.expires_at += delay_ms; /* else nobody could ever take it */
-    take_place(&ret->image, q, ret->id, ret->key);
-    if (q->effective.requires_key) /* so that a scheduled message does not block its key */
+    if (q->effective.requires_key)         /* so that a scheduled message does not block its key */
         ret->image.order_rank = (uint64_t)(now + delay_ms);
-    take_crowd(e, q, ret);
 }
 
 struct small_limit engine_small_limit(const struct engine *e, struct span queue, uint64_t messages,

@@ -1,0 +1,104 @@
+#include "engine/delivery/outcome.h"
+
+#include "base/limits.h"
+
+#define RETRIES_UNLIMITED UINT32_MAX
+#define RETRY_COUNT_SATURATED (LIMIT_POLICY_RETRIES - 2)
+
+/* max_retries cannot exceed LIMIT_POLICY_RETRIES. At that value it yields to a higher max_deliveries. */
+static uint32_t retry_limit(const struct effective_policy *p, const struct attempt *a) {
+    uint32_t max = a->rule && a->rule->max_retries ? a->rule->max_retries : a->max_retries;
+    return max == LIMIT_POLICY_RETRIES && p->base.deliveries_max > max ? RETRIES_UNLIMITED : max;
+}
+
+static bool exceeds_returns(const struct effective_policy *p, uint32_t deliveries) {
+    return p->returns_max >= 0 && deliveries > p->returns_max;
+}
+
+static bool is_last_delivery(const struct effective_policy *p, uint32_t deliveries,
+                             bool is_return) {
+    return (p->base.deliveries_max && deliveries >= p->base.deliveries_max) ||
+           (is_return && exceeds_returns(p, deliveries));
+}
+
+static struct decision dead_letter(enum reason reason, unsigned retry_count) {
+    return (struct decision){.action = DECISION_DEAD_LETTER,
+                             .reason = reason,
+                             .retry_count =
+                                 (uint8_t)(retry_count < UINT8_MAX ? retry_count : UINT8_MAX)};
+}
+
+static struct decision free_retry(const struct attempt *a) {
+    bool is_outage = a->breaker != BREAKER_CLOSED;
+    return (struct decision){.action = DECISION_FREE_RETRY,
+                             .retry_count = a->retry_count,
+                             .is_isolated = a->is_isolated && is_outage,
+                             .is_exempt = is_outage};
+}
+
+static struct decision apply_limits(const struct effective_policy *p, const struct attempt *a) {
+    const uint32_t limit = retry_limit(p, a);
+    unsigned count = a->retry_count + 1U;
+    if (limit == RETRIES_UNLIMITED && count > RETRY_COUNT_SATURATED)
+        count = RETRY_COUNT_SATURATED;
+    bool is_expiry = a->outcome == OUTCOME_LEASE_EXPIRED;
+    /* Another message of the batch may have hung the consumer. */
+    bool may_be_innocent = is_expiry && a->is_batched;
+    if (count >= limit && !may_be_innocent)
+        return dead_letter(is_expiry ? REASON_LEASE_EXPIRED : REASON_MAX_RETRIES, count);
+    if (is_last_delivery(p, a->deliveries, p->failures_are_returns))
+        return dead_letter(REASON_DELIVERY_LIMIT, count);
+    bool is_next_last =
+        count + 1 >= limit || is_last_delivery(p, a->deliveries + 1, p->failures_are_returns);
+    return (struct decision){.action = DECISION_RETRY,
+                             .retry_count = count < limit ? (uint8_t)count : a->retry_count,
+                             .is_isolated = is_expiry && is_next_last};
+}
+
+static struct decision decide_failure(const struct effective_policy *p, const struct attempt *a) {
+    const enum rule_action action = a->rule ? a->rule->action : RULE_RETRY;
+    if (a->outcome == OUTCOME_PERMANENT || action == RULE_DEAD)
+        return dead_letter(REASON_PERMANENT, a->retry_count + 1U);
+    if (action == RULE_RELEASE)
+        return free_retry(a);
+    /* During an outage, a consumer that hangs cannot report the class that the breaker filters on. */
+    bool is_outage = a->breaker != BREAKER_CLOSED;
+    bool is_sign = action == RULE_PAUSE || a->matches_breaker ||
+                   (is_outage && a->outcome == OUTCOME_LEASE_EXPIRED);
+    struct decision d =
+        action == RULE_PAUSE || (is_outage && is_sign) ? free_retry(a) : apply_limits(p, a);
+    d.is_outage_sign = is_sign;
+    return d;
+}
+
+static struct decision decide_return(const struct effective_policy *p, const struct attempt *a) {
+    struct decision d = {.action = DECISION_RETRY,
+                         .retry_count = a->retry_count,
+                         .is_isolated = a->is_isolated,
+                         .is_outage_sign = a->outcome != OUTCOME_NEVER_ATTEMPTED};
+    if (a->outcome == OUTCOME_NEVER_ATTEMPTED || a->breaker != BREAKER_CLOSED) {
+        d.action = DECISION_FREE_RETRY;
+        d.is_exempt = true;
+    } else if (a->outcome == OUTCOME_CONSUMER_LOST) {
+        d.is_isolated = is_last_delivery(p, a->deliveries + 1, true);
+    } else if (exceeds_returns(p, a->deliveries)) {
+        return dead_letter(REASON_DELIVERY_LIMIT, a->retry_count);
+    }
+    return d;
+}
+
+struct decision outcome_decide(const struct effective_policy *p, const struct attempt *a) {
+    switch (a->outcome) {
+    case OUTCOME_FAILED:
+    case OUTCOME_LEASE_EXPIRED:
+    case OUTCOME_PERMANENT:
+        return decide_failure(p, a);
+    case OUTCOME_REJECTED:
+        return dead_letter(REASON_REJECTED, a->retry_count + 1U);
+    case OUTCOME_RETURNED:
+    case OUTCOME_CONSUMER_LOST:
+    case OUTCOME_NEVER_ATTEMPTED:
+        break;
+    }
+    return decide_return(p, a);
+}

@@ -1,0 +1,43 @@
+/* The failure decision: what becomes of a message whose delivery did not succeed. A pure function; any thread. */
+#pragma once
+
+#include "model/policy/effective_policy.h"
+#include "model/policy/rules.h"
+
+enum outcome {
+    OUTCOME_FAILED,
+    OUTCOME_LEASE_EXPIRED,
+    OUTCOME_PERMANENT,
+    OUTCOME_REJECTED,
+    OUTCOME_RETURNED,       /* by its consumer, which had processed it */
+    OUTCOME_CONSUMER_LOST,  /* returned because its consumer ended, perhaps because of it */
+    OUTCOME_NEVER_ATTEMPTED /* returned from a consumer's buffer */
+};
+
+struct attempt {
+    enum outcome outcome;
+    const struct rule *rule; /* that matches the error of a failure or an expired lease, or NULL */
+    enum breaker_state breaker;
+    bool matches_breaker; /* the breaker's filter accepts the error class */
+    /* Of the message: */
+    uint8_t retry_count, max_retries;
+    uint32_t deliveries; /* that count against the limits, including this one */
+    bool is_batched;     /* it was claimed together with others */
+    bool is_isolated;
+};
+
+struct decision {
+    enum {
+        DECISION_RETRY,
+        DECISION_FREE_RETRY, /* costs no attempt */
+        DECISION_DEAD_LETTER
+    } action;
+    enum reason reason;  /* of a dead letter */
+    uint8_t retry_count; /* the new value */
+    bool is_isolated; /* the next delivery is not batched, so that poison kills no other message */
+    bool is_exempt;   /* this delivery counts against no limit */
+    bool is_outage_sign; /* the breaker counts it; a return only while it is half open */
+};
+
+/* The order of precedence is: a permanent failure or rejection, the rule, the breaker, the limits. */
+struct decision outcome_decide(const struct effective_policy *p, const struct attempt *a);

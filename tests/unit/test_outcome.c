@@ -1,0 +1,87 @@
+/* The failure decision, as a table. */
+#include "check.h"
+#include "engine/delivery/outcome.h"
+
+static const struct effective_policy plain = {.returns_max = -1},
+                                     five = {.base.deliveries_max = 5, .returns_max = -1},
+                                     many = {.base.deliveries_max = 1000, .returns_max = -1},
+                                     returns = {.returns_max = 2},
+                                     strict = {.returns_max = 2, .failures_are_returns = true};
+static const struct rule dead = {.action = RULE_DEAD}, release = {.action = RULE_RELEASE},
+                         pauses = {.action = RULE_PAUSE},
+                         patient = {.action = RULE_RETRY, .max_retries = 10};
+
+/* The outcome, the earlier failures, max_retries and the deliveries so far. */
+#define AFTER(o, failures, max, n)                                                                 \
+    .outcome = OUTCOME_##o, .retry_count = (failures), .max_retries = (max), .deliveries = (n)
+#define RETRY(n) .action = DECISION_RETRY, .retry_count = (n)
+#define FREE(n) .action = DECISION_FREE_RETRY, .retry_count = (n)
+#define DEAD(why, n) .action = DECISION_DEAD_LETTER, .reason = REASON_##why, .retry_count = (n)
+#define OUTAGE .breaker = BREAKER_OPEN
+
+static const struct {
+    const struct effective_policy *policy;
+    struct attempt attempt;
+    struct decision expected;
+} rows[] = {
+    {&plain, {AFTER(FAILED, 1, 3, 2), .is_isolated = true}, {RETRY(2)}},
+    {&plain, {AFTER(FAILED, 2, 3, 3), .is_batched = true}, {DEAD(MAX_RETRIES, 3)}},
+    {&plain, {AFTER(PERMANENT, 0, 3, 1), OUTAGE}, {DEAD(PERMANENT, 1)}},
+    {&plain, {AFTER(REJECTED, 255, 3, 1), OUTAGE}, {DEAD(REJECTED, 255)}},
+    /* Expired leases and isolation */
+    {&plain, {AFTER(LEASE_EXPIRED, 0, 3, 1)}, {RETRY(1)}},
+    {&plain, {AFTER(LEASE_EXPIRED, 1, 3, 2)}, {RETRY(2), .is_isolated = true}},
+    {&plain, {AFTER(LEASE_EXPIRED, 2, 3, 3)}, {DEAD(LEASE_EXPIRED, 3)}},
+    {&plain, {AFTER(LEASE_EXPIRED, 2, 3, 3), .is_batched = true}, {RETRY(2), .is_isolated = true}},
+    {&five, {AFTER(LEASE_EXPIRED, 0, 9, 4)}, {RETRY(1), .is_isolated = true}},
+    {&five, {AFTER(LEASE_EXPIRED, 2, 3, 5), .is_batched = true}, {DEAD(DELIVERY_LIMIT, 3)}},
+    /* Delivery limits */
+    {&five, {AFTER(FAILED, 0, 9, 5)}, {DEAD(DELIVERY_LIMIT, 1)}},
+    {&returns, {AFTER(FAILED, 0, 9, 3)}, {RETRY(1)}},
+    {&strict, {AFTER(FAILED, 0, 9, 3)}, {DEAD(DELIVERY_LIMIT, 1)}},
+    {&plain, {AFTER(FAILED, 249, 250, 250)}, {DEAD(MAX_RETRIES, 250)}},
+    {&many, {AFTER(LEASE_EXPIRED, 248, 250, 998)}, {RETRY(248)}},
+    {&many, {AFTER(FAILED, 248, 250, 1000)}, {DEAD(DELIVERY_LIMIT, 248)}},
+    /* Rules */
+    {&plain, {AFTER(FAILED, 0, 3, 1), .rule = &dead, OUTAGE}, {DEAD(PERMANENT, 1)}},
+    {&plain, {AFTER(FAILED, 2, 3, 3), .rule = &patient}, {RETRY(3)}},
+    {&plain, {AFTER(FAILED, 2, 3, 3), .rule = &release, .matches_breaker = true}, {FREE(2)}},
+    {&plain,
+     {AFTER(FAILED, 2, 3, 3), .rule = &pauses, OUTAGE},
+     {FREE(2), .is_exempt = true, .is_outage_sign = true}},
+    /* The breaker */
+    {&plain, {AFTER(FAILED, 0, 3, 1), .matches_breaker = true}, {RETRY(1), .is_outage_sign = true}},
+    {&plain, {AFTER(FAILED, 2, 3, 3), OUTAGE}, {DEAD(MAX_RETRIES, 3)}},
+    {&plain,
+     {AFTER(LEASE_EXPIRED, 2, 3, 3), OUTAGE, .is_isolated = true},
+     {FREE(2), .is_isolated = true, .is_exempt = true, .is_outage_sign = true}},
+    /* Returns */
+    {&returns, {AFTER(RETURNED, 0, 1, 2)}, {RETRY(0), .is_outage_sign = true}},
+    {&returns, {AFTER(RETURNED, 0, 1, 3)}, {DEAD(DELIVERY_LIMIT, 0)}},
+    {&returns,
+     {AFTER(RETURNED, 0, 1, 3), OUTAGE},
+     {FREE(0), .is_exempt = true, .is_outage_sign = true}},
+    {&returns, {AFTER(NEVER_ATTEMPTED, 0, 1, 3)}, {FREE(0), .is_exempt = true}},
+    {&returns, {AFTER(CONSUMER_LOST, 0, 1, 1)}, {RETRY(0), .is_outage_sign = true}},
+    {&returns,
+     {AFTER(CONSUMER_LOST, 0, 1, 3)},
+     {RETRY(0), .is_isolated = true, .is_outage_sign = true}},
+};
+
+static void each_row_holds(void) {
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        const struct decision d = outcome_decide(rows[i].policy, &rows[i].attempt),
+                              *x = &rows[i].expected;
+        bool holds = d.action == x->action && d.reason == x->reason &&
+                     d.retry_count == x->retry_count && d.is_isolated == x->is_isolated &&
+                     d.is_exempt == x->is_exempt && d.is_outage_sign == x->is_outage_sign;
+        if (!holds)
+            printf("# row %zu\n", i);
+        CHECK(holds);
+    }
+}
+
+int main(void) {
+    RUN(each_row_holds);
+    return check_done();
+}
