@@ -1,6 +1,6 @@
 #include "engine/backlog.h"
 
-#include "engine/engine_int.h"
+#include "engine/dead_letters/copies.h"
 
 #define RESUME_DELAY_MS 1000 /* after the last step of a request, or a refused write */
 
@@ -170,7 +170,8 @@ struct backlog_change backlog_follow_policy(struct queue *q, const struct policy
 /* -- forwarded dead letters ------------------------------------------------------------------ */
 
 static enum err keep_letter(struct engine *e, const struct slot *s, int64_t now) {
-    if (!log_has_room(e->log, LOG_USE_SETTLE, LOG_STATE_ROOM))
+    if (!log_has_room(e->log, LOG_USE_SETTLE, LOG_STATE_ROOM) ||
+        copies_release(e, s, now, LOG_USE_SETTLE, LOG_STATE_ROOM) != OK)
         return ERR_DISK_FULL;
     struct record_state r = change_of(e, s, now, EVENT_NONE);
     r.image.state = STATE_DEAD;
@@ -192,7 +193,7 @@ static enum err keep_claimed_letters(struct engine *e, const struct queue *q, in
         if (!i)
             break;
         const struct letter *l = slot_letter(st, slot_at(st, i));
-        if (l && l->group && l->dead_seq)
+        if (slot_is_letter_copy(slot_at(st, i), l) && !l->is_spare)
             err = keep_letter(e, slot_at(st, i), now);
     }
     return err;

@@ -70,7 +70,9 @@ struct engine {
     uint64_t segments_left;     /* to compact before giving up, unless something else is written */
     struct space_losses space_losses;
     bool is_committing; /* engine_commit has admitted the current operations */
-    bool is_forwarding; /* the current claim is that of forward_step */
+    bool is_in_transaction;
+    struct span root_project; /* engine_set_root_project */
+    bool is_forwarding;       /* the current claim is that of forward_step */
     int64_t forward_paused_until;
     bool is_lossless;        /* engine_disable_losses */
     uint64_t clean_end_seen; /* log_end at the last step: the pace follows what was appended */
@@ -360,7 +362,7 @@ struct target {
 /* `s` is NULL for a message that only arrives: then t->message is set. */
 void target_begin(struct target *t);
 void target_find(struct engine *e, const struct queue *q, const struct slot *s, int64_t now,
-                 enum reason reason, struct target *t);
+                 const struct failure_facts *facts, struct target *t);
 /* Moves the message, dead by now in the same frame, to its target. `facts`: of its last failure;
  * `death`: NULL for one that arrived dead, or only waited. */
 void target_append(struct engine *e, uint32_t slot, int64_t now, const struct failure_facts *facts,
@@ -370,8 +372,8 @@ void target_release(struct target *t);
 bool target_keeps_letter(const struct engine *e, const struct queue *q, int64_t now,
                          const struct target *t);
 /* The same through the queue's dead-letter exchange (dead_letter_exchange.c). False when it has none. */
-bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now, enum reason reason,
-                      struct target *t);
+bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now,
+                      const struct death_info *death, struct target *t);
 /* True when a queue with that target would, by the targets of others, come back to itself. */
 bool target_makes_cycle(const struct engine *e, struct span queue, struct span target);
 
@@ -392,9 +394,10 @@ struct failure_facts;
 void group_choose(struct engine *e, int64_t now, const struct queue *q,
                   const struct failure_facts *facts, struct span worker_version, bool stays,
                   struct group_choice *ret);
-/* For a dead letter that moves to `to` after its death: chooses the group there that has the same cause. */
-void group_inherit(struct engine *e, int64_t now, const struct queue *to, const struct letter *l,
-                   struct group_choice *ret);
+/* For a dead letter that reaches `to` after its death: puts `m` into the group there that has the cause of `l`, in an open
+ * frame. The failure report may have been shortened or dropped since. */
+void group_append_inherited(struct engine *e, int64_t now, const struct queue *to,
+                            const struct letter *l, struct message_image *m);
 /* The facts of a dead letter's death, as far as they are stored, and its last failure. */
 struct failure_facts letter_facts(struct engine *e, const struct slot *s,
                                   struct record_event *ret_failure);

@@ -1,3 +1,4 @@
+#include "engine/dead_letters/deferred_moves.h"
 #include "engine/dead_letters/vacate.h"
 #include "engine/guard.h"
 #include "engine/seek/archive_masks.h"
@@ -241,6 +242,8 @@ enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue
     const bool hides_more =
         config->policy && extends_mask(queue_by_name(&e->st, queue), config->texts->extensions);
     enum err err = configure_inheriting(e, now, queue, config, act, ret_created);
+    if (err == OK && config->moves_dead_letters)
+        deferred_moves_add_all(e, queue_by_name(&e->st, queue));
     return err == OK && hides_more ? mask_stored_causes(e, queue_by_name(&e->st, queue)) : err;
 }
 

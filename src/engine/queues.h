@@ -25,6 +25,7 @@ struct queue_config {
     const struct policy_texts *texts;
     const struct span *protocols; /* model/policy/protocol_settings.h; NULL: unchanged */
     bool is_always_audited;       /* the caller makes a further change that has no audit entry */
+    bool moves_dead_letters;      /* the existing ones go to the dead-letter target, too */
     bool is_patch; /* based on the current policy, so a deleted queue's mask is not added back */
 };
 /* Like engine_queue_put, and stores the protocol settings in the same record. */

@@ -111,6 +111,30 @@ static void view_letter(const struct engine *e, const struct slot *s, const stru
             letter_expiry(&e->st, group_at(&e->st, l->group), s->state == STATE_DEAD, l->died_at);
 }
 
+/* The queue that the message last left for this reason, or NULL. */
+static const struct queue *last_left(const struct engine *e, struct span trail,
+                                     enum reason reason) {
+    for (size_t i = trail.n / TRAIL_ENTRY_BYTES; i-- > 0;)
+        if (trail.p[(i + 1) * TRAIL_ENTRY_BYTES - 1] == reason)
+            return queue_by_number(&e->st, trail_queue(trail, i));
+    return NULL;
+}
+
+/* In a chain of dead-letter queues, consumers are told of the last death, although the first queue owns the letter. */
+static void view_death(const struct engine *e, const struct record_message *m,
+                       struct message_view *v) {
+    if (v->death.reason == REASON_NONE || (v->source.n == 0 && v->state == STATE_DEAD))
+        return;
+    const struct queue *last = last_left(e, m->trail, v->death.reason);
+    bool is_chain = last && m->source.queue && last->number != m->source.queue;
+    v->death.queue = is_chain          ? span_of(last->name, last->name_bytes)
+                     : v->source.n > 0 ? v->source
+                                       : v->origin;
+    v->death.attempts = death_attempts(
+        v->death.reason, is_chain ? last->effective.base.max_retries : v->source_max_retries,
+        v->deliveries_before);
+}
+
 /* Parked is what stands behind a dead head of its key. */
 static enum state state_of(const struct engine *e, const struct slot *s) {
     const struct line *l = s->state == STATE_PENDING && s->held ? line_of(&e->st, s) : NULL;
@@ -155,8 +179,10 @@ void view_stored(struct engine *e, const struct slot *s, size_t payload_most,
     else if (s->state == STATE_PROCESSING)
         ret->lease_expires_at = x->next_at;
     const struct letter *l = slot_letter(&e->st, s);
-    if (l)
+    if (l) {
         view_letter(e, s, l, ret);
+        view_death(e, &m, ret);
+    }
     view_error(e, x, ret);
     if (s->state != STATE_PROCESSING || ret->has_error) /* nobody gave it up yet */
         view_holder(e, x, ret);
@@ -429,7 +455,7 @@ static struct run *letter_runs_begin(struct engine *e, const struct queue *q, ui
 static bool is_letter_of(const struct engine *e, const struct slot *s, const struct queue *q,
                          uint64_t fence) {
     const struct letter *l = slot_letter(&e->st, s);
-    return l && l->group && l->dead_seq && (!fence || l->dead_seq <= fence) &&
+    return l && l->group && l->dead_seq && !l->is_spare && (!fence || l->dead_seq <= fence) &&
            group_is_in(&e->st, group_at(&e->st, l->group), q);
 }
 

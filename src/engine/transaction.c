@@ -15,7 +15,8 @@
 static size_t move_bytes(struct engine *e, int64_t now, const struct slot *s, enum reason reason) {
     struct target target;
     target_begin(&target);
-    target_find(e, queue_at(&e->st, s->queue), s, now, reason, &target);
+    target_find(e, queue_at(&e->st, s->queue), s, now, &(struct failure_facts){.reason = reason},
+                &target);
     size_t bytes = target.count ? target.bytes : 0;
     target_release(&target);
     return bytes;
@@ -33,7 +34,7 @@ size_t engine_settle_bytes(struct engine *e, int64_t now, struct span queue,
     if (item->action == SETTLE_SUCCEED || s->state != STATE_PROCESSING)
         return bytes;
     enum reason reason = item->action == SETTLE_REJECT ? REASON_REJECTED : REASON_DELIVERY_LIMIT;
-    return bytes + LOG_DEATH_ROOM + 2 * (item->error.n + item->detail.n) +
+    return bytes + LOG_DEATH_ROOM + 2 * (item->error_class.n + item->error.n + item->detail.n) +
            move_bytes(e, now, s, reason);
 }
 
@@ -41,7 +42,8 @@ static enum err begin(struct engine *e, size_t bytes, enum log_use use) {
     bytes += SLACK_BYTES;
     if (bytes > log_frame_bytes_max(e->log))
         return ERR_TOO_LARGE;
-    return log_transaction_begin(e->log, use, bytes) ? OK : ERR_DISK_FULL;
+    e->is_in_transaction = log_transaction_begin(e->log, use, bytes);
+    return e->is_in_transaction ? OK : ERR_DISK_FULL;
 }
 
 enum err engine_transaction_begin(struct engine *e, size_t bytes, bool has_publishes) {
@@ -49,6 +51,7 @@ enum err engine_transaction_begin(struct engine *e, size_t bytes, bool has_publi
 }
 
 void engine_transaction_end(struct engine *e) {
+    e->is_in_transaction = false;
     log_transaction_end(e->log);
 }
 

@@ -34,6 +34,7 @@ core_sources += files(
   'fingerprint/normalise.c',
   'fingerprint/stack_trace.c',
   'fingerprint/token.c',
+  'metadata/death_attributes.c',
   'metadata/envelope.c',
   'metadata/header_table.c',
   'metadata/metadata.c',

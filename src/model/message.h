@@ -198,6 +198,8 @@ struct message_view {
     struct {
         enum reason reason;
         int64_t at;
+        struct span queue; /* where it died last, if it has moved since; else empty */
+        uint32_t attempts; /* there */
     } death;
     bool is_held;                    /* pending: waits behind the head of its key */
     bool is_deferred;                /* only a claim by sequence number takes it */

@@ -2,7 +2,9 @@
 
 #include "base/be.h"
 #include "base/number.h"
+#include "model/metadata/death_attributes.h"
 #include "model/metadata/metadata.h"
+#include "model/metadata/value.h"
 #include "service/receipt.h"
 #include "wire/amqp1/writer.h"
 
@@ -57,12 +59,6 @@ static void add_lock_token(const struct sb_lock *lock, struct buf *out) {
     amqp1_end_counted(out, mark, 2);
 }
 
-/* The queue from which a dead letter was forwarded, or empty. A topic's further copies have only an origin. */
-static struct span source_of(const struct message_view *m) {
-    bool is_copy = m->source.n == 0 && m->death.reason != REASON_NONE && m->state != STATE_DEAD;
-    return is_copy ? m->origin : m->source;
-}
-
 static void add_annotations(const struct message_view *m, bool is_locked, int64_t now,
                             struct buf *out) {
     bool is_scheduled = m->state == STATE_PENDING && m->deliveries == 0 && m->available_at > now;
@@ -81,39 +77,25 @@ static void add_annotations(const struct message_view *m, bool is_locked, int64_
         amqp1_put_symbol(out, span_str("x-opt-locked-until"));
         amqp1_put_timestamp(out, m->lease_expires_at);
     }
-    if (source_of(m).n > 0) {
+    if (m->death.queue.n > 0) {
         amqp1_put_symbol(out, span_str("x-opt-deadletter-source"));
-        amqp1_put_string(out, source_of(m));
+        amqp1_put_string(out, m->death.queue);
     }
-    amqp1_end_counted(out, mark, 2 * (3U + is_locked + (source_of(m).n > 0)));
+    amqp1_end_counted(out, mark, 2 * (3U + is_locked + (m->death.queue.n > 0)));
 }
 
 static void add_death(const struct message_view *m, struct buf *out) {
-    enum reason reason = m->death.reason;
-    struct span name = m->error_class, description = m->error;
-    if (reason == REASON_EXPIRED) {
-        name = span_str("TTLExpiredException");
-        description = span_str("The message expired and was dead lettered.");
-    } else if (reason == REASON_MAX_RETRIES || reason == REASON_DELIVERY_LIMIT ||
-               reason == REASON_LEASE_EXPIRED) {
-        name = span_str("MaxDeliveryCountExceeded");
-        description = span_str(
-            "Message could not be consumed after the maximum number of delivery attempts.");
-    } else if (reason != REASON_REJECTED && name.n == 0) {
-        name = span_str(reason_name(reason));
-    } else if (span_equal_str(description, "rejected")) { /* the engine's placeholder */
-        description.n = 0;
-    }
+    const struct death_info death = death_info_of(m);
+    struct buf storage = {.max = SIZE_MAX};
+    death_add_reason(&death, &storage);
     size_t mark = amqp1_begin_map(out);
-    if (name.n > 0) {
-        amqp1_put_string(out, span_str("DeadLetterReason"));
-        amqp1_put_string(out, name);
-    }
-    if (description.n > 0) {
-        amqp1_put_string(out, span_str("DeadLetterErrorDescription"));
-        amqp1_put_string(out, description);
+    struct span list = buf_span(&storage);
+    for (struct typed_header h; typed_header_next(&list, &h);) {
+        amqp1_put_string(out, h.name);
+        amqp1_put_string(out, h.value.bytes);
     }
     amqp1_end(out, mark);
+    buf_release(&storage);
 }
 
 /* Failed deliveries so far. Neither the current one nor one that dead-lettered the message counts. */
@@ -132,7 +114,7 @@ void sb_message_encode(struct servicebus *sb, const struct message_view *m,
     size_t annotations_at = maps->n;
     add_annotations(m, lock != NULL, service_now(sb->service), maps);
     size_t properties_at = maps->n;
-    if (m->state == STATE_DEAD || source_of(m).n > 0)
+    if (m->state == STATE_DEAD || m->death.queue.n > 0)
         add_death(m, maps);
     char id[32];
     number_put_hex((uint64_t)m->created_at, 16, id);

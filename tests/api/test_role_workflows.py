@@ -93,7 +93,8 @@ def test_fan_out_copies_keep_the_mask_of_a_deleted_temporary_queue(admin):
     admin.server.restart()
     admin = Client(admin.server, token=admin.token)
     assert admin.get("/queues/q").status == 404
-    assert {m["queue"]: m["payload"] for m in admin.get("/dead").json["letters"]} == {"dlq": "[masked]", "copies": "[masked]"}
+    assert [m["payload"] for name in ("dlq", "copies") for m in admin.queue(name).all()] == ["[masked]"] * 2
+    admin.queue("dlq").succeed(admin.queue("dlq").claim())
     assert grant(admin, "operate").post("/redrives", {"queue": "copies", "all": True}).status == 403
 
 
@@ -113,7 +114,8 @@ def test_fan_out_copies_keep_the_mask_of_a_queue_with_a_dead_target(admin, maske
     assert admin.patch(f"/queues/{masked}", {"mask": ["payload"]}).status == 200
     admin.queue("first").delete()
     admin = Client(admin.server.restart(kill=True), token=admin.token)
-    assert {m["queue"]: m["payload"] for m in admin.get("/dead").json["letters"]} == {"dlq": "[masked]", "copies": "[masked]"}
+    assert [m["payload"] for name in ("dlq", "copies") for m in admin.queue(name).all()] == ["[masked]"] * 2
+    admin.queue("dlq").succeed(admin.queue("dlq").claim())
     assert grant(admin, "operate").post("/redrives", {"queue": "copies", "all": True}).status == 403
 
 

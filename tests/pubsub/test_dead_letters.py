@@ -153,10 +153,9 @@ def test_removing_a_reader_keeps_its_letters(start, method, ordered):
         bench.rpc.call(method, name=reader.name)
     bench.restart()
     assert s.queue.groups() == [group] and group["count"] == 2100
-    for reader in readers:
-        counts = reader.queue.counts()
-        assert (counts["dead"], counts["pending"], counts["processing"]) == (2100, 0, 0)
-    for owner in (s, readers[1]):  # the original, and the second reader's copy
+    counts = readers[0].queue.counts()
+    assert (counts["dead"], counts["pending"], counts["processing"]) == (2100, 0, 0)
+    for owner in (s, readers[0]):
         owner.queue.replay(owner.queue.letters()[0])
         [received] = s.pull()
         assert (received["message"]["data"], received["message"]["attributes"]) == (b"x", {})
@@ -202,3 +201,91 @@ def test_a_kept_letter_can_be_discarded_restored_and_redriven(bench):
     assert len(s.queue.letters()) == 2
     bench.cli("redrive", reader.queue_name, "--all", "--yes", "--no-wait")
     assert sorted(texts(s.stream().take(2))) == ["x", "y"]
+
+
+def fan_out(bench, readers=3, **settings):
+    """Returns a subscription with one dead letter, and the readers of its dead-letter topic."""
+    dead = bench.topic()
+    subscriptions = [dead.subscribe(**settings) for _ in range(readers)]
+    s = bench.subscription(**policy(dead))
+    s.publish("x")
+    exhaust(s)
+    return s, subscriptions
+
+
+def test_a_failure_is_one_letter_until_its_last_copy_is_acknowledged(start):
+    bench = Bench(start())
+    s, readers = fan_out(bench)
+    [group] = s.queue.groups()
+    for reader in readers:
+        [letter] = bench.api.get("/dead").json["letters"]
+        assert (letter["queue"], letter["source_queue"], letter["deliveries"]) == (reader.queue_name, s.queue_name, 5)
+        assert [(g["key"], g["count"]) for g in bench.api.get("/groups").json["groups"]] == [(group["key"], 1)]
+        reader.ack(*reader.pull())
+        bench.restart()
+    assert s.queue.letters() == []
+    bench.close()
+
+
+@pytest.mark.parametrize("command", ["redrive --all --no-wait --yes", "discard --all --why test --yes", "purge --reason test --confirm {}"])
+def test_a_letter_is_resolved_once_and_its_copies_stay_readable(bench, command):
+    s, (notify, keep, review) = fan_out(bench)
+    [received] = notify.pull()
+    notify.ack(received)
+    verb, *options = command.format(s.queue_name).split()
+    bench.cli(verb, s.queue_name, *options)
+    if verb == "redrive":
+        assert texts(s.stream().take(1)) == ["x"]
+    assert s.queue.letters() == keep.queue.letters() == review.queue.letters() == []
+    assert [r["message"] for r in review.pull()] == [received["message"]]
+    bench.api.check_conservation()
+
+
+def test_a_copy_that_fails_is_its_readers_own_letter(bench):
+    s, (notify, keep) = fan_out(bench, 2, **policy(bench.topic(), attempts=1))
+    exhaust(notify, 1)
+    assert [letter["queue"] for letter in s.queue.letters()] == [keep.queue_name]
+    notify.queue.replay(*notify.queue.letters())
+    assert (texts(notify.pull()), s.pull()) == (["x"], [])
+
+
+def test_a_key_stays_parked_while_a_copy_is_left(bench):
+    dead = bench.topic()
+    readers, queue = [dead.subscribe() for _ in range(3)], bench.api.queue("parking")
+    queue.put(order="park", dead_letter_topic="//shop/" + dead.name.rpartition("/")[2])
+    for payload in "ab":
+        queue.enqueue(payload, key="k")
+    queue.fail(queue.claim(), permanent=True)
+    readers[0].ack(*readers[0].pull())
+    assert queue.counts()["parked"] == 1
+    queue.replay(*queue.letters())
+    for payload in "ab":
+        message = queue.claim()
+        assert message["payload"] == payload
+        queue.succeed(message)
+
+
+def test_filters_see_the_attributes_that_subscribers_receive(bench):
+    dead = bench.topic()
+    everything, s = dead.subscribe(), bench.subscription(**policy(dead))
+    expected = {"DeliveryCount": "5", "Subscription": s.id, "SubscriptionProject": "shop"}
+    matching = [dead.subscribe(filter=f'attributes.{SOURCE}{name} = "{value}"') for name, value in expected.items()]
+    matching.append(dead.subscribe(filter=f"attributes:{SOURCE}TopicPublishTime"))
+    other = dead.subscribe(filter=f'attributes.{SOURCE}DeliveryCount = "4"')
+    s.publish("x")
+    exhaust(s)
+    [received] = everything.pull()
+    assert [[r["message"] for r in reader.pull()] for reader in matching] == [[received["message"]]] * 4
+    assert other.pull() == []
+
+
+def test_the_attributes_describe_the_last_death_of_a_chain(bench):
+    first, second = bench.topic(), bench.topic()
+    middle, s = first.subscribe(**policy(second, attempts=2)), bench.subscription(**policy(first))
+    last = second.subscribe(filter=f'attributes.{SOURCE}Subscription = "{middle.id}"')
+    s.publish("x")
+    exhaust(s)
+    exhaust(middle, 2)
+    assert len(s.queue.letters()) == 1
+    attributes = last.pull()[0]["message"]["attributes"]
+    assert (attributes[SOURCE + "Subscription"], attributes[SOURCE + "DeliveryCount"]) == (middle.id, "2")

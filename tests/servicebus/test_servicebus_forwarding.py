@@ -109,6 +109,47 @@ def test_forwarded_dead_letters_name_their_source(http, amqp, name):
     assert http.queue(f"{name}-t/Subscriptions/c").all() == []
 
 
+@pytest.mark.parametrize("is_forwarded", [False, True])
+def test_rules_see_the_reason_and_source_of_a_dead_letter(http, amqp, name, is_forwarded):
+    topic, reason = f"{name}-t", "Declined" + "é" * 200
+    create_topic(http, topic, a={"sql": f"DeadLetterReason = '{reason}'"}, b={"sql": f"sys.DeadLetterSource = '{name}'"},
+                 c={"sql": "DeadLetterReason = 'Other'"})
+    create_queue(http, f"{name}-relay", forward_to=topic)
+    source = create_queue(http, name, **({"dead_target": {"queue": f"{name}-relay"}} if is_forwarded else {"dead_letter_topic": topic}))
+    amqp.sender(name).send(message())
+    amqp.receiver(name).receive().dead_letter(reason, "why")
+    for subscription in "ab":
+        dead = receive(amqp, f"{topic}/Subscriptions/{subscription}")
+        assert dead.annotations["x-opt-deadletter-source"] == name
+        assert dead.properties == {"DeadLetterReason": reason, "DeadLetterErrorDescription": "why"}
+        assert len(source.letters()) == (subscription == "a")
+    assert http.queue(f"{topic}/Subscriptions/c").all() == []
+
+
+def test_a_delayed_retry_is_no_dead_letter(http, amqp, name):
+    work = create_queue(http, name)
+    wait = create_queue(http, f"{name}-wait", {"dead_letter_expired": True}, dead_target={"queue": name})
+    amqp.sender(name).send(message(b"poison"))
+    amqp.receiver(name).receive().dead_letter("Broken", "why")
+    amqp.sender(wait.name).send(message(b"retry", ttl=10))
+    move_clock(http, 11)
+    assert ([letter["payload"] for letter in work.letters()], wait.letters()) == (["poison"], [])
+    assert work.claim()["payload"] == "retry"
+
+
+def test_a_redrive_passes_duplicate_detection_behind_forwarding(http, amqp, name):
+    target = create_queue(http, f"{name}-target", {"duplicate_detection": True})
+    create_queue(http, f"{name}-relay", forward_to=target.name)
+    source = create_queue(http, name)
+    for address in (target.name, name):
+        amqp.sender(address).send(message(id="a"))
+    receive(amqp, target.name)
+    source.fail(source.claim(), permanent=True)
+    create_queue(http, name, forward_to=f"{name}-relay")
+    source.replay(*source.letters())
+    assert receive(amqp, target.name).message.id == "a"
+
+
 def test_a_forwarded_message_keeps_the_mask_of_its_source(http, amqp, name):
     target = create_queue(http, f"{name}-target")
     source = create_queue(http, name, forward_to=target.name, mask=["header.secret"])

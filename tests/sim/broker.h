@@ -202,6 +202,8 @@ struct broker_message {
     bool behind;     /* a job sent it: all others go first */
     bool sent_again; /* after it died in this queue */
     bool has_moved;  /* it died in another queue, and is a letter here while nobody has it */
+    uint64_t failure;    /* shared by the copies of a dead letter; 0 = none */
+    bool is_released;    /* a copy whose letter was resent or discarded */
     uint64_t remains_in; /* the job that is to send it, 0 = none */
     /* A worker had it when that job was made, or took it since: given back in time, the job finds it. */
     uint64_t may_join;
@@ -293,7 +295,9 @@ struct settings broker_settings(struct broker *b, const struct broker_queue *q,
 /* The alternate exchange that holds: a text. */
 int broker_alternate(struct broker *b, const struct broker_exchange *x);
 bool broker_is_ready(const struct broker_message *x);
-bool broker_is_letter(const struct broker_message *x);
+bool broker_is_letter(const struct broker *b, const struct broker_message *x);
+/* True if another copy of the same dead letter has an id below that. */
+bool broker_has_copy_below(const struct broker *b, const struct broker_message *x, uint64_t id);
 /* Dead, one way or the other: there also when its queue is deleted. */
 bool broker_rests(const struct broker_message *x);
 uint64_t broker_ready(const struct broker *b, const struct broker_queue *q);

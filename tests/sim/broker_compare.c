@@ -455,8 +455,8 @@ static void same_message(struct sight *s, struct broker *b, struct engine *e,
         same_text(s, "reason", span_str(reason_name(v.reason)), span_str(reason_name(x->reason)));
         number(s, "is_unroutable", v.is_unroutable, x->is_unroutable);
     }
-    number(s, "is_letter", v.is_letter, broker_is_letter(x));
-    if (broker_is_letter(x))
+    number(s, "is_letter", v.is_letter, broker_is_letter(b, x));
+    if (broker_is_letter(b, x))
         same_job(s, &v, x);
     number(s, "retry_count", v.retry_count, x->retry_count);
     number(s, "max_retries", v.max_retries, x->max_retries);

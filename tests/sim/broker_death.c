@@ -157,8 +157,15 @@ static void copy_to(struct broker_run *r, const struct broker_message *original,
     x->died_at = original->died_at;
     x->reason = original->reason;
     broker_set_ttl(r, x, -1);
-    x->has_moved = x->died_at && x->reason != REASON_NONE &&
+    x->has_moved = x->died_at && x->reason != REASON_NONE && !original->is_released &&
                    !is_on_its_way(r->b, x, broker_queue_at(r->b, from)->number);
+    if (!x->has_moved)
+        return;
+    x->failure = original->failure;
+    x->deliveries = x->deliveries_before = original->deliveries;
+    x->redrive_count = original->redrive_count;
+    x->source = original->source;
+    x->has_source = original->has_moved && !is_same_place(x->source, q->name);
 }
 
 void broker_take_origin(struct broker_message *x, struct place from, struct place to) {
@@ -189,14 +196,8 @@ static void move_on(struct broker_run *r, struct broker_message *x, enum reason 
         x->saved = (struct broker_saved){x->ttl_ms, x->max_retries, x->priority};
     if (!x->has_source)
         x->source = x->state == STATE_DEAD || !x->has_origin ? from : x->origin;
-    uint64_t id = x->id;
-    for (size_t i = 1; i < w->n; i++) {
-        struct broker_message original = *broker_find(b, id);
-        copy_to(r, &original, broker_queue_of(b, w->queues[i]), from, w);
-    }
-    x = broker_find(b, id);
-    if (w->by_exchange) /* behind what is there already */
-        x->arrival = b->next_id++;
+    if (x->state == STATE_DEAD || !x->has_moved)
+        x->failure = x->id << 32 | x->moves;
     broker_take_origin(x, from, to->name);
     x->moves++;
     x->moved_from = from;
@@ -212,25 +213,38 @@ static void move_on(struct broker_run *r, struct broker_message *x, enum reason 
     x->sent_again = x->sent_again && x->reason == REASON_NONE; /* it was only delayed */
     x->is_unroutable = false;
     broker_set_ttl(r, x, -1);
-    x->has_moved =
-        x->died_at && x->reason != REASON_NONE && x->has_origin && !is_on_its_way(b, x, q->number);
+    x->has_moved = x->died_at && x->reason != REASON_NONE && !x->is_released && x->has_origin &&
+                   !is_on_its_way(b, x, q->number);
     x->has_source = x->has_moved && !is_same_place(x->source, to->name);
     x->remains_in = 0;
     broker_touch(r, x);
+    struct broker_message original = *x;
+    x->is_released = false;
+    for (size_t i = 1; i < w->n; i++)
+        copy_to(r, &original, broker_queue_of(b, w->queues[i]), from, w);
+    if (w->by_exchange) /* behind what is there already */
+        broker_find(b, original.id)->arrival = b->next_id++;
+}
+
+static bool is_worked_on(const struct broker *b, const struct broker_queue *q) {
+    bool is = q->ledger.succeeded > 0 || q->failures > 0;
+    for (size_t i = 0; i < b->message_count; i++)
+        is |= b->messages[i].queue == q->number && b->messages[i].state == STATE_PROCESSING;
+    return is;
 }
 
 /* Time let go of it in a queue where nobody ever worked: that is no death. */
-static bool was_delayed(const struct broker *b, const struct broker_queue *q, enum reason reason,
+static bool was_delayed(struct broker *b, const struct broker_queue *q, enum reason reason,
                         const struct ways *w) {
-    bool is_worked_on = q->ledger.succeeded > 0 || q->failures > 0;
-    for (size_t i = 0; i < b->message_count; i++)
-        is_worked_on |=
-            b->messages[i].queue == q->number && b->messages[i].state == STATE_PROCESSING;
-    return reason == REASON_EXPIRED && w->by_exchange && w->n > 0 && !is_worked_on;
+    if (reason != REASON_EXPIRED || w->n == 0 || is_worked_on(b, q))
+        return false;
+    const struct broker_queue *to = broker_queue_of(b, w->queues[0]);
+    return w->by_exchange || (to->ledger.accepted > 0 && is_worked_on(b, to));
 }
 
 static void rest(struct broker_run *r, struct broker_message *x, enum reason reason) {
     x->state = STATE_DEAD;
+    x->is_released = false;
     x->reason = reason;
     x->is_retry = x->is_alone = x->in_company = x->behind = false;
     x->next_at = 0;
@@ -346,6 +360,8 @@ static void dead_letter(struct broker_run *r, struct broker_message *x, enum rea
         move_on(r, x, reason, &w);
         return;
     }
+    if (broker_has_copy_below(r->b, x, UINT64_MAX)) /* the failure is this queue's own */
+        x->has_source = false;
     if (is_exhausted && w.n == 0 && x->has_source && x->has_moved)
         reason = x->reason;
     q->deaths_by[reason]++;

@@ -5,8 +5,38 @@
 
 /* -- one letter -------------------------------------------------------------------------------------------- */
 
-bool broker_is_letter(const struct broker_message *x) {
-    return x->state == STATE_DEAD || (x->state == STATE_PENDING && x->has_moved);
+static bool are_copies(const struct broker_message *x, const struct broker_message *y) {
+    return x != y && x->failure == y->failure && x->has_moved && y->has_moved &&
+           (x->state == STATE_PENDING || x->state == STATE_PROCESSING) &&
+           (y->state == STATE_PENDING || y->state == STATE_PROCESSING);
+}
+
+bool broker_has_copy_below(const struct broker *b, const struct broker_message *x, uint64_t id) {
+    for (size_t i = 0; x->has_moved && i < b->message_count; i++)
+        if (b->messages[i].id < id && are_copies(x, &b->messages[i]))
+            return true;
+    return false;
+}
+
+bool broker_is_letter(const struct broker *b, const struct broker_message *x) {
+    return x->state == STATE_DEAD ||
+           (x->state == STATE_PENDING && x->has_moved && !broker_has_copy_below(b, x, x->id));
+}
+
+/* One frame for each, by id. False if the operation was cut short. */
+static bool release_copies(struct broker_run *r, const struct broker_message *x) {
+    for (;;) {
+        struct broker_message *first = NULL;
+        for (struct broker_message *y = r->b->messages; y < r->b->messages + r->b->message_count;
+             y++)
+            if (are_copies(x, y) && (!first || y->id < first->id))
+                first = y;
+        if (!first || !broker_frame(r))
+            return !first;
+        first->has_moved = first->has_source = false;
+        first->is_released = true;
+        broker_touch(r, first);
+    }
 }
 
 static bool is_moved(const struct broker_message *x) {
@@ -31,7 +61,7 @@ static enum err find_letter(struct broker_run *r, struct broker_queue **ret_queu
         return ERR_NO_QUEUE;
     if (!*ret || !is_in(*ret, *ret_queue))
         return ERR_NO_MESSAGE;
-    return broker_is_letter(*ret) ? OK : ERR_WRONG_STATE;
+    return broker_is_letter(r->b, *ret) ? OK : ERR_WRONG_STATE;
 }
 
 static enum err may_go_again(const struct broker_run *r, const struct broker_queue *q,
@@ -132,7 +162,7 @@ enum err broker_replay(struct broker_run *r) {
     struct broker_queue *to = way_of(r->b, q->number, x);
     if (!broker_bring_back(r, to) || r->op->error == ERR_DISK_FULL)
         return r->op->error;
-    if (!broker_frame(r))
+    if (!release_copies(r, x) || !broker_frame(r))
         return OK;
     q = broker_queue_of(r->b, x->queue);
     send(r, x, q, to, r->op->clear_deaths);
@@ -207,7 +237,7 @@ enum err broker_edit(struct broker_run *r) {
         e = ERR_QUEUE_FULL;
     if (e == OK && r->op->error == ERR_DISK_FULL)
         e = ERR_DISK_FULL;
-    if (e == OK && broker_frame(r)) {
+    if (e == OK && release_copies(r, x) && broker_frame(r)) {
         put_edited(r, to, x->id);
         broker_relieve(r);
     }
@@ -220,7 +250,7 @@ enum err broker_discard(struct broker_run *r) {
     enum err e = find_letter(r, &q, &x);
     if (e == OK && r->op->error == ERR_DISK_FULL)
         e = ERR_DISK_FULL;
-    if (e == OK && broker_frame(r)) {
+    if (e == OK && release_copies(r, x) && broker_frame(r)) {
         q = broker_queue_of(r->b, x->queue);
         q->ledger.discarded++;
         q->has_discarded = true;
@@ -252,7 +282,7 @@ enum err broker_job_start(struct broker_run *r) {
     r->ret->ids[0] = j->number;
     for (size_t i = 0; i < b->message_count; i++) {
         struct broker_message *x = &b->messages[i];
-        if (is_in(x, q) && broker_is_letter(x) && !x->remains_in)
+        if (is_in(x, q) && broker_is_letter(r->b, x) && !x->remains_in)
             x->remains_in = j->number;
         else if (is_in(x, q) && x->has_moved)
             x->may_join = j->number;
@@ -283,7 +313,7 @@ static struct broker_queue *way_by(struct broker *b, const struct broker_job *j,
 
 void broker_find_letter(struct broker_run *r, struct doing *d) {
     struct broker_message *x = broker_find(r->b, d->id);
-    if (!x || !broker_is_letter(x) || !(x->remains_in || x->may_join))
+    if (!x || !broker_is_letter(r->b, x) || !(x->remains_in || x->may_join))
         broker_object(r, "no job should find message %llu", (unsigned long long)d->id);
     else if (!x->remains_in && is_in_next_frame(r, d))
         x->remains_in = d->job;
@@ -294,12 +324,12 @@ void broker_send(struct broker_run *r, struct doing *d) {
     struct broker_message *x = broker_find(b, d->id);
     const struct broker_job *j = x && x->remains_in ? job_of(b, x) : NULL;
     struct broker_queue *to = j ? way_by(b, j, x) : NULL;
-    if (!j || !to || !broker_is_letter(x)) {
+    if (!j || !to || !broker_is_letter(r->b, x)) {
         broker_object(r, "no job should send message %llu", (unsigned long long)d->id);
         return;
     }
     d->is_taken = true;
-    if (!is_in_next_frame(r, d))
+    if (!release_copies(r, x) || !is_in_next_frame(r, d))
         return;
     x->behind = true;
     x->sent_by = j->number;

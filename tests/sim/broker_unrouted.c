@@ -15,7 +15,7 @@ void broker_wait_for_route(struct broker_run *r, struct broker_message *x, enum 
     ms = ms < 1000 ? 1000 : ms > 3600 * 1000 ? 3600 * 1000 : ms;
     x->state = STATE_PENDING;
     x->is_unrouted = true;
-    x->has_moved = false;
+    x->has_moved = x->is_released = false;
     x->remains_in = 0;
     x->reason = reason;
     x->is_retry = x->is_alone = x->in_company = false;

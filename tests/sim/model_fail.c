@@ -266,6 +266,8 @@ void fail(struct run *r, struct model_message *x, enum event event, uint32_t tag
 
 void die_waiting(struct run *r, struct model_message *x, enum reason reason) {
     int to = target_with_room(r, x, reason);
+    if (reason == REASON_EXPIRED && to >= 0 && end_delay(r, x, to))
+        return;
     die(r, x, stored_reason(x, reason, to), 0, to < 0);
     tell(r->m, x, r->op->now, (struct model_line){.event = EVENT_EXPIRED});
     touch(x, r->op->now);

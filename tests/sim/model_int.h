@@ -163,6 +163,8 @@ void restore_settings(const struct model *m, const struct model_message *of,
 void send_to(struct model *m, struct model_message *x, int queue);
 void supersede(struct model_message *x, uint64_t copy);
 void dead_letter(struct run *r, struct model_message *x, int to);
+/* Moves an expired message to its target without a death, if it was only delayed. */
+bool end_delay(struct run *r, struct model_message *x, int to);
 enum err target_check(const struct model *m, int queue, const struct queue_texts *texts);
 
 /* -- model_tick.c ---------------------------------------------------------------------------------- */

@@ -147,6 +147,39 @@ void dead_letter(struct run *r, struct model_message *x, int to) {
              .event = EVENT_DEAD_LETTERED, .moved_from = (int8_t)from, .moved_to = (int8_t)to});
 }
 
+static bool is_worked_on(const struct model *m, int queue) {
+    bool is = m->queues[queue].ledger.succeeded + m->queues[queue].failures > 0;
+    for (size_t i = 0; i < m->message_count; i++)
+        is |= m->messages[i].queue == queue && m->messages[i].state == STATE_PROCESSING;
+    return is;
+}
+
+bool end_delay(struct run *r, struct model_message *x, int to) {
+    struct model *m = r->m;
+    int from = x->queue;
+    if (is_worked_on(m, from) || m->queues[to].ledger.accepted == 0 || !is_worked_on(m, to))
+        return false;
+    struct job_counts *c = job_leave(m, x);
+    if (c)
+        c->succeeded++;
+    x->trail.serials[x->trail.n] = (uint32_t)m->queues[from].serial;
+    x->trail.reasons[x->trail.n++] = REASON_EXPIRED;
+    x->source = 0;
+    move_to(m, x, to);
+    x->waiting = x->is_retry = x->is_alone = false;
+    x->retry_count = 0;
+    x->max_retries = m->queues[to].policy.max_retries;
+    x->ttl_ms = x->expires_at = x->next_at = 0;
+    x->deliveries_before = x->deliveries;
+    x->exempt_deliveries = 0;
+    join_crowd(r, x);
+    touch(x, r->op->now);
+    tell(m, x, r->op->now,
+         (struct model_line){
+             .event = EVENT_DEAD_LETTERED, .moved_from = (int8_t)from, .moved_to = (int8_t)to});
+    return true;
+}
+
 /* Targets must not lead back, and the target has a say. */
 enum err target_check(const struct model *m, int queue, const struct queue_texts *texts) {
     if (!texts->target)

@@ -293,7 +293,7 @@ static void keys_that_are_kept(void) {
     struct envelope *v = envelope_of(&r, "bcc", copy);
     CHECK(v->deaths[0].key_count == 2 && span_equal_str(v->deaths[0].exchange, "in"));
     struct message_view m = message(&r, "bcc", copy);
-    CHECK(span_equal_str(m.origin, "work") && m.deliveries == 0);
+    CHECK(span_equal_str(m.origin, "work") && m.tries == 0);
     restart(&r);
     CHECK(ready(&r, "one") == 1 && ready(&r, "cc") == 1 && ready(&r, "bcc") == 1);
     rig_end(&r);

@@ -265,8 +265,8 @@ static void waits_before_the_last_queue(void) {
     rig_end(&r);
 }
 
-/* Each queue that it went to has a letter, with its cause and its own place to go back to. */
-static void several_have_one(void) {
+/* Each queue that it went to has a copy with its cause, but only the first has the letter. */
+static void copies_are_one_letter(void) {
     struct rig r;
     topology_begin(&r);
     exchange(&r, "graves", EXCHANGE_FANOUT);
@@ -278,12 +278,11 @@ static void several_have_one(void) {
     publish(&r, "", "work");
     uint64_t id = die(&r, "work", "Timeout", "late");
     for (int round = 0; round < 2; round++) {
-        CHECK(letters(&r, "ops", "error:Timeout") == 1 &&
-              letters(&r, "audit", "error:Timeout") == 1);
-        CHECK(groups(&r, "ops").total == 1 && groups(&r, "audit").total == 1);
+        CHECK(letters(&r, "ops", "error:Timeout") == 1 && letters(&r, NULL, "error:Timeout") == 1);
+        CHECK(groups(&r, "ops").total == 1 && groups(&r, NULL).total == 1);
         uint64_t copy = first_id(&r, "audit", STATE_PENDING);
         struct message_view m = message(&r, "audit", copy);
-        CHECK(copy != id && m.died_at == r.now && m.dead_seq == 2 && m.has_error);
+        CHECK(copy != id && m.death.at == r.now && !m.is_letter && m.has_error);
         CHECK(span_equal_str(m.error, "late") && span_equal_str(m.origin, "work"));
         topology_restart(&r);
     }
@@ -397,7 +396,7 @@ int main(void) {
     RUN(one_at_a_time);
     RUN(detours_make_no_letters);
     RUN(waits_before_the_last_queue);
-    RUN(several_have_one);
+    RUN(copies_are_one_letter);
     RUN(takes_what_was_sent_there);
     RUN(stays_without_an_origin);
     RUN(waits_for_a_route);

@@ -89,7 +89,7 @@ static void compare(void) {
     for (size_t i = 0; i < 2; i++) {
         struct queue_view q;
         CHECK(engine_queue(rig.engine, span_str(dead_queues[i]), &q) == OK &&
-              q.moved_letters == dead);
+              q.count[STATE_PENDING] == dead && q.moved_letters == (i == 0 ? dead : 0));
     }
     char text[200];
     CHECK(engine_verify(rig.engine, text, sizeof text));

@@ -182,8 +182,11 @@ static enum err declare(struct call *c, const struct update *u) {
 
 static void apply_update(struct call *c, const struct update *u) {
     const struct span protocols = buf_span(&u->protocols);
-    const struct queue_config config = {&u->policy, &u->texts, &protocols, u->declares,
-                                        u->is_patch};
+    const struct queue_config config = {.policy = &u->policy,
+                                        .texts = &u->texts,
+                                        .protocols = &protocols,
+                                        .is_always_audited = u->declares,
+                                        .is_patch = u->is_patch};
     bool is_created = false;
     enum err e =
         engine_queue_configure(call_engine(c), c->now, c->queue, &config, &u->act, &is_created);

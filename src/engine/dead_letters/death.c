@@ -41,10 +41,12 @@ static void set_dead(const struct engine *e, struct message_image *m, int64_t no
     m->letter.job_part = JOB_PART_NONE;
 }
 
-/* Its time is over in a queue that lets go of its messages that way: nobody ever worked on one of
- * them. It was delayed, and goes on as was meant. */
+/* True if the expiry ends a delay and is no death (docs/decisions/0020-delays-are-no-deaths.md). A target queue is usually a
+ * dead-letter queue, unless it also has senders and workers. */
 static bool is_delay_over(const struct queue *q, enum reason reason, const struct target *t) {
-    return reason == REASON_EXPIRED && t->by_exchange && t->count > 0 && !queue_is_worked_on(q);
+    if (reason != REASON_EXPIRED || t->count == 0 || queue_is_worked_on(q))
+        return false;
+    return t->by_exchange || (t->one->ledger.accepted > 0 && queue_is_worked_on(t->one));
 }
 
 /* The facts with the reason for which the message became a dead letter. */
@@ -67,7 +69,7 @@ static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, 
     r->image.is_deferred = false;
     struct target target;
     target_begin(&target);
-    target_find(e, q, s, now, facts->reason, &target);
+    target_find(e, q, s, now, reported, &target);
     if (is_delay_over(q, facts->reason, &target)) {
         log_frame_begin(e->log, target.bytes);
         target_append(e, slot, now, facts, NULL, &target);
@@ -89,7 +91,7 @@ static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, 
         return;
     }
     if (is_exhausted && target.count == 0 && !target.is_deferred && slot_source(&e->st, s).n > 0 &&
-        r->image.letter.dead_seq)
+        r->image.letter.dead_seq && !failure_is_shared(&e->st, s))
         grouped = mask_cause(e, s, error_group_by(e, s, with_stored_reason(e, s, *reported)));
     set_dead(e, &r->image, now, facts->reason);
     r->image.is_unroutable = target.is_unroutable;
@@ -117,7 +119,7 @@ void arrival_plan(struct engine *e, int64_t now, const struct queue *q, struct r
     struct target *t = &ret->target;
     target_begin(t);
     t->message = *m;
-    target_find(e, q, NULL, now, facts.reason, t);
+    target_find(e, q, NULL, now, &facts, t);
     if (t->count && t->bytes > room) {
         t->count = 0;
         t->is_unroutable = t->by_exchange;
@@ -387,7 +389,9 @@ static struct record_state change_by_receiver(struct engine *e, const struct slo
     struct record_state r = change_of(e, s, now, event);
     r.event.error_class = span_cut_utf8(item->error_class, LIMIT_ERROR_CLASS);
     r.event.error = span_cut_utf8(item->error, LIMIT_ERROR);
-    r.event.detail = span_cut_utf8(item->detail, LIMIT_DETAIL);
+    bool keeps_whole_class = item->detail.n == 0 && item->error_class.n > LIMIT_ERROR_CLASS;
+    r.event.detail =
+        span_cut_utf8(keeps_whole_class ? item->error_class : item->detail, LIMIT_DETAIL);
     r.event.fingerprint = span_cut_utf8(item->fingerprint, LIMIT_FINGERPRINT);
     if (event == EVENT_FAILED && !r.image.first_failed_at)
         r.image.first_failed_at = now;

@@ -37,19 +37,32 @@ static bool try_move(struct engine *e, const struct queue *q, uint32_t slot, int
         !space_allows_deferred_move(e, slot_record_bytes(s)))
         return false;
     struct record_event error;
-    const struct failure_facts facts =
-        mask_cause(e, s, error_group_by(e, s, letter_facts(e, s, &error)));
+    const struct failure_facts reported = letter_facts(e, s, &error);
+    const struct failure_facts facts = mask_cause(e, s, error_group_by(e, s, reported));
     struct target t;
     target_begin(&t);
     t.is_resumed = true;
-    target_find(e, q, s, now, facts.reason, &t);
+    target_find(e, q, s, now, &reported, &t);
     bool must_wait = t.is_deferred || t.is_full;
     if (t.count > 0)
         emit_move(e, slot, now, &error, &facts, &t);
-    else if (!must_wait)
+    else if (!must_wait && slot_has_deferred_move(&e->st, s))
         cancel_move(e, s, now, t.is_unroutable);
     target_release(&t);
     return !must_wait;
+}
+
+/* A letter that could not be forwarded stays, so that no cycle of targets can keep it moving. */
+static bool is_due(const struct engine *e, const struct queue *q, const struct slot *s) {
+    return slot_has_deferred_move(&e->st, s) ||
+           (slot_letter(&e->st, s)->dead_seq <= q->deferred_fence &&
+            slot_extra(&e->st, s)->reason != REASON_UNROUTABLE);
+}
+
+void deferred_moves_add_all(struct engine *e, struct queue *q) {
+    q->deferred_from = 1;
+    q->deferred_fence = engine_fence(e);
+    queue_plan_upkeep(&e->st, q);
 }
 
 void deferred_moves_resume(struct engine *e, struct queue *q, int64_t now) {
@@ -60,9 +73,11 @@ void deferred_moves_resume(struct engine *e, struct queue *q, int64_t now) {
          seen < STEP_LETTERS && moves < STEP_MOVES && log_end(e->log) < end; seen++) {
         uint32_t i = set_after(st, q, SET_DEAD, 0, q->deferred_from - 1);
         q->deferred_from = i ? slot_arrival(st, slot_at(st, i)) : 0;
-        if (!i)
+        if (!i) {
+            q->deferred_fence = 0;
             break;
-        bool is_deferred = slot_has_deferred_move(st, slot_at(st, i));
+        }
+        bool is_deferred = is_due(e, q, slot_at(st, i));
         if (is_deferred && !try_move(e, q, i, now)) {
             q->deferred_resume_at = now + RETRY_MS;
             break;

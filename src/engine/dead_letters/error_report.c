@@ -11,14 +11,13 @@ bool error_is_attached(const struct record_event *line) {
 }
 
 static bool is_letter_in_flight(const struct engine *e, const struct slot *s) {
-    const struct letter *l = slot_letter(&e->st, s);
-    return l && l->group && l->dead_seq;
+    return slot_is_letter_copy(s, slot_letter(&e->st, s));
 }
 
 bool error_find_specific(struct engine *e, const struct slot *s, bool is_fatal,
                          struct record_event *ret) {
     const struct extra *x = slot_extra(&e->st, s);
-    bool keeps_error = is_fatal && is_letter_in_flight(e, s);
+    bool keeps_error = is_fatal && is_letter_in_flight(e, s) && !failure_is_shared(&e->st, s);
     if (!x->error || (x->error != x->history && !keeps_error))
         return false;
     size_t bytes;

@@ -128,8 +128,8 @@ void group_choose(struct engine *e, int64_t now, const struct queue *q,
     finish_choice(ret, worker_version);
 }
 
-void group_inherit(struct engine *e, int64_t now, const struct queue *to, const struct letter *l,
-                   struct group_choice *ret) {
+static void group_inherit(struct engine *e, int64_t now, const struct queue *to,
+                          const struct letter *l, struct group_choice *ret) {
     const struct group *from = group_at(&e->st, l->group);
     const struct record_group *cause = &from->image;
     const struct failure_facts facts = {.queue = group_owner(&e->st, from),
@@ -162,6 +162,15 @@ void group_append(struct engine *e, const struct group_choice *c) {
     }
     if (c->is_written)
         append_group(e, &c->image);
+}
+
+void group_append_inherited(struct engine *e, int64_t now, const struct queue *to,
+                            const struct letter *l, struct message_image *m) {
+    struct group_choice choice;
+    group_inherit(e, now, to, l, &choice);
+    group_append(e, &choice);
+    m->letter.group = choice.group;
+    m->letter.version = choice.version;
 }
 
 /* -- what people see ------------------------------------------------------------------------- */

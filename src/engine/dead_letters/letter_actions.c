@@ -1,4 +1,5 @@
 /* What people do with one dead letter. Each is one frame: the change, and who did it and why. */
+#include "engine/dead_letters/copies.h"
 #include "engine/dead_letters/envelopes.h"
 #include "engine/dead_letters/letter_source.h"
 #include "engine/dead_letters/vacate.h"
@@ -159,8 +160,9 @@ enum err engine_replay(struct engine *e, int64_t now, struct span queue, uint64_
                                             force ? "sent again, forced" : "sent again");
     struct renewal renewal;
     renewal_plan(e, s, to, clear_deaths, audit_bytes(&entry), &r, &renewal);
-    if (!log_has_room(e->log, LOG_USE_OPTIONAL, renewal.bytes))
-        err = ERR_DISK_FULL;
+    err = log_has_room(e->log, LOG_USE_OPTIONAL, renewal.bytes)
+              ? copies_release(e, s, now, LOG_USE_OPTIONAL, renewal.bytes)
+              : ERR_DISK_FULL;
     if (err == OK) {
         log_frame_begin(e->log, renewal.bytes);
         renewal_append(e, s, &renewal, &r);
@@ -349,7 +351,8 @@ enum err engine_edit(struct engine *e, int64_t now, struct span queue, uint64_t 
         return ERR_TOO_LARGE;
     if (!queue_fits(to ? to : q, 1, copy.payload.n))
         return ERR_QUEUE_FULL;
-    if (!log_has_room(e->log, LOG_USE_ACCEPT, bytes))
+    if (!log_has_room(e->log, LOG_USE_ACCEPT, bytes) ||
+        copies_release(e, s, now, LOG_USE_ACCEPT, bytes) != OK)
         return ERR_DISK_FULL;
     log_frame_begin(e->log, bytes);
     append_message(e, &copy);
@@ -422,7 +425,8 @@ enum err engine_discard(struct engine *e, int64_t now, struct span queue, uint64
     discard_change(&r, now, why, who.reason);
     struct audit_entry entry =
         letter_entry(e, queue, s, now, AUDIT_DISCARD, &who, discard_reason_name(why));
-    return emit_state_audited(e, LOG_USE_SETTLE, &r, &entry);
+    err = copies_release(e, s, now, LOG_USE_SETTLE, LOG_DEATH_ROOM);
+    return err == OK ? emit_state_audited(e, LOG_USE_SETTLE, &r, &entry) : err;
 }
 
 static struct record_state undiscarded(struct engine *e, const struct slot *s, int64_t now,

@@ -7,7 +7,7 @@ static struct span stored_in(const struct engine *e, const struct slot *s) {
 
 struct span letter_owner(const struct engine *e, const struct slot *s) {
     struct span source = slot_source(&e->st, s);
-    return source.n > 0 ? source : stored_in(e, s);
+    return source.n > 0 && !failure_is_shared(&e->st, s) ? source : stored_in(e, s);
 }
 
 bool letter_is_moved(const struct engine *e, const struct slot *s) {

@@ -6,7 +6,8 @@
 
 #define SOURCE_FORMAT 3 /* the record format that can store a source */
 
-/* Name of the queue that owns the message, or will own it if it dies now. */
+/* Name of the queue that owns the message, or will own it if it dies now. The death of one of several copies is
+ * a new failure of its own queue. */
 struct span letter_owner(const struct engine *e, const struct slot *s);
 /* True for a letter that was moved to its queue and did not fail there. */
 bool letter_is_moved(const struct engine *e, const struct slot *s);

@@ -38,7 +38,7 @@ static void survey_letter(struct engine *e, const struct letter *l) {
 /* False if the group has members that the survey did not see. */
 static bool assign_group(struct engine *e, const struct group *g) {
     const struct letter_upgrade *u = &e->upgrade;
-    if (u->seen != u->expected || u->seen != g->count + g->open + g->discarded)
+    if (g->spares > 0 || u->seen != u->expected || u->seen != g->count + g->open + g->discarded)
         return false;
     struct record_group image = g->image;
     image.source = span_of(u->source, u->source_bytes);

@@ -1,6 +1,6 @@
 #include "engine/dead_letters/retention.h"
 
-#include "engine/engine_int.h"
+#include "engine/dead_letters/copies.h"
 
 /* The interval at which letters that consumers have returned are noticed. */
 #define RECHECK_MS 10000
@@ -25,7 +25,8 @@ static bool expire_oldest(struct engine *e, struct queue *owner, const struct le
     int64_t due_at = l->died_at + owner->effective.base.keep_dead_ms;
     if (due_at < slot_extra(&e->st, s)->idempotency_until)
         due_at = slot_extra(&e->st, s)->idempotency_until;
-    if (due_at > now || !may_remove || !log_has_room(e->log, LOG_USE_REMOVE, LOG_STATE_ROOM)) {
+    if (due_at > now || !may_remove || !log_has_room(e->log, LOG_USE_REMOVE, LOG_STATE_ROOM) ||
+        copies_release(e, s, now, LOG_USE_REMOVE, LOG_STATE_ROOM) != OK) {
         if (due_at < owner->moved_trim_at)
             owner->moved_trim_at = due_at;
         return false;

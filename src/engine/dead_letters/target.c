@@ -1,5 +1,6 @@
 /* Dead-letter targets: a message that dies moves on to the queue that its own names, in the frame of
  * its death; without a valid target it stays dead where it died. */
+#include "engine/dead_letters/copies.h"
 #include "engine/dead_letters/letter_source.h"
 #include "engine/storage/memory.h"
 #include "engine/storage/shared_payloads.h"
@@ -35,9 +36,6 @@ static bool leave_full_out(struct target *t, size_t payload_bytes, struct queue 
     t->count = n;
     return n > 0;
 }
-
-/* Beside a copy's message: its cause, and how it died. */
-#define COPY_ROOM (GROUP_ROOM + LOG_STATE_ROOM + LIMIT_ERROR)
 
 #define SHORT_BACKLOG 100
 
@@ -81,8 +79,28 @@ static bool find_by_policy(struct engine *e, const struct queue *q, enum reason 
     return true;
 }
 
+static bool find_by_topic(struct engine *e, const struct queue *q, const struct slot *s,
+                          int64_t now, const struct failure_facts *facts, struct target *t) {
+    const struct death_info death = {
+        .queue = span_of(q->name, q->name_bytes),
+        .reason = facts->reason,
+        .error_class = facts->error_class,
+        .error = facts->error,
+        .detail = facts->detail,
+        .attempts = s ? death_attempts(facts->reason, (uint8_t)s->max_retries, s->deliveries) : 1,
+        .published_at = t->message.created_at};
+    if (!dead_letter_find(e, q, now, &death, t))
+        return false;
+    /* A transaction reserves its frame before the failure is known, on which filters may depend. */
+    t->is_deferred = e->is_in_transaction && e->routed.has_filters;
+    if (t->is_deferred)
+        t->count = 0;
+    return !t->is_deferred;
+}
+
 void target_find(struct engine *e, const struct queue *q, const struct slot *s, int64_t now,
-                 enum reason reason, struct target *t) {
+                 const struct failure_facts *facts, struct target *t) {
+    const enum reason reason = facts->reason;
     bool has_exchange = dead_topic_takes(&q->effective, reason);
     if (!has_exchange && q->effective.texts.target.n == 0)
         return;
@@ -91,7 +109,7 @@ void target_find(struct engine *e, const struct queue *q, const struct slot *s, 
         read_message_to_rewrite(e, s, &e->message, m);
     t->priority = s ? (uint8_t)s->priority : m->image.priority;
     bool goes =
-        has_exchange ? dead_letter_find(e, q, now, reason, t) : find_by_policy(e, q, reason, t);
+        has_exchange ? find_by_topic(e, q, s, now, facts, t) : find_by_policy(e, q, reason, t);
     if (!goes)
         return;
     if (!leave_full_out(t, m->payload.n, has_exchange ? e->routed.queues : &t->one)) {
@@ -139,16 +157,14 @@ void target_find(struct engine *e, const struct queue *q, const struct slot *s, 
 
 /* A line of the story: how it died. */
 static void append_line(struct engine *e, const struct slot *s, int64_t now,
-                        const struct record_state *death) {
+                        struct record_event death) {
     uint64_t position = slot_extra(&e->st, s)->history;
     struct record_history line = {
-        .id = s->id, .is_error = death->event.event != EVENT_EXPIRED, .event = death->event};
+        .id = s->id, .is_error = death.event != EVENT_EXPIRED, .event = death};
     line.event.at = now;
     line.event.next_at = 0;
     line.event.previous = position;
     line.event.attempt = (uint32_t)s->deliveries;
-    if (s->deliveries == 0)
-        line.event.detail = (struct span){0}; /* a copy: the original has it */
     append_history(e, &line, &position);
 }
 
@@ -168,11 +184,13 @@ static bool is_final_stop(const struct queue *from, const struct queue *to,
            !trail_leads_back(m->trail, from->number, to->number);
 }
 
-static bool stays_letter(const struct queue *from, const struct queue *to,
-                         const struct record_message *m) {
+/* `died`: the image before the move. */
+static bool stays_letter(const struct message_image *died, const struct queue *from,
+                         const struct queue *to, const struct record_message *m) {
     bool has_died =
-        m->image.letter.died_at && m->image.reason != REASON_NONE; /* else it was sent again */
-    return has_died && is_final_stop(from, to, m);
+        died->letter.died_at && died->reason != REASON_NONE; /* else it was sent again */
+    bool is_released_copy = died->letter.dead_seq && !died->letter.group;
+    return has_died && !is_released_copy && is_final_stop(from, to, m);
 }
 
 bool target_keeps_letter(const struct engine *e, const struct queue *q, int64_t now,
@@ -188,30 +206,42 @@ static struct span version_of(const struct record_state *death) {
     return death ? death->event.worker_version : (struct span){0};
 }
 
-/* Adds the letter to a group of `to`. Without a source, that queue also owns it. */
-static void join_group(struct engine *e, int64_t now, const struct queue *to, struct span source,
-                       const struct failure_facts *facts, struct span worker_version,
-                       struct message_image *m) {
-    struct failure_facts there = *facts;
-    there.queue = source.n > 0 ? source : span_of(to->name, to->name_bytes);
+/* What all copies of a moving message share. */
+struct move {
+    const struct slot *slot;
+    const struct queue *from;
+    struct message_image image; /* before the move */
+    uint64_t dead_seq;
+    struct span source; /* the owner; if it is empty, the queue that stores the letter */
+    const struct failure_facts *facts;
+    const struct record_state *death;
+    bool keeps_cause;
+};
+
+/* Makes `m` a copy of the dead letter, in a group of `to`. */
+static void join_group(struct engine *e, int64_t now, const struct move *move,
+                       const struct queue *to, struct message_image *m) {
+    m->letter.dead_seq = move->dead_seq;
+    if (move->keeps_cause && move->source.n > 0) {
+        group_append_inherited(e, now, to, slot_letter(&e->st, move->slot), m);
+        return;
+    }
+    struct failure_facts there = *move->facts;
+    there.queue = move->source.n > 0 ? move->source : span_of(to->name, to->name_bytes);
     there.reason = m->reason;
     struct group_choice choice;
-    group_choose(e, now, to, &there, worker_version, source.n == 0, &choice);
+    group_choose(e, now, to, &there, version_of(move->death), move->source.n == 0, &choice);
     group_append(e, &choice);
     m->letter.group = choice.group;
     m->letter.version = choice.version;
-    if (!m->letter.dead_seq)
-        m->letter.dead_seq = e->st.next_dead_seq;
 }
 
-/* A deferred move keeps the cause: the failure report may have been shortened or dropped since. */
-static void keep_cause(struct engine *e, int64_t now, const struct queue *to, const struct slot *s,
-                       struct message_image *m) {
-    struct group_choice choice;
-    group_inherit(e, now, to, slot_letter(&e->st, s), &choice);
-    group_append(e, &choice);
-    m->letter.group = choice.group;
-    m->letter.version = choice.version;
+/* A letter blocks its key in the source only while another queue stores it. */
+static void limit_key_hold(const struct move *move, const struct queue *to,
+                           struct record_message *m) {
+    if (!m->image.letter.group || move->source.n == 0 ||
+        span_equal(move->source, span_of(to->name, to->name_bytes)))
+        m->source.order_rank = 0;
 }
 
 /* The TTL that the sender asked for applied to the queue that the message leaves. */
@@ -220,11 +250,11 @@ static void enter_target(const struct engine *e, const struct queue *to, int64_t
     message_enter(e, to, now, (struct entry_request){.ttl_ms = -1, .priority = t->priority}, m);
 }
 
-/* The others that it goes to get copies, which are letters of their own. */
-static void append_copies(struct engine *e, int64_t now, const struct queue *from,
-                          const struct failure_facts *facts, const struct record_state *death,
+/* The queues after the first get new messages. */
+static void append_copies(struct engine *e, int64_t now, const struct move *move,
                           const struct target *t) {
-    const struct message_image *original = &t->message.image;
+    const struct queue *from = move->from;
+    const struct message_image *original = &move->image;
     /* A message that returns to its first queue has no origin. */
     const struct span first = t->message.origin.n > 0
                                   ? t->message.origin
@@ -240,7 +270,6 @@ static void append_copies(struct engine *e, int64_t now, const struct queue *fro
         copy.idempotency_until = 0;
         copy.parent_id = 0;
         copy.origin_id = 0;
-        copy.source.order_rank = 0;
         copy.origin = span_of(from->name, from->name_bytes);
         if (copy.first_origin.n == 0 && !span_equal(first, copy.origin) &&
             log_allows_format(e->log, 3))
@@ -253,11 +282,15 @@ static void append_copies(struct engine *e, int64_t now, const struct queue *fro
         copy.image.letter =
             (struct letter_image){.died_at = original->letter.died_at, .version = VERSION_NONE};
         enter_target(e, q, now, t, &copy);
-        if (stays_letter(from, q, &copy))
-            join_group(e, now, q, (struct span){0}, facts, version_of(death), &copy.image);
+        if (stays_letter(original, from, q, &copy)) {
+            copy_death(original, &copy.image);
+            join_group(e, now, move, q, &copy.image);
+        }
+        limit_key_hold(move, q, &copy);
         append_message(e, &copy);
-        if (death)
-            append_line(e, slot_at(&e->st, slot_find(&e->st, copy.id)), now, death);
+        if (move->death)
+            append_line(e, slot_at(&e->st, slot_find(&e->st, copy.id)), now,
+                        copy_report(move->death->event));
     }
 }
 
@@ -285,10 +318,22 @@ void target_append(struct engine *e, uint32_t slot, int64_t now, const struct fa
 
     struct record_message *m = &t->message;
     m->image = slot_image(&e->st, s);
-    struct span source = take_source(e, s, m);
+    struct move move = {.slot = s,
+                        .from = from,
+                        .image = m->image,
+                        .dead_seq = m->image.letter.dead_seq ? m->image.letter.dead_seq
+                                                             : e->st.next_dead_seq,
+                        .source = take_source(e, s, m),
+                        .facts = facts,
+                        .death = death,
+                        .keeps_cause = t->is_resumed};
+    enter_target(e, to, now, t, m);
+    bool is_letter = stays_letter(&move.image, from, to, m);
+    if (!is_letter) /* it is being retried, so a redrive of the source must not send a copy */
+        move.source = (struct span){0};
     if (t->shares_payload)
         m->shared_payload = e->st.next_id;
-    append_copies(e, now, from, facts, death, t);
+    append_copies(e, now, &move, t);
     if (t->by_exchange) /* it goes behind what is in the queue already, as what is published does */
         m->image.arrival = e->st.next_id;
     m->image.state = STATE_PENDING;
@@ -297,27 +342,22 @@ void target_append(struct engine *e, uint32_t slot, int64_t now, const struct fa
     m->image.is_unroutable = false;
     m->image.retry_count = 0;
     m->image.max_retries = to->effective.base.max_retries;
-    enter_target(e, to, now, t, m);
     if (!m->image.has_letter) { /* it never died: what it was handed out for is remembered there */
         m->image.has_letter = m->image.deliveries > 0;
         m->image.letter.version = VERSION_NONE;
     }
     m->image.letter.group = 0;
-    if (!stays_letter(from, to, m))
-        m->image.letter.dead_seq = 0;
-    else if (t->is_resumed && source.n > 0)
-        keep_cause(e, now, to, s, &m->image);
-    else
-        join_group(e, now, to, source, facts, version_of(death), &m->image);
-    if (!m->image.letter.group || span_equal(source, span_of(to->name, to->name_bytes)))
-        m->source.order_rank = 0;
+    m->image.letter.dead_seq = 0;
+    if (is_letter)
+        join_group(e, now, &move, to, &m->image);
+    limit_key_hold(&move, to, m);
     m->image.letter.deliveries_before = m->image.deliveries;
     m->image.untried = 0;
     carry_append(e, m, &t->carry);
     if (t->shares_payload)
         append_payload(e, m->shared_payload, m->payload);
     if (death && !t->is_resumed)
-        append_line(e, s, now, death);
+        append_line(e, s, now, death->event);
     struct record_state r = change_of(e, s, now, EVENT_DEAD_LETTERED);
     r.image.letter.job_part = JOB_PART_NONE;
     r.event.error = buf_span(&e->result);

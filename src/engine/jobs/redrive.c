@@ -6,6 +6,7 @@
  *
  * A letter goes in one frame: it is either still dead and remaining, or on its way and open. */
 #include "base/number.h"
+#include "engine/dead_letters/copies.h"
 #include "engine/dead_letters/envelopes.h"
 #include "engine/dead_letters/letter_source.h"
 #include "engine/dead_letters/vacate.h"
@@ -121,10 +122,21 @@ static bool is_in_use(struct engine *e, const struct queue *receiver) {
             log_has_room(e->log, LOG_USE_SETTLE, LOG_DEATH_ROOM));
 }
 
-/* The next letter goes to another queue, or its own has to come back first. */
+/* Prepares the letter for the job's action. False if it has to wait for disk space. */
+static bool release_copies(struct engine *e, const struct job *j, uint32_t slot, int64_t now) {
+    const struct slot *s = slot_at(&e->st, slot);
+    size_t bytes = j->image.kind == JOB_REDRIVE
+                       ? slot_content_bytes(s) + slot_extra(&e->st, s)->history_bytes
+                       : 0;
+    return copies_release(e, s, now, job_log_use(&j->image), bytes + LOG_DEATH_ROOM) == OK;
+}
+
+/* The next letter goes to another queue, its own has to come back first, or it has copies to release. */
 static bool goes_alone(const struct engine *e, const struct job *j, uint32_t slot) {
     const struct slot *s = slot_at(&e->st, slot);
     const struct queue *q = queue_at(&e->st, s->queue);
+    if (copy_next(&e->st, s))
+        return true;
     return j->image.kind == JOB_REDRIVE && (letter_is_moved(e, s) || q->number != j->image.queue ||
                                             (q->deleted_at && !q->dropping));
 }
@@ -156,7 +168,7 @@ static uint32_t purge_some(struct engine *e, struct job *j, uint32_t most) {
     struct record_gone gone = {
         .cause = GONE_PURGED, .job = j->number, .job_part = JOB_PART_REMAINING, .ids = e->ids};
     uint32_t i;
-    while (gone.count < most && (i = next_letter(e, j))) {
+    while (gone.count < most && (i = next_letter(e, j)) && !goes_alone(e, j, i)) {
         uint64_t queue = queue_at(&e->st, slot_at(&e->st, i)->queue)->number;
         if (gone.count > 0 && queue != gone.queue)
             break;
@@ -315,7 +327,7 @@ static uint32_t redrive_some(struct engine *e, struct job *j, struct queue *to, 
     const struct queue *receiver = to ? to : queue_at(&e->st, s->queue);
     bool is_patched = j->image.patch.n > 0; /* it is as large as the patch makes it */
     uint64_t room = find_room(e, j, s->id, receiver, is_patched ? 0 : s->payload_bytes);
-    if (room == 0 || (!is_patched && !is_in_use(e, receiver)))
+    if (room == 0 || (!is_patched && !is_in_use(e, receiver)) || !release_copies(e, j, i, now))
         return 0;
     if (sends_one_by_one(j, to) || receiver->number != j->image.queue)
         return send_one(e, j, i, receiver->place == s->queue ? NULL : to, now, extra_work);
@@ -346,6 +358,9 @@ static uint32_t send_some(struct engine *e, struct job *j, struct queue *to, int
     while (sent < most && tries + *extra_work < LIMIT_JOB_LETTERS &&
            j->image.counts.remaining > 0 && has_room_for_next(e, j) &&
            log_unsynced_bytes(e->log) < UNSYNCED_MOST) {
+        uint32_t next = j->image.kind == JOB_REDRIVE ? 0 : next_letter(e, j);
+        if (next && !release_copies(e, j, next, now))
+            break;
         uint32_t left = most - sent;
         uint64_t remained = j->image.counts.remaining;
         uint32_t n = j->image.kind == JOB_PURGE     ? purge_some(e, j, left)

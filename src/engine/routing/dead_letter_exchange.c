@@ -57,8 +57,13 @@ static size_t leave_cycles_out(struct routes *r, const struct envelope *v, struc
     return n;
 }
 
-bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now, enum reason reason,
-                      struct target *t) {
+void engine_set_root_project(struct engine *e, struct span project) {
+    e->root_project = project;
+}
+
+bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now,
+                      const struct death_info *death, struct target *t) {
+    const enum reason reason = death->reason;
     const struct dead_topic *topic = &q->effective.dead_topic;
     struct record_message *m = &t->message;
     struct span vhost, name;
@@ -87,6 +92,8 @@ bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now, enum
                                       .skips_actions = true,
                                       .deaths = &v,
                                       .is_dead_letter = true,
+                                      .death = death,
+                                      .root_project = e->root_project,
                                       .rule_steps_end = r->rule_steps + RULE_STEPS_MAX};
     if (x)
         route(&e->st, x, &keys, r);

@@ -30,16 +30,30 @@ static const struct refusal too_many_hops = {"MaxTransferHopCountExceeded",
                                          "the message is too large, or too costly to route"},
                             no_key = {MISSING_KEY_CLASS, "it requires a session id"};
 
+/* True if the message was redriven before one of its hops. */
+static bool follows_redrive(struct span trail) {
+    for (size_t i = 0; i < trail.n / TRAIL_ENTRY_BYTES; i++)
+        if (trail.p[(i + 1) * TRAIL_ENTRY_BYTES - 1] == REASON_MANUAL &&
+            !(trail_queue(trail, i) & MASK_ONLY))
+            return true;
+    return false;
+}
+
 /* Adds a hop, which is an entry without a reason, to a copy of the message's trail. After a redrive the earlier hops no longer
- * count, but stay for their masks. False if there are too many. */
+ * count, but stay for their masks and for follows_redrive. False if there are too many. */
 static bool add_hop(struct engine *e, const struct message_view *v, const struct queue *q,
                     uint8_t trail[static TRAIL_MAX * TRAIL_ENTRY_BYTES], size_t *ret_bytes) {
-    unsigned hops = 0;
-    const struct span carried = mask_carry(e, v, q, v->trail);
+    uint8_t marked[TRAIL_MAX * TRAIL_ENTRY_BYTES] = {0};
+    bool is_redriven = v->redrive_count > 0 && v->death.reason == REASON_NONE;
+    struct span carried = mask_carry(e, v, q, v->trail);
+    if (is_redriven && !follows_redrive(carried) &&
+        trail_add(carried, q->number, REASON_MANUAL, marked, &carried.n))
+        carried.p = marked;
     if (!trail_add(carried, q->number, REASON_NONE, trail, ret_bytes))
         return false;
+    unsigned hops = 0;
     for (size_t at = TRAIL_ENTRY_BYTES - 1; at < carried.n; at += TRAIL_ENTRY_BYTES) {
-        if (trail[at] == REASON_NONE && v->redrive_count > 0)
+        if (trail[at] == REASON_NONE && is_redriven)
             trail[at] = REASON_MANUAL;
         hops += trail[at] == REASON_NONE;
     }
@@ -60,7 +74,8 @@ static struct refusal address(const struct engine *e, struct span name, struct m
         return too_large;
     if (q && q->effective.requires_key && m->key.n == 0)
         return no_key;
-    if (intake.deduplicates_by_id)
+    /* The target may remember the id of a dead letter, or of a redriven message, from before the failure. */
+    if (intake.deduplicates_by_id && !p->death && !follows_redrive(p->trail))
         m->idempotency_key = metadata_unpack(m->envelope).properties[STANDARD_MESSAGE_ID];
     *(q ? &p->queue : &p->topic) = name;
     return (struct refusal){0};
@@ -75,8 +90,18 @@ static enum err transfer(struct engine *e, const struct queue *q, const struct m
         *ret = too_many_hops;
         return OK;
     }
-    struct span parts[] = {v->payload, v->headers, v->key, v->envelope};
+    struct death_info death = death_info_of(v);
+    struct span parts[] = {v->payload,  v->headers,        v->key,      v->envelope,
+                           death.queue, death.error_class, death.error, death.detail};
     char *memory = spans_keep(parts, sizeof parts / sizeof parts[0]);
+    if (death.queue.n > 0) {
+        death.queue = parts[4];
+        death.error_class = parts[5];
+        death.error = parts[6];
+        death.detail = parts[7];
+        p.death = &death;
+        p.letter_id = v->id;
+    }
     struct message_new m = {.payload = parts[0],
                             .headers = parts[1],
                             .key = parts[2],

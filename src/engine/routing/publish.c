@@ -1,6 +1,6 @@
 /* A publish has three phases. Planning lists the copies: one for each message and destination queue.
  * Admission checks them against the limits of queues, memory and disk. Writing cannot fail. */
-#include "engine/engine_int.h"
+#include "engine/dead_letters/copies.h"
 #include "engine/routing/forward.h"
 #include "engine/routing/rule_message.h"
 #include "engine/routing/topic_keys.h"
@@ -87,6 +87,8 @@ static void add_copy(struct batch *b, const struct copy *c) {
         added->rule = NULL;
     }
     added->bytes += b->request->trail.n + (added->error ? UNROUTABLE_ROOM : 0);
+    if (b->request->death)
+        added->bytes += COPY_ROOM;
     b->bytes += added->bytes;
 }
 
@@ -240,6 +242,8 @@ static enum err plan_message(struct batch *b, struct exchange *x, uint32_t messa
                                       .count = v->key_count,
                                       .headers = m->headers,
                                       .deaths = v,
+                                      .death = p->death,
+                                      .root_project = e->root_project,
                                       .message = m,
                                       .now = b->now,
                                       .rule_steps_end = b->rule_steps_end};
@@ -446,6 +450,14 @@ static void write_payload(const struct batch *b, const struct copy *c) {
         append_payload(b->engine, b->shared_payload, b->request->messages[c->message].payload);
 }
 
+static void append_forwarded_letter(const struct batch *b, struct record_message *r) {
+    struct engine *e = b->engine;
+    const struct slot *letter = slot_at(&e->st, slot_find(&e->st, b->request->letter_id));
+    const struct carried_death death = carried_death_begin(e, letter, b->now, r);
+    append_message(e, r);
+    carried_death_end(e, &death, r->id);
+}
+
 /* Appends to the open frame. Of a batch that overflows a queue, only the excess dies. */
 static void write_copy(struct batch *b, const struct copy *c) {
     struct record_message r;
@@ -455,7 +467,10 @@ static void write_copy(struct batch *b, const struct copy *c) {
     b->shared_payload = r.shared_payload;
     if (c->intake == INTAKE_TAKES ||
         (c->intake == INTAKE_KILLS && queue_fits(c->queue, 1, r.payload.n))) {
-        append_message(b->engine, &r);
+        if (b->request->death && !c->error)
+            append_forwarded_letter(b, &r);
+        else
+            append_message(b->engine, &r);
         if (c->error) {
             write_payload(b, c); /* grouping the failure may read it */
             write_error(b, c, r.id);

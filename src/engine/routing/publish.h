@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "model/message.h"
 
+struct death_info;
 struct engine;
 struct envelope;
 
@@ -43,6 +44,9 @@ struct publish {
     /* Optional: the envelope of a single message with routing keys, which saves unpacking it. */
     const struct envelope *envelope;
     struct span trail; /* of a forwarded message, as in struct message_view */
+    /* Of a forwarded dead letter, else NULL and 0. The new messages carry its death. */
+    const struct death_info *death;
+    uint64_t letter_id;
 
     /* Gives up atomicity: a full queue refuses only its own copy, and the copies may span several frames.
      * Requires a single message without an idempotency key. */

@@ -15,6 +15,7 @@ void routes_release(struct routes *r) {
     free(r->exchanges);
     free(r->rule_copies);
     buf_release(&r->header_list);
+    buf_release(&r->attributes);
     buf_release(&r->name);
 }
 
@@ -125,6 +126,20 @@ static const struct json *headers_of(struct routes *r, const struct message_keys
     return r->headers;
 }
 
+/* Computes them on first use. */
+static struct span attributes_of(struct routes *r, const struct message_keys *m) {
+    if (!r->has_filters) {
+        r->attributes.max = SIZE_MAX;
+        buf_clear(&r->attributes);
+    }
+    if (!r->has_filters && m->death) {
+        death_add_reason(m->death, &r->attributes);
+        death_add_source(m->death, m->root_project, &r->attributes);
+    }
+    r->has_filters = true;
+    return buf_span(&r->attributes);
+}
+
 static void add_rule_copy(struct routes *r, const struct rule_copy *c) {
     if (r->rule_copy_count > LIMIT_PUBLISH_COPIES) /* the publish is refused */
         return;
@@ -141,7 +156,10 @@ static bool apply_rules(struct routes *r, const struct routing_rules *rules, str
     if (!r->has_fields)
         rule_message_read(m->message, m->deaths, m->now, &r->header_list, &r->fields);
     r->has_fields = true;
-    const struct predicate_input input = {.message = &r->fields};
+    if (m->death)
+        r->fields.fields[FIELD_DEAD_LETTER_SOURCE] =
+            (struct value){.type = VALUE_STRING, .bytes = m->death->queue};
+    const struct predicate_input input = {.message = &r->fields, .attributes = attributes_of(r, m)};
     bool passes = false, reports_error = q && !q->effective.ignores_rule_errors;
     for (size_t i = 0; i < rules->count && r->rule_steps <= m->rule_steps_end; i++) {
         const struct compiled_rule *rule = &rules->items[i];
@@ -160,8 +178,9 @@ static bool apply_rules(struct routes *r, const struct routing_rules *rules, str
 static bool follow(const struct engine_state *st, struct routes *r, const struct binding *b,
                    const struct message_keys *m) {
     if (b->filter &&
-        !predicate_matches(
-            b->filter, &(struct predicate_input){.headers = headers_of(r, m), .deaths = m->deaths}))
+        !predicate_matches(b->filter, &(struct predicate_input){.headers = headers_of(r, m),
+                                                                .deaths = m->deaths,
+                                                                .attributes = attributes_of(r, m)}))
         return false;
     struct queue *q = b->to_exchange ? NULL : queue_at(st, b->to);
     size_t copies = r->rule_copy_count;
@@ -291,7 +310,7 @@ static uint32_t next_routing(struct engine_state *st) {
 void route(struct engine_state *st, struct exchange *x, const struct message_keys *m,
            struct routes *r) {
     r->n = r->exchange_count = r->rule_copy_count = 0;
-    r->has_fields = false;
+    r->has_fields = r->has_filters = false;
     r->routing = next_routing(st);
     r->name.max = r->header_list.max = SIZE_MAX;
     add_exchange(r, x);

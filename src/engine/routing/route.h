@@ -2,6 +2,7 @@
 #pragma once
 
 #include "engine/state/state.h"
+#include "model/metadata/death_attributes.h"
 #include "model/predicate/routing_rules.h"
 
 /* Bounds the evaluation of rules: for a publish, a dead letter, and a step of background work. */
@@ -11,9 +12,11 @@
 struct message_keys {
     const struct span *keys;
     size_t count;
-    struct span headers;           /* JSON, or empty */
-    const struct envelope *deaths; /* that are headers, too; NULL = none */
-    bool is_dead_letter;           /* it skips archives, which would let it expire */
+    struct span headers;            /* JSON, or empty */
+    const struct envelope *deaths;  /* that are headers, too; NULL = none */
+    bool is_dead_letter;            /* it skips archives, which would let it expire */
+    const struct death_info *death; /* adds its attributes; or NULL */
+    struct span root_project;       /* for those */
     /* For routing rules, which also need `deaths`, the message's envelope. */
     const struct message_new *message;
     int64_t now;
@@ -38,9 +41,10 @@ struct routes {
     size_t rule_copy_count, rule_copy_cap;
     struct message_fields fields; /* valid if there are rule copies */
     uint64_t rule_steps;          /* of all routings so far */
+    bool has_filters;             /* the result depends on a filter or a rule */
     /* -- while it is looked for */
     bool has_fields;
-    struct buf header_list;
+    struct buf header_list, attributes;
     struct exchange **exchanges;
     size_t exchange_count, exchange_cap;
     uint32_t routing;

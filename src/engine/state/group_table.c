@@ -109,13 +109,16 @@ void apply_group(struct engine_state *st, const struct record_group *r, uint64_t
         hash_index_add(&st->groups_by_key, g->place);
     if (is_new_source && r->source.n > 0)
         hash_index_add(&st->groups_by_source, g->place);
+    bool follows_its_letters = g->position == 0 && !group_is_empty(g); /* during recovery */
     st->live_bytes += bytes - g->image_bytes;
     g->position = position;
     g->image_bytes = bytes;
+    if (follows_its_letters && r->source.n == 0)
+        key_holds_update(st);
 }
 
 bool group_is_empty(const struct group *g) {
-    return g->count == 0 && g->open == 0 && g->discarded == 0;
+    return g->count == 0 && g->open == 0 && g->discarded == 0 && g->spares == 0;
 }
 
 void group_remove(struct engine_state *st, struct group *g) {

@@ -39,8 +39,11 @@ void key_hold_set(struct engine_state *st, uint32_t slot, const struct source_im
 const struct queue *key_hold_blocks(const struct engine_state *st, const struct key_hold *h) {
     const struct slot *s = slot_at(st, h->slot);
     const struct queue *q = queue_by_number(st, h->queue);
-    bool is_resolved = s->state == STATE_SUCCEEDED || s->state == STATE_DISCARDED ||
-                       slot_letter(st, s)->edited_to || queue_at(st, s->queue)->dropping;
+    const struct letter *l = slot_letter(st, s);
+    const struct group *g = l->group ? group_at(st, l->group) : NULL;
+    bool has_source = g && (g->position == 0 || g->image.source.n > 0);
+    bool is_resolved = !has_source || s->state == STATE_DISCARDED || l->edited_to ||
+                       queue_at(st, s->queue)->dropping;
     return q && q->effective.base.order == ORDER_PARK && !q->dropping && !is_resolved ? q : NULL;
 }
 

@@ -70,8 +70,8 @@ static int64_t timer_at(const struct engine_state *st, const struct slot *s,
     return 0;
 }
 
-bool slot_is_moved_letter(const struct slot *s, const struct letter *l) {
-    return s->state == STATE_PENDING && l && l->group && l->dead_seq;
+static bool slot_is_moved_letter(const struct slot *s, const struct letter *l) {
+    return s->state == STATE_PENDING && slot_is_letter_copy(s, l) && !l->is_spare;
 }
 
 bool slot_is_letter(const struct slot *s, const struct letter *l) {
@@ -113,6 +113,8 @@ static void enter_group(struct engine_state *st, struct queue *q, const struct s
         queue_plan_upkeep(st, q);
     } else if (slot_is_moved_letter(s, l)) {
         q->moved_letters++;
+    } else if (g && l->is_spare) {
+        g->spares++;
     } else if (g && s->state == STATE_DISCARDED) {
         g->discarded++;
     } else if (g) {
@@ -141,6 +143,8 @@ static void leave_group(struct engine_state *st, struct queue *q, const struct s
         extra_at(st, s->extra)->next = 0; /* its lease */
     } else if (slot_is_moved_letter(s, l)) {
         q->moved_letters--;
+    } else if (g && l->is_spare) {
+        g->spares--;
     } else if (g && s->state == STATE_DISCARDED) {
         g->discarded--;
     } else if (g) {
@@ -149,6 +153,39 @@ static void leave_group(struct engine_state *st, struct queue *q, const struct s
     }
     if (g && group_is_empty(g))
         st->emptied_groups++;
+}
+
+/* Turns a failure's dead letter into a spare copy, or the reverse. Accepts NULL. */
+static void invert_spare(struct engine_state *st, struct letter *l) {
+    if (!l)
+        return;
+    const struct slot *s = slot_at(st, l->slot);
+    leave_group(st, queue_at(st, s->queue), s);
+    l->is_spare = !l->is_spare;
+    enter_group(st, queue_at(st, s->queue), s);
+}
+
+void queue_index_copies(struct engine_state *st, struct queue *q, bool is_in_use) {
+    static const enum set sets[] = {SET_READY, SET_WAITING, SET_HELD, SET_PROCESSING};
+    if (is_in_use == queue_keeps_copies(q))
+        return;
+    uint64_t count = 0;
+    for (uint32_t g = q->first_group; g; g = group_at(st, g)->next_of_queue)
+        count +=
+            group_at(st, g)->moved.count + group_at(st, g)->in_flight + group_at(st, g)->spares;
+    for (size_t k = 0; k < sizeof sets / sizeof sets[0]; k++) {
+        for (uint32_t i = set_first(st, q, sets[k]); i && count > 0;) {
+            const struct slot *s = slot_at(st, i);
+            struct letter *l = slot_letter(st, s);
+            if (slot_is_letter_copy(s, l)) {
+                leave_group(st, q, s);
+                invert_spare(st, is_in_use ? copies_add(st, l) : copies_remove(st, l));
+                enter_group(st, q, s);
+                count--;
+            }
+            i = set_after(st, q, sets[k], slot_line(s), slot_arrival(st, s));
+        }
+    }
 }
 
 /* It died and was sent again, or is the edited copy of one that did; and it did not die since. */
@@ -241,6 +278,8 @@ void slot_attach_again(struct engine_state *st, uint32_t i, bool was_on_time) {
     if (q->unrouted)
         queue_note_unrouted(st, q);
     enter_set(st, q, i);
+    if (l && slot_is_letter_copy(s, l) && queue_keeps_copies(q))
+        invert_spare(st, copies_add(st, slot_letter(st, s)));
     enter_group(st, q, s);
     line_follow(st, i);
     if (l && s->behind)
@@ -255,6 +294,8 @@ void slot_detach(struct engine_state *st, uint32_t i) {
     struct slot *s = slot_at(st, i);
     struct queue *q = queue_at(st, s->queue);
     leave_group(st, q, s);
+    if (s->extra && slot_is_letter_copy(s, slot_letter(st, s)) && queue_keeps_copies(q))
+        invert_spare(st, copies_remove(st, slot_letter(st, s)));
     leave_set(st, q, i);
     q->unrouted -= is_unrouted(s, slot_extra(st, s));
     q->count[s->state]--;

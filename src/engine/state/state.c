@@ -138,6 +138,7 @@ void state_release(struct engine_state *st) {
     destination_cache_release(&st->destinations);
     renumbered_release(&st->renumbered);
     free(st->keys);
+    free(st->copies.nodes);
     hash_index_release(&st->by_id);
     hash_index_release(&st->queues_by_number);
     hash_index_release(&st->queues_by_name);
@@ -303,6 +304,7 @@ void apply_queue(struct engine_state *st, const struct record_queue *r, uint64_t
             line_review(st, i);
         }
     }
+    queue_index_copies(st, q, !r->deleted_at && !r->dropping);
     q->deleted_at = r->deleted_at;
     bool was_dropping = q->dropping;
     q->dropping = r->dropping;
@@ -358,7 +360,7 @@ static void take_letter(struct engine_state *st, uint32_t i, const struct letter
     l->edited_to = m->edited_to;
     l->group = m->group ? group_of_record(st, m->group, q)->place : 0;
     l->job = m->job;
-    l->job_part = (uint8_t)m->job_part;
+    l->job_part = (unsigned)m->job_part & 3;
     l->deliveries_before = m->deliveries_before;
     l->redrive_count = m->redrive_count;
     l->version = m->version;
@@ -538,7 +540,7 @@ void apply_state(struct engine_state *st, const struct record_state *r, uint64_t
     enum event event = r->event.event;
     /* A letter that returns to its dead-letter queue keeps the error that it died of. */
     bool is_error = (event == EVENT_FAILED || event == EVENT_LEASE_EXPIRED) &&
-                    !slot_is_moved_letter(s, slot_letter(st, s));
+                    !(s->state == STATE_PENDING && r->image.has_letter && r->image.letter.dead_seq);
     if (event != EVENT_NONE)
         remember(st, s, event, is_error, position, bytes);
     /* A letter that goes to a broker keeps its error: it may be refused or recalled. */

@@ -15,7 +15,7 @@
  *
  * S1 count[] of a queue equals the sizes of its sets; count and open of a cause group equal the
  *    letters that name it. A letter that moved to another queue is pending there, and counts as one while
- *    it is: then its image has a dead_seq, which no other pending message has.
+ *    it is: then its image has a dead_seq, which only its copies share (letter_copies.h).
  * S2 a timer exists exactly for what has a time.
  * S3 what is counted in a ledger, a group's total or a job's counts follows from the record alone
  *    (log/record.h).
@@ -42,6 +42,7 @@
 #include "engine/state/job_sending.h"
 #include "engine/state/key_holds.h"
 #include "engine/state/key_table.h"
+#include "engine/state/letter_copies.h"
 #include "engine/state/letter_lease.h"
 #include "engine/state/parked_keys.h"
 #include "engine/state/payload_table.h"
@@ -159,8 +160,7 @@ struct letter {
     uint32_t deliveries_before;
     uint32_t key_hold; /* index, 0 = none */
     uint16_t redrive_count;
-    uint8_t version;
-    uint8_t job_part;
+    uint8_t version, job_part : 2, is_spare : 1; /* letter_copies.h */
 };
 
 /* Those that are ready stand in lanes, each by (priority, id). From which one the next is taken, says
@@ -213,7 +213,7 @@ struct group {
     struct record_group image; /* its spans point into texts */
     char *texts;               /* owner of all of them */
     /* letters now; with a worker, or sent again, and the outcome unknown; discarded, but not yet gone */
-    uint64_t count, open, discarded;
+    uint64_t count, open, discarded, spares;
     uint64_t in_flight; /* part of open: held by a consumer of the dead-letter queue */
     uint32_t count_by[REASON_COUNT];
     uint64_t version_count[GROUP_VERSIONS_STORED]; /* letters now */
@@ -292,7 +292,8 @@ struct queue {
     struct backlog_change backlog_change;
     struct backlog_update backlog_update; /* of backlog_resume; not durable */
     int64_t backlog_resume_at;
-    uint64_t deferred_from; /* lowest arrival that may have a deferred move; 0 = none */
+    /* The lowest arrival that may have a deferred move, or 0; dead letters up to this dead_seq all have one. */
+    uint64_t deferred_from, deferred_fence;
     int64_t deferred_resume_at;
     struct effective_policy effective;
     struct ledger ledger;
@@ -376,6 +377,7 @@ struct engine_state {
 
     struct letter **letter_pages;
     uint32_t letter_count, free_letter;
+    struct letter_copies copies;
 
     struct group **groups; /* by place; 0 is unused */
     uint32_t group_count, group_cap, live_groups;
@@ -543,9 +545,7 @@ enum set slot_set(const struct slot *s);
 bool slot_is_succeeded(const struct slot *s); /* false for a kept copy */
 int64_t kept_copy_expiry(const struct engine_state *st, const struct slot *s);
 void queue_plan_kept_copies(struct engine_state *st, const struct queue *q); /* by a new policy */
-/* It died in another queue, lies here, and may be claimed. */
-bool slot_is_moved_letter(const struct slot *s, const struct letter *l);
-/* What people and jobs may act on: that, and what is dead. */
+/* What operators and jobs may act on: a dead message, or an unclaimed letter that moved here. */
 bool slot_is_letter(const struct slot *s, const struct letter *l);
 /* A dead letter that has yet to move to its target (deferred_moves.h). */
 bool slot_has_deferred_move(const struct engine_state *st, const struct slot *s);

@@ -42,7 +42,7 @@ static bool count_slot(const struct engine *e, struct recount *r, const struct s
     if (!is_group_of_queue)
         return complain(c, "message %llu is in a group of another queue",
                         (unsigned long long)s->id);
-    if (l->group) {
+    if (l->group && !l->is_spare) {
         bool is_counted = slot_is_letter(s, l);
         r->count[l->group] += is_counted;
         r->discarded[l->group] += s->state == STATE_DISCARDED;

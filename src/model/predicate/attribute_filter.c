@@ -131,11 +131,7 @@ static uint32_t parse_key(struct parser *p, enum predicate_op op) {
         fail(p, "expected the name of an attribute");
     else if (memchr(p->token.p, '\0', p->token.n) != NULL)
         fail(p, "the name of an attribute must not contain NUL");
-    struct span name = buf_span(&p->token);
-    /* This attribute is not stored, but derived from the message's last death. */
-    if (span_equal_str(name, "CloudPubSubDeadLetterSourceSubscription"))
-        name = span_str("x-last-death-queue");
-    return predicate_add_leaf(p->predicate, op, name);
+    return predicate_add_leaf(p->predicate, op, buf_span(&p->token));
 }
 
 /* Parses the right operand. A comparison with a missing attribute is false, not unknown. */

@@ -32,6 +32,7 @@ int message_field_parse(struct span name) {
         [FIELD_SIZE] = "Size",
         [FIELD_DELIVERY_COUNT] = "DeliveryCount",
         [FIELD_PARTITION_KEY] = "PartitionKey",
+        [FIELD_DEAD_LETTER_SOURCE] = "DeadLetterSource",
     };
     for (int i = 0; i < FIELD_COUNT; i++)
         if (names_match(name, span_str(names[i])))

@@ -105,6 +105,9 @@ static struct value header_text(struct evaluation *ev, struct span name, bool ne
     struct span death;
     if (ev->input->deaths != NULL && envelope_death_header(ev->input->deaths, name, &death))
         return value_string(death);
+    struct typed_header h;
+    if (message_header_find(ev->input->attributes, name, &h) && span_equal(h.name, name))
+        return h.value;
     const struct json *header = json_get(ev->input->headers, (const char *)name.p);
     if (header == NULL)
         return value_unknown();
@@ -152,7 +155,8 @@ static bool find_property(struct evaluation *ev, struct value name, struct value
     if (name.type != VALUE_STRING && name.type != VALUE_NULL)
         (void)evaluation_fail(ev, "the name of a property must be a string");
     if (name.type != VALUE_STRING || !evaluation_spend(ev, m->headers.n / BYTES_PER_STEP) ||
-        !message_property_find(m, name.bytes, &h))
+        !(message_header_find(ev->input->attributes, name.bytes, &h) ||
+          message_property_find(m, name.bytes, &h)))
         return false;
     *ret = h.value;
     return true;

@@ -65,6 +65,8 @@ struct predicate_input {
     const struct json *headers; /* an object, or NULL */
     /* Adds the headers x-first-death-* and x-last-death-*; or NULL. */
     const struct envelope *deaths;
+    struct span
+        attributes; /* of a dead letter: a header list of strings, which overrides headers */
     const struct message_fields *message; /* for properties, fields and new ids */
 };
 

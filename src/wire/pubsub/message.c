@@ -1,17 +1,14 @@
 #include "wire/pubsub/message.h"
 
-#include "base/clock.h"
-#include "base/hash.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "model/metadata/death_attributes.h"
 #include "model/metadata/metadata.h"
 #include "model/metadata/value.h"
-#include "wire/pubsub/resource.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
-#define SOURCE_ATTRIBUTE "CloudPubSubDeadLetterSource"
 enum { SOURCE_ATTRIBUTES = 4 };
 
 static const char *const property_names[STANDARD_PROPERTY_COUNT] = {
@@ -143,15 +140,6 @@ static struct span keep_number(struct pubsub_message *m, uint64_t n) {
     return appended(m, start);
 }
 
-/* "2026-08-24T10:35:14.812+00:00" */
-static struct span keep_time(struct pubsub_message *m, int64_t ms) {
-    char text[TIME_TEXT_SIZE];
-    time_format(ms, text);
-    size_t start = m->bytes.n;
-    buf_printf(&m->bytes, "%.10sT%s.%03d+00:00", text, text + 11, (int)(ms % 1000));
-    return appended(m, start);
-}
-
 static void add_attribute(struct pubsub_message *m, struct span key, struct span value) {
     Ps__Entry *a = &m->entries[m->wire.n_attributes];
     ps__entry__init(a);
@@ -194,42 +182,21 @@ static void add_properties(struct pubsub_message *m, const struct metadata *meta
             add_attribute(m, span_str(property_names[i]), keep_text(m, meta->properties[i]));
 }
 
-/* The queue where a moved dead letter failed, or an empty span for any other message. */
-static struct span source_of(const struct message_view *v) {
-    if (v->death.reason == REASON_NONE)
-        return span_of(NULL, 0);
-    return v->source.n > 0 ? v->source : v->origin;
-}
-
-/* A further copy of a letter has no deliveries of its own. */
-static uint32_t source_deliveries(const struct message_view *v) {
-    if (v->death.reason == REASON_MAX_RETRIES || v->death.reason == REASON_LEASE_EXPIRED)
-        return v->source_max_retries;
-    return v->deliveries_before > 0 ? v->deliveries_before : 1;
-}
-
 static void add_source(struct pubsub_message *m, const struct message_view *v, struct span root) {
-    struct span source = source_of(v);
-    add_attribute(m, span_str(SOURCE_ATTRIBUTE "DeliveryCount"),
-                  keep_number(m, source_deliveries(v)));
-    add_attribute(m, span_str(SOURCE_ATTRIBUTE "Subscription"), keep_text(m, resource_id(source)));
-    add_attribute(m, span_str(SOURCE_ATTRIBUTE "SubscriptionProject"),
-                  keep_text(m, resource_project(source, root)));
-    add_attribute(m, span_str(SOURCE_ATTRIBUTE "TopicPublishTime"), keep_time(m, v->created_at));
-}
-
-/* Consumers detect duplicates by id, so each failure of a message, in each subscription, needs its own. All
- * copies of a letter get the same one. It is above every id that the engine assigns. */
-static uint64_t letter_id(const struct message_view *v, uint64_t id) {
-    struct envelope envelope;
-    bool has_deaths = envelope_unpack(v->envelope, &envelope) == OK && envelope.death_count > 0;
-    const uint64_t parts[] = {id, (uint64_t)v->death.at, has_deaths ? envelope.deaths[0].count : 0};
-    return hash64(source_of(v), hash64(span_of(parts, sizeof parts), 0)) >> 2 | UINT64_C(1) << 62;
+    const struct death_info death = death_info_of(v);
+    struct buf storage = {.max = SIZE_MAX};
+    death_add_source(&death, root, &storage);
+    struct span list = buf_span(&storage);
+    for (struct typed_header h; typed_header_next(&list, &h);) {
+        struct span name = keep(m, h.name);
+        add_attribute(m, name, keep_text(m, h.value.bytes));
+    }
+    buf_release(&storage);
 }
 
 static void add_attributes(struct pubsub_message *m, const struct message_view *v,
                            struct span root) {
-    bool is_letter = source_of(v).n > 0;
+    bool is_letter = v->death.queue.n > 0;
     size_t headers = json_is(m->headers, JSON_OBJECT) ? json_count(m->headers) : 0;
     size_t max = headers + STANDARD_PROPERTY_COUNT + (is_letter ? SOURCE_ATTRIBUTES : 0);
     m->entries = mem_grow(NULL, max * (sizeof(Ps__Entry) + sizeof(Ps__Entry *)));
@@ -237,7 +204,7 @@ static void add_attributes(struct pubsub_message *m, const struct message_view *
     struct metadata meta = metadata_unpack(v->envelope);
     for (size_t i = 0; i < headers; i++) {
         struct span name = json_name_at(m->headers, i);
-        bool is_replaced = is_letter && has_prefix(name, SOURCE_ATTRIBUTE);
+        bool is_replaced = is_letter && has_prefix(name, DEATH_ATTRIBUTE_PREFIX);
         if (!is_replaced && !add_decimal(m, name, &meta.headers))
             add_header(m, name, json_member_at(m->headers, i));
     }
@@ -248,15 +215,15 @@ static void add_attributes(struct pubsub_message *m, const struct message_view *
 
 void pubsub_message_init(struct pubsub_message *m, const struct message_view *view,
                          struct span root) {
-    enum { NUMBERS_BYTES = 128 };
-    struct span source = source_of(view);
+    enum { FIXED_BYTES = 320 }; /* numbers, and the names of the source attributes */
+    struct span source = view->death.queue;
     *m = (struct pubsub_message){.wire = PS__PUBSUB_MESSAGE__INIT,
                                  .delivery_attempt = view->retry_count + 1};
     /* Base64 and decimals take at most six times their stored bytes, and rewritten JSON three times. */
     size_t texts = view->key.n + view->envelope.n + (source.n > 0 ? source.n + root.n : 0);
     buf_init(&m->bytes, SIZE_MAX);
     const uint8_t *reserved =
-        buf_reserve(&m->bytes, view->payload.n + 3 * view->headers.n + 6 * texts + NUMBERS_BYTES);
+        buf_reserve(&m->bytes, view->payload.n + 3 * view->headers.n + 6 * texts + FIXED_BYTES);
     if (view->headers.n > 0)
         m->headers = json_parse(view->headers, &(struct json_error){0});
     add_attributes(m, view, root);
@@ -264,7 +231,7 @@ void pubsub_message_init(struct pubsub_message *m, const struct message_view *vi
     uint64_t id = view->publish_id != 0 ? view->publish_id : message_first_id(view);
     m->publish_time = pb_timestamp(source.n > 0 ? view->death.at : view->created_at);
     m->wire.publish_time = &m->publish_time;
-    m->wire.message_id = pb_bytes(keep_number(m, source.n > 0 ? letter_id(view, id) : id));
+    m->wire.message_id = pb_bytes(keep_number(m, source.n > 0 ? death_message_id(view) : id));
     m->wire.ordering_key = pb_bytes(keep_text(m, view->key));
     m->wire.data = pb_bytes(keep(m, view->payload));
     assert(m->bytes.p == reserved);

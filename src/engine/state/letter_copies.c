@@ -1,0 +1,110 @@
+#include "base/mem.h"
+#include "engine/state/state.h"
+#include "engine/state/treap.h"
+
+struct copy_node {
+    uint32_t slot;
+    uint32_t left, right; /* free nodes: left */
+};
+
+struct copy_key {
+    uint64_t dead_seq, id;
+};
+
+static void *at(const struct engine_state *st, uint32_t i) {
+    return &st->copies.nodes[i];
+}
+
+static struct treap_links links(void *item) {
+    struct copy_node *n = item;
+    return (struct treap_links){&n->left, &n->right};
+}
+
+static uint64_t number(const void *item) {
+    return ((const struct copy_node *)item)->slot;
+}
+
+static struct copy_key key_of(const struct engine_state *st, uint32_t slot) {
+    const struct slot *s = slot_at(st, slot);
+    return (struct copy_key){slot_letter(st, s)->dead_seq, s->id};
+}
+
+static bool precedes(struct copy_key a, struct copy_key b) {
+    return a.dead_seq != b.dead_seq ? a.dead_seq < b.dead_seq : a.id < b.id;
+}
+
+static bool is_before(const struct engine_state *st, const void *item, const void *key) {
+    return precedes(key_of(st, ((const struct copy_node *)item)->slot),
+                    *(const struct copy_key *)key);
+}
+
+static bool is_behind(const struct engine_state *st, const void *item, const void *key) {
+    return precedes(*(const struct copy_key *)key,
+                    key_of(st, ((const struct copy_node *)item)->slot));
+}
+
+static const struct treap_kind copies = {at, links, number, is_before, is_behind};
+
+static struct letter *if_same_failure(const struct engine_state *st, const struct letter *l,
+                                      uint32_t node) {
+    struct letter *other = node ? slot_letter(st, slot_at(st, st->copies.nodes[node].slot)) : NULL;
+    return other && other->dead_seq == l->dead_seq ? other : NULL;
+}
+
+static struct letter *successor(const struct engine_state *st, const struct letter *l) {
+    const struct copy_key key = key_of(st, l->slot);
+    return if_same_failure(st, l, treap_behind(&copies, st, st->copies.root, &key));
+}
+
+static uint32_t node_new(struct letter_copies *c, uint32_t slot) {
+    uint32_t i = c->free;
+    if (i) {
+        c->free = c->nodes[i].left;
+    } else if ((i = ++c->count) >= c->cap) {
+        c->cap = c->cap ? 2 * c->cap : 64;
+        c->nodes = mem_grow(c->nodes, c->cap * sizeof *c->nodes);
+    }
+    c->nodes[i] = (struct copy_node){.slot = slot};
+    return i;
+}
+
+bool slot_is_letter_copy(const struct slot *s, const struct letter *l) {
+    return (s->state == STATE_PENDING || s->state == STATE_PROCESSING) && l && l->group &&
+           l->dead_seq;
+}
+
+bool queue_keeps_copies(const struct queue *q) {
+    return !q->deleted_at && !q->dropping;
+}
+
+struct letter *copies_add(struct engine_state *st, struct letter *l) {
+    const struct copy_key key = key_of(st, l->slot);
+    l->is_spare = if_same_failure(st, l, treap_before(&copies, st, st->copies.root, &key)) != NULL;
+    treap_add(&copies, st, &st->copies.root, node_new(&st->copies, l->slot), &key);
+    return l->is_spare ? NULL : successor(st, l);
+}
+
+struct letter *copies_remove(struct engine_state *st, struct letter *l) {
+    struct letter_copies *c = &st->copies;
+    const struct copy_key key = key_of(st, l->slot), after = {key.dead_seq, key.id + 1};
+    uint32_t node = treap_before(&copies, st, c->root, &after);
+    assert(node && c->nodes[node].slot == l->slot);
+    treap_remove(&copies, st, &c->root, node, &key);
+    c->nodes[node].left = c->free;
+    c->free = node;
+    struct letter *heir = l->is_spare ? NULL : successor(st, l);
+    l->is_spare = false;
+    return heir;
+}
+
+const struct slot *copy_next(const struct engine_state *st, const struct slot *s) {
+    const struct letter *l = slot_letter(st, s);
+    bool is_indexed = slot_is_letter_copy(s, l) && queue_keeps_copies(queue_at(st, s->queue));
+    const struct letter *next = is_indexed ? successor(st, l) : NULL;
+    return next ? slot_at(st, next->slot) : NULL;
+}
+
+bool failure_is_shared(const struct engine_state *st, const struct slot *s) {
+    const struct letter *l = slot_letter(st, s);
+    return l && (l->is_spare || copy_next(st, s));
+}
