@@ -199,6 +199,8 @@ static void put_death(struct json_writer *w, const struct message_view *m, unsig
     view_number(w, "id", m->origin_id != 0 ? m->origin_id : m->id);
     json_end(w, '}');
     view_number(w, "redrive_count", m->redrive_count);
+    if (m->death.own_attempts != 0)
+        view_number(w, "attempts", m->death.own_attempts);
     if (m->group_key != 0) {
         char key[GROUP_KEY_SIZE];
         group_key_write(m->group_key, key);

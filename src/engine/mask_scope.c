@@ -6,9 +6,6 @@
 #include "model/policy/policy_extensions.h"
 #include "model/scope.h"
 
-/* Set in the queue number of a trail's entry that only selects a mask. No queue has such a number, so routing ignores the entry. */
-#define MASK_ONLY (UINT64_C(1) << 63)
-
 /* The links to a deleted queue's mask are stored in the table of the topics' idempotency keys. */
 #define LINK_SALT (UINT64_C(1) << 61)
 #define LINK_UNTIL INT64_C(253402300799000) /* the year 9999 */

@@ -5,6 +5,9 @@
 #include "engine/engine_int.h"
 #include "engine/masking.h"
 
+/* Set in the queue number of a trail's entry that only selects a mask. No queue has such a number, so routing ignores the entry. */
+#define MASK_ONLY (UINT64_C(1) << 63)
+
 /* The queue's policy member, or NULL. */
 const struct json *queue_mask(const struct engine *e, struct span queue);
 

@@ -135,6 +135,16 @@ static void view_death(const struct engine *e, const struct record_message *m,
         v->deliveries_before);
 }
 
+static uint32_t own_attempts(const struct engine *e, const struct message_view *v) {
+    const struct queue *owner =
+        v->death.reason == REASON_MAX_RETRIES || v->death.reason == REASON_LEASE_EXPIRED
+            ? queue_by_name(&e->st, v->source.n > 0 ? v->source : v->queue)
+            : NULL;
+    uint32_t attempts = v->source_max_retries * (v->redrive_count + 1);
+    return owner && owner->effective.rewinds && !owner->rules && attempts < v->deliveries ? attempts
+                                                                                          : 0;
+}
+
 /* Parked is what stands behind a dead head of its key. */
 static enum state state_of(const struct engine *e, const struct slot *s) {
     const struct line *l = s->state == STATE_PENDING && s->held ? line_of(&e->st, s) : NULL;
@@ -182,6 +192,7 @@ void view_stored(struct engine *e, const struct slot *s, size_t payload_most,
     if (l) {
         view_letter(e, s, l, ret);
         view_death(e, &m, ret);
+        ret->death.own_attempts = own_attempts(e, ret);
     }
     view_error(e, x, ret);
     if (s->state != STATE_PROCESSING || ret->has_error) /* nobody gave it up yet */

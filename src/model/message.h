@@ -200,6 +200,8 @@ struct message_view {
         int64_t at;
         struct span queue; /* where it died last, if it has moved since; else empty */
         uint32_t attempts; /* there */
+        /* If `deliveries` also counts those that failures of its key's earlier messages caused: the rest. Else 0. */
+        uint32_t own_attempts;
     } death;
     bool is_held;                    /* pending: waits behind the head of its key */
     bool is_deferred;                /* only a claim by sequence number takes it */

@@ -169,8 +169,10 @@ static bool put_queue(const struct sb_change *c, struct span queue, bool exists,
     struct draft d = {.protocols.max = SIZE_MAX, .extensions.max = SIZE_MAX};
     bool is_done = draft_write(c, queue, exists, s, &d), is_created;
     const struct span protocols = buf_span(&d.protocols);
-    const struct queue_config config = {
-        .policy = &d.policy, .texts = &d.texts, .protocols = &protocols};
+    const struct queue_config config = {.policy = &d.policy,
+                                        .texts = &d.texts,
+                                        .protocols = &protocols,
+                                        .moves_dead_letters = s->forward_dead_letters_to.n > 0};
     enum err err =
         !is_done  ? OK
         : binding ? engine_subscription_create(c->engine, c->now, binding, &config, &c->act)

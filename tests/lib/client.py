@@ -48,7 +48,7 @@ SOMETIMES = {"kept_until", "refusal", "deferred", "servicebus", "pubsub_message_
 STORY = {"attempts", "attempts_total", "attempts_omitted"}  # of letters, when they are asked for
 DEATH = {"dead_seq", "by", "died_at", "first_failed_at", "last_failed_at", "first_enqueued_at", "expires_at", "origin",
          "redrive_count"}
-DEATH_SOMETIMES = {"group", "worker", "worker_version", "trace_id", "unroutable"}
+DEATH_SOMETIMES = {"attempts", "group", "worker", "worker_version", "trace_id", "unroutable"}
 LINE = {"attempt", "event", "at"}
 LINE_SOMETIMES = {"worker", "worker_version", "actor", "error_class", "error", "detail", "fingerprint", "duration_ms", "next_at"}
 WORK = ("claimed", "failed", "lease_expired", "released", "expired", "succeeded", "dead_lettered", "not_returned", "withdrawn")

@@ -1,4 +1,6 @@
 """Dead-letter topics."""
+import json
+
 import pytest
 
 from lib.client import at
@@ -289,3 +291,40 @@ def test_the_attributes_describe_the_last_death_of_a_chain(bench):
     assert len(s.queue.letters()) == 1
     attributes = last.pull()[0]["message"]["attributes"]
     assert (attributes[SOURCE + "Subscription"], attributes[SOURCE + "DeliveryCount"]) == (middle.id, "2")
+
+
+def test_show_finds_the_id_that_a_subscriber_logs(bench):
+    s, [reader] = fan_out(bench, 1)
+    [letter] = s.queue.letters()
+    [received] = reader.pull()
+    shown = bench.cli("show", received["message"]["message_id"], "--json")
+    assert json.loads(shown)["message"]["id"] == letter["id"]
+
+
+def test_a_seek_restores_a_letter_as_it_was_delivered(bench):
+    dead = bench.topic()
+    reader, s = dead.subscribe(retain_acked_messages=True), bench.subscription(**policy(dead))
+    s.publish("x")
+    bench.advance(10)
+    exhaust(s)
+    [received] = reader.pull()
+    reader.ack(received)
+    died_at = received["message"]["publish_time"]
+    bench.rpc.call("Seek", subscription=reader.name, time=died_at - 5)
+    [restored] = reader.pull()
+    assert restored["message"] == received["message"] and s.queue.letters() == []
+    reader.nack(restored)
+    bench.rpc.call("Seek", subscription=reader.name, time=died_at + 5)
+    assert reader.pull() == []
+
+
+def test_deliveries_behind_a_failing_message_are_not_listed_as_attempts(bench):
+    dead = bench.topic()
+    dead.subscribe()
+    s = bench.subscription(enable_message_ordering=True, **policy(dead))
+    s.publish("a", "b", "c", ordering_key="k")
+    while received := s.pull():
+        s.nack(*received)
+    assert sorted(letter["deliveries"] for letter in s.queue.letters()) == [5, 10, 15]
+    header, *rows = (line.split() for line in bench.cli("dead", s.queue_name, "-o", "table").splitlines())
+    assert [row[row.index("max_retries") + 1] for row in rows] == ["5"] * 3 and "ATTEMPTS" in header

@@ -2,6 +2,7 @@
 import pytest
 from proton import symbol, timestamp
 
+from lib.atom import Atom
 from lib.client import T0, Client, encode
 from lib.server import Server, run
 from lib.servicebus import Connection, Refused, create_queue, message
@@ -124,6 +125,21 @@ def test_rules_see_the_reason_and_source_of_a_dead_letter(http, amqp, name, is_f
         assert dead.properties == {"DeadLetterReason": reason, "DeadLetterErrorDescription": "why"}
         assert len(source.letters()) == (subscription == "a")
     assert http.queue(f"{topic}/Subscriptions/c").all() == []
+
+
+def test_existing_dead_letters_follow_a_new_target(broker, http, amqp, name):
+    atom = Atom(broker)
+    for queue in (name, f"{name}-repair"):
+        atom.create(queue, "Queue")
+    amqp.sender(name).send(message(b"1"), message(b"2"))
+    receiver = amqp.receiver(name)
+    for _ in range(2):
+        receiver.receive().dead_letter("Broken", "why")
+    assert atom.update(name, "Queue", ForwardDeadLetteredMessagesTo=f"{name}-repair").status == 200
+    atom.client.close()
+    repair = amqp.receiver(f"{name}-repair", delete=True)
+    letters = [repair.receive() for _ in range(2)]
+    assert [(d.body, d.properties["DeadLetterReason"]) for d in letters] == [(b"1", "Broken"), (b"2", "Broken")]
 
 
 def test_a_delayed_retry_is_no_dead_letter(http, amqp, name):

@@ -26,11 +26,18 @@ static void add_expiry(struct out *o, const struct json *letter) {
     buf_release(&text);
 }
 
+static void add_attempts(struct out *o, const struct json *letter) {
+    if (letter_death(letter, "attempts") != NULL)
+        out_cell_member(o, json_get(letter, "death"), "attempts");
+    else
+        out_cell_member(o, letter, "deliveries");
+}
+
 static const struct column columns[] = {
     {.title = "ID", .member = "id", .is_right = true},
     {.title = "QUEUE", .cell = letter_add_queue, .is_name = true},
     {.title = "REASON", .member = "reason", .spare = 3},
-    {.title = "ATTEMPTS", .member = "deliveries", .is_right = true, .spare = 2},
+    {.title = "ATTEMPTS", .cell = add_attempts, .is_right = true, .spare = 2},
     {.title = "REDRIVES", .member = "death.redrive_count", .is_right = true, .spare = 5},
     {.title = "DIED", .member = "died_at", .gives_way = 1},
     {.title = "EXPIRES", .cell = add_expiry, .is_right = true, .spare = 4},

@@ -165,7 +165,7 @@ static bool can_read(const struct engine *e, const struct slot *slot, const stru
 
 static void set_filter(struct scan *s, const struct filter *filter) {
     for (enum filter_word w = 0; w < WORD_COUNT_ALL; w++)
-        if (is_scanned(w) && filter_has(filter, w))
+        if (is_scanned(w) && filter_has(filter, w) && !filter_has_death_id(filter))
             s->filter = filter;
     s->needs_payload = filter_has(filter, WORD_TEXT) || filter_has(filter, WORD_PAYLOAD);
     s->needs_error = filter_has(filter, WORD_TEXT) || filter_has(filter, WORD_MESSAGE);

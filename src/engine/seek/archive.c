@@ -279,11 +279,11 @@ enum err engine_snapshot_begin(struct engine *e, int64_t now, const struct snaps
 static enum err copy_to_snapshot(struct snapshot_build *b, int64_t now, const struct slot *s,
                                  const struct queue *snapshot) {
     struct engine *e = b->engine;
-    if (copy_frame_bytes(s) > log_frame_bytes_max(e->log))
+    if (copy_frame_bytes(e, s) > log_frame_bytes_max(e->log))
         return ERR_TOO_LARGE;
     if (engine_memory_is_full(e))
         return ERR_MEMORY_FULL;
-    if (!log_has_room(e->log, LOG_USE_ACCEPT, copy_frame_bytes(s)))
+    if (!log_has_room(e->log, LOG_USE_ACCEPT, copy_frame_bytes(e, s)))
         return ERR_DISK_FULL;
     int64_t created_at = copy_message(e, now, s, snapshot);
     if (created_at < b->oldest_at)

@@ -1,5 +1,6 @@
 #include "engine/seek/seek_int.h"
 
+#include "engine/dead_letters/copies.h"
 #include "engine/mask_scope.h"
 
 #define GONE_ONE_BYTES 64 /* the record that removes one message */
@@ -26,9 +27,14 @@ const struct slot *scan_next(struct engine *e, const struct queue *q, struct sca
     return slot;
 }
 
-size_t copy_frame_bytes(const struct slot *s) {
+int64_t forwarded_at(const struct engine *e, const struct slot *s) {
+    const struct letter *l = slot_letter(&e->st, s);
+    return l && l->dead_seq && s->state != STATE_DEAD ? l->died_at : 0;
+}
+
+size_t copy_frame_bytes(const struct engine *e, const struct slot *s) {
     return slot_record_bytes(s) + TRAIL_MAX * TRAIL_ENTRY_BYTES + STATE_RECORD_BYTES +
-           GONE_ONE_BYTES;
+           GONE_ONE_BYTES + (forwarded_at(e, s) ? COPY_ROOM : 0);
 }
 
 static void make_copy(struct engine *e, int64_t now, const struct slot *s,
@@ -67,13 +73,17 @@ int64_t copy_message(struct engine *e, int64_t now, const struct slot *s, const 
     struct record_message old, copy;
     read_message_to_rewrite(e, s, &e->message, &old);
     make_copy(e, now, s, &old, to, &copy);
-    log_frame_begin(e->log, copy_frame_bytes(s));
+    log_frame_begin(e->log, copy_frame_bytes(e, s));
+    struct carried_death death = {0};
     if (s->queue == to->place) {
+        if (old.origin.n > 0)
+            death = carried_death_begin(e, s, now, &copy);
         enum gone_cause cause = slot_is_unfinished(s) ? GONE_CLEARED : GONE_KEPT_LONG_ENOUGH;
         append_gone(e, &(struct record_gone){
                            .queue = to->number, .cause = cause, .count = 1, .ids = &old.id});
     }
     append_message(e, &copy);
+    carried_death_end(e, &death, copy.id);
     log_frame_end(e->log);
     return old.created_at;
 }

@@ -87,10 +87,10 @@ static bool is_wanted(const struct seek *s, const struct record_message *m) {
 
 static enum err plan_copy(const struct seek *s, const struct queue *q, const struct slot *slot,
                           struct plan *p) {
-    if (copy_frame_bytes(slot) > log_frame_bytes_max(s->engine->log))
+    if (copy_frame_bytes(s->engine, slot) > log_frame_bytes_max(s->engine->log))
         return ERR_TOO_LARGE;
     p->copies[p->copy_count++] = slot;
-    p->log_bytes += copy_frame_bytes(slot);
+    p->log_bytes += copy_frame_bytes(s->engine, slot);
     if (slot->queue == q->place && slot_is_unfinished(slot))
         return OK;
     if (slot->queue != q->place && engine_memory_is_full(s->engine))
@@ -104,7 +104,9 @@ static enum err plan_own(struct seek *s, const struct queue *q, const struct slo
                          const struct record_message *m, struct plan *p) {
     const struct extra *x = slot_extra(&s->engine->st, slot);
     bool is_succeeded = slot->state == STATE_SUCCEEDED;
-    bool is_protected = !is_succeeded && x->letter; /* K3 */
+    const struct letter *l = slot_letter(&s->engine->st, slot);
+    bool is_plain_copy = l && l->dead_seq && !l->group;
+    bool is_protected = !is_succeeded && l && !is_plain_copy; /* K3 */
     if (is_succeeded && (m->is_emptied || x->is_outbound || m->created_at < s->restores_from))
         return OK;
     if (!is_wanted(s, m)) {
@@ -169,6 +171,8 @@ static enum err plan_step(struct seek *s, const struct queue *q, const struct qu
     for (const struct slot *slot; err == OK && (slot = scan_next(e, source, &s->scan));) {
         struct record_message m;
         read_message_head(e, slot, &e->message, &m);
+        if (m.origin.n > 0 && forwarded_at(e, slot))
+            m.created_at = forwarded_at(e, slot);
         if (s->phase == PHASE_RESET_QUEUE)
             err = plan_own(s, q, slot, &m, p);
         else if (slot->state != STATE_PENDING)

@@ -39,7 +39,9 @@ static inline uint64_t message_publish_id(const struct record_message *m) {
 }
 
 /* An upper bound on the frame that copy_message writes. */
-size_t copy_frame_bytes(const struct slot *s);
+size_t copy_frame_bytes(const struct engine *e, const struct slot *s);
+/* When a message that came as a dead letter died, which its subscribers see as its publish time; else 0. */
+int64_t forwarded_at(const struct engine *e, const struct slot *s);
 /* Accepts a pending copy into `to`. If that is the message's own queue, the copy replaces it. The caller has checked the
  * room. Returns the message's creation time. */
 int64_t copy_message(struct engine *e, int64_t now, const struct slot *s, const struct queue *to);

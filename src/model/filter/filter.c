@@ -2,6 +2,7 @@
 
 #include "base/glob.h"
 #include "model/filter/filter_internal.h"
+#include "model/metadata/death_attributes.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -196,6 +197,14 @@ size_t filter_term_index(const struct filter *f, const struct filter_term *t) {
 bool filter_has(const struct filter *f, enum filter_word word) {
     for (size_t i = 0; i < f->terms_n; i++) {
         if (f->terms[i].word == word)
+            return true;
+    }
+    return false;
+}
+
+bool filter_has_death_id(const struct filter *f) {
+    for (size_t i = 0; i < f->terms_n; i++) {
+        if (f->terms[i].word == WORD_MESSAGE_ID && death_message_id_parse(f->terms[i].pattern) != 0)
             return true;
     }
     return false;

@@ -5,6 +5,7 @@
 #include "model/arn.h"
 #include "model/content/path.h"
 #include "model/filter/prefilter.h"
+#include "model/metadata/death_attributes.h"
 #include "model/metadata/metadata.h"
 #include "model/metadata/trace.h"
 #include "model/source_record.h"
@@ -50,9 +51,14 @@ static bool broker_id_matches(const struct filter_term *t, const struct message_
            term_matches_text(t, o.message_id);
 }
 
+static bool death_id_matches(const struct filter_term *t, const struct message_view *v) {
+    uint64_t id = death_message_id_parse(t->pattern);
+    return id != 0 && id == death_message_id(v);
+}
+
 static bool sender_id_matches(const struct filter_term *t, const struct message_view *v) {
     return property_matches(t, v, STANDARD_MESSAGE_ID) || publish_id_matches(t, v) ||
-           broker_id_matches(t, v) ||
+           broker_id_matches(t, v) || death_id_matches(t, v) ||
            message_uuid_matches(t->pattern, v->created_at, message_first_id(v));
 }
 

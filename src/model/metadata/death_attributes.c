@@ -2,12 +2,15 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
+#include "base/number.h"
 #include "model/metadata/metadata.h"
 #include "model/metadata/value.h"
 #include "model/scope.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+
+#define MESSAGE_ID_MIN (UINT64_C(1) << 62)
 
 struct death_info death_info_of(const struct message_view *m) {
     return (struct death_info){.queue = m->death.queue,
@@ -79,5 +82,10 @@ uint64_t death_message_id(const struct message_view *m) {
     bool has_deaths = envelope_unpack(m->envelope, &v) == OK && v.death_count > 0;
     const uint64_t parts[] = {m->publish_id != 0 ? m->publish_id : message_first_id(m),
                               (uint64_t)m->death.at, has_deaths ? v.deaths[0].count : 0};
-    return hash64(m->death.queue, hash64(span_of(parts, sizeof parts), 0)) >> 2 | UINT64_C(1) << 62;
+    return hash64(m->death.queue, hash64(span_of(parts, sizeof parts), 0)) >> 2 | MESSAGE_ID_MIN;
+}
+
+uint64_t death_message_id_parse(struct span text) {
+    uint64_t id;
+    return number_parse(text, INT64_MAX, &id) && id >= MESSAGE_ID_MIN ? id : 0;
 }

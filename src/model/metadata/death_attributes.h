@@ -27,3 +27,5 @@ void death_add_source(const struct death_info *d, struct span root, struct buf *
 /* The id that Pub/Sub subscribers see, or 0 if the message is no dead letter from another queue. They detect duplicates by
  * id, so each failure of a message needs its own. It is above every id that the engine assigns. */
 uint64_t death_message_id(const struct message_view *m);
+/* 0 if the text is no such id. */
+uint64_t death_message_id_parse(struct span text);
