@@ -158,6 +158,7 @@ function actionsOf(data: Data): (Action | false)[] {
     Boolean(job.not_returned) && { name: 'recall', label: 'Recall', dialog: <RecallDialog queue={job.queue!} job={job.id} /> },
     restorable > 0 && { name: 'undo', label: `Restore ${number(restorable)}`, shortcut: 'u', dialog: <RestoreDialog {...data} /> },
     isRedrive &&
+      !job.filter?.includes('[masked]') && // the shown filter would select other letters
       Boolean(job.new_since) && {
         name: 'again',
         label: `Redrive ${job.new_since_complete ? count(job.new_since!, 'newer message') : 'newer messages'}`,
