@@ -132,6 +132,38 @@ static bool mark_literals(struct search *s, struct span text, uint8_t *marks) {
     return is_found;
 }
 
+/* The length of the longest end of the value, or part of it up to another cut, with which the text begins. */
+static size_t tail_bytes(struct search *s, const struct secret *secret, struct span text) {
+    const uint8_t *value = s->set->bytes.p + secret->offset;
+    s->steps_left -= (int64_t)secret->bytes / 8 + 1;
+    for (size_t start = 1; start + REDACT_PREFIX_BYTES <= secret->bytes && s->steps_left > 0;
+         start++) {
+        size_t n = 0;
+        while (start + n < secret->bytes && n < text.n && fold(value[start + n]) == fold(text.p[n]))
+            n++;
+        s->steps_left -= (int64_t)n;
+        if (start + n == secret->bytes || (n >= REDACT_PREFIX_BYTES && is_cut_at(text, n)))
+            return n;
+    }
+    return 0;
+}
+
+/* Libraries such as pydantic shorten their input in the middle. */
+static bool mark_tails(struct search *s, struct span text, uint8_t *marks) {
+    bool is_found = false;
+    for (size_t at = 3; s->finds_cut_values && at + REDACT_PREFIX_BYTES <= text.n; at++) {
+        if (!is_cut_at(text, at - 3) || memchr(". \n", text.p[at], 3) != NULL)
+            continue;
+        for (size_t i = 0; i < s->set->values.n / sizeof(struct secret) && s->steps_left > 0; i++) {
+            const size_t bytes =
+                tail_bytes(s, &secrets_of(s->set)[i], span_of(text.p + at, text.n - at));
+            memset(marks + at, 1, bytes);
+            is_found |= bytes > 0;
+        }
+    }
+    return is_found;
+}
+
 /* -- escapes ----------------------------------------------------------------------------------- */
 
 static int hex_digit(uint8_t c) {
@@ -297,6 +329,7 @@ static bool mark(struct search *s, struct span text, unsigned layer, uint8_t *ma
     if (text.n < REDACT_BYTES_MIN || s->steps_left <= 0)
         return false;
     bool is_found = mark_literals(s, text, marks);
+    is_found |= mark_tails(s, text, marks);
     if (layer == LAYERS_MAX)
         return is_found;
     for (size_t i = 0; i < sizeof radixes / sizeof radixes[0]; i++)

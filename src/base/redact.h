@@ -8,7 +8,7 @@
 #include "base/bytes.h"
 
 #define REDACT_BYTES_MIN 4 /* a shorter value is ignored */
-/* A shorter value is found only as a whole word. A longer one is also found if it was cut after this many bytes. */
+/* A shorter value is found only as a whole word. A longer one is also found if it was cut to this many bytes. */
 #define REDACT_PREFIX_BYTES 6
 
 /* A set of values. All zero is an empty one. */

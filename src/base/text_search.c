@@ -122,8 +122,14 @@ void text_fold(struct span text, struct buf *out) {
     }
 }
 
+bool text_is_ascii(struct span text) {
+    return ascii_prefix(text) == text.n;
+}
+
 bool text_contains(struct span text, struct span needle, struct buf *scratch) {
-    if (ascii_prefix(needle) < needle.n) {
+    /* A sharp s folds to ASCII letters. */
+    if (!text_is_ascii(needle) ||
+        (text_find(needle, span_str("ss")) != NULL && !text_is_ascii(text))) {
         buf_clear(scratch);
         text_fold(text, scratch);
         text = buf_span(scratch);

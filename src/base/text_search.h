@@ -10,8 +10,9 @@ const uint8_t *text_find(struct span text, struct span needle);
  * UTF-8 are copied. */
 void text_fold(struct span text, struct buf *out);
 
-/* True if the text contains `needle`, a result of text_fold. An ASCII needle is compared with the text as
- * it is; for any other, the text is folded into `scratch` first. */
+bool text_is_ascii(struct span text);
+
+/* True if the text contains `needle`, a result of text_fold. `scratch` may receive the folded text. */
 bool text_contains(struct span text, struct span needle, struct buf *scratch);
 
 /* Replaces `out` with the text after one level of JSON escapes is decoded. The text need not be JSON, and

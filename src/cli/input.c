@@ -117,6 +117,10 @@ static int hand_out(struct input_lines *in, const struct cli *cli, size_t n, boo
             (void)refuse_wide(cli, in->name, encoding);
             return -1;
         }
+        if (line.n >= 3 && memcmp(line.p, "\x1f\x8b\x08", 3) == 0) {
+            cli_error(cli, "%s is compressed with gzip; pipe it through zcat", in->name);
+            return -1;
+        }
         line = encoding_skip_mark(line);
     }
     if (has_newline && line.n > 0 && line.p[line.n - 1] == '\r')

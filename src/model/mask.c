@@ -1,5 +1,6 @@
 #include "model/mask.h"
 
+#include "base/encoding.h"
 #include "base/mem.h"
 #include "model/content/path.h"
 
@@ -117,6 +118,39 @@ static void note_uuid(struct redactor *hidden, struct span text) {
     redactor_add(hidden, span_of(bytes, sizeof bytes));
 }
 
+/* Applications trim a value, remove the spaces of an account number, and cut a token from its scheme. */
+static void note_respellings(struct redactor *hidden, struct span text) {
+    enum { TOKEN_BYTES_MIN = 16 };
+    if (memchr(text.p, ' ', text.n) == NULL)
+        return;
+    struct buf joined = {.max = SIZE_MAX};
+    for (size_t at = 0, n; at < text.n; at += n + 1) {
+        const uint8_t *space = memchr(text.p + at, ' ', text.n - at);
+        n = space != NULL ? (size_t)(space - text.p) - at : text.n - at;
+        buf_add(&joined, text.p + at, n);
+        if (n >= TOKEN_BYTES_MIN)
+            redactor_add(hidden, span_of(text.p + at, n));
+    }
+    redactor_add(hidden, buf_span(&joined));
+    if (encoding_trim(text).n < text.n)
+        redactor_add(hidden, encoding_trim(text));
+    buf_release(&joined);
+}
+
+static void note_value(struct redactor *hidden, const struct json *v);
+
+/* Compressed data is left alone: each string could expand to the limit. */
+static void note_embedded(struct redactor *hidden, struct span text) {
+    struct buf decoded = {.max = SIZE_MAX};
+    if (text.n > 0 && text.p[0] != '{' && base64_decode(text, &decoded) == OK)
+        text = buf_span(&decoded);
+    struct json *embedded = json_parse_container(text);
+    if (embedded != NULL)
+        note_value(hidden, embedded);
+    json_free(embedded);
+    buf_release(&decoded);
+}
+
 static void note_value(struct redactor *hidden, const struct json *v) {
     for (size_t i = 0; i < json_count(v); i++)
         note_value(hidden, json_item(v, i));
@@ -125,10 +159,8 @@ static void note_value(struct redactor *hidden, const struct json *v) {
     if (json_is(v, JSON_STRING)) {
         redactor_add(hidden, json_string(v));
         note_uuid(hidden, json_string(v));
-        struct json *embedded = json_parse_container(json_string(v));
-        if (embedded != NULL)
-            note_value(hidden, embedded);
-        json_free(embedded);
+        note_respellings(hidden, json_string(v));
+        note_embedded(hidden, json_string(v));
     } else if (json_is(v, JSON_INTEGER) || json_is(v, JSON_REAL)) {
         json_dump_exact(v, &bytes);
     } else if (json_is(binary, JSON_STRING) && base64_decode(json_string(binary), &bytes) != OK) {
@@ -179,6 +211,7 @@ struct masking {
     const struct json *root;
     struct path_state *states; /* one row of paths->count for each depth */
     const char *carrier;       /* a member of the root that is hidden, or NULL */
+    const struct json *opened; /* the string that was masked as the next layer, or NULL */
     bool hides_summaries;
     bool is_numbered, is_celery;
     struct buf *out;
@@ -232,7 +265,7 @@ static struct path_state states_sum(const struct path_state *states, size_t coun
 
 bool mask_may_embed_object(const struct json *v) {
     struct span text = json_is(v, JSON_STRING) ? json_string(v) : (struct span){0};
-    return text.n > 0 && memchr(text.p, '{', text.n) != NULL;
+    return text.n > 0 && (memchr(text.p, '{', text.n) != NULL || content_is_encoded_document(text));
 }
 
 static void write_placeholder(struct buf *out) {
@@ -242,7 +275,8 @@ static void write_placeholder(struct buf *out) {
 /* True if it hid anything. */
 static bool write_masked(const struct masking *k, const struct json *v, unsigned depth) {
     const struct path_state sum = states_sum(states_at(k, depth), k->paths->count);
-    if (sum.is_match || (sum.open != 0 && (depth == DEPTH_MAX || mask_may_embed_object(v)))) {
+    if (sum.is_match ||
+        (sum.open != 0 && (depth == DEPTH_MAX || (v != k->opened && mask_may_embed_object(v))))) {
         note_value(k->hidden, v);
         write_placeholder(k->out);
         return true;
@@ -356,13 +390,15 @@ static bool mask_layer(const struct mask_paths *paths, struct layers *c, size_t 
         return is_inner_masked;
     }
     struct buf out = {.max = SIZE_MAX};
-    struct masking k = {.paths = paths,
-                        .root = l->root,
-                        .carrier = is_inner_masked ? wrapper_member(l->wrapper) : NULL,
-                        .hides_summaries = is_inner_masked,
-                        .is_numbered = is_numbered,
-                        .out = &out,
-                        .hidden = hidden};
+    struct masking k = {
+        .paths = paths,
+        .root = l->root,
+        .carrier = is_inner_masked ? wrapper_member(l->wrapper) : NULL,
+        .opened = l->wrapper != WRAPPER_NONE ? json_get(l->root, wrapper_member(l->wrapper)) : NULL,
+        .hides_summaries = is_inner_masked,
+        .is_numbered = is_numbered,
+        .out = &out,
+        .hidden = hidden};
     bool is_masked = mask_document(&k, start);
     if (is_masked)
         layer_replace(l, buf_span(&out));

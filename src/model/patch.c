@@ -161,7 +161,10 @@ static enum err change_payload(const struct change *c, struct span payload, stru
     enum err e = ERR_INVALID;
     *c->error = content.error != NULL ? content.error : "the payload is not JSON";
     /* The path may be meant for a layer that could not be opened. */
-    if (l != NULL && (content.error == NULL || path_reach(c->path, l->root) > 0))
+    const struct layer *last = content_last(&content);
+    const bool is_readable =
+        content.error == NULL && (last->root != NULL || !content_is_unreadable(last->text));
+    if (l != NULL && (is_readable || path_reach(c->path, l->root) > 0))
         e = path_edit(c->path, l->root, l->text, c->value, &text, c->error);
     if (e == OK) {
         *c->error = "the payload cannot be wrapped again";

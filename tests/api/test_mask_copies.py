@@ -113,3 +113,17 @@ def test_the_doctor_reports_entries_that_match_nothing(client, queue):
     assert facts() == []
     queue.batch([{"payload": "{}"}] * 100)
     assert "payload.customer.iban" in facts()[0]
+
+
+@pytest.mark.parametrize("value, quoted", [("erika.mustermann@example.org", "{'n': 1, 'cu...mann@example.org'}"),
+                                           (" erika@example.org ", "erika@example.org"), ("DE89 3704 0044 0532", "DE89370400440532"),
+                                           ("Bearer sk_live_51Habcdefgh", "sk_live_51Habcdefgh")])
+def test_a_value_that_the_application_has_shortened(queue, value, quoted):
+    queue.put(mask=MASK)
+    error = die(queue, json.dumps({"customer": {"iban": value}}), f"bad input {quoted}; wait...and retry")["last_error"]
+    assert HIDDEN in error and quoted[-12:-2] not in error and error.endswith("wait...and retry")
+
+
+def test_a_patch_cannot_send_a_placeholder(queue):
+    queue.put(mask=MASK)
+    queue.edit(die(queue), patch=[{"op": "set", "path": "payload.customer", "value": {"iban": HIDDEN, "zip": 1}}], expect=422)

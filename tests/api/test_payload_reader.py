@@ -1,5 +1,6 @@
 """Masks, filters, search, `group_by` and the display read a payload in the same way (docs/payloads.md)."""
 import base64
+import bz2
 import gzip
 import json
 import unicodedata
@@ -166,6 +167,7 @@ def test_unreadable_content_is_unjudged_and_hidden_whole(client, queue, data, er
     ("Иван", "иван"),
     ("ΟΔΟΣ", "οδος"),
     ("HAUPTSTRASSE", "hauptstraße"),
+    ("Hauptstraße", "STRASSE"),
     (unicodedata.normalize("NFD", "Müller"), "Müller"),
     ("a" * 9000 + "b" + "a" * 900, "A" * 900 + "b" + "A" * 900),
 ], ids=lambda value: ascii(value)[:20])
@@ -189,3 +191,27 @@ def test_text_search_covers_the_stack_trace(client, queue):
 def test_the_literal_test_rejects_no_match(client, queue, payload, term):
     queue.enqueue(payload)
     assert verdict(queue, f"payload.{term}") is True
+
+
+@pytest.mark.parametrize("data", [bz2.compress(dumps(ORDER)), json.dumps(ORDER).encode("utf-16-le"), '{"a": "Müller"}'.encode("latin-1"),
+                                  base64.b64encode(bz2.compress(dumps(ORDER))), celery_on_sqs(dumps(ORDER), bz2.compress)],
+                         ids=["bzip2", "UTF-16", "Latin-1", "base64", "celery"])
+def test_an_unreadable_payload_is_neither_excluded_nor_patched_nor_quoted(client, queue, data):
+    send(client, queue, data)
+    letter = queue.fail(queue.claim(), permanent=True, error=f"no account {SECRET}")
+    assert verdict(queue, "text:Meißner") is None
+    queue.edit(letter, patch=[{"op": "set", "path": "payload.kwargs.order", "value": 1}], expect=422)
+    queue.put(mask=["payload.iban"])
+    assert queue.read(letter)["last_error"] == HIDDEN
+
+
+def test_base64_in_another_member_is_unjudged_and_hidden(client, queue):
+    message = send(client, queue, dumps({"message": {"data": base64.b64encode(dumps(ORDER)).decode(), "id": "7"}}))
+    assert queue.list(q="-payload.message.data.order:61000") == []
+    queue.put(mask=["payload.**.iban"])
+    assert json.loads(queue.read(message)["payload"]) == {"message": {"data": HIDDEN, "id": "7"}}
+
+
+def test_a_deep_mask_leaves_an_envelope_without_the_field_visible(client, queue):
+    queue.put(mask=["payload.**.card"])
+    assert "masked" not in queue.read(send(client, queue, sns(dumps(ORDER))))

@@ -104,6 +104,11 @@ def test_enqueue_lines_tells_of_carriage_returns(cli):
     assert [m["payload"] for m in cli.ok("ls", cli.queue)] == ["a\rb", "c"]
 
 
+def test_enqueue_lines_refuses_gzip(cli):
+    done = cli.run("enqueue", cli.queue, "--lines", stdin=b"\x1f\x8b\x08\0a\nb")
+    assert done.returncode != 0 and "zcat" in done.stderr
+
+
 @pytest.mark.parametrize("data, payloads", [(b"a\rb", ["a", "b"]), (b"\xef\xbb\xbfa\rb\r\r", ["a", "b"]), (b" a \n \t\n  ", [" a "]),
                                             (b"a\n  \nb", ["a", "b"])])
 def test_enqueue_lines_with_cr_ends_or_only_spaces(cli, data, payloads):

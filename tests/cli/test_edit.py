@@ -87,6 +87,12 @@ def test_a_wrapped_payload_is_edited_decoded(cli, editor, mask):
     assert [cli.ok("claim", cli.queue)[0]["payload"].encode() for _ in range(2)] == [wrapped(b"bob")] * 2
 
 
+def test_a_patch_of_only_the_envelope_is_sent(cli):
+    (letter,) = bury(cli, 1, payload=json.dumps({"Subject": "a", "Message": "{}"}))
+    assert '+   "Subject": "b",' in cli.run("edit", cli.queue, letter, "--set", "payload.Subject=b", "--yes").stderr
+    assert json.loads(cli.ok("claim", cli.queue)[0]["payload"]) == {"Subject": "b", "Message": "{}"}
+
+
 def test_visual_comes_first_and_may_have_arguments(cli, editor):
     [id] = bury(cli, 1)
     env = {**editor('echo "$1" > "$2"', "VISUAL"), "EDITOR": "false"}

@@ -248,6 +248,11 @@ static void post(const struct edit *e, struct remote *r, bool is_dry_run) {
     remote_run(r, "POST", is_dry_run ? SEND_CHECK_WAIT_S : 0);
 }
 
+static bool read_preview(struct edit *e, const struct remote *r, bool is_decoded) {
+    return read_content(json_get(r->reply, "before"), is_decoded, &e->headers, &e->payload) &&
+           read_content(json_get(r->reply, "after"), is_decoded, &e->new_headers, &e->new_payload);
+}
+
 /* Leaves the server's check in r->reply, if one is needed. The server applies a patch and validates a decoded
  * value, so for those a refusal ends the command before any question. */
 static int check_copy(struct edit *e, struct remote *r) {
@@ -258,8 +263,10 @@ static int check_copy(struct edit *e, struct remote *r) {
     int code = is_required ? remote_check(r, e->what) : -1; /* else the edit reports any error */
     if (code >= 0 || e->patch.n == 0)
         return code;
-    if (read_content(json_get(r->reply, "before"), true, &e->headers, &e->payload) &&
-        read_content(json_get(r->reply, "after"), true, &e->new_headers, &e->new_payload))
+    /* If only a wrapper has changed, the decoded values are equal. */
+    if (read_preview(e, r, true) &&
+        (!span_equal(buf_span(&e->payload), buf_span(&e->new_payload)) ||
+         read_preview(e, r, false)))
         return -1;
     cli_error(r->cli, "%s: the server sent invalid base64", e->what);
     return CLI_FAILED;

@@ -5,7 +5,7 @@
 #include "base/text_search.h"
 #include "model/ascii.h"
 
-enum { BASE64_SAMPLE_BYTES = 16 };
+enum { BASE64_SAMPLE_BYTES = 16, ENCODED_BYTES_MIN = 40 };
 
 const char *wrapper_name(enum wrapper w) {
     static const char *const names[] = {NULL, "base64", "gzip", "zlib", "sns", "celery"};
@@ -61,7 +61,7 @@ static struct span string_member(const struct json *object, const char *name) {
     return json_is(v, JSON_STRING) ? json_string(v) : (struct span){0};
 }
 
-static bool is_encoded_document(struct span text) {
+bool content_is_encoded_document(struct span text) {
     struct buf decoded = {.max = SIZE_MAX};
     bool is_document = decode_base64(text, &decoded) && has_known_form(buf_span(&decoded));
     buf_release(&decoded);
@@ -71,12 +71,12 @@ static bool is_encoded_document(struct span text) {
 /* The marker members only add envelopes whose content has no known form. */
 static enum wrapper envelope_of(const struct json *root) {
     struct span text = string_member(root, wrapper_member(WRAPPER_SNS));
-    if (text.n > 0 &&
-        (json_get(root, "TopicArn") != NULL || has_known_form(text) || is_encoded_document(text)))
+    if (text.n > 0 && (json_get(root, "TopicArn") != NULL || has_known_form(text) ||
+                       content_is_encoded_document(text)))
         return WRAPPER_SNS;
     text = string_member(root, wrapper_member(WRAPPER_CELERY));
     const struct span encoding = string_member(json_get(root, "properties"), "body_encoding");
-    return text.n > 0 && (span_equal_str(encoding, "base64") || is_encoded_document(text))
+    return text.n > 0 && (span_equal_str(encoding, "base64") || content_is_encoded_document(text))
                ? WRAPPER_CELERY
                : WRAPPER_NONE;
 }
@@ -180,6 +180,24 @@ void content_open(struct layers *c, struct span payload) {
         layer_parse(&c->layers[c->count++]);
         c->cost_bytes += inner.n;
     }
+}
+
+/* Such as base64 of a pickle, or with another alphabet. */
+static bool looks_encoded(struct span text) {
+    bool has_lower = false, has_upper = false;
+    for (size_t i = 0; i < text.n; i++) {
+        const uint8_t c = text.p[i];
+        if (!is_letter(c) && !is_digit(c) && memchr("+/=-_\r\n", c, 7) == NULL)
+            return false;
+        has_lower |= is_lower(c);
+        has_upper |= is_upper(c);
+    }
+    return text.n >= ENCODED_BYTES_MIN && has_lower && has_upper;
+}
+
+bool content_is_unreadable(struct span text) {
+    return text.n > 0 && (text.p == NULL || !span_is_utf8(text) ||
+                          memchr(text.p, '\0', text.n) != NULL || looks_encoded(text));
 }
 
 void content_truncate(struct layers *c, size_t count) {

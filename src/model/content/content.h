@@ -50,6 +50,12 @@ static inline const struct layer *content_last(const struct layers *c) {
     return &c->layers[c->count - 1];
 }
 
+/* True for base64 of JSON or of compressed data. */
+bool content_is_encoded_document(struct span text);
+/* True if the text of a last layer may hold values in a form that Nixie cannot read: it is binary, in another
+ * character encoding, or one run of base64. */
+bool content_is_unreadable(struct span text);
+
 /* A quick test without parsing. If it is false, the payload has a single layer, unless the name of a
  * wrapper's member is written with escapes. */
 bool content_may_be_wrapped(struct span payload);

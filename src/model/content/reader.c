@@ -54,8 +54,8 @@ static bool mask_payload(struct message_reader *r, struct message_view *m,
     const bool is_numbered = has_value && m->decoded->format == PAYLOAD_PROTOBUF;
     const struct layer *last = content_last(&r->content);
     r->quotes.is_incomplete =
-        r->content.error != NULL || (last->root == NULL && last->text.n > 0 &&
-                                     (last->text.n > MASK_PAYLOAD_BYTES || last->text.p == NULL));
+        r->content.error != NULL || (last->root == NULL && (last->text.n > MASK_PAYLOAD_BYTES ||
+                                                            content_is_unreadable(last->text)));
     r->is_mask_matched = mask_content(mask, &r->content, is_numbered, &r->quotes.hidden);
     const struct layer *first = &r->content.layers[0];
     r->source = first->text;

@@ -2,6 +2,7 @@
 
 #include "base/limits.h"
 #include "base/number.h"
+#include "base/text_search.h"
 #include "model/arn.h"
 #include "model/content/path.h"
 #include "model/filter/prefilter.h"
@@ -80,14 +81,21 @@ static enum verdict ask_text(const struct filter_term *t, const struct message_v
     if (sender_id_matches(t, v) || property_matches(t, v, STANDARD_CORRELATION_ID))
         return VERDICT_YES;
     bool is_complete = !is_unread && !v->is_masked && (v->decoded == NULL || !v->decoded->is_error);
+    struct span innermost = r->source;
     if (r->content.count > 0 || (!is_unread && content_may_be_wrapped(r->source))) {
         const struct layers *c = reader_content(r);
         for (size_t i = 1; i < c->count; i++)
             if (term_occurs_in(t, c->layers[i].text, r))
                 return VERDICT_YES;
         is_complete &= c->error == NULL;
+        innermost = content_last(c)->text;
     }
-    return is_complete ? VERDICT_NO : VERDICT_MAYBE;
+    /* JSON in any single-byte encoding shows its ASCII text as it is. */
+    const bool is_plain = innermost.n > 1 && innermost.p != NULL &&
+                          (innermost.p[0] == '{' || innermost.p[0] == '[') &&
+                          innermost.p[1] != '\0' && text_is_ascii(t->pattern);
+    return is_complete && (is_plain || !content_is_unreadable(innermost)) ? VERDICT_NO
+                                                                          : VERDICT_MAYBE;
 }
 
 /* -- paths ----------------------------------------------------------------------------------- */
@@ -95,6 +103,7 @@ static enum verdict ask_text(const struct filter_term *t, const struct message_v
 struct lookup {
     const struct filter_term *term;
     bool is_masked;
+    const struct json *carrier; /* the member that holds the next layer, or NULL */
     bool has_value, has_hidden_value;
 };
 
@@ -109,7 +118,8 @@ static bool is_hidden(const struct json *v) {
 static bool is_mismatch(void *ctx, enum path_visit visit, const struct json *value) {
     struct lookup *l = ctx;
     const bool is_end = visit == PATH_VISIT_MATCH;
-    if (l->is_masked && (is_end ? is_hidden(value) : mask_is_placeholder(value))) {
+    if ((l->is_masked && (is_end ? is_hidden(value) : mask_is_placeholder(value))) ||
+        (!is_end && value != l->carrier && content_is_encoded_document(json_string(value)))) {
         l->has_hidden_value = true;
         return true;
     }
@@ -135,9 +145,12 @@ static enum verdict ask_payload(const struct filter_term *t, const struct messag
         return VERDICT_NO;
     struct lookup l = {.term = t, .is_masked = v->is_masked};
     const struct layers *c = reader_content(r);
-    for (size_t i = 0; i < c->count; i++)
-        if (!path_each(t->path, c->layers[i].root, is_mismatch, &l))
+    for (const struct layer *layer = c->layers; layer < c->layers + c->count; layer++) {
+        const char *member = wrapper_member(layer->wrapper);
+        l.carrier = member != NULL ? json_get(layer->root, member) : NULL;
+        if (!path_each(t->path, layer->root, is_mismatch, &l))
             return VERDICT_YES;
+    }
     const bool is_opaque = content_last(c)->root == NULL && content_last(c)->text.n > 0;
     return l.has_hidden_value || (is_opaque && !l.has_value) ? VERDICT_MAYBE : VERDICT_NO;
 }
