@@ -272,17 +272,45 @@ static int check_copy(struct edit *e, struct remote *r) {
     return CLI_FAILED;
 }
 
-static int confirm(const struct edit *e, const struct remote *r) {
-    const struct cli *cli = r->cli;
-    struct buf text;
-    buf_init(&text, TEXT_BYTES_MAX);
+static void show_changes(const struct edit *e) {
+    struct buf text = {.max = TEXT_BYTES_MAX};
     change_add("headers", buf_span(&e->headers), buf_span(&e->new_headers), &text);
     change_add("payload", buf_span(&e->payload), buf_span(&e->new_payload), &text);
-    if (!e->is_sure || !cli->quiet)
+    if (text.n > 0)
         (void)fwrite(text.p, 1, text.n, stderr);
+    buf_release(&text);
+}
+
+/* The output is the check alone, as for a replay. */
+static int show_dry_run(const struct edit *e, const struct remote *r) {
+    if (!r->cli->quiet)
+        show_changes(e);
+    struct buf text = {.max = SIZE_MAX};
+    struct json_writer w;
+    json_writer_init(&w, &text);
+    json_begin(&w, '{');
+    for (size_t i = 0; json_is(r->reply, JSON_OBJECT) && i < json_count(r->reply); i++) {
+        const struct span name = json_name_at(r->reply, i);
+        if (span_equal_str(name, "before") || span_equal_str(name, "after"))
+            continue;
+        json_name(&w, (const char *)name.p);
+        json_put_value(&w, json_member_at(r->reply, i));
+    }
+    json_end(&w, '}');
+    struct json *check = json_parse_container(buf_span(&text));
+    const int code = out_only(r->cli, check != NULL ? check : r->reply);
+    json_free(check);
+    buf_release(&text);
+    return code;
+}
+
+static int confirm(const struct edit *e, const struct remote *r) {
+    const struct cli *cli = r->cli;
+    if (!e->is_sure || !cli->quiet)
+        show_changes(e);
     if (e->is_collected && !cli->quiet && remote_is_success(r))
         send_check_show(cli, r->reply);
-    buf_clear(&text);
+    struct buf text = {.max = TEXT_BYTES_MAX};
     buf_add_str(&text, "Send this copy of ");
     text_escape(span_str(e->what), TEXT_ONE_LINE, &text);
     buf_add_str(&text, "?");
@@ -333,7 +361,7 @@ static int run(struct edit *e, struct remote *r) {
     if (code < 0 && !e->is_masked && json_get(r->reply, "after") != NULL && is_unchanged(e))
         return report_unchanged(e, r->cli);
     if (code < 0) {
-        code = e->is_dry_run ? out_only(r->cli, r->reply) : confirm(e, r);
+        code = e->is_dry_run ? show_dry_run(e, r) : confirm(e, r);
         if (code >= 0)
             return code;
         code = send_copy(e, r);
