@@ -452,6 +452,13 @@ void view_queue(const struct queue_view *q, const struct queue_more *more, struc
     view_number(w, "alone_claims", q->alone_claims);
     json_name(w, "paused");
     view_paused(q, w);
+    if (q->throttle.until != 0) {
+        json_name(w, "throttled");
+        json_begin(w, '{');
+        view_time(w, "until", q->throttle.until);
+        view_text(w, "cause", q->throttle.cause);
+        json_end(w, '}');
+    }
     view_time_or_null(w, "alerts_snoozed_until", more->snoozed_until);
     view_number(w, "consumers", q->waiting);
     if (more->unattended_since != 0)

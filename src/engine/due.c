@@ -67,7 +67,7 @@ static bool must_wait_to_move(const struct engine *e, const struct slot *s) {
 
 static void end_lease(struct engine *e, struct slot *s, int64_t now) {
     if (rewind_is_provisional(e, s)) {
-        succeed_in_order(e, s, now);
+        succeed_in_order(e, s, now, NULL);
         return;
     }
     uint32_t successor = rewind_successor(e, s);

@@ -204,6 +204,7 @@ struct failure {
     bool permanent;
     int64_t delay_ms; /* -1 = the backoff */
     int64_t delay_min_ms;
+    enum pushback pushback;
     struct span error_class, error, detail, fingerprint;
 };
 void fail_message(struct engine *e, struct slot *s, int64_t now, const struct failure *reported);
@@ -213,8 +214,8 @@ void expire_message(struct engine *e, struct slot *s, int64_t now);
 void die_of_deliveries(struct engine *e, struct slot *s, int64_t now);
 void die_of_length(struct engine *e, struct slot *s, int64_t now);
 void succeed_message(struct engine *e, struct slot *s, int64_t now);
-/* The same, observing the policy `rewind` (rewind.h). */
-void succeed_in_order(struct engine *e, struct slot *s, int64_t now);
+/* The same, observing the policy `rewind` (rewind.h). `detail` is for the attempt history, or NULL. */
+void succeed_in_order(struct engine *e, struct slot *s, int64_t now, const struct span *detail);
 /* A message in processing is pending again, without a failure; delay_ms: until it is due. */
 void release_message(struct engine *e, struct slot *s, int64_t now, int64_t delay_ms);
 /* AMQP's two ways to give back a message in processing. */

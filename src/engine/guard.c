@@ -2,8 +2,10 @@
 
 #include "base/glob.h"
 #include "base/mem.h"
+#include "model/policy/push_policy.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
 #define MILLION 1000000
 #define BUDGET_WINDOW_MS 60000
@@ -11,6 +13,10 @@
 #define OPEN_MS_DEFAULT 30000
 #define RATE_BURST_MS 1000   /* what the rate gives in so long may go at once */
 #define PROBE_CANDIDATES 256 /* ready messages compared to select one probe */
+
+#define BACKOFF_MS_MIN 100
+#define BACKOFF_MS_MAX 60000
+#define THROTTLE_GRACE_MS 3600000 /* throttling that lasts longer is treated as failure */
 
 /* The part of the ready set that probes are taken from. A round is one half-open period. */
 struct probe_search {
@@ -20,11 +26,23 @@ struct probe_search {
     uint64_t arrival;
 };
 
+/* A consumer's request to slow down. A round is one wait and the deliveries that follow it. */
+struct throttle {
+    int64_t until;      /* 0 = messages may be delivered */
+    int64_t since;      /* the first pushback after the last success; 0 = none */
+    int64_t backoff_ms; /* the last wait that the consumer did not specify */
+    bool is_requested;  /* the consumer specified this wait, so a success does not end it */
+    bool is_stalled;    /* a whole round had no success */
+    char cause[THROTTLE_CAUSE_MAX];
+    uint8_t cause_bytes;
+};
+
 /* What is allocated where a queue's guard points: what is counted lies behind it. */
 struct guard_and_tally {
     struct guard guard;
     struct queue_tally tally;
     struct probe_search probe_search;
+    struct throttle throttle;
     /* The message that has been failing for longest, as far as that is known; it may have ended. */
     uint64_t failing;
     int64_t failing_since;
@@ -40,6 +58,11 @@ static struct guard_and_tally *both_of(struct queue *q) {
 
 static struct guard *guard_of(struct queue *q) {
     return &both_of(q)->guard;
+}
+
+static const struct throttle *throttle_of(const struct queue *q) {
+    static const struct throttle none;
+    return q->guard ? &((const struct guard_and_tally *)q->guard)->throttle : &none;
 }
 
 /* The place in a ring of time for `now`, cleared when it last stood for another time. */
@@ -67,7 +90,7 @@ static void sum(int64_t now, int64_t window_ms, const int64_t at[static GUARD_BU
         }
 }
 
-/* -- the breaker ----------------------------------------------------------------------------- */
+/* -- probes ---------------------------------------------------------------------------------- */
 
 /* Bad messages tend to be adjacent, or to share a priority or a tenant. Rounds therefore alternate
  * between the newest messages of each line in turn and a random position in the ready set. */
@@ -112,6 +135,104 @@ uint32_t breaker_select_probe(const struct engine *e, struct queue *q, uint32_t 
     }
     return best;
 }
+
+/* -- throttling ------------------------------------------------------------------------------ */
+
+static void throttle_lift(struct engine *e, struct queue *q) {
+    struct throttle *t = &both_of(q)->throttle;
+    t->until = 0;
+    t->is_requested = false;
+    if (q->ready > 0)
+        queue_wake(&e->st, q);
+}
+
+/* After a round without a success, the messages at the front may be the cause, so the next round probes others. */
+static void throttle_due(struct engine *e, struct queue *q, int64_t now) {
+    const struct throttle *t = throttle_of(q);
+    if (!t->until || t->until > now)
+        return;
+    throttle_lift(e, q);
+    if (t->is_stalled && q->breaker == BREAKER_CLOSED) {
+        both_of(q)->probe_search.failed_rounds++;
+        begin_probe_round(e, q);
+    }
+}
+
+static void throttle_note_success(struct engine *e, struct queue *q) {
+    struct guard_and_tally *both = both_of(q);
+    struct throttle *t = &both->throttle;
+    t->since = t->backoff_ms = 0;
+    t->is_stalled = false;
+    if (q->breaker == BREAKER_CLOSED)
+        both->probe_search.failed_rounds = 0;
+    if (t->until && !t->is_requested)
+        throttle_lift(e, q);
+}
+
+void engine_queue_unthrottle(struct engine *e, struct span queue) {
+    struct queue *q = queue_by_name(&e->st, queue);
+    if (q && (throttle_of(q)->until || throttle_of(q)->since)) {
+        throttle_lift(e, q);
+        throttle_note_success(e, q);
+    }
+}
+
+/* With a `wait_ms` of 0 it backs off. The failures of concurrent deliveries double the backoff only once. */
+static void throttle(struct engine *e, struct queue *q, int64_t now, int64_t wait_ms,
+                     struct span cause) {
+    throttle_due(e, q, now);
+    struct guard_and_tally *both = both_of(q);
+    struct throttle *t = &both->throttle;
+    if (!t->until) {
+        t->is_stalled = t->since != 0;
+        t->backoff_ms = MIN(MAX(2 * t->backoff_ms, BACKOFF_MS_MIN), BACKOFF_MS_MAX);
+        t->until = now + (wait_ms > 0 ? wait_ms : t->backoff_ms);
+        both->tally.throttles++;
+    }
+    t->until = MAX(t->until, now + wait_ms);
+    t->is_requested |= wait_ms > 0;
+    t->since = t->since ? t->since : now;
+    cause = span_cut_utf8(cause, sizeof t->cause);
+    t->cause_bytes = (uint8_t)cause.n;
+    if (cause.n > 0)
+        memcpy(t->cause, cause.p, cause.n);
+    both->guard.token_due = t->until;
+    queue_plan_upkeep(&e->st, q);
+}
+
+bool throttle_wants_probes(const struct queue *q) {
+    return throttle_of(q)->is_stalled;
+}
+
+struct throttle_view throttle_view_of(const struct queue *q) {
+    const struct throttle *t = throttle_of(q);
+    return (struct throttle_view){t->until, t->since, span_of(t->cause, t->cause_bytes)};
+}
+
+bool pushback_excuses(const struct engine *e, const struct slot *s, int64_t now,
+                      enum pushback pushback) {
+    const struct queue *q = queue_at(&e->st, s->queue);
+    if (pushback == PUSHBACK_GONE) /* a sample that bypassed the pause would be repeated at once */
+        return !q->paused_at || (int64_t)s->updated_at <= q->paused_at;
+    if (pushback != PUSHBACK_THROTTLED)
+        return false;
+    const int64_t queue_since = throttle_of(q)->since;
+    const int64_t message_since = slot_extra(&e->st, s)->first_failed_at;
+    return (!queue_since || now - queue_since <= THROTTLE_GRACE_MS) &&
+           (!message_since || now - message_since <= THROTTLE_GRACE_MS);
+}
+
+void pushback_apply(struct engine *e, struct queue *q, int64_t now, const struct failure *f,
+                    bool has_rule) {
+    const struct act act = {.actor = span_str("nixie"), .reason = span_str(PUSH_GONE_REASON)};
+    if (f->pushback == PUSHBACK_THROTTLED || (f->pushback == PUSHBACK_BACK_OFF && !has_rule))
+        throttle(e, q, now, f->delay_min_ms, f->error_class);
+    else if (f->pushback == PUSHBACK_GONE && !has_rule && !q->paused_at &&
+             engine_queue_pause(e, now, span_of(q->name, q->name_bytes), true, &act) != OK)
+        throttle(e, q, now, BACKOFF_MS_MAX, f->error_class);
+}
+
+/* -- the breaker ----------------------------------------------------------------------------- */
 
 void breaker_exempt_delivery(const struct queue *q, struct record_state *r) {
     if (q->breaker != BREAKER_CLOSED && r->image.untried < UINT16_MAX)
@@ -177,6 +298,8 @@ static void note_probe(struct engine *e, struct queue *q, int64_t now, bool is_g
 
 void breaker_note(struct engine *e, struct queue *q, int64_t now, bool is_good, struct span cause) {
     const struct breaker_policy *p = &q->effective.base.breaker;
+    if (q->effective.is_push && is_good && throttle_of(q)->since)
+        throttle_note_success(e, q);
     if (q->breaker == BREAKER_HALF_OPEN) {
         note_probe(e, q, now, is_good, cause);
         return;
@@ -197,6 +320,8 @@ void breaker_note(struct engine *e, struct queue *q, int64_t now, bool is_good, 
 }
 
 void breaker_due(struct engine *e, struct queue *q, int64_t now) {
+    if (q->effective.is_push)
+        throttle_due(e, q, now);
     if (q->breaker == BREAKER_OPEN && q->breaker_until <= now)
         turn(e, q, now, BREAKER_HALF_OPEN, 0, (struct span){0});
 }
@@ -266,7 +391,7 @@ static int64_t tokens_of(const struct queue *q, int64_t now) {
 }
 
 size_t limits_allow(const struct queue *q, int64_t now, size_t wanted) {
-    uint64_t left = wanted;
+    uint64_t left = q->effective.is_push && throttle_of(q)->until ? 0 : wanted;
     if (q->effective.base.processing_max) {
         uint64_t most = q->effective.base.processing_max, taken = q->count[STATE_PROCESSING];
         uint64_t free_places = taken < most ? most - taken : 0;
@@ -297,7 +422,7 @@ void rate_plan(struct engine *e, struct queue *q, int64_t now) {
     struct guard *g = guard_of(q);
     g->tokens = MILLION - missing;
     g->tokens_at = now;
-    g->token_due = now + (missing + rate - 1) / rate;
+    g->token_due = MAX(now + (missing + rate - 1) / rate, throttle_of(q)->until);
     queue_plan_upkeep(&e->st, q);
 }
 

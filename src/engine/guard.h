@@ -1,4 +1,4 @@
-/* What guards a queue's consumer: the breaker, the retry budget and the limits. Internal to src/engine/. */
+/* What guards a queue's consumer: the breaker, throttling, the retry budget and the limits. Internal to src/engine/. */
 #pragma once
 
 #include "engine/engine_int.h"
@@ -11,7 +11,7 @@ bool breaker_sees(const struct queue *q, struct span error_class);
 void breaker_note(struct engine *e, struct queue *q, int64_t now, bool is_good, struct span cause);
 /* Opens it, whatever was seen. */
 void breaker_open(struct engine *e, struct queue *q, int64_t now, struct span cause);
-/* The time of an open one is over: half open. */
+/* Makes an open breaker half open, and ends throttling, if their time is over. */
 void breaker_due(struct engine *e, struct queue *q, int64_t now);
 /* How many messages may be handed out now. */
 size_t breaker_allows(const struct queue *q, size_t wanted);
@@ -26,6 +26,18 @@ void breaker_exempt_delivery(const struct queue *q, struct record_state *r);
 /* Call after writing a queue record that changes the breaker's state. Resets the volatile counters
  * and queues the event. */
 void breaker_state_changed(struct engine *e, struct queue *q);
+
+/* -- throttling: a push queue delivers nothing for a while, at its endpoint's request; not durable -- */
+
+/* True if the pushback, and not the message in flight, accounts for a failure. */
+bool pushback_excuses(const struct engine *e, const struct slot *s, int64_t now,
+                      enum pushback pushback);
+/* Throttles or pauses the queue after a failure. `has_rule`: one of the queue's rules matched it. */
+void pushback_apply(struct engine *e, struct queue *q, int64_t now, const struct failure *f,
+                    bool has_rule);
+/* True if messages should be chosen with breaker_select_probe, so that rejected ones cannot starve the others. */
+bool throttle_wants_probes(const struct queue *q);
+struct throttle_view throttle_view_of(const struct queue *q);
 
 /* -- the retry budget ------------------------------------------------------------------------ */
 

@@ -4,6 +4,7 @@
 #include "engine/routing/publish.h"
 #include "log/log_part.h"
 #include "model/message.h"
+#include "model/pushback.h"
 #include "model/triage.h"
 
 #include <stdbool.h>
@@ -108,8 +109,10 @@ struct settle {
     bool is_void_after_replay; /* is_late does not reach across a replay, redrive or move */
     bool is_stopping; /* extend: its worker is being stopped: the end of this lease counts not */
     bool is_generic;  /* fail: the front end supplied the texts, so a known error replaces them */
-    bool is_delay_minimum; /* fail: the backoff applies if it is longer than delay_ms */
-    struct span error, error_class, detail, fingerprint; /* fail; cut to their limits */
+    bool is_delay_minimum;  /* fail: the backoff applies if it is longer than delay_ms */
+    enum pushback pushback; /* fail, in a push queue */
+    /* Of a failure, cut to their limits. A success in a push queue records `detail`. */
+    struct span error, error_class, detail, fingerprint;
     const struct amendment *amendment; /* or NULL; ignored by succeed, extend and is_late */
 };
 

@@ -252,6 +252,8 @@ enum err engine_queue_pause(struct engine *e, int64_t now, struct span queue, bo
     const struct queue *q = queue_by_name(&e->st, queue);
     if (!q || queue_is_tombstone(q))
         return ERR_NO_QUEUE;
+    if (!paused)
+        engine_queue_unthrottle(e, queue);
     if (!paused && !q->paused_at && q->breaker == BREAKER_CLOSED)
         return OK;
     struct act who = act_cut(act);
@@ -497,6 +499,7 @@ static void view_brief(const struct queue *q, struct queue_view *v) {
         .breaker_until = q->breaker_until,
         .breaker_opened = q->breaker_opened,
         .breaker_cause = q->breaker_cause,
+        .throttle = throttle_view_of(q),
         .tally = tally_of(q),
         .durations = q->guard ? q->guard->durations : NULL,
         .waiting = q->watchers,

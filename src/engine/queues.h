@@ -34,9 +34,11 @@ enum err engine_queue_configure(struct engine *e, int64_t now, struct span queue
                                 bool *ret_created) MUST_CHECK;
 
 /* While a queue is paused its claims get nothing; all else goes on. Pausing a paused queue gives it
- * the new actor and reason. Resuming also closes the circuit breaker. ERR_NO_QUEUE, ERR_DISK_FULL. */
+ * the new actor and reason. Resuming also closes the circuit breaker and ends throttling. ERR_NO_QUEUE, ERR_DISK_FULL. */
 enum err engine_queue_pause(struct engine *e, int64_t now, struct span queue, bool paused,
                             const struct act *act) MUST_CHECK;
+/* Ends throttling (model/pushback.h), for example because the queue has another endpoint. */
+void engine_queue_unthrottle(struct engine *e, struct span queue);
 
 /* While a key is parked nobody gets its messages, whenever they came; all others go on. Parking it again gives it the new
  * actor and reason. What is in work already is not taken back. ERR_NO_QUEUE, ERR_TOO_MANY_KEYS, ERR_DISK_FULL. */
@@ -72,7 +74,15 @@ struct queue_tally {
     uint64_t redeliveries;   /* that were handed out before, for whatever reason they came back */
     uint64_t retries;        /* that had failed before, since they were last sent again */
     uint64_t redriven_again; /* letters sent again that had been sent again before */
+    uint64_t throttles;      /* waits after a consumer's pushback */
     struct deliveries_at_end succeeded, died;
+};
+
+#define THROTTLE_CAUSE_MAX 32
+struct throttle_view {
+    int64_t until;     /* 0 = the queue is not throttled */
+    int64_t since;     /* the first pushback after the last success; 0 = none */
+    struct span cause; /* the error class */
 };
 
 struct queue_view {
@@ -117,6 +127,7 @@ struct queue_view {
     int64_t breaker_at, breaker_until; /* in this state since; open: half open from */
     uint64_t breaker_opened;
     struct span breaker_cause;
+    struct throttle_view throttle;
     /* NULL: nothing was counted; good as long as the queue is, and nothing happens */
     const struct queue_tally *tally;
     /* First failure of the message that has been failing for longest and is not over yet, as far as

@@ -7,8 +7,9 @@
 
 #include <assert.h>
 
-static void emit_success(struct engine *e, const struct slot *s, int64_t now) {
+static void emit_success(struct engine *e, const struct slot *s, int64_t now, struct span detail) {
     struct record_state r = change_of(e, s, now, EVENT_SUCCEEDED);
+    r.event.detail = detail;
     r.image.state = STATE_SUCCEEDED;
     r.image.next_at = 0;
     r.image.letter.group = 0; /* its outcome is known */
@@ -17,24 +18,30 @@ static void emit_success(struct engine *e, const struct slot *s, int64_t now) {
     emit_state(e, &r);
 }
 
-void succeed_message(struct engine *e, struct slot *s, int64_t now) {
+/* `detail` may be NULL. */
+static void succeed(struct engine *e, struct slot *s, int64_t now, const struct span *detail) {
     struct queue *q = queue_at(&e->st, s->queue);
     if (s->state == STATE_PROCESSING) /* else that attempt was counted when its lease ran out */
         duration_note(q, now - (int64_t)s->updated_at);
     end_note(q, true, s->deliveries);
-    if (slot_has_no_story(&e->st, s))
+    if (!detail && slot_has_no_story(&e->st, s))
         emit_run(e, s->id,
                  &(struct record_run){.queue = q->number, .event = EVENT_SUCCEEDED, .at = now});
     else
-        emit_success(e, s, now);
+        emit_success(e, s, now,
+                     detail ? span_cut_utf8(*detail, LIMIT_ERROR_CLASS) : (struct span){0});
     breaker_note(e, q, now, true, (struct span){0});
 }
 
-void succeed_in_order(struct engine *e, struct slot *s, int64_t now) {
+void succeed_message(struct engine *e, struct slot *s, int64_t now) {
+    succeed(e, s, now, NULL);
+}
+
+void succeed_in_order(struct engine *e, struct slot *s, int64_t now, const struct span *detail) {
     if (rewind_defer_success(e, s, now))
         return;
     uint32_t successor = rewind_successor(e, s);
-    succeed_message(e, s, now);
+    succeed(e, s, now, detail);
     rewind_after_success(e, successor, now);
 }
 
@@ -88,6 +95,7 @@ static void fail(struct engine *e, struct slot *s, int64_t now, const struct set
             item->error.n + item->error_class.n + item->detail.n + item->fingerprint.n == 0,
         .delay_ms = item->is_delay_minimum ? -1 : item->delay_ms,
         .delay_min_ms = item->is_delay_minimum ? item->delay_ms : 0,
+        .pushback = item->pushback,
         .error_class = span_cut_utf8(item->error_class, LIMIT_ERROR_CLASS),
         .error = span_cut_utf8(item->error, LIMIT_ERROR),
         .detail = span_cut_utf8(item->detail, LIMIT_DETAIL),
@@ -158,12 +166,21 @@ enum err settle_check(struct engine *e, const struct queue *q, const struct sett
     return err != OK ? err : check_lease(e, s, item);
 }
 
+/* A success is stored without a detail, which is far more compact, unless it is a webhook's response. */
+static const struct span *recorded_detail(const struct engine *e, const struct slot *s,
+                                          const struct settle *item) {
+    return item->detail.n > 0 && queue_at(&e->st, s->queue)->effective.is_push &&
+                   log_has_room(e->log, LOG_USE_OPTIONAL, STATE_RECORD_BYTES + item->detail.n)
+               ? &item->detail
+               : NULL;
+}
+
 static void settle_delivery(struct engine *e, struct slot *s, int64_t now,
                             const struct settle *item) {
     uint32_t successor = rewind_successor(e, s);
     switch (item->action) {
     case SETTLE_SUCCEED:
-        succeed_in_order(e, s, now);
+        succeed_in_order(e, s, now, recorded_detail(e, s, item));
         return;
     case SETTLE_FAIL:
         fail(e, s, now, item);
@@ -199,7 +216,7 @@ static enum err settle_one(struct engine *e, int64_t now, struct queue *q,
     bool is_late = item->is_late && accepts_late(e, q, s, item);
     bool waits = s->state == STATE_PENDING && !is_unrouted(s, slot_extra(&e->st, s));
     if (is_late && item->action == SETTLE_SUCCEED && (s->state == STATE_PROCESSING || waits)) {
-        succeed_in_order(e, s, now);
+        succeed_in_order(e, s, now, NULL);
         return OK;
     }
     /* A held one may not go beside the others of its key. */

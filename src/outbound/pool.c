@@ -88,19 +88,33 @@ static void write_head(const struct webhook_call *call, struct buf *out) {
     buf_add_str(out, "\r\n\r\n");
 }
 
-/* The peer may close an idle connection just as a request is sent. That is no failure of the endpoint. */
-static void on_disconnect(struct pooled_connection *c) {
-    if (!c->is_reused || c->response.bytes > 0) {
-        fail(c, "Transfer", c->socket.error);
-        return;
-    }
+/* The peer may close an idle connection just as a request is sent, with or without a 408. That is no failure of the endpoint. */
+static void retry_on_new_connection(struct pooled_connection *c) {
+    struct webhook_result *r = &c->call->result;
+    buf_clear(&r->body);
+    *r = (struct webhook_result){.body = r->body};
     c->call->needs_new_connection = true;
     TAILQ_INSERT_TAIL(&c->pool->waiting, c->call, link);
     connection_free(c);
 }
 
+static bool is_idle_timeout(const struct pooled_connection *c) {
+    return c->is_reused && c->call->result.status == 408;
+}
+
+static void on_disconnect(struct pooled_connection *c) {
+    if ((c->is_reused && c->response.bytes == 0) || is_idle_timeout(c))
+        retry_on_new_connection(c);
+    else
+        fail(c, "Transfer", c->socket.error);
+}
+
 static void on_response(struct pooled_connection *c, bool is_reusable) {
     struct connection_pool *p = c->pool;
+    if (!is_reusable && is_idle_timeout(c)) {
+        retry_on_new_connection(c);
+        return;
+    }
     if (c->call->result.status == 0)
         webhook_call_fail(c->call, "Transfer", "the response is not valid HTTP");
     TAILQ_INSERT_TAIL(&p->ended, c->call, link);

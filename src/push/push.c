@@ -22,10 +22,7 @@ enum {
     SERVER_BYTES_MAX = 256 * 1024 * 1024,
     TESTS_MAX = 16,
     RETRY_AFTER_SECONDS_MAX = 3600,
-    GONE_RETRY_MS = 60000, /* if the queue cannot be paused */
-    HOLD_LOGGED_MS = 60000,
-    PUBSUB_PAUSE_MS_MIN = 100,
-    PUBSUB_PAUSE_MS_MAX = 60000,
+    WAIT_LOGGED_MS = 60000,
     SWEEP_MS = 1000,
 };
 
@@ -41,8 +38,7 @@ struct endpoint {
     struct push_template template;
     bool is_template_current, has_timed_out, has_dead_letter_policy;
     uint32_t calls_max;
-    int64_t held_until;
-    int64_t pause_ms; /* of the Pub/Sub formats: the last pause; 0 after a success */
+    struct push_stats stats;
 };
 
 struct delivery {
@@ -50,7 +46,7 @@ struct delivery {
     struct push *push;           /* NULL if the server stopped during the background task */
     struct endpoint *endpoint;
     struct dispatch *dispatch;
-    int64_t claimed_at;
+    int64_t started_us;
     struct loop_aside task;
     LIST_ENTRY(delivery) link; /* during the task */
 };
@@ -102,7 +98,6 @@ static void update_window(struct endpoint *e) {
     bool is_on = e->document != NULL && e->push->settings->is_on;
     uint32_t calls = !is_on ? 0 : e->has_timed_out ? 1 : e->calls_max;
     dispatch_set_window(e->target, (struct dispatch_window){calls, SIZE_MAX});
-    dispatch_hold(e->target, e->held_until);
 }
 
 /* -- responses -------------------------------------------------------------------------------- */
@@ -116,19 +111,33 @@ static void apply_pubsub_statuses(struct webhook_result *r) {
     }
 }
 
+/* To a Pub/Sub receiver, 410 and 429 are ordinary nacks, and every nack slows the subscription. */
+static enum pushback pushback_of(const struct push_request *request) {
+    const struct webhook_result *r = &request->call.result;
+    if (request->format != PUSH_RAW)
+        return PUSHBACK_BACK_OFF;
+    if (r->status == 429 || (r->status == 503 && r->retry_after_seconds > 0))
+        return PUSHBACK_THROTTLED;
+    return r->status == 410 ? PUSHBACK_GONE : PUSHBACK_NONE;
+}
+
 static struct dispatch_outcome outcome_of(struct push *p, struct push_request *request) {
     struct webhook_result *r = &request->call.result;
     if (request->format != PUSH_RAW)
         apply_pubsub_statuses(r);
     buf_clear(&p->detail);
-    if (r->is_cancelled || r->error_class[0] == '\0')
-        return (struct dispatch_outcome){.result = r->is_cancelled ? DISPATCH_RELEASED
-                                                                   : DISPATCH_SUCCEEDED};
+    if (r->is_cancelled)
+        return (struct dispatch_outcome){.result = DISPATCH_RELEASED};
+    if (r->error_class[0] == '\0')
+        return (struct dispatch_outcome){.result = DISPATCH_SUCCEEDED};
     push_request_detail(request, &p->detail);
-    bool is_throttled = request->format == PUSH_RAW && (r->status == 429 || r->status == 503);
+    const enum pushback pushback = pushback_of(request);
     return (struct dispatch_outcome){
         .result = DISPATCH_FAILED,
-        .delay_ms = is_throttled ? 1000 * MIN(r->retry_after_seconds, RETRY_AFTER_SECONDS_MAX) : 0,
+        .pushback = pushback,
+        .delay_ms = pushback == PUSHBACK_THROTTLED
+                        ? 1000 * MIN(r->retry_after_seconds, RETRY_AFTER_SECONDS_MAX)
+                        : 0,
         .error_class = span_str(r->error_class),
         .error = span_str(r->refusal != ADDRESS_ALLOWED ? refusals[r->refusal] : r->error),
         .detail = buf_span(&p->detail),
@@ -137,30 +146,12 @@ static struct dispatch_outcome outcome_of(struct push *p, struct push_request *r
     };
 }
 
-/* Handles a 410. A message that was let through the pause fails, because it would be sent again at once. */
-static enum dispatch_result pause_queue(struct endpoint *e, int64_t now, int64_t claimed_at) {
-    struct engine *engine = e->push->service->engine;
-    const struct act act = {.actor = span_str("nixie"), .reason = span_str(PUSH_GONE_REASON)};
-    struct queue_view q;
-    if (engine_queue_brief(engine, buf_span(&e->queue), &q) != OK || !q.effective->is_push)
-        return DISPATCH_RELEASED;
-    if (q.paused_at != 0)
-        return claimed_at > q.paused_at ? DISPATCH_FAILED : DISPATCH_RELEASED;
-    if (engine_queue_pause(engine, now, buf_span(&e->queue), true, &act) == OK)
-        log_warn("paused queue %.*s: " PUSH_GONE_REASON, (int)e->queue.n, (const char *)e->queue.p);
-    else
-        e->held_until = now + GONE_RETRY_MS;
-    return DISPATCH_RELEASED;
-}
-
-/* As in Pub/Sub, failures slow the whole queue. Those of concurrent calls count once. */
-static void pace_pubsub(struct endpoint *e, int64_t now, enum dispatch_result result) {
-    if (result == DISPATCH_SUCCEEDED) {
-        e->pause_ms = e->held_until = 0;
-    } else if (result == DISPATCH_FAILED && e->held_until <= now) {
-        e->pause_ms = MIN(MAX(2 * e->pause_ms, PUBSUB_PAUSE_MS_MIN), PUBSUB_PAUSE_MS_MAX);
-        e->held_until = now + e->pause_ms;
-    }
+static void count_call(struct endpoint *e, const struct delivery *d) {
+    const struct webhook_result *r = &d->request.call.result;
+    if (r->is_cancelled)
+        return;
+    e->stats.calls[r->status == 0 ? PUSH_NO_RESPONSE : PUSH_2XX + MIN(r->status / 100, 5) - 2]++;
+    e->stats.duration_us += (uint64_t)(clock_monotonic_us() - d->started_us);
 }
 
 static void delivery_free(struct delivery *d) {
@@ -171,23 +162,24 @@ static void delivery_free(struct delivery *d) {
 static void on_response(struct webhook_call *call) {
     struct delivery *d = (struct delivery *)call;
     struct endpoint *e = d->endpoint;
-    int64_t now = service_now(d->push->service);
     struct dispatch_outcome outcome = outcome_of(d->push, &d->request);
-    /* The response of a former URL says nothing about the present one. */
-    bool is_current = !d->push->is_stopping && span_equal_str(e->policy.url, call->url);
-    if (d->request.format != PUSH_RAW && is_current)
-        pace_pubsub(e, now, outcome.result);
-    if (d->request.format == PUSH_RAW && call->result.status == 410)
-        outcome.result = is_current ? pause_queue(e, now, d->claimed_at) : DISPATCH_RELEASED;
-    if (is_current) {
-        if (outcome.delay_ms >= HOLD_LOGGED_MS && e->held_until <= now)
+    char status[sizeof "HTTP 2147483647"];
+    if (outcome.result == DISPATCH_SUCCEEDED) {
+        snprintf(status, sizeof status, "HTTP %d", call->result.status);
+        outcome.detail = span_str(status);
+    }
+    count_call(e, d);
+    if (!d->push->is_stopping && span_equal_str(e->policy.url, call->url)) {
+        if (outcome.delay_ms >= WAIT_LOGGED_MS)
             log_warn(
                 "queue %.*s waits %d seconds for its endpoint's Retry-After; nixie resume ends the wait",
                 (int)e->queue.n, (const char *)e->queue.p, (int)(outcome.delay_ms / 1000));
-        if (outcome.delay_ms > 0)
-            e->held_until = MAX(e->held_until, now + outcome.delay_ms);
         e->has_timed_out = span_equal_str(outcome.error_class, "Timeout");
         update_window(e);
+    } else { /* the response of a former URL says nothing about the present one */
+        if (outcome.pushback == PUSHBACK_GONE || outcome.pushback == PUSHBACK_THROTTLED)
+            outcome = (struct dispatch_outcome){.result = DISPATCH_RELEASED};
+        outcome.pushback = PUSHBACK_NONE;
     }
     dispatch_complete(d->dispatch, &outcome);
     delivery_free(d);
@@ -242,7 +234,7 @@ static void send_message(void *ctx, int64_t now, struct dispatch *dispatch,
     d->push = p;
     d->endpoint = e;
     d->dispatch = dispatch;
-    d->claimed_at = m->updated_at;
+    d->started_us = clock_monotonic_us();
     const struct push_context context = {.salt = engine_identity(p->service->engine).log_id,
                                          .root_project = p->service->pubsub_project,
                                          .has_dead_letter_policy = e->has_dead_letter_policy};
@@ -313,7 +305,7 @@ static void load_policy(struct endpoint *e, struct span extensions) {
     const struct push_policy policy =
         push_policy_read(json_get(document, "push"), &(struct field_errors){0});
     if (!span_equal(policy.url, e->policy.url)) {
-        e->held_until = e->pause_ms = 0;
+        engine_queue_unthrottle(e->push->service->engine, buf_span(&e->queue));
         e->has_timed_out = false;
     }
     json_free(e->document);
@@ -348,12 +340,9 @@ void push_refresh(struct push *p, struct span queue) {
 
 /* -- for the API ------------------------------------------------------------------------------ */
 
-void push_resume(struct push *p, struct span queue) {
-    struct endpoint *e = find_endpoint(p, queue);
-    if (e == NULL)
-        return;
-    e->held_until = 0;
-    update_window(e);
+struct push_stats push_stats(const struct push *p, struct span queue) {
+    const struct endpoint *e = find_endpoint(p, queue);
+    return e != NULL ? e->stats : (struct push_stats){0};
 }
 
 const char *push_check_url(struct push *p, struct span url) {

@@ -8,8 +8,15 @@ extern const struct front push_front; /* sets service->push */
 
 /* Call after a queue's policy has changed. */
 void push_refresh(struct push *p, struct span queue);
-/* Ends the queue's wait for a Retry-After time. */
-void push_resume(struct push *p, struct span queue);
+
+enum push_response { PUSH_NO_RESPONSE, PUSH_2XX, PUSH_3XX, PUSH_4XX, PUSH_5XX, PUSH_RESPONSES };
+/* Of a queue's calls since the server started or the queue got an endpoint. */
+struct push_stats {
+    uint64_t calls[PUSH_RESPONSES];
+    uint64_t duration_us;
+};
+struct push_stats push_stats(const struct push *p, struct span queue);
+
 /* Returns the reason why the URL can never be called, or NULL. Host names are checked at connection time. */
 const char *push_check_url(struct push *p, struct span url);
 

@@ -43,7 +43,9 @@ static void reject_value(struct push_template *t, const struct json *v, const ch
 void push_template_init(struct push_template *t, const struct push_policy *policy) {
     char url[PUSH_URL_MAX + 1], *secret;
     struct url_origin origin = {0};
-    *t = (struct push_template){.format = policy->format, .key_count = json_count(policy->secrets)};
+    *t = (struct push_template){.format = policy->format,
+                                .key_count = json_count(policy->secrets),
+                                .forward_headers = policy->forward_headers};
     snprintf(url, sizeof url, "%.*s", (int)policy->url.n, (const char *)policy->url.p);
     if (!url_origin_parse(url, &origin))
         snprintf(t->error.text, sizeof t->error.text, "the URL is invalid");
@@ -90,12 +92,18 @@ static void add_optional(struct push_request *r, const char *name, struct span v
         add_header(r, name, value);
 }
 
-static void add_trace(struct push_request *r, const struct json *headers) {
+/* Sends the message's header of that name, in any case, if it is a string, number or boolean. */
+static void forward_header(struct push_request *r, const struct json *headers, const char *name) {
     for (size_t i = 0; i < json_count(headers); i++) {
         const struct json *v = json_member_at(headers, i);
-        if (strcasecmp((const char *)json_name_at(headers, i).p, "traceparent") == 0 &&
-            json_is(v, JSON_STRING))
-            add_optional(r, "traceparent", json_string(v));
+        if (strcasecmp((const char *)json_name_at(headers, i).p, name) != 0 ||
+            json_is(v, JSON_OBJECT) || json_is(v, JSON_ARRAY) || json_is(v, JSON_NULL))
+            continue;
+        struct buf text = {.max = SIZE_MAX};
+        if (!json_is(v, JSON_STRING))
+            json_dump_exact(v, &text);
+        add_optional(r, name, json_is(v, JSON_STRING) ? json_string(v) : buf_span(&text));
+        buf_release(&text);
     }
 }
 
@@ -201,7 +209,9 @@ void push_request_init(struct push_request *r, const struct push_template *t,
                      : metadata_unpack(m->envelope).properties[STANDARD_CONTENT_TYPE]);
     struct json *headers =
         m->headers.n > 0 ? json_parse(m->headers, &(struct json_error){0}) : NULL;
-    add_trace(r, headers);
+    forward_header(r, headers, "traceparent");
+    for (size_t i = 0; i < json_count(t->forward_headers); i++)
+        forward_header(r, headers, (const char *)json_string(json_at(t->forward_headers, i)).p);
     if (t->format == PUSH_PUBSUB || t->format == PUSH_PUBSUB_UNWRAPPED)
         add_pubsub(r, *m, context);
     json_free(headers);

@@ -14,7 +14,8 @@ struct push_template {
     enum push_format format;
     struct push_key keys[PUSH_SECRETS_MAX];
     size_t key_count;
-    struct secret_error error; /* if it is not empty, no request can be made */
+    const struct json *forward_headers; /* borrowed from the policy; may be NULL */
+    struct secret_error error;          /* if it is not empty, no request can be made */
 };
 void push_template_init(struct push_template *t, const struct push_policy *policy);
 void push_template_release(struct push_template *t);

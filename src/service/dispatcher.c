@@ -23,7 +23,7 @@
 
 enum { TEXT_CLASS, TEXT_ERROR, TEXT_DETAIL, TEXT_FINGERPRINT, TEXT_COUNT };
 
-struct failure_texts {
+struct outcome_texts {
     struct span texts[TEXT_COUNT];
     char *memory;
 };
@@ -36,8 +36,9 @@ struct dispatch {
     struct claim_info claim;
     struct log_part *payload;
     enum dispatch_result result;
+    enum pushback pushback;
     int64_t delay_ms;
-    struct failure_texts *failure;
+    struct outcome_texts *report; /* or NULL */
 };
 TAILQ_HEAD(dispatch_list, dispatch);
 
@@ -49,7 +50,6 @@ struct dispatch_target {
     char *name;
     struct dispatch_list claimed, sent, completed;
     struct dispatch_window used;
-    int64_t held_until;
     bool is_active, is_closed;
     bool needs_fill; /* the consumer service may have found it without room */
 };
@@ -129,8 +129,7 @@ static struct room on_room(struct consumer *c, bool is_urgent) {
     struct dispatch_target *t = (struct dispatch_target *)c;
     struct service *s = t->all->service;
     struct dispatch_window window = free_window(t);
-    if (t->is_closed || is_stopped(s) || service_now(s) < t->held_until ||
-        !TAILQ_EMPTY(&t->completed))
+    if (t->is_closed || is_stopped(s) || !TAILQ_EMPTY(&t->completed))
         window.messages = 0;
     if (window.messages == 0)
         dispatch_wake(t);
@@ -197,7 +196,7 @@ static void send_step(struct dispatch_target *t, int64_t now) {
         TAILQ_REMOVE(&t->claimed, d, link);
         TAILQ_INSERT_TAIL(&t->sent, d, link);
         window_add(&step, d);
-        bool may_send = !is_stopped(s) && now >= t->held_until && t->config.window.messages > 0;
+        bool may_send = !is_stopped(s) && t->config.window.messages > 0;
         struct message_view m;
         if (may_send && read_claimed(d, &m))
             t->config.send(t->config.ctx, now, d, &m);
@@ -225,11 +224,12 @@ void dispatch_complete(struct dispatch *d, const struct dispatch_outcome *outcom
     struct dispatch_target *t = d->target;
     d->result = outcome->result;
     d->delay_ms = outcome->delay_ms;
-    if (d->result == DISPATCH_FAILED || d->result == DISPATCH_REJECTED) {
-        d->failure = mem_alloc(sizeof *d->failure);
-        *d->failure = (struct failure_texts){
+    d->pushback = outcome->pushback;
+    if (d->result == DISPATCH_FAILED || d->result == DISPATCH_REJECTED || outcome->detail.n > 0) {
+        d->report = mem_alloc(sizeof *d->report);
+        *d->report = (struct outcome_texts){
             .texts = {outcome->error_class, outcome->error, outcome->detail, outcome->fingerprint}};
-        d->failure->memory = spans_keep(d->failure->texts, TEXT_COUNT);
+        d->report->memory = spans_keep(d->report->texts, TEXT_COUNT);
     }
     TAILQ_REMOVE(&t->sent, d, link);
     TAILQ_INSERT_TAIL(&t->completed, d, link);
@@ -245,14 +245,17 @@ static struct settle settle_of(const struct dispatch *d) {
     if (d->result == DISPATCH_RELEASED) {
         s.action = d->delay_ms > 0 ? SETTLE_RELEASE : SETTLE_RETURN;
         s.tried = WAS_BUFFERED;
-    } else if (d->failure != NULL) {
+    } else if (d->report != NULL && d->result == DISPATCH_SUCCEEDED) {
+        s.detail = d->report->texts[TEXT_DETAIL];
+    } else if (d->report != NULL) {
         s.action = SETTLE_FAIL;
         s.permanent = d->result == DISPATCH_REJECTED;
         s.is_delay_minimum = true;
-        s.error_class = d->failure->texts[TEXT_CLASS];
-        s.error = d->failure->texts[TEXT_ERROR];
-        s.detail = d->failure->texts[TEXT_DETAIL];
-        s.fingerprint = d->failure->texts[TEXT_FINGERPRINT];
+        s.pushback = d->pushback;
+        s.error_class = d->report->texts[TEXT_CLASS];
+        s.error = d->report->texts[TEXT_ERROR];
+        s.detail = d->report->texts[TEXT_DETAIL];
+        s.fingerprint = d->report->texts[TEXT_FINGERPRINT];
     }
     return s;
 }
@@ -264,9 +267,9 @@ static void free_completed(struct dispatch_target *t, size_t count) {
         TAILQ_REMOVE(&t->completed, d, link);
         assert(TAILQ_FIRST(&t->completed) != d);
         log_part_free(d->payload);
-        if (d->failure != NULL)
-            free(d->failure->memory);
-        free(d->failure);
+        if (d->report != NULL)
+            free(d->report->memory);
+        free(d->report);
         free(d);
         t->all->unsettled--;
     }
@@ -338,10 +341,6 @@ void dispatch_set_window(struct dispatch_target *t, struct dispatch_window windo
     if (window.messages > t->config.window.messages || window.bytes > t->config.window.bytes)
         dispatch_wake(t);
     t->config.window = window;
-}
-
-void dispatch_hold(struct dispatch_target *t, int64_t until) {
-    t->held_until = until;
 }
 
 void dispatch_wake(struct dispatch_target *t) {
@@ -430,8 +429,6 @@ int64_t dispatcher_turn(struct dispatcher *all, int64_t now) {
         const struct dispatch *last = TAILQ_LAST(&t->claimed, dispatch_list);
         if (last != NULL && all->commit.link == NULL && !service_is_committed(s, last->position))
             service_wait(s, &all->commit);
-        if (t->held_until > now)
-            due = MIN(due, t->held_until);
     }
     return due;
 }

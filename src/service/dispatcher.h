@@ -11,6 +11,7 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "model/pushback.h"
 
 struct log_part;
 struct message_view;
@@ -58,8 +59,9 @@ enum dispatch_result {
 
 struct dispatch_outcome {
     enum dispatch_result result;
-    int64_t delay_ms; /* failed or released: the minimum wait before the next attempt */
-    struct span error_class, error, detail, fingerprint; /* failed or rejected */
+    int64_t delay_ms;       /* failed or released: the minimum wait before the next attempt */
+    enum pushback pushback; /* failed */
+    struct span error_class, error, detail, fingerprint; /* a success has at most a detail */
 };
 
 /* -- for destinations ------------------------------------------------------------------------- */
@@ -70,8 +72,6 @@ void dispatch_close(struct dispatch_target *t);
 
 /* A window of 0 messages stops the target, for example while it is disconnected. Messages in flight stay so. */
 void dispatch_set_window(struct dispatch_target *t, struct dispatch_window window);
-/* Sends nothing before the given time. */
-void dispatch_hold(struct dispatch_target *t, int64_t until);
 /* Call after creating the target's queue. Otherwise the dispatcher finds it within a second. */
 void dispatch_wake(struct dispatch_target *t);
 uint32_t dispatch_in_flight(const struct dispatch_target *t);

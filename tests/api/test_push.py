@@ -259,6 +259,109 @@ def test_retry_after_holds_the_whole_queue(client, endpoint, status, value, seco
     assert in_flight(q) == 2
 
 
+def metric(client, name, **labels):
+    start = name + "{" + ",".join(f'{label}="{value}"' for label, value in {"queue": "orders", **labels}.items()) + "} "
+    return next(float(line.removeprefix(start)) for line in client.get("/metrics").body.decode().splitlines() if line.startswith(start))
+
+
+@pytest.mark.parametrize("status, headers", [(429, {"Retry-After": 1}), (503, {"Retry-After": 1}), (429, {})])
+def test_throttling_is_not_an_outage_and_costs_no_attempt(client, endpoint, status, headers):
+    q = pushing(client, endpoint.url, max_retries=1, max_deliveries=1, breaker={"min_outcomes": 1})
+    m = q.enqueue()
+    for second in (1, 2, 3):
+        endpoint.take().respond(status, headers=headers)
+        wait_for(q, processing=0, pending=1)
+        assert (q.info()["throttled"]["cause"], q.info()["breaker"]) == (f"Http{status}", None)
+        assert metric(client, "nixie_push_throttled") == 1 and b"D99" in client.get("/doctor").body
+        client.now = at(second)
+        assert in_flight(q) == 1
+    endpoint.take().respond(204)
+    wait_for(q, succeeded=1)
+    assert "throttled" not in q.info() and b"D99" not in client.get("/doctor").body
+    assert [metric(client, "nixie_push_calls_total", response=r) for r in ("2xx", f"{status // 100}xx", "none")] == [1, 3, 0]
+    assert metric(client, "nixie_push_throttles_total") == 3 and metric(client, "nixie_push_call_seconds_total") > 0
+    assert q.attempts(m)[1]["error_class"] == f"Http{status}"
+
+
+def test_throttling_counts_as_failure_after_an_hour(client, endpoint):
+    q = pushing(client, endpoint.url, max_retries=1)
+    m = q.enqueue()
+    for seconds in (3000, 6000):
+        endpoint.take().respond(429, headers={"Retry-After": 3000})
+        wait_for(q, processing=0, pending=1)
+        assert [f["severity"] for f in client.get("/doctor").json["findings"] if f["code"] == "D99"] == ["warn"]
+        client.now = at(seconds)
+        assert in_flight(q) == 1
+    endpoint.take().respond(429)
+    assert dead_letter(q, m)["error_class"] == "Http429"
+
+
+@pytest.mark.parametrize("form, status", [("raw", 429), ("pubsub_payload", 400)])
+def test_rejected_messages_do_not_starve_the_others(client, endpoint, form, status):
+    q = pushing(client, endpoint.url, push={"format": form}, max_processing=1, max_retries=100, backoff=AT_ONCE, breaker=None)
+    q.batch([{"payload": payload} for payload in ["bad"] * 10 + ["good"]])
+    for second in (1, 2):
+        assert endpoint.take().respond(status).body == b"bad"
+        wait_for(q, processing=0)
+        client.now = at(second)
+        assert in_flight(q) == 1
+    assert endpoint.take().respond().body == b"good"
+    assert endpoint.take().headers["Nixie-Attempt"] == "3", "a success restores the order"
+
+
+@pytest.mark.parametrize("status", [410, 429])
+def test_a_rule_takes_precedence_over_a_status(client, endpoint, status):
+    q = pushing(client, endpoint.url, rules=[{"error": f"Http{status}", "action": "dead"}])
+    m = q.enqueue()
+    endpoint.take().respond(status)
+    assert dead_letter(q, m)["reason"] == "permanent" and not q.info()["paused"]
+
+
+def test_gone_is_in_the_attempt_history(client, endpoint):
+    q = pushing(client, endpoint.url)
+    m = q.enqueue()
+    endpoint.take().respond(410, b"unsubscribed")
+    wait_for(q, processing=0)
+    assert [q.attempts(m)[-1][name] for name in ("error_class", "detail")] == ["Http410", "unsubscribed"] and q.read(m)["retry_count"] == 0
+
+
+def test_a_success_is_recorded_and_a_seek_sends_it_again(client, endpoint):
+    q = pushing(client, endpoint.url)
+    m = q.enqueue("delivered")
+    first = endpoint.take().respond(202)
+    wait_for(q, succeeded=1)
+    client.close()
+    client.server.restart(kill=True)
+    attempt = q.attempts(m)[-1]
+    assert (attempt["event"], attempt["detail"], attempt["duration_ms"]) == ("succeeded", "HTTP 202", 0)
+    shown = run("show", first.headers["webhook-id"], "--payload", "--server", f"{client.server.host}:{client.server.port}", timeout=90)
+    assert shown.stdout == "delivered"
+    assert client.post(q.path + "/seek", {"time": T0}).status < 300
+    assert endpoint.take().respond().body == first.body
+
+
+def test_a_408_that_closes_a_reused_connection_is_repeated_once(client, endpoint):
+    q = pushing(client, endpoint.url, max_retries=1)
+    q.enqueue()
+    endpoint.take().respond()
+    wait_for(q, succeeded=1)
+    m = q.enqueue()
+    requests = [endpoint.take().respond(408, body, {"Connection": "close"}) for body in (b"idle", b"slow")]
+    assert [r.headers["Nixie-Attempt"] for r in requests] == ["1", "1"] and dead_letter(q, m)["error_class"] == "Http408"
+    assert q.attempts(m)[-1]["detail"] == "slow"
+
+
+def test_listed_headers_are_forwarded(client, endpoint):
+    names = ["X-Event", "Count", "Nested", "Lines", "X-Key"]
+    q = pushing(client, endpoint.url, push={"forward_headers": names, "headers": {"X-Key": "policy"}})
+    q.enqueue(headers={"x-event": "paid", "count": 7, "nested": {"a": 1}, "lines": "a\r\nb: c", "x-key": "message", "other": "x"})
+    headers = endpoint.take().headers
+    assert [headers.get_all(name) for name in [*names, "other"]] == [["paid"], ["7"], None, None, ["policy"], None]
+    assert q.info()["policy"]["push"]["forward_headers"] == names
+    for value in ("X-Event", ["Host"], ["webhook-id"], [1], ["a"] * 17):
+        assert client.patch(q.path, {"push": {"forward_headers": value}}).error()[0] == "push.forward_headers"
+
+
 def test_resume_ends_the_wait_for_retry_after(client, endpoint):
     q = pushing(client, endpoint.url)
     q.enqueue()

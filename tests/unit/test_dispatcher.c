@@ -206,8 +206,6 @@ static void random_step(struct rng *rng, struct dispatch_pool *pool) {
         start(4, SIZE_MAX, pool);
     } else if (choice < 6) {
         service.is_outbound_off = value == 0;
-    } else if (choice < 10) {
-        dispatch_hold(sinks[sink].target, rig.now + 2000);
     } else if (choice < 35) {
         run_after(500);
     } else if (choice < 50 || sinks[sink].count == 0) {

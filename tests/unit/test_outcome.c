@@ -49,6 +49,10 @@ static const struct {
     {&plain,
      {AFTER(FAILED, 2, 3, 3), .rule = &pauses, OUTAGE},
      {FREE(2), .is_exempt = true, .is_outage_sign = true}},
+    /* Pushback */
+    {&five, {AFTER(PUSHED_BACK, 2, 3, 5), .matches_breaker = true}, {FREE(2), .is_exempt = true}},
+    {&plain, {AFTER(PUSHED_BACK, 0, 3, 1), .rule = &dead}, {DEAD(PERMANENT, 1)}},
+    {&plain, {AFTER(PUSHED_BACK, 0, 3, 1), .rule = &patient, .matches_breaker = true}, {RETRY(1)}},
     /* The breaker */
     {&plain, {AFTER(FAILED, 0, 3, 1), .matches_breaker = true}, {RETRY(1), .is_outage_sign = true}},
     {&plain, {AFTER(FAILED, 2, 3, 3), OUTAGE}, {DEAD(MAX_RETRIES, 3)}},

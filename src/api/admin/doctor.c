@@ -359,6 +359,8 @@ static void check_patient(struct round *d, const struct patient *p) {
     s.is_asked = q.waiting > 0 || q.count[STATE_PROCESSING] > 0; /* or asks when it is done */
     s.is_paused = q.paused_at != 0;
     s.is_endpoint_gone = span_equal_str(q.pause_reason, PUSH_GONE_REASON);
+    s.throttled_until = q.throttle.until;
+    s.throttled_since = q.throttle.since;
     s.is_dead_topic_unbound = is_unbound(d->engine, &q.effective->dead_topic);
     s.expired = q.dead_by[REASON_EXPIRED];
     s.soonest_expiry = q.soonest_expiry;

@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "net/loop.h"
+#include "push/push.h"
 
 #include <assert.h>
 #include <stddef.h>
@@ -27,7 +28,8 @@ struct numbers {
     struct queue_view view;     /* its pointers are not for use: they are the engine's */
     struct queue_tally tally;   /* zeros when nothing happened since the start */
     int64_t keep_dead_ms;
-    bool holds, needs_consumers;
+    struct push_stats push;
+    bool holds, needs_consumers, is_push;
 };
 
 struct metrics {
@@ -36,6 +38,7 @@ struct metrics {
     struct connection *connection; /* NULL when it is gone */
     struct buf text, *out;
     const struct engine *engine; /* loop thread only */
+    const struct push *push;     /* the same */
     struct span permitted;       /* the caller's queue patterns; loop thread only */
     int64_t now;
     struct buf names;
@@ -63,6 +66,9 @@ static bool copy_queue(void *ctx, const struct queue_view *q) {
         .holds = queue_view_holds(q),
         .needs_consumers = engine_queue_use(m->engine, q->name) == USE_WORK,
     };
+    n->is_push = q->effective->is_push && m->push != NULL;
+    if (n->is_push)
+        n->push = push_stats(m->push, q->name);
     if (q->tally != NULL)
         n->tally = *q->tally;
     add_escaped(&m->names, q->name);
@@ -407,11 +413,59 @@ static void put_needs_consumers(const struct metrics *m) {
         put_sample(m, name, &m->queues[i], NULL, NULL, m->queues[i].needs_consumers);
 }
 
+/* -- push queues ----------------------------------------------------------------------------- */
+
+static void put_push_calls(const struct metrics *m, const char *name, const struct numbers *n) {
+    static const char *const responses[PUSH_RESPONSES] = {"none", "2xx", "3xx", "4xx", "5xx"};
+    for (int i = 0; i < PUSH_RESPONSES; i++)
+        put_sample(m, name, n, "response", responses[i], n->push.calls[i]);
+}
+
+static void put_push_seconds(const struct metrics *m, const char *name, const struct numbers *n) {
+    put_sample(m, name, n, NULL, NULL, n->push.duration_us / 1000000);
+    m->out->n--; /* continues the line */
+    buf_printf(m->out, ".%06u\n", (unsigned)(n->push.duration_us % 1000000));
+}
+
+static void put_throttled(const struct metrics *m, const char *name, const struct numbers *n) {
+    put_sample(m, name, n, NULL, NULL, n->view.throttle.until != 0);
+}
+
+static void put_throttles(const struct metrics *m, const char *name, const struct numbers *n) {
+    put_sample(m, name, n, NULL, NULL, n->tally.throttles);
+}
+
+static void put_push(const struct metrics *m) {
+    static const struct {
+        const char *name, *type, *help;
+        void (*put)(const struct metrics *m, const char *name, const struct numbers *n);
+    } series[] = {
+        {"nixie_push_calls_total", "counter", "Calls of the push endpoint, by response.",
+         put_push_calls},
+        {"nixie_push_call_seconds_total", "counter", "Total duration of the calls.",
+         put_push_seconds},
+        {"nixie_push_throttled", "gauge", "1 while the queue waits because of a response.",
+         put_throttled},
+        {"nixie_push_throttles_total", "counter", "Times the queue began to wait.", put_throttles},
+    };
+    for (size_t s = 0; s < sizeof series / sizeof *series; s++) {
+        size_t shown = 0;
+        for (size_t i = 0; i < m->count; i++) {
+            if (!m->queues[i].is_push)
+                continue;
+            if (shown++ == 0)
+                put_head(m->out, series[s].name, series[s].type, series[s].help);
+            series[s].put(m, series[s].name, &m->queues[i]);
+        }
+    }
+}
+
 static void put_queues(const struct metrics *m) {
     put_states(m);
     put_dead(m);
     put_deliveries(m);
     put_needs_consumers(m);
+    put_push(m);
     for (int s = 0; s < SERIES_COUNT; s++) {
         put_head(m->out, one_series[s].name, one_series[s].type, one_series[s].help);
         for (size_t i = 0; i < m->count; i++)
@@ -471,6 +525,7 @@ void handle_metrics(struct call *c) {
     buf_init(&m->names, NAMES_BYTES_MAX + 2 * LIMIT_QUEUE_NAME);
     struct engine *engine = call_engine(c);
     m->engine = engine;
+    m->push = c->service->push;
     m->permitted = call_queues(c);
     enum err e = engine_queues(engine, span_of(NULL, 0), copy_queue, m);
     assert(e == OK);

@@ -14,7 +14,6 @@
 #include "model/policy/push_policy.h"
 #include "model/policy/servicebus_settings.h"
 #include "model/predicate/binding_filter.h"
-#include "push/push.h"
 #include "service/consumers/consumer.h"
 #include "wire/pubsub/resource.h"
 
@@ -181,8 +180,6 @@ static void pause_queue(struct call *c, bool paused) {
         field_error_add(errors, "", "body", "wrong_type", "must be an object");
     if (call_actor(c, &act.actor) && call_is_valid(c)) {
         enum err e = engine_queue_pause(call_engine(c), c->now, c->queue, paused, &act);
-        if (e == OK && !paused && c->service->push != NULL)
-            push_resume(c->service->push, c->queue);
         if (e == OK)
             reply_queue(c, 200);
         else

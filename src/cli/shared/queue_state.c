@@ -10,5 +10,7 @@ const char *queue_state(const struct json *queue) {
         return "breaker open";
     if (span_equal_str(breaker, "half_open"))
         return "half open";
+    if (json_get(queue, "throttled") != NULL)
+        return "throttled";
     return reply_text(queue, "no_worker_since").n > 0 ? "no worker" : "-";
 }

@@ -15,6 +15,14 @@ int story_read_id(const struct cli *cli, const char *arg, int64_t *ret_id) {
     return -1;
 }
 
+/* A webhook-id is msg_, 16 hexadecimal digits, an underscore and the message's id. */
+static bool parse_webhook_id(const char *text, uint64_t *ret_id) {
+    enum { PREFIX_BYTES = 4, ID_OFFSET = PREFIX_BYTES + 17 };
+    return strncmp(text, "msg_", PREFIX_BYTES) == 0 &&
+           strspn(text + PREFIX_BYTES, "0123456789abcdef") == 16 && text[ID_OFFSET - 1] == '_' &&
+           input_parse_id(span_str(text + ID_OFFSET), ret_id);
+}
+
 int story_read_args(const struct cli *cli, char **args, bool is_message_id, const char **ret_queue,
                     int64_t *ret_id) {
     *ret_queue = args[1] != NULL ? args[0] : NULL;
@@ -23,6 +31,11 @@ int story_read_args(const struct cli *cli, char **args, bool is_message_id, cons
     int code = *ret_queue != NULL ? input_check_queue(cli, *ret_queue) : -1;
     if (code >= 0)
         return code;
+    if (!is_message_id && parse_webhook_id(arg, &id)) {
+        *ret_queue = NULL; /* it may have moved to a dead-letter queue */
+        *ret_id = (int64_t)id;
+        return -1;
+    }
     if (is_message_id || !input_parse_id(span_str(arg), &id)) {
         code = find_by_message_id(cli->remote, *ret_queue, arg, ret_id);
         *ret_queue = NULL; /* it may have moved to a dead-letter queue */

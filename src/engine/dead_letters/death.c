@@ -251,6 +251,15 @@ static struct span breaker_cause(struct engine *e, const struct slot *s, struct 
     return cause.n > 0 ? span_of(memcpy(storage, cause.p, cause.n), cause.n) : cause;
 }
 
+static enum outcome outcome_of(const struct engine *e, const struct slot *s, int64_t now,
+                               const struct failure *f) {
+    if (f->permanent)
+        return OUTCOME_PERMANENT;
+    if (f->event == EVENT_LEASE_EXPIRED)
+        return OUTCOME_LEASE_EXPIRED;
+    return pushback_excuses(e, s, now, f->pushback) ? OUTCOME_PUSHED_BACK : OUTCOME_FAILED;
+}
+
 static void count_failure(struct engine *e, struct slot *s, int64_t now, const struct failure *f) {
     struct queue *q = queue_at(&e->st, s->queue);
     struct rule found;
@@ -270,10 +279,7 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
     r.event.fingerprint = f->fingerprint;
     if (!r.image.first_failed_at)
         r.image.first_failed_at = now;
-    const struct attempt attempt = {.outcome = f->permanent ? OUTCOME_PERMANENT
-                                               : f->event == EVENT_LEASE_EXPIRED
-                                                   ? OUTCOME_LEASE_EXPIRED
-                                                   : OUTCOME_FAILED,
+    const struct attempt attempt = {.outcome = outcome_of(e, s, now, f),
                                     .rule = rule,
                                     .matches_breaker = breaker_sees(q, f->error_class)};
     const struct decision d = decide(e, s, attempt, &r);
@@ -292,6 +298,7 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
         breaker_note(e, q, now, false, cause);
     else
         breaker_probe_back(e, q);
+    pushback_apply(e, q, now, f, rule != NULL);
 }
 
 void fail_message(struct engine *e, struct slot *s, int64_t now, const struct failure *reported) {

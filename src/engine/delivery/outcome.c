@@ -61,9 +61,15 @@ static struct decision decide_failure(const struct effective_policy *p, const st
         return dead_letter(REASON_PERMANENT, a->retry_count + 1U);
     if (action == RULE_RELEASE)
         return free_retry(a);
+    if (a->outcome == OUTCOME_PUSHED_BACK && !a->rule)
+        return (struct decision){.action = DECISION_FREE_RETRY,
+                                 .retry_count = a->retry_count,
+                                 .is_isolated = a->is_isolated,
+                                 .is_exempt = true};
     /* During an outage, a consumer that hangs cannot report the class that the breaker filters on. */
     bool is_outage = a->breaker != BREAKER_CLOSED;
-    bool is_sign = action == RULE_PAUSE || a->matches_breaker ||
+    bool is_sign = action == RULE_PAUSE ||
+                   (a->matches_breaker && a->outcome != OUTCOME_PUSHED_BACK) ||
                    (is_outage && a->outcome == OUTCOME_LEASE_EXPIRED);
     struct decision d =
         action == RULE_PAUSE || (is_outage && is_sign) ? free_retry(a) : apply_limits(p, a);
@@ -90,6 +96,7 @@ static struct decision decide_return(const struct effective_policy *p, const str
 struct decision outcome_decide(const struct effective_policy *p, const struct attempt *a) {
     switch (a->outcome) {
     case OUTCOME_FAILED:
+    case OUTCOME_PUSHED_BACK:
     case OUTCOME_LEASE_EXPIRED:
     case OUTCOME_PERMANENT:
         return decide_failure(p, a);

@@ -6,6 +6,7 @@
 
 enum outcome {
     OUTCOME_FAILED,
+    OUTCOME_PUSHED_BACK, /* a failure because the consumer is throttling or gone */
     OUTCOME_LEASE_EXPIRED,
     OUTCOME_PERMANENT,
     OUTCOME_REJECTED,
@@ -39,5 +40,5 @@ struct decision {
     bool is_outage_sign; /* the breaker counts it; a return only while it is half open */
 };
 
-/* The order of precedence is: a permanent failure or rejection, the rule, the breaker, the limits. */
+/* The order of precedence is: a permanent failure or rejection, the rule, pushback, the breaker, the limits. */
 struct decision outcome_decide(const struct effective_policy *p, const struct attempt *a);

@@ -504,11 +504,11 @@ void apply_message(struct engine_state *st, const struct record_message *r, uint
         letter_lease_set(st, i, lease);
 }
 
-static void remember(struct engine_state *st, struct slot *s, enum event event, bool is_error,
-                     uint64_t position, size_t bytes) {
+static void remember(struct engine_state *st, struct slot *s, const struct record_event *line,
+                     bool is_error, uint64_t position, size_t bytes) {
     struct extra *x = slot_need_extra(st, s);
     x->history = position;
-    if (event != EVENT_CLAIMED && event != EVENT_SUCCEEDED)
+    if ((line->event != EVENT_CLAIMED && line->event != EVENT_SUCCEEDED) || line->detail.n > 0)
         x->has_story = true;
     if (is_error)
         x->error = position;
@@ -542,7 +542,7 @@ void apply_state(struct engine_state *st, const struct record_state *r, uint64_t
     bool is_error = (event == EVENT_FAILED || event == EVENT_LEASE_EXPIRED) &&
                     !(s->state == STATE_PENDING && r->image.has_letter && r->image.letter.dead_seq);
     if (event != EVENT_NONE)
-        remember(st, s, event, is_error, position, bytes);
+        remember(st, s, &r->event, is_error, position, bytes);
     /* A letter that goes to a broker keeps its error: it may be refused or recalled. */
     if ((event == EVENT_REPLAYED || event == EVENT_REDRIVEN) && s->extra &&
         !r->image.letter.is_outbound)
@@ -569,7 +569,7 @@ void apply_history(struct engine_state *st, const struct record_history *r, uint
     footprint_remove(&st->footprint, st, slot_at(st, i));
     if (r->event.previous == 0 && slot_at(st, i)->extra) /* it begins anew, shorter */
         forget_story(st, extra_at(st, slot_at(st, i)->extra));
-    remember(st, slot_at(st, i), r->event.event, r->is_error, position, bytes);
+    remember(st, slot_at(st, i), &r->event, r->is_error, position, bytes);
     footprint_add(&st->footprint, st, slot_at(st, i));
     if (slot_is_succeeded(slot_at(st, i)))
         st->succeeded_bytes += bytes;

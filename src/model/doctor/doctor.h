@@ -97,6 +97,7 @@ struct doctor_state {
     int64_t asked_at; /* a worker last asked for work; or start of the server, or of the queue */
     bool is_asked;    /* a worker waits for work right now, or has some */
     bool is_paused, is_endpoint_gone;
+    int64_t throttled_until, throttled_since; /* as in struct throttle_view */
     bool is_dead_topic_unbound; /* its dead_letter_topic is missing or has no binding */
     bool is_temporary;          /* exclusive or auto-delete: it ends with its consumer */
     uint64_t expired;           /* dead letters with that reason */

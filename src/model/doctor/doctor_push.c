@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #define HORIZON_MS_MIN (60 * 60 * 1000)
+#define STALL_MS (10 * 60 * 1000)
 
 static bool has_alert(const struct doctor_queue *q, enum alert_kind kind) {
     struct alert *alerts = mem_alloc(ALERTS_MAX * sizeof *alerts);
@@ -27,6 +28,10 @@ void doctor_check_push(const struct doctor_queue *q, doctor_found *found, void *
         push_policy_read(json_get(extensions, "push"), &(struct field_errors){0}).format ==
         PUSH_RAW;
     json_free(extensions);
+    const struct doctor_state *s = q->state;
+    bool is_throttled = s != NULL && s->throttled_until != 0;
+    bool is_stalled = is_throttled && s->throttled_since != 0 &&
+                      s->throttled_until - s->throttled_since >= STALL_MS;
     const struct {
         bool applies;
         const char *code;
@@ -43,6 +48,12 @@ void doctor_check_push(const struct doctor_queue *q, doctor_found *found, void *
         {q->state != NULL && q->state->is_endpoint_gone, "D72", SEVERITY_CRITICAL,
          "the queue is paused because " PUSH_GONE_REASON,
          "set a new URL with nixie push, then run nixie resume"},
+        {is_throttled && !is_stalled, "D99", SEVERITY_INFO,
+         "the queue is throttled by its endpoint's responses",
+         "if it persists, set max_rate to what the endpoint accepts"},
+        {is_stalled, "D99", SEVERITY_WARN,
+         "the endpoint's responses throttle the queue for at least 10 minutes without a success",
+         "check the endpoint with nixie push --test; nixie resume ends the wait"},
     };
     for (size_t i = 0; i < sizeof checks / sizeof *checks; i++) {
         if (checks[i].applies)

@@ -151,9 +151,20 @@ static void check_headers(const struct json *headers, struct field_errors *error
     }
 }
 
+static void check_forward_headers(const struct json *names, struct field_errors *errors) {
+    bool is_valid = json_is(names, JSON_ARRAY) && json_count(names) <= HEADERS_MAX;
+    for (size_t i = 0; is_valid && i < json_count(names); i++)
+        is_valid = json_is(json_at(names, i), JSON_STRING) &&
+                   push_header_name_is_allowed(json_string(json_at(names, i)));
+    if (!is_valid)
+        field_error_add(errors, "push.", "forward_headers", "out_of_range",
+                        "must be an array of at most %d header names that are not reserved",
+                        HEADERS_MAX);
+}
+
 struct push_policy push_policy_read(const struct json *push, struct field_errors *errors) {
-    static const char *const names[] = {"url",     "secrets", "timeout_seconds",
-                                        "headers", "format",  NULL};
+    static const char *const names[] = {
+        "url", "secrets", "timeout_seconds", "headers", "format", "forward_headers", NULL};
     if (!json_is(push, JSON_OBJECT)) {
         field_error_add(errors, "", "push", "wrong_type", "must be an object or null");
         return (struct push_policy){0};
@@ -167,6 +178,7 @@ struct push_policy push_policy_read(const struct json *push, struct field_errors
                                        TIMEOUT_SECONDS_DEFAULT),
         .secrets = field_get(&f, "secrets"),
         .headers = field_get(&f, "headers"),
+        .forward_headers = field_get(&f, "forward_headers"),
     };
     const char *error = push_url_error(p.url);
     if (field_get(&f, "url") == NULL)
@@ -177,6 +189,8 @@ struct push_policy push_policy_read(const struct json *push, struct field_errors
         check_secrets(p.secrets, errors);
     if (p.headers != NULL)
         check_headers(p.headers, errors);
+    if (p.forward_headers != NULL)
+        check_forward_headers(p.forward_headers, errors);
     return p;
 }
 
@@ -286,7 +300,7 @@ static struct span url_of(const struct json *root) {
 
 /* The members get a fixed order, so that equal policies have equal texts. */
 static struct span rewrite(const struct rewrite *r, const struct json *root) {
-    static const char *const public_members[] = {"timeout_seconds", "format"};
+    static const char *const public_members[] = {"timeout_seconds", "format", "forward_headers"};
     const struct json *push = json_get(root, "push");
     struct json_writer w;
     buf_clear(r->out);

@@ -25,7 +25,7 @@ struct push_policy {
     struct span url;
     enum push_format format;
     int64_t timeout_ms;
-    const struct json *secrets, *headers; /* may be NULL */
+    const struct json *secrets, *headers, *forward_headers; /* may be NULL */
 };
 /* The result is only valid if no error is added. */
 struct push_policy push_policy_read(const struct json *push, struct field_errors *errors);

@@ -83,6 +83,7 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D96: ['Messages are not encrypted'],
   D97: ['Push credentials are withheld'],
   D98: ['Push format is not in effect'],
+  D99: ['Webhook endpoint is throttling'],
 };
 
 async function load({ query: { queue } }: Route, task: LoadTask<Data>): Promise<Data> {
