@@ -42,3 +42,19 @@ def test_a_large_body_is_stored_once_and_streamed_to_each_queue(tmp_path):
         channel.basic_publish("amq.fanout", "", body)
         assert len(list((tmp_path / "data").glob("segment-*"))) == 1
         assert all(channel.basic_get(name, auto_ack=True)[2] == body for name in names)
+
+
+def test_a_rejection_in_a_transaction_reaches_filtered_subscriptions(broker, channel, queue):
+    """Only the commit knows which filters match, so it cannot reserve room for the copies."""
+    channel.exchange_declare(queue, "fanout", durable=True)
+    channel.queue_declare(queue + ".dead", durable=True)
+    broker.request("PUT", f"/topics/{queue}/subscriptions/{queue}.dead",
+                   {"filter": 'attributes.CloudPubSubDeadLetterSourceSubscriptionProject = "default"'})
+    channel.queue_declare(queue + ".work", durable=True, arguments={"x-dead-letter-exchange": queue})
+    channel = channel.connection.channel()  # without confirms, which exclude transactions
+    channel.basic_publish("", queue + ".work", b"y")
+    tag = channel.basic_get(queue + ".work")[0].delivery_tag
+    channel.tx_select()
+    channel.basic_reject(tag, requeue=False)
+    channel.tx_commit()
+    assert next(channel.consume(queue + ".dead", inactivity_timeout=10))[2] == b"y"
