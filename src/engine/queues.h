@@ -117,7 +117,7 @@ struct queue_view {
     int64_t soonest_expiry;  /* when retention takes the next dead letter, 0 = never */
     int64_t oldest_death_at; /* of the letters, those that moved here among them, 0 = none */
     int64_t claimed_at;      /* when a worker last asked for work, since the start; 0 = never */
-    unsigned waiting;        /* claims that wait */
+    unsigned waiting;        /* consumers that watch it */
     const struct policy_texts *texts;
     uint64_t held;        /* part of pending: behind the head of their key */
     uint64_t parked_keys; /* whose head is dead */

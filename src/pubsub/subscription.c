@@ -1,15 +1,5 @@
 #include "pubsub/subscription.h"
 
-static void load_protocol_settings(struct pubsub_subscription *s) {
-    struct span stored = s->queue.protocols;
-    struct json *all = stored.n > 0 ? json_parse(stored, &(struct json_error){0}) : NULL;
-    const struct json *settings = json_get(all, "pubsub");
-    s->is_exactly_once = json_get(settings, "exactly_once") != NULL;
-    s->is_detached = json_get(settings, "detached") != NULL;
-    s->retains_acked = json_get(settings, "retain_acked") != NULL;
-    json_free(all);
-}
-
 bool pubsub_subscription_load(struct service *s, struct span queue,
                               struct pubsub_subscription *ret) {
     struct queue_amqp_view amqp;
@@ -24,7 +14,9 @@ bool pubsub_subscription_load(struct service *s, struct span queue,
     ret->is_ordered = p->base.order != ORDER_NONE;
     ret->is_push = p->is_push;
     ret->has_dead_letter_policy = p->dead_topic.is_set || p->texts.target.n > 0;
-    load_protocol_settings(ret);
+    ret->is_exactly_once = p->pubsub.is_exactly_once;
+    ret->is_detached = p->pubsub.is_detached;
+    ret->retains_acked = p->pubsub.retains_acked;
     return true;
 }
 

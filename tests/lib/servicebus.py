@@ -175,11 +175,13 @@ class Sender(Endpoints):
 class Receiver(Endpoints):
     """Peek-lock, unless `delete`. With `confirm`, a settlement waits for the server's answer, as most SDKs do."""
 
-    def __init__(self, connection, address, delete=False, confirm=True, filters=None, properties=None):
+    def __init__(self, connection, address, delete=False, confirm=True, filters=None, properties=None, browse=False):
         self.connection, self.link, self.confirm = connection, connection.session.receiver(f"receiver-{next(numbers)}"), confirm
         self.link.source.address = address
         self.link.snd_settle_mode = Link.SND_SETTLED if delete else Link.SND_UNSETTLED
         self.link.rcv_settle_mode = Link.RCV_SECOND if confirm else Link.RCV_FIRST
+        if browse:
+            self.link.source.distribution_mode = proton.Terminus.DIST_MODE_COPY
         if filters:
             self.link.source.filter.put_dict({symbol(k): v for k, v in filters.items()})
         if properties:

@@ -402,7 +402,7 @@ static const struct {
     [SERIES_BREAKER_HELD] = {"nixie_breaker_held", "gauge",
                              "Ready messages held back by the circuit breaker."},
     [SERIES_CONSUMERS] = {"nixie_queue_consumers", "gauge",
-                          "Claims currently waiting for a message."},
+                          "Attached consumers, long polls and push."},
 };
 
 static void put_needs_consumers(const struct metrics *m) {

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "engine/state/state.h"
 #include "model/policy/policy_extensions.h"
+#include "model/policy/pubsub_settings.h"
 #include "model/policy/servicebus_settings.h"
 #include "model/rabbitmq/rabbitmq_policy.h"
 
@@ -80,6 +81,7 @@ void queue_compile_policy(struct engine_state *st, struct queue *q, const struct
     }
     policy_extensions_compile(q->extensions, &q->effective);
     servicebus_settings_compile(q->extras, &q->effective);
+    pubsub_settings_compile(q->extras, &q->effective);
     st->topology.has_had_archives |= q->effective.archive.is_set;
     st->topology.has_had_masks |= policy_extension(q->extensions, "mask") != NULL;
     if (q->effective.idle_expiry_ms != idle_expiry_ms || q->watchers > 0)

@@ -10,3 +10,12 @@ void effective_policy_reset(struct effective_policy *p) {
                                    .idle_expiry_ms = -1,
                                    .keep_sent_ms = KEEP_SENT_MS_DEFAULT};
 }
+
+void effective_policy_expire_if_empty(struct effective_policy *p, int64_t idle_ms,
+                                      enum policy_origin origin) {
+    if (idle_ms == 0 || p->idle_expiry_ms >= 0)
+        return;
+    p->idle_expiry_ms = idle_ms;
+    p->expires_only_if_empty = true;
+    p->origins[COMPILED_IDLE_EXPIRY] = (uint8_t)origin;
+}

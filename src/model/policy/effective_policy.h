@@ -96,6 +96,10 @@ struct effective_policy {
     struct span forward_to;               /* the scoped name of a queue or topic; empty = none */
     struct dead_topic dead_topic;
     struct archive_policy archive;
+    bool expires_only_if_empty; /* for idle_expiry_ms, a message that arrives or remains is a use */
+    struct {
+        bool is_exactly_once, is_detached, retains_acked;
+    } pubsub;
     /* Only for model/policy/policy_report.h: */
     uint8_t origins[COMPILED_COUNT]; /* enum policy_origin */
     uint16_t implied;                /* a bit for each setting that follows from the queue's type */
@@ -104,6 +108,10 @@ struct effective_policy {
 
 /* Resets everything except the queue's own policy. */
 void effective_policy_reset(struct effective_policy *p);
+
+/* Applies a cloud service's idle expiry, where 0 means never. An expiry from an AMQP declaration or a pattern takes precedence. */
+void effective_policy_expire_if_empty(struct effective_policy *p, int64_t idle_ms,
+                                      enum policy_origin origin);
 
 /* The level at which a message is queued. `is_hint`: the priority comes from another queue, or from a
  * protocol whose queues opt in to priorities. */

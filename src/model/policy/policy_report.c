@@ -84,6 +84,8 @@ static void report_compiled(struct report *r, const char *name, enum compiled_se
         s.source = e->pattern;
     else if (s.origin == POLICY_FROM_AMQP)
         s.source = span_str(rabbitmq_argument_of(setting, e));
+    else if (s.origin == POLICY_FROM_PUBSUB)
+        s.source = span_str("expiration_policy");
     else if (s.origin == POLICY_FROM_QUEUE && setting == COMPILED_DEAD_TOPIC)
         s.source = span_str("dead_letter_topic");
     else if (s.origin == POLICY_FROM_QUEUE)

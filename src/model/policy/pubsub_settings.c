@@ -35,6 +35,7 @@ static const struct protocol_field subscription_fields[] = {
     {"exactly_once", "exactly_once", .kind = JSON_BOOL},
     {"retain_acked", "retain_acked", .kind = JSON_BOOL},
     {"detached", "detached", .kind = JSON_BOOL},
+    {"expiration_seconds", "expiration_seconds", JSON_INTEGER, 0, INT32_MAX, NULL}, /* 0: never */
     /* As they were given, because a client compares them with its configuration. The binding and the policy take precedence. */
     {"filter", "filter", JSON_STRING, .max = ATTRIBUTE_FILTER_BYTES_MAX},
     {"min_backoff_ms", "min_backoff_ms", JSON_INTEGER, 0, PUBSUB_BACKOFF_MS_MAX, NULL},
@@ -47,7 +48,6 @@ static const struct protocol_field subscription_fields[] = {
     {.stored_name = "creator"}, /* the id of a token that may delete the subscription */
     /* These have no effect. */
     {"iam_policy", "iam_policy", JSON_OBJECT, .check = check_iam_policy},
-    {"expiration_seconds", "expiration_seconds", JSON_INTEGER, 0, INT32_MAX, NULL}, /* 0: never */
     {"labels", "labels", JSON_OBJECT, .check = check_labels},
     {"push_attributes", "push_attributes", JSON_OBJECT, .check = check_labels},
     {"oidc_token", "oidc_token", JSON_OBJECT, .check = check_oidc_token},
@@ -80,6 +80,18 @@ struct backoff pubsub_default_backoff(void) {
 
 struct backoff pubsub_backoff(int64_t min_ms, int64_t max_ms) {
     return doubling(0, min_ms, max_ms);
+}
+
+void pubsub_settings_compile(struct span protocols, struct effective_policy *p) {
+    struct json *all = protocols.n > 0 ? json_parse(protocols, &(struct json_error){0}) : NULL;
+    const struct json *own = json_get(all, pubsub_schema.name);
+    const struct json *expiration = json_get(own, "expiration_seconds");
+    p->pubsub.is_exactly_once = json_get(own, "exactly_once") != NULL;
+    p->pubsub.is_detached = json_get(own, "detached") != NULL;
+    p->pubsub.retains_acked = json_get(own, "retain_acked") != NULL;
+    if (json_is(expiration, JSON_INTEGER))
+        effective_policy_expire_if_empty(p, json_integer(expiration) * 1000, POLICY_FROM_PUBSUB);
+    json_free(all);
 }
 
 const char *pubsub_field_of(const char *field, const struct policy *p) {

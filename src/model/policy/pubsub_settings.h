@@ -2,7 +2,7 @@
  * functions; any thread. */
 #pragma once
 
-#include "model/policy/policy.h"
+#include "model/policy/effective_policy.h"
 #include "model/policy/protocol_settings.h"
 
 #define PUBSUB_LABELS_MAX 64
@@ -13,6 +13,9 @@
 #define PUBSUB_BACKOFF_MS_MAX 600000
 
 extern const struct protocol_schema pubsub_schema, pubsub_topic_schema;
+
+/* Adds the Pub/Sub member of the stored protocol settings to the effective policy. */
+void pubsub_settings_compile(struct span protocols, struct effective_policy *p);
 
 /* The backoff of a subscription without a retry policy. */
 struct backoff pubsub_default_backoff(void);

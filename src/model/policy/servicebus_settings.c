@@ -205,6 +205,8 @@ static void compile(const struct servicebus_settings *s, struct effective_policy
         p->ttl_max_ms = p->base.ttl_ms;
         p->origins[COMPILED_TTL] = POLICY_FROM_QUEUE;
     }
+    if (p->forward_to.n == 0)
+        effective_policy_expire_if_empty(p, s->auto_delete_idle_ms, POLICY_FROM_QUEUE);
     p->discards_evicted = !s->dead_letters_expired;
     p->origins[COMPILED_DISCARDS] = p->discards_evicted ? POLICY_FROM_QUEUE : POLICY_FROM_DEFAULT;
 }

@@ -43,7 +43,8 @@ struct consumer_queue {
     struct consumer_queue *next_owned, **link_owned;
     bool is_orphan; /* its owner has ended */
     int64_t used_at;
-    int64_t idle_ms; /* -1 = it does not expire */
+    uint64_t arrivals; /* of messages, at the last check for idleness */
+    int64_t idle_ms;   /* -1 = it does not expire */
 };
 
 struct consumers {

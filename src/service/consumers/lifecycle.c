@@ -12,9 +12,12 @@
 #include <sys/param.h>
 
 #define EXPIRY_RETRY_MS 1000
-/* For the audit log. */
-#define ACTOR "amqp"
-#define OWNER_ENDED "its connection ended"
+
+/* Why a queue is deleted, for the audit log. */
+static const struct cause {
+    const char *actor, *reason;
+} auto_deleted = {"amqp", "auto-delete"}, owner_ended = {"amqp", "its connection ended"},
+  expired = {"amqp", "x-expires"}, idle_and_empty = {"nixie", "idle and empty"};
 
 /* -- the table of queues ---------------------------------------------------------------------- */
 
@@ -116,9 +119,10 @@ enum err consumers_delete_queue(struct consumers *all, struct span queue, struct
     return e;
 }
 
-/* Returns false if the queue still exists. Otherwise `q` may have been freed. */
-static bool delete_unused(struct consumer_queue *q, const char *reason) {
-    enum err e = consumers_delete_queue(q->all, q->source.name, span_str(ACTOR), reason);
+/* Returns false if the queue still exists. The caller holds a reference. */
+static bool delete_unused(struct consumer_queue *q, const struct cause *cause) {
+    enum err e =
+        consumers_delete_queue(q->all, q->source.name, span_str(cause->actor), cause->reason);
     return e == OK || e == ERR_NO_QUEUE;
 }
 
@@ -137,14 +141,27 @@ void consumers_touch(struct consumers *all, struct span queue) {
         touch(q);
 }
 
-/* Accounts for the uses that only the engine sees. Returns true if the queue has still been idle for too long. */
-static bool confirm_idle(struct consumer_queue *q, int64_t now) {
+static bool holds_messages(const struct queue_view *v) {
+    return v->count[STATE_PENDING] + v->count[STATE_PROCESSING] + v->count[STATE_PARKED] +
+                   v->count[STATE_DEAD] + v->dead_letters + v->letters_in_flight >
+               0 ||
+           (v->effective->pubsub.retains_acked && v->count[STATE_SUCCEEDED] > 0);
+}
+
+/* Accounts for the uses that only the engine sees. Returns NULL unless the queue has still been idle for too long. */
+static const struct cause *confirm_idle(struct consumer_queue *q, int64_t now) {
     struct queue_view v;
-    if (q->is_orphan || engine_queue_brief(q->all->service->engine, q->source.name, &v) != OK)
-        return true;
+    if (q->is_orphan || engine_queue(q->all->service->engine, q->source.name, &v) != OK)
+        return &owner_ended;
     q->used_at = MAX(q->used_at, MAX(v.claimed_at, v.created_at));
+    uint64_t arrivals = v.ledger.accepted + v.ledger.moved_in;
+    if (v.effective->expires_only_if_empty && (arrivals != q->arrivals || holds_messages(&v)))
+        q->used_at = now;
+    q->arrivals = arrivals;
     q->idle_ms = v.effective->idle_expiry_ms;
-    return q->idle_ms >= 0 && q->used_at + q->idle_ms <= now;
+    if (q->idle_ms < 0 || q->used_at + q->idle_ms > now)
+        return NULL;
+    return v.effective->expires_only_if_empty ? &idle_and_empty : &expired;
 }
 
 /* Returns true if it deleted the queue. Otherwise plans the next check. */
@@ -152,9 +169,10 @@ static bool expire_if_idle(struct consumer_queue *q, int64_t now) {
     if (q->idle_ms < 0 || (!TAILQ_EMPTY(&q->consumers) && !q->is_orphan))
         return false;
     q->source.refs++;
-    bool is_due = q->used_at + q->idle_ms <= now && queue_check(q) && confirm_idle(q, now);
-    bool is_deleted = is_due && delete_unused(q, q->is_orphan ? OWNER_ENDED : "x-expires");
-    if (is_due) /* if it stays, the disk is full or it has a source */
+    const struct cause *cause =
+        q->used_at + q->idle_ms <= now && queue_check(q) ? confirm_idle(q, now) : NULL;
+    bool is_deleted = cause != NULL && delete_unused(q, cause);
+    if (cause != NULL) /* if it stays, the disk is full or it has a source */
         q->used_at = now + EXPIRY_RETRY_MS - q->idle_ms;
     if (!q->is_deleted && q->idle_ms >= 0)
         q->all->expiry_at = MIN(q->all->expiry_at, q->used_at + q->idle_ms);
@@ -197,7 +215,7 @@ const struct consumer_group *consumers_owner(const struct consumers *all, struct
 /* If that fails, idle expiry tries again. */
 static void delete_orphan(struct consumer_queue *q) {
     q->source.refs++;
-    if (queue_check(q) && !delete_unused(q, OWNER_ENDED))
+    if (queue_check(q) && !delete_unused(q, &owner_ended))
         log_warn("an exclusive queue is not deleted yet: %s", err_text(ERR_DISK_FULL));
     queue_unref(q, 1);
 }
@@ -401,7 +419,7 @@ void consumer_detach(struct consumer *c) {
                    !engine_watch_view(q->handle).is_deleted;
     (void)detach(c);
     if (is_last) /* on a full disk it stays until it has been used again */
-        (void)delete_unused(q, "auto-delete");
+        (void)delete_unused(q, &auto_deleted);
     queue_unref(q, 1);
 }
 
