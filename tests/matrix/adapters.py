@@ -44,8 +44,6 @@ def b64(data):
 
 
 class Adapter:
-    is_sampled = False  # True keeps the matrix small: see is_tested in features.py
-
     def __init__(self, node):
         self.node = node
 
@@ -223,7 +221,6 @@ class PubSub(Adapter):
     """Publishes through a topic that has the queue's name."""
 
     name = "Pub/Sub"
-    is_sampled = True
     STRINGS = Unsupported("attributes are strings")
     produces = {"priority": Unsupported("Pub/Sub has no priorities"), "key": "`ordering_key`", "delay": Unsupported("Pub/Sub has no delays"),
                 "ttl": Unsupported("Pub/Sub sets retention per subscription"), "headers": STRINGS, "nested": STRINGS,
@@ -270,7 +267,6 @@ class PubSub(Adapter):
 
 class ServiceBus(Adapter):
     name = "Service Bus"
-    is_sampled = True
     produces = {"priority": "`priority` in the AMQP header", "key": "`SessionId`", "delay": "`ScheduledEnqueueTime`", "ttl": "`TimeToLive`",
                 "headers": "Application properties", "nested": "Application properties", "properties": "Message properties"}
     consumes = {"headers": "Application properties, with other protocols' decimals as text", "nested": "Application properties",

@@ -2,11 +2,12 @@
 import collections
 import decimal
 import json
+import os
 
-from matrix.adapters import Http, Unsupported
+from matrix.adapters import CONSUMERS, Unsupported
 from matrix.places import PLACES
 
-Feature = collections.namedtuple("Feature", "title scenario produces consumes is_basic")
+Feature = collections.namedtuple("Feature", "title scenario produces consumes")
 FEATURES = []
 
 HEADERS = {"text": "grüß", "digits": "7", "count": 7, "large": 2**53 + 1, "bytes": b"\0\xff"}
@@ -14,10 +15,10 @@ NESTED = {"null": None, "empty": "", "flag": True, "list": [1, "a", b"\xff"], "t
 PRICE = {"price": decimal.Decimal("1.25")}
 
 
-def feature(title, produces=None, consumes=None, is_basic=False):
+def feature(title, produces=None, consumes=None):
     """`produces` and `consumes` name the capability that the scenario needs from each adapter."""
     def register(scenario):
-        FEATURES.append(Feature(title, scenario, produces, consumes, is_basic))
+        FEATURES.append(Feature(title, scenario, produces, consumes))
         return scenario
     return register
 
@@ -27,14 +28,15 @@ def supports(capabilities, name):
 
 
 def is_tested(feature, producer, consumer, place):
-    """A sampled adapter meets itself in every place. In the default place it meets HTTP, and other protocols for basic features."""
+    """Each pair of protocols meets in the default place and in one other, which rotates. NIXIE_MATRIX=full tests every place."""
     if not (supports(producer.produces, feature.produces) and supports(consumer.consumes, feature.consumes)):
         return False
     if place.only_for is not None:
         return producer is consumer is place.only_for and feature.title not in place.excluded
-    if producer is consumer or not (producer.is_sampled or consumer.is_sampled):
+    if producer is consumer or place is PLACES[0] or os.environ.get("NIXIE_MATRIX") == "full":
         return True
-    return place is PLACES[0] and (Http in (producer, consumer) or feature.is_basic)
+    others = [p for p in PLACES[1:] if p.only_for is None]
+    return place is others[(FEATURES.index(feature) + CONSUMERS.index(producer) + CONSUMERS.index(consumer)) % len(others)]
 
 
 def properties_for(c):
@@ -106,7 +108,7 @@ def queue_ttl(c):
     check_expiry(c)
 
 
-@feature("Text headers", is_basic=True)
+@feature("Text headers")
 def text_headers(c):
     """Headers with text values arrive unchanged"""
     headers = {"text": "grüß", "json": '{"a": "\\n"}'}
@@ -114,7 +116,7 @@ def text_headers(c):
     assert c.consume().headers == headers
 
 
-@feature("Header types", produces="headers", consumes="headers", is_basic=True)
+@feature("Header types", produces="headers", consumes="headers")
 def header_types(c):
     """Strings, integers and bytes keep their type and value, and decimals keep their digits"""
     c.send("x", headers=HEADERS | PRICE)
@@ -123,14 +125,14 @@ def header_types(c):
     assert str(received["price"]) == "1.25"
 
 
-@feature("Structured headers", produces="nested", consumes="nested", is_basic=True)
+@feature("Structured headers", produces="nested", consumes="nested")
 def structured_headers(c):
     """Tables, arrays, booleans, nulls and empty values arrive unchanged and in order"""
     c.send("x", headers=NESTED)
     assert list(c.consume().headers.items()) == list(NESTED.items())
 
 
-@feature("Standard properties", produces="properties", consumes="properties", is_basic=True)
+@feature("Standard properties", produces="properties", consumes="properties")
 def properties(c):
     """The message id, correlation id and content type reach the consumer, filters and `nixie show`"""
     sent = properties_for(c)
@@ -143,7 +145,7 @@ def properties(c):
     assert json.loads(c.node.cli("show", c.queue, sent["message_id"]))["message"]["payload"] == "wanted"
 
 
-@feature("Delivery limit", consumes="failure", is_basic=True)
+@feature("Delivery limit", consumes="failure")
 def delivery_limit(c):
     """A message that reaches the limit becomes a dead letter of its source queue"""
     c.send("poison")
@@ -192,7 +194,7 @@ def edit(c):
     assert c.drain() == c.drain(c.storage) == []
 
 
-@feature("Redrive", is_basic=True)
+@feature("Redrive")
 def redrive(c):
     """The message returns to its source queue unchanged, with a new set of attempts"""
     send_full_message(c)
