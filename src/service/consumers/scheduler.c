@@ -28,7 +28,7 @@ void consumer_move(struct consumer *c, struct consumer_list *to) {
         return;
     to->count++;
     struct consumer *previous = TAILQ_LAST(&to->items, consumer_tailq);
-    while (previous != NULL && previous->priority < c->priority)
+    while (c->mode == CONSUME_READY && previous != NULL && previous->priority < c->priority)
         previous = TAILQ_PREV(previous, consumer_tailq, in_list);
     if (previous != NULL)
         TAILQ_INSERT_AFTER(&to->items, previous, c, in_list);
@@ -188,19 +188,20 @@ static struct room room_of(struct consumer *c, bool is_urgent) {
 /* Returns false if it stopped only to bound the work. */
 static bool browse(struct consumer *c, struct room room, uint64_t *ids, size_t *ret_n) {
     struct engine *e = c->all->service->engine;
-    struct peek peek = {
-        .from = c->browse_from, .count = room.messages, .is_letters = c->mode == BROWSE_LETTERS};
-    *ret_n = 0;
-    bool is_done = engine_peek(e, c->queue, &peek, ids, ret_n);
-    size_t fitting = 0;
-    for (size_t bytes = 0; fitting < *ret_n && bytes < room.bytes; fitting++)
-        bytes += engine_claim_info(e, ids[fitting]).payload_bytes;
-    if (fitting < *ret_n) {
-        room.messages = (uint32_t)fitting;
-        return browse(c, room, ids, ret_n);
+    for (size_t count = room.messages;;) {
+        struct peek peek = {
+            .from = c->browse_from, .count = count, .is_letters = c->mode == BROWSE_LETTERS};
+        *ret_n = 0;
+        bool is_done = engine_peek(e, c->queue, &peek, ids, ret_n);
+        count = 0;
+        for (size_t bytes = 0; count < *ret_n && bytes < room.bytes; count++)
+            bytes += engine_claim_info(e, ids[count]).payload_bytes;
+        if (count ==
+            *ret_n) { /* otherwise it peeks again, to stop after the last message that fits */
+            c->browse_from = peek.from;
+            return is_done;
+        }
     }
-    c->browse_from = peek.from;
-    return is_done;
 }
 
 static void settle_delivered(struct consumer *c, const uint64_t *ids, size_t n) {
