@@ -221,14 +221,15 @@ static void delete_orphan(struct consumer_queue *q) {
 }
 
 void consumer_group_end(struct consumer_group *g) {
-    for (unsigned n = 0; g->owned != NULL; n++) {
-        struct consumer_queue *q = g->owned;
+    unsigned n = 0;
+    for (struct consumer_queue *q = g->owned, *next; q != NULL; q = next) {
+        next = q->next_owned;
         disown(q);
         q->is_orphan = true;
         q->all->orphan_count++;
         q->idle_ms = 0;
         touch(q);
-        if (n < LIMIT_TICK_QUEUES)
+        if (n++ < LIMIT_TICK_QUEUES)
             delete_orphan(q);
     }
 }
