@@ -3,9 +3,11 @@
 #include "base/be.h"
 #include "base/number.h"
 #include "model/metadata/death_attributes.h"
+#include "model/metadata/envelope.h"
 #include "model/metadata/metadata.h"
 #include "model/metadata/value.h"
 #include "service/receipt.h"
+#include "wire/amqp1/native.h"
 #include "wire/amqp1/writer.h"
 
 enum { MESSAGE_ACTIVE, MESSAGE_DEFERRED, MESSAGE_SCHEDULED };
@@ -59,6 +61,22 @@ static void add_lock_token(const struct sb_lock *lock, struct buf *out) {
     amqp1_end_counted(out, mark, 2);
 }
 
+/* The SDKs compute the expiry from it, and a TTL starts when a message is due or redriven. */
+static int64_t enqueued_time_of(const struct message_view *m) {
+    static const char prefix[] = "x-opt-";
+    struct envelope envelope;
+    if (m->expires_at > 0 && m->ttl_ms > 0)
+        return m->expires_at - m->ttl_ms;
+    /* Most messages have no annotations, and need no parsing. */
+    if (m->envelope.n == 0 ||
+        memmem(m->envelope.p, m->envelope.n, prefix, strlen(prefix)) == NULL ||
+        envelope_unpack(m->envelope, &envelope) != OK)
+        return m->created_at;
+    const struct amqp1_message sections = amqp1_native_read(envelope.native);
+    int64_t due_at = amqp1_scheduled_time(&sections);
+    return due_at > m->created_at ? due_at : m->created_at;
+}
+
 static void add_annotations(const struct message_view *m, bool is_locked, int64_t now,
                             struct buf *out) {
     bool is_scheduled = m->state == STATE_PENDING && m->deliveries == 0 && m->available_at > now;
@@ -66,9 +84,7 @@ static void add_annotations(const struct message_view *m, bool is_locked, int64_
     amqp1_put_symbol(out, span_str("x-opt-sequence-number"));
     amqp1_put_long(out, (int64_t)m->sequence);
     amqp1_put_symbol(out, span_str("x-opt-enqueued-time"));
-    /* The SDKs compute the expiry from it, and a TTL starts when a message is due or redriven. */
-    amqp1_put_timestamp(out, m->expires_at > 0 && m->ttl_ms > 0 ? m->expires_at - m->ttl_ms
-                                                                : m->created_at);
+    amqp1_put_timestamp(out, enqueued_time_of(m));
     amqp1_put_symbol(out, span_str("x-opt-message-state"));
     amqp1_put_int(out, m->is_deferred ? MESSAGE_DEFERRED
                        : is_scheduled ? MESSAGE_SCHEDULED

@@ -19,6 +19,7 @@ from lib.servicebus import (
     message,
     sections,
 )
+from lib.servicebus_operations import T0_MS, move_clock
 
 ID = uuid.UUID("00112233-4455-6677-8899-aabbccddeeff")
 TYPED = {"null": None, "bool": True, "ubyte": ubyte(1), "ushort": ushort(2), "uint": uint(3), "ulong": ulong(2**64 - 1), "byte": byte(-1),
@@ -111,3 +112,10 @@ def test_delivery_annotations_return_with_the_current_lock_token(amqp, queue):
     receiver.receive().abandon(changed=True)
     received = receiver.receive()
     assert received.message.instructions["hop"] == 3 and b"stale" not in received.encoded and received.lock_token
+
+
+@pytest.mark.parametrize("scheduled, enqueued", [(8000, 8000), (-8000, 0)])
+def test_a_scheduled_message_is_enqueued_when_it_is_due(amqp, http, queue, scheduled, enqueued):
+    amqp.sender(queue.name).send(message(annotations={symbol("x-opt-scheduled-enqueue-time"): timestamp(T0_MS + scheduled)}))
+    move_clock(http, 60)
+    assert amqp.receiver(queue.name).receive().annotations["x-opt-enqueued-time"] == T0_MS + enqueued
