@@ -16,11 +16,12 @@ int story_read_id(const struct cli *cli, const char *arg, int64_t *ret_id) {
 }
 
 /* A webhook-id is msg_, 16 hexadecimal digits, an underscore and the message's id. */
-static bool parse_webhook_id(const char *text, uint64_t *ret_id) {
+static bool parse_webhook_id(struct span text, uint64_t *ret_id) {
     enum { PREFIX_BYTES = 4, ID_OFFSET = PREFIX_BYTES + 17 };
-    return strncmp(text, "msg_", PREFIX_BYTES) == 0 &&
-           strspn(text + PREFIX_BYTES, "0123456789abcdef") == 16 && text[ID_OFFSET - 1] == '_' &&
-           input_parse_id(span_str(text + ID_OFFSET), ret_id);
+    return text.n > ID_OFFSET && memcmp(text.p, "msg_", PREFIX_BYTES) == 0 &&
+           strspn((const char *)text.p + PREFIX_BYTES, "0123456789abcdef") == 16 &&
+           text.p[ID_OFFSET - 1] == '_' &&
+           input_parse_id(span_of(text.p + ID_OFFSET, text.n - ID_OFFSET), ret_id);
 }
 
 int story_read_args(const struct cli *cli, char **args, bool is_message_id, const char **ret_queue,
@@ -31,7 +32,7 @@ int story_read_args(const struct cli *cli, char **args, bool is_message_id, cons
     int code = *ret_queue != NULL ? input_check_queue(cli, *ret_queue) : -1;
     if (code >= 0)
         return code;
-    if (!is_message_id && parse_webhook_id(arg, &id)) {
+    if (!is_message_id && parse_webhook_id(span_str(arg), &id)) {
         *ret_queue = NULL; /* it may have moved to a dead-letter queue */
         *ret_id = (int64_t)id;
         return -1;
