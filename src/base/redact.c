@@ -8,6 +8,7 @@
 
 enum {
     LAYERS_MAX = 3,
+    INDENT_MAX = 200,
     RUN_BYTES_MIN = 12, /* a shorter run of base64 is decoded only if a whole value fits in it */
     STEPS_PER_TEXT_BYTE = 256, /* ordinary texts take under 20 */
     STEPS_PER_VALUE_BYTE = 8,
@@ -98,19 +99,38 @@ static bool is_cut_at(struct span text, size_t at) {
                                                  memcmp(text.p + at, "\xe2\x80\xa6", 3) == 0));
 }
 
+/* Python's pprint continues a long string as another literal on the next line. The length of such a break, or 0. */
+static size_t break_bytes(struct span text, size_t at) {
+    if (text.n - at < 3 || (text.p[at] != '\'' && text.p[at] != '"') || text.p[at + 1] != '\n')
+        return 0;
+    size_t end = at + 2;
+    while (end < text.n && end - at < INDENT_MAX && text.p[end] == ' ')
+        end++;
+    return end < text.n && (text.p[end] == '\'' || text.p[end] == '"') ? end + 1 - at : 0;
+}
+
 /* The length of the value's quotation that begins at `at`, or 0. */
 static size_t quotation_bytes(struct search *s, const struct secret *secret, struct span text,
                               size_t at) {
     const uint8_t *value = s->set->bytes.p + secret->offset;
-    size_t n = 0;
-    while (n < secret->bytes && at + n < text.n && fold(value[n]) == fold(text.p[at + n]))
-        n++;
-    s->steps_left -= (int64_t)n + 1;
+    size_t n = 0, end = at;
+    for (size_t skipped; n < secret->bytes && end < text.n;) {
+        if (fold(value[n]) == fold(text.p[end])) {
+            n++;
+            end++;
+        } else if (n > 0 && (skipped = break_bytes(text, end)) > 0) {
+            end += skipped;
+        } else {
+            break;
+        }
+    }
+    s->steps_left -= (int64_t)(end - at) + 1;
     if (n < secret->bytes)
-        return s->finds_cut_values && n >= REDACT_PREFIX_BYTES && is_cut_at(text, at + n) ? n : 0;
+        return s->finds_cut_values && n >= REDACT_PREFIX_BYTES && is_cut_at(text, end) ? end - at
+                                                                                       : 0;
     bool is_word = (at == 0 || !is_alphanumeric(text.p[at - 1])) &&
-                   (at + n == text.n || !is_alphanumeric(text.p[at + n]));
-    return n >= REDACT_PREFIX_BYTES || is_word ? n : 0;
+                   (end == text.n || !is_alphanumeric(text.p[end]));
+    return n >= REDACT_PREFIX_BYTES || is_word ? end - at : 0;
 }
 
 static bool mark_literals(struct search *s, struct span text, uint8_t *marks) {

@@ -4,10 +4,12 @@
 #include "engine/mask_scope.h"
 #include "engine/sources/schemas.h"
 #include "model/content/mask_request.h"
+#include "model/content/path.h"
 #include "model/metadata/envelope.h"
 #include "wire/amqp1/native.h"
 
 #include <assert.h>
+#include <stdlib.h>
 
 static_assert(MASK_PAYLOAD_BYTES <= LIMIT_PAYLOAD_AT_ONCE, "an unread payload is never parsed");
 
@@ -141,11 +143,27 @@ size_t engine_mask_sample(const struct engine *e, struct span queue, uint64_t *r
     return max;
 }
 
+static bool is_no_match(void *ctx, enum path_visit visit, const struct json *value) {
+    (void)ctx;
+    (void)value;
+    return visit != PATH_VISIT_MATCH;
+}
+
 bool engine_mask_entry_matches(struct engine *e, struct span entry, struct message_view m) {
-    struct mask mask = {0};
-    mask_add_entry(&mask, entry);
-    read_masked(e, &e->reader, &m, mask);
-    return e->reader.is_mask_matched;
+    const char *error;
+    struct path *p = path_parse(entry, &error);
+    if (p == NULL || p->count == 0) {
+        free(p);
+        return true;
+    }
+    engine_decode(e, &m);
+    reader_open(&e->reader, &m, &(struct mask){0});
+    bool is_match =
+        p->root == PATH_HEADER && !path_each(p, reader_headers(&e->reader), is_no_match, NULL);
+    for (size_t i = 0; p->root == PATH_PAYLOAD && i < reader_content(&e->reader)->count; i++)
+        is_match |= !path_each(p, reader_content(&e->reader)->layers[i].root, is_no_match, NULL);
+    free(p);
+    return is_match;
 }
 
 void mask_history_line(struct engine *e, const struct slot *s, struct masked_history *h,

@@ -25,7 +25,7 @@ void engine_mask(struct engine *e, struct message_view *m);
 void engine_unwrap(struct engine *e, struct message_view *m);
 /* Writes the ids of the queue's newest messages in any state, the newest first, and returns their count. */
 size_t engine_mask_sample(const struct engine *e, struct span queue, uint64_t *ret_ids, size_t max);
-/* True if this entry of a mask, on its own, hides something of the unmasked message. */
+/* True if this entry of a mask, on its own, selects a value of the unmasked message. */
 bool engine_mask_entry_matches(struct engine *e, struct span entry, struct message_view m);
 /* True if queue `to` masks everything that queue `from` does. */
 bool engine_mask_is_kept(const struct engine *e, struct span from, struct span to);

@@ -144,6 +144,8 @@ static void note_embedded(struct redactor *hidden, struct span text) {
     struct buf decoded = {.max = SIZE_MAX};
     if (text.n > 0 && text.p[0] != '{' && base64_decode(text, &decoded) == OK)
         text = buf_span(&decoded);
+    if (span_is_utf8(buf_span(&decoded))) /* Avro's bytes are shown as base64 */
+        redactor_add(hidden, buf_span(&decoded));
     struct json *embedded = json_parse_container(text);
     if (embedded != NULL)
         note_value(hidden, embedded);
@@ -424,6 +426,10 @@ bool mask_content(const struct mask *m, struct layers *c, bool is_numbered,
     bool is_masked = mask_layer(&m->payload, c, 0, start, is_numbered, hidden);
     free(start);
     return is_masked;
+}
+
+bool mask_has_placeholder(struct span text) {
+    return text.n > 0 && memmem(text.p, text.n, MASK_PLACEHOLDER, strlen(MASK_PLACEHOLDER)) != NULL;
 }
 
 bool mask_is_placeholder(const struct json *value) {

@@ -54,3 +54,4 @@ bool mask_is_summary(struct span name);
 /* True for a string that may be an encoded object, which may contain a masked field. */
 bool mask_may_embed_object(const struct json *value);
 bool mask_is_placeholder(const struct json *value);
+bool mask_has_placeholder(struct span text);

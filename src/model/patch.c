@@ -151,6 +151,23 @@ static const struct layer *choose_layer(const struct layers *content, const stru
     return best;
 }
 
+/* A redrive sends only the event of a Lambda invocation record, so a change must not end up beside it. */
+static enum err change_layer(const struct change *c, const struct layer *l, struct buf *out) {
+    if (json_count(json_get(l->root, PATH_LAMBDA_EVENT)) == 0 ||
+        json_get(l->root, "requestContext") == NULL ||
+        json_find(l->root, c->path->steps[0].name, 0) < json_count(l->root))
+        return path_edit(c->path, l->root, l->text, c->value, out, c->error);
+    struct buf text = {.max = SIZE_MAX};
+    buf_add_str(&text, "payload." PATH_LAMBDA_EVENT ".");
+    buf_add_span(&text, c->text);
+    struct path *inner = path_parse(buf_span(&text), c->error);
+    const enum err e =
+        inner != NULL ? path_edit(inner, l->root, l->text, c->value, out, c->error) : ERR_INVALID;
+    free(inner);
+    buf_release(&text);
+    return e;
+}
+
 static enum err change_payload(const struct change *c, struct span payload, struct buf *out) {
     if (payload.n > LIMIT_PAYLOAD_ESCAPED)
         return ERR_TOO_LARGE; /* it would have to be read as JSON */
@@ -165,7 +182,7 @@ static enum err change_payload(const struct change *c, struct span payload, stru
     const bool is_readable =
         content.error == NULL && (last->root != NULL || !content_is_unreadable(last->text));
     if (l != NULL && (is_readable || path_reach(c->path, l->root) > 0))
-        e = path_edit(c->path, l->root, l->text, c->value, &text, c->error);
+        e = change_layer(c, l, &text);
     if (e == OK) {
         *c->error = "the payload cannot be wrapped again";
         e = content_rewrap(&content, (size_t)(l - content.layers), buf_span(&text), out);
@@ -184,6 +201,8 @@ static enum err apply_change(const struct json *change, struct buf *value, struc
     struct path *p = path_parse(text, ret_error);
     assert(p != NULL); /* it was checked */
     const bool is_header = cut_start(&text, "header.");
+    if (!is_header)
+        (void)cut_start(&text, "payload.");
     const struct change c = {text, p, buf_span(value), ret_error};
     struct buf *target = is_header ? headers : payload, changed = {.max = target->max};
     enum err e = (is_header ? change_headers : change_payload)(&c, buf_span(target), &changed);

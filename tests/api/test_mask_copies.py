@@ -1,5 +1,6 @@
 """What stays visible when copies of masked values are hidden. tests/matrix/test_markers.py shows that the values do not."""
 import json
+import pprint
 
 import pytest
 
@@ -127,3 +128,26 @@ def test_a_value_that_the_application_has_shortened(queue, value, quoted):
 def test_a_patch_cannot_send_a_placeholder(queue):
     queue.put(mask=MASK)
     queue.edit(die(queue), patch=[{"op": "set", "path": "payload.customer", "value": {"iban": HIDDEN, "zip": 1}}], expect=422)
+
+
+def test_a_value_that_pprint_has_wrapped(queue):
+    address = "Erika Mustermann, Heidestrasse 17, 51147 Koeln, Germany"
+    queue.put(mask=MASK)
+    letter = die(queue, json.dumps({"customer": {"iban": address}}), pprint.pformat({"iban": address}, width=40))
+    assert letter["last_error"] == f"{{'iban': '{HIDDEN}'}}"
+
+
+def test_a_negated_term_does_not_select_by_a_hidden_copy(queue):
+    queue.put(mask=MASK)
+    die(queue, error_class=f"E{IBAN}", properties={"correlation_id": IBAN, "message_id": IBAN})
+    assert [queue.letters(f"-{term}{IBAN}") for term in ("correlation_id:", "message_id:", "error:E")] == [[], [], []]
+
+
+@pytest.mark.parametrize("entry, other, is_moved", [("payload.ibna", "ping", False), ("payload.**.ibna", '{"a": "Hi {name}"}', False),
+                                                    ("payload.ibna", "{}", True)])
+def test_the_doctor_reports_a_misspelt_entry_that_hides_other_content(client, queue, entry, other, is_moved):
+    client.queue(f"{queue.name}-dlq").put()
+    queue.put(mask=[entry], dead_target={"queue": f"{queue.name}-dlq"} if is_moved else None)
+    die(queue)
+    die(queue, other)
+    assert "D30" in [f["code"] for f in client.get("/doctor").json["findings"] if f["queue"] == queue.name]

@@ -215,3 +215,18 @@ def test_base64_in_another_member_is_unjudged_and_hidden(client, queue):
 def test_a_deep_mask_leaves_an_envelope_without_the_field_visible(client, queue):
     queue.put(mask=["payload.**.card"])
     assert "masked" not in queue.read(send(client, queue, sns(dumps(ORDER))))
+
+
+@pytest.mark.parametrize("wrap", [base64.b64encode, celery_on_sqs])
+def test_the_characters_of_base64_are_not_text(client, queue, wrap):
+    send(client, queue, wrap(dumps(ORDER)))
+    encoded = base64.b64encode(dumps(ORDER) if wrap is base64.b64encode else celery(dumps(ORDER)))
+    assert verdict(queue, f"text:{encoded[20:28].decode()}") is False
+
+
+def test_the_event_in_a_lambda_invocation_record(client, queue):
+    queue.put(mask=["payload.iban"])
+    letter = die(client, queue, dumps({"requestContext": {}, "requestPayload": ORDER}))
+    assert SECRET not in letter["payload"] and verdict(queue, "payload.order:61000") is True
+    queue.edit(letter, patch=[{"op": "set", "path": f"payload.{name}", "value": 1} for name in ("order", "new")])
+    assert json.loads(queue.claim()["payload"]) == {"requestContext": {}, "requestPayload": {**ORDER, "order": 1, "new": 1}}

@@ -63,6 +63,10 @@ void mask_findings(struct engine *e, struct span queue, size_t *work_bytes, doct
     s.unmatched = json_count(s.mask);
     uint64_t ids[MESSAGES_MAX];
     size_t count = s.unmatched > 0 ? engine_mask_sample(e, queue, ids, MESSAGES_MAX) : 0;
+    if (s.unmatched > 0 && count == 0) /* its letters may all be in a dead-letter queue */
+        engine_list(e, queue,
+                    &(struct list){.state = STATE_DEAD, .with_moved = true, .limit = MESSAGES_MAX},
+                    ids, &count);
     for (size_t i = 0; i < count && s.unmatched > 0 && s.bytes < QUEUE_BYTES_MAX; i++)
         examine(e, queue, ids[i], &s);
     if (s.messages > 0 && s.unmatched > 0)

@@ -51,7 +51,7 @@ static enum verdict ask_error(const struct look *k, const struct filter_term *t,
     if (term_matches_text(t, error_class))
         return VERDICT_YES;
     if (!term_matches_text(t, class_simple_name(error_class)))
-        return VERDICT_NO;
+        return mask_has_placeholder(error_class) ? VERDICT_MAYBE : VERDICT_NO;
     struct source_origin origin;
     return k->view ? known(source_origin_unpack(k->view->provenance, &origin)) : VERDICT_MAYBE;
 }

@@ -123,7 +123,7 @@ static enum err apply_patch(struct span patch, const struct edit_source *s,
     enum err err = check_editable(p, c);
     if (err != OK)
         return err;
-    if (s->shown->is_masked && memmem(patch.p, patch.n, MASK_PLACEHOLDER, strlen(MASK_PLACEHOLDER)))
+    if (s->shown->is_masked && mask_has_placeholder(patch))
         return edited_content_refuse(c, "it would send " MASK_PLACEHOLDER
                                         " as data; set each changed member by its own path");
     struct buf text = {.max = p != NULL ? LIMIT_PAYLOAD_ESCAPED : c->payload.max};

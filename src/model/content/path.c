@@ -222,6 +222,8 @@ struct path_state path_enter(const struct path *p, struct path_state at,
             reach(p, s + 1, &next);
         } else if (json_is(container, JSON_OBJECT)) {
             enter_member(p, s, json_name_at(container, i), &next);
+            if (at.is_root && span_equal_str(json_name_at(container, i), PATH_LAMBDA_EVENT))
+                reach(p, s, &next);
         } else if (read_index(step->name, &index)) {
             if (index == i || mode == PATH_ANY_INDEX)
                 reach(p, s + 1, &next);

@@ -9,6 +9,7 @@
 
 #include "base/json.h"
 
+#define PATH_LAMBDA_EVENT "requestPayload" /* a path also applies within this member of the root */
 #define PATH_STEPS_MAX 64
 #define PATH_EMBEDDED_MAX 4 /* JSON documents within strings, nested */
 

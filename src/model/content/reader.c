@@ -9,7 +9,6 @@ void reader_close(struct message_reader *r) {
     content_release(&r->content);
     json_free(r->headers);
     r->headers = NULL;
-    r->is_mask_matched = false;
     if (r->quotes.has_mask)
         quotes_release(&r->quotes);
     r->stored_headers.max = r->masked_headers.max = SIZE_MAX;
@@ -56,13 +55,13 @@ static bool mask_payload(struct message_reader *r, struct message_view *m,
     r->quotes.is_incomplete =
         r->content.error != NULL || (last->root == NULL && (last->text.n > MASK_PAYLOAD_BYTES ||
                                                             content_is_unreadable(last->text)));
-    r->is_mask_matched = mask_content(mask, &r->content, is_numbered, &r->quotes.hidden);
+    const bool is_masked = mask_content(mask, &r->content, is_numbered, &r->quotes.hidden);
     const struct layer *first = &r->content.layers[0];
     r->source = first->text;
     m->payload = m->decoded != NULL ? span_str(MASK_PLACEHOLDER) : first->text;
     if (has_value)
         m->decoded->text = first->root != NULL ? first->text : span_str("\"" MASK_PLACEHOLDER "\"");
-    return r->is_mask_matched || m->decoded != NULL;
+    return is_masked || m->decoded != NULL;
 }
 
 /* A collected letter may have its headers only in the envelope. */
@@ -85,7 +84,6 @@ static void mask_message(struct message_reader *r, struct message_view *m,
         mask_headers(mask, headers, is_payload_masked, &r->masked_headers, &r->quotes.hidden);
     if (is_header_masked)
         m->headers = buf_span(&r->masked_headers);
-    r->is_mask_matched |= is_header_masked && mask->headers.count > 0;
     m->is_masked |= is_payload_masked || is_header_masked;
     m->is_masked |=
         quotes_hide_in_message(&r->quotes, m, is_header_masked ? headers : (struct span){0});

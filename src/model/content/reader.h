@@ -14,7 +14,6 @@ struct message_reader {
     struct layers content; /* not opened yet if its count is 0 */
     struct span header_text;
     struct json *headers;
-    bool is_mask_matched; /* a path of the mask hid something */
     struct quotes quotes;
     struct buf stored_headers, masked_headers;
     struct payload_decoder decoder;

@@ -4,6 +4,7 @@
 #include "base/number.h"
 #include "base/text_search.h"
 #include "model/arn.h"
+#include "model/ascii.h"
 #include "model/content/path.h"
 #include "model/filter/prefilter.h"
 #include "model/metadata/death_attributes.h"
@@ -12,6 +13,7 @@
 #include "model/source_record.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
 static enum verdict known(bool is_so) {
     return is_so ? VERDICT_YES : VERDICT_NO;
@@ -65,43 +67,69 @@ static bool sender_id_matches(const struct filter_term *t, const struct message_
 
 /* -- text ------------------------------------------------------------------------------------ */
 
-static bool has_placeholder(struct span text) {
-    return text.n > 0 && memmem(text.p, text.n, MASK_PLACEHOLDER, strlen(MASK_PLACEHOLDER)) != NULL;
-}
-
 static enum verdict ask_string(const struct filter_term *t, const struct message_view *v,
                                struct span text) {
     if (term_matches_text(t, text))
         return VERDICT_YES;
-    return v->is_masked && has_placeholder(text) ? VERDICT_MAYBE : VERDICT_NO;
+    return v->is_masked && mask_has_placeholder(text) ? VERDICT_MAYBE : VERDICT_NO;
+}
+
+/* The characters of base64 would match short words by chance, so encoded content is left to the next layer. */
+static bool occurs_in_layer(const struct filter_term *t, const struct layer *l,
+                            struct message_reader *r) {
+    enum { SAMPLE_BYTES = 16 };
+    if (l->wrapper != WRAPPER_NONE && wrapper_member(l->wrapper) == NULL)
+        return false;
+    const uint8_t *end = l->text.p + l->text.n, *encoded = NULL;
+    if (l->wrapper != WRAPPER_NONE && l[1].wrapper == WRAPPER_BASE64)
+        encoded = memmem(l->text.p, l->text.n, l[1].text.p, MIN(l[1].text.n, SAMPLE_BYTES));
+    const uint8_t *rest = encoded != NULL ? memchr(encoded, '"', (size_t)(end - encoded)) : NULL;
+    if (rest == NULL)
+        return term_occurs_in(t, l->text, r);
+    return term_occurs_in(t, span_of(l->text.p, (size_t)(encoded - l->text.p)), r) ||
+           term_occurs_in(t, span_of(rest, (size_t)(end - rest)), r);
+}
+
+static enum verdict ask_payload_text(const struct filter_term *t, struct message_reader *r) {
+    struct span text = r->source;
+    if (text.p == NULL)
+        return text.n > 0 ? VERDICT_MAYBE : VERDICT_NO;
+    if (r->content.count > 0 || content_may_be_wrapped(text)) {
+        const struct layers *c = reader_content(r);
+        for (size_t i = 0; i + 1 < c->count; i++)
+            if (occurs_in_layer(t, &c->layers[i], r))
+                return VERDICT_YES;
+        text = content_last(c)->text;
+    }
+    if (term_occurs_in(t, text, r))
+        return VERDICT_YES;
+    /* JSON in any single-byte encoding shows its ASCII text as it is. */
+    const bool is_plain = text.n > 1 && (text.p[0] == '{' || text.p[0] == '[') &&
+                          text.p[1] != '\0' && text_is_ascii(t->pattern);
+    const bool has_error = r->content.count > 0 && r->content.error != NULL;
+    return has_error || (!is_plain && content_is_unreadable(text)) ? VERDICT_MAYBE : VERDICT_NO;
 }
 
 static enum verdict ask_text(const struct filter_term *t, const struct message_view *v,
                              struct message_reader *r) {
-    const bool is_unread = r->source.p == NULL && r->source.n > 0;
-    const struct span texts[] = {is_unread ? (struct span){0} : r->source, v->key, v->error_class,
-                                 v->error, v->detail};
+    const struct span texts[] = {v->key, v->error_class, v->error, v->detail};
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         if (term_occurs_in(t, texts[i], r))
             return VERDICT_YES;
     if (sender_id_matches(t, v) || property_matches(t, v, STANDARD_CORRELATION_ID))
         return VERDICT_YES;
-    bool is_complete = !is_unread && !v->is_masked && (v->decoded == NULL || !v->decoded->is_error);
-    struct span innermost = r->source;
-    if (r->content.count > 0 || (!is_unread && content_may_be_wrapped(r->source))) {
-        const struct layers *c = reader_content(r);
-        for (size_t i = 1; i < c->count; i++)
-            if (term_occurs_in(t, c->layers[i].text, r))
-                return VERDICT_YES;
-        is_complete &= c->error == NULL;
-        innermost = content_last(c)->text;
-    }
-    /* JSON in any single-byte encoding shows its ASCII text as it is. */
-    const bool is_plain = innermost.n > 1 && innermost.p != NULL &&
-                          (innermost.p[0] == '{' || innermost.p[0] == '[') &&
-                          innermost.p[1] != '\0' && text_is_ascii(t->pattern);
-    return is_complete && (is_plain || !content_is_unreadable(innermost)) ? VERDICT_NO
-                                                                          : VERDICT_MAYBE;
+    const enum verdict verdict = ask_payload_text(t, r);
+    const bool is_partial = v->is_masked || (v->decoded != NULL && v->decoded->is_error);
+    return verdict == VERDICT_NO && is_partial ? VERDICT_MAYBE : verdict;
+}
+
+/* A property that repeats a masked value is hidden. */
+static enum verdict unless_hidden(bool matches, const struct message_view *v,
+                                  enum standard_property which) {
+    return !matches && v->is_masked &&
+                   mask_has_placeholder(metadata_unpack(v->envelope).properties[which])
+               ? VERDICT_MAYBE
+               : known(matches);
 }
 
 /* -- paths ----------------------------------------------------------------------------------- */
@@ -109,7 +137,8 @@ static enum verdict ask_text(const struct filter_term *t, const struct message_v
 struct lookup {
     const struct filter_term *term;
     bool is_masked;
-    const struct json *carrier; /* the member that holds the next layer, or NULL */
+    const struct json
+        *carrier; /* holds the next layer, and the path only passes it by a wildcard */
     bool has_value, has_hidden_value;
 };
 
@@ -117,7 +146,7 @@ static bool is_hidden(const struct json *v) {
     for (size_t i = 0; json_is(v, JSON_ARRAY) && i < json_count(v); i++)
         if (is_hidden(json_at(v, i)))
             return true;
-    return json_is(v, JSON_STRING) && has_placeholder(json_string(v));
+    return json_is(v, JSON_STRING) && mask_has_placeholder(json_string(v));
 }
 
 /* False at the first match. */
@@ -142,10 +171,21 @@ static enum verdict ask_header(const struct filter_term *t, const struct message
     return l.has_hidden_value || (root == NULL && v->headers.n > 0) ? VERDICT_MAYBE : VERDICT_NO;
 }
 
+/* Protobuf fields are known only by their numbers. */
+static bool has_field_name(const struct path *p) {
+    for (size_t i = 0; i < p->count; i++)
+        if (p->steps[i].name.n > 0 && !is_digit(p->steps[i].name.p[0]) &&
+            p->steps[i].name.p[0] != '*')
+            return true;
+    return false;
+}
+
 /* Content that is not JSON has no values, but neither does it prove the absence of one. Only a parse tells
  * that for certain, and only a negated term depends on it. */
 static enum verdict ask_payload(const struct filter_term *t, const struct message_view *v,
                                 struct message_reader *r) {
+    if (v->decoded != NULL && v->decoded->format == PAYLOAD_PROTOBUF && has_field_name(t->path))
+        return VERDICT_MAYBE;
     if (!t->is_negated && r->content.count == 0 && r->source.p != NULL &&
         term_excludes(t, r->source, r))
         return VERDICT_NO;
@@ -153,7 +193,9 @@ static enum verdict ask_payload(const struct filter_term *t, const struct messag
     const struct layers *c = reader_content(r);
     for (const struct layer *layer = c->layers; layer < c->layers + c->count; layer++) {
         const char *member = wrapper_member(layer->wrapper);
-        l.carrier = member != NULL ? json_get(layer->root, member) : NULL;
+        l.carrier = member != NULL && !span_equal_str(t->path->steps[0].name, member)
+                        ? json_get(layer->root, member)
+                        : NULL;
         if (!path_each(t->path, layer->root, is_mismatch, &l))
             return VERDICT_YES;
     }
@@ -179,11 +221,12 @@ enum verdict term_ask_message(const struct filter_term *t, const struct message_
         return known(
             term_matches_number(t, (int64_t)(v->publish_id ? v->publish_id : message_first_id(v))));
     case WORD_MESSAGE_ID:
-        return known(sender_id_matches(t, v));
+        return unless_hidden(sender_id_matches(t, v), v, STANDARD_MESSAGE_ID);
     case WORD_TEXT:
         return ask_text(t, v, r);
     case WORD_CORRELATION_ID:
-        return known(property_matches(t, v, STANDARD_CORRELATION_ID));
+        return unless_hidden(property_matches(t, v, STANDARD_CORRELATION_ID), v,
+                             STANDARD_CORRELATION_ID);
     case WORD_CONTENT_TYPE:
         return known(property_matches(t, v, STANDARD_CONTENT_TYPE));
     case WORD_TOPIC:

@@ -244,6 +244,7 @@ def test_protobuf_by_field_number(registry, source):
     assert source.results() == [value, value, None, "invalid Protobuf message", None]
     source.add("?probe=false", options={"payload-format": "protobuf"})
     assert len(source.search("payload.3.1:north")) == 3 and str(source.results()[4]).count("{") == 65
+    assert not source.search("-payload.bank:north")  # a name cannot be evaluated
 
 
 def test_masks_hide_decoded_fields_and_the_raw_bytes(registry, source):
