@@ -111,8 +111,6 @@ void append_history(struct engine *e, const struct record_history *r, uint64_t *
 /* The number is given here. */
 void append_audit(struct engine *e, const struct audit_entry *entry);
 size_t audit_bytes(const struct audit_entry *entry);
-/* Any record whose data is nothing; its apply is the caller's. */
-void append_bare(struct engine *e, enum record_type type, const uint8_t *meta, size_t n);
 
 /* One record as one frame. The caller has checked the room. */
 void emit_state(struct engine *e, const struct record_state *r);

@@ -437,17 +437,12 @@ size_t record_state_put(uint8_t meta[static RECORD_META_MAX], const struct recor
 size_t record_run_put(uint8_t meta[static RECORD_META_MAX], const struct record_run *r);
 size_t record_gone_put(uint8_t meta[static RECORD_GONE_META_MAX], const struct record_gone *r);
 size_t record_history_put(uint8_t meta[static RECORD_META_MAX], const struct record_history *r);
-size_t record_group_gone_put(uint8_t meta[static RECORD_META_MAX], uint32_t group);
 size_t record_job_letters_put(uint8_t meta[static RECORD_JOB_LETTERS_META_MAX],
                               const struct record_job_letters *r);
-size_t record_job_skip_put(uint8_t meta[static RECORD_META_MAX], const struct record_job_skip *r);
-size_t record_job_gone_put(uint8_t meta[static RECORD_META_MAX], uint32_t job);
 void record_exchange_spans(const struct record_exchange *r, struct span ret[static EXCHANGE_SPANS]);
 void record_pattern_spans(const struct record_pattern *r, struct span ret[static PATTERN_SPANS]);
 void record_parked_key_spans(const struct record_parked_key *r,
                              struct span ret[static PARKED_KEY_SPANS]);
-/* Of all three kinds that are gone: their number. */
-size_t record_number_put(uint8_t meta[static RECORD_META_MAX], uint64_t number);
 
 /* Reading: spans point into meta and data. `data.p` may be NULL (big data left unread): then the
  * data's spans are {NULL, n}. */

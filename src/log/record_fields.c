@@ -90,12 +90,6 @@ void short_id_fields(struct codec *c, struct any_record *r) {
     code_require(c, r->number > 0);
 }
 
-size_t record_number_put(uint8_t meta[static RECORD_META_MAX], uint64_t number) {
-    assert(number > 0);
-    le_put64(meta, number);
-    return sizeof number;
-}
-
 /* -- tokens, sources, key states, shared payloads -------------------------------------------- */
 
 static_assert(64 + LIMIT_TOKEN_NAME + LIMIT_ACTOR + LIMIT_TOKEN_PATTERNS <= RECORD_META_MAX,

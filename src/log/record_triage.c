@@ -56,11 +56,6 @@ size_t record_group_spans(const struct record_group *r, struct span ret[static G
     return 4U + r->version_count + (r->source.n > 0);
 }
 
-size_t record_group_gone_put(uint8_t meta[static RECORD_META_MAX], uint32_t group) {
-    le_put32(meta, group);
-    return sizeof group;
-}
-
 /* -- jobs ------------------------------------------------------------------------------------ */
 
 #define SKIPS_FIRST 5 /* that the oldest logs know; the others come at the end */
@@ -181,18 +176,6 @@ void job_skip_fields(struct codec *c, struct any_record *r) {
     CODE(c, r->job_skip.id, 8);
     CODE_BYTE(c, r->job_skip.why, SKIP_COUNT - 1);
     code_require(c, r->job_skip.job > 0);
-}
-
-size_t record_job_skip_put(uint8_t meta[static RECORD_META_MAX], const struct record_job_skip *r) {
-    struct encoded_record encoded;
-    record_encode(job_skip_fields, &(struct any_record){.job_skip = *r}, &encoded);
-    memcpy(meta, encoded.meta, encoded.meta_bytes);
-    return encoded.meta_bytes;
-}
-
-size_t record_job_gone_put(uint8_t meta[static RECORD_META_MAX], uint32_t job) {
-    le_put32(meta, job);
-    return sizeof job;
 }
 
 /* -- the audit ------------------------------------------------------------------------------- */

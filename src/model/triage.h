@@ -118,7 +118,7 @@ enum audit_action {
     AUDIT_KEY_PARKED = 20,
     AUDIT_KEY_UNPARKED = 21,
     AUDIT_LEADER_CHANGED = 22, /* somebody had another node of the cluster lead */
-    /* These have no count: see record_audit_put. */
+    /* These have no count: see log/record_triage.c. */
     AUDIT_BACKUP = 23,  /* the target is the backup id */
     AUDIT_RESTORE = 24, /* the same */
     AUDIT_SALVAGE = 25,

@@ -186,7 +186,7 @@ static void parked_key_round_trip(void) {
 
 static void number_round_trip(void) {
     uint64_t s;
-    struct span m = span_of(meta, record_number_put(meta, UINT64_MAX));
+    struct span m = span_of(meta, id_put(meta, &(uint64_t){UINT64_MAX}));
     CHECK(id_get(m, (struct span){0}, &s) == OK && s == UINT64_MAX);
     cuts_are_corrupt(read_number, m, (struct span){0});
 }

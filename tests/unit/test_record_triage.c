@@ -363,7 +363,7 @@ static void small_ones_round_trip(void) {
         struct record_job_skip r = {
             .job = any_number(), .id = any64(), .why = (enum job_skip)rng_below(&rng, SKIP_COUNT)};
         struct record_job_skip s;
-        struct span m = span_of(meta, record_job_skip_put(meta, &r));
+        struct span m = span_of(meta, job_skip_put(meta, &r));
         CHECK(job_skip_get(m, (struct span){0}, &s) == OK && s.job == r.job && s.id == r.id &&
               s.why == r.why);
         cuts_are_corrupt(read_job_skip, m, no_data);
@@ -372,10 +372,10 @@ static void small_ones_round_trip(void) {
 
         uint32_t number = any_number();
         uint64_t got = 0;
-        m = span_of(meta, record_group_gone_put(meta, number));
+        m = span_of(meta, short_id_put(meta, &(uint64_t){number}));
         CHECK(short_id_get(m, (struct span){0}, &got) == OK && got == number);
         cuts_are_corrupt(read_group_gone, m, no_data);
-        m = span_of(meta, record_job_gone_put(meta, number));
+        m = span_of(meta, short_id_put(meta, &(uint64_t){number}));
         CHECK(short_id_get(m, (struct span){0}, &got) == OK && got == number);
         cuts_are_corrupt(read_job_gone, m, no_data);
     }
@@ -440,9 +440,10 @@ static void zeros_are_corrupt(void) {
     CHECK(read_job_letters(span_of(meta, record_job_letters_put(meta, &letters)), no_data) ==
           ERR_CORRUPT);
     const struct record_job_skip skip = {.id = 1};
-    CHECK(read_job_skip(span_of(meta, record_job_skip_put(meta, &skip)), no_data) == ERR_CORRUPT);
-    CHECK(read_group_gone(span_of(meta, record_group_gone_put(meta, 0)), no_data) == ERR_CORRUPT);
-    CHECK(read_job_gone(span_of(meta, record_job_gone_put(meta, 0)), no_data) == ERR_CORRUPT);
+    CHECK(read_job_skip(span_of(meta, job_skip_put(meta, &skip)), no_data) == ERR_CORRUPT);
+    CHECK(read_group_gone(span_of(meta, short_id_put(meta, &(uint64_t){0})), no_data) ==
+          ERR_CORRUPT);
+    CHECK(read_job_gone(span_of(meta, short_id_put(meta, &(uint64_t){0})), no_data) == ERR_CORRUPT);
     struct audit_entry entry = {.number = 1};
     CHECK(read_audit(span_of(meta, audit_put(meta, &entry)), no_data) == ERR_CORRUPT);
     entry = (struct audit_entry){.action = AUDIT_EDIT};

@@ -2,6 +2,7 @@
 #include "engine/storage/space.h"
 
 #include "base/mem.h"
+#include "engine/records/types.h"
 #include "model/filter/class_name.h"
 #include "model/fingerprint/fingerprint.h"
 
@@ -155,11 +156,8 @@ static void group_inherit(struct engine *e, int64_t now, const struct queue *to,
 }
 
 void group_append(struct engine *e, const struct group_choice *c) {
-    if (c->forgotten) {
-        uint8_t meta[RECORD_META_MAX];
-        append_bare(e, RECORD_GROUP_GONE, meta, record_group_gone_put(meta, c->forgotten));
-        apply_group_gone(&e->st, c->forgotten);
-    }
+    if (c->forgotten)
+        append_record(e, &(struct any_record){RECORD_GROUP_GONE, .number = c->forgotten});
     if (c->is_written)
         append_group(e, &c->image);
 }

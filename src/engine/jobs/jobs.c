@@ -3,6 +3,7 @@
 #include "engine/jobs/jobs.h"
 
 #include "engine/masking.h"
+#include "engine/records/types.h"
 #include "engine/state/pause_bypass.h"
 #include "engine/storage/space.h"
 
@@ -317,12 +318,7 @@ static void forget_oldest(struct engine *e) {
         const struct job *j = e->st.jobs[i];
         if (!job_has_ended(j) || j->image.counts.open > 0)
             continue;
-        uint8_t meta[RECORD_META_MAX];
-        size_t n = record_job_gone_put(meta, j->number);
-        log_frame_begin(e->log, log_record_bytes(n, 0));
-        append_bare(e, RECORD_JOB_GONE, meta, n);
-        log_frame_end(e->log);
-        apply_job_gone(&e->st, j->number);
+        emit_record(e, &(struct any_record){RECORD_JOB_GONE, .number = j->number});
         return;
     }
 }

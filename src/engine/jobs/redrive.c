@@ -12,6 +12,7 @@
 #include "engine/dead_letters/vacate.h"
 #include "engine/jobs/job_audit.h"
 #include "engine/jobs/jobs.h"
+#include "engine/records/types.h"
 #include "engine/storage/memory.h"
 #include "engine/storage/space.h"
 #include "model/content/edit.h"
@@ -198,13 +199,7 @@ static void send_anew(struct engine *e, struct job *j, uint32_t slot, const stru
 }
 
 static void skip(struct engine *e, struct job *j, uint64_t id, enum job_skip why) {
-    const struct record_job_skip r = {.job = j->number, .id = id, .why = why};
-    uint8_t meta[RECORD_META_MAX];
-    size_t n = record_job_skip_put(meta, &r);
-    log_frame_begin(e->log, log_record_bytes(n, 0));
-    append_bare(e, RECORD_JOB_SKIP, meta, n);
-    log_frame_end(e->log);
-    apply_job_skip(&e->st, &r);
+    emit_record(e, &(struct any_record){RECORD_JOB_SKIP, .job_skip = {j->number, id, why}});
 }
 
 /* How many can go now, when the next has so many bytes. 0 when it has to wait: then j->full says where; or

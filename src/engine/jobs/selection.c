@@ -96,7 +96,8 @@ static bool take_letter(void *ctx, const struct slot *s, const struct letter *l)
 
 static void append_letters(struct engine *e, const struct record_job_letters *r) {
     uint8_t meta[RECORD_JOB_LETTERS_META_MAX];
-    append_bare(e, RECORD_JOB_LETTERS, meta, record_job_letters_put(meta, r));
+    log_record_append(e->log, RECORD_JOB_LETTERS, span_of(meta, record_job_letters_put(meta, r)),
+                      NULL, 0);
     apply_job_letters(&e->st, r);
 }
 

@@ -179,10 +179,6 @@ void append_gone(struct engine *e, const struct record_gone *r) {
     assert(e->st.orphans == 0);
 }
 
-void append_bare(struct engine *e, enum record_type type, const uint8_t *meta, size_t n) {
-    log_record_append(e->log, (uint8_t)type, span_of(meta, n), NULL, 0);
-}
-
 void emit_state(struct engine *e, const struct record_state *r) {
     log_frame_begin(e->log, state_bytes(r));
     append_state(e, r);

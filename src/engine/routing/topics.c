@@ -1,6 +1,7 @@
 #include "engine/routing/topics.h"
 
 #include "engine/dead_letters/vacate.h"
+#include "engine/records/types.h"
 #include "engine/seek/archive.h"
 #include "engine/seek/archive_masks.h"
 #include "engine/state/binding_order.h"
@@ -135,9 +136,8 @@ static enum err replace_binding(struct engine *e, int64_t now, const struct subs
                                      .arguments = s->arguments};
     const struct audit_entry entry = topic_entry(now, AUDIT_SUBSCRIBED, s->topic, s->queue, act);
     const uint64_t number = old->number;
-    uint8_t meta[RECORD_META_MAX];
-    size_t n = record_number_put(meta, number);
-    size_t bytes = audit_bytes(&entry) + log_record_bytes(n, 0) + binding_bytes(&r);
+    struct any_record gone = {RECORD_BINDING_GONE, .number = number};
+    size_t bytes = audit_bytes(&entry) + record_bytes(&gone) + binding_bytes(&r);
     if (s->arguments.n > binding_arguments_max(s->arguments) || bytes > log_frame_bytes_max(e->log))
         return ERR_TOO_LARGE;
     if (!binding_filter_is_valid(s->arguments, &(struct predicate_error){0}))
@@ -149,8 +149,7 @@ static enum err replace_binding(struct engine *e, int64_t now, const struct subs
     log_frame_begin(e->log, bytes);
     append_audit(e, &entry);
     append_binding(e, &r); /* first: its key may point into the old one */
-    append_bare(e, RECORD_BINDING_GONE, meta, n);
-    apply_binding_gone(&e->st, number);
+    append_record(e, &gone);
     log_frame_end(e->log);
     return OK;
 }

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "engine/mask_scope.h"
+#include "engine/records/types.h"
 #include "engine/routing/topic_keys.h"
 #include "engine/seek/archive_masks.h"
 #include "model/predicate/binding_filter.h"
@@ -13,8 +14,7 @@
 
 /* The records that say only what is gone. */
 static void append_number(struct engine *e, enum record_type type, uint64_t number) {
-    uint8_t meta[RECORD_META_MAX];
-    append_bare(e, type, meta, record_number_put(meta, number));
+    append_record(e, &(struct any_record){type, .number = number});
 }
 
 static size_t number_bytes(void) {
@@ -203,7 +203,6 @@ static void end_with_orphans(struct engine *e, size_t bytes, const struct orphan
             log_frame_begin(e->log, left * number_bytes());
         }
         append_number(e, RECORD_EXCHANGE_GONE, orphan_at(&o->numbers, i));
-        apply_exchange_gone(&e->st, orphan_at(&o->numbers, i));
     }
     log_frame_end(e->log);
 }
@@ -216,7 +215,6 @@ static enum err emit_gone_exchange(struct engine *e, uint64_t number) {
     bool has_begun = begin_with_orphans(e, number_bytes(), &o);
     if (has_begun) {
         append_number(e, RECORD_EXCHANGE_GONE, number);
-        apply_exchange_gone(&e->st, number);
         end_with_orphans(e, number_bytes(), &o);
     }
     orphans_release(&o);
@@ -346,7 +344,6 @@ enum err engine_unbind(struct engine *e, int64_t now, const struct binding_new *
     bool has_begun = begin_with_orphans(e, number_bytes(), &o);
     if (has_begun) {
         append_number(e, RECORD_BINDING_GONE, number);
-        apply_binding_gone(&e->st, number);
         end_with_orphans(e, number_bytes(), &o);
     }
     orphans_release(&o);
@@ -466,7 +463,6 @@ enum err engine_pattern_policy_delete(struct engine *e, int64_t now, struct span
     append_audit(e, &entry);
     append_number(e, RECORD_PATTERN_GONE, number);
     log_frame_end(e->log);
-    apply_pattern_gone(&e->st, number);
     (void)relieve(e, now);
     return OK;
 }
