@@ -21,10 +21,6 @@ static uint64_t ready_in(struct amqp *a, struct span scoped) {
     return engine_queue_brief(a->service->engine, scoped, &v) == OK ? v.ready : 0;
 }
 
-static unsigned consumers_of(struct amqp *a, struct span scoped) {
-    return consumers_count(a->service->consumers, scoped);
-}
-
 static void remember(struct channel *c, struct span name) {
     if (span_equal(c->last_queue, name))
         return;
@@ -251,7 +247,7 @@ static void declare(struct channel *c, const amqp_queue_declare_t *m) {
     amqp_queue_declare_ok_t ok = {
         .queue = method_bytes(q.plain),
         .message_count = counted(ready_in(a, q.scoped)),
-        .consumer_count = consumers_of(a, q.scoped),
+        .consumer_count = consumers_count(a->service->consumers, q.scoped),
     };
     if (!m->nowait)
         channel_send(c, true, AMQP_QUEUE_DECLARE_OK_METHOD, &ok);
@@ -372,7 +368,7 @@ static void purge(struct channel *c, const amqp_queue_purge_t *m) {
 static bool may_delete(struct channel *c, const struct place *q, const amqp_queue_delete_t *m,
                        uint64_t ready) {
     const char *why = NULL;
-    if (m->if_unused && consumers_of(c->session->amqp, q->scoped) > 0)
+    if (m->if_unused && consumers_count(c->session->amqp->service->consumers, q->scoped) > 0)
         why = "in use";
     else if (m->if_empty && ready > 0)
         why = "not empty";

@@ -331,13 +331,6 @@ void rpc_call_wake_writer(struct rpc_call *c) {
         invoke(c, c->hooks->writable);
 }
 
-void rpc_set_consumer(struct rpc *r, struct span queue, struct span client_id, uint32_t prefetch) {
-    struct rpc_call *c = CALL_OF(r, rpc);
-    c->queue = queue;
-    c->client_id = client_id;
-    c->prefetch = prefetch;
-}
-
 /* -- all calls ------------------------------------------------------------------------------- */
 
 /* Calls that become ready meanwhile wait for the next iteration. */

@@ -102,5 +102,3 @@ int64_t rpc_remaining_ms(const struct rpc *r);
 void rpc_send(struct rpc *r, const void *response);
 /* False while the client or the disk is behind. The `writable` hook follows. */
 bool rpc_is_writable(struct rpc *r);
-/* Lists a stream among the consumers of a queue. Borrows the spans until the call ends. */
-void rpc_set_consumer(struct rpc *r, struct span queue, struct span client_id, uint32_t prefetch);

@@ -8,6 +8,3 @@ void pubsub_pull(struct rpc *c);
 void pubsub_streaming_pull(struct rpc *c);
 void pubsub_acknowledge(struct rpc *c);
 void pubsub_modify_ack_deadline(struct rpc *c);
-
-/* For an open StreamingPull call: false while another consumer is the single active one. */
-bool pull_stream_is_active(const struct rpc *c);

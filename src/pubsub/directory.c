@@ -1,8 +1,8 @@
 /* Describes gRPC connections and their streams to the other front ends (service/connections.h). */
-#include "pubsub/data.h"
 #include "pubsub/transport.h"
 
 #include "model/scope.h"
+#include "service/consumers/consumer.h"
 
 struct visit {
     struct service *service;
@@ -11,7 +11,7 @@ struct visit {
 
 static const struct rpc_call *consumer_of(const struct grpc_stream *stream) {
     const struct rpc_call *c = grpc_stream_user(stream);
-    return c != NULL && !c->is_ended && c->queue.n > 0 ? c : NULL;
+    return c != NULL && !c->is_ended && c->hooks != NULL && c->rpc.method->is_streaming ? c : NULL;
 }
 
 /* Credentials and projects belong to calls, so a connection shows those of its newest consumer. */
@@ -23,7 +23,7 @@ static void describe_owner(const struct visit *v, const struct grpc_stream *stre
         return;
     const struct rpc_call *c = consumer_of(stream);
     struct span name;
-    scope_split(c->queue, &info->vhost, &name);
+    scope_split(((const struct consumer *)c->rpc.user)->queue, &info->vhost, &name);
     info->user = principal_name(v->service, &c->rpc.principal);
 }
 
@@ -47,13 +47,14 @@ static void visit_connection(void *ctx, const struct grpc_connection_view *view)
         if (c == NULL || v->visitor->consumer == NULL)
             continue;
         info.user = principal_name(v->service, &c->rpc.principal);
+        const struct consumer *k = c->rpc.user;
         const struct consumer_info consumer = {.connection = &info,
-                                               .queue = c->queue,
-                                               .tag = c->client_id,
+                                               .queue = k->queue,
+                                               .tag = k->claim.worker,
                                                .channel = grpc_stream_id(s),
-                                               .prefetch = c->prefetch,
+                                               .prefetch = k->credit.limit,
                                                .requires_ack = true,
-                                               .is_active = pull_stream_is_active(&c->rpc)};
+                                               .is_active = consumer_is_active(k)};
         v->visitor->consumer(v->visitor->ctx, &consumer);
     }
 }

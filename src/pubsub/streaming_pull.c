@@ -10,7 +10,7 @@
 enum { DEADLINE_SECONDS_MIN = 10, DEADLINE_SECONDS_MAX = 600 };
 
 struct pull_stream {
-    struct consumer consumer; /* first */
+    struct consumer consumer; /* first, also for directory.c */
     struct rpc *call;
     struct pubsub_subscription subscription; /* as of the last request or offer */
     bool answers_keepalives;
@@ -19,10 +19,6 @@ struct pull_stream {
 static void stream_free(struct pull_stream *s) {
     consumer_detach(&s->consumer);
     free(s);
-}
-
-bool pull_stream_is_active(const struct rpc *c) {
-    return consumer_is_active(c->user);
 }
 
 /* -- delivery -------------------------------------------------------------------------------- */
@@ -185,8 +181,6 @@ void pubsub_streaming_pull(struct rpc *c) {
     if (s == NULL)
         return;
     rpc_defer(c, &hooks, s);
-    if (apply_request(s, false))
-        rpc_set_consumer(c, s->consumer.queue, s->consumer.claim.worker, s->consumer.credit.limit);
-    else
+    if (!apply_request(s, false))
         stream_free(s);
 }

@@ -46,9 +46,6 @@ struct rpc_call {
     enum grpc_code code;
     struct buf text;
     struct buf info; /* an encoded ErrorInfo */
-
-    struct span queue, client_id; /* rpc_set_consumer */
-    uint32_t prefetch;
 };
 
 struct rpc_server {

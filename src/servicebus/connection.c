@@ -8,7 +8,6 @@
 #include "model/rabbitmq/version.h"
 #include "service/failures.h"
 #include "servicebus/link.h"
-#include "servicebus/settle.h"
 #include "wire/amqp1/writer.h"
 
 #include <stddef.h>
@@ -241,7 +240,7 @@ static void receive(struct sb_connection *c) {
             amqp1_close(&c->amqp, "amqp:unauthorized-access",
                         "too many sessions and links before the first token");
     }
-    sb_completions_flush(c->sb);
+    settler_flush(c->sb->service->settler);
     sb_connection_touch(c);
     bool is_closed = c->amqp.phase == AMQP1_CLOSED;
     conn_consume(c->conn, is_closed ? offered : offered - in.n);

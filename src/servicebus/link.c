@@ -6,13 +6,12 @@
 #include "servicebus/node.h"
 #include "servicebus/receive.h"
 #include "servicebus/send.h"
-#include "servicebus/settle.h"
 #include "servicebus/transaction.h"
 
 #include <stdlib.h>
 
 static void link_free(struct sb_link *l) {
-    sb_completions_flush(l->sb);
+    settler_flush(l->sb->service->settler);
     if (l->type != NULL && l->type->release != NULL)
         l->type->release(l);
     LIST_REMOVE(l, in_connection);

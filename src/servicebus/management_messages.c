@@ -152,7 +152,7 @@ static void reply_messages(struct sb_link *l, const uint64_t *ids, size_t n, enu
         add_message(l, ids[i], listing, reply->body);
     amqp1_end(reply->body, list);
     amqp1_end(reply->body, map);
-    sb_completions_flush(l->sb);
+    settler_flush(l->sb->service->settler);
 }
 
 bool sb_peek(const struct sb_request *r, struct sb_reply *reply) {

@@ -2,7 +2,6 @@
 
 #include "base/be.h"
 #include "model/predicate/message_fields.h"
-#include "servicebus/settle.h"
 #include "wire/amqp1/writer.h"
 
 #include <stdio.h>
@@ -123,7 +122,7 @@ bool sb_node_request(const struct sb_node *node, struct sb_link *l, const struct
     if (replies->replies.n > (is_public(l) ? CBS_BYTES_MAX : REPLIES_BYTES_MAX))
         return sb_fail(error, SB_SERVER_BUSY, "Too many replies are waiting for link credit.");
 
-    sb_completions_flush(l->sb);
+    settler_flush(l->sb->service->settler);
     const struct amqp1_value operation = amqp1_map_get(&m.application_properties, "operation");
     const struct sb_request request = {l, &m, amqp1_text(&operation), d->transaction};
     struct sb_reply reply = {.status = 200, .body = &l->sb->reply_body};

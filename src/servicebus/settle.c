@@ -16,10 +16,6 @@ static struct settle item_of(const struct sb_lock *lock) {
 
 /* -- completions without an answer ------------------------------------------------------------- */
 
-void sb_completions_flush(struct servicebus *sb) {
-    settler_flush(sb->service->settler);
-}
-
 void sb_complete_later(struct sb_link *l, const struct sb_lock *lock) {
     struct service *s = l->sb->service;
     struct delivery_source *attached = l->consumer.source;
@@ -128,7 +124,7 @@ void sb_settle_outcome(struct sb_link *l, const struct amqp1_outcome *o) {
         sb_complete_later(l, &lock);
         return;
     }
-    sb_completions_flush(l->sb);
+    settler_flush(l->sb->service->settler);
     struct sb_settlement s = settlement_of(state, l->is_plain);
     s.is_presettled = o->is_settled;
     struct amqp1_state answer = {.outcome = state->outcome,

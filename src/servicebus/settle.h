@@ -24,6 +24,5 @@ bool sb_settle(struct servicebus *sb, const struct sb_entity *entity, const stru
 
 /* The `outcome` hook of receivers. */
 void sb_settle_outcome(struct sb_link *l, const struct amqp1_outcome *o);
-/* Completes a message without an answer, no later than the next sb_completions_flush. */
+/* Completes a message without an answer, no later than the next settler_flush. */
 void sb_complete_later(struct sb_link *l, const struct sb_lock *lock);
-void sb_completions_flush(struct servicebus *sb);

@@ -216,7 +216,7 @@ static bool commit(struct servicebus *sb, const struct sb_transaction *t, struct
         else
             states[all.state_count++] = o->state;
     }
-    sb_completions_flush(sb);
+    settler_flush(sb->service->settler);
     enum err e = engine_commit(sb->service->engine, service_now(sb->service), &all);
     free(publishes);
     free(settles);

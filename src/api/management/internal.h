@@ -60,7 +60,6 @@ struct queue_totals {
     uint64_t ready, unacknowledged, consumers, published, delivered, acknowledged;
     double publish_rate, deliver_rate, ack_rate;
 };
-unsigned management_consumers(const struct service *s, struct span queue);
 /* Rates are unavailable for a few loop iterations each minute. */
 bool management_has_rates(const struct service *s, int64_t now);
 void queue_totals_add(struct queue_totals *t, const struct service *s, int64_t now,

@@ -27,10 +27,6 @@ static void write_arguments(struct json_writer *w, struct span arguments) {
 
 /* -- queues ----------------------------------------------------------------------------------- */
 
-unsigned management_consumers(const struct service *s, struct span queue) {
-    return consumers_count(s->consumers, queue);
-}
-
 /* Sums the previous and the current minute. */
 static bool read_recent(const struct service *s, int64_t now, struct span queue,
                         struct timeline_sum *ret) {
@@ -48,7 +44,7 @@ void queue_totals_add(struct queue_totals *t, const struct service *s, int64_t n
                       const struct queue_view *q) {
     t->ready += q->ready;
     t->unacknowledged += q->count[STATE_PROCESSING];
-    t->consumers += management_consumers(s, q->name);
+    t->consumers += consumers_count(s->consumers, q->name);
     t->published += q->ledger.accepted;
     t->delivered += q->deliveries;
     t->acknowledged += q->ledger.succeeded;

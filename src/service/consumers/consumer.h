@@ -61,9 +61,8 @@ struct consumer_group {
     struct consumer_tailq members; /* the least recently served first */
     uint32_t in_flight;
     bool holds_isolated;
-    struct consumer
-        *awaiting; /* an isolated message is next for this member, so the others get nothing */
-    struct consumer_queue *owned; /* its exclusive queues */
+    struct consumer *awaiting; /* waits for an isolated message, so the others get nothing */
+    LIST_HEAD(consumer_owned_list, consumer_queue) owned; /* its exclusive queues */
 };
 
 struct consumer {
@@ -80,8 +79,7 @@ struct consumer {
     bool is_exclusive;
     bool is_presettled;  /* a message succeeds when it is delivered, and uses no credit */
     bool is_round_robin; /* takes one message per turn, instead of an equal share of the backlog */
-    bool
-        reports_settlements; /* credit returns with consumer_settled, instead of when a lease ends */
+    bool reports_settlements; /* credit returns with consumer_settled, not with the lease */
 
     /* Read-only for the front end. */
     struct delivery_source *source; /* its queue; NULL while it is detached */

@@ -33,14 +33,12 @@ struct consumer_queue {
     /* Single active consumer. */
     struct consumer *active;
     bool is_single_active;
-    bool
-        is_preemptive; /* a higher priority replaces the active consumer, as in RabbitMQ's quorum queues */
-    bool
-        is_preempted; /* the active consumer gets nothing more, and is replaced when it has settled */
+    bool is_preemptive; /* a higher priority replaces it, as in a quorum queue */
+    bool is_preempted;  /* it gets nothing more, and is replaced once it has settled */
 
     /* Deletion (lifecycle.c). */
     struct consumer_group *owner;
-    struct consumer_queue *next_owned, **link_owned;
+    LIST_ENTRY(consumer_queue) in_owner;
     bool is_orphan; /* its owner has ended */
     int64_t used_at;
     uint64_t arrivals; /* of messages, at the last check for idleness */

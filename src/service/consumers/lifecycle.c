@@ -78,11 +78,8 @@ unsigned consumers_count(const struct consumers *all, struct span queue) {
 /* -- deletion --------------------------------------------------------------------------------- */
 
 static void disown(struct consumer_queue *q) {
-    if (q->owner == NULL)
-        return;
-    *q->link_owned = q->next_owned;
-    if (q->next_owned != NULL)
-        q->next_owned->link_owned = q->link_owned;
+    if (q->owner != NULL)
+        LIST_REMOVE(q, in_owner);
     q->owner = NULL;
 }
 
@@ -142,10 +139,11 @@ void consumers_touch(struct consumers *all, struct span queue) {
 }
 
 static bool holds_messages(const struct queue_view *v) {
-    return v->count[STATE_PENDING] + v->count[STATE_PROCESSING] + v->count[STATE_PARKED] +
-                   v->count[STATE_DEAD] + v->dead_letters + v->letters_in_flight >
-               0 ||
-           (v->effective->pubsub.retains_acked && v->count[STATE_SUCCEEDED] > 0);
+    uint64_t unfinished =
+        v->count[STATE_PENDING] + v->count[STATE_PROCESSING] + v->count[STATE_PARKED];
+    uint64_t dead = v->count[STATE_DEAD] + v->dead_letters + v->letters_in_flight;
+    uint64_t retained = v->effective->pubsub.retains_acked ? v->count[STATE_SUCCEEDED] : 0;
+    return unfinished + dead + retained > 0;
 }
 
 /* Accounts for the uses that only the engine sees. Returns NULL unless the queue has still been idle for too long. */
@@ -199,11 +197,7 @@ void consumer_group_own(struct consumers *all, struct consumer_group *g, struct 
     struct consumer_queue *q = queue_ref(all, queue);
     assert(q->owner == NULL);
     q->owner = g;
-    q->next_owned = g->owned;
-    q->link_owned = &g->owned;
-    if (q->next_owned != NULL)
-        q->next_owned->link_owned = &q->next_owned;
-    g->owned = q;
+    LIST_INSERT_HEAD(&g->owned, q, in_owner);
     queue_unref(q, 1);
 }
 
@@ -222,8 +216,8 @@ static void delete_orphan(struct consumer_queue *q) {
 
 void consumer_group_end(struct consumer_group *g) {
     unsigned n = 0;
-    for (struct consumer_queue *q = g->owned, *next; q != NULL; q = next) {
-        next = q->next_owned;
+    for (struct consumer_queue *q = LIST_FIRST(&g->owned), *next; q != NULL; q = next) {
+        next = LIST_NEXT(q, in_owner);
         disown(q);
         q->is_orphan = true;
         q->all->orphan_count++;
