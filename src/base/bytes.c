@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 enum { BUF_FIRST_BYTES = 64, DECIMAL_DIGITS_MAX = 20 };
 
@@ -59,6 +60,17 @@ static size_t utf8_sequence(const uint8_t *p, size_t n) {
             return 0;
     }
     return length;
+}
+
+bool span_starts_with_nocase(struct span s, const char *prefix) {
+    size_t n = strlen(prefix);
+    return s.n >= n && strncasecmp((const char *)s.p, prefix, n) == 0;
+}
+
+bool span_is_one_of(struct span s, const char *const names[]) {
+    while (*names != NULL && !span_equal_str(s, *names))
+        names++;
+    return *names != NULL;
 }
 
 int span_compare(struct span a, struct span b) {

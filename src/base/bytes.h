@@ -23,9 +23,16 @@ static inline struct span span_str(const char *s) {
     return span_of(s, s != NULL ? strlen(s) : 0);
 }
 
+static inline bool span_starts_with(struct span s, const char *prefix) {
+    size_t n = strlen(prefix);
+    return s.n >= n && memcmp(s.p, prefix, n) == 0;
+}
+
+bool span_starts_with_nocase(struct span s, const char *prefix);
 bool span_equal(struct span a, struct span b);
 bool span_equal_str(struct span a, const char *s);
-int span_compare(struct span a, struct span b); /* by bytes; <0, 0, >0 */
+bool span_is_one_of(struct span s, const char *const names[]); /* the list ends with NULL */
+int span_compare(struct span a, struct span b);                /* by bytes; <0, 0, >0 */
 
 size_t spans_bytes(const struct span *spans, size_t n); /* of all together */
 /* Copies what they point to into one piece of memory, which the caller frees, and lets them point

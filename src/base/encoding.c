@@ -35,12 +35,19 @@ struct span encoding_trim(struct span s) {
     return s;
 }
 
-static void add_utf8(uint32_t c, struct buf *out) {
-    unsigned more = c < 0x80 ? 0 : c < 0x800 ? 1 : c < 0x10000 ? 2 : 3; /* bytes behind the first */
-    static const uint8_t first[] = {0, 0xc0, 0xe0, 0xf0};
-    buf_add_byte(out, (uint8_t)(first[more] | c >> 6 * more));
-    while (more-- > 0)
-        buf_add_byte(out, (uint8_t)(0x80 | (c >> 6 * more & 0x3f)));
+size_t encoding_put_utf8(uint32_t c, uint8_t *out) {
+    static const uint8_t leads[] = {0, 0xc0, 0xe0, 0xf0};
+    size_t more = c < 0x80 ? 0 : c < 0x800 ? 1 : c < 0x10000 ? 2 : 3; /* continuation bytes */
+    for (size_t i = more; i > 0; i--, c >>= 6)
+        out[i] = (uint8_t)(0x80 | (c & 0x3f));
+    out[0] = (uint8_t)(leads[more] | c);
+    return more + 1;
+}
+
+void encoding_add_utf8(uint32_t c, struct buf *out) {
+    uint8_t bytes[4];
+    size_t n = encoding_put_utf8(c, bytes);
+    buf_add(out, bytes, n);
 }
 
 void encoding_narrow(struct span utf16, struct buf *out) {
@@ -50,15 +57,16 @@ void encoding_narrow(struct span utf16, struct buf *out) {
         uint32_t unit = (uint32_t)utf16.p[i + !is_big] << 8 | utf16.p[i + is_big];
         bool is_low = unit >= 0xdc00 && unit < 0xe000, is_high = unit >= 0xd800 && unit < 0xdc00;
         if (high != 0)
-            add_utf8(is_low ? 0x10000 + ((high & 0x3ff) << 10 | (unit & 0x3ff)) : 0xfffd, out);
+            encoding_add_utf8(is_low ? 0x10000 + ((high & 0x3ff) << 10 | (unit & 0x3ff)) : 0xfffd,
+                              out);
         else if (is_low)
-            add_utf8(0xfffd, out);
+            encoding_add_utf8(0xfffd, out);
         if (!is_low && !is_high && (i > 0 || unit != 0xfeff))
-            add_utf8(unit, out);
+            encoding_add_utf8(unit, out);
         high = is_high ? unit : 0;
     }
     if (high != 0 || utf16.n % 2 != 0)
-        add_utf8(0xfffd, out);
+        encoding_add_utf8(0xfffd, out);
 }
 
 void encoding_repair(struct span text, struct buf *out) {
@@ -67,7 +75,7 @@ void encoding_repair(struct span text, struct buf *out) {
         if (n <= text.n - i && span_is_utf8(span_of(text.p + i, n))) {
             buf_add(out, text.p + i, n);
         } else {
-            add_utf8(0xfffd, out);
+            encoding_add_utf8(0xfffd, out);
             n = 1;
         }
     }

@@ -13,6 +13,10 @@ struct span encoding_skip_mark(struct span s);
 /* The text without white space at both ends. */
 struct span encoding_trim(struct span s);
 
+/* Writes a code point as UTF-8, and returns the number of bytes (at most 4). */
+size_t encoding_put_utf8(uint32_t c, uint8_t *out);
+void encoding_add_utf8(uint32_t c, struct buf *out);
+
 /* Appends a text in UTF-16, with its mark or without, as UTF-8. Half a surrogate pair becomes U+FFFD. */
 void encoding_narrow(struct span utf16, struct buf *out);
 

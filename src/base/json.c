@@ -16,6 +16,7 @@
 #include "base/hash.h"
 #include "base/json_text.h"
 #include "base/mem.h"
+#include "base/number.h"
 
 #include <assert.h>
 #include <math.h>
@@ -247,45 +248,20 @@ static bool read_number(struct reader *r) {
 static bool read_hex4(struct reader *r, uint32_t *ret_value) {
     uint32_t value = 0;
     for (int i = 0; i < 4; i++, r->at++) {
-        uint8_t c = r->at < r->end ? *r->at : 0;
-        uint32_t digit;
-        if (c >= '0' && c <= '9')
-            digit = c - (uint32_t)'0';
-        else if ((c | 0x20) >= 'a' && (c | 0x20) <= 'f')
-            digit = (c | 0x20U) - 'a' + 10;
-        else
+        int digit = r->at < r->end ? number_hex_digit(*r->at) : -1;
+        if (digit < 0)
             return fail_expected(r, "a hexadecimal digit");
-        value = value << 4 | digit;
+        value = value << 4 | (uint32_t)digit;
     }
     *ret_value = value;
     return true;
-}
-
-static char *put_utf8(char *p, uint32_t c) {
-    if (c < 0x80) {
-        *p++ = (char)c;
-        return p;
-    }
-    if (c < 0x800) {
-        *p++ = (char)(0xc0 | c >> 6);
-    } else {
-        if (c < 0x10000) {
-            *p++ = (char)(0xe0 | c >> 12);
-        } else {
-            *p++ = (char)(0xf0 | c >> 18);
-            *p++ = (char)(0x80 | (c >> 12 & 0x3f));
-        }
-        *p++ = (char)(0x80 | (c >> 6 & 0x3f));
-    }
-    *p++ = (char)(0x80 | (c & 0x3f));
-    return p;
 }
 
 /* After "\u". Outside the first plane a character is written as two surrogates; one alone is none,
  * and outside strict mode the replacement character. */
 static bool read_unicode(struct reader *r) {
     const uint8_t *start = r->at - 2;
-    uint32_t c;
+    uint32_t c = 0;
     if (!read_hex4(r, &c))
         return false;
     if (c >= 0xd800 && c <= 0xdfff) {
@@ -306,7 +282,7 @@ static bool read_unicode(struct reader *r) {
             return REFUSE_AT(r, start, "half a surrogate pair");
         }
     }
-    r->strings_end = put_utf8(r->strings_end, c);
+    r->strings_end += encoding_put_utf8(c, (uint8_t *)r->strings_end);
     return true;
 }
 

@@ -19,6 +19,17 @@ bool number_parse(struct span text, uint64_t most, uint64_t *ret_value) {
     return true;
 }
 
+int64_t number_hex_at(struct span text, size_t at, size_t count) {
+    int64_t number = 0;
+    for (size_t i = at; i < at + count; i++) {
+        int digit = i < text.n ? number_hex_digit(text.p[i]) : -1;
+        if (digit < 0)
+            return -1;
+        number = number * 16 + digit;
+    }
+    return number;
+}
+
 void number_put_hex(uint64_t value, size_t digits, char *out) {
     for (; digits > 0; value >>= 4)
         out[--digits] = "0123456789abcdef"[value & 15];

@@ -6,6 +6,15 @@
 /* A whole number as written here: digits alone, no leading zero, from 0 to `most`. */
 bool number_parse(struct span text, uint64_t most, uint64_t *ret_value);
 
+/* The value of a hexadecimal digit in either case, or -1. */
+static inline int number_hex_digit(uint8_t c) {
+    int letter = c | 0x20;
+    return c >= '0' && c <= '9' ? c - '0' : letter >= 'a' && letter <= 'f' ? letter - 'a' + 10 : -1;
+}
+
+/* The value of the `count` hexadecimal digits (at most 15) at offset `at`; -1 if any is missing or invalid. */
+int64_t number_hex_at(struct span text, size_t at, size_t count);
+
 /* Writes the last `digits` hexadecimal digits of a number, without a NUL. */
 void number_put_hex(uint64_t value, size_t digits, char *out);
 

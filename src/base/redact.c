@@ -1,6 +1,8 @@
 #include "base/redact.h"
 
+#include "base/encoding.h"
 #include "base/mem.h"
+#include "base/number.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -186,30 +188,6 @@ static bool mark_tails(struct search *s, struct span text, uint8_t *marks) {
 
 /* -- escapes ----------------------------------------------------------------------------------- */
 
-static int hex_digit(uint8_t c) {
-    c = fold(c);
-    return c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
-/* The number that `count` hexadecimal digits at `at` spell, or -1. */
-static int64_t hex_number(struct span text, size_t at, size_t count) {
-    int64_t number = 0;
-    for (size_t i = at; i < at + count; i++) {
-        if (i >= text.n || hex_digit(text.p[i]) < 0)
-            return -1;
-        number = number * 16 + hex_digit(text.p[i]);
-    }
-    return number;
-}
-
-static void add_utf8(struct buf *out, uint32_t c) {
-    static const uint8_t leads[] = {0, 0xc0, 0xe0, 0xf0};
-    unsigned more = (unsigned)((c >= 0x80) + (c >= 0x800) + (c >= 0x10000));
-    buf_add_byte(out, (uint8_t)(leads[more] | c >> 6 * more));
-    while (more-- > 0)
-        buf_add_byte(out, (uint8_t)(0x80 | (c >> 6 * more & 0x3f)));
-}
-
 /* Python writes both bytes and code points as \xNN. In a form, but not in a URL, "+" is a space. */
 enum escaping { BACKSLASH_BYTES, BACKSLASH_CODE_POINTS, PERCENT_URL, PERCENT_FORM, ESCAPING_COUNT };
 
@@ -217,13 +195,13 @@ static size_t decode_backslash(struct span text, bool has_bytes, struct buf *out
     static const char letters[] = "bfnrt", controls[] = "\b\f\n\r\t";
     const uint8_t kind = text.p[1];
     size_t digits = kind == 'x' ? 2 : kind == 'u' ? 4 : kind == 'U' ? 8 : 0;
-    int64_t c = digits > 0 ? hex_number(text, 2, digits) : -1;
+    int64_t c = digits > 0 ? number_hex_at(text, 2, digits) : -1;
     if (c < 0 || c > 0x10ffff) {
         const char *letter = memchr(letters, kind, sizeof letters - 1);
         buf_add_byte(out, letter ? (uint8_t)controls[letter - letters] : kind);
         return 2;
     }
-    int64_t low = kind == 'u' ? hex_number(text, 8, 4) : -1;
+    int64_t low = kind == 'u' ? number_hex_at(text, 8, 4) : -1;
     if (c >> 10 == 0x36 && low >= 0xdc00 && low < 0xe000 && memcmp(text.p + 6, "\\u", 2) == 0) {
         c = 0x10000 + ((c & 0x3ff) << 10 | (low & 0x3ff)); /* a surrogate pair */
         digits += 6;
@@ -231,7 +209,7 @@ static size_t decode_backslash(struct span text, bool has_bytes, struct buf *out
     if (kind == 'x' && has_bytes)
         buf_add_byte(out, (uint8_t)c);
     else
-        add_utf8(out, (uint32_t)c);
+        encoding_add_utf8((uint32_t)c, out);
     return 2 + digits;
 }
 
@@ -239,7 +217,7 @@ static size_t decode_backslash(struct span text, bool has_bytes, struct buf *out
 static size_t decode_character(struct span text, enum escaping how, struct buf *out) {
     if (how < PERCENT_URL && text.p[0] == '\\' && text.n > 1)
         return decode_backslash(text, how == BACKSLASH_BYTES, out);
-    int64_t byte = how >= PERCENT_URL && text.p[0] == '%' ? hex_number(text, 1, 2) : -1;
+    int64_t byte = how >= PERCENT_URL && text.p[0] == '%' ? number_hex_at(text, 1, 2) : -1;
     if (byte >= 0) {
         buf_add_byte(out, (uint8_t)byte);
         return 3;
@@ -288,7 +266,7 @@ struct radix {
     unsigned bits, alignments;
 };
 
-static const struct radix radixes[] = {{base64_digit, 6, 4}, {hex_digit, 4, 2}};
+static const struct radix radixes[] = {{base64_digit, 6, 4}, {number_hex_digit, 4, 2}};
 
 /* Most runs are ordinary words. They decode to noise, in which no further encoding needs to be tried. */
 static bool is_text(struct span bytes) {

@@ -2,6 +2,7 @@
 
 #include "base/byte_block.h"
 #include "base/mem.h"
+#include "base/number.h"
 
 #include <stdlib.h>
 #include <utf8proc.h>
@@ -143,14 +144,7 @@ bool text_contains(struct span text, struct span needle, struct buf *scratch) {
 static int32_t code_unit(struct span text, size_t at) {
     if (text.n - at < 6 || text.p[at] != '\\' || text.p[at + 1] != 'u')
         return -1;
-    int32_t unit = 0;
-    for (size_t i = at + 2; i < at + 6; i++) {
-        uint8_t c = lower(text.p[i]);
-        if ((c < '0' || c > '9') && (c < 'a' || c > 'f'))
-            return -1;
-        unit = unit << 4 | (c <= '9' ? c - '0' : c - 'a' + 10);
-    }
-    return unit;
+    return (int32_t)number_hex_at(text, at + 2, 4);
 }
 
 /* Decodes the escape at `at`, and returns its length; 0 if there is none. */

@@ -390,15 +390,10 @@ static void add_member(const struct json *v, const char *name, const char *befor
     add_in_our_words(text, out);
 }
 
-static bool begins_with(struct span s, const char *start) {
-    size_t n = strlen(start);
-    return s.n >= n && memcmp(s.p, start, n) == 0;
-}
-
 /* "no such queue", and then "there is no queue of that name". */
 static bool title_says_all(const struct json *problem) {
     struct span title = reply_text(problem, "title"), detail = reply_text(problem, "detail");
-    return begins_with(title, "no such ") && begins_with(detail, "there is no ");
+    return span_starts_with(title, "no such ") && span_starts_with(detail, "there is no ");
 }
 
 void remote_explain_problem(const struct json *problem, struct buf *out) {
@@ -439,7 +434,7 @@ static const char *advice(long status) {
 
 /* The same when there was no reply. */
 static const char *advice_unreached(const struct remote *r) {
-    bool is_https = begins_with(span_str(r->server), "https:");
+    bool is_https = span_starts_with(span_str(r->server), "https:");
     if (r->result == CURLE_PEER_FAILED_VERIFICATION)
         return " (--cacert or NIXIE_CACERT names certificates to trust)";
     if (r->result == CURLE_GOT_NOTHING && !is_https)

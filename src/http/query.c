@@ -1,24 +1,16 @@
 #include "http/query.h"
 
-#include <string.h>
+#include "base/number.h"
 
-static int hex_value(uint8_t c) {
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    if (c >= 'a' && c <= 'f')
-        return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F')
-        return c - 'A' + 10;
-    return -1;
-}
+#include <string.h>
 
 bool percent_decode(struct span text, bool plus_is_blank, struct buf *out) {
     uint8_t *to = buf_reserve(out, text.n);
     for (size_t i = 0; i < text.n; i++) {
         uint8_t c = text.p[i];
         if (c == '%') {
-            int high = text.n - i > 2 ? hex_value(text.p[i + 1]) : -1;
-            int low = high >= 0 ? hex_value(text.p[i + 2]) : -1;
+            int high = text.n - i > 2 ? number_hex_digit(text.p[i + 1]) : -1;
+            int low = high >= 0 ? number_hex_digit(text.p[i + 2]) : -1;
             if (low < 0)
                 return false;
             c = (uint8_t)(high * 16 + low);

@@ -90,6 +90,11 @@ static int64_t read_int(const struct fields *f, const char *name, const struct j
     return fallback;
 }
 
+void field_require(const struct fields *f, const char *name) {
+    if (json_get(f->object, name) == NULL)
+        field_error_add(f->errors, f->prefix, name, "required", "is required");
+}
+
 int64_t field_int(const struct fields *f, const char *name, int64_t low, int64_t high,
                   int64_t fallback) {
     const struct json *v = field_get(f, name);

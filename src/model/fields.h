@@ -43,6 +43,8 @@ struct fields {
 
 /* The member, or NULL when it is absent. */
 const struct json *field_get(const struct fields *f, const char *name);
+/* Adds an error if the member is absent. */
+void field_require(const struct fields *f, const char *name);
 
 /* Each gives `fallback` when the member is absent (or null, where null_is_absent); on a wrong type
  * or range an error is added and the fallback given. */

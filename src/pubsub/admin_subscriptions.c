@@ -1,6 +1,7 @@
 /* The calls that manage subscriptions. */
 #include "pubsub/admin.h"
 
+#include "base/json_member.h"
 #include "engine/backlog.h"
 #include "engine/routing/topics.h"
 #include "engine/sources/sources.h"
@@ -243,14 +244,10 @@ static void delete_step(struct rpc *c) {
     }
 }
 
-static struct json *parse(struct span text) {
-    return text.n > 0 ? json_parse(text, &(struct json_error){0}) : NULL;
-}
-
 /* A token may delete a subscription that it created, unless that would remove an administrator's mask or push endpoint. */
 static bool is_callers_own(struct rpc *c, const struct pubsub_subscription *s) {
-    struct json *protocols = parse(s->queue.protocols);
-    struct json *extensions = parse(s->queue.texts->extensions);
+    struct json *protocols = json_parse_stored(s->queue.protocols);
+    struct json *extensions = json_parse_stored(s->queue.texts->extensions);
     const struct json *creator = json_get(json_get(protocols, "pubsub"), "creator");
     const struct span quoted = creator_of(c);
     bool is_own = c->principal.kind == PRINCIPAL_NAMED_TOKEN && json_is(creator, JSON_STRING) &&

@@ -2,6 +2,7 @@
 #include "pubsub/admin.h"
 
 #include "base/hash.h"
+#include "base/json_member.h"
 #include "model/topic.h"
 #include "pubsub/subscription.h"
 #include "wire/pubsub/json.h"
@@ -34,11 +35,8 @@ static bool resolve(struct rpc *c, ProtobufCBinaryData name, enum action action,
 
 /* The stored policy as JSON in the call's memory; empty if there is none. */
 static struct span load(struct rpc *c, const struct resource *r) {
-    struct json *protocols =
-        r->is_topic ? topic_protocols_parse(r->topic.arguments)
-        : r->subscription.queue.protocols.n > 0
-            ? json_parse(r->subscription.queue.protocols, &(struct json_error){0})
-            : NULL;
+    struct json *protocols = r->is_topic ? topic_protocols_parse(r->topic.arguments)
+                                         : json_parse_stored(r->subscription.queue.protocols);
     const struct json *policy = json_get(json_get(protocols, "pubsub"), SETTING);
     struct buf text = {.max = SIZE_MAX};
     if (policy != NULL)

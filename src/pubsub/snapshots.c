@@ -1,6 +1,7 @@
 /* The calls that manage snapshots. */
 #include "pubsub/seek.h"
 
+#include "base/json_member.h"
 #include "engine/routing/topics.h"
 #include "pubsub/admin.h"
 #include "pubsub/subscription.h"
@@ -62,8 +63,7 @@ static Ps__Snapshot *describe(struct rpc *c, const struct pubsub_snapshot *s) {
                                      : pb_str(RESOURCE_DELETED_TOPIC);
     out->expire_time = rpc_alloc(c, sizeof *out->expire_time);
     *out->expire_time = pb_timestamp(s->view.expires_at);
-    struct json *protocols =
-        s->view.protocols.n > 0 ? json_parse(s->view.protocols, &(struct json_error){0}) : NULL;
+    struct json *protocols = json_parse_stored(s->view.protocols);
     out->labels =
         pubsub_labels_of(c, json_get(json_get(protocols, "pubsub"), "labels"), &out->n_labels);
     json_free(protocols);

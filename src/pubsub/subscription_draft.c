@@ -1,6 +1,7 @@
 #include "pubsub/subscription_draft.h"
 
 #include "alerts/alerts.h"
+#include "base/json_member.h"
 #include "base/json_merge.h"
 #include "model/policy/policy_extensions.h"
 #include "model/policy/pubsub_settings.h"
@@ -19,12 +20,8 @@ enum {
     RETAINED_MESSAGES_MAX = 10000000,
 };
 
-static struct json *parse(struct span text) {
-    return text.n > 0 ? json_parse(text, &(struct json_error){0}) : NULL;
-}
-
 static bool has_member(const struct buf *object, const char *name) {
-    struct json *parsed = parse(buf_span(object));
+    struct json *parsed = json_parse_stored(buf_span(object));
     bool has = json_get(parsed, name) != NULL;
     json_free(parsed);
     return has;
@@ -74,7 +71,7 @@ void draft_init(struct subscription_draft *d, struct rpc *c, struct span queue,
     }
     d->texts = *current->texts;
     buf_add_span(&d->extensions, d->texts.extensions);
-    struct json *protocols = parse(current->protocols);
+    struct json *protocols = json_parse_stored(current->protocols);
     if (json_get(protocols, "pubsub") != NULL)
         json_dump(json_get(protocols, "pubsub"), &d->settings);
     json_free(protocols);
@@ -115,7 +112,7 @@ static bool set_exactly_once(struct subscription_draft *d, const Ps__Subscriptio
 
 /* The ack deadline is also the timeout of a push. */
 static void sync_push_timeout(struct subscription_draft *d) {
-    struct json *extensions = parse(buf_span(&d->extensions));
+    struct json *extensions = json_parse_stored(buf_span(&d->extensions));
     const struct json *push = json_get(extensions, "push");
     if (push != NULL) {
         int64_t seconds = d->policy.lease_ms / 1000;
@@ -282,7 +279,7 @@ static void withhold_push_credentials(struct subscription_draft *d) {
 
 /* Appends them to the open object d->value if they belong to the URL's origin. */
 static void restore_push_credentials(struct subscription_draft *d, struct span url) {
-    struct json *settings = parse(buf_span(&d->settings));
+    struct json *settings = json_parse_stored(buf_span(&d->settings));
     const struct json *withheld = json_get(settings, "push_credentials");
     if (withheld != NULL && json_get(settings, "push_credentials_withheld") != NULL &&
         span_equal(push_url_origin(url), json_string(json_get(withheld, "origin")))) {
@@ -295,7 +292,7 @@ static void restore_push_credentials(struct subscription_draft *d, struct span u
 }
 
 static bool names_secrets(const struct buf *push) {
-    struct json *parsed = parse(buf_span(push));
+    struct json *parsed = json_parse_stored(buf_span(push));
     const struct push_policy policy = push_policy_read(parsed, &(struct field_errors){0});
     bool does = push_policy_names_secrets(&policy);
     json_free(parsed);
@@ -410,7 +407,7 @@ void draft_set(struct subscription_draft *d, const char *setting, struct span va
 
 /* Both parts go through the validation of the HTTP API, so that they have the same stored form. */
 static void normalize_extensions(struct subscription_draft *d, struct field_errors *errors) {
-    struct json *given = parse(buf_span(&d->extensions));
+    struct json *given = json_parse_stored(buf_span(&d->extensions));
     policy_extensions_read(&(struct fields){.object = given, .prefix = "", .errors = errors},
                            &d->value);
     json_free(given);
@@ -426,7 +423,7 @@ static void normalize_protocols(struct subscription_draft *d, struct field_error
     buf_add_byte(&d->protocols, '{');
     protocol_settings_export(buf_span(&stored), &d->protocols);
     buf_add_byte(&d->protocols, '}');
-    struct json *given = parse(buf_span(&d->protocols));
+    struct json *given = json_parse_stored(buf_span(&d->protocols));
     buf_clear(&d->protocols);
     protocol_settings_import(given, buf_span(&stored), &d->protocols, errors);
     json_free(given);

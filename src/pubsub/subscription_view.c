@@ -1,5 +1,6 @@
 #include "pubsub/subscription_view.h"
 
+#include "base/json_member.h"
 #include "engine/routing/topics.h"
 #include "engine/seek/archive.h"
 #include "model/policy/policy_report.h"
@@ -9,11 +10,6 @@
 #include "pubsub/admin.h"
 
 enum { EXPIRATION_SECONDS_DEFAULT = 31 * 86400 };
-
-static int64_t stored_number(const struct json *settings, const char *name, int64_t fallback) {
-    const struct json *v = json_get(settings, name);
-    return json_is(v, JSON_INTEGER) ? json_integer(v) : fallback;
-}
 
 static ProtobufCBinaryData stored_text(struct rpc *c, const struct json *object, const char *name) {
     const struct json *v = json_get(object, name);
@@ -47,8 +43,8 @@ static Ps__RetryPolicy *describe_retries(struct rpc *c, struct backoff backoff,
     const struct backoff immediate = pubsub_default_backoff();
     if (backoff_equal(&backoff, &immediate))
         return NULL;
-    int64_t min_ms = stored_number(settings, "min_backoff_ms", 0),
-            max_ms = stored_number(settings, "max_backoff_ms", 0);
+    int64_t min_ms = member_integer(settings, "min_backoff_ms", 0),
+            max_ms = member_integer(settings, "max_backoff_ms", 0);
     const struct backoff given = pubsub_backoff(min_ms, max_ms);
     if (!backoff_equal(&backoff, &given)) { /* it was set through another protocol */
         backoff.jitter = JITTER_NONE;
@@ -124,12 +120,12 @@ static Ps__PushConfig *describe_push(struct rpc *c, const struct queue_view *q,
 }
 
 static Ps__ExpirationPolicy *describe_expiration(struct rpc *c, const struct json *settings) {
-    int64_t seconds = stored_number(settings, "expiration_seconds", EXPIRATION_SECONDS_DEFAULT);
+    int64_t seconds = member_integer(settings, "expiration_seconds", EXPIRATION_SECONDS_DEFAULT);
     Ps__ExpirationPolicy *p = rpc_alloc(c, sizeof *p);
     ps__expiration_policy__init(p);
     if (seconds > 0) {
         p->ttl = pubsub_duration_new(c, 1000 * seconds);
-        p->ttl->nanos = (int32_t)stored_number(settings, "expiration_nanos", 0);
+        p->ttl->nanos = (int32_t)member_integer(settings, "expiration_nanos", 0);
     }
     return p;
 }

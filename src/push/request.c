@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/encoding.h"
 #include "base/hash.h"
+#include "base/json_member.h"
 #include "base/json_merge.h"
 #include "base/percent.h"
 #include "log/log_part.h"
@@ -207,8 +208,7 @@ void push_request_init(struct push_request *r, const struct push_template *t,
                  t->format == PUSH_PUBSUB
                      ? span_str("application/json")
                      : metadata_unpack(m->envelope).properties[STANDARD_CONTENT_TYPE]);
-    struct json *headers =
-        m->headers.n > 0 ? json_parse(m->headers, &(struct json_error){0}) : NULL;
+    struct json *headers = json_parse_stored(m->headers);
     forward_header(r, headers, "traceparent");
     for (size_t i = 0; i < json_count(t->forward_headers); i++)
         forward_header(r, headers, (const char *)json_string(json_at(t->forward_headers, i)).p);

@@ -13,7 +13,7 @@ static bool read_value(struct call *c, const struct json *v, struct span name, s
                          "The type of message (user) attribute '%.*s' is invalid. You must use "
                          "only the following supported type prefixes: Binary, Number, String.",
                          SPAN_ARGS(name));
-    if (!member_text(c, v, is_binary ? "BinaryValue" : "StringValue", &text))
+    if (!member_string(c, v, is_binary ? "BinaryValue" : "StringValue", &text))
         return false;
     if (text.n == 0)
         return call_fail(c, FAULT_INVALID_PARAMETER,
@@ -40,7 +40,7 @@ static bool read_one(struct call *c, struct span name, const struct json *v, str
                          "The message attribute name '%.*s' is invalid. Attribute name can contain "
                          "A-Z, a-z, 0-9, underscore, hyphen, and period.",
                          SPAN_ARGS(name));
-    if (!member_text(c, v, "DataType", &type))
+    if (!member_string(c, v, "DataType", &type))
         return false;
     return type.n > 0 ? read_value(c, v, name, type, a)
                       : call_fail(c, FAULT_INVALID_PARAMETER,
@@ -58,8 +58,8 @@ static bool read_system(struct call *c, const struct json *entry, struct attribu
         if (!span_equal_str(name, "AWSTraceHeader"))
             return call_fail(c, FAULT_INVALID_PARAMETER,
                              "Message system attribute name '%.*s' is invalid.", SPAN_ARGS(name));
-        if (!member_text(c, json_member_at(all, i), "DataType", &type) ||
-            !member_text(c, json_member_at(all, i), "StringValue", &a->trace))
+        if (!member_string(c, json_member_at(all, i), "DataType", &type) ||
+            !member_string(c, json_member_at(all, i), "StringValue", &a->trace))
             return false;
         if (!span_equal_str(type, "String"))
             return call_fail(c, FAULT_INVALID_PARAMETER,

@@ -2,7 +2,7 @@
 
 static bool read_id(struct call *c, struct batch *b, size_t i, const char *name) {
     struct batch_entry *entry = &b->entries[i];
-    if (!member_text(c, entry->in, "Id", &entry->id))
+    if (!member_string(c, entry->in, "Id", &entry->id))
         return false;
     if (entry->id.p == NULL)
         return call_fail(c, FAULT_MISSING_PARAMETER,

@@ -7,33 +7,28 @@
 #include "sqs/operations.h"
 #include "sqs/sqs.h"
 
-#include <strings.h>
-
 #define TARGET "AmazonSQS."
 #define JSON_TYPE "application/x-amz-json-1.0"
 #define XML_TYPE "text/xml"
 
 /* -- whose is it? ------------------------------------------------------------------------------ */
 
-static bool begins_with(struct span s, const char *word) {
-    size_t n = strlen(word);
-    return s.n >= n && strncasecmp((const char *)s.p, word, n) == 0;
-}
-
 static bool is_form(const struct request *r) {
-    return begins_with(request_header(r, "Content-Type"), "application/x-www-form-urlencoded");
+    return span_starts_with_nocase(request_header(r, "Content-Type"),
+                                   "application/x-www-form-urlencoded");
 }
 
 static bool names_operation(const struct request *r) {
     if (r->method == METHOD_POST)
-        return begins_with(request_header(r, "X-Amz-Target"), TARGET) || is_form(r);
+        return span_starts_with_nocase(request_header(r, "X-Amz-Target"), TARGET) || is_form(r);
     return r->method == METHOD_GET && form_find(r->query, "Action").p != NULL;
 }
 
 /* /ACCOUNT/NAME, with an account of digits, or ElasticMQ's /queue/NAME. No route of Nixie's own API matches. */
 static bool is_queue_path(const struct request *r) {
     struct span path = r->path;
-    if (begins_with(path, "/queue/")) /* a misspelt /queues/ must still get that API's 404 */
+    /* a misspelt /queues/ must still get that API's 404 */
+    if (span_starts_with_nocase(path, "/queue/"))
         return names_operation(r);
     size_t i = 1;
     while (i < path.n && path.p[i] >= '0' && path.p[i] <= '9')
@@ -53,7 +48,7 @@ void wire_choose(struct call *c) {
 /* -- requests ---------------------------------------------------------------------------------- */
 
 static bool read_json(struct call *c, struct json **ret_in) {
-    struct span name = begins_with(c->target, TARGET)
+    struct span name = span_starts_with_nocase(c->target, TARGET)
                            ? span_of(c->target.p + strlen(TARGET), c->target.n - strlen(TARGET))
                            : span_of(NULL, 0);
     c->operation = operation_find(name);
@@ -79,7 +74,7 @@ static bool read_form(struct call *c, struct json **ret_in) {
     if (*ret_in == NULL)
         return call_fail(c, FAULT_MALFORMED_QUERY, NULL);
     struct span action;
-    if (!member_text(c, *ret_in, "Action", &action))
+    if (!member_string(c, *ret_in, "Action", &action))
         return false;
     if (action.p == NULL)
         return call_fail(c, FAULT_UNKNOWN_OPERATION, "%s", "The request names no Action.");

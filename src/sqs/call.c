@@ -57,7 +57,7 @@ const struct json *member(const struct json *object, const char *name) {
     return json_is(v, JSON_NULL) ? NULL : v;
 }
 
-bool member_text(struct call *c, const struct json *object, const char *name, struct span *ret) {
+bool member_string(struct call *c, const struct json *object, const char *name, struct span *ret) {
     const struct json *v = member(object, name);
     *ret = span_of(NULL, 0);
     if (v == NULL)
@@ -74,7 +74,7 @@ bool member_text(struct call *c, const struct json *object, const char *name, st
 }
 
 bool member_needed(struct call *c, const struct json *object, const char *name, struct span *ret) {
-    if (!member_text(c, object, name, ret))
+    if (!member_string(c, object, name, ret))
         return false;
     return ret->n > 0 || call_fail(c, FAULT_MISSING_PARAMETER,
                                    "The request must contain the parameter %s.", name);
@@ -132,7 +132,7 @@ bool queue_is_fifo(const struct queue_view *q) {
 }
 
 bool member_id(struct call *c, const struct json *object, const char *name, struct span *ret) {
-    if (!member_text(c, object, name, ret))
+    if (!member_string(c, object, name, ret))
         return false;
     bool is_good = ret->p == NULL || (ret->n > 0 && ret->n <= 128);
     for (size_t i = 0; i < ret->n && is_good; i++)

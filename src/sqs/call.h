@@ -31,8 +31,7 @@ struct sqs {
     int64_t started_at;
     struct attempts attempts;
     struct digests *digests;
-    struct limits_cache *limits; /* sqs/profile.h */
-    uint64_t requests;           /* so many came: with the start, their ids */
+    uint64_t requests; /* so many came: with the start, their ids */
     /* Memory of the request at work: there is one at a time. */
     struct buf later_body; /* of a reply to one that waited: it may be made meanwhile */
     struct buf form;       /* its parameters, as JSON */
@@ -94,7 +93,7 @@ struct span call_user(const struct call *c);
 /* Of an object; NULL when it is not there, or null. */
 const struct json *member(const struct json *object, const char *name);
 /* A text; *ret is empty, and its p NULL, when it is not there. False: it is none, and the call failed. */
-bool member_text(struct call *c, const struct json *object, const char *name, struct span *ret);
+bool member_string(struct call *c, const struct json *object, const char *name, struct span *ret);
 /* The same of an id that its sender makes up: 1 to 128 letters, digits and punctuation. */
 bool member_id(struct call *c, const struct json *object, const char *name, struct span *ret);
 /* A text that has to be there, and not be empty. */

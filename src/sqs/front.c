@@ -1,7 +1,6 @@
 /* This front end as the server sees it (service/front.h): it has no door of its own. */
 #include "sqs/bindings.h"
 #include "sqs/handler.h"
-#include "sqs/profile.h"
 #include "sqs/settings.h"
 #include "sqs/sqs.h"
 
@@ -16,7 +15,6 @@ static void *start(struct service *s, const void *settings) {
     sqs->http = s->http;
     sqs->started_at = service_now(s);
     sqs->digests = mem_alloc(sizeof *sqs->digests);
-    sqs->limits = limits_cache_new();
     buf_init(&sqs->later_body, HTTP_REPLY_MAX);
     buf_init(&sqs->form, SIZE_MAX);
     buf_init(&sqs->message, SIZE_MAX);
@@ -35,7 +33,6 @@ static void release(void *self) {
     struct sqs *sqs = self;
     attempts_release(&sqs->attempts);
     free(sqs->digests);
-    limits_cache_free(sqs->limits);
     buf_release(&sqs->later_body);
     buf_release(&sqs->form);
     buf_release(&sqs->message);

@@ -127,7 +127,7 @@ static void begin(struct call *c, struct caller *caller, const struct request *r
 /* The queue that QueueUrl names, or the path that was asked. */
 static bool find_queue(struct call *c) {
     struct span url;
-    if (!member_text(c, c->in, "QueueUrl", &url))
+    if (!member_string(c, c->in, "QueueUrl", &url))
         return false;
     if (url.p == NULL && c->request->path.n > 1)
         url = c->request->path;

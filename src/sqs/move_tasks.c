@@ -154,7 +154,7 @@ static bool check(struct call *c, struct job_new *job) {
     struct queue_view source, destination;
     int64_t rate;
     if (!member_needed(c, c->in, "SourceArn", &source_arn) ||
-        !member_text(c, c->in, "DestinationArn", &arn) || !read_rate(c, &rate) ||
+        !member_string(c, c->in, "DestinationArn", &arn) || !read_rate(c, &rate) ||
         !find_queue(c, "SourceArn", source_arn, c->operation->action, &source))
         return false;
     struct sources sources = {.call = c};

@@ -1,13 +1,10 @@
 #include "sqs/profile.h"
 
-#include "base/hash.h"
+#include "base/json_member.h"
 #include "base/json_merge.h"
-#include "base/mem.h"
 #include "sqs/fifo.h"
 #include "sqs/redrive.h"
 #include "sqs/settings.h"
-
-#include <stdlib.h>
 
 #define SECOND 1000
 #define KMS_REUSE_SECONDS 300
@@ -29,36 +26,25 @@ void profile_begin(struct profile *p) {
     buf_init(&p->tag_texts, SIZE_MAX);
 }
 
-static int64_t stored_number(const struct json *stored, const char *name, int64_t otherwise) {
-    const struct json *v = json_get(stored, name);
-    return json_is(v, JSON_INTEGER) ? json_integer(v) : otherwise;
-}
-
-static struct span stored_text(const struct json *stored, const char *name) {
-    const struct json *v = json_get(stored, name);
-    return json_is(v, JSON_STRING) ? json_string(v) : span_of(NULL, 0);
-}
-
 void profile_of(const struct call *c, struct profile *p) {
     const struct queue_view *q = &c->queue;
     struct span extras = q->protocols;
     profile_begin(p);
     p->policy = *q->policy;
     p->texts = *q->texts;
-    struct json_error error;
-    p->extras = extras.n > 0 ? json_parse(extras, &error) : NULL;
+    p->extras = json_parse_stored(extras);
     const struct json *mine = json_get(p->extras, "sqs");
     if (mine == NULL)
         return;
-    p->message_bytes_max = stored_number(mine, "message_bytes_max", SQS_MESSAGE_MAX);
-    p->wait_s = stored_number(mine, "wait_seconds", 0);
-    p->modified_at = stored_number(mine, "modified_at", 0);
-    p->kms_reuse_s = stored_number(mine, "kms_reuse_seconds", KMS_REUSE_SECONDS);
-    p->earlier_job = stored_number(mine, "earlier_job", 0);
-    p->access = stored_text(mine, "policy");
-    p->kms_key = stored_text(mine, "kms_key");
-    p->target_arn = stored_text(mine, "target_arn");
-    p->allow_policy = stored_text(mine, "allow_policy");
+    p->message_bytes_max = member_integer(mine, "message_bytes_max", SQS_MESSAGE_MAX);
+    p->wait_s = member_integer(mine, "wait_seconds", 0);
+    p->modified_at = member_integer(mine, "modified_at", 0);
+    p->kms_reuse_s = member_integer(mine, "kms_reuse_seconds", KMS_REUSE_SECONDS);
+    p->earlier_job = member_integer(mine, "earlier_job", 0);
+    p->access = member_text(mine, "policy");
+    p->kms_key = member_text(mine, "kms_key");
+    p->target_arn = member_text(mine, "target_arn");
+    p->allow_policy = member_text(mine, "allow_policy");
     p->is_never_hidden = json_get(mine, "never_hidden") != NULL;
     p->is_encrypted = json_get(mine, "managed_sse") != NULL;
     p->is_content_based = json_get(mine, "content_based") != NULL;
@@ -80,46 +66,6 @@ void profile_release(struct profile *p) {
         json_free(p->memory[i]);
     buf_release(&p->allowed);
     buf_release(&p->tag_texts);
-}
-
-/* -- cached limits --------------------------------------------------------------------------- */
-
-enum { LIMITS_SLOTS = 64 };
-
-struct limits_cache {
-    struct cached_limits {
-        bool is_set;
-        struct buf settings; /* the key */
-        struct profile_limits limits;
-    } slots[LIMITS_SLOTS];
-};
-
-struct limits_cache *limits_cache_new(void) {
-    struct limits_cache *cache = mem_alloc(sizeof *cache);
-    for (size_t i = 0; i < LIMITS_SLOTS; i++)
-        buf_init(&cache->slots[i].settings, SIZE_MAX);
-    return cache;
-}
-
-void limits_cache_free(struct limits_cache *cache) {
-    for (size_t i = 0; i < LIMITS_SLOTS; i++)
-        buf_release(&cache->slots[i].settings);
-    free(cache);
-}
-
-struct profile_limits profile_limits(const struct call *c) {
-    struct span settings = c->queue.protocols;
-    struct cached_limits *slot = &c->sqs->limits->slots[hash64(settings, 0) % LIMITS_SLOTS];
-    if (slot->is_set && span_equal(buf_span(&slot->settings), settings))
-        return slot->limits;
-    struct profile p;
-    profile_of(c, &p);
-    slot->is_set = true;
-    slot->limits = (struct profile_limits){p.message_bytes_max, p.wait_s, p.is_never_hidden};
-    buf_clear(&slot->settings);
-    buf_add_span(&slot->settings, settings);
-    profile_release(&p);
-    return slot->limits;
 }
 
 /* -- attributes ------------------------------------------------------------------------------ */

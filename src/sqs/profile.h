@@ -38,17 +38,6 @@ void profile_of(const struct call *c, struct profile *p);
 void profile_release(struct profile *p);
 bool profile_is_fifo(const struct profile *p);
 
-/* The members of a profile that sends and receives need. */
-struct profile_limits {
-    int64_t message_bytes_max, wait_s;
-    bool is_never_hidden;
-};
-
-/* Of the call's queue. They are cached by the text of the stored settings, which is costly to parse. */
-struct profile_limits profile_limits(const struct call *c);
-struct limits_cache *limits_cache_new(void);
-void limits_cache_free(struct limits_cache *cache);
-
 /* Changes an attribute; `v` NULL or "" is its default. False: the call failed. */
 bool profile_set(struct call *c, struct profile *p, struct span name, const struct json *v);
 /* Appends an attribute's value as SetQueueAttributes would take it; false: it has none, or isn't one of those. */

@@ -77,7 +77,7 @@ void create_queue(struct call *c) {
     struct span name;
     const struct json *attributes, *tags;
     bool is_fifo;
-    if (!member_text(c, c->in, "QueueName", &name) ||
+    if (!member_string(c, c->in, "QueueName", &name) ||
         !member_map(c, c->in, "Attributes", &attributes) ||
         !member_map(c, c->in, member(c->in, "tags") != NULL ? "tags" : "Tags", &tags) ||
         !fifo_check_name(c, name, attributes, &is_fifo) ||
@@ -253,7 +253,7 @@ static void list(struct call *c, struct listing *l) {
     struct span token;
     if (!member_number(c, c->in, "MaxResults", 1, 1000, 1000,
                        "MaxResults must be an integer between 1 and 1000.", &most) ||
-        !member_text(c, c->in, "NextToken", &token))
+        !member_string(c, c->in, "NextToken", &token))
         return;
     l->call = c;
     l->most = (size_t)most;
@@ -275,7 +275,7 @@ static void list(struct call *c, struct listing *l) {
 
 void list_queues(struct call *c) {
     struct listing l = {.name = "QueueUrls"};
-    if (member_text(c, c->in, "QueueNamePrefix", &l.range.prefix))
+    if (member_string(c, c->in, "QueueNamePrefix", &l.range.prefix))
         list(c, &l);
 }
 

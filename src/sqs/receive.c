@@ -5,7 +5,6 @@
 #include "sqs/fifo.h"
 #include "sqs/handle.h"
 #include "sqs/operations.h"
-#include "sqs/profile.h"
 #include "sqs/settings.h"
 #include "wire/sqs/md5.h"
 #include "wire/sqs/sign.h"
@@ -356,8 +355,8 @@ static void wait(struct call *c, const struct receive *r) {
 
 static bool read_request(struct call *c, struct receive *r) {
     const struct json *old; /* the same names, as they were asked for before 2024 */
-    const struct profile_limits p = profile_limits(c);
-    int64_t wait_s = p.wait_s, visibility_s = p.is_never_hidden ? 0 : -1, count;
+    const struct effective_policy *p = c->queue.effective;
+    int64_t wait_s = p->sqs.wait_s, visibility_s = p->sqs.is_never_hidden ? 0 : -1, count;
     if (!member_number(c, c->in, "MaxNumberOfMessages", 1, MESSAGES_MOST, 1,
                        "Must be between 1 and 10, if provided.", &count) ||
         !member_number(c, c->in, "WaitTimeSeconds", 0, LIMIT_WAIT_SECONDS, wait_s,

@@ -1,5 +1,6 @@
 #include "sqs/redrive.h"
 
+#include "base/json_member.h"
 #include "sqs/access.h"
 
 #include <assert.h>
@@ -210,7 +211,7 @@ bool redrive_allow_set(struct call *c, struct profile *p, struct span text) {
 static bool allow_policy_is_current(const struct profile *p) {
     struct json_error error;
     struct json *given = json_parse_foreign(p->allow_policy, &error);
-    struct json *names = p->texts.allow_from.n > 0 ? json_parse(p->texts.allow_from, &error) : NULL;
+    struct json *names = json_parse_stored(p->texts.allow_from);
     const struct json *arns = member(given, "sourceQueueArns");
     bool allows_all = span_equal_str(json_string(member(given, "redrivePermission")), "allowAll");
     bool is_current = allows_all == (names == NULL) && json_count(arns) == json_count(names);

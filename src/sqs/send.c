@@ -64,7 +64,7 @@ static bool read_place(struct call *c, const struct profile *p, const struct jso
 static bool check_size(struct call *c, const struct outgoing *m) {
     size_t bytes = m->body.n + m->attributes.size, most = c->service->limits.payload_bytes_max;
     if (bytes > SQS_MESSAGE_MAX_LEAST) { /* else no queue refuses it */
-        size_t queue_most = (size_t)profile_limits(c).message_bytes_max;
+        size_t queue_most = (size_t)c->queue.effective->sqs.message_bytes_max;
         most = queue_most < most ? queue_most : most;
     }
     if (bytes > most || m->headers.n > LIMIT_HEADERS_OF_AMQP)

@@ -223,20 +223,14 @@ static int compare_pairs(const void *a, const void *b) {
     return order != 0 ? order : span_compare(x->value, y->value);
 }
 
-static int hex_value(uint8_t c) {
-    return c >= '0' && c <= '9'                     ? c - '0'
-           : (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10
-                                                    : -1;
-}
-
 /* Each escape as it is usually written, whatever was sent. */
 static struct span encode_again(struct span text, struct buf *memory) {
     size_t at = memory->n;
     for (size_t i = 0; i < text.n; i++) {
         uint8_t c = text.p[i];
-        if (c == '%' && text.n - i > 2 && hex_value(text.p[i + 1]) >= 0 &&
-            hex_value(text.p[i + 2]) >= 0) {
-            c = (uint8_t)(hex_value(text.p[i + 1]) * 16 + hex_value(text.p[i + 2]));
+        if (c == '%' && text.n - i > 2 && number_hex_digit(text.p[i + 1]) >= 0 &&
+            number_hex_digit(text.p[i + 2]) >= 0) {
+            c = (uint8_t)(number_hex_digit(text.p[i + 1]) * 16 + number_hex_digit(text.p[i + 2]));
             i += 2;
         } else if (c == '+') {
             c = ' ';

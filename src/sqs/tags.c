@@ -1,5 +1,6 @@
 #include "sqs/tags.h"
 
+#include "base/json_member.h"
 #include "sqs/operations.h"
 
 #include <stdlib.h>
@@ -31,8 +32,7 @@ static size_t put(struct json_writer *w, const struct json *tags, const struct j
 
 /* The tags that are there, without some, and with new ones. Returns how many. */
 static size_t change(struct profile *p, const struct json *without, const struct json *added) {
-    struct json_error error;
-    struct json *old = p->tags.n > 0 ? json_parse(p->tags, &error) : NULL;
+    struct json *old = json_parse_stored(p->tags);
     struct json_writer w;
     buf_clear(&p->tag_texts);
     json_writer_init(&w, &p->tag_texts);
@@ -98,9 +98,8 @@ void untag_queue(struct call *c) {
 
 void list_queue_tags(struct call *c) {
     struct profile p;
-    struct json_error error;
     profile_of(c, &p);
-    struct json *tags = p.tags.n > 0 ? json_parse(p.tags, &error) : NULL;
+    struct json *tags = json_parse_stored(p.tags);
     if (json_count(tags) > 0) {
         answer_map(&c->out, "Tags", "Tag");
         for (size_t i = 0; i < json_count(tags); i++)

@@ -38,16 +38,11 @@ static struct span read_name(const struct fields *f, const char *name, size_t mo
     return value;
 }
 
-static void check_required(const struct fields *f, const char *name) {
-    if (json_get(f->object, name) == NULL)
-        field_error_add(f->errors, f->prefix, name, "required", "is required");
-}
-
 static enum discard_reason read_why(const struct fields *f) {
     const char *names[DISCARD_COUNT] = {NULL}; /* without the first, and with a NULL at the end */
     for (int i = 1; i < DISCARD_COUNT; i++)
         names[i - 1] = discard_reason_name((enum discard_reason)i);
-    check_required(f, "why");
+    field_require(f, "why");
     return (enum discard_reason)(field_choice(f, "why", names, -1) + 1);
 }
 
@@ -226,7 +221,7 @@ void redrive_body_read(struct job_body *b, const struct json *v, int64_t now,
     const struct fields f = fields_of(v, errors);
     struct job_new *job = &b->job;
     job->kind = JOB_REDRIVE;
-    check_required(&f, "queue");
+    field_require(&f, "queue");
     job->queue = read_name(&f, "queue", LIMIT_QUEUE_NAME);
     read_job(b, &f, FILTER_LETTERS, now);
     job->to = read_name(&f, "to", LIMIT_QUEUE_NAME);
@@ -318,7 +313,7 @@ void purge_body_read(struct job_body *b, struct span queue, const struct json *v
     read_fence(b, &f);
     b->is_dry_run = field_bool(&f, "dry_run", false);
     if (!b->is_dry_run)
-        check_required(&f, "confirm");
+        field_require(&f, "confirm");
     struct span confirm = field_string(&f, "confirm", SIZE_MAX);
     if (confirm.p != NULL && !span_equal(confirm, queue))
         field_error_add(

@@ -30,11 +30,6 @@ void letters_body_free(struct letters_body *b) {
 
 /* -- members --------------------------------------------------------------------------------- */
 
-static void check_required(const struct fields *f, const char *name) {
-    if (json_get(f->object, name) == NULL)
-        field_error_add(f->errors, f->prefix, name, "required", "is required");
-}
-
 /* A time: NAME_ms, or NAME where that is not given; 0 when neither is, or it is null. */
 static int64_t read_time(const struct fields *f, const char *name) {
     char exact[32];
@@ -70,7 +65,7 @@ static struct span read_text_or_null(const struct fields *f, const char *name, s
 
 /* A name out of a list that is parsed by `parse`; -1 when it is not given, or wrong. */
 static int read_name(const struct fields *f, const char *name, int (*parse)(struct span text)) {
-    check_required(f, name);
+    field_require(f, name);
     struct span text = field_string(f, name, SIZE_MAX);
     if (text.p == NULL)
         return -1;
@@ -103,7 +98,7 @@ static void read_attempt(struct letter_attempt *a, const struct fields *f, uint3
                                         "next_at",     "next_at_ms",  "worker", "worker_version",
                                         "actor",       "error_class", "error",  "detail",
                                         "fingerprint", "duration_ms", NULL};
-    check_required(f, "attempt");
+    field_require(f, "attempt");
     a->attempt = (uint32_t)field_int(f, "attempt", low, high, low);
     int event = read_name(f, "event", exported_event_parse);
     a->event = event < 0 ? EVENT_NONE : (enum event)event;
@@ -320,8 +315,8 @@ static void read_letter(struct letters_body *b, size_t i, const struct fields *f
     /* The metadata of a message from another protocol is limited only by the size of a log frame. */
     bool has_envelope = json_get(f->object, "envelope_base64") != NULL;
     content_read(&b->contents[i], f, has_envelope ? SIZE_MAX : LIMIT_HEADERS, &b->bytes);
-    check_required(f, "id");
-    check_required(f, "max_retries");
+    field_require(f, "id");
+    field_require(f, "max_retries");
     check_status(f);
     int reason = read_name(f, "reason", reason_parse);
     struct letter_new *m = &b->items[i];
@@ -405,14 +400,14 @@ enum body_verdict letters_body_read(struct letters_body *b, const struct json *v
     }
     const struct fields f = {.object = v, .prefix = "", .errors = errors};
     fields_known(&f, names);
-    check_required(&f, "queue");
+    field_require(&f, "queue");
     b->queue = field_string(&f, "queue", LIMIT_QUEUE_NAME);
     if (b->queue.p != NULL && b->queue.n == 0)
         field_error_add(errors, "", "queue", "out_of_range", "must not be empty");
     b->reason = field_string(&f, "reason", LIMIT_AUDIT_REASON);
     b->new_ids = field_bool(&f, "new_ids", false);
 
-    check_required(&f, "letters");
+    field_require(&f, "letters");
     const struct json *letters = json_get(v, "letters");
     size_t count = json_count(letters);
     if (letters == NULL)

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 
 #include <assert.h>
@@ -130,7 +131,7 @@ static void refuse_parameter(struct import *im, const struct json *item) {
         {"federation-upstream-set", "federation upstream set", "federation is not supported"},
         {"vhost-limits", "limits", "connection and queue limits are not supported"},
     };
-    struct span vhost = import_vhost_of(im, item), component = import_text(item, "component");
+    struct span vhost = import_vhost_of(im, item), component = member_text(item, "component");
     const char *kind = "parameter", *why = "it is not recognized";
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
         if (span_equal_str(component, known[i].component)) {
@@ -138,12 +139,12 @@ static void refuse_parameter(struct import *im, const struct json *item) {
             why = known[i].why;
         }
     }
-    import_refuse(im, kind, import_text(item, "name"), &vhost, "%s", why);
+    import_refuse(im, kind, member_text(item, "name"), &vhost, "%s", why);
 }
 
 static void refuse_global_parameter(struct import *im, const struct json *item) {
     static const char *const names[] = {"cluster_name", "internal_cluster_id", "cluster_tags"};
-    struct span name = import_text(item, "name");
+    struct span name = member_text(item, "name");
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (span_equal_str(name, names[i]))
             return;
@@ -215,9 +216,9 @@ static void tell_members(struct import *im, size_t section, const struct json *i
     (void)json_each(item, look_at_member, &m);
     if (m.unknown->n == 0)
         return;
-    struct span vhost = import_vhost_of(im, item), name = import_text(item, "name");
+    struct span vhost = import_vhost_of(im, item), name = member_text(item, "name");
     if (name.n == 0)
-        name = import_text(item, "destination");
+        name = member_text(item, "destination");
     import_refuse(im, sections[section].kind, name, m.known == of_vhost ? NULL : &vhost,
                   "not recognized: %.*s", (int)m.unknown->n, (const char *)m.unknown->p);
 }
@@ -294,7 +295,7 @@ static bool tell_unknown(void *ctx, const char *name, const struct json *value) 
 
 /* The export of one vhost says which, in members of its own, and what is set for it. */
 static void import_own_vhost(struct import *im) {
-    struct span name = import_text(im->definitions, "original_vhost_name");
+    struct span name = member_text(im->definitions, "original_vhost_name");
     im->now = service_now(im->api->service);
     if (name.n > 0 && span_equal(name, im->vhost))
         import_vhost_as(im, name, im->definitions);
@@ -459,7 +460,7 @@ static struct import *read_request(struct call *c, struct json *json) {
     struct import *im = import_new(c, json);
     im->is_dry = is_dry;
     if (vhost.p == NULL)
-        vhost = import_text(json, "original_vhost_name");
+        vhost = member_text(json, "original_vhost_name");
     im->vhost = keep(&im->vhost_text, vhost.n > 0 ? vhost : span_str("/"));
     im->act.actor = keep(&im->actor, act.actor);
     im->act.reason = keep(&im->reason, act.reason);

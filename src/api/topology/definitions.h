@@ -61,9 +61,6 @@ void import_topic_permission(struct import *im, const struct json *item);
 /* Looks through all permissions, for the reports on users and each of them. */
 void import_know_users(struct import *im);
 
-/* A text member; empty when there is none. */
-struct span import_text(const struct json *item, const char *name);
-
 /* The vhost an entry belongs to. */
 struct span import_vhost_of(const struct import *im, const struct json *item);
 /* Adds a line to the report: "queue 'orders' in vhost '/'" (vhost NULL: "user 'x'"), and why. */

@@ -11,6 +11,7 @@
 #include "api/view.h"
 
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "engine/routing/topology_walk.h"
 #include "model/predicate/binding_filter.h"
@@ -259,8 +260,7 @@ static void put_policy(struct export *x, const struct entry *e) {
 }
 
 static bool names_type(struct span arguments) {
-    struct json_error error;
-    struct json *v = arguments.n > 0 ? json_parse(arguments, &error) : NULL;
+    struct json *v = json_parse_stored(arguments);
     bool is_there = json_get(v, "x-queue-type") != NULL;
     json_free(v);
     return is_there;

@@ -3,6 +3,7 @@
 #include "api/topology/topology_body.h"
 #include "api/view.h"
 
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "engine/routing/topics.h"
 #include "engine/routing/vhosts.h"
@@ -16,11 +17,6 @@
 enum { KIND_VHOST = 'v', KIND_EXCHANGE = 'x', KIND_QUEUE = 'q' };
 
 /* -- what all have --------------------------------------------------------------------------- */
-
-struct span import_text(const struct json *item, const char *name) {
-    const struct json *v = json_get(item, name);
-    return json_is(v, JSON_STRING) ? json_string(v) : span_of(NULL, 0);
-}
 
 struct span import_vhost_of(const struct import *im, const struct json *item) {
     const struct json *v = json_get(item, "vhost");
@@ -96,7 +92,7 @@ static void read_deaths(struct import *im, struct span name, const struct json *
 
 static void read_default_type(struct import *im, struct span name, const struct json *metadata,
                               struct vhost_settings *s) {
-    struct span type = import_text(metadata, "default_queue_type");
+    struct span type = member_text(metadata, "default_queue_type");
     if (span_equal_str(type, "quorum"))
         s->default_type = QUEUE_QUORUM;
     else if (span_equal_str(type, "classic"))

@@ -1,5 +1,7 @@
 #include "api/topology/definitions_narrow.h"
 
+#include "base/json_member.h"
+
 #include <string.h>
 
 static void add_string(struct span text, struct buf *out) {
@@ -99,8 +101,7 @@ static bool is_taken(struct span name, const struct json *value, enum narrow_to 
 }
 
 bool narrow(struct span text, enum narrow_to to, struct buf *out) {
-    struct json_error error;
-    struct json *object = text.n > 0 ? json_parse(text, &error) : NULL;
+    struct json *object = json_parse_stored(text);
     bool is_whole = text.n == 0 || object != NULL;
     size_t begin = out->n;
     buf_add_byte(out, '{');

@@ -2,6 +2,7 @@
  * same. */
 #include "api/topology/definitions.h"
 
+#include "base/json_member.h"
 #include "base/mem.h"
 
 #include <stdlib.h>
@@ -11,15 +12,15 @@ enum { PATTERNS = sizeof patterns / sizeof patterns[0] };
 
 static bool is_all(const struct json *permission) {
     for (size_t i = 0; i < PATTERNS; i++) {
-        if (!span_equal_str(import_text(permission, patterns[i]), ".*"))
+        if (!span_equal_str(member_text(permission, patterns[i]), ".*"))
             return false;
     }
     return true;
 }
 
 static int compare_users(const void *a, const void *b) {
-    return span_compare(import_text(*(const struct json *const *)a, "user"),
-                        import_text(*(const struct json *const *)b, "user"));
+    return span_compare(member_text(*(const struct json *const *)a, "user"),
+                        member_text(*(const struct json *const *)b, "user"));
 }
 
 /* In `users`: who is in the permissions at all, and whom the file gives less than everything in all its
@@ -38,9 +39,9 @@ void import_know_users(struct import *im) {
         size_t all = 0;
         for (next = i; next < n && compare_users(&by_user[i], &by_user[next]) == 0; next++)
             all += is_all(by_user[next]);
-        names_add(&im->users, IS_NAMED, import_text(by_user[i], "user"));
+        names_add(&im->users, IS_NAMED, member_text(by_user[i], "user"));
         if (all < next - i || all < vhosts)
-            names_add(&im->users, IS_BOUNDED, import_text(by_user[i], "user"));
+            names_add(&im->users, IS_BOUNDED, member_text(by_user[i], "user"));
     }
     free(by_user);
 }
@@ -67,7 +68,7 @@ static void tell_permission(struct import *im, struct span user, struct span vho
     buf_add_str(option, "nixie serve --amqp-permission '");
     bool is_good = add_field(option, user, "") && add_field(option, vhost, "");
     for (size_t i = 0; is_good && i < PATTERNS; i++)
-        is_good = add_field(option, import_text(item, patterns[i]), "^$");
+        is_good = add_field(option, member_text(item, patterns[i]), "^$");
     buf_add_byte(option, '\'');
     if (is_good && option->n < REASON_BYTES)
         import_refuse(im, "permissions of user", user, &vhost, "%.*s", (int)option->n,
@@ -79,9 +80,9 @@ static void tell_permission(struct import *im, struct span user, struct span vho
 }
 
 void import_user(struct import *im, const struct json *item) {
-    struct span name = import_text(item, "name");
+    struct span name = member_text(item, "name");
     bool has_password =
-        import_text(item, "password_hash").n > 0 || import_text(item, "password").n > 0;
+        member_text(item, "password_hash").n > 0 || member_text(item, "password").n > 0;
     import_refuse(im, "user", name, NULL,
                   has_password
                       ? "nixie serve --amqp-users FILE takes this file's users, passwords and "
@@ -96,13 +97,13 @@ void import_user(struct import *im, const struct json *item) {
 }
 
 void import_permission(struct import *im, const struct json *item) {
-    struct span user = import_text(item, "user");
+    struct span user = member_text(item, "user");
     if (names_have(&im->users, IS_BOUNDED, user))
         tell_permission(im, user, import_vhost_of(im, item), item);
 }
 
 void import_topic_permission(struct import *im, const struct json *item) {
     struct span vhost = import_vhost_of(im, item);
-    import_refuse(im, "topic permissions of user", import_text(item, "user"), &vhost,
+    import_refuse(im, "topic permissions of user", member_text(item, "user"), &vhost,
                   "topic permissions are not supported: write access covers the whole exchange");
 }

@@ -13,12 +13,6 @@
 
 /* -- types of values ------------------------------------------------------------------------- */
 
-static bool is_one_of(struct span name, const char *const names[]) {
-    while (*names != NULL && !span_equal_str(name, *names))
-        names++;
-    return *names != NULL;
-}
-
 static enum yaml_type type_by_name(struct span name) {
     static const char *const switches[] = {"fair",        "rewind",   "expire_moved",
                                            "incomplete",  "copy",     "durable",
@@ -27,14 +21,14 @@ static enum yaml_type type_by_name(struct span name) {
         return YAML_SECONDS;
     if (glob_match(span_str("*_bytes"), name))
         return YAML_BYTES;
-    return is_one_of(name, switches) ? YAML_SWITCH : YAML_ANY;
+    return span_is_one_of(name, switches) ? YAML_SWITCH : YAML_ANY;
 }
 
 enum yaml_type policy_value_type(const struct span *path, size_t count) {
     static const char *const text_maps[] = {"headers", "labels", "push_attributes", "tags", NULL};
     if (count == 0 || (count > 2 && span_equal_str(path[2], "arguments")))
         return YAML_ANY;
-    if (count > 1 && is_one_of(path[count - 2], text_maps))
+    if (count > 1 && span_is_one_of(path[count - 2], text_maps))
         return YAML_TEXT;
     const struct protocol_field *field = count == 3 ? protocol_field_find(path[1], path[2]) : NULL;
     return field != NULL && field->kind == JSON_BOOL ? YAML_SWITCH : type_by_name(path[count - 1]);

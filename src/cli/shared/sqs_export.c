@@ -123,23 +123,19 @@ static bool read_json(struct reader *r, struct span text) {
     return true;
 }
 
-static bool begins(struct span s, const char *word) {
-    size_t n = strlen(word);
-    return s.n >= n && memcmp(s.p, word, n) == 0;
-}
-
 /* How far the first document goes: to a line that begins the next one. */
 static size_t yaml_bytes(struct span text) {
     for (size_t i = 1; i < text.n; i++) {
         struct span line = span_of(text.p + i, text.n - i);
-        if (text.p[i - 1] == '\n' && (begins(line, "Attributes:") || begins(line, "---")))
+        if (text.p[i - 1] == '\n' &&
+            (span_starts_with(line, "Attributes:") || span_starts_with(line, "---")))
             return i;
     }
     return text.n;
 }
 
 static void pass_mark(struct reader *r, struct span *text) {
-    const uint8_t *end = begins(*text, "---") ? memchr(text->p, '\n', text->n) : NULL;
+    const uint8_t *end = span_starts_with(*text, "---") ? memchr(text->p, '\n', text->n) : NULL;
     if (end != NULL)
         pass(r, text, (size_t)(end + 1 - text->p));
 }
@@ -170,9 +166,9 @@ bool sqs_export_read(struct sqs_export *e, struct span text, struct sqs_export_e
     pass_white(&r, &text);
     if (text.n == 0)
         return fail(&r, 0, "is empty" HOW);
-    if (begins(text, "ATTRIBUTES\t"))
+    if (span_starts_with(text, "ATTRIBUTES\t"))
         return fail(&r, 0, "was printed with --output text, which leaves out the names" HOW);
-    if (begins(text, "-----"))
+    if (span_starts_with(text, "-----"))
         return fail(&r, 0, "was printed with --output table" HOW);
     return text.p[0] == '{' || text.p[0] == '[' ? read_json(&r, text) : read_yaml(&r, text);
 }

@@ -5,6 +5,7 @@
 #include "model/policy/policy_extensions.h"
 #include "model/policy/pubsub_settings.h"
 #include "model/policy/servicebus_settings.h"
+#include "model/policy/sqs_settings.h"
 #include "model/rabbitmq/rabbitmq_policy.h"
 
 #include <stdlib.h>
@@ -82,6 +83,7 @@ void queue_compile_policy(struct engine_state *st, struct queue *q, const struct
     policy_extensions_compile(q->extensions, &q->effective);
     servicebus_settings_compile(q->extras, &q->effective);
     pubsub_settings_compile(q->extras, &q->effective);
+    sqs_settings_compile(q->extras, &q->effective);
     st->topology.has_had_archives |= q->effective.archive.is_set;
     st->topology.has_had_masks |= policy_extension(q->extensions, "mask") != NULL;
     if (q->effective.idle_expiry_ms != idle_expiry_ms || q->watchers > 0)

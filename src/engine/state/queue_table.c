@@ -1,6 +1,7 @@
 #include "engine/state/state.h"
 
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "model/policy/policy_extensions.h"
 
@@ -122,11 +123,8 @@ void queue_take_texts(struct queue *q, const struct record_queue *r) {
     declaration.settings.dlrk = spans[POLICY_TEXTS + 3];
     queue_set_declaration(q, &declaration);
     if (has_new_extensions) {
-        struct json_error error;
         json_free(q->extensions);
-        q->extensions = q->effective.texts.extensions.n
-                            ? json_parse(q->effective.texts.extensions, &error)
-                            : NULL;
+        q->extensions = json_parse_stored(q->effective.texts.extensions);
         q->effective.is_push = json_get(q->extensions, "push") != NULL;
     }
     q->moved_trim_at =

@@ -31,24 +31,20 @@ static void check_servicebus(const struct report *r, const struct doctor_queue *
                     span_str("MaxSizeInMegabytes does not limit the queue"), "set max_bytes");
 }
 
-static bool starts_with(struct span s, const char *prefix) {
-    return s.n >= strlen(prefix) && memcmp(s.p, prefix, strlen(prefix)) == 0;
-}
-
 static bool is_delayed_retry(struct span name) {
-    return starts_with(name, "x-delayed-retry-") || starts_with(name, "delayed-retry-");
+    return span_starts_with(name, "x-delayed-retry-") || span_starts_with(name, "delayed-retry-");
 }
 
 /* Arguments without the prefix are the application's own. */
 static bool is_unknown_argument(struct span name) {
-    return starts_with(name, "x-") && !queue_argument_is_known(name) && !is_delayed_retry(name) &&
-           !span_equal_str(name, "x-consumer-timeout") && !starts_with(name, "x-quorum-") &&
-           !starts_with(name, "x-ha-");
+    return span_starts_with(name, "x-") && !queue_argument_is_known(name) &&
+           !is_delayed_retry(name) && !span_equal_str(name, "x-consumer-timeout") &&
+           !span_starts_with(name, "x-quorum-") && !span_starts_with(name, "x-ha-");
 }
 
 /* The other keys without effect only tune RabbitMQ's storage and replication. */
 static bool is_unsupported_key(struct span name) {
-    return starts_with(name, "federation-") || span_equal_str(name, "max-age");
+    return span_starts_with(name, "federation-") || span_equal_str(name, "max-age");
 }
 
 static void add_names(struct span object, bool (*is_wanted)(struct span name), struct buf *out) {

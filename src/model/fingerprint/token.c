@@ -21,11 +21,6 @@ static bool is_one_of(uint8_t c, const char *set) {
     return c != 0 && strchr(set, c) != NULL;
 }
 
-static bool begins(struct span s, const char *word) {
-    size_t n = strlen(word);
-    return s.n >= n && memcmp(s.p, word, n) == 0;
-}
-
 static size_t run(struct span s, bool (*is_it)(uint8_t c)) {
     size_t n = 0;
     while (n < s.n && is_it(s.p[n]))
@@ -97,9 +92,9 @@ static size_t clock_bytes(struct span s, bool minutes_are_enough) {
 static size_t zone_bytes(struct span s) {
     if (at(s, 0) == '+' || at(s, 0) == '-')
         return has_form(from(s, 1), "00:00") ? 6 : has_form(from(s, 1), "0000") ? 5 : 0;
-    if (begins(s, "UTC") || begins(s, "GMT"))
+    if (span_starts_with(s, "UTC") || span_starts_with(s, "GMT"))
         return if_ends(s, 3);
-    if (begins(s, "AM") || begins(s, "PM"))
+    if (span_starts_with(s, "AM") || span_starts_with(s, "PM"))
         return if_ends(s, 2);
     return at(s, 0) == 'Z' ? if_ends(s, 1) : 0;
 }
@@ -134,7 +129,7 @@ static size_t name_bytes(struct span s, const char *const names[]) {
         if (s.n < 3 || memcmp(s.p, names[i], 3) != 0)
             continue;
         size_t n = strlen(names[i]);
-        if (begins(s, names[i]) && !is_word(at(s, n)))
+        if (span_starts_with(s, names[i]) && !is_word(at(s, n)))
             return n;
         return if_ends(s, 3);
     }
@@ -203,7 +198,7 @@ static size_t unit_bytes(struct span s) {
     };
     for (size_t i = 0; units[i] != NULL; i++) {
         size_t n = strlen(units[i]);
-        if (begins(s, units[i]) && (is_digit(at(s, n)) || !is_word(at(s, n))))
+        if (span_starts_with(s, units[i]) && (is_digit(at(s, n)) || !is_word(at(s, n))))
             return n;
     }
     return 0;
@@ -341,7 +336,7 @@ static bool is_of_url(uint8_t c) {
 
 size_t token_url(struct span s) {
     size_t scheme = is_letter(at(s, 0)) ? run(s, is_of_scheme) : 0;
-    if (scheme == 0 || !begins(from(s, scheme), "://"))
+    if (scheme == 0 || !span_starts_with(from(s, scheme), "://"))
         return 0;
     size_t i = scheme + 3;
     size_t n = run(from(s, i), is_of_url);

@@ -100,6 +100,10 @@ struct effective_policy {
     struct {
         bool is_exactly_once, is_detached, retains_acked;
     } pubsub;
+    struct {
+        int32_t message_bytes_max, wait_s;
+        bool is_never_hidden; /* VisibilityTimeout is 0 */
+    } sqs;
     /* Only for model/policy/policy_report.h: */
     uint8_t origins[COMPILED_COUNT]; /* enum policy_origin */
     uint16_t implied;                /* a bit for each setting that follows from the queue's type */

@@ -1,5 +1,6 @@
 #include "model/policy/pubsub_settings.h"
 
+#include "base/json_member.h"
 #include "model/predicate/attribute_filter.h"
 
 enum { IMMEDIATE_RETRIES = 20, TEXT_BYTES_MAX = 1024 };
@@ -83,7 +84,7 @@ struct backoff pubsub_backoff(int64_t min_ms, int64_t max_ms) {
 }
 
 void pubsub_settings_compile(struct span protocols, struct effective_policy *p) {
-    struct json *all = protocols.n > 0 ? json_parse(protocols, &(struct json_error){0}) : NULL;
+    struct json *all = json_parse_stored(protocols);
     const struct json *own = json_get(all, pubsub_schema.name);
     const struct json *expiration = json_get(own, "expiration_seconds");
     p->pubsub.is_exactly_once = json_get(own, "exactly_once") != NULL;

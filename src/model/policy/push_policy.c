@@ -1,11 +1,11 @@
 #include "model/policy/push_policy.h"
 
+#include "base/json_member.h"
 #include "base/json_merge.h"
 #include "base/secrets.h"
 
 #include <ctype.h>
 #include <stdio.h>
-#include <strings.h>
 
 enum { KEY_BYTES_MIN = 24, HEADERS_MAX = 16, HEADER_NAME_BYTES_MAX = 64 };
 enum { TIMEOUT_SECONDS_DEFAULT = 15, TIMEOUT_SECONDS_MAX = 600, HOUR_SECONDS = 3600 };
@@ -16,17 +16,12 @@ const char *push_format_name(enum push_format format) {
     return formats[format];
 }
 
-static bool has_prefix(struct span text, const char *prefix) {
-    return text.n >= strlen(prefix) &&
-           strncasecmp((const char *)text.p, prefix, strlen(prefix)) == 0;
-}
-
 /* -- validation ------------------------------------------------------------------------------- */
 
 struct span push_url_origin(struct span url) {
-    size_t n = has_prefix(url, "https://")  ? strlen("https://")
-               : has_prefix(url, "http://") ? strlen("http://")
-                                            : 0;
+    size_t n = span_starts_with_nocase(url, "https://")  ? strlen("https://")
+               : span_starts_with_nocase(url, "http://") ? strlen("http://")
+                                                         : 0;
     while (n > 0 && n < url.n && url.p[n] != '/' && url.p[n] != '?' && url.p[n] != '#')
         n++;
     return span_of(url.p, n);
@@ -50,7 +45,7 @@ bool push_key_parse(struct span secret, struct push_key *ret) {
     const size_t prefix = strlen(PUSH_SECRET_PREFIX);
     uint8_t bytes[2 * sizeof ret->bytes];
     struct buf key = {.p = bytes, .cap = sizeof bytes, .max = sizeof bytes};
-    if (!has_prefix(secret, PUSH_SECRET_PREFIX) || secret.n > sizeof bytes ||
+    if (!span_starts_with_nocase(secret, PUSH_SECRET_PREFIX) || secret.n > sizeof bytes ||
         base64_decode(span_of(secret.p + prefix, secret.n - prefix), &key) != OK ||
         key.n < KEY_BYTES_MIN || key.n > sizeof ret->bytes)
         return false;
@@ -70,7 +65,7 @@ bool push_header_name_is_allowed(struct span name) {
                                            "te",
                                            "trailer"};
     for (size_t i = 0; i < sizeof reserved / sizeof *reserved; i++) {
-        if (name.n == strlen(reserved[i]) && has_prefix(name, reserved[i]))
+        if (name.n == strlen(reserved[i]) && span_starts_with_nocase(name, reserved[i]))
             return false;
     }
     for (size_t i = 0; i < name.n; i++) {
@@ -78,8 +73,8 @@ bool push_header_name_is_allowed(struct span name) {
         if (c == '\0' || c > '~' || !(isalnum(c) || strchr("!#$%&'*+-.^_`|~", c) != NULL))
             return false;
     }
-    return name.n > 0 && name.n <= HEADER_NAME_BYTES_MAX && !has_prefix(name, "webhook-") &&
-           !has_prefix(name, "nixie-");
+    return name.n > 0 && name.n <= HEADER_NAME_BYTES_MAX &&
+           !span_starts_with_nocase(name, "webhook-") && !span_starts_with_nocase(name, "nixie-");
 }
 
 bool push_header_value_is_valid(struct span value) {
@@ -212,7 +207,7 @@ bool push_has_credentials(const struct json *push) {
 }
 
 struct json *push_policy_parse(struct span extensions) {
-    struct json *root = extensions.n > 0 ? json_parse(extensions, &(struct json_error){0}) : NULL;
+    struct json *root = json_parse_stored(extensions);
     if (json_get(root, "push") != NULL)
         return root;
     json_free(root);

@@ -1,5 +1,6 @@
 #include "model/policy/servicebus_settings.h"
 
+#include "base/json_member.h"
 #include "base/json_merge.h"
 #include "model/topic.h"
 
@@ -114,31 +115,11 @@ const char *servicebus_settings_check(const struct servicebus_settings *s) {
 
 /* -- reading --------------------------------------------------------------------------------- */
 
-static struct json *parse(struct span protocols) {
-    struct json_error error;
-    return protocols.n > 0 ? json_parse(protocols, &error) : NULL;
-}
-
-static bool get_flag(const struct json *own, const char *name) {
-    const struct json *v = json_get(own, name);
-    return json_is(v, JSON_BOOL) && json_bool(v);
-}
-
-static int64_t get_number(const struct json *own, const char *name, int64_t fallback) {
-    const struct json *v = json_get(own, name);
-    return json_is(v, JSON_INTEGER) ? json_integer(v) : fallback;
-}
-
-static struct span get_text(const struct json *own, const char *name) {
-    const struct json *v = json_get(own, name);
-    return json_is(v, JSON_STRING) ? json_string(v) : (struct span){0};
-}
-
 static int64_t delivery_count_of(const struct policy *p, const struct json *own) {
     if (p->max_retries < LIMIT_POLICY_RETRIES && p->max_retries < p->deliveries_max)
         return p->max_retries;
     if (p->deliveries_max == POLICY_DELIVERIES_MAX)
-        return get_number(own, "max_delivery_count", POLICY_DELIVERIES_MAX);
+        return member_integer(own, "max_delivery_count", POLICY_DELIVERIES_MAX);
     return p->deliveries_max ? p->deliveries_max : p->max_retries;
 }
 
@@ -148,27 +129,27 @@ static void read_member(const struct policy *p, const struct json *own,
     *ret = (struct servicebus_settings){
         .lock_ms = p->lease_ms,
         .max_delivery_count = delivery_count_of(p, own),
-        .ttl_ms = p->ttl_ms ? p->ttl_ms : 1000 * get_number(own, "ttl_seconds", 0),
+        .ttl_ms = p->ttl_ms ? p->ttl_ms : 1000 * member_integer(own, "ttl_seconds", 0),
         .duplicate_window_ms = p->idempotency_window_ms,
-        .max_message_kib = get_number(own, "max_message_kib", defaults.max_message_kib),
-        .requires_session = get_flag(own, "requires_session") && p->order == ORDER_BATCH,
-        .requires_duplicate_detection = get_flag(own, "duplicate_detection"),
-        .dead_letters_expired = own == NULL || get_flag(own, "dead_letter_expired"),
-        .max_size_mib = get_number(own, "max_size_mib", defaults.max_size_mib),
-        .auto_delete_idle_ms = 1000 * get_number(own, "auto_delete_idle_seconds", 0),
-        .batched_operations = !get_flag(own, "no_batched_operations"),
-        .supports_ordering = !get_flag(own, "no_ordering"),
-        .partitioning = get_flag(own, "partitioning"),
-        .express = get_flag(own, "express"),
-        .dead_letters_filter_errors = !get_flag(own, "ignore_filter_errors"),
-        .status = get_text(own, "status"),
-        .user_metadata = get_text(own, "user_metadata"),
+        .max_message_kib = member_integer(own, "max_message_kib", defaults.max_message_kib),
+        .requires_session = member_is_true(own, "requires_session") && p->order == ORDER_BATCH,
+        .requires_duplicate_detection = member_is_true(own, "duplicate_detection"),
+        .dead_letters_expired = own == NULL || member_is_true(own, "dead_letter_expired"),
+        .max_size_mib = member_integer(own, "max_size_mib", defaults.max_size_mib),
+        .auto_delete_idle_ms = 1000 * member_integer(own, "auto_delete_idle_seconds", 0),
+        .batched_operations = !member_is_true(own, "no_batched_operations"),
+        .supports_ordering = !member_is_true(own, "no_ordering"),
+        .partitioning = member_is_true(own, "partitioning"),
+        .express = member_is_true(own, "express"),
+        .dead_letters_filter_errors = !member_is_true(own, "ignore_filter_errors"),
+        .status = member_text(own, "status"),
+        .user_metadata = member_text(own, "user_metadata"),
     };
 }
 
 struct json *servicebus_settings_read(const struct policy *p, struct span protocols,
                                       struct servicebus_settings *ret) {
-    struct json *all = parse(protocols);
+    struct json *all = json_parse_stored(protocols);
     read_member(p, json_get(all, NAME), ret);
     return all;
 }
@@ -182,8 +163,8 @@ struct json *servicebus_topic_read(struct span arguments, struct servicebus_sett
 }
 
 bool servicebus_asks_for_sessions(struct span protocols) {
-    struct json *all = parse(protocols);
-    bool does = get_flag(json_get(all, NAME), "requires_session");
+    struct json *all = json_parse_stored(protocols);
+    bool does = member_is_true(json_get(all, NAME), "requires_session");
     json_free(all);
     return does;
 }
@@ -304,7 +285,7 @@ void servicebus_settings_write(const struct servicebus_settings *s, struct polic
     p->idempotency_window_ms = 1000 * seconds_of(s->duplicate_window_ms);
     if (s->requires_session)
         p->order = ORDER_BATCH;
-    struct json *all = parse(protocols);
+    struct json *all = json_parse_stored(protocols);
     buf_add_byte(out, '{');
     json_add_members_except(all, NAME, out);
     json_add_name(span_str(NAME), out);

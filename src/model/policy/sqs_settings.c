@@ -1,5 +1,6 @@
 #include "model/policy/sqs_settings.h"
 
+#include "base/json_member.h"
 #include "base/limits.h"
 
 #include <string.h>
@@ -56,6 +57,15 @@ static const struct protocol_field fields[] = {
 };
 
 const struct protocol_schema sqs_schema = {.name = "sqs", .fields = fields};
+
+void sqs_settings_compile(struct span protocols, struct effective_policy *p) {
+    struct json *all = json_parse_stored(protocols);
+    const struct json *own = json_get(all, sqs_schema.name);
+    p->sqs.message_bytes_max = (int32_t)member_integer(own, "message_bytes_max", SQS_MESSAGE_MAX);
+    p->sqs.wait_s = (int32_t)member_integer(own, "wait_seconds", 0);
+    p->sqs.is_never_hidden = json_get(own, "never_hidden") != NULL;
+    json_free(all);
+}
 
 const char *sqs_attribute_of(const char *field, const struct policy *p) {
     const struct {

@@ -1,5 +1,7 @@
 #include "model/predicate/attribute_filter.h"
 
+#include "base/encoding.h"
+
 #include <assert.h>
 
 /* After the first error the parser sees the end of the text, so its callers need not check for one. */
@@ -76,11 +78,7 @@ static void add_code_point(struct parser *p, uint32_t c) {
         fail(p, "the escape sequence is not a Unicode character");
         return;
     }
-    static const uint8_t lead[] = {0x00, 0xC0, 0xE0, 0xF0};
-    unsigned more = c < 0x80 ? 0 : c < 0x800 ? 1 : c < 0x10000 ? 2 : 3;
-    buf_add_byte(&p->token, (uint8_t)(lead[more] | c >> 6 * more));
-    while (more-- > 0)
-        buf_add_byte(&p->token, (uint8_t)(0x80 | (c >> 6 * more & 0x3F)));
+    encoding_add_utf8(c, &p->token);
 }
 
 /* Reads the part after the backslash. Numeric escapes are code points, not bytes. */

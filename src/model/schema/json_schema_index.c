@@ -105,12 +105,6 @@ static bool add_anchor(struct schema_index *x, struct subschema s, const char *n
     return add_entry(x, (char *)uri.p, s);
 }
 
-static bool is_one_of(struct span name, const char *const *names) {
-    while (*names != NULL && !span_equal_str(name, *names))
-        names++;
-    return *names != NULL;
-}
-
 static bool add_subschemas(struct schema_index *x, struct subschema *s, unsigned depth);
 
 static bool add_items(struct schema_index *x, struct subschema outer, const struct json *container,
@@ -150,9 +144,9 @@ static bool add_subschemas(struct schema_index *x, struct subschema *s, unsigned
               add_anchor(x, *s, text_of(s->json, "$dynamicAnchor"));
     for (size_t i = 0; ok && i < json_count(s->json); i++) {
         struct subschema inner = {json_member_at(s->json, i), s->base, s->draft};
-        if (is_one_of(json_name_at(s->json, i), maps))
+        if (span_is_one_of(json_name_at(s->json, i), maps))
             ok = add_items(x, *s, inner.json, depth);
-        else if (!is_one_of(json_name_at(s->json, i), data))
+        else if (!span_is_one_of(json_name_at(s->json, i), data))
             ok = add_subschemas(x, &inner, depth + 1);
     }
     return ok;

@@ -5,14 +5,9 @@
 
 static const char x_death[] = "x-death";
 
-static bool has_prefix(struct span key, const char *prefix) {
-    size_t n = strlen(prefix);
-    return key.n >= n && memcmp(key.p, prefix, n) == 0;
-}
-
 bool content_is_of_deaths(struct span key) {
-    return span_equal_str(key, x_death) || has_prefix(key, "x-first-death-") ||
-           has_prefix(key, "x-last-death-");
+    return span_equal_str(key, x_death) || span_starts_with(key, "x-first-death-") ||
+           span_starts_with(key, "x-last-death-");
 }
 
 /* -- values ---------------------------------------------------------------------------------- */

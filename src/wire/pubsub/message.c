@@ -17,11 +17,6 @@ static const char *const property_names[STANDARD_PROPERTY_COUNT] = {
     [STANDARD_CONTENT_TYPE] = "Nixie.ContentType",
 };
 
-static bool has_prefix(struct span text, const char *prefix) {
-    size_t n = strlen(prefix);
-    return text.n >= n && memcmp(text.p, prefix, n) == 0;
-}
-
 /* -- publishing ------------------------------------------------------------------------------ */
 
 static const char *check_attribute(const Ps__Entry *a) {
@@ -204,7 +199,7 @@ static void add_attributes(struct pubsub_message *m, const struct message_view *
     struct metadata meta = metadata_unpack(v->envelope);
     for (size_t i = 0; i < headers; i++) {
         struct span name = json_name_at(m->headers, i);
-        bool is_replaced = is_letter && has_prefix(name, DEATH_ATTRIBUTE_PREFIX);
+        bool is_replaced = is_letter && span_starts_with(name, DEATH_ATTRIBUTE_PREFIX);
         if (!is_replaced && !add_decimal(m, name, &meta.headers))
             add_header(m, name, json_member_at(m->headers, i));
     }

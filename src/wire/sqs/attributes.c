@@ -9,7 +9,6 @@
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #define TYPES "AWS.DataTypes"
 #define TRACE "AWS.TraceHeader"
@@ -59,11 +58,6 @@ void attributes_add(struct attributes *a, struct span name, struct span type, st
     a->size += name.n + type.n + value.n;
 }
 
-static bool begins_with(struct span s, const char *word) {
-    size_t n = strlen(word);
-    return s.n >= n && strncasecmp((const char *)s.p, word, n) == 0;
-}
-
 bool attributes_decode(struct attributes *a, struct span text, struct span *ret) {
     size_t at = a->bytes.n;
     if (base64_decode(text, &a->bytes) != OK)
@@ -74,7 +68,7 @@ bool attributes_decode(struct attributes *a, struct span text, struct span *ret)
 
 bool attribute_name_is_valid(struct span name) {
     if (name.n == 0 || name.n > NAME_MAX_BYTES || name.p[0] == '.' || name.p[name.n - 1] == '.' ||
-        begins_with(name, "AWS.") || begins_with(name, "Amazon."))
+        span_starts_with_nocase(name, "AWS.") || span_starts_with_nocase(name, "Amazon."))
         return false;
     for (size_t i = 0; i < name.n; i++) {
         uint8_t c = name.p[i];
@@ -305,7 +299,8 @@ static void add_json_headers(struct attributes *a, size_t text_bytes, const stru
     for (size_t i = 0; i < json_count(a->memory); i++) {
         struct span name = json_name_at(a->memory, i);
         const struct json *v = json_member_at(a->memory, i);
-        if (!begins_with(name, "AWS.") && !json_is(v, JSON_NULL) && is_asked(names, name))
+        if (!span_starts_with_nocase(name, "AWS.") && !json_is(v, JSON_NULL) &&
+            is_asked(names, name))
             add_json_header(a, name, v, json_get(types, (const char *)name.p));
     }
 }
@@ -317,7 +312,7 @@ static void add_typed_headers(struct attributes *a, struct span list, const stru
     /* So that values do not move: an encoded byte becomes at most six bytes of text. */
     (void)buf_reserve(&a->bytes, 8 * list.n + 64);
     for (size_t i = 0; typed_header_next(&list, &h); i++)
-        if (!omitted[i] && !begins_with(h.name, "AWS.") && is_asked(names, h.name))
+        if (!omitted[i] && !span_starts_with_nocase(h.name, "AWS.") && is_asked(names, h.name))
             add_typed_header(a, &h, types);
     free(omitted);
 }
