@@ -150,4 +150,4 @@ def test_the_doctor_reports_a_misspelt_entry_that_hides_other_content(client, qu
     queue.put(mask=[entry], dead_target={"queue": f"{queue.name}-dlq"} if is_moved else None)
     die(queue)
     die(queue, other)
-    assert "D30" in [f["code"] for f in client.get("/doctor").json["findings"] if f["queue"] == queue.name]
+    assert "D30" in [f["code"] for f in client.get(f"/doctor?queue={queue.name}").json["findings"]]
