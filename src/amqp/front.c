@@ -19,6 +19,7 @@ struct amqp *amqp_new(struct service *s, const struct amqp_config *config) {
     a->service = s;
     a->config = *config;
     s->amqp_product = span_str(config->product);
+    consumers_set_ack_timeout(s->consumers, config->ack_timeout_ms);
     a->pool = method_pool_new();
     buf_init(&a->scratch, PACKED_MOST);
     buf_init(&a->name, PACKED_MOST);
@@ -105,6 +106,7 @@ static void reload(void *self, const void *settings) {
     struct amqp *a = self;
     a->config = config_of(settings);
     a->service->amqp_product = span_str(a->config.product);
+    consumers_set_ack_timeout(a->service->consumers, a->config.ack_timeout_ms);
 }
 
 static void reauthorize(void *self) {

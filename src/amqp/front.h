@@ -217,8 +217,6 @@ void heartbeat_init(struct amqp *a);
 void heartbeat_release(struct amqp *a);
 /* A session came: the timer runs while there is one. */
 void heartbeat_start(struct amqp *a);
-/* The time to acknowledge a delivery: the queue's, or else the server's. 0 means no limit. */
-int64_t heartbeat_ack_timeout_ms(const struct amqp *a, struct span queue);
 /* Whether the disk is full: tells the publishers, and goes on with what waits for room (session.c). */
 void session_look_at_disk(struct amqp *a);
 

@@ -53,17 +53,11 @@ static void count_time(struct amqp *a, int64_t now) {
     a->beat_at = now;
 }
 
-int64_t heartbeat_ack_timeout_ms(const struct amqp *a, struct span queue) {
-    struct queue_amqp_view q;
-    bool has_own = engine_queue_amqp(a->service->engine, queue, &q) == OK &&
-                   q.effective.consumer_timeout_ms >= 0;
-    return has_own ? q.effective.consumer_timeout_ms : a->config.ack_timeout_ms;
-}
-
 /* Of the channel's oldest delivery. */
 static int64_t ack_timeout_ms(const struct amqp *a, const struct channel *c) {
     const struct delivery *d = unsettled_oldest(&c->unacked);
-    return d != NULL ? heartbeat_ack_timeout_ms(a, d->source->name) : a->config.ack_timeout_ms;
+    return d != NULL ? consumers_ack_timeout_ms(a->service->consumers, d->source->name)
+                     : a->config.ack_timeout_ms;
 }
 
 static void look_at_channel(struct channel *c) {

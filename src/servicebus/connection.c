@@ -359,6 +359,7 @@ static bool on_opened(struct conn *conn, void *listener_ctx) {
     amqp1_connection_init(&c->amqp, &config, c);
     c->sb = sb;
     c->conn = conn;
+    consumer_group_init(&c->group);
     c->connected_at = service_now(s);
     c->access.is_local = sb_peer_is_local(conn_peer(conn));
     c->commit.done = on_commit;

@@ -5,6 +5,7 @@
 #include "amqp1/connection.h"
 #include "net/conn.h"
 #include "net/send_window.h"
+#include "service/consumers/consumer.h"
 #include "servicebus/access.h"
 
 struct sb_connection {
@@ -16,6 +17,8 @@ struct sb_connection {
     LIST_HEAD(sb_link_list, sb_link) links;
     LIST_HEAD(sb_transaction_list, sb_transaction) transactions;
     struct send_window window;
+    struct consumer_group group; /* its plain receivers */
+    bool has_lost_several;       /* it broke while they held more than one message */
 
     /* Private to connection.c. */
     LIST_ENTRY(sb_connection) in_all, in_dirty;

@@ -128,7 +128,7 @@ void sb_message_encode(struct servicebus *sb, const struct message_view *m,
     if (lock != NULL)
         add_lock_token(lock, maps);
     size_t annotations_at = maps->n;
-    add_annotations(m, lock != NULL, service_now(sb->service), maps);
+    add_annotations(m, lock != NULL && m->lease_expires_at != 0, service_now(sb->service), maps);
     size_t properties_at = maps->n;
     if (m->state == STATE_DEAD || m->death.queue.n > 0)
         add_death(m, maps);

@@ -6,6 +6,7 @@
 #include "servicebus/directory.h"
 #include "servicebus/session.h"
 #include "servicebus/settings.h"
+#include "servicebus/transaction.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -62,6 +63,7 @@ static void reauthorize(void *self) {
 
 static void work(void *self) {
     sb_sessions_review(self);
+    sb_transactions_expire(self);
 }
 
 static int64_t turn(void *self, int64_t now) {

@@ -36,8 +36,10 @@ struct sb_link {
     bool sends_settled;
     /* Not a Service Bus SDK's: its unsettled messages return when it closes, and it cannot defer. */
     bool is_plain;
-    struct unsettled unsettled; /* only with is_plain */
-    uint64_t last_delivery;     /* its id, extended so that it does not wrap around */
+    struct unsettled unsettled;  /* only with is_plain */
+    uint64_t last_delivery;      /* its id, extended so that it does not wrap around */
+    struct loop_timer ack_timer; /* runs while it holds deliveries without a lease */
+    bool is_overdue;             /* it is closed for not settling in time */
     char worker_name[LIMIT_WORKER + 1];
 
     /* Of a node's reply link. */

@@ -7,10 +7,13 @@
 #include "servicebus/settle.h"
 
 #include <assert.h>
+#include <inttypes.h>
+#include <stddef.h>
 #include <stdio.h>
 #include <sys/param.h>
 
 enum { DELIVERY_MESSAGES_MAX = 128, DELIVERY_BYTES_MAX = 64 * 1024 };
+enum { ACK_CHECK_MS = 1000 };
 enum { SOURCE_DISTRIBUTION_MODE = 6, SOURCE_DEFAULT_OUTCOME = 8 }; /* positions of fields */
 
 static bool is_browser(const struct sb_link *l) {
@@ -47,13 +50,49 @@ static struct room on_room(struct consumer *c, bool is_urgent) {
     return (struct room){MIN(messages, DELIVERY_MESSAGES_MAX), DELIVERY_BYTES_MAX, refusal};
 }
 
+/* Its deliveries have no lease. They end with the link, which the acknowledgement timeout closes. */
+static bool holds_deliveries(const struct sb_link *l) {
+    return l->consumer.claim.lease_ms == CLAIM_HELD;
+}
+
+static uint32_t seconds_now(const struct sb_link *l) {
+    return (uint32_t)(service_now(l->sb->service) / 1000);
+}
+
+static void on_ack_timer(struct loop_timer *t) {
+    struct sb_link *l = (struct sb_link *)(void *)((char *)t - offsetof(struct sb_link, ack_timer));
+    struct service *s = l->sb->service;
+    const struct delivery *oldest = unsettled_oldest(&l->unsettled);
+    if (oldest == NULL)
+        return;
+    int64_t timeout_ms = consumers_ack_timeout_ms(s->consumers, l->entity.name);
+    int64_t min_age_ms = ((int64_t)seconds_now(l) - oldest->given_s - 1) * 1000;
+    bool has_unread_input = l->connection->stall.link != NULL;
+    if (timeout_ms == 0 || min_age_ms < timeout_ms || has_unread_input) {
+        loop_timer_start(t, ACK_CHECK_MS);
+        return;
+    }
+    struct sb_error error;
+    sb_fail(&error, SB_DETACH_FORCED,
+            "A delivery was not settled within %" PRId64
+            " ms. The limit is the queue's x-consumer-timeout, or --amqp-ack-timeout.",
+            timeout_ms);
+    sb_connection_log_failure(l->connection, "settle", &error);
+    l->is_overdue = true;
+    sb_link_close(l, &error);
+    loop_again(s->loop);
+}
+
 static void remember_unsettled(struct sb_link *l, uint32_t delivery_id,
                                const struct sb_lock *lock) {
     l->last_delivery += delivery_id - (uint32_t)l->last_delivery;
     const struct delivery d = {.tag = l->last_delivery,
                                .id = lock->id,
                                .lease = lock->lease,
+                               .given_s = seconds_now(l),
                                .source = l->consumer.source};
+    if (l->unsettled.count == 0 && holds_deliveries(l))
+        loop_timer_start(&l->ack_timer, ACK_CHECK_MS);
     unsettled_add(&l->unsettled, &d)->source->refs++;
 }
 
@@ -96,14 +135,14 @@ static void on_ended(struct consumer *c, enum err why) {
 /* A drain that the session's window or the connection cuts short stays pending, and this is called again. */
 static void on_flow(struct sb_link *l) {
     consumer_wake(&l->consumer);
-    if (!l->amqp->is_draining)
-        return;
-    while (consumer_fill(&l->consumer))
+    while (l->amqp->is_draining && consumer_fill(&l->consumer))
         continue;
-    if (l->amqp->credit == 0 || transport_room(l) > 0) {
+    if (l->amqp->is_draining && (l->amqp->credit == 0 || transport_room(l) > 0)) {
         amqp1_drained(l->amqp);
         sb_connection_touch(l->connection);
     }
+    if (l->amqp->credit == 0)
+        consumer_stop_awaiting(&l->consumer);
 }
 
 static void forget_unsettled(void *ctx, const struct delivery *d) {
@@ -219,6 +258,11 @@ static enum err attach_consumer(struct sb_link *l) {
     l->consumer.claim.worker = who.name;
     l->consumer.is_presettled = l->sends_settled;
     bool is_worker = !l->entity.is_dead_letter && !is_browser(l);
+    if (is_worker && l->is_plain) {
+        l->consumer.group = &l->connection->group;
+        l->consumer.claim.lease_ms = CLAIM_HELD;
+        loop_timer_init(l->sb->service->loop, &l->ack_timer, on_ack_timer);
+    }
     return consumer_attach(l->sb->service->consumers, &l->consumer, who.queue,
                            is_worker ? &who : NULL);
 }
@@ -247,10 +291,14 @@ static bool on_attach(struct sb_link *l, const struct amqp1_attach *attach,
 
 /* A link that closes in order has only prefetched its messages. If the connection broke, one of them may be the cause. */
 static enum tried tried_at_end(const struct sb_link *l) {
-    const struct amqp1_connection *c = &l->connection->amqp;
-    if (c->phase != AMQP1_CLOSED || c->is_closed_by_peer || l->sb->is_draining)
+    struct sb_connection *c = l->connection;
+    bool is_broken =
+        c->amqp.phase == AMQP1_CLOSED && !c->amqp.is_closed_by_peer && !l->sb->is_draining;
+    if (!is_broken && !l->is_overdue)
         return WAS_BUFFERED;
-    return unsettled_has_several(&l->unsettled, UINT64_MAX) ? MAY_BE_POISON : WAS_TRIED;
+    c->has_lost_several |= is_broken && c->group.in_flight > 1;
+    return c->has_lost_several || unsettled_has_several(&l->unsettled, UINT64_MAX) ? MAY_BE_POISON
+                                                                                   : WAS_TRIED;
 }
 
 static void on_release(struct sb_link *l) {
@@ -258,6 +306,8 @@ static void on_release(struct sb_link *l) {
     if (l->unsettled.count > 0)
         settler_abandon(l->sb->service->settler, &l->unsettled, tried_at_end(l), NULL, NULL);
     unsettled_release(&l->unsettled);
+    if (holds_deliveries(l))
+        loop_timer_close(&l->ack_timer);
     consumer_detach(&l->consumer);
 }
 

@@ -126,7 +126,7 @@ void sb_settle_outcome(struct sb_link *l, const struct amqp1_outcome *o) {
     }
     settler_flush(l->sb->service->settler);
     struct sb_settlement s = settlement_of(state, l->is_plain);
-    s.is_presettled = o->is_settled;
+    s.is_presettled = o->is_settled || l->is_plain; /* which cannot settle by lock token */
     struct amqp1_state answer = {.outcome = state->outcome,
                                  .transaction = state->transaction,
                                  .delivery_failed = state->delivery_failed,
@@ -136,6 +136,9 @@ void sb_settle_outcome(struct sb_link *l, const struct amqp1_outcome *o) {
             ? !sb_transaction_settle(l, state->transaction, &lock, &s, &error)
             : !sb_settle(l->sb, &l->entity, &lock, &s, &error)) {
         sb_connection_log_failure(l->connection, "settle", &error);
+        if (l->consumer.claim.lease_ms == CLAIM_HELD) /* no lease would return the message */
+            settler_add(l->sb->service->settler, l->consumer.source, lock.id, lock.lease,
+                        SETTLE_RETURN, WAS_TRIED);
         answer.outcome = AMQP1_REJECTED;
         answer.error = sb_error_to_amqp(&error);
     }

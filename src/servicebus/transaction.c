@@ -75,7 +75,7 @@ static void transaction_free(struct servicebus *sb, struct sb_transaction *t) {
     free(t);
 }
 
-static void expire(struct servicebus *sb) {
+void sb_transactions_expire(struct servicebus *sb) {
     for (struct sb_transaction *t = TAILQ_FIRST(&sb->transactions), *next;
          t != NULL && t->expires_at <= service_now(sb->service); t = next) {
         next = TAILQ_NEXT(t, in_all);
@@ -85,7 +85,7 @@ static void expire(struct servicebus *sb) {
 
 static struct sb_transaction *find(const struct sb_link *l, struct span id,
                                    struct sb_error *error) {
-    expire(l->sb);
+    sb_transactions_expire(l->sb);
     for (struct sb_transaction *t = LIST_FIRST(&l->connection->transactions); t != NULL;
          t = LIST_NEXT(t, in_connection))
         if (span_equal(id, span_of(t->id, sizeof t->id)))
@@ -229,7 +229,7 @@ static bool declare(struct sb_link *l, const struct amqp1_value *fields, struct 
     struct servicebus *sb = l->sb;
     if (amqp1_list_field(fields, 0).type != AMQP1_NULL)
         return sb_fail(error, SB_NOT_IMPLEMENTED, "Distributed transactions are not supported.");
-    expire(sb);
+    sb_transactions_expire(sb);
     unsigned open = 0;
     for (const struct sb_transaction *t = LIST_FIRST(&l->connection->transactions); t != NULL;
          t = LIST_NEXT(t, in_connection))

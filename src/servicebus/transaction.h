@@ -18,3 +18,5 @@ bool sb_transaction_set_state(struct sb_link *l, struct span id, struct span ses
 
 /* None of the connection's open transactions can commit afterwards. */
 void sb_transactions_fail(const struct sb_connection *c);
+/* Rolls back the transactions whose time is up. */
+void sb_transactions_expire(struct servicebus *sb);

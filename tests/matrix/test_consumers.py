@@ -128,3 +128,19 @@ def test_all_protocols_share_the_messages_and_every_count_agrees(node, queue):
     assert [len(bodies(stream)) for stream in streams] == [1] * 6
     assert queue.channel.queue_declare(queue.name, passive=True).method.consumer_count == 6
     assert [node.call("GET", path)["consumers"] for path in (queue.path, f"/api/queues/%2F/{queue.name}")] == [6, 6]
+
+
+def test_all_protocols_get_equal_parts_of_a_batch(queue):
+    queue.declare()
+    streams = [queue.attach(kind) for kind in STREAMS]
+    assert [bodies(stream) for stream in streams] == [""] * 3
+    queue.send("x" * 12)
+    assert [len(bodies(stream)) for stream in streams] == [4] * 3
+
+
+def test_a_forwarding_queue_does_not_expire(node, queue):
+    queue.declare(expires=5000)
+    node.call("PUT", queue.path + "-target", {})
+    node.call("PATCH", queue.path, {"forward_to": queue.name + "-target"})
+    node.advance(10)
+    assert queue.exists()

@@ -91,6 +91,44 @@ def test_a_rollback_redelivers_what_the_client_has_settled(amqp, queue):
     assert queue.counts()["succeeded"] == 1
 
 
+def test_a_rollback_redelivers_to_a_plain_receiver(amqp, queue):
+    queue.enqueue()
+    receiver, transaction = amqp.receiver(f"/queues/{queue.name}"), Coordinator(amqp).declare()
+    transaction.settle(receiver.receive())
+    transaction.roll_back()
+    assert receiver.receive().message.delivery_count == 1
+
+
+def test_a_plain_receiver_holds_a_message_until_the_consumer_timeout(amqp, http, name):
+    queue = create_queue(http, name, lease_seconds=5, protocols={"amqp": {"arguments": {"x-consumer-timeout": 60000}}})
+    queue.enqueue()
+    receiver = amqp.receiver(f"/queues/{name}")
+    assert "x-opt-locked-until" not in receiver.receive().message.annotations
+    move_clock(http, 50)
+    assert queue.counts()["processing"] == 1
+    move_clock(http, 70)
+    assert receiver.wait_for_detach() == "amqp:link:detach-forced"
+    assert amqp.receiver(name).receive().message.delivery_count == 1
+
+
+def test_isolation_covers_the_plain_receivers_of_a_connection(broker, amqp, http, name):
+    queue = create_queue(http, name, max_deliveries=2)
+    amqp.sender(name).send(message(), message(), message())
+    with Raw(broker) as raw:  # the connection breaks while each link holds one message
+        for handle in range(3):
+            raw.attach_receiver(f"/queues/{name}", handle)
+            raw.flow(handle=handle, credit=1)
+            raw.expect(sb.TRANSFER)
+    first, second, third = (amqp.receiver(f"/queues/{name}") for _ in range(3))
+    suspect = first.receive()
+    assert second.drain() == []
+    suspect.complete()
+    second.receive()
+    second.close()
+    third.receive().complete()
+    assert queue.counts()["succeeded"] == 2
+
+
 @pytest.mark.parametrize("fields", [[symbol("random")], [None, None, described(sb.ACCEPTED, [])], [None, None, described(sb.REJECTED, [])]])
 def test_unsupported_source_options_are_refused(broker, queue, fields):
     with Raw(broker) as raw:

@@ -204,3 +204,9 @@ def test_another_order_is_refused_while_sessions_work(amqp, http, queue):
     assert reply.status == 422 and "sessions" in str(reply.json)
     accept(amqp, queue, "a").close()
     assert http.patch(queue.path, {"order": "park", "protocols": {"servicebus": {"requires_session": None}}}).status == 200
+
+
+def test_a_receive_and_delete_drain_is_not_limited_to_one_batch(amqp, queue):
+    for _ in range(2):
+        send(amqp, queue, *[b"a"] * 550)
+    assert len(accept(amqp, queue, "a", delete=True).drain(2000)) == 1100

@@ -77,8 +77,8 @@ struct consumer {
     uint64_t bytes_max;           /* of the payloads in flight; 0 = unlimited */
     int32_t priority;
     bool is_exclusive;
-    bool is_presettled;  /* a message succeeds when it is delivered, and uses no credit */
-    bool is_round_robin; /* takes one message per turn, instead of an equal share of the backlog */
+    bool is_presettled;       /* a message succeeds when it is delivered, and uses no credit */
+    bool is_round_robin;      /* it and the other streams of its queue take one message per turn */
     bool reports_settlements; /* credit returns with consumer_settled, not with the lease */
 
     /* Read-only for the front end. */
@@ -112,6 +112,8 @@ void consumer_wake(struct consumer *c);
 bool consumer_fill(struct consumer *c);
 /* With `reports_settlements`: returns the credit of one delivery, also after the consumer was detached. */
 void consumer_settled(struct consumer *c);
+/* Lets the rest of its group receive again, if they were held back for it. Call it when a client withdraws its credit. */
+void consumer_stop_awaiting(struct consumer *c);
 
 /* CONSUME_KEY: locks the key and calls `locked`. Errors are those of engine_key_lock. If `key` is NULL it takes the next
  * free one; after ERR_NO_MESSAGE the consumer waits for it. The front end unlocks c->lock. */
@@ -151,6 +153,8 @@ enum err consumers_fetch_deferred(struct consumers *all, struct span queue,
 unsigned consumers_count(const struct consumers *all, struct span queue);
 /* The group to which the queue is exclusive, or NULL. */
 const struct consumer_group *consumers_owner(const struct consumers *all, struct span queue);
+/* The time to settle a delivery that has no lease: the queue's, or else the server's. 0 means no limit. */
+int64_t consumers_ack_timeout_ms(const struct consumers *all, struct span queue);
 /* Restarts the queue's idle time. */
 void consumers_touch(struct consumers *all, struct span queue);
 /* Applies a deletion or a change of settings now. Otherwise the next consumers_serve does. */
@@ -165,6 +169,7 @@ enum err consumers_delete_queue(struct consumers *all, struct span queue, struct
 
 struct consumers *consumers_new(struct service *s);
 void consumers_free(struct consumers *all); /* after all are detached; accepts NULL */
+void consumers_set_ack_timeout(struct consumers *all, int64_t timeout_ms);
 
 /* Once in each loop iteration: returns abandoned deliveries and deletes idle queues, in bounded steps. */
 void consumers_work(struct consumers *all);

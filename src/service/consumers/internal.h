@@ -23,12 +23,14 @@ struct consumer_queue {
     struct queue *handle;            /* while `watchers` is above 0 */
     unsigned watchers;               /* the consumers of its messages */
     unsigned stream_count;           /* the streams among them */
+    unsigned round_robin_count;      /* the streams that take one message per turn */
     bool has_exclusive, is_auto_delete;
 
     /* Turns (scheduler.c). */
     struct consumer_list streams, polls, deferred, key_waiters;
     TAILQ_ENTRY(consumer_queue) in_due;
     bool is_due, was_poll;
+    bool is_awaited; /* a consumer may be waiting for an isolated message of this queue */
 
     /* Single active consumer. */
     struct consumer *active;
@@ -59,7 +61,8 @@ struct consumers {
     struct consumer_list letter_waiters, browsers;
     uint64_t letter_arrivals, log_position;
 
-    int64_t expiry_at; /* no queue expires earlier */
+    int64_t ack_timeout_ms; /* the default; 0 = none */
+    int64_t expiry_at;      /* no queue expires earlier */
     unsigned orphan_count;
 };
 
@@ -83,5 +86,3 @@ void queues_follow_changes(struct consumers *all);
 
 /* Moves it to the end of its priority in a list. With NULL, it is in no list until it is woken. */
 void consumer_move(struct consumer *c, struct consumer_list *to);
-/* Lets the rest of its group receive again, if they were held back for it. */
-void consumer_stop_awaiting(struct consumer *c);

@@ -155,6 +155,8 @@ static const struct cause *confirm_idle(struct consumer_queue *q, int64_t now) {
     uint64_t arrivals = v.ledger.accepted + v.ledger.moved_in;
     if (v.effective->expires_only_if_empty && (arrivals != q->arrivals || holds_messages(&v)))
         q->used_at = now;
+    if (v.effective->forward_to.n > 0 || v.effective->archive.is_set) /* the server consumes it */
+        q->used_at = now;
     q->arrivals = arrivals;
     q->idle_ms = v.effective->idle_expiry_ms;
     if (q->idle_ms < 0 || q->used_at + q->idle_ms > now)
@@ -235,6 +237,17 @@ void consumers_reap(struct consumers *all, struct span queue) {
 }
 
 /* -- settings --------------------------------------------------------------------------------- */
+
+int64_t consumers_ack_timeout_ms(const struct consumers *all, struct span queue) {
+    struct queue_amqp_view v;
+    bool has_own = engine_queue_amqp(all->service->engine, queue, &v) == OK &&
+                   v.effective.consumer_timeout_ms >= 0;
+    return has_own ? v.effective.consumer_timeout_ms : all->ack_timeout_ms;
+}
+
+void consumers_set_ack_timeout(struct consumers *all, int64_t timeout_ms) {
+    all->ack_timeout_ms = timeout_ms;
+}
 
 /* The oldest stream of the highest priority. */
 static struct consumer *best_stream(const struct consumer_queue *q) {
@@ -363,6 +376,7 @@ enum err consumer_attach(struct consumers *all, struct consumer *c, struct span 
     c->credit.used = 0;
     TAILQ_INSERT_TAIL(&q->consumers, c, in_queue);
     q->watchers += is_watcher(c);
+    q->round_robin_count += c->is_round_robin;
     join_group(c);
     if (who != NULL)
         join_workers(c, who);
@@ -389,10 +403,14 @@ static struct consumer_queue *detach(struct consumer *c) {
     TAILQ_REMOVE(&q->consumers, c, in_queue);
     TAILQ_REMOVE(&c->group->members, c, in_group);
     consumer_stop_awaiting(c);
+    /* The ends of its leases are no longer reported, so the group must not wait for them. */
+    while (!c->reports_settlements && c->credit.used > 0)
+        consumer_settled(c);
     if (c->worker != NULL)
         workers_leave(&s->workers, c->claim.holder);
     c->worker = NULL;
     q->stream_count -= is_stream(c);
+    q->round_robin_count -= c->is_round_robin;
     if (q->active == c)
         q->active = NULL;
     if ((q->active == NULL || q->is_preempted) && !q->is_deleted)

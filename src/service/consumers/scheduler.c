@@ -137,7 +137,7 @@ void consumer_settled(struct consumer *c) {
 }
 
 void consumer_stop_awaiting(struct consumer *c) {
-    if (c->group->awaiting != c)
+    if (c->group == NULL || c->group->awaiting != c)
         return;
     c->group->awaiting = NULL;
     consumer_group_wake(c->group);
@@ -253,6 +253,7 @@ static enum offer offer(struct consumer *c, struct room room, int64_t *budget) {
                      : engine_claim(s->engine, service_now(s), c->queue, &claim, ids, &n);
     if (is_isolated && n == 0) {
         g->awaiting = c;
+        queue_of(c->source)->is_awaited = true;
         return OFFER_DEFERRED;
     }
     consumer_stop_awaiting(c);
@@ -303,18 +304,15 @@ static bool fill(struct consumer *c) {
             wait_after(c, result);
         if (result != OFFER_TAKEN)
             return false;
+        if (c->is_presettled) /* the next messages of a key may wait for these */
+            settler_flush(c->all->settler);
     }
     consumer_wake(c);
     return true;
 }
 
 bool consumer_fill(struct consumer *c) {
-    if (c->source == NULL || awaits_key(c))
-        return false;
-    bool has_more = fill(c);
-    if (c->is_presettled)
-        settler_flush(c->all->settler);
-    return has_more;
+    return c->source != NULL && !awaits_key(c) && fill(c);
 }
 
 static void on_key_wake(struct key_lock *lock) {
@@ -362,8 +360,7 @@ static struct consumer *next_turn(struct consumer_queue *q, struct step *step,
             const struct consumer *next = TAILQ_NEXT(c, in_list);
             bool has_peer = next != NULL && next->priority == c->priority;
             if (!is_poll && (has_polls || has_peer))
-                ret_room->messages =
-                    has_polls || c->is_round_robin ? 1 : MIN(ret_room->messages, step->share);
+                ret_room->messages = has_polls ? 1 : MIN(ret_room->messages, step->share);
             return c;
         } else if (c->kind == CONSUMER_POLL) {
             step->skips_polls = true;
@@ -373,9 +370,20 @@ static struct consumer *next_turn(struct consumer_queue *q, struct step *step,
     }
 }
 
+/* The isolated message that they waited for has gone elsewhere. */
+static void release_awaiting(struct consumer_queue *q) {
+    if (!q->is_awaited)
+        return;
+    q->is_awaited = false;
+    for (struct consumer *c = TAILQ_FIRST(&q->consumers); c != NULL; c = TAILQ_NEXT(c, in_queue))
+        consumer_stop_awaiting(c);
+}
+
 static void take_turns(struct consumer_queue *q, struct watch_view view) {
     struct step step = {.share = LIMIT_BATCH, .is_urgent = view.is_over};
-    if (q->streams.count > 1 && view.backlog > 0)
+    if (q->round_robin_count > 0)
+        step.share = 1;
+    else if (q->streams.count > 1 && view.backlog > 0)
         step.share = (uint32_t)MIN((view.backlog - 1) / q->streams.count + 1, LIMIT_BATCH);
     int64_t budget = STEP_BUDGET;
     struct room room;
@@ -384,6 +392,8 @@ static void take_turns(struct consumer_queue *q, struct watch_view view) {
         enum offer result = offer(c, room, &budget);
         if (result == OFFER_DISK_FULL)
             schedule(q, false);
+        if (result == OFFER_EMPTY)
+            release_awaiting(q);
         if (result == OFFER_EMPTY || result == OFFER_DISK_FULL || q->handle == NULL)
             return;
         if (result == OFFER_DEFERRED)
