@@ -212,10 +212,10 @@ static uint32_t next_ready(struct engine *e, struct queue *q, int64_t now,
     uint32_t i;
     while ((i = first_ready(e, q, now, lock, last)) &&
            log_has_room(e->log, LOG_USE_CLAIM, LOG_DEATH_ROOM)) {
-        bool wants_probe =
-            q->breaker == BREAKER_HALF_OPEN || (q->effective.is_push && throttle_wants_probes(q));
-        if (wants_probe && !q->paused_at && !slot_at(&e->st, i)->held)
-            i = breaker_select_probe(e, q, i); /* a held message continues its key's batch */
+        bool may_reorder = q->breaker == BREAKER_HALF_OPEN || q->effective.is_push;
+        /* A held message continues its key's batch. */
+        if (may_reorder && !q->paused_at && !slot_at(&e->st, i)->held)
+            i = q->effective.is_push ? push_select_message(e, q, i) : breaker_select_probe(e, q, i);
         struct slot *s = slot_at(&e->st, i);
         if (!is_looked_at(q, slot_arrival(&e->st, s))) {
             if (*reads == 0)

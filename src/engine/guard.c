@@ -33,6 +33,7 @@ struct throttle {
     int64_t backoff_ms; /* the last wait that the consumer did not specify */
     bool is_requested;  /* the consumer specified this wait, so a success does not end it */
     bool is_stalled;    /* a whole round had no success */
+    bool has_tried_new; /* a message had its first delivery since the last wait ended */
     char cause[THROTTLE_CAUSE_MAX];
     uint8_t cause_bytes;
 };
@@ -141,7 +142,7 @@ uint32_t breaker_select_probe(const struct engine *e, struct queue *q, uint32_t 
 static void throttle_lift(struct engine *e, struct queue *q) {
     struct throttle *t = &both_of(q)->throttle;
     t->until = 0;
-    t->is_requested = false;
+    t->is_requested = t->has_tried_new = false;
     if (q->ready > 0)
         queue_wake(&e->st, q);
 }
@@ -200,8 +201,27 @@ static void throttle(struct engine *e, struct queue *q, int64_t now, int64_t wai
     queue_plan_upkeep(&e->st, q);
 }
 
-bool throttle_wants_probes(const struct queue *q) {
-    return throttle_of(q)->is_stalled;
+/* Repeated failures of the same messages say nothing about a new one, so one may interrupt the backoff. */
+static bool throttle_blocks(const struct queue *q) {
+    const struct throttle *t = throttle_of(q);
+    return t->until && (t->is_requested || t->has_tried_new || q->ready_in[LANE_NEW] == 0);
+}
+
+uint32_t push_select_message(const struct engine *e, struct queue *q, uint32_t head) {
+    const struct engine_state *st = &e->st;
+    const struct throttle *t = throttle_of(q);
+    const uint32_t first_new =
+        q->ready_in[LANE_NEW] > 0 ? set_after(st, q, SET_READY, LANE_NEW * LANE_LINES, 0) : 0;
+    if (t->until && first_new)
+        return first_new;
+    if (t->is_stalled || q->breaker == BREAKER_HALF_OPEN)
+        return breaker_select_probe(e, q, head);
+    const struct slot *s = slot_at(st, head);
+    if (!first_new || !s->returned || !slot_extra(st, s)->first_failed_at)
+        return head;
+    /* A failed message goes behind the new ones that were already waiting when it failed. */
+    const struct slot *other = slot_at(st, first_new);
+    return other->priority >= s->priority && other->updated_at <= s->updated_at ? first_new : head;
 }
 
 struct throttle_view throttle_view_of(const struct queue *q) {
@@ -266,8 +286,11 @@ static void turn(struct engine *e, struct queue *q, int64_t now, enum breaker_st
 }
 
 bool breaker_sees(const struct queue *q, struct span error_class) {
-    return q->effective.texts.breaker_error.n == 0 ||
-           glob_match(q->effective.texts.breaker_error, error_class);
+    if (q->effective.texts.breaker_error.n > 0)
+        return glob_match(q->effective.texts.breaker_error, error_class);
+    /* These statuses reject one payload, and come from an endpoint that is working. */
+    return !q->effective.is_push ||
+           !(span_equal_str(error_class, "Http413") || span_equal_str(error_class, "Http422"));
 }
 
 static int64_t open_ms(const struct queue *q) {
@@ -391,7 +414,7 @@ static int64_t tokens_of(const struct queue *q, int64_t now) {
 }
 
 size_t limits_allow(const struct queue *q, int64_t now, size_t wanted) {
-    uint64_t left = q->effective.is_push && throttle_of(q)->until ? 0 : wanted;
+    uint64_t left = q->effective.is_push && throttle_blocks(q) ? 0 : wanted;
     if (q->effective.base.processing_max) {
         uint64_t most = q->effective.base.processing_max, taken = q->count[STATE_PROCESSING];
         uint64_t free_places = taken < most ? most - taken : 0;
@@ -452,6 +475,8 @@ void claim_note(const struct engine_state *st, struct queue *q, const struct slo
     struct queue_tally *t = &both_of(q)->tally;
     t->claims++;
     t->redeliveries += s->deliveries > 1;
+    if (q->effective.is_push && (s->deliveries == 1 || throttle_of(q)->until))
+        both_of(q)->throttle.has_tried_new = true;
     if (x->retry_count == 0)
         return;
     t->retries++;

@@ -35,8 +35,8 @@ bool pushback_excuses(const struct engine *e, const struct slot *s, int64_t now,
 /* Throttles or pauses the queue after a failure. `has_rule`: one of the queue's rules matched it. */
 void pushback_apply(struct engine *e, struct queue *q, int64_t now, const struct failure *f,
                     bool has_rule);
-/* True if messages should be chosen with breaker_select_probe, so that rejected ones cannot starve the others. */
-bool throttle_wants_probes(const struct queue *q);
+/* Selects a push queue's next message, so that rejected ones cannot starve the others. `head` is as for breaker_select_probe. */
+uint32_t push_select_message(const struct engine *e, struct queue *q, uint32_t head);
 struct throttle_view throttle_view_of(const struct queue *q);
 
 /* -- the retry budget ------------------------------------------------------------------------ */

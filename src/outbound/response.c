@@ -42,11 +42,12 @@ static int on_value(llhttp_t *parser, const char *bytes, size_t count) {
     return 0;
 }
 
+/* Returns 0 only for an invalid value: zero and past dates still ask the caller to slow down. */
 static int64_t parse_retry_after(const char *value) {
-    int64_t seconds = value[0] >= '0' && value[0] <= '9'
-                          ? strtoll(value, NULL, 10)
-                          : curl_getdate(value, NULL) - clock_now_ms() / 1000;
-    return MAX(seconds, 0);
+    if (value[0] >= '0' && value[0] <= '9')
+        return MAX(strtoll(value, NULL, 10), 1);
+    const int64_t date = curl_getdate(value, NULL);
+    return date < 0 ? 0 : MAX(date - clock_now_ms() / 1000, 1);
 }
 
 static int on_header(llhttp_t *parser) {

@@ -264,7 +264,8 @@ def metric(client, name, **labels):
     return next(float(line.removeprefix(start)) for line in client.get("/metrics").body.decode().splitlines() if line.startswith(start))
 
 
-@pytest.mark.parametrize("status, headers", [(429, {"Retry-After": 1}), (503, {"Retry-After": 1}), (429, {})])
+@pytest.mark.parametrize("status, headers", [(429, {"Retry-After": 1}), (503, {"Retry-After": 1}), (429, {}), (503, {"Retry-After": 0}),
+                                             (503, {"Retry-After": "Sat, 01 Jan 2000 00:00:00 GMT"})])
 def test_throttling_is_not_an_outage_and_costs_no_attempt(client, endpoint, status, headers):
     q = pushing(client, endpoint.url, max_retries=1, max_deliveries=1, breaker={"min_outcomes": 1})
     m = q.enqueue()
@@ -306,7 +307,43 @@ def test_rejected_messages_do_not_starve_the_others(client, endpoint, form, stat
         client.now = at(second)
         assert in_flight(q) == 1
     assert endpoint.take().respond().body == b"good"
-    assert endpoint.take().headers["Nixie-Attempt"] == "3", "a success restores the order"
+    assert endpoint.take().body == b"bad"
+
+
+@pytest.mark.parametrize("status", [410, 429, 500])
+def test_a_failed_message_goes_behind_those_that_were_waiting(client, endpoint, status):
+    q = pushing(client, endpoint.url, max_processing=1, backoff={"kind": "fixed", "base_seconds": 1})
+    q.batch([{"payload": payload} for payload in ("bad", "first", "second")])
+    endpoint.take().respond(status)
+    eventually(lambda: q.counts()["processing"] == 0 if status != 500 else len(endpoint.received) == 2)
+    client.now = at(1)
+    q.enqueue("later")
+    q.resume()
+    assert [endpoint.take().respond().body for _ in range(4)] == [b"first", b"second", b"bad", b"later"]
+
+
+@pytest.mark.parametrize("form, status", [("raw", 429), ("pubsub_payload", 400)])
+def test_one_new_message_interrupts_the_backoff_after_repeated_failures(client, endpoint, form, status):
+    q = pushing(client, endpoint.url, push={"format": form}, backoff=AT_ONCE)
+    q.enqueue("bad")
+    for second in (0, 1):
+        client.now = at(second)
+        assert in_flight(q) == 1
+        endpoint.take().respond(status)
+        wait_for(q, processing=0)
+    q.batch([{"payload": "new"}] * 2)
+    assert in_flight(q) == 1 and endpoint.take().respond(status).body == b"new"
+    wait_for(q, processing=0)
+    assert in_flight(q) == 0
+
+
+@pytest.mark.parametrize("status, error, opens", [(413, None, False), (422, None, False), (422, "*", True), (400, None, True)])
+def test_a_rejected_payload_is_not_an_outage(client, endpoint, status, error, opens):
+    q = pushing(client, endpoint.url, breaker={"min_outcomes": 1, "error": error})
+    m = q.enqueue()
+    endpoint.take().respond(status)
+    wait_for(q, processing=0)
+    assert (q.info()["breaker"] is not None, q.read(m)["retry_count"]) == (opens, 1)
 
 
 @pytest.mark.parametrize("status", [410, 429])
