@@ -362,6 +362,9 @@ struct target {
 void target_begin(struct target *t);
 void target_find(struct engine *e, const struct queue *q, const struct slot *s, int64_t now,
                  const struct failure_facts *facts, struct target *t);
+/* True if the expiry ends a delay and is no death (docs/decisions/0020-delays-are-no-deaths.md). A target queue is usually a
+ * dead-letter queue, unless it also has senders and workers. */
+bool target_ends_delay(const struct queue *q, enum reason reason, const struct target *t);
 /* Moves the message, dead by now in the same frame, to its target. `facts`: of its last failure;
  * `death`: NULL for one that arrived dead, or only waited. */
 void target_append(struct engine *e, uint32_t slot, int64_t now, const struct failure_facts *facts,

@@ -43,7 +43,7 @@ bool mask_queues_each(const struct engine *e, const struct message_view *m,
     if (!f(ctx, m->queue) || !f(ctx, m->origin) || !f(ctx, m->source))
         return false;
     /* A message that has returned to its first queue has no origin. */
-    const bool is_away = m->origin.n > 0 || was_forwarded(m->trail);
+    const bool is_away = m->origin.n > 0 || m->first_origin.n > 0 || was_forwarded(m->trail);
     uint64_t number;
     for (size_t i = 0; (number = trail_queue(m->trail, i)) != 0; i++) {
         const struct queue *q =

@@ -4,6 +4,7 @@ import json
 import pytest
 
 from lib.client import at
+from lib.observe import eventually
 from pubsub.data_plane import Bench, texts
 
 SOURCE = "CloudPubSubDeadLetterSource"
@@ -154,9 +155,9 @@ def test_removing_a_reader_keeps_its_letters(start, method, ordered):
         reader.nack(held[-1])
         bench.rpc.call(method, name=reader.name)
     bench.restart()
-    assert s.queue.groups() == [group] and group["count"] == 2100
-    counts = readers[0].queue.counts()
-    assert (counts["dead"], counts["pending"], counts["processing"]) == (2100, 0, 0)
+    assert [(g["key"], g["count"]) for g in s.queue.groups()] == [(group["key"], 2100)]
+    counts = [reader.queue.counts() for reader in readers]  # the second keeps those that the first one's consumer held
+    assert [sum(c[state] for c in counts) for state in ("dead", "pending", "processing")] == [2100, 0, 0]
     for owner in (s, readers[0]):
         owner.queue.replay(owner.queue.letters()[0])
         [received] = s.pull()
@@ -249,6 +250,57 @@ def test_a_copy_that_fails_is_its_readers_own_letter(bench):
     assert [letter["queue"] for letter in s.queue.letters()] == [keep.queue_name]
     notify.queue.replay(*notify.queue.letters())
     assert (texts(notify.pull()), s.pull()) == (["x"], [])
+
+
+def test_an_available_copy_is_the_letter_before_a_held_one(bench):
+    s, (notify, slow, keep) = fan_out(bench)
+    [held] = slow.pull()
+    notify.ack(*notify.pull())
+    assert [letter["queue"] for letter in s.queue.letters()] == [keep.queue_name]
+    s.queue.replay(*s.queue.letters())
+    slow.nack(held)
+    assert (texts(s.pull()), s.queue.letters()) == (["x"], [])
+
+
+def test_a_returned_copy_does_not_displace_the_one_that_a_job_selected(start):
+    bench = Bench(start())
+    s, (slow, keep) = fan_out(bench, 2)
+    s.publish("y")
+    exhaust(s)
+    held = slow.pull()
+    bench.api.post("/redrives", {"queue": s.queue_name, "all": True, "rate": 0.01})
+    assert texts(s.stream().take(1)) == ["x"]
+    slow.nack(*held)
+    bench.restart()
+    assert [letter["queue"] for letter in s.queue.letters()] == [keep.queue_name]
+    bench.advance(200)
+    eventually(lambda: s.queue.letters() == [])
+    assert s.queue.counts()["pending"] + s.queue.counts()["processing"] == 2
+    bench.close()
+
+
+def test_a_letter_that_a_job_cannot_patch_keeps_its_copies(bench):
+    s, (notify, keep) = fan_out(bench, 2)
+    patch = [{"op": "remove", "path": "payload.missing"}]
+    job = bench.api.post("/redrives", {"queue": s.queue_name, "all": True, "patch": patch}).json["id"]
+    eventually(lambda: bench.api.get(f"/redrives/{job}").json["state"] == "done")
+    notify.ack(*notify.pull())
+    assert [letter["queue"] for letter in s.queue.letters()] == [keep.queue_name]
+
+
+@pytest.mark.parametrize("is_resolved", [False, True])
+def test_a_redrive_of_the_last_queue_sends_a_failure_to_its_source_once(bench, is_resolved):
+    last = bench.topic()
+    final = last.subscribe()
+    s, (first, second) = fan_out(bench, 2, **policy(last, attempts=1))
+    if is_resolved:
+        s.queue.replay(*s.queue.letters())
+    else:
+        exhaust(second, 1)
+    exhaust(second if is_resolved else first, 1)
+    for letter in final.queue.letters():
+        final.queue.replay(letter)
+    assert [texts(x.pull()) for x in (s, first, second)] == [["x"], [], ["x"]]
 
 
 def test_a_key_stays_parked_while_a_copy_is_left(bench):

@@ -296,8 +296,8 @@ struct settings broker_settings(struct broker *b, const struct broker_queue *q,
 int broker_alternate(struct broker *b, const struct broker_exchange *x);
 bool broker_is_ready(const struct broker_message *x);
 bool broker_is_letter(const struct broker *b, const struct broker_message *x);
-/* True if another copy of the same dead letter has an id below that. */
-bool broker_has_copy_below(const struct broker *b, const struct broker_message *x, uint64_t id);
+/* True if the message is one of several copies of a dead letter. */
+bool broker_has_copies(const struct broker *b, const struct broker_message *x);
 /* Dead, one way or the other: there also when its queue is deleted. */
 bool broker_rests(const struct broker_message *x);
 uint64_t broker_ready(const struct broker *b, const struct broker_queue *q);

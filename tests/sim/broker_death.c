@@ -360,8 +360,11 @@ static void dead_letter(struct broker_run *r, struct broker_message *x, enum rea
         move_on(r, x, reason, &w);
         return;
     }
-    if (broker_has_copy_below(r->b, x, UINT64_MAX)) /* the failure is this queue's own */
+    if (broker_has_copies(r->b, x) || x->is_released) { /* the failure is this queue's own */
         x->has_source = false;
+        if (w.n > 0 && !is_same_place(x->origin, broker_queue_of(r->b, w.queues[0])->name))
+            x->has_origin = false;
+    }
     if (is_exhausted && w.n == 0 && x->has_source && x->has_moved)
         reason = x->reason;
     q->deaths_by[reason]++;

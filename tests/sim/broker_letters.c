@@ -11,25 +11,35 @@ static bool are_copies(const struct broker_message *x, const struct broker_messa
            (y->state == STATE_PENDING || y->state == STATE_PROCESSING);
 }
 
-bool broker_has_copy_below(const struct broker *b, const struct broker_message *x, uint64_t id) {
+static bool precedes(const struct broker_message *x, const struct broker_message *y) {
+    if (x->state != y->state)
+        return x->state == STATE_PENDING;
+    return !x->remains_in != !y->remains_in ? x->remains_in != 0 : x->id < y->id;
+}
+
+bool broker_has_copies(const struct broker *b, const struct broker_message *x) {
     for (size_t i = 0; x->has_moved && i < b->message_count; i++)
-        if (b->messages[i].id < id && are_copies(x, &b->messages[i]))
+        if (are_copies(x, &b->messages[i]))
             return true;
     return false;
 }
 
 bool broker_is_letter(const struct broker *b, const struct broker_message *x) {
-    return x->state == STATE_DEAD ||
-           (x->state == STATE_PENDING && x->has_moved && !broker_has_copy_below(b, x, x->id));
+    if (x->state != STATE_PENDING || !x->has_moved)
+        return x->state == STATE_DEAD;
+    for (size_t i = 0; i < b->message_count; i++)
+        if (are_copies(x, &b->messages[i]) && precedes(&b->messages[i], x))
+            return false;
+    return true;
 }
 
-/* One frame for each, by id. False if the operation was cut short. */
+/* One frame for each, in order. False if the operation was cut short. */
 static bool release_copies(struct broker_run *r, const struct broker_message *x) {
     for (;;) {
         struct broker_message *first = NULL;
         for (struct broker_message *y = r->b->messages; y < r->b->messages + r->b->message_count;
              y++)
-            if (are_copies(x, y) && (!first || y->id < first->id))
+            if (are_copies(x, y) && (!first || precedes(y, first)))
                 first = y;
         if (!first || !broker_frame(r))
             return !first;

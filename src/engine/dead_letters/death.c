@@ -41,14 +41,6 @@ static void set_dead(const struct engine *e, struct message_image *m, int64_t no
     m->letter.job_part = JOB_PART_NONE;
 }
 
-/* True if the expiry ends a delay and is no death (docs/decisions/0020-delays-are-no-deaths.md). A target queue is usually a
- * dead-letter queue, unless it also has senders and workers. */
-static bool is_delay_over(const struct queue *q, enum reason reason, const struct target *t) {
-    if (reason != REASON_EXPIRED || t->count == 0 || queue_is_worked_on(q))
-        return false;
-    return t->by_exchange || (t->one->ledger.accepted > 0 && queue_is_worked_on(t->one));
-}
-
 /* The facts with the reason for which the message became a dead letter. */
 static struct failure_facts with_stored_reason(const struct engine *e, const struct slot *s,
                                                struct failure_facts facts) {
@@ -70,7 +62,7 @@ static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, 
     struct target target;
     target_begin(&target);
     target_find(e, q, s, now, reported, &target);
-    if (is_delay_over(q, facts->reason, &target)) {
+    if (target_ends_delay(q, facts->reason, &target)) {
         log_frame_begin(e->log, target.bytes);
         target_append(e, slot, now, facts, NULL, &target);
         log_frame_end(e->log);

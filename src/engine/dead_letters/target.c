@@ -98,6 +98,31 @@ static bool find_by_topic(struct engine *e, const struct queue *q, const struct 
     return !t->is_deferred;
 }
 
+bool target_ends_delay(const struct queue *q, enum reason reason, const struct target *t) {
+    if (reason != REASON_EXPIRED || t->count == 0 || queue_is_worked_on(q))
+        return false;
+    return t->by_exchange || (t->one->ledger.accepted > 0 && queue_is_worked_on(t->one));
+}
+
+/* True for a copy whose failure another copy represents, or represented until it was resolved. */
+static bool is_secondary_copy(const struct engine *e, const struct slot *s) {
+    const struct letter *l = slot_letter(&e->st, s);
+    return l && l->dead_seq && (!l->group || failure_is_shared(&e->st, s));
+}
+
+/* Sets the queue to which a redrive through `to` returns the message. With `is_new_origin`, that is `from` even if the
+ * message came from another queue, which must not receive it once for each copy. */
+static void set_origin(const struct engine *e, const struct queue *from, const struct queue *to,
+                       bool is_new_origin, struct record_message *m) {
+    if (span_equal(m->origin, span_of(to->name, to->name_bytes))) {
+        m->origin = (struct span){0};
+    } else if (m->origin.n == 0 || (is_new_origin && log_allows_format(e->log, SOURCE_FORMAT))) {
+        if (m->first_origin.n == 0) /* its mask still applies */
+            m->first_origin = m->origin;
+        m->origin = span_of(from->name, from->name_bytes);
+    }
+}
+
 void target_find(struct engine *e, const struct queue *q, const struct slot *s, int64_t now,
                  const struct failure_facts *facts, struct target *t) {
     const enum reason reason = facts->reason;
@@ -125,11 +150,7 @@ void target_find(struct engine *e, const struct queue *q, const struct slot *s, 
     m->how = MESSAGE_MOVED;
     m->moved_from = q->number;
     m->queue = to->number;
-    struct span home = m->origin;
-    if (home.n == 0)
-        m->origin = span_of(q->name, q->name_bytes);
-    else if (span_equal(home, span_of(to->name, to->name_bytes)))
-        m->origin = (struct span){0};
+    set_origin(e, q, to, s && !target_ends_delay(q, reason, t) && is_secondary_copy(e, s), m);
     if (s)
         carry_plan(e, s, m, &t->carry);
     else

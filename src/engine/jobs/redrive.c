@@ -248,6 +248,8 @@ static bool send_copy(struct engine *e, struct job *j, const struct slot *s, con
         skip(e, j, s->id, SKIP_UNPATCHABLE);
         return false;
     }
+    if (copies_release(e, s, now, job_log_use(&j->image), bytes) != OK)
+        return false;
     log_frame_begin(e->log, bytes);
     append_message(e, &copy);
     append_state(e, &r);
@@ -322,7 +324,7 @@ static uint32_t redrive_some(struct engine *e, struct job *j, struct queue *to, 
     const struct queue *receiver = to ? to : queue_at(&e->st, s->queue);
     bool is_patched = j->image.patch.n > 0; /* it is as large as the patch makes it */
     uint64_t room = find_room(e, j, s->id, receiver, is_patched ? 0 : s->payload_bytes);
-    if (room == 0 || (!is_patched && !is_in_use(e, receiver)) || !release_copies(e, j, i, now))
+    if (room == 0 || (!is_patched && (!is_in_use(e, receiver) || !release_copies(e, j, i, now))))
         return 0;
     if (sends_one_by_one(j, to) || receiver->number != j->image.queue)
         return send_one(e, j, i, receiver->place == s->queue ? NULL : to, now, extra_work);

@@ -128,7 +128,7 @@ void apply_job_letters(struct engine_state *st, const struct record_job_letters 
         }
         struct letter *l = slot_need_letter(st, i);
         l->job = r->job;
-        l->job_part = JOB_PART_REMAINING;
+        letter_set_job_part(st, l, JOB_PART_REMAINING);
         if (j->is_loaded)
             job_add_letter(st, j, slot_at(st, i));
     }
@@ -252,7 +252,7 @@ void apply_job_skip(struct engine_state *st, const struct record_job_skip *r) {
     j->image.counts.remaining--;
     uint32_t i = slot_find(st, r->id);
     if (i)
-        slot_need_letter(st, i)->job_part = JOB_PART_NONE;
+        letter_set_job_part(st, slot_need_letter(st, i), JOB_PART_NONE);
     else
         st->orphans++;
     job_wake(st, j);

@@ -7,8 +7,12 @@ struct copy_node {
     uint32_t left, right; /* free nodes: left */
 };
 
+enum copy_rank { COPY_SELECTED, COPY_AVAILABLE, COPY_CLAIMED };
+
 struct copy_key {
-    uint64_t dead_seq, id;
+    uint64_t dead_seq;
+    enum copy_rank rank;
+    uint64_t id;
 };
 
 static void *at(const struct engine_state *st, uint32_t i) {
@@ -26,11 +30,17 @@ static uint64_t number(const void *item) {
 
 static struct copy_key key_of(const struct engine_state *st, uint32_t slot) {
     const struct slot *s = slot_at(st, slot);
-    return (struct copy_key){slot_letter(st, s)->dead_seq, s->id};
+    const struct letter *l = slot_letter(st, s);
+    enum copy_rank rank = s->state == STATE_PROCESSING        ? COPY_CLAIMED
+                          : l->job_part == JOB_PART_REMAINING ? COPY_SELECTED
+                                                              : COPY_AVAILABLE;
+    return (struct copy_key){l->dead_seq, rank, s->id};
 }
 
 static bool precedes(struct copy_key a, struct copy_key b) {
-    return a.dead_seq != b.dead_seq ? a.dead_seq < b.dead_seq : a.id < b.id;
+    if (a.dead_seq != b.dead_seq)
+        return a.dead_seq < b.dead_seq;
+    return a.rank != b.rank ? a.rank < b.rank : a.id < b.id;
 }
 
 static bool is_before(const struct engine_state *st, const void *item, const void *key) {
@@ -86,7 +96,7 @@ struct letter *copies_add(struct engine_state *st, struct letter *l) {
 
 struct letter *copies_remove(struct engine_state *st, struct letter *l) {
     struct letter_copies *c = &st->copies;
-    const struct copy_key key = key_of(st, l->slot), after = {key.dead_seq, key.id + 1};
+    const struct copy_key key = key_of(st, l->slot), after = {key.dead_seq, key.rank, key.id + 1};
     uint32_t node = treap_before(&copies, st, c->root, &after);
     assert(node && c->nodes[node].slot == l->slot);
     treap_remove(&copies, st, &c->root, node, &key);

@@ -1,7 +1,8 @@
 /* One failure is one dead letter, however many queues hold a copy (docs/decisions/0113-one-letter-per-failure.md).
  *
  * C1 A copy is a pending or claimed message with a cause group and a dead_seq. Copies of one failure share the dead_seq.
- * C2 The copy with the lowest id is the dead letter. The others have `is_spare` set, and are ordinary messages.
+ * C2 The first copy is the dead letter: one that a job has selected, then pending ones, then claimed ones, each by id. The
+ *    others have `is_spare` set, and are ordinary messages.
  * C3 This follows from the messages alone, so no record marks the spare that takes over when the letter leaves. */
 #pragma once
 
@@ -13,7 +14,7 @@ struct letter;
 struct queue;
 struct slot;
 
-/* A treap of the copies of all failures, by (dead_seq, id). Starts zeroed. */
+/* A treap of the copies of all failures, by dead_seq and then in the order of C2. Starts zeroed. */
 struct letter_copies {
     struct copy_node *nodes; /* from 1 */
     uint32_t count, cap, free, root;
@@ -26,12 +27,14 @@ bool slot_is_letter_copy(const struct slot *s, const struct letter *l);
 bool queue_keeps_copies(const struct queue *q);
 /* Adds or removes all copies of the queue if that is about to change (place.c). */
 void queue_index_copies(struct engine_state *st, struct queue *q, bool is_in_use);
+/* Sets `job_part` of an attached message. That can change the order of its copies (place.c). */
+void letter_set_job_part(struct engine_state *st, struct letter *l, unsigned job_part);
 
 /* Both return the copy whose `is_spare` the caller must invert, or NULL. Adding sets that of `l`; removing clears it. */
 struct letter *copies_add(struct engine_state *st, struct letter *l);
 struct letter *copies_remove(struct engine_state *st, struct letter *l);
 
-/* The next copy of the same failure, by id. NULL after the last one, and for a message that is no copy. */
+/* The next copy of the same failure (C2). NULL after the last one, and for a message that is no copy. */
 const struct slot *copy_next(const struct engine_state *st, const struct slot *s);
 /* True if the message is one of several copies. */
 bool failure_is_shared(const struct engine_state *st, const struct slot *s);

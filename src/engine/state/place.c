@@ -165,6 +165,21 @@ static void invert_spare(struct engine_state *st, struct letter *l) {
     enter_group(st, queue_at(st, s->queue), s);
 }
 
+void letter_set_job_part(struct engine_state *st, struct letter *l, unsigned job_part) {
+    const struct slot *s = slot_at(st, l->slot);
+    struct queue *q = queue_at(st, s->queue);
+    bool is_reordered = failure_is_shared(st, s);
+    if (is_reordered) {
+        leave_group(st, q, s);
+        invert_spare(st, copies_remove(st, l));
+    }
+    l->job_part = job_part & 3;
+    if (is_reordered) {
+        invert_spare(st, copies_add(st, l));
+        enter_group(st, q, s);
+    }
+}
+
 void queue_index_copies(struct engine_state *st, struct queue *q, bool is_in_use) {
     static const enum set sets[] = {SET_READY, SET_WAITING, SET_HELD, SET_PROCESSING};
     if (is_in_use == queue_keeps_copies(q))
