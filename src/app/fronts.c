@@ -8,7 +8,6 @@
 #include "base/mem.h"
 #include "base/notify.h"
 #include "desk/desk.h"
-#include "engine/upkeep.h"
 #include "net/conn.h"
 #include "net/relay.h"
 #include "pubsub/pubsub.h"
@@ -194,7 +193,6 @@ static void list_listeners(const struct fronts *f, bool has_tls, struct service_
 bool fronts_start(struct fronts *f, struct service *s, struct tls_context *tls) {
     for (unsigned i = 0; i < f->count; i++)
         f->all[i].self = f->all[i].front->start(s, f->all[i].settings);
-    engine_set_root_project(s->engine, s->pubsub_project);
     if (f->is_standing_by)
         turn_over(f, s, tls);
     else if (!open_doors(f, s, tls))
