@@ -11,9 +11,10 @@ bool slot_is_scattered(const struct engine_state *st, const struct slot *s) {
     return x->history >= slot_position(s) + slot_record_bytes(s) + x->history_bytes;
 }
 
-/* `sign` is 1 or -1, modulo 2^64. */
-static inline void count(struct footprint *f, const struct engine_state *st, const struct slot *s,
-                         uint64_t sign) {
+/* `sign` is 1 or -1, modulo 2^64. Every change of state calls this twice, and a constant sign halves its cost. */
+__attribute__((always_inline)) static inline void count(struct footprint *f,
+                                                        const struct engine_state *st,
+                                                        const struct slot *s, uint64_t sign) {
     const struct extra *x = slot_extra(st, s);
     uint64_t history = x->history_bytes, bytes = slot_record_bytes(s) + history;
     uint64_t kib_squared = (bytes / 1024) * (bytes / 1024);
