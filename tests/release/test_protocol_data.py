@@ -106,9 +106,18 @@ def new(old, tmp_path, uses_checkpoint):
         yield server
 
 
+def with_scheduled_time(encoded):
+    """The release gave a scheduled message the time of sending as its enqueued time, which was wrong."""
+    label = b"x-opt-enqueued-time\x83"
+    before, after = encoded.split(label)
+    return before + label + (T0_MS + 60_000).to_bytes(8, "big") + after[8:]
+
+
 def test_every_protocol_reports_the_same(old, new):
     assert all(old.snapshot[f"peek {path}"] for path in PEEKED) and old.snapshot["snapshots"]
-    assert list(differences(old.snapshot, snapshot(new, old.project))) == []
+    *others, scheduled = old.snapshot["peek invoices"]
+    expected = old.snapshot | {"peek invoices": [*others, with_scheduled_time(scheduled)]}
+    assert list(differences(expected, snapshot(new, old.project))) == []
 
 
 def test_tokens_keep_their_rights(old, new):
