@@ -138,7 +138,7 @@ def test_our_messages_match_the_sdk():
                 assert kind in theirs, (our_name, field)
                 compare(field.type, kind)
             else:
-                assert field.type == {"string": "bytes", "enum": "State"}.get(kind, kind), (our_name, field)
+                assert field.type in {"string": ["bytes"], "enum": ["State", "SchemaView"]}.get(kind, [kind]), (our_name, field)
         if our_name != "Opaque":
             lacking.update(f"{their_name}.{name}" for name, _, _ in fields.values())
 
@@ -146,4 +146,4 @@ def test_our_messages_match_the_sdk():
         compare(request, f"{method}Request" if f"{method}Request" in theirs else request)
         compare(response, response)
     assert TYPES.keys() - compared == {"ErrorInfo", "ErrorDetail", "Status"}
-    assert lacking == {"Subscription.analytics_hub_subscription_info"}  # only in responses
+    assert lacking == set()

@@ -2,7 +2,9 @@
 import json
 
 from google.cloud import pubsub_v1
+from google.iam.v1 import iam_policy_pb2
 from google.protobuf.descriptor_pb2 import FieldDescriptorProto
+from google.pubsub_v1 import types as pubsub_v1_types
 
 messages = {}
 
@@ -18,4 +20,7 @@ def add(message):
 
 for descriptor in pubsub_v1.types.Topic.pb().DESCRIPTOR.file.message_types_by_name.values():
     add(descriptor)
+add(pubsub_v1_types.ListSchemasRequest.pb().DESCRIPTOR)
+add(iam_policy_pb2.GetIamPolicyRequest.DESCRIPTOR)
+add(iam_policy_pb2.SetIamPolicyRequest.DESCRIPTOR)
 print(json.dumps(messages))
