@@ -1,4 +1,6 @@
 """A redrive's sample passes through a paused queue, and its plan names the real destination."""
+import time
+
 import pytest
 
 from matrix.adapters import Amqp, Http, Sqs
@@ -58,6 +60,8 @@ def test_a_sample_wakes_a_waiting_consumer(node, spare):
     channel, bodies = c.worker.channel.connection.channel(), []
     channel.basic_consume(c.queue, lambda *delivery: bodies.append(delivery[3]), auto_ack=True)
     redrive(c, sample=0, bypass_pause=True)
-    channel.connection.process_data_events(60)
+    deadline = time.monotonic() + 60
+    while not bodies and time.monotonic() < deadline:  # it also returns for an event of another channel
+        channel.connection.process_data_events(1)
     channel.close()
     assert bodies == [b"dead0"]

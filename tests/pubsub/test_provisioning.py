@@ -8,6 +8,12 @@ BINDING = {"role": "roles/pubsub.viewer", "members": ["user:a@example.com", "gro
 
 
 @pytest.fixture
+def server(start):
+    """A server of its own, because the doctor reports on the topics of all projects together."""
+    return start()
+
+
+@pytest.fixture
 def topic(pubsub, project):
     return pubsub.call("CreateTopic", name=f"{project}/topics/orders", labels={"team": "shop"})["name"]
 
