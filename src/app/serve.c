@@ -482,9 +482,7 @@ static bool begin_serving(struct serve *v) {
     v->service.alerts = alerts_new(&v->service, v->config->alerts_private);
     v->service.history = history_new(&v->service);
     v->is_serving = true;
-    const bool is_started = fronts_start(&v->fronts, &v->service, v->tls);
-    engine_set_root_project(v->service.engine, v->service.pubsub_project);
-    return is_started;
+    return fronts_start(&v->fronts, &v->service, v->tls);
 }
 
 /* -- in a cluster ---------------------------------------------------------------------------- */

@@ -50,9 +50,6 @@ int64_t engine_newest_change(const struct engine *e);
  * is more the oldest go, whatever their queue's retention says. Their idempotency keys stay known. */
 void engine_keep_succeeded(struct engine *e, unsigned percent);
 
-/* The Pub/Sub project that stands for the vhost "/", for filters on a dead letter's attributes. It is borrowed. */
-void engine_set_root_project(struct engine *e, struct span project);
-
 /* Tells the log how much space to reserve for the stored messages. An attached engine does this itself; a
  * standby calls it after applying records. */
 void engine_report_demand(const struct engine *e, struct log *log);

@@ -3,6 +3,7 @@
 #include "pubsub/transport.h"
 
 #include "base/mem.h"
+#include "engine/routing/topics.h"
 #include "wire/pubsub/resource.h"
 
 #include <stdlib.h>
@@ -37,6 +38,7 @@ static bool set(void *settings, int id, const char *text, struct trouble *t) {
 
 static void load_settings(struct service *s, const struct pubsub_settings *settings) {
     s->pubsub_project = span_str(settings->project);
+    engine_set_root_project(s->engine, s->pubsub_project);
 }
 
 static void reload(void *self, const void *settings) {

@@ -1,6 +1,7 @@
 /* Dead-letter exchanges: a message that dies in a queue which names one goes through it by its
  * ordinary rules, to all queues found, in the frame of its death. Where none is found it stays. */
 #include "engine/engine_int.h"
+#include "engine/routing/topics.h"
 
 #include "engine/dead_letters/envelopes.h"
 #include "model/metadata/properties.h"

@@ -51,3 +51,6 @@ bool engine_oldest_binding(const struct engine *e, struct span queue,
 void engine_topic_bindings(const struct engine *e, struct span topic, uint64_t after,
                            bool (*f)(void *ctx, uint64_t number, const struct binding_new *b),
                            void *ctx);
+
+/* The Pub/Sub project that stands for the vhost "/", for filters on a dead letter's attributes. It is borrowed. */
+void engine_set_root_project(struct engine *e, struct span project);

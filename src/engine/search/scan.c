@@ -300,7 +300,7 @@ static int compare_positions(const void *a, const void *b) {
 }
 
 void scan_run(struct scan *s) {
-    struct item *by_position[BATCH_MAX];
+    struct item *by_position[BATCH_MAX] = {0};
     for (size_t i = 0; i < s->count; i++)
         by_position[i] = &s->items[i];
     qsort(by_position, s->count, sizeof(struct item *), compare_positions);

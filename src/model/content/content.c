@@ -37,7 +37,7 @@ static bool begins_like_base64(struct span text) {
 }
 
 static bool decode_base64(struct span text, struct buf *out) {
-    if (!begins_like_base64(text))
+    if (text.p == NULL || !begins_like_base64(text))
         return false;
     if (memchr(text.p, '\n', text.n) == NULL)
         return base64_decode(text, out) == OK;

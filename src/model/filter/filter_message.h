@@ -5,6 +5,6 @@
 #include "model/content/reader.h"
 #include "model/filter/filter.h"
 
-/* `r` was opened on `m`. */
-enum verdict term_ask_message(const struct filter_term *t, const struct message_view *m,
+/* `r` was opened on `v`. */
+enum verdict term_ask_message(const struct filter_term *t, const struct message_view *v,
                               struct message_reader *r);
