@@ -47,10 +47,9 @@ void log_set_stalled(struct log *log, bool is_stalled) {
 }
 
 /* A record that grows may no longer fit its segment, and then leaves up to its own size unused. That
- * happens once per segment, of which the rest holds data. So a record of n bytes accounts for
- * n * n / (segment_bytes - n), which is at most twice n * n / segment_bytes if two records fit. */
+ * happens once per segment, so a record of n bytes accounts for n * n / segment_bytes. */
 static int64_t with_padding(const struct log *log, struct log_growth growth) {
-    return (int64_t)(growth.bytes + 2 * growth.kib_squared * 1024 / (log->segment_bytes / 1024));
+    return (int64_t)(growth.bytes + growth.kib_squared * 1024 / (log->segment_bytes / 1024));
 }
 
 /* Inlined into log_has_room, which every write calls. */
