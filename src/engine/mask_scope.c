@@ -74,17 +74,10 @@ bool mask_queues_each(const struct engine *e, const struct message_view *m,
 struct message_view mask_view_of(const struct engine *e, const struct slot *s,
                                  const struct record_message *stored) {
     const struct queue *q = queue_at(&e->st, s->queue);
-    return (struct message_view){.queue = span_of(q->name, q->name_bytes),
-                                 .origin = stored->origin,
-                                 .first_origin = stored->first_origin,
-                                 .trail = stored->trail,
-                                 .source = slot_source(&e->st, s),
-                                 .payload = stored->payload,
-                                 .headers = stored->headers,
-                                 .envelope = stored->envelope,
-                                 .provenance = stored->provenance,
-                                 .parent_id = stored->parent_id,
-                                 .is_emptied = stored->is_emptied};
+    struct message_view view = {.queue = span_of(q->name, q->name_bytes),
+                                .source = slot_source(&e->st, s)};
+    view_set_record(&view, stored);
+    return view;
 }
 
 struct carrying {

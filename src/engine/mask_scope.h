@@ -11,7 +11,7 @@
 /* The queue's policy member, or NULL. */
 const struct json *queue_mask(const struct engine *e, struct span queue);
 
-/* A view with only the content of a stored message and the members that select its masks. The headers of a collected letter stay in
+/* A view with only the members of a stored record and the queues that select its masks. The headers of a collected letter stay in
  * its envelope. */
 struct message_view mask_view_of(const struct engine *e, const struct slot *s,
                                  const struct record_message *stored);
