@@ -11,20 +11,13 @@
 #include "app/serve.h"
 
 #include "alerts/alerts.h"
-#include "app/checkpoints.h"
-#include "app/cluster.h"
-#include "app/config.h"
-#include "app/fronts.h"
-#include "app/leadership.h"
 #include "app/preflight.h"
 #include "app/recover.h"
-#include "app/reload.h"
-#include "app/resources.h"
 #include "app/salvage.h"
+#include "app/serve_int.h"
 #include "base/clock.h"
 #include "base/limits.h"
 #include "base/notify.h"
-#include "base/secrets.h"
 #include "engine/queues.h"
 #include "engine/routing/topology.h"
 #include "engine/storage/memory.h"
@@ -33,8 +26,6 @@
 #include "net/loop.h"
 #include "net/tls.h"
 #include "replica/files.h"
-#include "service/cluster.h"
-#include "service/commits.h"
 #include "service/consumers/consumer.h"
 #include "service/dispatcher.h"
 #include "service/failures.h"
@@ -57,34 +48,6 @@
     (1024 * 1024)          /* that a standby lets wait for the disk: nobody waits for it */
 #define HAND_OVER_MS 200   /* for what is in flight when another node takes over */
 #define DRAIN_DISK_MS 2000 /* for the last words to be written, once nothing else is waited for */
-
-struct serve {
-    struct service service;
-    struct config *config;
-    struct reload reload;
-    struct log_dir *dir;
-    struct cluster *cluster; /* NULL: it belongs to none */
-    struct leadership leadership;
-    struct commits commits;
-    struct checkpoints checkpoints;
-    struct fronts fronts;
-    struct resource_watch watch;
-    struct tls_context *tls;
-    struct loop_timer due, housekeeping, drain;
-    int64_t turn_at;          /* the time of the last turn */
-    int64_t trim_at;          /* queues are longer than they may be: the next look at them */
-    int64_t due_at;           /* what the due timer is set to; TIME_NEVER = stopped */
-    uint64_t end_seen;        /* log_end at the last housekeeping */
-    uint64_t times_back_said; /* of the clock */
-    bool said_full, has_begun;
-    bool is_serving; /* false: a node that stands by */
-    bool has_failed;
-    bool is_resigning; /* jobs, timers and compaction have stopped, so that the log stops growing */
-    bool is_handing_over;              /* it stops to stand by, not for good */
-    char successor[NODE_NAME_MAX + 1]; /* who leads then; empty: anybody */
-    int64_t drain_until;               /* on the loop's clock */
-    bool is_reload_due;                /* SIGHUP came during a hand-over */
-};
 
 /* -- a turn ---------------------------------------------------------------------------------- */
 
@@ -288,89 +251,6 @@ static void on_signal(void *ctx, int number) {
     log_info("%s: finishing in-flight requests", number == SIGINT ? "SIGINT" : "SIGTERM");
     if (!v->service.draining)
         drain(v, LIMIT_DRAIN_MS);
-}
-
-/* -- settings -------------------------------------------------------------------------------- */
-
-/* Those that may change while it runs. */
-static void take_over(struct serve *v) {
-    const struct config *c = v->config;
-    struct service_limits *l = &v->service.limits;
-    log_level_set(c->log_level);
-    log_format_set(c->log_format);
-    preflight_warn(c);
-    secrets_set_directory(c->secrets_dir);
-    v->service.is_outbound_off = !c->outbound;
-    v->service.certificate_expires_at = tls_context_validity(v->tls).not_after;
-    v->service.data = c->data;
-    v->service.data_bytes_max = c->data_bytes_max;
-    v->service.identities = &v->config->identities;
-    v->service.reauthorize_at = 0;
-    v->service.settings = c->settings;
-    l->connections_max = c->limits.connections_max;
-    l->inflight_max = c->limits.inflight_max;
-    l->request_timeout_ms = c->limits.request_timeout_ms;
-    l->idle_timeout_ms = c->limits.idle_timeout_ms;
-}
-
-static void tell_waiting(const struct settings *s) {
-    struct buf names;
-    buf_init(&names, SIZE_MAX);
-    for (size_t i = 0; i < s->row_count; i++) {
-        if (s->rows[i].is_waiting)
-            buf_printf(&names, "%s%s", names.n > 0 ? ", " : "", s->rows[i].setting->name);
-    }
-    if (names.n > 0)
-        log_warn("changed settings that require a restart: %.*s", (int)names.n,
-                 (const char *)names.p);
-    buf_release(&names);
-}
-
-/* All of it, or nothing: connections that are open go on, whatever changes. */
-static void on_reloaded(struct reload *r) {
-    struct serve *v = (struct serve *)(void *)((char *)r - offsetof(struct serve, reload));
-    if (v->service.draining) {
-        v->is_reload_due = true;
-        reload_discard(r);
-        return;
-    }
-    if (r->config == NULL) {
-        log_error("SIGHUP: keeping the previous settings: %s", r->trouble.text);
-        notify("READY=1\n"
-               "STATUS=serving with the previous settings: the new ones are invalid");
-        return;
-    }
-    struct config *before = v->config;
-    struct tls_context *tls_before = v->tls;
-    v->config = r->config;
-    v->tls = r->tls;
-    take_over(v);
-    if (v->service.log != NULL)
-        log_limit(v->service.log, v->config->data_bytes_max);
-    if (v->is_serving) {
-        engine_keep_succeeded(v->service.engine, v->config->succeeded_percent);
-        resources_limit_memory(&v->service, v->config->memory_bytes_max);
-        alerts_allow_private(v->service.alerts, v->config->alerts_private);
-    }
-    fronts_reload(&v->fronts, &r->fronts, v->tls);
-    if (v->cluster != NULL)
-        cluster_configure(v->cluster, v->config, v->tls);
-    fronts_free(&r->fronts);
-    config_free(before);
-    tls_context_free(tls_before);
-    log_info("SIGHUP: reloaded settings, tokens, users and certificates");
-    tell_waiting(v->config->settings);
-    notify("READY=1\nSTATUS=serving");
-}
-
-static void on_hangup(void *ctx, int number) {
-    struct serve *v = ctx;
-    (void)number;
-    v->is_reload_due = v->service.draining;
-    if (v->service.draining)
-        return;
-    notify_reloading();
-    reload_begin(&v->reload, v->config, v->tls);
 }
 
 /* -- starting -------------------------------------------------------------------------------- */
@@ -581,7 +461,7 @@ static void on_turn(void *ctx) {
 static void init(struct serve *v) {
     v->service.test_clock = v->config->test_clock;
     v->service.limits = v->config->limits;
-    take_over(v);
+    serve_apply_settings(v);
     v->service.serve = serve;
     v->service.gauges = gauges;
     v->due_at = v->trim_at = TIME_NEVER;
@@ -636,13 +516,13 @@ static bool run(struct serve *v, bool is_first) {
     if (ok && is_first) {
         loop_on_signal(v->service.loop, SIGTERM, on_signal, v);
         loop_on_signal(v->service.loop, SIGINT, on_signal, v);
-        loop_on_signal(v->service.loop, SIGHUP, on_hangup, v);
+        loop_on_signal(v->service.loop, SIGHUP, serve_on_hangup, v);
     }
     if (ok) {
         loop_timer_start(&v->housekeeping, HOUSEKEEPING_MS);
         fronts_say_where(&v->fronts);
         if (v->is_reload_due)
-            on_hangup(v, SIGHUP);
+            serve_on_hangup(v, SIGHUP);
         loop_run(v->service.loop);
         log_info("%s",
                  v->is_handing_over && !v->has_failed ? "restarting as a standby" : "stopped");
@@ -653,30 +533,8 @@ static bool run(struct serve *v, bool is_first) {
     return v->is_handing_over && !v->has_failed;
 }
 
-static bool check_settings(struct serve *v, struct trouble *t) {
-    if (!reload_open_tls(v->config, &v->tls, t) || !preflight_certificate(v->config, v->tls, t) ||
-        !preflight_check(v->config, &v->fronts, t))
-        return false;
-    preflight_warn(v->config);
-    resources_check_certificate(tls_context_validity(v->tls).not_after);
-    config_print(v->config);
-    return true;
-}
-
-/* --help, or --check: there is nothing to start. */
-static int answer(struct serve *v) {
-    struct trouble t;
-    bool ok = v->config->settings->asks_for_help || check_settings(v, &t);
-    if (!ok)
-        fprintf(stderr, "nixie serve: %s\n", t.text);
-    tls_context_free(v->tls);
-    fronts_free(&v->fronts);
-    config_free(v->config);
-    return ok ? 0 : 2;
-}
-
 int serve_main(int argc, char **argv) {
-    struct serve v = {.reload = {.argc = argc, .argv = argv, .done = on_reloaded}};
+    struct serve v = {.reload = {.argc = argc, .argv = argv, .done = serve_on_reloaded}};
     struct trouble t;
     v.config = config_read(&v.fronts, argc, argv, &t);
     if (v.config == NULL) {
@@ -684,8 +542,8 @@ int serve_main(int argc, char **argv) {
         return 2;
     }
     if (v.config->settings->asks_for_help || v.config->is_check)
-        return answer(&v);
-    signal(SIGHUP, SIG_IGN); /* until on_hangup */
+        return serve_check(&v);
+    signal(SIGHUP, SIG_IGN); /* until serve_on_hangup */
     source_budget_prepare_process();
     v.reload.loop = loop_new();
     v.leadership.is_preferred = v.config->cluster.is_preferred_leader;

@@ -1,0 +1,48 @@
+/* The state of a running server, shared by serve.c and serve_settings.c. Loop thread. */
+#pragma once
+
+#include "app/checkpoints.h"
+#include "app/cluster.h"
+#include "app/config.h"
+#include "app/fronts.h"
+#include "app/leadership.h"
+#include "app/reload.h"
+#include "app/resources.h"
+#include "service/cluster.h"
+#include "service/commits.h"
+
+struct serve {
+    struct service service;
+    struct config *config;
+    struct reload reload;
+    struct log_dir *dir;
+    struct cluster *cluster; /* NULL: it belongs to none */
+    struct leadership leadership;
+    struct commits commits;
+    struct checkpoints checkpoints;
+    struct fronts fronts;
+    struct resource_watch watch;
+    struct tls_context *tls;
+    struct loop_timer due, housekeeping, drain;
+    int64_t turn_at;          /* the time of the last turn */
+    int64_t trim_at;          /* queues are longer than they may be: the next look at them */
+    int64_t due_at;           /* what the due timer is set to; TIME_NEVER = stopped */
+    uint64_t end_seen;        /* log_end at the last housekeeping */
+    uint64_t times_back_said; /* of the clock */
+    bool said_full, has_begun;
+    bool is_serving; /* false: a node that stands by */
+    bool has_failed;
+    bool is_resigning; /* jobs, timers and compaction have stopped, so that the log stops growing */
+    bool is_handing_over;              /* it stops to stand by, not for good */
+    char successor[NODE_NAME_MAX + 1]; /* who leads then; empty: anybody */
+    int64_t drain_until;               /* on the loop's clock */
+    bool is_reload_due;                /* SIGHUP came during a hand-over */
+};
+
+/* Applies the settings that may change while the server runs. */
+void serve_apply_settings(struct serve *v);
+/* The handler of SIGHUP, which starts a reload, and the reload's completion. */
+void serve_on_hangup(void *ctx, int number);
+void serve_on_reloaded(struct reload *r);
+/* Handles --help and --check, and frees the settings. Returns the exit status. */
+int serve_check(struct serve *v);

@@ -1,0 +1,112 @@
+/* Applies, reloads and checks the settings of a server. */
+#include "app/serve_int.h"
+
+#include "alerts/alerts.h"
+#include "app/preflight.h"
+#include "base/notify.h"
+#include "base/secrets.h"
+#include "engine/upkeep.h"
+#include "net/tls.h"
+
+#include <stdio.h>
+
+void serve_apply_settings(struct serve *v) {
+    const struct config *c = v->config;
+    struct service_limits *l = &v->service.limits;
+    log_level_set(c->log_level);
+    log_format_set(c->log_format);
+    preflight_warn(c);
+    secrets_set_directory(c->secrets_dir);
+    v->service.is_outbound_off = !c->outbound;
+    v->service.certificate_expires_at = tls_context_validity(v->tls).not_after;
+    v->service.data = c->data;
+    v->service.data_bytes_max = c->data_bytes_max;
+    v->service.identities = &v->config->identities;
+    v->service.reauthorize_at = 0;
+    v->service.settings = c->settings;
+    l->connections_max = c->limits.connections_max;
+    l->inflight_max = c->limits.inflight_max;
+    l->request_timeout_ms = c->limits.request_timeout_ms;
+    l->idle_timeout_ms = c->limits.idle_timeout_ms;
+}
+
+static void tell_waiting(const struct settings *s) {
+    struct buf names;
+    buf_init(&names, SIZE_MAX);
+    for (size_t i = 0; i < s->row_count; i++) {
+        if (s->rows[i].is_waiting)
+            buf_printf(&names, "%s%s", names.n > 0 ? ", " : "", s->rows[i].setting->name);
+    }
+    if (names.n > 0)
+        log_warn("changed settings that require a restart: %.*s", (int)names.n,
+                 (const char *)names.p);
+    buf_release(&names);
+}
+
+/* All of it, or nothing: connections that are open go on, whatever changes. */
+void serve_on_reloaded(struct reload *r) {
+    struct serve *v = (struct serve *)(void *)((char *)r - offsetof(struct serve, reload));
+    if (v->service.draining) {
+        v->is_reload_due = true;
+        reload_discard(r);
+        return;
+    }
+    if (r->config == NULL) {
+        log_error("SIGHUP: keeping the previous settings: %s", r->trouble.text);
+        notify("READY=1\n"
+               "STATUS=serving with the previous settings: the new ones are invalid");
+        return;
+    }
+    struct config *before = v->config;
+    struct tls_context *tls_before = v->tls;
+    v->config = r->config;
+    v->tls = r->tls;
+    serve_apply_settings(v);
+    if (v->service.log != NULL)
+        log_limit(v->service.log, v->config->data_bytes_max);
+    if (v->is_serving) {
+        engine_keep_succeeded(v->service.engine, v->config->succeeded_percent);
+        resources_limit_memory(&v->service, v->config->memory_bytes_max);
+        alerts_allow_private(v->service.alerts, v->config->alerts_private);
+    }
+    fronts_reload(&v->fronts, &r->fronts, v->tls);
+    if (v->cluster != NULL)
+        cluster_configure(v->cluster, v->config, v->tls);
+    fronts_free(&r->fronts);
+    config_free(before);
+    tls_context_free(tls_before);
+    log_info("SIGHUP: reloaded settings, tokens, users and certificates");
+    tell_waiting(v->config->settings);
+    notify("READY=1\nSTATUS=serving");
+}
+
+void serve_on_hangup(void *ctx, int number) {
+    struct serve *v = ctx;
+    (void)number;
+    v->is_reload_due = v->service.draining;
+    if (v->service.draining)
+        return;
+    notify_reloading();
+    reload_begin(&v->reload, v->config, v->tls);
+}
+
+static bool check_settings(struct serve *v, struct trouble *t) {
+    if (!reload_open_tls(v->config, &v->tls, t) || !preflight_certificate(v->config, v->tls, t) ||
+        !preflight_check(v->config, &v->fronts, t))
+        return false;
+    preflight_warn(v->config);
+    resources_check_certificate(tls_context_validity(v->tls).not_after);
+    config_print(v->config);
+    return true;
+}
+
+int serve_check(struct serve *v) {
+    struct trouble t;
+    bool ok = v->config->settings->asks_for_help || check_settings(v, &t);
+    if (!ok)
+        fprintf(stderr, "nixie serve: %s\n", t.text);
+    tls_context_free(v->tls);
+    fronts_free(&v->fronts);
+    config_free(v->config);
+    return ok ? 0 : 2;
+}
