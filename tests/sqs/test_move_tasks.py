@@ -9,6 +9,7 @@ import botocore.session
 import pytest
 from botocore.exceptions import ClientError
 
+from lib.client import Client
 from lib.guards import dies_alone
 from lib.server import has_amqp
 from lib.sqs import Raw, connect
@@ -348,15 +349,20 @@ def test_restart(start, name):
     shop = Shop(server, name)
     dead = shop.queue("dead")
     orders = shop.source("orders", dead)
-    shop.die(orders, dead, *"abcdefgh")
-    handle = shop.start(dead, MaxNumberOfMessagesPerSecond=4)
+    bodies = [str(i) for i in range(60)]  # a minute of work, which outlasts the slowest restart
+    shop.die(orders, dead, *bodies)
+    handle = shop.start(dead, MaxNumberOfMessagesPerSecond=1)
     server.kill()
     server.start()
     shop = Shop(server, name)
     dead, orders = ((f"http://127.0.0.1:{server.port}/000000000000/{name}-{end}", arn) for end, arn in (("dead", dead[1]), ("orders", orders[1])))
-    assert shop.tasks(dead)[0]["TaskHandle"] == handle
-    assert shop.wait(dead, "COMPLETED")["ApproximateNumberOfMessagesMoved"] == 8
-    assert shop.count(dead) == 0 and shop.bodies(orders) == list("abcdefgh")
+    (task,) = shop.tasks(dead)
+    assert (task["TaskHandle"], task["MaxNumberOfMessagesPerSecond"]) == (handle, 1)
+    http = Client(server)
+    (job,) = http.get("/redrives").json["redrives"]
+    assert http.patch(f"/redrives/{job['id']}", {"rate": 1000}).status == 200
+    assert shop.wait(dead, "COMPLETED")["ApproximateNumberOfMessagesMoved"] == len(bodies)
+    assert shop.count(dead) == 0 and shop.bodies(orders) == bodies
 
 
 def test_they_are_redrives(shop, dead, orders, http):
