@@ -139,6 +139,12 @@ static int sum_identity(const struct log_io *io, void *io_ctx, const struct head
     return e;
 }
 
+static bool has_same_identity(const struct log_io *io, void *io_ctx, const struct header *h) {
+    uint64_t sum;
+    int e = sum_identity(io, io_ctx, h, &sum);
+    return e == -ENOENT || (e == 0 && sum == h->identity_sum);
+}
+
 static void note_size(void *arg, const char *name, int64_t size) {
     if (strcmp(name, CHECKPOINT_FILE) == 0)
         *(int64_t *)arg = size;
@@ -154,6 +160,19 @@ void checkpoint_remove(const struct log_io *io, void *io_ctx, bool is_all) {
     (void)io->remove(io_ctx, UNFINISHED_FILE);
     if (is_all)
         (void)io->remove(io_ctx, CHECKPOINT_FILE);
+}
+
+uint64_t checkpoint_log_end(const struct log_io *io, void *io_ctx) {
+    int handle = io->open(io_ctx, CHECKPOINT_FILE, false, 0);
+    if (handle < 0)
+        return 0;
+    uint8_t p[HEADER_BYTES];
+    int e = io->read(io_ctx, handle, 0, p, sizeof p);
+    io->close(io_ctx, handle);
+    struct header h;
+    if (e < 0 || !header_get(p, &h) || h.format != CHECKPOINT_FORMAT)
+        return 0;
+    return has_same_identity(io, io_ctx, &h) ? h.end : 0;
 }
 
 /* -- writing --------------------------------------------------------------------------------- */
@@ -347,10 +366,9 @@ static const char *find_problem(struct checkpoint_reader *r) {
     if (handle < 0)
         return "the segment at which it begins no longer exists";
     io->close(io_ctx, handle);
-    uint64_t identity_sum = h->identity_sum, anchor_sum;
-    int e = sum_identity(io, io_ctx, h, &identity_sum);
-    if ((e < 0 && e != -ENOENT) || identity_sum != h->identity_sum ||
-        sum_anchor(io, io_ctx, h, &anchor_sum) < 0 || anchor_sum != h->anchor_sum)
+    uint64_t anchor_sum;
+    if (!has_same_identity(io, io_ctx, h) || sum_anchor(io, io_ctx, h, &anchor_sum) < 0 ||
+        anchor_sum != h->anchor_sum)
         return "it does not match the log";
     if (!verify_blocks(r))
         return "it is damaged";

@@ -73,5 +73,9 @@ bool checkpoint_reader_is_at_end(const struct checkpoint_reader *r);
 /* Gives a log that was opened at the checkpoint's `begin` the padding sizes of its unread segments. */
 void checkpoint_reader_complete_log(const struct checkpoint_reader *r, struct log *log);
 
+/* The position up to which the log was on disk when the checkpoint was published. 0 if there is no
+ * checkpoint with an intact header, or if it belongs to another log. */
+uint64_t checkpoint_log_end(const struct log_io *io, void *io_ctx);
+
 /* Removes the file that an interrupted writer left and, if `is_all`, the published one. */
 void checkpoint_remove(const struct log_io *io, void *io_ctx, bool is_all);

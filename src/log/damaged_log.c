@@ -89,6 +89,7 @@ enum err damaged_log_open(struct damaged_log *d, const struct log_io *io, void *
         return ERR_CORRUPT;
     qsort(d->files.p, file_count(d), sizeof(struct file), compare_files);
     if (extent == NULL) {
+        d->known_end = known_end_read(io, io_ctx);
         d->extent.first_segment = file_at(d, 0)->number;
         d->extent.last_segment = file_at(d, file_count(d) - 1)->number;
     }
@@ -124,6 +125,8 @@ static void check_tail(struct damaged_log *d, const struct file *f,
         report(s->reader, DAMAGE_MISSING, next, next + s->n);
     else if (s->last_kind != FRAME_END && (!is_last || f->bytes < s->end + FRAME_HEADER_BYTES))
         report(s->reader, DAMAGE_RANGE, stop, next);
+    else if (is_last && known_end_is_beyond(d->known_end, stop))
+        report(s->reader, DAMAGE_RANGE, stop, d->known_end.position);
 }
 
 static enum err scan_file(struct damaged_log *d, const struct file *f,

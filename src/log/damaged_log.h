@@ -5,6 +5,7 @@
  * single flipped bit is corrected when the checksum identifies it. One thread. */
 #pragma once
 
+#include "log/known_end.h"
 #include "log/log.h"
 #include "log/log_copy.h"
 
@@ -36,6 +37,7 @@ struct damaged_log {
     bool ends_with_mark;      /* after the scan: the server had finished writing */
     int error;                /* -errno, with ERR_IO */
     /* private */
+    struct known_end known_end;
     struct buf files, corrections;
     int handle;
     uint64_t handle_segment;

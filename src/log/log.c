@@ -391,6 +391,7 @@ bool log_batch_take(struct log *log) {
     log->taken_end = log->end;
     log->batch_begin = log->durable;
     log->batch_segment = log->segments.items[log->segments.count - 1];
+    log->batch_ends_with_mark = log->end > log->durable && !log->unmarked;
     log->batch_drops = log->dropping.count > 0;
     log->spares_wanted = log_spares_wanted(log);
     log->may_exceed_limit = log->is_stalled;

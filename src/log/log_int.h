@@ -71,7 +71,7 @@ struct log {
     uint8_t *frame;        /* the open frame's header, in filling.last */
     uint8_t *frame_before; /* that of the one that ended last */
     size_t frame_bytes_max;
-    bool batch_out, unmarked, look_for_room;
+    bool batch_out, batch_ends_with_mark, unmarked, look_for_room;
     struct drop *drops;
     size_t drop_count, drop_cap;
     uint64_t clean_position;

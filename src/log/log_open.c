@@ -1,6 +1,7 @@
 /* Opening a directory: finding the segments, reading every frame, telling a torn tail from
  * corruption (L3, L4, L5), repairing the tail. */
 #include "log/checkpoint_file.h"
+#include "log/known_end.h"
 #include "log/log_int.h"
 #include "log/scan.h"
 
@@ -235,6 +236,25 @@ static enum err judge(struct opening *o, size_t i, uint64_t offset) {
     return OK;
 }
 
+/* A node of a cluster needs no evidence: it gets missing records from the topic. */
+static struct known_end known_end(const struct opening *o) {
+    return o->log->copier ? (struct known_end){0} : known_end_read(o->log->io, o->log->io_ctx);
+}
+
+/* Refuses a log that ends at segment i, offset, although it was longer. */
+static enum err check_known_end(struct opening *o, size_t i, uint64_t offset) {
+    const struct known_end known = known_end(o);
+    uint64_t end = begin_of(o, i) + offset;
+    if (!known_end_is_beyond(known, end))
+        return OK;
+    char name[LOG_NAME_BYTES];
+    log_segment_name(name, o->log->segments.items[i].number);
+    return trouble(o, ERR_CORRUPT,
+                   "file %s, offset %" PRIu64 ": acknowledged data is missing: the log ends here, "
+                   "but the file `%s` shows that it was %" PRIu64 " bytes longer",
+                   name, offset, known.file, known.position - end);
+}
+
 #define TAIL_STEP ((uint64_t)4096)
 
 /* Measures the torn tail and, when repairing, erases it. It extends to the last byte that is not zero,
@@ -323,9 +343,12 @@ static enum err read_segment(struct opening *o, size_t i, bool *ret_last) {
         /* Nothing was written to the next segment yet. The end frame is written again, by the batch
          * that does. */
         o->findings->end = begin_of(o, i) + s.offset;
-        return o->repair ? cut_tail(o, i, s.offset) : OK;
+        enum err e = check_known_end(o, i, s.offset);
+        return e == OK && o->repair ? cut_tail(o, i, s.offset) : e;
     }
     enum err e = judge(o, i, s.offset);
+    if (e == OK)
+        e = check_known_end(o, i, s.offset);
     if (e != OK)
         return e;
     drop_segments_after(o, i);
@@ -415,7 +438,7 @@ static enum err read_all(struct opening *o) {
             return trouble(
                 o, ERR_CORRUPT,
                 "all segments are missing: only preallocated files remain; restore them from a backup");
-    if (o->end > 0 && log->segments.count == 0)
+    if (log->segments.count == 0 && (o->end > 0 || known_end(o).position > 0))
         return trouble(o, ERR_CORRUPT, "all segments are missing");
     enum err r = o->repair && log->segments.count == 0 ? remove_spares(o) : OK;
     if (r == OK)

@@ -1,6 +1,7 @@
 #include "log/log_thread.h"
 
 #include "base/mem.h"
+#include "log/known_end.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -70,6 +71,8 @@ static void *run(void *arg) {
         pthread_mutex_unlock(&t->mutex);
         enum err e = log_batch_write(t->log);
         int error = errno;
+        if (e == OK)
+            known_end_note(t->log);
         pthread_mutex_lock(&t->mutex);
         if (e == ERR_DISK_FULL) {
             if (wait_for_room(t))

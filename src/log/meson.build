@@ -4,6 +4,7 @@ core_sources += files(
   'damaged_segment.c',
   'format.c',
   'frame_stream.c',
+  'known_end.c',
   'log.c',
   'log_clean.c',
   'log_copy.c',
