@@ -3,6 +3,7 @@
 #include "app/check.h"
 #include "app/salvage.h"
 #include "app/serve.h"
+#include "backup/bounded_io.h"
 #include "engine/checkpoint/checkpoint.h"
 #include "engine/queues.h"
 #include "engine/upkeep.h"
@@ -147,7 +148,7 @@ int check_log(const struct checked *c) {
 
 static int check(const char *path) {
     struct log_dir *dir;
-    struct checked c = {.command = "log check", .path = path, .io = &log_io_posix};
+    struct checked c = {.command = "log check", .path = path, .io = bounded_io()};
     int open = log_dir_look(path, &dir);
     if (open < 0)
         return cannot_check(&c, strerror(-open));

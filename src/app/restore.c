@@ -71,26 +71,29 @@ static bool restore(int dir, const struct backup *b, struct staging *to) {
 }
 
 /* `to` is NULL to verify only. */
-static bool run(const char *from, const char *to) {
+static bool read_backup(const char *from, struct staging *to) {
     int dir = open(from, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (dir < 0)
         return fail(from, strerror(errno));
     struct backup b;
     bool is_ok;
     int e = backup_manifest_read(dir, BACKUP_FILE, &b);
-    if (e == -ENOENT || e == -EBADMSG) {
+    if (e == -ENOENT || e == -EBADMSG)
         is_ok = fail(from, "is not a finished backup: it has no valid " BACKUP_FILE);
-    } else if (e < 0) {
+    else if (e < 0)
         is_ok = fail(from, strerror(-e));
-    } else if (to == NULL) {
-        is_ok = verify(dir, &b);
-    } else {
-        struct staging staging;
-        is_ok =
-            staging_begin(&staging, "restore", to) && verify(dir, &b) && restore(dir, &b, &staging);
-        staging_release(&staging);
-    }
+    else
+        is_ok = verify(dir, &b) && (to == NULL || restore(dir, &b, to));
     close(dir);
+    return is_ok;
+}
+
+static bool run(const char *from, const char *to) {
+    if (to == NULL)
+        return read_backup(from, NULL);
+    struct staging staging;
+    bool is_ok = staging_begin(&staging, "restore", to) && read_backup(from, &staging);
+    staging_release(&staging);
     return is_ok;
 }
 
@@ -100,13 +103,14 @@ static void print_help(void) {
         "Verifies a folder written by nixie backup, prints its contents and its time, and creates the\n"
         "data directory DIR from it. DIR must be missing or empty. Without DIR it only verifies.\n"
         "The restored server does not reuse message ids, job numbers or lease tokens issued after the\n"
-        "backup. When root restores, the files belong to the owner of DIR.\n\n"
+        "backup. When root restores, the files belong to the owner of DIR. After a failure, a server\n"
+        "refuses to start on DIR until the command has been repeated successfully.\n\n"
         "exit status: 0 success; 1 the backup is damaged or incomplete, or DIR cannot be written; 2 wrong\n"
         "usage\n\n"
         "examples:\n"
         "  nixie restore /backup/nixie\n"
         "  nixie restore /backup/nixie /var/lib/nixie\n"
-        "  mkdir copy && zstd -dc nixie.tar.zst | tar -x -C copy && nixie restore copy data\n");
+        "  mkdir copy && tar -xf nixie.tar -C copy && nixie restore copy data\n");
 }
 
 int restore_main(int argc, char **argv) {

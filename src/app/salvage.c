@@ -128,17 +128,15 @@ static bool write_new_log(struct salvage_command *c) {
     return true;
 }
 
-static bool salvage_into(struct salvage_command *c, const char *to) {
+static bool salvage_log(struct salvage_command *c) {
     c->salvage = salvage_new(&(struct salvage_io){c, on_read, on_flush, on_finding});
-    bool is_ok =
-        staging_begin(&c->target, "log salvage", to) && read_old_log(c) && write_new_log(c);
-    staging_release(&c->target);
+    bool is_ok = read_old_log(c) && write_new_log(c);
     salvage_free(c->salvage);
     return is_ok;
 }
 
 /* The source may be a backup folder, whose manifest says which segments belong to it. */
-static bool salvage_directory(struct salvage_command *c, const char *to) {
+static bool salvage_directory(struct salvage_command *c) {
     struct log_dir *dir;
     int opened = log_dir_look(c->path, &dir);
     if (opened < 0)
@@ -149,27 +147,31 @@ static bool salvage_directory(struct salvage_command *c, const char *to) {
                                       b.last_segment_bytes};
     enum err e = damaged_log_open(&c->log, &log_io_posix, dir, is_backup ? &extent : NULL);
     bool is_ok =
-        e == OK ? salvage_into(c, to)
+        e == OK ? salvage_log(c)
                 : fail(c->path, e == ERR_IO ? strerror(-c->log.error) : "there is no log in it");
     damaged_log_release(&c->log);
     log_dir_free(dir);
     return is_ok;
 }
 
-int salvage_run(const char *from, const char *to) {
-    struct salvage_command c = {.path = from,
-                                .dir = open(from, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
-    if (c.dir < 0) {
-        fail(from, strerror(errno));
-        return 1;
-    }
+static bool salvage_source(struct salvage_command *c) {
+    c->dir = open(c->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (c->dir < 0)
+        return fail(c->path, strerror(errno));
     /* A shared lock keeps servers out without writing to the file. */
-    int lock = openat(c.dir, "lock", O_RDONLY | O_CLOEXEC);
+    int lock = openat(c->dir, "lock", O_RDONLY | O_CLOEXEC);
     bool is_in_use = lock >= 0 && flock(lock, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
-    bool is_ok = is_in_use ? fail(from, "a server is using this directory; stop it first")
-                           : salvage_directory(&c, to);
+    bool is_ok = is_in_use ? fail(c->path, "a server is using this directory; stop it first")
+                           : salvage_directory(c);
     if (lock >= 0)
         close(lock);
-    close(c.dir);
+    close(c->dir);
+    return is_ok;
+}
+
+int salvage_run(const char *from, const char *to) {
+    struct salvage_command c = {.path = from};
+    bool is_ok = staging_begin(&c.target, "log salvage", to) && salvage_source(&c);
+    staging_release(&c.target);
     return is_ok ? 0 : 1;
 }

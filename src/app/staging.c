@@ -1,6 +1,7 @@
 #include "app/staging.h"
 
 #include "app/recover.h"
+#include "backup/bounded_io.h"
 #include "backup/files.h"
 #include "base/clock.h"
 #include "engine/upkeep.h"
@@ -10,6 +11,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
+#include <sys/file.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -28,33 +30,45 @@ static bool check(const struct staging *s, int e) {
     return e >= 0 || fail(s, strerror(-e));
 }
 
-static void count_entry(void *ctx, const char *name) {
-    (void)name;
-    ++*(unsigned *)ctx;
+struct survey {
+    bool is_marked, is_occupied;
+};
+
+/* A server that refused to start has left its lock file. */
+static void survey_entry(void *ctx, const char *name) {
+    struct survey *v = ctx;
+    v->is_occupied |=
+        !v->is_marked || (strcmp(name, MARKER) != 0 && strcmp(name, WORK_DIRECTORY) != 0 &&
+                          strcmp(name, "lock") != 0);
+}
+
+static bool claim_target(const struct staging *s) {
+    if (flock(s->target, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+        return fail(s, "another restore or salvage is writing to it");
+    struct stat st;
+    struct survey v = {.is_marked = fstatat(s->target, MARKER, &st, 0) == 0 && st.st_size == 0};
+    if (!check(s, directory_visit(s->target, survey_entry, &v)))
+        return false;
+    if (v.is_occupied)
+        return fail(s, "is not empty: existing data is never overwritten");
+    if (v.is_marked)
+        return check(s, directory_remove(s->target, WORK_DIRECTORY));
+    int marker = file_create(s->target, MARKER);
+    if (marker < 0)
+        return check(s, marker);
+    close(marker);
+    return fsync(s->target) == 0 || check(s, -errno);
 }
 
 bool staging_begin(struct staging *s, const char *command, const char *path) {
     *s = (struct staging){.command = command, .path = path, .work = -1};
     s->target = directory_ensure(path);
-    unsigned entries = 0;
-    if (!check(s, s->target) || !check(s, directory_visit(s->target, count_entry, &entries)))
+    if (!check(s, s->target) || !claim_target(s))
         return false;
-    if (entries > 0)
-        return fail(s, "is not empty: existing data is never overwritten");
-    int marker = openat(s->target, MARKER, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (marker < 0)
-        return check(s, -errno);
-    close(marker);
-    s->is_marked = true;
     char work[PATH_MAX + sizeof WORK_DIRECTORY];
     snprintf(work, sizeof work, "%s/" WORK_DIRECTORY, path);
     s->work = directory_ensure(work);
     return check(s, s->work) && check(s, log_dir_open(work, &s->dir));
-}
-
-static void remove_entry(void *ctx, const char *name) {
-    const struct staging *s = ctx;
-    (void)unlinkat(s->work, name, 0);
 }
 
 void staging_release(struct staging *s) {
@@ -62,12 +76,9 @@ void staging_release(struct staging *s) {
     log_free(s->log);
     log_dir_free(s->dir);
     if (s->work >= 0) {
-        (void)directory_visit(s->work, remove_entry, s);
         close(s->work);
-        (void)unlinkat(s->target, WORK_DIRECTORY, AT_REMOVEDIR);
+        (void)directory_remove(s->target, WORK_DIRECTORY);
     }
-    if (s->is_marked)
-        (void)unlinkat(s->target, MARKER, 0);
     if (s->target >= 0)
         close(s->target);
 }
@@ -107,7 +118,7 @@ static bool read_log(struct staging *s, uint64_t segment_bytes, struct log **ret
     engine_free(s->engine);
     s->engine = engine_new(seed);
     const struct log_config config = {
-        .io = &log_io_posix, .io_ctx = s->dir, .segment_bytes = (int64_t)segment_bytes};
+        .io = bounded_io(), .io_ctx = s->dir, .segment_bytes = (int64_t)segment_bytes};
     struct log_trouble error;
     if (recover(s->engine, &config, ret_log, &s->findings, &error) != OK)
         return fail(s, error.text);
@@ -162,5 +173,8 @@ bool staging_commit(struct staging *s) {
             return false;
     }
     (void)publish(s, HISTORY_FILE); /* optional */
-    return fsync(s->target) == 0 || check(s, -errno);
+    if (fsync(s->target) != 0)
+        return check(s, -errno);
+    (void)unlinkat(s->target, MARKER, 0);
+    return true;
 }

@@ -1,24 +1,24 @@
 /* Builds a new data directory for `nixie restore` and `nixie log salvage`. The log is written in a
- * subdirectory, verified, and then moved into place. Until then a server refuses to start on the
- * directory. Functions that return false have printed the error. One thread. */
+ * subdirectory, verified, and then moved into place. Until then, and after a failure, a server
+ * refuses to start on the directory. Functions that return false have printed the error. One thread. */
 #pragma once
 
 #include "log/log.h"
 
 struct staging {
     const char *command, *path;
-    int target;     /* descriptor of `path` */
-    int work;       /* of the subdirectory, where the caller may create files */
-    bool is_marked; /* `path` holds the file that keeps servers out */
+    int target; /* descriptor of `path` */
+    int work;   /* of the subdirectory, where the caller may create files */
     struct log_dir *dir;
     struct log *log; /* after staging_open_log, like the next two */
     struct engine *engine;
     struct log_findings findings;
 };
 
-/* `path` must be missing or empty. Call staging_release whatever the result. */
+/* `path` must be missing, empty, or left by a failed run. Call this before anything else that can fail, and call
+ * staging_release whatever the result. */
 bool staging_begin(struct staging *s, const char *command, const char *path) MUST_CHECK;
-/* Removes everything that was not committed. */
+/* Removes the data that was not committed. */
 void staging_release(struct staging *s);
 
 /* Copies the first `bytes` of the file `name` in the directory `from`, and pads it to `size`. */

@@ -28,6 +28,37 @@ int backup_manifest_read(int dir, const char *name, struct backup *ret) {
     return e;
 }
 
+int backup_manifest_write(int dir, const char *name, const struct backup *b) {
+    int fd = file_create(dir, name);
+    if (fd < 0)
+        return fd;
+    struct buf text;
+    buf_init(&text, MANIFEST_BYTES_MAX);
+    backup_write(b, &text);
+    int e = file_write(&fd, buf_span(&text));
+    if (e == 0 && (fsync(fd) != 0 || fsync(dir) != 0))
+        e = -errno;
+    buf_release(&text);
+    close(fd);
+    return e;
+}
+
+int file_create(int dir, const char *name) {
+    (void)unlinkat(dir, name, 0);
+    int fd = openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    return fd < 0 ? -errno : fd;
+}
+
+int file_write(void *fd, struct span bytes) {
+    while (bytes.n > 0) {
+        ssize_t n = write(*(const int *)fd, bytes.p, bytes.n);
+        if (n < 0)
+            return -errno;
+        bytes = span_of(bytes.p + n, bytes.n - (size_t)n);
+    }
+    return 0;
+}
+
 int file_read_pieces(int dir, const char *name, uint64_t bytes,
                      int (*consume)(void *ctx, struct span piece), void *ctx) {
     int fd = openat(dir, name, O_RDONLY | O_CLOEXEC);
@@ -82,6 +113,19 @@ int directory_ensure(const char *path) {
         close(parent);
     }
     return dir;
+}
+
+static void remove_file(void *dir, const char *name) {
+    (void)unlinkat(*(const int *)dir, name, 0);
+}
+
+int directory_remove(int dir, const char *name) {
+    int fd = openat(dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0)
+        return errno == ENOENT ? 0 : -errno;
+    int e = directory_visit(fd, remove_file, &fd);
+    close(fd);
+    return e == 0 && unlinkat(dir, name, AT_REMOVEDIR) != 0 ? -errno : e;
 }
 
 int directory_visit(int dir, void (*visit)(void *ctx, const char *name), void *ctx) {

@@ -7,6 +7,13 @@
 
 /* -EBADMSG when the file is not a valid manifest. */
 int backup_manifest_read(int dir, const char *name, struct backup *ret);
+/* Writes a new file, and syncs it and the directory. */
+int backup_manifest_write(int dir, const char *name, const struct backup *b);
+
+/* Returns the descriptor of a new file. An existing one is unlinked, not truncated: it may have other links. */
+int file_create(int dir, const char *name);
+/* Writes all of `bytes` to the descriptor that `fd` points to. */
+int file_write(void *fd, struct span bytes);
 
 /* Passes the first `bytes` of a file to `consume` in pieces, until that returns an error.
  * -ENODATA when the file is shorter. */
@@ -25,5 +32,7 @@ struct segment_prefix backup_segment_prefix(int dir, uint64_t segment_bytes, uin
 
 /* Opens a directory, creating it if it is missing. Returns its descriptor. */
 int directory_ensure(const char *path);
+/* Removes a subdirectory and the files in it. 0 if it is missing. */
+int directory_remove(int dir, const char *name);
 /* Calls `visit` for each entry except ".", ".." and "lost+found". It may remove the entry. */
 int directory_visit(int dir, void (*visit)(void *ctx, const char *name), void *ctx);

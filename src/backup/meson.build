@@ -1,4 +1,5 @@
 core_sources += files(
+  'bounded_io.c',
   'files.c',
   'verifier.c',
 )

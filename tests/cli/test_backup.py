@@ -10,6 +10,7 @@ import pytest
 
 from clitools import Cli, wait_until
 from lib.server import NIXIE, Server, environment, run
+from lib.storage import assert_is_refused_and_holds_no_data
 
 MIB = 1024 * 1024
 
@@ -180,7 +181,7 @@ def test_a_full_target(small, small_disk, tmp_path):
     subprocess.run(["mount", "-o", "remount,size=8m", str(small_disk)], check=True)
     done = run("restore", folder, small_disk / "data")
     assert done.returncode == 1 and "No space left" in done.stderr, done
-    assert not list((small_disk / "data").iterdir())
+    assert_is_refused_and_holds_no_data(small_disk / "data")
 
 
 def test_folders_that_are_no_place_for_it(small, tmp_path):
@@ -254,7 +255,7 @@ def test_damage_is_found_before_anything_is_written(small, tmp_path):
     file.write_bytes(content)
     done = run("restore", folder, tmp_path / "elsewhere")
     assert done.returncode == 1 and file.name in done.stdout and "NOT ok" in done.stdout, done
-    assert not list((tmp_path / "elsewhere").iterdir())
+    assert_is_refused_and_holds_no_data(tmp_path / "elsewhere")
 
 
 @pytest.mark.parametrize("what", ["first", "last", "cut", "json", "nothing"])

@@ -8,7 +8,7 @@ import pytest
 
 from lib.client import Client
 from lib.server import refused, run
-from lib.storage import SMALL, backup, contents, fill, flip, locate, overwrite, small_server
+from lib.storage import assert_is_refused_and_holds_no_data, SMALL, backup, contents, fill, flip, locate, overwrite, small_server
 
 
 @pytest.fixture(scope="module")
@@ -159,4 +159,4 @@ def test_a_full_disk_leaves_nothing_behind(data, mount_disk):
     (disk / "filler").write_bytes(b"x" * 400000)
     done = run("log", "salvage", data, disk / "new")
     assert done.returncode == 1 and "No space left" in done.stderr, done
-    assert not list((disk / "new").iterdir())
+    assert_is_refused_and_holds_no_data(disk / "new")

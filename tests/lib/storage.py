@@ -2,7 +2,7 @@
 import time
 
 from .client import Client
-from .server import Server, run
+from .server import Server, refused, run
 
 SMALL = ("--segment-bytes", "256K", "--payload-max", "64K")
 
@@ -45,6 +45,13 @@ def compact_past(server, segment, token=None):
         assert time.monotonic() < deadline
         q.enqueue("x" * 60000)
         q.succeed(q.claim())
+
+
+def assert_is_refused_and_holds_no_data(data):
+    """What a failed restore or salvage must leave."""
+    assert not any(contents(data).values())
+    code, _, error = refused(data)
+    assert code == 1 and "all segments are missing" in error, error
 
 
 def contents(folder):
