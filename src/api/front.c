@@ -1,6 +1,7 @@
 /* The API as the server sees it (service/front.h): what it is told, its start and its end. */
 #include "api/front.h"
 
+#include "api/admin/backup_pins.h"
 #include "api/admin/events.h"
 #include "api/parts.h"
 #include "api/work.h"
@@ -53,6 +54,7 @@ struct api *api_new(struct service *s) {
     buf_init(&api->key, LIMIT_HEAD);
     buf_init(&api->policy, SIZE_MAX);
     api->events = events_new(api);
+    api->backup_pins = backup_pins_new(s);
     enqueue_body_init(&api->enqueue, s->limits.body_bytes_max);
     return api;
 }
@@ -63,6 +65,7 @@ void api_free(struct api *api) {
     definitions_release(api);
     work_release_scans(api);
     events_free(api->events);
+    backup_pins_free(api->backup_pins);
     http_server_release(&api->http);
     parts_forget(api);
     buf_release(&api->later_body);
@@ -176,6 +179,10 @@ static void reauthorize(void *self) {
     http_server_reauthorize(&((struct api *)self)->http);
 }
 
+static int64_t turn(void *self, int64_t now) {
+    return backup_pins_turn(((struct api *)self)->backup_pins, now);
+}
+
 static void drain(void *self) {
     http_server_drain(&((struct api *)self)->http);
 }
@@ -200,6 +207,7 @@ const struct front api_front = {
     .reload = reload,
     .reauthorize = reauthorize,
     .protocol = &http_protocol,
+    .turn = turn,
     .drain = drain,
     .inflight = inflight,
     .free = release,

@@ -12,6 +12,7 @@
 #include "service/identity.h"
 #include "service/principal.h"
 
+struct backup_pins;
 struct events;
 struct reading;
 struct redrive_check;
@@ -35,6 +36,7 @@ struct api {
     struct events *events;           /* for who watches (events.c) */
     struct work *scans[LIMIT_SCANS]; /* suspended (work.c); NULL = free */
     uint64_t scans_started;
+    struct backup_pins *backup_pins;
 
     /* Memory of the request at work: there is one at a time, from dispatch to its reply, however
      * long that then waits for the disk. */

@@ -21,6 +21,7 @@ core_sources += files(
   'work.c',
   'admin/audit.c',
   'admin/backup.c',
+  'admin/backup_pins.c',
   'admin/cluster.c',
   'admin/cluster_findings.c',
   'admin/cluster_metrics.c',

@@ -18,6 +18,7 @@ core_sources += files(
   'when.c',
   'backup/backup.c',
   'backup/folder.c',
+  'backup/list.c',
   'backup/source.c',
   'backup/tar.c',
   'bench/bench.c',

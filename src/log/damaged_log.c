@@ -51,9 +51,14 @@ static void read_tolerantly(const struct damaged_log *d, uint64_t offset, uint8_
 static void add_file(void *ctx, const char *name, int64_t size) {
     struct damaged_log *d = ctx;
     struct file f = {.bytes = (uint64_t)size};
-    if (backup_segment_number(name, &f.number) && f.number >= d->extent.first_segment &&
-        f.number <= d->extent.last_segment)
-        buf_add(&d->files, &f, sizeof f);
+    if (!backup_segment_number(name, &f.number) || f.number < d->extent.first_segment ||
+        f.number > d->extent.last_segment)
+        return;
+    /* A later backup may have extended the file. */
+    if (f.number == d->extent.last_segment && d->extent.last_bytes > 0 &&
+        f.bytes > d->extent.last_bytes)
+        f.bytes = d->extent.last_bytes;
+    buf_add(&d->files, &f, sizeof f);
 }
 
 static int compare_files(const void *a, const void *b) {

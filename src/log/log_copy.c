@@ -7,9 +7,13 @@
 #include <errno.h>
 #include <stdlib.h>
 
+/* New messages are refused, and finished ones evicted, below three free segments. */
+enum { AMPLE_SEGMENTS = 4 };
+
 struct log_copy {
     struct log *log;
     int handle;
+    _Atomic unsigned references;
 };
 
 struct log_extent log_extent(const struct log *log) {
@@ -34,12 +38,17 @@ int log_copy_new(struct log *log, uint64_t number, struct log_copy **ret_copy,
     uint64_t bytes = log->durable - begin;
     *ret_bytes = bytes < log->segment_bytes ? bytes : log->segment_bytes;
     *ret_copy = mem_alloc(sizeof **ret_copy);
-    **ret_copy = (struct log_copy){.log = log, .handle = handle};
+    **ret_copy = (struct log_copy){.log = log, .handle = handle, .references = 1};
     return 0;
 }
 
+struct log_copy *log_copy_share(struct log_copy *c) {
+    atomic_fetch_add(&c->references, 1);
+    return c;
+}
+
 void log_copy_free(struct log_copy *c) {
-    if (!c)
+    if (!c || atomic_fetch_sub(&c->references, 1) > 1)
         return;
     c->log->io->close(c->log->io_ctx, c->handle);
     atomic_fetch_sub(&c->log->parts, 1);
@@ -48,4 +57,34 @@ void log_copy_free(struct log_copy *c) {
 
 int log_copy_read(struct log_copy *c, uint64_t offset, void *p, size_t n) {
     return c->log->io->read(c->log->io_ctx, c->handle, (int64_t)offset, p, n);
+}
+
+/* The file system counts a removed file that is still open, but the log's own limit does not. */
+bool log_copy_has_room(const struct log *log, uint64_t segments) {
+    const struct log_space s = log_space(log);
+    int64_t left = s.free, under_limit = s.limit - s.used - (int64_t)segments * s.segment;
+    if (s.limit > 0 && under_limit < left)
+        left = under_limit;
+    return left - s.debt - s.overhead - s.promised >= AMPLE_SEGMENTS * s.segment;
+}
+
+int log_open_extent(const struct log_io *io, void *io_ctx, const struct log_extent *extent,
+                    struct log **ret_log) {
+    struct log *log = mem_alloc(sizeof *log);
+    log->io = io;
+    log->io_ctx = io_ctx;
+    log->segment_bytes = extent->segment_bytes;
+    log->end = log->durable = log->confirmed =
+        extent->last_segment * extent->segment_bytes + extent->last_bytes;
+    log->zero_handle = -1;
+    for (uint64_t number = extent->first_segment; number <= extent->last_segment; number++) {
+        int handle = log_segment_open(io, io_ctx, number);
+        if (handle < 0) {
+            log_free(log);
+            return handle;
+        }
+        segments_add(&log->segments, number, handle);
+    }
+    *ret_log = log;
+    return 0;
 }

@@ -5,10 +5,12 @@
 
 #include "base/err.h"
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 struct log;
+struct log_io;
 
 struct log_extent {
     uint64_t segment_bytes;
@@ -23,6 +25,15 @@ struct log_copy;
  * or another -errno. While it is open, the segment stays readable. */
 int log_copy_new(struct log *log, uint64_t number, struct log_copy **ret_copy,
                  uint64_t *ret_bytes) MUST_CHECK;
+/* Adds a reference, which needs a log_copy_free of its own. */
+struct log_copy *log_copy_share(struct log_copy *c);
 void log_copy_free(struct log_copy *c); /* NULL is fine; any thread; before the log */
 /* 0 or -errno. Any thread, one at a time. */
 int log_copy_read(struct log_copy *c, uint64_t offset, void *p, size_t n) MUST_CHECK;
+
+/* True if that many compacted segments may stay open: the log has ample space without theirs (loop thread). */
+bool log_copy_has_room(const struct log *log, uint64_t segments);
+
+/* Opens verified segments, such as a backup's, only to read records. Writes nothing, and takes no lock. 0 or -errno. */
+int log_open_extent(const struct log_io *io, void *io_ctx, const struct log_extent *extent,
+                    struct log **ret_log) MUST_CHECK;

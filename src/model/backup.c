@@ -100,6 +100,10 @@ void backup_write(const struct backup *b, struct buf *out) {
     buf_add_byte(out, '\n');
 }
 
+bool backup_is_same(const struct backup *a, const struct backup *b) {
+    return a->at == b->at && a->id == b->id && backup_end(a) == backup_end(b);
+}
+
 uint64_t backup_end(const struct backup *b) {
     return b->last_segment * b->segment_bytes + b->last_segment_bytes;
 }

@@ -31,6 +31,8 @@ void backup_write(const struct backup *b, struct buf *out);
 bool backup_id_parse(struct span text, uint64_t *ret);
 void backup_id_put(struct json_writer *w, const char *name, uint64_t id);
 
+/* True if both describe the result of the same run. */
+bool backup_is_same(const struct backup *a, const struct backup *b);
 uint64_t backup_end(const struct backup *b); /* the log position at which it ends */
 uint64_t backup_bytes(const struct backup *b);
 /* That a segment has in it. */

@@ -3,8 +3,9 @@ import socket
 
 import pytest
 
-from lib.client import Client
+from lib.client import Client, at
 from lib.server import Server
+from lib.storage import SMALL, compact_past, fill
 
 
 @pytest.fixture
@@ -56,3 +57,22 @@ def test_readers_that_stop_or_go(full):
     server.stop()
     for s in idle:
         s.close()
+
+
+def test_a_pin_keeps_compacted_segments_until_it_moves_or_expires(tmp_path):
+    with Server(tmp_path / "data", *SMALL) as server:
+        client = Client(server, now=at(0))
+
+        def readable(now):
+            client.get("/backup", now=now)
+            return [number for number in (1, 2, 3, 4) if client.get(f"/backup/segments/{number}?to=1", now=now).status == 200]
+
+        assert client.put("/backup/pins/a", {"last_segment": 3}).status == 204
+        fill(server, "q", 600)
+        second = client.get("/backup/segments/2").body
+        compact_past(server, 4)
+        assert readable(at(1)) == [1, 2, 3] and client.get("/backup/segments/2").body == second
+        client.put("/backup/pins/a", {"first_segment": 2, "last_segment": 3}, now=at(2))
+        assert readable(at(600)) == [2, 3]
+        assert readable(at(1100)) == [2, 3], "a download renews the pin"
+        assert readable(at(1701)) == []

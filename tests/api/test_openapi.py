@@ -335,6 +335,9 @@ def provoke_backup(client, queue):
     yield result
     for number, query in ((about.json["last_segment"], "?to=64"), (about.json["last_segment"], "?from=x"), (0, "")):
         yield one("get", "/backup/segments/{id}", mid=number, query=query)
+    for body in ({}, {"first_segment": 0}):
+        yield one("put", "/backup/pins/{key}", body, key="k")
+    yield one("delete", "/backup/pins/{key}", key="k")
     for log_id in (about.json["log_id"], "0" * 16, "x"):
         yield one("post", "/backup", {"log_id": log_id, "backup_id": "1" * 16, "at_ms": 0})
 

@@ -1,8 +1,9 @@
 /* A copy of the log from a running server: GET /backup says what it is made of, GET /backup/segments/{number}
  * sends the bytes of a file, as fast as the client reads. Each piece is read on the aside thread.
- * POST /backup records that a copy was verified and stored. */
+ * /backup/pins/{name} keeps segments readable meanwhile. POST /backup records that a copy was verified and stored. */
 #include "api/admin/backup.h"
 
+#include "api/admin/backup_pins.h"
 #include "api/front.h"
 #include "api/parameters.h"
 #include "api/view.h"
@@ -24,7 +25,9 @@ enum { PIECE_BYTES = 256 * 1024 };
 struct sending {
     struct loop_aside aside; /* first */
     struct stream stream;
-    struct loop *loop;
+    struct service *service;
+    struct backup_pins *pins;
+    uint64_t number;
     struct log_copy *file;
     uint64_t at, end;
     size_t n; /* of the piece */
@@ -55,7 +58,7 @@ static void go_on(struct sending *s) {
     if (s->is_reading)
         return;
     s->is_reading = true;
-    loop_aside(s->loop, &s->aside);
+    loop_aside(s->service->loop, &s->aside);
 }
 
 static void on_read(struct loop_aside *a) {
@@ -70,6 +73,7 @@ static void on_read(struct loop_aside *a) {
         return;
     }
     stream_write(&s->stream, span_of(s->piece, s->n));
+    backup_pins_renew(s->pins, s->service->now, s->number);
     s->at += s->n;
     if (s->at == s->end)
         end(s, STREAM_IS_WHOLE);
@@ -100,7 +104,8 @@ static void on_drain(struct stream *stream) {
         end(s, STREAM_BREAKS);
 }
 
-static void send_file(struct call *c, struct log_copy *file, uint64_t from, uint64_t to) {
+static void send_file(struct call *c, uint64_t number, struct log_copy *file, uint64_t from,
+                      uint64_t to) {
     c->reply.content_type = "application/octet-stream";
     if (from == to) {
         log_copy_free(file);
@@ -109,7 +114,9 @@ static void send_file(struct call *c, struct log_copy *file, uint64_t from, uint
     struct sending *s = mem_alloc(sizeof *s);
     s->aside = (struct loop_aside){.work = read_piece, .done = on_read};
     s->stream = (struct stream){.more = on_room, .closed = on_closed, .drain = on_drain};
-    s->loop = c->service->loop;
+    s->service = c->service;
+    s->pins = c->api->backup_pins;
+    s->number = number;
     s->file = file;
     s->at = from;
     s->end = to;
@@ -143,11 +150,13 @@ void handle_backup_segment(struct call *c) {
     uint64_t number, bytes = 0;
     struct log_copy *file = NULL;
     int e = number_parse(c->key, LIMIT_ID, &number)
-                ? log_copy_new(c->service->log, number, &file, &bytes)
+                ? backup_pins_open(c->api->backup_pins, number, &file, &bytes)
                 : -ENOENT;
-    if (e == -ENOENT) {
-        reply_problem(&c->reply, 404, "no such segment",
-                      "the segment does not exist or was removed by compaction");
+    if (e == -ENOENT || e == -ENOSPC) {
+        reply_problem(&c->reply, 404, "no such segment", "%s",
+                      e == -ENOSPC
+                          ? "the segment was compacted, and the server has no room to keep it"
+                          : "the segment does not exist or was removed by compaction");
         return;
     }
     if (e < 0) {
@@ -158,9 +167,32 @@ void handle_backup_segment(struct call *c) {
     uint64_t to = parameter_number(values[1], "to", 0, bytes, bytes, errors);
     uint64_t from = parameter_number(values[0], "from", 0, to, 0, errors);
     if (call_is_valid(c))
-        send_file(c, file, from, to);
+        send_file(c, number, file, from, to);
     else
         log_copy_free(file);
+}
+
+void handle_backup_pin(struct call *c) {
+    static const char *const names[] = {"first_segment", "last_segment", NULL};
+    struct json *json;
+    if (!call_body(c, true, &json))
+        return;
+    const struct fields f = {.object = json, .prefix = "", .errors = &c->api->errors};
+    if (!json_is(json, JSON_OBJECT))
+        field_error_add(f.errors, "", "body", "wrong_type", "must be an object");
+    int64_t first = field_int(&f, "first_segment", 1, UINT32_MAX, 1);
+    int64_t last = field_int(&f, "last_segment", first, UINT32_MAX, UINT32_MAX);
+    fields_known(&f, names);
+    if (call_is_valid(c)) {
+        backup_pins_set(c->api->backup_pins, c->now, c->key, (uint64_t)first, (uint64_t)last);
+        c->reply.status = 204;
+    }
+    json_free(json);
+}
+
+void handle_backup_unpin(struct call *c) {
+    backup_pins_remove(c->api->backup_pins, c->key);
+    c->reply.status = 204;
 }
 
 static uint64_t field_id(const struct fields *f, const char *name) {

@@ -6,3 +6,5 @@ struct call;
 void handle_backup(struct call *c);
 void handle_backup_segment(struct call *c);
 void handle_backup_record(struct call *c);
+void handle_backup_pin(struct call *c);
+void handle_backup_unpin(struct call *c);

@@ -1,6 +1,7 @@
 /* nixie backup: copies and verifies the log of a running server. */
 #include "cli/backup/targets.h"
 #include "cli/commands/commands.h"
+#include "cli/options.h"
 #include "cli/when.h"
 
 #include "base/clock.h"
@@ -8,7 +9,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum { MEGABYTE = 1000 * 1000 };
+enum { MEGABYTE = 1000 * 1000, KEEP_MAX = 10000 };
 
 static void add_megabytes(uint64_t bytes, struct buf *out) {
     buf_printf(out, "%" PRIu64 ".%" PRIu64 " MB", bytes / MEGABYTE, bytes / (MEGABYTE / 10) % 10);
@@ -29,11 +30,33 @@ static void print_summary(const struct source *s, const char *target) {
     buf_release(&text);
 }
 
+static int64_t keep;
+static bool is_list;
+
+static const struct option_spec options[] = {
+    {.name = "keep",
+     .value = "N",
+     .number = &keep,
+     .min = 1,
+     .max = KEEP_MAX,
+     .help = "keep the newest N backups as generations, and delete older ones"},
+    {.name = "list",
+     .flag = &is_list,
+     .help = "list the backups in the folder instead of creating one"},
+    OPTION_END,
+};
+
 static int run(struct cli *cli, char **args) {
     bool is_stream = strcmp(args[0], "-") == 0;
+    if (is_stream && (keep > 0 || is_list))
+        return cli_usage_error(cli, "--keep and --list need a folder");
+    if (is_list)
+        return keep > 0 ? cli_usage_error(cli, "--list takes no --keep")
+                        : backup_list(cli, args[0]);
     struct source source;
     source_init(&source, cli);
-    int code = is_stream ? backup_to_tar(&source) : backup_to_folder(&source, args[0]);
+    int code =
+        is_stream ? backup_to_tar(&source) : backup_to_folder(&source, args[0], (size_t)keep);
     if (code < 0)
         print_summary(&source, is_stream ? "standard output" : args[0]);
     source_release(&source);
@@ -47,10 +70,12 @@ const struct command backup_command = {
     .help =
         "Exits 0 only if the result can be restored. Backups into the same folder are incremental, and a failed\n"
         "or interrupted run leaves the previous backup intact. - writes a tar archive to standard output.\n"
-        "nixie restore creates a data directory from a backup.\n",
-    .examples = "  nixie backup /backup/nixie\n"
-                "  nixie backup - | zstd > nixie.tar.zst\n",
+        "nixie restore creates a data directory from a backup, and nixie export --from extracts one queue.\n",
+    .examples = "  nixie backup /backup/nixie --keep 48\n"
+                "  nixie backup /backup/nixie --list\n"
+                "  nixie backup - > nixie.tar.new && mv nixie.tar.new nixie.tar\n",
     .args_min = 1,
     .args_max = 1,
+    .options = options,
     .run = run,
 };

@@ -5,10 +5,12 @@
  * B3 A segment of the previous backup is replaced only if the server has that backup's last frame;
  *    the new file then starts with the bytes of the old one.
  * B4 The manifest is replaced only if the new backup is verified and continues the previous one.
- * B5 A segment is deleted only if a durable manifest omits it. */
+ * B5 A segment is deleted only if a durable manifest omits it.
+ * B6 An old generation is deleted only after a new one is durable. */
 #include "cli/backup/targets.h"
 
 #include "backup/files.h"
+#include "backup/generations.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -27,10 +29,13 @@ struct folder {
     int part;                /* SEGMENT_PART, while it is written */
     uint64_t newest_segment; /* before this run; 0 = none */
     bool has_other_files;
+    size_t keep; /* the number of generations; 0 = they are left alone */
+    struct generations generations;
 
     struct backup previous;    /* zeros when no backup was finished */
     struct verifier *contents; /* of the previous backup, if its manifest does not identify it */
     bool is_same_history;      /* the server's log is known to continue the folder's */
+    bool owns_leftovers;       /* segments outside the manifest come from failed runs on this log */
     bool is_unchanged;         /* it has recorded nothing but backups since */
 };
 
@@ -54,36 +59,8 @@ static int refuse_other_log(const struct folder *f) {
 
 /* -- files ----------------------------------------------------------------------------------- */
 
-/* 0 or -errno. */
-static int write_all(void *ctx, struct span bytes) {
-    const int *fd = ctx;
-    while (bytes.n > 0) {
-        ssize_t n = write(*fd, bytes.p, bytes.n);
-        if (n < 0)
-            return -errno;
-        bytes = span_of(bytes.p + n, bytes.n - (size_t)n);
-    }
-    return 0;
-}
-
-/* Never truncates: the old file may be hard-linked from a copy of the folder. */
-static int create(const struct folder *f, const char *name) {
-    (void)unlinkat(f->dir, name, 0);
-    return openat(f->dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-}
-
 static int draft_manifest(const struct folder *f) {
-    int fd = create(f, MANIFEST_PART);
-    if (fd < 0)
-        return fail(f, MANIFEST_PART, errno);
-    struct buf text;
-    buf_init(&text, 1024);
-    backup_write(&f->source->log, &text);
-    int e = write_all(&fd, buf_span(&text));
-    if (e == 0 && (fsync(fd) != 0 || fsync(f->dir) != 0))
-        e = -errno;
-    buf_release(&text);
-    (void)close(fd);
+    int e = backup_manifest_write(f->dir, MANIFEST_PART, &f->source->log);
     return e < 0 ? fail(f, MANIFEST_PART, -e) : -1;
 }
 
@@ -135,7 +112,7 @@ static void remove_useless_leftover(void *ctx, const char *name) {
 
 static int write_piece(void *ctx, struct span piece) {
     struct folder *f = ctx;
-    int e = write_all(&f->part, piece);
+    int e = file_write(&f->part, piece);
     return e < 0 ? fail(f, SEGMENT_PART, -e) : -1;
 }
 
@@ -147,20 +124,32 @@ static bool adds_nothing(const struct folder *f, uint64_t intact) {
            intact >= old->last_segment_bytes && f->source->verifier->last_change < backup_end(old);
 }
 
+/* The generations that share a damaged file get the intact one, too. */
+static int install_segment(const struct folder *f, uint64_t number, uint64_t intact) {
+    char name[BACKUP_NAME_BYTES];
+    backup_segment_name(name, number);
+    int e = fdatasync(f->part) != 0 ? -errno : 0;
+    if (e == 0 && includes(&f->previous, number) &&
+        intact < backup_segment_bytes(&f->previous, number))
+        e = generations_repair(&f->generations, name, SEGMENT_PART);
+    if (e == 0 && renameat(f->dir, SEGMENT_PART, f->dir, name) != 0)
+        e = -errno;
+    return e < 0 ? fail(f, name, -e) : -1;
+}
+
 /* Replaces the segment with its first `intact` bytes followed by the server's. */
 static int extend_segment(struct folder *f, uint64_t number, uint64_t intact) {
     char name[BACKUP_NAME_BYTES];
     backup_segment_name(name, number);
-    f->part = create(f, SEGMENT_PART);
+    f->part = file_create(f->dir, SEGMENT_PART);
     if (f->part < 0)
-        return fail(f, SEGMENT_PART, errno);
-    int e = intact > 0 ? backup_segment_read(f->dir, number, intact, write_all, &f->part) : 0;
+        return fail(f, SEGMENT_PART, -f->part);
+    int e = intact > 0 ? backup_segment_read(f->dir, number, intact, file_write, &f->part) : 0;
     int code = e < 0 ? fail(f, name, -e)
                      : source_fetch(f->source, number, intact, (struct sink){write_piece, f});
     f->is_unchanged = code == -1 && number == f->previous.last_segment && adds_nothing(f, intact);
-    if (code == -1 && !f->is_unchanged &&
-        (fdatasync(f->part) != 0 || renameat(f->dir, SEGMENT_PART, f->dir, name) != 0))
-        code = fail(f, name, errno);
+    if (code == -1 && !f->is_unchanged)
+        code = install_segment(f, number, intact);
     (void)close(f->part);
     (void)unlinkat(f->dir, SEGMENT_PART, 0);
     return code;
@@ -199,19 +188,27 @@ static int require_frame(struct folder *f, uint64_t position, uint64_t sum) {
  * its manifest, so that it can be resumed after the server has compacted those segments. */
 static int begin_first_backup(struct folder *f) {
     const struct backup *log = &f->source->log;
-    struct backup draft;
-    f->is_same_history = f->newest_segment == 0 ||
-                         (backup_manifest_read(f->dir, MANIFEST_PART, &draft) == 0 &&
-                          draft.log_id == log->log_id && draft.generation == log->generation);
-    if (f->is_same_history)
+    const struct generations *g = &f->generations;
+    struct backup other;
+    if (g->count > 0 && generations_manifest(g, g->count - 1, &other) == 0 && other.log_id != 0 &&
+        other.log_id != log->log_id)
+        return refuse_other_log(f);
+    if (f->newest_segment == 0) {
+        f->is_same_history = true;
         return draft_manifest(f);
+    }
+    if (backup_manifest_read(f->dir, MANIFEST_PART, &other) == 0 && other.log_id == log->log_id &&
+        other.generation == log->generation) {
+        f->is_same_history = true;
+        f->owns_leftovers = log->log_id != 0;
+        return -1;
+    }
     const struct frame_anchor anchor =
         backup_segment_prefix(f->dir, log->segment_bytes, f->newest_segment, log->segment_bytes)
             .anchor;
     if (anchor.position < log->first_segment * log->segment_bytes)
         return refuse_other_log(f);
-    int code = require_frame(f, anchor.position, anchor.sum);
-    return code == -1 ? draft_manifest(f) : code;
+    return require_frame(f, anchor.position, anchor.sum);
 }
 
 /* If the server has compacted all of the previous backup's segments, the decision has to wait until
@@ -222,11 +219,42 @@ static int check_lineage(struct folder *f) {
         return begin_first_backup(f);
     if (old->segment_bytes != log->segment_bytes || backup_end(log) < backup_end(old))
         return refuse_other_log(f);
+    f->owns_leftovers = old->log_id != 0 && old->log_id == log->log_id;
     if (old->last_segment < log->first_segment)
         return -1;
     if (old->log_id != 0 && log->log_id != 0 && old->log_id != log->log_id)
         return refuse_other_log(f);
     return require_frame(f, old->anchor, old->id);
+}
+
+/* -- generations ----------------------------------------------------------------------------- */
+
+static int check_generation(const struct folder *f, int e) {
+    if (e != -EPERM && e != -EOPNOTSUPP)
+        return e < 0 ? fail(f, GENERATION_PART, -e) : -1;
+    cli_error(f->source->cli, "%s: %s; --keep needs a file system with hard links", f->path,
+              strerror(-e));
+    return CLI_FAILED;
+}
+
+/* The previous backup is not a generation yet if its run had no --keep, or was interrupted. */
+static int preserve_previous(struct folder *f) {
+    struct generations *g = &f->generations;
+    struct backup newest;
+    if (f->keep < 2 || f->previous.last_segment == 0 ||
+        (g->count > 0 && generations_manifest(g, g->count - 1, &newest) == 0 &&
+         backup_is_same(&newest, &f->previous)))
+        return -1;
+    int e = generations_add(g, &f->previous);
+    if (e != -ENOENT)
+        return check_generation(f, e);
+    cli_error(f->source->cli, "warning: the previous backup lacks a segment, and is not kept");
+    return -1;
+}
+
+static int rotate_generations(struct folder *f) {
+    int e = generations_add(&f->generations, &f->source->log);
+    return check_generation(f, e < 0 ? e : generations_trim(&f->generations, f->keep));
 }
 
 /* -- a run ----------------------------------------------------------------------------------- */
@@ -236,10 +264,13 @@ static int copy_snapshot(void *ctx) {
     const struct backup *log = &f->source->log;
     f->source->verifier->ancestor_id = f->previous.id;
     int code = f->is_same_history ? -1 : check_lineage(f);
-    if (code == -1 && f->previous.log_id != 0 && f->previous.log_id == log->log_id)
+    if (code == -1 && f->owns_leftovers)
         (void)directory_visit(f->dir, remove_useless_leftover, f);
-    for (uint64_t number = log->first_segment; code == -1 && number <= log->last_segment; number++)
+    for (uint64_t number = log->first_segment; code == -1 && number <= log->last_segment;
+         number++) {
+        source_advance(f->source, number);
         code = copy_segment(f, number);
+    }
     return code;
 }
 
@@ -249,14 +280,19 @@ static int commit(struct folder *f) {
         prune(f, 0, f->newest_segment);
         return refuse_other_log(f);
     }
+    int code = preserve_previous(f);
     if (f->is_unchanged) {
         f->previous.at = s->log.at;
         s->log = f->previous;
     }
-    int code = replace_manifest(f);
+    if (code < 0)
+        code = replace_manifest(f);
     if (code >= 0)
         return code;
     prune(f, s->log.first_segment, s->log.last_segment);
+    code = f->keep > 0 ? rotate_generations(f) : -1;
+    if (code >= 0)
+        return code;
     s->log.audit_entry = source_record(s);
     return s->log.audit_entry != 0 ? replace_manifest(f) : -1;
 }
@@ -265,7 +301,8 @@ static void note_entry(void *ctx, const char *name) {
     struct folder *f = ctx;
     uint64_t number;
     if (!backup_segment_number(name, &number))
-        f->has_other_files |= strcmp(name, BACKUP_FILE) != 0 && !is_temporary(name);
+        f->has_other_files |= strcmp(name, BACKUP_FILE) != 0 && !is_temporary(name) &&
+                              strcmp(name, GENERATION_PART) != 0 && !generation_is_name(name);
     else if (number > f->newest_segment)
         f->newest_segment = number;
 }
@@ -274,6 +311,8 @@ static int load_previous(struct folder *f) {
     if (flock(f->dir, LOCK_EX | LOCK_NB) != 0)
         return refuse(f, "another backup is being written there");
     int e = directory_visit(f->dir, note_entry, f);
+    if (e == 0)
+        e = generations_load(&f->generations, f->dir);
     if (e < 0)
         return fail(f, "", -e);
     if (f->has_other_files)
@@ -292,8 +331,8 @@ static int load_previous(struct folder *f) {
     return -1;
 }
 
-int backup_to_folder(struct source *source, const char *path) {
-    struct folder f = {.source = source, .path = path};
+int backup_to_folder(struct source *source, const char *path, size_t keep) {
+    struct folder f = {.source = source, .path = path, .keep = keep};
     f.dir = directory_ensure(path);
     if (f.dir < 0) {
         cli_error(source->cli, "%s: %s", path, strerror(-f.dir));
@@ -304,6 +343,7 @@ int backup_to_folder(struct source *source, const char *path) {
         code = source_copy(source, copy_snapshot, &f);
     if (code < 0)
         code = commit(&f);
+    generations_release(&f.generations);
     verifier_free(f.contents);
     (void)close(f.dir);
     return code;

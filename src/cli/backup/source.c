@@ -1,11 +1,14 @@
 #include "cli/backup/source.h"
 
+#include "base/clock.h"
+#include "base/hash.h"
 #include "log/format.h"
 
 #include <assert.h>
 #include <inttypes.h>
+#include <unistd.h>
 
-enum { MEGABYTE = 1000 * 1000, PROBLEM_BYTES_MAX = 64 * 1024 };
+enum { MEGABYTE = 1000 * 1000, PROBLEM_BYTES_MAX = 64 * 1024, UNPINNED_ATTEMPTS_MAX = 3 };
 
 void source_init(struct source *s, const struct cli *cli) {
     *s = (struct source){.cli = cli};
@@ -145,25 +148,87 @@ static int describe_again(const struct source *s, struct backup *ret) {
     return CLI_CONFLICT;
 }
 
-int source_copy(struct source *s, int (*copy)(void *ctx), void *ctx) {
-    int code = describe(s, &s->log);
-    while (code < 0) {
-        verifier_free(s->verifier);
-        s->verifier = verifier_new(&s->log);
-        struct backup latest;
-        int copied = copy(ctx);
-        code = copied >= 0 ? copied : describe_again(s, &latest);
-        if (code >= 0)
-            break;
-        if (copied != SOURCE_COMPACTED)
-            return verifier_finish(s->verifier, &s->log) ? -1 : report_damage(s);
-        if (latest.first_segment <= s->log.first_segment) {
-            cli_error(s->cli, "the server has lost a segment of its log");
-            return CLI_FAILED;
-        }
+static int report_compacted(const struct source *s, const struct buf *cause) {
+    cli_error(s->cli,
+              "the backup was slower than the server's compaction (%.*s); no backup was made, and "
+              "earlier backups are unchanged",
+              (int)cause->n, (const char *)cause->p);
+    return CLI_FAILED;
+}
+
+/* After SOURCE_COMPACTED: returns -1 if the backup continues with a newer snapshot. */
+static int restart(struct source *s, unsigned attempt) {
+    struct backup latest;
+    struct buf cause;
+    buf_init(&cause, SIZE_MAX);
+    remote_explain(s->cli->remote, &cause);
+    int code = describe_again(s, &latest);
+    if (code < 0 && latest.first_segment <= s->log.first_segment) {
+        cli_error(s->cli, "the server has lost a segment of its log");
+        code = CLI_FAILED;
+    } else if (code < 0 && (s->pin != 0 || attempt == UNPINNED_ATTEMPTS_MAX)) {
+        code = report_compacted(s, &cause);
+    } else if (code < 0) {
         s->log = latest;
     }
+    buf_release(&cause);
     return code;
+}
+
+static int copy_snapshot(struct source *s, int (*copy)(void *ctx), void *ctx) {
+    int code = describe(s, &s->log);
+    for (unsigned attempt = 1; code < 0; attempt++) {
+        verifier_free(s->verifier);
+        s->verifier = verifier_new(&s->log);
+        code = copy(ctx);
+        if (code != SOURCE_COMPACTED)
+            break;
+        code = restart(s, attempt);
+    }
+    struct backup latest;
+    return code < 0 ? describe_again(s, &latest) : code;
+}
+
+/* -- pins ------------------------------------------------------------------------------------ */
+
+static struct remote *begin_pin(const struct source *s) {
+    struct remote *r = s->cli->remote;
+    remote_begin(r);
+    buf_printf(&r->path, "/backup/pins/%016" PRIx64, s->pin);
+    return r;
+}
+
+/* The pin comes before the snapshot, so it has no range yet. */
+static int pin_all(struct source *s) {
+    const int64_t unique[] = {clock_now_ms(), clock_monotonic_us(), getpid()};
+    s->pin = hash64(span_of(unique, sizeof unique), 0) | 1;
+    struct remote *r = begin_pin(s);
+    buf_add_str(&r->body, "{}");
+    remote_run(r, "PUT", 0);
+    if (remote_is_success(r))
+        return -1;
+    s->pin = 0;
+    bool is_older_server = r->status == 404;
+    return is_older_server ? -1 : remote_check(r, NULL);
+}
+
+/* A failure shows when a segment is requested. */
+void source_advance(struct source *s, uint64_t number) {
+    if (s->pin == 0)
+        return;
+    struct remote *r = begin_pin(s);
+    buf_printf(&r->body, "{\"first_segment\":%" PRIu64 ",\"last_segment\":%" PRIu64 "}", number,
+               s->log.last_segment);
+    remote_run(r, "PUT", 0);
+}
+
+int source_copy(struct source *s, int (*copy)(void *ctx), void *ctx) {
+    int code = pin_all(s);
+    if (code < 0)
+        code = copy_snapshot(s, copy, ctx);
+    if (s->pin != 0 && code != CLI_UNREACHABLE)
+        remote_run(begin_pin(s), "DELETE", 0);
+    return code < 0 && !verifier_finish(s->verifier, &s->log) ? report_damage(s) : code;
 }
 
 uint64_t source_record(struct source *s) {

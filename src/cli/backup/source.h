@@ -15,6 +15,7 @@ struct source {
     struct backup log;         /* the snapshot being copied */
     struct verifier *verifier; /* of that snapshot */
     uint64_t received;
+    uint64_t pin; /* names the segments that the server keeps for this run; 0 = it keeps none */
     struct ticker ticker;
 };
 
@@ -27,9 +28,13 @@ struct sink {
 void source_init(struct source *s, const struct cli *cli);
 void source_release(struct source *s);
 
-/* Takes a snapshot and calls `copy`, which passes all of its segments through the verifier. Starts
- * over with a newer snapshot after SOURCE_COMPACTED. On success s->log is known to restore. */
+/* Takes a snapshot and calls `copy`, which passes all of its segments through the verifier. The server pins
+ * them meanwhile. With an earlier release, which cannot, a few newer snapshots are tried after SOURCE_COMPACTED.
+ * On success s->log is known to restore. */
 int source_copy(struct source *s, int (*copy)(void *ctx), void *ctx);
+
+/* Call before each segment: renews the pin, and releases the segments before `number`. */
+void source_advance(struct source *s, uint64_t number);
 
 /* Downloads a segment of the snapshot from offset `from` on. The sink may receive the start of a
  * frame that then fails verification. */

@@ -76,6 +76,7 @@ static int put_segments(void *ctx) {
     for (t->number = log->first_segment; code == -1 && t->number <= log->last_segment;
          t->number++) {
         t->has_header = false;
+        source_advance(t->source, t->number);
         code = source_fetch(t->source, t->number, 0, (struct sink){put_piece, t});
         if (code == -1)
             code = put_rest(t, backup_segment_bytes(log, t->number));

@@ -4,5 +4,9 @@
 
 #include "cli/backup/source.h"
 
-int backup_to_folder(struct source *source, const char *path);
+/* `keep` is the number of generations to keep, or 0 to neither add nor delete one. */
+int backup_to_folder(struct source *source, const char *path, size_t keep);
 int backup_to_tar(struct source *source); /* on standard output */
+
+/* Prints the backups in a folder, and returns the exit code. */
+int backup_list(const struct cli *cli, const char *path);

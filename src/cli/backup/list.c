@@ -1,0 +1,84 @@
+/* nixie backup --list: the generations of a folder, from their manifests. */
+#include "cli/backup/targets.h"
+
+#include "backup/files.h"
+#include "backup/generations.h"
+#include "base/clock.h"
+#include "base/json_member.h"
+#include "cli/out.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <unistd.h>
+
+static const struct column columns[] = {
+    {.title = "TIME", .member = "at"},
+    {.title = "BYTES", .member = "bytes", .is_right = true},
+    {.title = "PATH", .member = "path", .is_name = true},
+};
+
+static void print_backup(struct out *o, const char *path, const struct backup *b) {
+    char at[TIME_TEXT_SIZE];
+    struct buf text;
+    struct json_writer w;
+    time_format(b->at, at);
+    buf_init(&text, SIZE_MAX);
+    json_writer_init(&w, &text);
+    json_begin(&w, '{');
+    member_put_text(&w, "at", span_str(at));
+    member_put_number(&w, "at_ms", (uint64_t)b->at);
+    member_put_number(&w, "bytes", backup_bytes(b));
+    member_put_text(&w, "path", span_str(path));
+    json_end(&w, '}');
+    struct json *item = json_parse(buf_span(&text), &(struct json_error){0});
+    out_item(o, item);
+    json_free(item);
+    buf_release(&text);
+}
+
+static int fail(const struct cli *cli, const char *path, int error) {
+    cli_error(cli, "%s: %s", path,
+              error == ENOENT || error == EBADMSG ? "has no valid " BACKUP_FILE : strerror(error));
+    return CLI_FAILED;
+}
+
+/* The folder's own backup comes last, unless it is the newest generation. */
+static int print_all(const struct cli *cli, const char *folder, const struct generations *g) {
+    struct out o;
+    struct backup newest = {0}, current;
+    int code = -1;
+    out_begin(&o, cli, true, OUT_COLUMNS(columns));
+    for (size_t i = 0; i < g->count; i++) {
+        char path[PATH_MAX + BACKUP_NAME_BYTES];
+        (void)snprintf(path, sizeof path, "%s/%s", folder, g->items[i].name);
+        int e = generations_manifest(g, i, &newest);
+        if (e < 0)
+            code = fail(cli, path, -e);
+        else
+            print_backup(&o, path, &newest);
+    }
+    int e = backup_manifest_read(g->dir, BACKUP_FILE, &current);
+    if (e < 0)
+        code = fail(cli, folder, -e);
+    else if (!backup_is_same(&current, &newest))
+        print_backup(&o, folder, &current);
+    return out_finish_list(&o, code);
+}
+
+int backup_list(const struct cli *cli, const char *path) {
+    if (!span_is_utf8(span_str(path)))
+        return cli_usage_error(cli, "--list: the path must be UTF-8");
+    int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (dir < 0) {
+        cli_error(cli, "%s: %s", path, strerror(errno));
+        return CLI_FAILED;
+    }
+    struct generations g;
+    int e = generations_load(&g, dir);
+    int code = e < 0 ? fail(cli, path, -e) : print_all(cli, path, &g);
+    generations_release(&g);
+    (void)close(dir);
+    return code;
+}
