@@ -38,7 +38,7 @@ MAY_INCLUDE = {
     "net": {"base"},
     "service": {"base", "model", "net", "http/server.h", "log/log.h", "log/log_thread.h"} | VERBS,
     "replica": {"base", "engine/checkpoint/checkpoint.h", "engine/upkeep.h", "log/log.h", "log/log_tail.h", "log/record.h"},
-    "backup": {"base", "model", "log", "engine/storage/lineage.h", "engine/queues.h", "engine/upkeep.h"},
+    "backup": {"base", "model", "log", "engine/storage/lineage.h", "engine/upkeep.h", "api/view.h", "api/messages/story.h"} | VERBS,
     "outbound": {"base", "net/loop.h"},
     "alerts": {"sources/sources.h", "base", "model", "net", "outbound", "service/dispatcher.h", "service/service.h"} | VERBS,
     "sources": PROTOCOL | {"amqp1", "engine/routing/route.h", "service/dispatcher.h", "wire"},
@@ -56,7 +56,7 @@ MAY_INCLUDE = {
     "grpc": {"base", "http", "net"},
     "pubsub": PROTOCOL | {"alerts/alerts.h", "grpc", "http", "push/push.h", "wire/pubsub"},
     "desk": {"base", "http", "service/front.h"},
-    "cli": {"base", "model", "wire/amqp1/sas.h", "wire/atom"},
+    "cli": {"base", "model", "backup/export.h", "wire/amqp1/sas.h", "wire/atom"},
     "cli/guard": {"base", "cli", "sources/kafka/group.h", "sources/kafka/trial_topic.h"},
     "cli/backup": {"base", "model", "backup", "cli", "log/format.h"},
 }

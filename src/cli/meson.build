@@ -77,6 +77,7 @@ core_sources += files(
   'shared/carried.c',
   'shared/change.c',
   'shared/chart.c',
+  'shared/downgrade.c',
   'shared/editor.c',
   'shared/job.c',
   'shared/letters.c',

@@ -28,6 +28,7 @@ struct manifest {
     uint64_t count;     /* letters */
     uint64_t fence;     /* the highest dead_seq among them, 0 when there are none */
     int64_t exported_at;
+    bool is_any_state; /* it has messages in any state, in order of arrival, and its fence is 0 */
 };
 
 /* Appends the line, without its newline, with the checksum over it and the letters' lines. */

@@ -6,9 +6,10 @@ import subprocess
 import pytest
 
 from lib.client import Client
-from lib.server import NIXIE, Server, environment
+from lib.server import NIXIE, Server, environment, run
 from lib.sqs import connect
-from lib.storage import SMALL, backup, compact_past, contents, fill, flip, locate, overwrite, restore, server_env, small_server
+from lib.storage import (SMALL, assert_is_refused_and_holds_no_data, backup, compact_past, contents, fill, flip, locate, overwrite, restore,
+                         server_env, small_server)
 
 
 @pytest.fixture
@@ -156,14 +157,29 @@ def test_useless_leftovers_make_room(source, mount_disk):
 
 def test_an_archive_survives_compaction_while_it_is_written(source, folder):
     fill(source, "q", 600)
-    with subprocess.Popen([NIXIE, "backup", "-", "--timeout", "120"], env=environment(server_env(source)), stdout=subprocess.PIPE) as run:
-        start = run.stdout.read(1024)  # the command now blocks on the pipe, within the first segment
+    snapshot = Client(source).get("/backup").json
+    with subprocess.Popen([NIXIE, "backup", "-", "--timeout", "120"], env=environment(server_env(source)), stdout=subprocess.PIPE) as process:
+        start = process.stdout.read(1024)  # the command now blocks on the pipe, within the first segment
         compact_past(source, 3)
-        archive = start + run.stdout.read()
-    assert run.returncode == 0
+        archive = start + process.stdout.read()
+    assert process.returncode == 0
     folder.mkdir()
     subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
-    assert manifest(folder)["first_segment"] > 3 and "queue q: 600 accepted" in restore(folder)
+    assert (manifest(folder)["first_segment"], manifest(folder)["last_segment"]) == (1, snapshot["last_segment"])
+    assert "600 messages in 1 queues" in restore(folder)
+    assert Client(source).get("/backup/segments/3").status == 404, "the pin is removed"
+
+
+def test_a_slow_backup_fails_when_the_server_needs_the_space(tmp_path):
+    with Server(tmp_path / "data", *SMALL, "--data-max-bytes", "2560K", test_clock=False) as server:
+        fill(server, "q", 900)
+        with subprocess.Popen([NIXIE, "backup", "-", "--timeout", "120"], env=environment(server_env(server)), stdout=subprocess.PIPE,
+                              stderr=subprocess.PIPE) as process:
+            start = process.stdout.read(1)
+            compact_past(server, 4)  # no message is refused
+            rest, error = process.stdout.read(), process.stderr.read()
+        assert process.returncode == 1 and b"no room to keep it" in error and b"backup.json" not in start + rest
+        assert "running backup" in server.stderr()
 
 
 def test_a_failed_first_backup_is_resumed_after_compaction(source, folder):
@@ -176,6 +192,45 @@ def test_a_failed_first_backup_is_resumed_after_compaction(source, folder):
     compact_past(source, 3)
     backup(source, folder)
     assert "queue q: 300 accepted" in restore(folder)
+
+
+def test_a_first_backup_that_ran_out_of_space_does_not_block_later_ones(source, mount_disk):
+    folder = mount_disk(2) / "backup"
+    fill(source, "q", 3000)
+    assert "No space left" in backup(source, folder, expect=1)
+    Client(source).queue("q").delete(discard=True)
+    compact_past(source, Client(source).get("/backup").json["last_segment"])
+    backup(source, folder)
+    restore(folder)
+
+
+# -- failed and repeated restores -----------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("command", [("restore",), ("log", "salvage")])
+def test_a_failed_recovery_keeps_servers_out_until_it_is_repeated(source, folder, tmp_path, command):
+    fill(source, "q", 10)
+    backup(source, folder)
+    target = tmp_path / "new"
+    assert run(*command, tmp_path / "misspelled", target).returncode == 1
+    assert_is_refused_and_holds_no_data(target)
+    (target / "incomplete").mkdir()  # as a killed run leaves it
+    (target / "incomplete" / f"segment-{1:016}").write_bytes(b"partial")
+    assert run(*command, folder, target).returncode == 0
+    with small_server(target) as server:
+        assert Client(server).queue("q").counts()["pending"] == 10
+    assert "not empty" in run(*command, folder, target).stderr
+
+
+def test_offline_commands_need_few_descriptors(source, folder, tmp_path):
+    for _ in range(40):
+        Client(source).queue("q").batch([{"payload": "x" * 60000}] * 4)
+    backup(source, folder)
+    source.stop()
+    for command in (("restore", folder, tmp_path / "restored"), ("log", "check", source.data), ("export", "q", "--from", folder),
+                    ("log", "salvage", source.data, tmp_path / "salvaged")):
+        done = run(*command, prefix=("prlimit", "--nofile=32:32"))
+        assert done.returncode == 0 and "160 messages" in done.stdout + done.stderr, (command, done.stderr)
 
 
 # -- monitoring -----------------------------------------------------------------------------------------------------------

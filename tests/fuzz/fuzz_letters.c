@@ -26,9 +26,10 @@ static void check_line(const struct letter_attempt *a, uint32_t deliveries) {
 static void check_letter(const struct letter_new *m) {
     assert(m->id > 0 && m->id <= LIMIT_IMPORT_ID && m->payload.n <= PAYLOAD_MAX);
     assert(m->max_retries >= 1);
-    assert(m->reason > REASON_NONE && m->reason < REASON_COUNT);
+    assert(m->is_pending ? m->may_be_renumbered : m->reason > REASON_NONE && m->died_at > 0);
+    assert(m->reason < REASON_COUNT && m->available_at >= 0);
     assert(m->deliveries <= LIMIT_DELIVERIES && m->origin.n <= LIMIT_QUEUE_NAME);
-    assert(m->created_at > 0 && m->died_at > 0 && m->first_failed_at >= 0 && m->ttl_ms >= 0);
+    assert(m->created_at > 0 && m->first_failed_at >= 0 && m->ttl_ms >= 0);
     assert(m->attempt_count <= LIMIT_IMPORT_ATTEMPTS);
     touch(m->payload);
     touch(m->headers);

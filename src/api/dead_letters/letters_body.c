@@ -249,6 +249,7 @@ static const char *const letter_members[] = {"id",
                                              "source_queue",
                                              "job",
                                              "death",
+                                             "discarded",
                                              "attempts",
                                              "count",
                                              "attempts_total",
@@ -276,6 +277,7 @@ static void check_names(const struct fields *f, const struct fields *death) {
                                               "worker_version",
                                               "trace_id",
                                               "unroutable",
+                                              "attempts",
                                               NULL};
     if (json_get(f->object, "masked") != NULL)
         field_error_add(f->errors, f->prefix, "masked", "not_allowed",
@@ -293,6 +295,16 @@ static void check_status(const struct fields *f) {
                       span_equal_str(status, state_name(STATE_PARKED)));
     if (status.p != NULL && !was_moved && !span_equal_str(status, state_name(STATE_DEAD)))
         field_error_add(f->errors, f->prefix, "status", "out_of_range", "must be dead");
+}
+
+/* True if the entry becomes a pending message. */
+static bool read_is_pending(const struct letters_body *b, const struct fields *f) {
+    if (!b->any_state) {
+        check_status(f);
+        return false;
+    }
+    int state = read_name(f, "status", state_parse);
+    return state != STATE_DEAD && state != STATE_DISCARDED;
 }
 
 /* The queue it was accepted in: what it says, or the one it is taken from. */
@@ -317,8 +329,8 @@ static void read_letter(struct letters_body *b, size_t i, const struct fields *f
     content_read(&b->contents[i], f, has_envelope ? SIZE_MAX : LIMIT_HEADERS, &b->bytes);
     field_require(f, "id");
     field_require(f, "max_retries");
-    check_status(f);
-    int reason = read_name(f, "reason", reason_parse);
+    bool is_pending = read_is_pending(b, f);
+    int reason = is_pending ? -1 : read_name(f, "reason", reason_parse);
     struct letter_new *m = &b->items[i];
     *m = (struct letter_new){
         .id = (uint64_t)field_int(f, "id", 1, (int64_t)LIMIT_IMPORT_ID, 1),
@@ -329,7 +341,9 @@ static void read_letter(struct letters_body *b, size_t i, const struct fields *f
         .deliveries = (uint32_t)field_int(f, "deliveries", 0, LIMIT_DELIVERIES, 0),
         .redrive_count = (uint32_t)field_int(f, "redrive_count", 0, REDRIVES_MOST, 0),
         .created_at = read_required_time(f, "created_at"),
-        .died_at = read_required_time(f, "died_at"),
+        .died_at = is_pending ? 0 : read_required_time(f, "died_at"),
+        .available_at = is_pending ? read_time(f, "available_at") : 0,
+        .is_pending = is_pending,
         .first_failed_at = read_time(&death, "first_failed_at"),
         .ttl_ms = field_int(f, "ttl_ms", 0, LIMIT_DELAY_SECONDS * INT64_C(1000), 0),
         .parent_id = (uint64_t)field_int(f, "parent_id", 1, (int64_t)LIMIT_ID, 0),
@@ -345,7 +359,8 @@ static void read_letter(struct letters_body *b, size_t i, const struct fields *f
     read_envelope(b, i, f);
     read_provenance(b, i, f);
     b->attempts_at[i] = b->attempt_count;
-    read_story(b, m, f, &death);
+    if (!is_pending)
+        read_story(b, m, f, &death);
     m->attempt_count = b->attempt_count - b->attempts_at[i];
     check_names(f, &death);
 }
@@ -393,7 +408,7 @@ static void place(struct letters_body *b) {
 
 enum body_verdict letters_body_read(struct letters_body *b, const struct json *v,
                                     size_t payload_bytes_max, struct field_errors *errors) {
-    static const char *const names[] = {"queue", "letters", "reason", "new_ids", NULL};
+    static const char *const names[] = {"queue", "letters", "reason", "new_ids", "any_state", NULL};
     if (!json_is(v, JSON_OBJECT)) {
         field_error_add(errors, "", "body", "wrong_type", "must be an object");
         return BODY_INVALID;
@@ -406,6 +421,9 @@ enum body_verdict letters_body_read(struct letters_body *b, const struct json *v
         field_error_add(errors, "", "queue", "out_of_range", "must not be empty");
     b->reason = field_string(&f, "reason", LIMIT_AUDIT_REASON);
     b->new_ids = field_bool(&f, "new_ids", false);
+    b->any_state = field_bool(&f, "any_state", false);
+    if (b->any_state && !b->new_ids)
+        field_error_add(errors, "", "any_state", "conflict", "requires new_ids");
 
     field_require(&f, "letters");
     const struct json *letters = json_get(v, "letters");

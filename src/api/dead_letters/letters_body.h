@@ -9,7 +9,8 @@
 
 struct letters_body {
     struct span queue, reason;
-    bool new_ids; /* for letters whose own is taken */
+    bool new_ids;   /* for letters whose own is taken */
+    bool any_state; /* `status` decides whether an entry is a dead letter */
     size_t count;
     struct letter_new items[LIMIT_BATCH]; /* borrow from the JSON tree and from what is below */
     struct content contents[LIMIT_BATCH];

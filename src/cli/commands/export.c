@@ -1,14 +1,18 @@
 /* nixie export. The file is written in one go, its first line last: room is left for it, since only
  * at the end it is known how many letters there are. */
+#include "backup/export.h"
 #include "base/clock.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"
 #include "cli/out.h"
+#include "cli/shared/downgrade.h"
 #include "cli/shared/letters.h"
 #include "cli/shared/letters_file.h"
 #include "cli/shared/spool.h"
 #include "cli/shared/ticker.h"
 #include "cli/text.h"
+#include "cli/when.h"
+#include "model/message.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,6 +25,10 @@ enum { PATH_BYTES = 4096 };
 
 struct export {
     bool has_masked, is_sent;
+    const char *from;    /* a backup; NULL: the server */
+    const char *release; /* one of release_names; NULL: this one */
+    struct option_list states;
+    uint64_t downgraded; /* letters that lost metadata for the sake of that release */
     struct subject subject;
     const char *to;        /* NULL: standard output */
     char part[PATH_BYTES]; /* the file's name until it is whole */
@@ -109,19 +117,35 @@ static void close_file(struct export *e, bool is_whole) {
 
 /* -- the letters ----------------------------------------------------------------------------- */
 
-static int write_letter(const struct cli *cli, struct export *e, const struct json *letter) {
-    struct buf plain, line;
-    buf_init(&plain, TEXT_BYTES_MAX);
+static int write_line(const struct cli *cli, struct export *e, struct span json) {
+    struct buf line;
     buf_init(&line, TEXT_BYTES_MAX);
-    json_dump_exact(letter, &plain);
-    text_add_json(buf_span(&plain), false, 0, &line);
+    text_add_json(json, false, 0, &line);
     letters_sum_add(&e->sum, buf_span(&line));
     buf_add_byte(&line, '\n');
     size_t written = fwrite(line.p, 1, line.n, e->file);
     bool is_written = written == line.n;
-    buf_release(&plain);
     buf_release(&line);
     return is_written ? -1 : fail_file(cli, e);
+}
+
+static enum release release_of(const char *name) {
+    enum release release = 0;
+    while (strcmp(release_names[release], name) != 0)
+        release++;
+    return release;
+}
+
+static int write_letter(const struct cli *cli, struct export *e, const struct json *letter) {
+    struct buf json;
+    buf_init(&json, TEXT_BYTES_MAX);
+    if (e->release != NULL)
+        e->downgraded += downgrade_letter(letter, release_of(e->release), &json);
+    else
+        json_dump_exact(letter, &json);
+    int code = write_line(cli, e, buf_span(&json));
+    buf_release(&json);
+    return code;
 }
 
 /* Writes the letters of a page; *ret_is_end when those that come died after the export began. */
@@ -225,23 +249,87 @@ static int write_sent(struct remote *r, struct export *e) {
     return code;
 }
 
+/* -- from a backup --------------------------------------------------------------------------- */
+
+static unsigned selected_states(const struct option_list *names) {
+    unsigned states = names->n > 0 ? 0 : ~(1U << STATE_SUCCEEDED | 1U << STATE_DISCARDED);
+    for (size_t i = 0; i < names->n; i++) {
+        int state = state_parse(span_str(names->items[i]));
+        if (state < 0)
+            return 0;
+        states |= 1U << state;
+    }
+    return states;
+}
+
+struct output {
+    const struct cli *cli;
+    struct export *export;
+};
+
+static bool write_message(void *ctx, struct span message) {
+    const struct output *o = ctx;
+    ticker_count(&o->export->ticker, ++o->export->manifest.count);
+    return write_line(o->cli, o->export, message) < 0;
+}
+
+static void note_backup_time(const struct cli *cli, int64_t at) {
+    char utc[TIME_TEXT_SIZE];
+    struct buf local = {.max = SIZE_MAX};
+    time_format(at, utc);
+    when_add(span_str(utc), &local);
+    cli_note(cli, "the backup is of %.*s", (int)local.n, (const char *)local.p);
+    buf_release(&local);
+}
+
+static int write_backup(const struct cli *cli, struct export *e) {
+    struct backup_export x = {.queue = span_str(e->subject.queue),
+                              .states = selected_states(&e->states),
+                              .write = write_message,
+                              .ctx = &(struct output){cli, e}};
+    ticker_init(&e->ticker, cli, "exported", 0);
+    enum err err = backup_export(&x, e->from);
+    ticker_clear(&e->ticker);
+    if (err == OK) {
+        note_backup_time(cli, x.backup_at);
+        return -1;
+    }
+    if (err == ERR_NO_QUEUE) {
+        cli_error(cli, "%s: the backup has no such queue", e->subject.queue);
+        return CLI_NOT_FOUND;
+    }
+    if (err != ERR_REFUSED)
+        cli_error(cli, "%s: %s", e->from, x.error);
+    return CLI_FAILED;
+}
+
+/* -- the command ----------------------------------------------------------------------------- */
+
 static void say_exported(const struct cli *cli, const struct export *e) {
     struct buf text;
     buf_init(&text, TEXT_BYTES_MAX);
-    text_add_counted(e->manifest.count, "letter", "letters", &text);
+    text_add_counted(e->manifest.count, e->from ? "message" : "letter",
+                     e->from ? "messages" : "letters", &text);
     cli_note(cli, "%s: %.*s exported%s%s", e->subject.queue, (int)text.n, (const char *)text.p,
              e->to != NULL ? " to " : "", e->to != NULL ? e->to : "");
     if (e->has_masked)
         cli_error(cli, "warning: the export lacks masked values, so it cannot be imported");
+    if (e->downgraded > 0)
+        cli_error(
+            cli,
+            "warning: letters without a key, header or property that release %s cannot store: %llu",
+            e->release, (unsigned long long)e->downgraded);
     buf_release(&text);
 }
 
 static int run(struct remote *r, struct export *e) {
-    int code = e->is_sent ? -1 : find_newest(r, e);
+    int code = e->is_sent || e->from != NULL ? -1 : find_newest(r, e);
     if (code < 0)
         code = open_file(r->cli, e);
     if (code < 0)
-        code = e->is_sent ? write_sent(r, e) : write_letters(r, e);
+        code = e->from != NULL ? write_backup(r->cli, e)
+               : e->is_sent    ? write_sent(r, e)
+                               : write_letters(r, e);
     if (code < 0)
         code = finish_file(r->cli, e);
     close_file(e, code < 0);
@@ -263,11 +351,40 @@ static const struct option_spec options[] = {
      .flag = &given.is_sent,
      .is_whole = true,
      .help = "export the kept copies of letters that were sent to a source's broker"},
+    {.name = "from",
+     .value = "BACKUP",
+     .text = &given.from,
+     .help = "export unfinished messages and dead letters from a backup, without a server"},
+    {.name = "state",
+     .value = "STATE",
+     .list = &given.states,
+     .is_whole = true,
+     .help = "with --from, export this state instead, such as succeeded (repeatable)"},
+    {.name = "release",
+     .value = "COMMIT",
+     .text = &given.release,
+     .choices = release_names,
+     .help = "write a file for an earlier release: 0d395d0, 5a42c74 or d9e4408e"},
     OPTION_END,
 };
 
+/* Unlike subject_read, this never asks a server whether an argument is a queue. */
+static int read_backup_subject(const struct cli *cli, char **args) {
+    const char *name = queue != NULL ? queue : args[0];
+    if (given.is_sent || given.release != NULL || (name != NULL && args[queue == NULL] != NULL))
+        return cli_usage_error(cli, "--from takes no filter, --sent or --release");
+    if (selected_states(&given.states) == 0)
+        return cli_usage_error(
+            cli, "--state: must be pending, processing, parked, dead, succeeded or discarded");
+    int code = subject_set(&given.subject, cli, name, "");
+    return code < 0 && name != NULL ? input_check_queue(cli, name) : code;
+}
+
 static int run_export(struct cli *cli, char **args) {
-    int code = subject_read(&given.subject, cli, queue, args);
+    if (given.from == NULL && given.states.n > 0)
+        return cli_usage_error(cli, "--state needs --from");
+    int code = given.from != NULL ? read_backup_subject(cli, args)
+                                  : subject_read(&given.subject, cli, queue, args);
     if (code < 0 && given.subject.queue == NULL)
         code = cli_usage_error(cli, "which queue?");
     if (code < 0 && given.is_sent && subject_has_filter(&given.subject))
@@ -276,6 +393,7 @@ static int run_export(struct cli *cli, char **args) {
         struct manifest *m = &given.manifest;
         (void)snprintf(m->queue, sizeof m->queue, "%s", given.subject.queue);
         m->filter = subject_has_filter(&given.subject) ? subject_filter(&given.subject) : NULL;
+        m->is_any_state = given.from != NULL;
         m->exported_at = clock_now_ms();
         code = run(cli->remote, &given);
     }
@@ -285,13 +403,14 @@ static int run_export(struct cli *cli, char **args) {
 
 const struct command export_command = {
     .name = "export",
-    .summary = "Export dead letters with their attempt histories",
+    .summary = "Export dead letters, or a queue from a backup",
     .usage = "QUEUE [FILTER] [options]",
     .help =
         "The first line is a manifest with a count and a checksum, followed by one dead letter per line.\n"
         "The dead letters remain in the queue.\n",
     .examples = "  nixie export emails > emails.ndjson\n"
-                "  nixie export emails error:Timeout --to timeouts.ndjson\n",
+                "  nixie export emails error:Timeout --to timeouts.ndjson\n"
+                "  nixie export emails --from /backup/nixie --to emails.ndjson\n",
     .args_max = -1,
     .options = options,
     .run = run_export,

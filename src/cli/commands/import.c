@@ -19,11 +19,14 @@
 #include <unistd.h>
 
 enum { BATCH_BYTES = 8 * 1024 * 1024, WHAT_BYTES = 400 };
+/* A batch exceeds one transaction of the server, and the dry run starts over with smaller ones. */
+enum { BATCH_TOO_LARGE = -2 };
 
 struct import {
     const char *file, *queue, *reason;
     bool is_dry, is_sure;
     int fd;
+    int batch_max; /* messages per request */
     struct manifest manifest;
     uint64_t imported, known, renumbered;
 };
@@ -62,7 +65,7 @@ static int open_file(const struct cli *cli, struct import *im) {
 
 /* One reading of the file, in batches. */
 struct pass {
-    const struct import *im;
+    struct import *im;
     struct remote *r;
     bool is_dry;
     struct letters_reader reader;
@@ -83,6 +86,7 @@ static void begin_batch(const struct pass *p, struct json_writer *w) {
     body_put_text(w, "reason", p->im->reason);
     json_name(w, "new_ids");
     json_put_bool(w, true);
+    body_put_flag(w, "any_state", p->im->manifest.is_any_state);
     json_name(w, "letters");
     json_begin(w, '[');
 }
@@ -92,7 +96,7 @@ static int read_batch(struct pass *p) {
     struct json_writer w;
     int n = 0, got = 1;
     begin_batch(p, &w);
-    while (n < LIMIT_BATCH) {
+    while (n < p->im->batch_max) {
         if (p->waiting.n == 0 && (got = letters_reader_next(&p->reader, &p->waiting)) <= 0)
             break;
         if (n > 0 && p->r->body.n + p->waiting.n > BATCH_BYTES)
@@ -146,6 +150,10 @@ static int send_batches(struct pass *p) {
         remote_run(p->r, "POST", 0);
         if (!remote_is_success(p->r))
             ticker_clear(&p->ticker);
+        if (p->is_dry && p->r->status == 413 && n > 1 && line_meant(p) == 0) {
+            p->im->batch_max = n / 2;
+            return BATCH_TOO_LARGE;
+        }
         int code = explain_batch(p, n);
         if (code >= 0)
             return code;
@@ -198,15 +206,20 @@ static int print_result(const struct cli *cli, const struct import *im) {
 static int confirm(const struct cli *cli, const struct import *im) {
     struct buf text;
     buf_init(&text, TEXT_BYTES_MAX);
-    text_add_counted(im->imported, "message becomes a dead letter of ",
-                     "messages become dead letters of ", &text);
+    if (im->manifest.is_any_state)
+        text_add_counted(im->imported, "message is added to ", "messages are added to ", &text);
+    else
+        text_add_counted(im->imported, "message becomes a dead letter of ",
+                         "messages become dead letters of ", &text);
     text_escape(span_str(im->queue), TEXT_ONE_LINE, &text);
     if (im->known > 0) {
         buf_add_str(&text, "; ");
         text_add_counted(im->known, "already exists and is skipped",
                          "already exist and are skipped", &text);
     }
-    if (im->renumbered > 0) {
+    if (im->manifest.is_any_state) {
+        buf_add_str(&text, "; all but dead letters will be delivered");
+    } else if (im->renumbered > 0) {
         buf_add_str(&text, "; ");
         text_add_counted(im->renumbered, "gets a new id, because its own is taken",
                          "get new ids, because theirs are taken", &text);
@@ -222,8 +235,9 @@ static int import_all(struct remote *r, struct import *im) {
     int code = run_pass(r, im, false);
     if (code < 0 || im->imported == 0)
         return code;
-    cli_error(r->cli, "%llu of %llu dead letters were imported; repeat the command to resume",
-              (unsigned long long)im->imported, (unsigned long long)im->manifest.count);
+    cli_error(r->cli, "%llu of %llu %s were imported; repeat the command to resume",
+              (unsigned long long)im->imported, (unsigned long long)im->manifest.count,
+              im->manifest.is_any_state ? "messages" : "dead letters");
     return CLI_PARTLY;
 }
 
@@ -233,7 +247,9 @@ static int run(struct remote *r, struct import *im) {
         return code;
     if (im->queue == NULL)
         im->queue = im->manifest.queue;
-    code = run_pass(r, im, true);
+    do
+        code = run_pass(r, im, true);
+    while (code == BATCH_TOO_LARGE);
     bool is_due = code < 0 && !im->is_dry && im->imported > 0;
     if (is_due && !im->is_sure)
         code = confirm(r->cli, im);
@@ -245,7 +261,7 @@ static int run(struct remote *r, struct import *im) {
     return code < 0 ? print_result(r->cli, im) : code;
 }
 
-static struct import given = {.fd = -1};
+static struct import given = {.fd = -1, .batch_max = LIMIT_BATCH};
 
 static const struct option_spec options[] = {
     {.name = "queue",
@@ -277,11 +293,12 @@ static int run_import(struct cli *cli, char **args) {
 
 const struct command import_command = {
     .name = "import",
-    .summary = "Import dead letters from an export file",
+    .summary = "Import the messages of an export file",
     .usage = "FILE|- [options]",
     .help =
         "The whole file is validated first, locally and in a dry run on the server; nothing is imported from\n"
-        "a damaged file. Existing dead letters are skipped. A dead letter whose id is in use gets a new id.\n",
+        "a damaged file. Existing dead letters are skipped. A dead letter whose id is in use gets a new id.\n"
+        "In a file exported from a backup, messages that were not dead are enqueued in their original order.\n",
     .examples = "  nixie import emails.ndjson --dry-run\n"
                 "  nixie import emails.ndjson --queue emails-from-old-server --yes\n",
     .args_min = 1,

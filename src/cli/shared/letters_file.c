@@ -44,6 +44,8 @@ static int take_manifest(struct letters_reader *r, const struct json *v) {
                    (const char *)queue.p);
     r->manifest.count = (uint64_t)count;
     r->manifest.fence = (uint64_t)fence;
+    const struct json *any_state = json_get(v, "any_state");
+    r->manifest.is_any_state = json_is(any_state, JSON_BOOL) && json_bool(any_state);
     return -1;
 }
 
@@ -118,6 +120,8 @@ struct verification {
 /* What every letter has, and the order they stand in. The server judges the rest. */
 static int check_letter(struct verification *v, const struct json *letter) {
     const struct letters_reader *r = &v->reader;
+    if (r->manifest.is_any_state)
+        return json_is(letter, JSON_OBJECT) ? -1 : refuse(r, "not a message");
     int64_t id = reply_number(letter, "id", -1),
             died_at_ms = reply_number(letter, "died_at_ms", -1),
             dead_seq = reply_number(json_get(letter, "death"), "dead_seq", -1);

@@ -1,10 +1,11 @@
-/* Letters from elsewhere land as dead, with their story, all of a batch or none. */
+/* Imports exported messages, all of a batch or none: dead letters with their attempt history, and others as pending. */
 #include "engine/dead_letters/envelopes.h"
 #include "engine/dead_letters/error_report.h"
 #include "engine/engine_int.h"
 #include "engine/sources/sources_int.h"
 #include "engine/storage/memory.h"
 
+#include "base/le.h"
 #include "engine/masking.h"
 #include "model/fingerprint/fingerprint.h"
 #include "model/metadata/metadata.h"
@@ -63,7 +64,7 @@ static enum imported look_everywhere(struct engine *e, const struct letter_new *
     while ((id = renumbered_next(&e->st.renumbered, first_id(l), l->created_at, &next)) != 0)
         if (is_letter(e, id, l))
             return IMPORT_KNOWN;
-    bool is_taken = slot_find(&e->st, l->id) != 0;
+    bool is_taken = l->is_pending || slot_find(&e->st, l->id) != 0;
     for (size_t i = 0; i < at; i++) {
         if (is_same_letter(&items[i], l))
             return IMPORT_KNOWN;
@@ -220,6 +221,33 @@ static void append_letter(struct engine *e, int64_t now, const struct queue *q,
     }
 }
 
+/* -- one pending message --------------------------------------------------------------------- */
+
+/* The new id keeps the order of the file, and makes the leases of the original stale. The idempotency key keeps the
+ * message known to a repeated import even if the queue does not retain succeeded messages. */
+static void append_pending(struct engine *e, int64_t now, const struct queue *q,
+                           const struct letter_new *l) {
+    const struct message_new copy = {.payload = l->payload,
+                                     .headers = l->headers,
+                                     .key = l->key,
+                                     .envelope = l->envelope,
+                                     .max_retries = l->max_retries,
+                                     .priority = l->priority,
+                                     .delay_ms = l->available_at > now ? l->available_at - now : 0,
+                                     .ttl_ms = l->ttl_ms};
+    struct record_message m;
+    message_for(e, q, now, &copy, &m);
+    m.created_at = l->created_at;
+    m.origin_id = first_id(l);
+    m.origin = l->origin;
+    m.provenance = l->provenance;
+    uint8_t key[1 + sizeof m.id] = {0xff}; /* not UTF-8, unlike the keys of clients */
+    le_put64(key + 1, m.id);
+    m.idempotency_hash = key_hash(q->number, span_of(key, sizeof key));
+    m.idempotency_until = now + q->effective.base.idempotency_window_ms;
+    append_message(e, &m);
+}
+
 /* -- a batch --------------------------------------------------------------------------------- */
 
 static bool lands(enum imported result) {
@@ -235,9 +263,22 @@ static size_t bytes_of(const struct letter_new *items, size_t n, const enum impo
             bytes += log_record_bytes(STATE_RECORD_BYTES, l->origin.n + l->headers.n + l->key.n +
                                                               l->provenance.n + l->payload.n +
                                                               envelope_max) +
-                     lines_bytes(l) + log_record_bytes(GROUP_ROOM, 0) + topic_key_bytes();
+                     (l->is_pending
+                          ? 0
+                          : lines_bytes(l) + log_record_bytes(GROUP_ROOM, 0) + topic_key_bytes());
     }
     return bytes;
+}
+
+static bool fits_queue(const struct queue *q, const struct letter_new *items, size_t n,
+                       const enum imported *results) {
+    uint64_t count = 0, bytes = 0;
+    for (size_t i = 0; i < n; i++)
+        if (items[i].is_pending && lands(results[i])) {
+            count++;
+            bytes += items[i].payload.n;
+        }
+    return !q || count == 0 || intake_of(q, count, bytes) == INTAKE_TAKES;
 }
 
 /* New ids are above all that the others of the batch keep. */
@@ -248,9 +289,12 @@ static void append_letters(struct engine *e, int64_t now, const struct queue *q,
         if (results[i] == IMPORT_NEW && items[i].id >= next)
             next = items[i].id + 1;
     for (size_t i = 0; i < n; i++)
-        if (lands(results[i]))
+        if (lands(results[i]) && !items[i].is_pending)
             append_letter(e, now, q, &items[i],
                           results[i] == IMPORT_RENUMBERED ? next++ : items[i].id);
+    for (size_t i = 0; i < n; i++)
+        if (lands(results[i]) && items[i].is_pending)
+            append_pending(e, now, q, &items[i]);
 }
 
 enum err engine_import(struct engine *e, int64_t now, struct span queue,
@@ -259,7 +303,7 @@ enum err engine_import(struct engine *e, int64_t now, struct span queue,
     assert(n > 0 && n <= LIMIT_BATCH);
     struct queue *q = queue_by_name(&e->st, queue);
     uint64_t count = 0;
-    bool is_taken = false;
+    bool is_taken = false, has_pending = false;
     for (size_t i = 0; i < n; i++) {
         assert(items[i].id > 0 && items[i].id <= LIMIT_IMPORT_ID);
         assert(items[i].attempt_count <= LIMIT_IMPORT_ATTEMPTS);
@@ -269,18 +313,20 @@ enum err engine_import(struct engine *e, int64_t now, struct span queue,
         ret_results[i] =
             items[i].may_be_renumbered ? look_everywhere(e, items, i) : look(e, q, items, i);
         count += lands(ret_results[i]);
+        has_pending |= items[i].is_pending;
         is_taken |= ret_results[i] == IMPORT_ID_TAKEN;
     }
     if (is_taken)
         return ERR_INVALID;
     struct act who = act_cut(act);
-    const struct audit_entry entry = {.at = now,
-                                      .action = AUDIT_IMPORT,
-                                      .count = count,
-                                      .queue = queue,
-                                      .actor = who.actor,
-                                      .reason = who.reason,
-                                      .result = span_str("landed as dead letters")};
+    const struct audit_entry entry = {
+        .at = now,
+        .action = AUDIT_IMPORT,
+        .count = count,
+        .queue = queue,
+        .actor = who.actor,
+        .reason = who.reason,
+        .result = span_str(has_pending ? "imported in their states" : "landed as dead letters")};
     size_t bytes = bytes_of(items, n, ret_results) + audit_bytes(&entry);
     if (bytes > log_frame_bytes_max(e->log))
         return ERR_TOO_LARGE;
@@ -288,6 +334,8 @@ enum err engine_import(struct engine *e, int64_t now, struct span queue,
         return ERR_DISK_FULL;
     if (count > 0 && engine_memory_is_full(e))
         return ERR_MEMORY_FULL;
+    if (!fits_queue(q, items, n, ret_results))
+        return ERR_QUEUE_FULL;
     if (dry_run || count == 0)
         return OK;
     enum err err = need_queue(e, now, queue, LOG_USE_ACCEPT, &q);
@@ -297,5 +345,7 @@ enum err engine_import(struct engine *e, int64_t now, struct span queue,
     append_letters(e, now, q, items, n, ret_results);
     append_audit(e, &entry);
     log_frame_end(e->log);
+    if (has_pending)
+        (void)relieve(e, now);
     return OK;
 }

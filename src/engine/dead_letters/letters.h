@@ -91,6 +91,9 @@ struct letter_new {
     struct span error_class,
         error;              /* identify the fatal failure among the attempts; may be empty */
     bool may_be_renumbered; /* when its id is taken */
+    /* Not a dead letter: it is enqueued under a new id, without its attempts. Needs may_be_renumbered. */
+    bool is_pending;
+    int64_t available_at; /* of such a message; 0 = now */
     struct span origin;
     struct span envelope;                  /* packed and good, or empty */
     struct span provenance;                /* the same */
@@ -104,7 +107,7 @@ enum imported { IMPORT_NEW, IMPORT_KNOWN, IMPORT_ID_TAKEN, IMPORT_RENUMBERED };
  * One that may be renumbered is IMPORT_KNOWN when this server has it in any queue by any id, and never
  * IMPORT_ID_TAKEN but IMPORT_RENUMBERED: it lands under a new id.
  * ret_results: n. `dry_run`: only says what would be done. ERR_TOO_MANY_QUEUES, ERR_TOO_LARGE,
- * ERR_DISK_FULL. */
+ * ERR_DISK_FULL, ERR_QUEUE_FULL. */
 enum err engine_import(struct engine *e, int64_t now, struct span queue,
                        const struct letter_new *items, size_t n, bool dry_run,
                        const struct act *act, enum imported *ret_results) MUST_CHECK;

@@ -1,0 +1,20 @@
+/* Reads one queue's messages from a backup, as the lines of an export file. The backup is verified first, and is not
+ * changed. No time passes for the replayed state, so no retention, expiry or lease takes effect. One thread. */
+#pragma once
+
+#include "base/bytes.h"
+#include "base/err.h"
+
+struct backup_export {
+    struct span queue;
+    unsigned states; /* 1 << enum state */
+    /* Receives a JSON object. False stops the export. */
+    bool (*write)(void *ctx, struct span message);
+    void *ctx;
+    /* Results: */
+    int64_t backup_at;
+    char error[256];
+};
+
+/* ERR_NO_QUEUE; ERR_REFUSED if `write` returned false; ERR_IO or ERR_CORRUPT with `error`. */
+enum err backup_export(struct backup_export *x, const char *path) MUST_CHECK;

@@ -1,0 +1,164 @@
+/* The lists and limits are those of the releases, so they stay correct when this program's grow. */
+#include "cli/shared/downgrade.h"
+
+#include "base/json_member.h"
+#include "model/metadata/envelope.h"
+
+#include <sys/param.h>
+
+const char *const release_names[] = {"0d395d0", "5a42c74", "d9e4408e", NULL};
+
+/* Members that are copied unchanged. */
+static const char *const first_members[] = {
+    "id",          "queue",      "payload",       "payload_base64", "masked",     "retry_count",
+    "max_retries", "last_error", "created_at",    "created_at_ms",  "updated_at", "updated_at_ms",
+    "ttl_ms",      "deliveries", "error_class",   "detail",         "died_at",    "died_at_ms",
+    "parent_id",   "edited_to",  "redrive_count", "origin_queue",   NULL};
+static const char *const second_members[] = {"origin_id", NULL};
+static const char *const third_members[] = {
+    "source_base64", "header_list", "payload_null", "key_base64", "publish_id",
+    "source_queue",  NULL};
+static const char *const death_members[] = {
+    "dead_seq",          "first_failed_at", "first_failed_at_ms", "last_failed_at",
+    "last_failed_at_ms", "worker",          "worker_version",     NULL};
+
+static const struct limits {
+    const char *const *added_members;
+    size_t key_bytes, headers_bytes, properties_bytes;
+    int64_t priority;
+} limits[] = {
+    [RELEASE_0D395D0] = {first_members, 255, 64 * 1024, 32 * 1024, 9},
+    [RELEASE_5A42C74] = {second_members, 255, 1024 * 1024, 128 * 1024, 255},
+    [RELEASE_D9E4408E] = {third_members, SIZE_MAX, SIZE_MAX, SIZE_MAX, 255},
+};
+
+struct rewrite {
+    const struct json *letter;
+    enum release release;
+    struct json_writer writer;
+    bool is_lossy;
+};
+
+static struct span text_of(const struct json *object, const char *name) {
+    const struct json *member = json_get(object, name);
+    return json_is(member, JSON_STRING) ? json_string(member) : (struct span){0};
+}
+
+static void put_exact(struct json_writer *w, const struct json *value) {
+    json_put_raw(w, (struct span){0});
+    json_dump_exact(value, w->out);
+}
+
+static void copy_members(struct json_writer *w, const struct json *object,
+                         const char *const *names) {
+    for (; *names != NULL; names++) {
+        const struct json *member = json_get(object, *names);
+        if (member != NULL) {
+            json_name(w, *names);
+            put_exact(w, member);
+        }
+    }
+}
+
+static void put_key(struct rewrite *r) {
+    struct span key = text_of(r->letter, "key");
+    if (key.n > limits[r->release].key_bytes)
+        r->is_lossy = true;
+    else if (key.n > 0)
+        member_put_text(&r->writer, "key", key);
+    r->is_lossy |= r->release < RELEASE_D9E4408E && json_get(r->letter, "key_base64") != NULL;
+}
+
+static void put_priority(struct rewrite *r) {
+    const struct json *priority = json_get(r->letter, "priority");
+    if (json_is(priority, JSON_INTEGER))
+        member_put_number(&r->writer, "priority",
+                          (uint64_t)MIN(json_integer(priority), limits[r->release].priority));
+}
+
+static void put_headers(struct rewrite *r) {
+    const struct json *headers = json_get(r->letter, "headers");
+    if (headers == NULL)
+        return;
+    struct buf text = {.max = SIZE_MAX};
+    json_dump_exact(headers, &text);
+    if (text.n <= limits[r->release].headers_bytes) {
+        json_name(&r->writer, "headers");
+        json_put_raw(&r->writer, buf_span(&text));
+    } else {
+        r->is_lossy = true;
+    }
+    buf_release(&text);
+}
+
+/* Before record format 3, an envelope has no flags and no native part, and needs a routing key. */
+static void pack_old_envelope(struct rewrite *r, struct envelope *v, struct buf *out) {
+    r->is_lossy |= v->native.n > 0 || (v->flags & ENVELOPE_NULL_PAYLOAD);
+    v->flags = 0;
+    v->native = (struct span){0};
+    if (v->properties.n > limits[r->release].properties_bytes) {
+        v->properties = (struct span){0};
+        r->is_lossy = true;
+    }
+    if (v->key_count == 0)
+        v->keys[v->key_count++] = span_cut_utf8(text_of(r->letter, "queue"), ENVELOPE_TEXT);
+    envelope_pack(out, v);
+}
+
+static void put_envelope(struct rewrite *r) {
+    struct span encoded = text_of(r->letter, "envelope_base64");
+    struct buf packed = {.max = SIZE_MAX}, old = {.max = SIZE_MAX};
+    struct envelope v;
+    if (r->release < RELEASE_D9E4408E && encoded.n > 0 && base64_decode(encoded, &packed) == OK &&
+        envelope_unpack(buf_span(&packed), &v) == OK) {
+        pack_old_envelope(r, &v, &old);
+        json_name(&r->writer, "envelope_base64");
+        json_put_base64(&r->writer, buf_span(&old));
+    } else if (json_get(r->letter, "envelope_base64") != NULL) {
+        member_put_text(&r->writer, "envelope_base64", encoded);
+    }
+    buf_release(&old);
+    buf_release(&packed);
+}
+
+static void put_death(struct rewrite *r) {
+    int reason = reason_parse(text_of(r->letter, "reason"));
+    json_name(&r->writer, "reason");
+    json_put_str(
+        &r->writer,
+        reason_name(reason < 0 || reason > REASON_MANUAL ? REASON_MANUAL : (enum reason)reason));
+    json_name(&r->writer, "death");
+    json_begin(&r->writer, '{');
+    copy_members(&r->writer, json_get(r->letter, "death"), death_members);
+    json_end(&r->writer, '}');
+}
+
+static void put_attempts(struct rewrite *r) {
+    const struct json *attempts = json_get(r->letter, "attempts");
+    if (!json_is(attempts, JSON_ARRAY))
+        return;
+    json_name(&r->writer, "attempts");
+    json_begin(&r->writer, '[');
+    for (size_t i = 0; i < json_count(attempts); i++) {
+        int event = event_parse(text_of(json_at(attempts, i), "event"));
+        if (event >= 0 && event <= EVENT_DEAD_LETTERED)
+            put_exact(&r->writer, json_at(attempts, i));
+    }
+    json_end(&r->writer, ']');
+}
+
+bool downgrade_letter(const struct json *letter, enum release release, struct buf *out) {
+    struct rewrite r = {.letter = letter, .release = release};
+    json_writer_init(&r.writer, out);
+    json_begin(&r.writer, '{');
+    for (size_t i = 0; i <= (size_t)release; i++)
+        copy_members(&r.writer, letter, limits[i].added_members);
+    put_key(&r);
+    put_priority(&r);
+    put_headers(&r);
+    put_envelope(&r);
+    put_death(&r);
+    put_attempts(&r);
+    json_end(&r.writer, '}');
+    return r.is_lossy;
+}
