@@ -172,6 +172,9 @@ void handle_dead_import(struct call *c);
 void handle_export(struct call *c);
 void handle_scan(struct call *c);
 
+/* differences.c */
+void handle_group_differences(struct call *c);
+
 /* groups.c */
 void handle_groups(struct call *c);
 void handle_group(struct call *c);

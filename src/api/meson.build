@@ -39,6 +39,7 @@ core_sources += files(
   'admin/status.c',
   'admin/tokens.c',
   'admin/view_cluster.c',
+  'dead_letters/differences.c',
   'dead_letters/export.c',
   'dead_letters/groups.c',
   'dead_letters/job_plan.c',

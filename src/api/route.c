@@ -88,6 +88,8 @@ static const struct route routes[] = {
     {METHOD_GET, "/scans/{id}", handle_scan, ACCESS_WORK, ACTION_READ, ON_RESOLVED},
     {METHOD_GET, "/groups", handle_groups, ACCESS_WORK, ACTION_MONITOR, ON_RESOLVED},
     {METHOD_GET, "/groups/{key}", handle_group, ACCESS_WORK, ACTION_MONITOR, ON_RESOLVED},
+    {METHOD_GET, "/groups/{key}/differences", handle_group_differences, ACCESS_WORK, ACTION_READ,
+     ON_RESOLVED},
     {METHOD_PATCH, "/groups/{key}", handle_group_change, ACCESS_WORK, ACTION_OPERATE, ON_RESOLVED},
     {METHOD_POST, "/redrives", handle_redrive, ACCESS_WORK, ACTION_OPERATE, ON_RESOLVED},
     {METHOD_GET, "/redrives", handle_redrives, ACCESS_WORK, ACTION_MONITOR, ON_RESOLVED},

@@ -82,12 +82,17 @@ static struct work *work_of_aside(struct loop_aside *a) {
 }
 
 static void run_scan(struct loop_aside *a) {
-    scan_run(work_of_aside(a)->scan);
+    struct work *w = work_of_aside(a);
+    if (w->background != NULL)
+        w->background(w);
+    else
+        scan_run(w->scan);
 }
 
 static void on_scanned(struct loop_aside *a) {
     struct work *w = work_of_aside(a);
     w->is_aside = false;
+    w->background = NULL;
     if (w->has_ended)
         end(w);
     else
@@ -96,7 +101,7 @@ static void on_scanned(struct loop_aside *a) {
 
 static void schedule_step(struct work *w) {
     const size_t pending = scan_pending(w->scan);
-    if (pending == 0) {
+    if (pending == 0 && w->background == NULL) {
         loop_timer_start(&w->timer, NEXT_TURN_MS);
         return;
     }

@@ -20,6 +20,8 @@ struct work {
     int64_t now;  /* of the request */
     bool is_scan; /* cleared by the owner before it writes its reply over several steps */
     uint64_t looked_at, matched; /* a scan's progress, updated by `step` */
+    /* Set by a step: it runs once on the background thread, before the next step. */
+    void (*background)(struct work *w);
     /* -- of work.c */
     struct scan *scan; /* NULL until work_scan */
     struct loop_aside aside;

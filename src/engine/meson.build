@@ -24,6 +24,7 @@ core_sources += files(
   'queues.c',
   'read.c',
   'rewind.c',
+  'search/comparison.c',
   'search/match.c',
   'search/scan.c',
   'seek/archive.c',

@@ -18,5 +18,6 @@ core_sources += files(
   'setting.c',
   'settings.c',
   'topic_access.c',
+  'success_tally.c',
   'workers.c',
 )

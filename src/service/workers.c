@@ -89,6 +89,7 @@ static void take_who(struct worker *w, const struct worker_who *who) {
                                  .tag = keep(&at, who->tag)};
     free(w->texts); /* `who` may point there */
     w->texts = texts;
+    w->tally_cursor = 0;
 }
 
 static struct worker *worker_new(struct workers *all, int64_t now, const struct worker_who *who) {
@@ -211,6 +212,8 @@ static void told(void *ctx, uint32_t holder, enum event event, int64_t at, int64
             leave_idle(all, w);
         return;
     }
+    if (event == EVENT_SUCCEEDED)
+        success_tally_add(&all->successes, at, &w->who, &w->tally_cursor);
     w->succeeded += event == EVENT_SUCCEEDED;
     w->failed += event == EVENT_FAILED;
     w->released += event == EVENT_RELEASED || event == EVENT_EXPIRED;
@@ -234,6 +237,7 @@ void workers_release(struct workers *all) {
     free(all->places);
     free(all->free);
     hash_table_release(&all->by_who);
+    success_tally_release(&all->successes);
 }
 
 /* -- looking at them ------------------------------------------------------------------------- */

@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/hash_table.h"
 #include "base/limits.h"
+#include "service/success_tally.h"
 
 #include <stdbool.h>
 
@@ -38,6 +39,7 @@ struct worker {
     uint64_t bytes_in_hand;        /* of their payloads */
     int64_t lease_ms, lease_until; /* given last; 0 = none that has a time */
     uint64_t succeeded, failed, released, expired;
+    uint64_t tally_cursor;         /* see success_tally_add */
     void (*on_settled)(void *ctx); /* see workers_follow */
     void *ctx;
 };
@@ -49,6 +51,7 @@ struct workers {
     uint32_t *free;         /* numbers */
     uint32_t free_count;
     struct worker *idle_first, *idle_last; /* the first is idle for longest */
+    struct success_tally successes;
 };
 
 /* Has the engine tell it of claims. */

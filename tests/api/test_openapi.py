@@ -257,6 +257,8 @@ def provoke_letters(client, queue):
     yield one("get", "/groups", query="?q=colour:red")
     yield one("get", "/groups/{key}", key=key)
     yield one("get", "/groups/{key}", key=unknown_key)
+    yield one("get", "/groups/{key}/differences", key=key)
+    yield one("get", "/groups/{key}/differences", key=unknown_key)
     yield one("patch", "/groups/{key}", {"owner": "ann"}, key=key)
     yield one("patch", "/groups/{key}", {"owner": "ann"}, key=unknown_key)
     yield one("patch", "/groups/{key}", {}, key=key)

@@ -16,7 +16,7 @@ HANDLERS = {
     "inspect": "topics topic subscriptions queue queue_effective queues classify openapi root session",
     "monitor": """groups group redrives redrive_read discards discards_read workers doctor stats events metrics
                   vhosts vhost policies policy cluster server""",
-    "read": "message any_message payload attempts list export parked dead scan audit",
+    "read": "message any_message payload attempts list export parked dead group_differences scan audit",
     "produce": "enqueue publish",
     "declare": "topic_put",
     "consume": "claim succeed settle fail extend release error_report subscription_put subscription_delete",

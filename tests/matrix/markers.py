@@ -307,6 +307,14 @@ class Scenario:
             self.send(name)
             grouped.fail(grouped.claim(), permanent=True)
 
+    def derive_differences(self):
+        """The masked values are all that distinguishes the letters from the successes."""
+        queue, (payload, headers) = self.queue("differences"), self.content("differences")
+        queue.batch([{"payload": json.dumps({"iban": "other", "n": 1}), "headers": dict.fromkeys(headers, "other")}] * 12)
+        queue.settle([{"id": m["id"], "action": "succeed"} for m in queue.claim_many(12)])
+        queue.batch([{"payload": payload, "headers": headers}] * 8)
+        self.fail_all(queue)
+
     def derive_jobs(self):
         queue, m = self.queue("jobs"), self.markers
         for name in ("replayed", "patched", "edited"):

@@ -23,6 +23,7 @@ unit_tests = [
   'clock',
   'commits',
   'dialects',
+  'differences',
   'dispatcher',
   'dead',
   'dead_letter',

@@ -87,8 +87,9 @@ static void begin(struct remote *r, const char *key) {
 struct page {
     const char *key;
     struct json *group;
-    struct json *letters; /* reply with the newest ones; NULL: not asked for */
-    struct json *newest;  /* the newest letter with its detail; NULL: there is none */
+    struct json *letters;    /* reply with the newest ones; NULL: not asked for */
+    struct json *newest;     /* the newest letter with its detail; NULL: there is none */
+    struct json *comparison; /* with succeeded messages; NULL if it is not available */
 };
 
 static uint64_t count_of(const struct json *v, const char *name) {
@@ -176,6 +177,54 @@ static void print_versions(const struct cli *cli, const struct json *versions) {
     (void)out_finish(&o, CLI_DONE); /* whoever prints the page checks standard output */
 }
 
+/* Only all is 100%, and only none is 0%. */
+static void add_share(const struct json *share, struct buf *text) {
+    const uint64_t matching = count_of(share, "matching"), compared = count_of(share, "compared");
+    const double percent = compared > 0 ? 100 * (double)matching / (double)compared : 0;
+    if (matching > 0 && percent < 1)
+        buf_add_str(text, "<1%");
+    else
+        buf_printf(text, "%.0f%%", matching < compared && percent > 99 ? 99 : percent);
+}
+
+static void print_difference(const struct json *difference, struct buf *text) {
+    buf_clear(text);
+    buf_add_str(text, "  ");
+    buf_add_span(text, reply_text(difference, "field"));
+    buf_add_byte(text, ' ');
+    buf_add_span(text, reply_text(difference, "description"));
+    buf_add_str(text, " in ");
+    add_share(json_get(difference, "letters"), text);
+    buf_add_str(text, " of these letters and ");
+    add_share(json_get(difference, "succeeded"), text);
+    buf_add_str(text, " of succeeded messages");
+    out_line(buf_span(text));
+}
+
+static void print_comparison(const struct json *comparison) {
+    const struct json *differences = json_get(comparison, "differences");
+    const size_t n = json_is(differences, JSON_ARRAY) ? json_count(differences) : 0;
+    const uint64_t letters = count_of(comparison, "letters"),
+                   succeeded = count_of(comparison, "succeeded");
+    if (letters == 0)
+        return;
+    struct buf text;
+    buf_init(&text, TEXT_BYTES_MAX);
+    if (n == 0 && succeeded == 0) {
+        buf_add_str(&text, "The queue holds no succeeded messages to compare with.");
+    } else {
+        buf_add_str(&text, n > 0 ? "Differences between " : "No significant difference between ");
+        text_add_counted(letters, "dead letter and ", "dead letters and ", &text);
+        text_add_counted(succeeded, "succeeded message", "succeeded messages", &text);
+        buf_add_byte(&text, n > 0 ? ':' : '.');
+    }
+    out_line(span_str(""));
+    out_line(buf_span(&text));
+    for (size_t i = 0; i < n; i++)
+        print_difference(json_at(differences, i), &text);
+    buf_release(&text);
+}
+
 /* One full error. */
 static void print_newest(const struct json *letter) {
     struct buf text;
@@ -233,6 +282,7 @@ static void print_page(const struct cli *cli, const struct page *p) {
     print_time("last seen", reply_text(group, "last_seen"));
     print_state(group);
     print_versions(cli, json_get(group, "versions"));
+    print_comparison(p->comparison);
     if (p->newest != NULL)
         print_newest(p->newest);
     print_ids(p);
@@ -256,8 +306,8 @@ static void put_members(struct json_writer *w, const struct json *v, const char 
     buf_release(&text);
 }
 
-/* The group as the server says it, and two more members: newest_letter (without its payload) and
- * letters (ids). */
+/* The group as the server says it, and more members: newest_letter (without its payload), letters (ids) and
+ * comparison. */
 static void print_document(const struct cli *cli, const struct page *p) {
     static const char *const names[] = {"id",         "error_class", "last_error", "detail",
                                         "deliveries", "died_at",     "death"};
@@ -283,6 +333,10 @@ static void print_document(const struct cli *cli, const struct page *p) {
         for (size_t i = 0; json_is(letters, JSON_ARRAY) && i < json_count(letters); i++)
             json_put_i64(&w, reply_number(json_at(letters, i), "id", 0));
         json_end(&w, ']');
+        if (p->comparison != NULL) {
+            buf_add_str(&text, ",\"comparison\":");
+            json_dump_exact(p->comparison, &text);
+        }
         buf_add_byte(&text, '}');
     }
     out_text(cli, buf_span(&text));
@@ -331,11 +385,27 @@ static int get_letters(struct remote *r, struct page *p) {
     return code;
 }
 
+static int get_comparison(struct remote *r, struct page *p) {
+    begin(r, p->key);
+    buf_add_str(&r->path, "/differences");
+    remote_run(r, "GET", 0);
+    if (r->status == 403 || r->status == 404) /* no access to the successes, or an older server */
+        return -1;
+    int code = remote_check(r, p->key);
+    if (code < 0) {
+        p->comparison = r->reply;
+        r->reply = NULL;
+    }
+    return code;
+}
+
 static int show(struct remote *r, struct page *p) {
     begin(r, p->key);
     int code = remote_take(r, "GET", p->key, &p->group);
     if (code < 0)
         code = get_letters(r, p);
+    if (code < 0 && p->newest != NULL)
+        code = get_comparison(r, p);
     return code < 0 ? print(r->cli, p) : code;
 }
 
@@ -422,6 +492,7 @@ static int run_group(struct cli *cli, char **args) {
     json_free(page.group);
     json_free(page.letters);
     json_free(page.newest);
+    json_free(page.comparison);
     return code;
 }
 

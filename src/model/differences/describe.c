@@ -1,0 +1,142 @@
+/* Puts a finding into words, and into the filter language. */
+#include "model/differences/internal.h"
+
+#include <ctype.h>
+#include <math.h>
+
+static const struct {
+    const char *name, *description;
+} TYPES[FIELD_TYPE_COUNT] = {
+    [FIELD_NULL] = {"null", "is null"},
+    [FIELD_BOOLEAN] = {"boolean", "is a boolean"},
+    [FIELD_NUMBER] = {"number", "is a number"},
+    [FIELD_STRING] = {"string", "is a string"},
+    [FIELD_ARRAY] = {"array", "is an array"},
+    [FIELD_OBJECT] = {"object", "is an object"},
+    [FIELD_NOT_JSON] = {"not_json", "is not JSON"},
+};
+
+const char *difference_kind_name(enum difference_kind kind) {
+    static const char *const names[] = {
+        [DIFFERENCE_TYPE] = "type",         [DIFFERENCE_VALUE] = "value",
+        [DIFFERENCE_MISSING] = "missing",   [DIFFERENCE_PRESENT] = "present",
+        [DIFFERENCE_AT_LEAST] = "at_least", [DIFFERENCE_AT_MOST] = "at_most"};
+    return names[kind];
+}
+
+static void add_quoted(struct span text, struct buf *out) {
+    buf_add_byte(out, '"');
+    for (size_t i = 0; i < text.n; i++) {
+        if (text.p[i] == '"' || text.p[i] == '\\')
+            buf_add_byte(out, '\\');
+        if (text.p[i] < ' ' || text.p[i] == 0x7f)
+            buf_printf(out, "\\x%02x", text.p[i]);
+        else
+            buf_add_byte(out, text.p[i]);
+    }
+    buf_add_byte(out, '"');
+}
+
+static bool is_plain_name(struct span name) {
+    for (size_t i = 0; i < name.n; i++)
+        if (!isalnum(name.p[i]) && name.p[i] != '_' && name.p[i] != '-')
+            return false;
+    return name.n > 0;
+}
+
+static void add_path(const struct sampled_field *f, struct buf *out) {
+    const struct span name = span_of(f->name, f->name_bytes);
+    if (f->parent != NULL) {
+        add_path(f->parent, out);
+        buf_add_byte(out, '.');
+    }
+    if (f->is_item || is_plain_name(name))
+        buf_add_span(out, name);
+    else
+        add_quoted(name, out);
+}
+
+static void add_value(const struct finding *f, struct buf *out) {
+    struct json_writer w;
+    json_writer_init(&w, out);
+    if (f->kind == DIFFERENCE_TYPE)
+        json_put_str(&w, TYPES[f->type].name);
+    else if (f->kind == DIFFERENCE_VALUE)
+        buf_add_span(out, f->value);
+    else if (f->kind == DIFFERENCE_MISSING || f->kind == DIFFERENCE_PRESENT)
+        return;
+    else if (ceil(f->bound) > f->bound)
+        json_put_double(&w, f->bound);
+    else
+        json_put_i64(&w, (int64_t)f->bound);
+}
+
+static void add_description(const struct finding *f, struct buf *out) {
+    static const char *const verbs[] = {[DIFFERENCE_VALUE] = "is ",
+                                        [DIFFERENCE_MISSING] = "is missing",
+                                        [DIFFERENCE_PRESENT] = "is present",
+                                        [DIFFERENCE_AT_LEAST] = "is at least ",
+                                        [DIFFERENCE_AT_MOST] = "is at most "};
+    if (f->kind == DIFFERENCE_TYPE) {
+        buf_add_str(out, TYPES[f->type].description);
+        return;
+    }
+    buf_add_str(out, verbs[f->kind]);
+    add_value(f, out);
+    if (f->field->root == ROOT_SIZE)
+        buf_add_str(out, " bytes");
+}
+
+/* A filter compares scalars below the payload's root. Of types, it can only test for null. */
+static bool has_filter(const struct finding *f) {
+    const struct sampled_field *field = f->field;
+    const unsigned containers = 1U << FIELD_ARRAY | 1U << FIELD_OBJECT;
+    if (field->root == ROOT_PAYLOAD && field->parent == NULL)
+        return false;
+    if (f->kind == DIFFERENCE_MISSING || f->kind == DIFFERENCE_PRESENT)
+        return field->parent != NULL && !field->is_repeated && !field->is_masked &&
+               !(sampled_field_types(field) & containers);
+    if (f->kind == DIFFERENCE_VALUE)
+        return f->value.p[0] != '[' && f->value.p[0] != '{';
+    return f->kind != DIFFERENCE_TYPE || f->type == FIELD_NULL;
+}
+
+static void add_filter(const struct finding *f, struct buf *out) {
+    static const char *const operators[] = {
+        [DIFFERENCE_TYPE] = ":null", [DIFFERENCE_VALUE] = ":",      [DIFFERENCE_MISSING] = ":*",
+        [DIFFERENCE_PRESENT] = ":*", [DIFFERENCE_AT_LEAST] = ":>=", [DIFFERENCE_AT_MOST] = ":<="};
+    if (f->kind == DIFFERENCE_MISSING)
+        buf_add_byte(out, '-');
+    add_path(f->field, out);
+    buf_add_str(out, operators[f->kind]);
+    if (f->kind == DIFFERENCE_VALUE && f->value.p[0] == '"') {
+        struct json *string = json_parse(f->value, &(struct json_error){0});
+        add_quoted(json_string(string), out);
+        json_free(string);
+    } else if (f->kind != DIFFERENCE_TYPE) {
+        add_value(f, out);
+    }
+}
+
+char *finding_describe(const struct finding *f, struct difference *ret) {
+    enum { FIELD, VALUE, DESCRIPTION, FILTER, TEXT_COUNT };
+    struct buf texts[TEXT_COUNT];
+    struct span spans[TEXT_COUNT];
+    for (size_t i = 0; i < TEXT_COUNT; i++)
+        buf_init(&texts[i], SIZE_MAX);
+    add_path(f->field, &texts[FIELD]);
+    add_value(f, &texts[VALUE]);
+    add_description(f, &texts[DESCRIPTION]);
+    if (has_filter(f))
+        add_filter(f, &texts[FILTER]);
+    for (size_t i = 0; i < TEXT_COUNT; i++)
+        spans[i] = buf_span(&texts[i]);
+    char *memory = spans_keep(spans, TEXT_COUNT);
+    for (size_t i = 0; i < TEXT_COUNT; i++)
+        buf_release(&texts[i]);
+    ret->field = spans[FIELD];
+    ret->value = spans[VALUE];
+    ret->description = spans[DESCRIPTION];
+    ret->filter = spans[FILTER];
+    return memory;
+}

@@ -1,0 +1,60 @@
+/* Finds what distinguishes a sample of dead letters from a sample of succeeded messages (docs/differences.md).
+ * It needs no engine. A comparison belongs to one thread at a time. */
+#pragma once
+
+#include "model/content/reader.h"
+
+#define DIFFERENCES_LETTERS_MAX 200
+#define DIFFERENCES_SUCCESSES_MAX 400
+#define DIFFERENCES_MAX 10
+
+enum sample_side { SAMPLE_LETTERS, SAMPLE_SUCCESSES };
+#define SAMPLE_SIDES 2
+
+/* Of two equally large differences, the earlier kind ranks first. */
+enum difference_kind {
+    DIFFERENCE_TYPE,
+    DIFFERENCE_VALUE,
+    DIFFERENCE_MISSING,
+    DIFFERENCE_PRESENT,
+    DIFFERENCE_AT_LEAST,
+    DIFFERENCE_AT_MOST,
+};
+
+const char *difference_kind_name(enum difference_kind kind);
+
+/* All texts are UTF-8. */
+struct difference {
+    enum difference_kind kind;
+    struct span field;       /* as the filter language names it */
+    struct span value;       /* JSON: the value, bound or name of the type; else empty */
+    struct span description; /* continues a sentence that begins with the field: `is "BR"` */
+    struct span filter;      /* selects the messages; empty if no filter can */
+    uint64_t matching[SAMPLE_SIDES], compared[SAMPLE_SIDES];
+};
+
+/* Successes of one worker. The names are hashes from differences_hash_name. */
+struct worker_successes {
+    uint64_t worker, version, count;
+};
+
+/* 0 for an empty name, which means unknown. */
+uint64_t differences_hash_name(struct span name);
+
+struct differences;
+
+struct differences *differences_new(void);
+void differences_free(struct differences *d); /* NULL is fine */
+
+/* Adds a message that `reader` has opened with its mask. Without a reader, or once the limit on parsing is reached, only
+ * its id, stored size, worker and version are used. Alternate between the sides, so that the limit affects both alike. */
+void differences_add(struct differences *d, enum sample_side side, const struct message_view *m,
+                     size_t payload_bytes, struct message_reader *reader);
+/* False once differences_add ignores its reader. */
+bool differences_wants_content(const struct differences *d);
+/* A succeeded message does not record its worker, so these counts stand in for the sample. */
+void differences_add_worker(struct differences *d, struct worker_successes successes);
+
+size_t differences_sample_size(const struct differences *d, enum sample_side side);
+/* Call it once. Returns at most DIFFERENCES_MAX, the largest first. They live as long as `d`. */
+size_t differences_rank(struct differences *d, const struct difference **ret);
