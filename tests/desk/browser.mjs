@@ -92,8 +92,8 @@ export class Console {
   /** Script errors and violations of the Content Security Policy. */
   errors = [];
 
-  static async start(browser, url) {
-    const context = await browser.newContext({ viewport: DESKTOP, locale: 'en-GB', timezoneId: 'UTC' });
+  static async start(browser, url, timezoneId = 'UTC') {
+    const context = await browser.newContext({ viewport: DESKTOP, locale: 'en-GB', timezoneId });
     context.setDefaultTimeout(TIMEOUT_MS);
     return new Console(await context.newPage(), url);
   }

@@ -21,6 +21,8 @@ export async function createExample(api) {
     headers: { region: 'eu-west' },
     payload: JSON.stringify({ order: 51200 + i, payment: { provider: 'cardpay', currency: i % 4 ? 'EUR' : 'USD' } }),
   });
+  await api.enqueue('orders', 100, (i) => ({ ...order(i), headers: { region: i % 30 ? 'us-east' : 'eu-west' } }));
+  await api.work('orders', 100);
   const { ids, cause } = await api.deadLetters('orders', 120, order, PAYMENT_TIMEOUT);
   const other = await api.deadLetters('//shop/stock', 36, order, { error_class: 'KeyError', error: 'warehouse is missing' });
   const job = await api.post('/redrives', { queue: 'orders', filter: `group:${cause}`, sample: 10, hold: true, reason: 'fixed in 1.4.3' });

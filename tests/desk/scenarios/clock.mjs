@@ -1,5 +1,6 @@
 // Scenarios on a server with a test clock.
 import assert from 'node:assert/strict';
+import { Console } from '../browser.mjs';
 
 export async function oldFailuresStayVisible(ui, api, { setClock }) {
   await setClock('2026-06-01 21:11:00');
@@ -32,4 +33,28 @@ export async function shorterRetentionCountsItsLoss(ui, api, { setClock }) {
   await ui.sees(/14 days/, 'dialog');
   await ui.confirm('Save');
   assert.equal((await api.get('/queues/orders')).counts.dead, 440);
+}
+
+export async function aShownTimeFindsItsLetter(ui, api, { setClock }) {
+  const ids = [];
+  for (const time of ['2026-06-01 21:11:07', '2026-09-09 20:00:00', '2026-09-10 20:00:00', '2027-01-04 09:30:00', '2027-01-05 09:30:00']) {
+    await setClock(time);
+    await api.put('/queues/orders', { retention: { dead_seconds: null } });
+    ids.push((await api.deadLetters('orders')).id);
+  }
+  const local = await Console.start(ui.page.context().browser(), ui.url, 'America/St_Johns');
+  await local.page.addInitScript(() => localStorage.setItem('times', 'exact'));
+  await local.open('letters');
+  const shown = (await local.page.locator('tbody time').allInnerTexts()).reverse();
+  assert.deepEqual([shown[0], ...shown.slice(3)], ['1 Jun 2026 18:41:07 UTC-2:30', 'yesterday 06:00:00 UTC-3:30', '06:00:00 UTC-3:30']);
+  for (const [input, expected] of [
+    ...shown.map((time, index) => [time, [ids[index]]]),
+    ['06:00', [ids[4]]],
+    ['died:>="yesterday 06:00" queue:orders', [ids[4], ids[3]]],
+    ['died:"2027-01-05 09:30"', [ids[4]]],
+  ]) {
+    await local.open(`search?q=${encodeURIComponent(input)}`);
+    await local.sees(new RegExp(`^${expected.join(' ')}$`), '[aria-label="Dead letters"] td:first-child');
+  }
+  await local.page.context().close();
 }

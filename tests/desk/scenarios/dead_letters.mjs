@@ -19,7 +19,7 @@ export async function selectDiscardAndRestoreByKeyboard(ui, api) {
   await ui.sees(/2 discarded.*Restore 2.*Reason obsolete/);
   await ui.key('u');
   await ui.confirm('Restore 2');
-  await ui.sees(/2 were restored/);
+  await ui.sees(/2 were restored\./);
   await ui.lacks(/Restore 2/);
 }
 
@@ -94,9 +94,10 @@ export async function repeatFailuresAndForce(ui, api) {
 }
 
 export async function controlARunningJob(ui, api) {
-  await api.deadLetters('orders', 5);
-  const { id } = await api.post('/redrives', { queue: 'orders', all: true, rate: 0.001 });
+  const { cause } = await api.deadLetters('orders', 5);
+  const { id } = await api.post('/redrives', { queue: 'orders', filter: `group:${cause}`, rate: 0.001 });
   await ui.open(`job/${id}`);
+  await ui.sees(/Cause Timeout: no answer/);
   await ui.press('Pause');
   await ui.confirm('Pause the job');
   await ui.press('Change rate');

@@ -24,6 +24,9 @@ export async function addPauseRemove(ui, api, { broker, topic, produce }) {
 
   await ui.follow('Pause orders');
   await ui.confirm('Pause');
+  await ui.open('queue/orders');
+  await ui.sees(/The consumers read from an external broker/);
+  assert(await ui.button('Pause').isDisabled());
   await ui.open('letter/1');
   await ui.sees(/3 bytes, Protobuf.*"1": 150.*Raw payload/);
   await ui.open('letter/2');

@@ -35,6 +35,9 @@ export function CauseTitle({ group }: { group: Group }) {
   return <>{group.title.split(PLACEHOLDER).map((part, index) => (index % 2 ? <var key={index}>{PLACEHOLDERS[part]}</var> : part))}</>;
 }
 
+/** The application's function and file, if the server names them. */
+export const culpritOf = (group: Group & { culprit?: string | null }) => group.culprit;
+
 export function CauseBadge({ group }: { group: Group }) {
   if (group.state === 'resolved') return <Badge tone="good">Resolved</Badge>;
   if (group.count === 0) return <Badge tone="info">Redriven</Badge>;

@@ -1,4 +1,4 @@
-// Shows payloads, stack traces and differences.
+// Shows payloads, and the differences between two.
 import { useMemo, useState } from 'react';
 import { diffLines } from '../lib/diff';
 import { count, number } from '../lib/format';
@@ -59,17 +59,6 @@ export function Code({ text }: { text: string }) {
     <pre tabIndex={0}>{shorten(text)}</pre>
   );
 }
-
-const FRAME = /^\s+(?:File |at |from )|^\s*[\w./-]+:\d+/;
-const LIBRARY =
-  /(?:site|dist)-packages|node_modules|\/usr\/lib|\/gems\/|vendor\/|<frozen|node:internal|\bat (?:java|jdk|sun|org\.springframework)\./;
-
-/** Highlights the application's own frames. */
-export const StackTrace = ({ text }: { text: string }) => (
-  <pre className="stack" tabIndex={0}>
-    {text.split(/^/m).map((line, index) => (FRAME.test(line) && !LIBRARY.test(line) ? <b key={index}>{line}</b> : line))}
-  </pre>
-);
 
 /** Shows the changed lines with two lines of context. */
 export function Diff({ before, after }: { before: string; after: string }) {

@@ -20,6 +20,11 @@ export async function loadWaitingJobs() {
   return pages.flatMap((page) => page.redrives);
 }
 
+export async function loadRunningJobs() {
+  const pages = await Promise.all(['sampling', 'running'].map((state) => get('/redrives', { state })));
+  return pages.flatMap((page) => page.redrives);
+}
+
 const STATE_TONES: Record<Job['state'], Tone> = {
   sampling: 'info',
   running: 'info',
@@ -115,7 +120,8 @@ export const TopicsFact = ({ topics = [] }: { topics?: Schema['CheckedTopics'] }
 
 export const JobNotice = ({ job }: { job: Job }) => (
   <Notice tone={job.awaiting_approval ? 'good' : 'info'}>
-    <a href={jobHref(job)}>{jobName(job)}</a>: {jobSummary(job)}{' '}
+    <a href={jobHref(job)}>{jobName(job)}</a>
+    {isActive(job) && ' is running'}: {jobSummary(job)}{' '}
     {job.awaiting_approval && <a href={jobHref(job, 'resume')}>Send the remaining {number(job.remaining)}</a>}
   </Notice>
 );

@@ -6,7 +6,7 @@ import { count, duration, humanize, plain } from '../lib/format';
 import { href } from '../state/route';
 import { Badge, Card, Fact, Facts, QueueLink, Time, type Tone } from './basics';
 import { REASONS } from './causes';
-import { StackTrace } from './code';
+import { StackTrace } from './trace';
 
 /** A dead letter in a dead-letter queue has the status `pending` there. */
 export const isDead = ({ status, death }: Message) => status === 'dead' || (status === 'pending' && death != null);

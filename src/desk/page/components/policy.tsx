@@ -1,12 +1,19 @@
 // Shows a queue's effective settings, as the server reports them.
 import { get, optional } from '../api/client';
 import type { Schema } from '../api/types';
-import { count, duration, number, percent, plain, sum } from '../lib/format';
+import { bytes, count, duration, number, percent, plain, sum } from '../lib/format';
 import { href } from '../state/route';
 import { Card, Fact, Facts } from './basics';
 import type { Loaded } from './screen';
 
-type Settings = Schema['Policy'] & { max_attempts: number; dead_topic?: string | null; dead_routing_key?: string | null };
+type Settings = Schema['Policy'] & {
+  max_attempts: number;
+  dead_topic?: string | null;
+  dead_routing_key?: string | null;
+  max_ready_messages?: number | null;
+  max_ready_bytes?: number | null;
+  ready_overflow: string;
+};
 
 const BINDINGS_MAX = 10;
 const WAITS_MAX = 5;
@@ -24,6 +31,18 @@ const ORDERS = {
   park: 'One message per key; a dead letter parks its key',
   batch: 'One batch per key at a time',
 };
+
+const OVERFLOWS: Record<string, string> = {
+  drop_oldest: 'the oldest are dropped or dead-lettered',
+  reject: 'new ones are rejected',
+  reject_and_dead_letter: 'new ones are rejected and dead-lettered',
+  dead: 'new ones become dead letters',
+};
+
+function describeLimit(messages: number | null | undefined, size: number | null | undefined, overflow = 'reject') {
+  const limits = [messages != null && count(messages, 'message'), size != null && bytes(size)].filter(Boolean);
+  return limits.length > 0 && `${limits.join(' or ')}; then ${OVERFLOWS[overflow]}`;
+}
 
 /** Resolves a name that is relative to the queue's virtual host. */
 const inVhostOf = (queue: string, name: string) => (/^\/\/.[^/]*\//.exec(queue)?.[0] ?? '') + name;
@@ -112,6 +131,8 @@ export function PolicyCard({ effective, settings }: Props) {
         <Fact label="Time to live">
           {ttl_seconds != null && duration(ttl_seconds) + (bus ? `, then ${bus.dead_letter_expired ? 'dead-lettered' : 'discarded'}` : '')}
         </Fact>
+        <Fact label="Length limit">{describeLimit(settings.max_ready_messages, settings.max_ready_bytes, settings.ready_overflow)}</Fact>
+        <Fact label="Capacity">{describeLimit(settings.max_messages, settings.max_bytes, settings.overflow)}</Fact>
         <Fact label="Dead letters">
           Kept {retention?.dead_seconds ? `for ${duration(retention.dead_seconds)}` : 'indefinitely'}; up to{' '}
           {count(settings.redrive_limit!, 'redrive')}

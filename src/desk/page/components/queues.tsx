@@ -5,8 +5,10 @@ import { href } from '../state/route';
 import { Badge, QueueLink } from './basics';
 import { Bars } from './charts';
 import { Table } from './table';
+import { isTemporary } from './temporary';
 
 export const isBreakerOpen = ({ breaker }: ListedQueue) => breaker != null && breaker.state !== 'closed';
+export const isQuietTemporary = (queue: ListedQueue) => isTemporary(queue.queue) && !queue.dead_letters && !queue.attention;
 export const causesHref = (queue: string) => href('causes', '', { q: term('queue', queue) });
 
 export function QueueBadge({ queue }: { queue: ListedQueue }) {

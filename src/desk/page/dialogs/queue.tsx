@@ -28,6 +28,9 @@ export function CreateQueueDialog() {
   );
 }
 
+/** Why a queue that only collects dead letters cannot be paused. */
+export const EXTERNAL_CONSUMERS = 'The consumers read from an external broker. Stop them there.';
+
 export function PauseDialog({ queue: { queue, paused, counts } }: { queue: Queue }) {
   // The button keeps its meaning if someone else pauses or resumes the queue meanwhile.
   const [resumes] = useState(paused != null);

@@ -45,6 +45,9 @@ export function RedriveDialog({ queue, filter, isSample, agesFromMs }: Props) {
   const hasSample = total > SAMPLE;
   const hold = hasSample && then === 'wait';
   const seconds = total / Number(rate);
+  // The values are empty until the first input.
+  const bypasses = canBypassPause(plan) && ('rate' in values ? Boolean(values.bypass) : isSample);
+  const warnings = plan.warnings.filter(({ code }) => !bypasses || code !== 'paused');
 
   async function submit({ reason, bypass, unproven }: Values, key: string) {
     const pace = {
@@ -69,7 +72,7 @@ export function RedriveDialog({ queue, filter, isSample, agesFromMs }: Props) {
       {waiting.map((job) => (
         <JobNotice key={job.id} job={job} />
       ))}
-      <Warnings of={plan} />
+      <Warnings of={{ ...plan, warnings }} />
       {canBypassPause(plan) && (
         <Choice
           name="bypass"

@@ -1,4 +1,5 @@
 // Builds expressions of the server's filter language.
+import { translateTimes } from './time_search';
 
 export function quote(value: string, bare = /^(?!.*\.\.)[\w.:/@+-]+$/) {
   if (bare.test(value)) return value;
@@ -18,7 +19,8 @@ const isPhrase = (word: string) => /^"(?:[^"\\]|\\["\\]|\\x[\da-f]{2})+"$/i.test
 const TOKEN = /\s+|-?\(|\)|(-(?=\S))?(?:[“„‘']([^“”‘’']+)[”“’'](?![^\s)])|((?:"(?:[^"\\]|\\.)*"|[^\s()])*))/g;
 
 /** Converts search input to a filter: a bare word or phrase is free text. With `withIds`, a bare number is also an ID. */
-export function toFilter(input = '', withIds = true) {
+export function toFilter(search = '', { withIds = true, isDead = true } = {}) {
+  const input = translateTimes(search, [...(isDead ? ['died'] : []), 'first', 'enqueued']);
   // Without operators or fields, parentheses are punctuation, as in "parse() failed".
   const hasGroups = Array.from(input.matchAll(TOKEN)).some(([token, , , word = '']) => token === '-(' || word === 'OR' || isTerm(word));
   const filter = input.replace(TOKEN, (token, negation: string = '', phrase?: string, word?: string) => {

@@ -47,10 +47,17 @@ export function relativeTime(at: Instant) {
   return seconds < 5 ? 'just now' : `${duration(seconds, integers)} ago`;
 }
 
-/** In the user's time zone, with the date unless it is today. */
+/** The user's time zone at that date: UTC, UTC+2 or UTC-3:30. */
+export function utcOffset(date: Date) {
+  const minutes = Math.abs(date.getTimezoneOffset());
+  const rest = minutes % 60 ? `:${String(minutes % 60).padStart(2, '0')}` : '';
+  return minutes ? `UTC${date.getTimezoneOffset() < 0 ? '+' : '-'}${Math.floor(minutes / 60)}${rest}` : 'UTC';
+}
+
+/** In the user's time zone, with the date unless it is today. lib/time_search.ts reads this form. */
 export function exactTime(at: Instant, withSeconds = true) {
   const date = toDate(at);
-  const time = date.toTimeString().slice(0, withSeconds ? 8 : 5);
+  const time = `${date.toTimeString().slice(0, withSeconds ? 8 : 5)} ${utcOffset(date)}`;
   const day = new Date(now());
   if (date.toDateString() === day.toDateString()) return time;
   const year = date.getFullYear() === day.getFullYear() ? undefined : 'numeric';

@@ -6,6 +6,7 @@ import { Card, PageHeader, Time } from '../components/basics';
 import { Actions, Download } from '../components/dialog';
 import { defineScreen, type Loaded } from '../components/screen';
 import { Pager, Table } from '../components/table';
+import { isTemporary, useWithoutTemporary } from '../components/temporary';
 import { humanize } from '../lib/format';
 import { href, useQuery, withQuery, type Route } from '../state/route';
 
@@ -55,6 +56,7 @@ function Change({ action, queue, target, scope, result, reason }: Schema['AuditE
 
 function View({ entries, next }: Loaded<typeof load>) {
   const { queue, actor } = useQuery();
+  const [shown, temporaryLink] = useWithoutTemporary(entries, (entry) => isTemporary(entry.queue));
   const download = (
     <Download
       fileName="audit.json"
@@ -70,9 +72,9 @@ function View({ entries, next }: Loaded<typeof load>) {
       <Card>
         <Table
           label="Activity"
-          rows={entries}
+          rows={shown}
           rowKey={(entry) => entry.number}
-          empty="No activity yet."
+          empty={entries.length ? 'No other activity on this page.' : 'No activity yet.'}
           columns={[
             {
               title: 'Time and user',
@@ -88,6 +90,7 @@ function View({ entries, next }: Loaded<typeof load>) {
             { title: 'Change', className: 'grow', cell: (entry) => <Change {...entry} /> },
           ]}
         />
+        {temporaryLink}
         <Pager next={next} />
       </Card>
     </>

@@ -1,22 +1,24 @@
 // One cause: what failed, since when, and for whom.
 import { get, getText, optional, type Task } from '../api/client';
 import { findLetters } from '../api/scans';
-import type { Group, Reply } from '../api/types';
+import type { Group, Job, Reply, Schema } from '../api/types';
 import { Card, Empty, Fact, Facts, Notice, PageHeader, QueueLink, Time } from '../components/basics';
-import { CauseBadge, CauseTitle, REASONS } from '../components/causes';
+import { CauseBadge, CauseTitle, REASONS, culpritOf } from '../components/causes';
 import { Bars } from '../components/charts';
-import { CopyButton, StackTrace } from '../components/code';
 import { Actions } from '../components/dialog';
-import { JobNotice, loadWaitingJobs } from '../components/jobs';
+import { Differences } from '../components/differences';
+import { JobNotice, loadRunningJobs, loadWaitingJobs } from '../components/jobs';
 import { LetterTable, homeQueue, useBulkActions, useSelection } from '../components/letters';
 import { defineScreen, type Loaded } from '../components/screen';
 import { Pager } from '../components/table';
+import { TraceCard } from '../components/trace';
 import { NoteDialog } from '../dialogs/note';
-import { PauseDialog } from '../dialogs/queue';
+import { EXTERNAL_CONSUMERS, PauseDialog } from '../dialogs/queue';
 import { RedriveDialog } from '../dialogs/redrive';
 import { findFacets, type Facet } from '../lib/facets';
 import { term } from '../lib/filter';
 import { count, duration, number, percent, secondsSince } from '../lib/format';
+import { rootCause } from '../lib/trace';
 import { href, type Route } from '../state/route';
 
 const PAGE = 25;
@@ -36,15 +38,28 @@ async function loadLetters(q: string, cursor: string | undefined, task: Task) {
   return { ...page, newest, stack: history?.attempts.findLast(({ event }) => event === 'failed')?.detail, facets: findFacets(sample) };
 }
 
+/** The unfinished redrives that cover the cause: by their filter, or because they hold one of its letters. */
+async function loadJobs(group: Group, filter: string) {
+  async function covers(job: Job) {
+    if (job.queue !== group.queue && job.queue !== group.stored_in) return false;
+    if (!job.filter || (job.filter.includes(filter) && !job.filter.includes(`-${filter}`))) return true;
+    return Boolean((await optional(get('/dead', { q: `${filter} job:${job.id}`, limit: 1, payload: 'no' })))?.letters.length);
+  }
+  const all = (await Promise.all([loadRunningJobs(), loadWaitingJobs()])).flat();
+  const isCovering = await Promise.all(all.map(covers));
+  return all.filter((_, index) => isCovering[index]);
+}
+
 async function load({ id: key, query }: Route, task: Task) {
   const filter = term('group', key);
   const group = await get('/groups/{key}', { key });
-  const [queue, page, jobs] = await Promise.all([
+  const [queue, page, comparison, jobs] = await Promise.all([
     optional(get('/queues/{queue}', { queue: group.queue })),
     optional(loadLetters(filter, query.after, task)),
-    loadWaitingJobs(),
+    optional(get('/groups/{key}/differences', { key })),
+    loadJobs(group, filter),
   ]);
-  return { filter, group, queue, page, jobs: jobs.filter((job) => job.queue === group.queue && (job.filter ?? key).includes(key)) };
+  return { filter, group, queue, page, comparison, jobs };
 }
 
 function Summary({ group }: { group: Group }) {
@@ -61,6 +76,21 @@ function Summary({ group }: { group: Group }) {
         ` Worker version ${group.versions.map((entry) => `${entry.version} (${number(entry.count)})`).join(', ')}.`}
       {group.regressed_at && ` It returned after ${duration(group.quiet_seconds ?? 0)} without failures.`}
     </>
+  );
+}
+
+function RootCause({ group, letter, stack }: { group: Group; letter?: Schema['Message']; stack?: string | null }) {
+  const reported = letter && ([letter.error_class, letter.last_error].filter(Boolean).join(': ') || REASONS[group.reason]);
+  const root = rootCause(stack ?? '') ?? reported;
+  if (!root && !culpritOf(group)) return null;
+  return (
+    <Card title="Root cause" aside={root && <small>Of the newest dead letter</small>}>
+      {root && <p className="root-cause">{root}</p>}
+      <Facts>
+        <Fact label="Culprit">{culpritOf(group) && <code>{culpritOf(group)}</code>}</Fact>
+        <Fact label="Reported">{root !== reported && reported}</Fact>
+      </Facts>
+    </Card>
   );
 }
 
@@ -105,11 +135,14 @@ function Frequency({ group }: { group: Group }) {
   );
 }
 
-function View({ filter, group, queue, page, jobs }: Loaded<typeof load>) {
+function View({ filter, group, queue, page, comparison, jobs }: Loaded<typeof load>) {
   const selection = useSelection();
   const bulkActions = useBulkActions(selection, { queue: group.queue, filter, total: group.count });
   const isCollected = page?.newest?.source != null && !page.newest.source.live;
   const isOngoing = !isCollected && group.count > 0 && !queue?.paused && secondsSince(group.last_seen) < ONGOING_SECONDS;
+  // Without successes to compare with, the common values are the best hint.
+  const hasBaseline = Boolean(comparison?.succeeded);
+  const facets = page?.newest && <Facets facets={page.facets} filter={filter} total={group.count} />;
   return (
     <>
       <PageHeader
@@ -131,7 +164,7 @@ function View({ filter, group, queue, page, jobs }: Loaded<typeof load>) {
             label: `${queue.paused ? 'Resume' : 'Pause'} ${queue.queue}`,
             shortcut: 'p',
             primary: isOngoing,
-            disabled: isCollected && !queue.paused && 'The consumers read from an external broker. Stop them there.',
+            disabled: isCollected && !queue.paused && EXTERNAL_CONSUMERS,
             dialog: <PauseDialog queue={queue} />,
           },
           group.count > 0 && {
@@ -158,15 +191,13 @@ function View({ filter, group, queue, page, jobs }: Loaded<typeof load>) {
           <b>Note:</b> {group.note}
         </Notice>
       )}
-      {page?.newest && (
-        <div className="columns">
-          <Facets facets={page.facets} filter={filter} total={group.count} />
-          <Card title="Latest failure" aside={page.stack && <CopyButton text={page.stack} />}>
-            <p>{page.newest.last_error ?? REASONS[group.reason]}</p>
-            {page.stack && <StackTrace text={page.stack} />}
-          </Card>
-        </div>
+      <RootCause group={group} letter={page?.newest} stack={page?.stack} />
+      {comparison && comparison.letters > 0 && (
+        <Differences comparison={comparison} queue={group.source_queue ?? group.queue} filter={filter} />
       )}
+      {!hasBaseline && facets}
+      {page?.stack && <TraceCard text={page.stack} />}
+      {hasBaseline && facets}
       <Frequency group={group} />
       <Card title="Dead letters" aside={page && <a href={href('letters', '', { q: filter })}>Filter or export</a>}>
         {page ? (

@@ -24,6 +24,7 @@ const FILTERS = {
   'queue:orders': 'One queue',
   'error:Timeout*': 'An error class, with a wildcard',
   'age:<2h': 'Died in the last two hours',
+  'died:>14:03': 'Died after a time, written as the console shows it',
   'payload.user:7': 'A JSON field',
   'payload.items.sku:A7': 'A field of any item in an array',
   'payload.args.0:7': 'An argument of a Celery task; also kwargs.NAME',

@@ -3,7 +3,7 @@ import { get, optional, post, request, type Task } from '../api/client';
 import { findLetters } from '../api/scans';
 import type { Job } from '../api/types';
 import { Card, Fact, Facts, Notice, PageHeader, QueueLink, Stat, Stats, Time } from '../components/basics';
-import { REASONS } from '../components/causes';
+import { CauseTitle, REASONS } from '../components/causes';
 import { Meter } from '../components/charts';
 import { Actions, Dialog, type Action } from '../components/dialog';
 import { AuditFields, Choice, Input, type Values } from '../components/forms';
@@ -23,7 +23,7 @@ import { defineScreen, type Loaded } from '../components/screen';
 import { RecallDialog } from '../dialogs/recall';
 import { RedriveDialog } from '../dialogs/redrive';
 import { term } from '../lib/filter';
-import { count, number, percent, withPeriod } from '../lib/format';
+import { count, number, percent, sum, withPeriod } from '../lib/format';
 import { REFRESH_MS } from '../state/resource';
 import { href, type Route } from '../state/route';
 
@@ -44,15 +44,31 @@ async function loadFailures(job: Job, task: Task) {
   return [...causes];
 }
 
+/** The audit log has an entry for each step of an undo. */
+async function countRestored(job: Job) {
+  const { entries } = await get('/audit', { action: 'undiscard', queue: job.queue, order: 'newest', limit: 1000 });
+  return sum(entries.filter(({ result }) => result === `of discard ${job.id}`).map((entry) => entry.count ?? 0));
+}
+
 async function load({ screen, id }: Route, task: Task) {
   const job = await (screen === 'discard' ? get('/discards/{id}', { id }) : loadJob(id));
   const isBlocked = job.warnings.some(({ code }) => code === 'paused');
-  const [failures, undo, destination] = await Promise.all([
+  const key = /(?:^|[\s(])group:(v\d+:[\da-f]+)/.exec(job.filter ?? '')?.[1];
+  const [failures, undo, destination, cause, restored] = await Promise.all([
     job.died_again ? optional(loadFailures(job, task)) : null,
     job.kind === 'discard' && hasEnded(job) ? optional(post('/discards/{id}/undo', { id }, { dry_run: true })) : null,
     isBlocked ? optional(get('/queues/{queue}', { queue: job.to ?? job.queue })) : null,
+    key ? optional(get('/groups/{key}', { key })) : null,
+    job.kind === 'discard' && hasEnded(job) ? optional(countRestored(job)) : null,
   ]);
-  return { job, failures: failures ?? [], restorable: undo?.undiscarded, pausedQueue: destination?.paused ? destination : null };
+  return {
+    job,
+    cause,
+    restored,
+    failures: failures ?? [],
+    restorable: undo?.undiscarded,
+    pausedQueue: destination?.paused ? destination : null,
+  };
 }
 
 type Data = Loaded<typeof load>;
@@ -167,7 +183,7 @@ function actionsOf(data: Data): (Action | false)[] {
   ];
 }
 
-const Details = ({ job }: { job: Job }) => (
+const Details = ({ job, cause }: Data) => (
   <Card title="Details">
     <Facts>
       <Fact label="Started">
@@ -175,6 +191,13 @@ const Details = ({ job }: { job: Job }) => (
       </Fact>
       <Fact label="Ended">{job.ended_at && <Time at={job.ended_at} exact />}</Fact>
       <Fact label="Reason">{[job.why, job.reason].filter(Boolean).join(': ')}</Fact>
+      <Fact label="Cause">
+        {cause && (
+          <a href={href('cause', cause.key)}>
+            <CauseTitle group={cause} />
+          </a>
+        )}
+      </Fact>
       <Fact label="Filter">{job.filter ? <code>{job.filter}</code> : 'All messages'}</Fact>
       <Fact label="Destination">{job.to ? <QueueLink name={job.to} /> : job.return ? 'Where the messages were collected' : job.topic}</Fact>
       {job.kind === 'redrive' && (
@@ -191,7 +214,7 @@ const Details = ({ job }: { job: Job }) => (
 );
 
 function View(data: Data) {
-  const { job, failures, restorable } = data;
+  const { job, failures, restorable, restored } = data;
   const outcomes = outcomesOf(job);
   const isSample = job.state === 'sampling' || job.awaiting_approval;
   const released = job.discarded - (restorable ?? job.discarded);
@@ -208,7 +231,9 @@ function View(data: Data) {
         }
         actions={<Actions actions={actionsOf(data)} />}
       >
-        {jobSummary(job)} {released > 0 && `Since then, ${count(released, 'was', 'were')} restored or permanently deleted.`}
+        {jobSummary(job)}{' '}
+        {released > 0 &&
+          `Since then, ${count(released, 'was', 'were')} restored${(restored ?? 0) < released ? ' or permanently deleted' : ''}.`}
       </PageHeader>
       {!hasEnded(job) && <Warnings of={job} />}
       {job.waiting_for && <Notice>The sample is waiting: {withPeriod(job.waiting_for)}</Notice>}
@@ -244,7 +269,7 @@ function View(data: Data) {
           </ul>
         </Card>
       )}
-      <Details job={job} />
+      <Details {...data} />
     </>
   );
 }

@@ -1,12 +1,12 @@
 // Everything that is unresolved, however old, followed by the traffic and the busiest queues.
 import type { ReactNode } from 'react';
 import { get, optional } from '../api/client';
-import type { Group, ListedQueue } from '../api/types';
+import type { Group, Job, ListedQueue } from '../api/types';
 import { Badge, Card, PageHeader, Time } from '../components/basics';
 import { CauseBadge, CauseTitle } from '../components/causes';
 import { History, loadHistory } from '../components/charts';
 import { Actions } from '../components/dialog';
-import { JobBadge, jobHref, jobName, jobSummary, loadWaitingJobs } from '../components/jobs';
+import { JobBadge, jobHref, jobName, jobSummary, loadRunningJobs, loadWaitingJobs } from '../components/jobs';
 import { QueueTable } from '../components/queues';
 import { defineScreen, type Loaded } from '../components/screen';
 import { term } from '../lib/filter';
@@ -32,19 +32,20 @@ async function causesIn(state: string) {
 }
 
 async function load({ query: { sort = 'dead', range, rows } }: Route) {
-  const [queues, troubled, open, acknowledged, jobs, doctor, history, external] = await Promise.all([
+  const [queues, troubled, open, acknowledged, jobs, running, doctor, history, external] = await Promise.all([
     get('/queues', { sort, limit: rows ?? ROWS, policy: 'no' }),
     get('/queues', { sort: 'trouble', limit: ATTENTION_QUEUES_MAX, policy: 'no' }),
     causesIn('open'),
     causesIn('acknowledged'),
     loadWaitingJobs(),
+    loadRunningJobs(),
     get('/doctor', { limit: 1 }),
     loadHistory(undefined, range),
     optional(loadSources()),
   ]);
   const findings = doctor.findings.filter(({ queue, severity }) => !queue && severity === 'critical');
   const sources = external?.sources.filter((source) => sourceProblems(source).length > 0) ?? [];
-  return { queues, sources, troubled, open, acknowledged, jobs, findings, history };
+  return { queues, sources, troubled, open, acknowledged, jobs, running, findings, history };
 }
 
 const Item = ({ badge, link, title, children }: { badge: ReactNode; link: string; title: ReactNode; children: ReactNode }) => (
@@ -74,6 +75,12 @@ function CauseItems({ groups, total, state }: { groups: Group[]; total: number; 
     </>
   );
 }
+
+const JobItem = ({ job }: { job: Job }) => (
+  <Item badge={<JobBadge job={job} />} link={jobHref(job)} title={`${jobName(job)} of ${job.queue}`}>
+    {jobSummary(job)}
+  </Item>
+);
 
 function QueueItem({ queue: { queue, attention = [], paused, counts, no_worker_since, soonest_expiry } }: { queue: ListedQueue }) {
   const label = { paused: 'Paused', breaker_open: 'Breaker open', no_workers: 'No workers', expiring: 'Expiring', source: 'Check source' }[
@@ -115,7 +122,7 @@ const Welcome = () => (
   </>
 );
 
-function View({ queues, sources, troubled, open, acknowledged, jobs, findings, history }: Loaded<typeof load>) {
+function View({ queues, sources, troubled, open, acknowledged, jobs, running, findings, history }: Loaded<typeof load>) {
   // Only administrators can list sources. Other roles see the source's queue instead.
   const isListedAsSource = ({ queue, attention }: ListedQueue) =>
     attention?.join() === 'source' && sources.some(({ name }) => name === queue);
@@ -143,9 +150,7 @@ function View({ queues, sources, troubled, open, acknowledged, jobs, findings, h
             ))}
             <CauseItems {...open} state="open" />
             {jobs.map((job) => (
-              <Item key={job.id} badge={<JobBadge job={job} />} link={jobHref(job)} title={`${jobName(job)} of ${job.queue}`}>
-                {jobSummary(job)}
-              </Item>
+              <JobItem key={job.id} job={job} />
             ))}
             {listed.map((queue) => (
               <QueueItem key={queue.queue} queue={queue} />
@@ -156,6 +161,15 @@ function View({ queues, sources, troubled, open, acknowledged, jobs, findings, h
               </li>
             )}
             <CauseItems {...acknowledged} state="acknowledged" />
+          </ul>
+        </Card>
+      )}
+      {running.length > 0 && (
+        <Card title="Running redrives">
+          <ul className="items">
+            {running.map((job) => (
+              <JobItem key={job.id} job={job} />
+            ))}
           </ul>
         </Card>
       )}

@@ -16,6 +16,7 @@ import {
   CloseBreakerDialog,
   DeleteQueueDialog,
   DeliverNowDialog,
+  EXTERNAL_CONSUMERS,
   EmptyQueueDialog,
   ParkDialog,
   PauseDialog,
@@ -40,18 +41,26 @@ const TABS: Record<string, { label: string; params: Params; timeLabel?: string; 
   parked: { label: 'Parked', params: { status: 'parked' } },
 };
 
+/** True if the queue belongs to a source that only collects dead letters. */
+async function onlyCollects(queue: string) {
+  const page = await optional(get('/dead', { queue, limit: 1, payload: 'no' }));
+  const origin = page?.letters.at(0)?.source;
+  return origin != null && !origin.live;
+}
+
 async function load({ id, query: { show = '', q, after, range } }: Route, task: Task) {
   const tab = Object.hasOwn(TABS, show) ? show : 'ready';
   const params = { queue: id };
-  const [queue, policy, page, history, parked, doctor] = await Promise.all([
+  const [queue, policy, page, history, parked, doctor, isCollecting] = await Promise.all([
     get('/queues/{queue}', params),
     optional(loadPolicy(id)),
-    optional(withFilterError(findMessages({ ...params, ...TABS[tab].params, q: toFilter(q), after }, PAGE, task))),
+    optional(withFilterError(findMessages({ ...params, ...TABS[tab].params, q: toFilter(q, { isDead: false }), after }, PAGE, task))),
     loadHistory(id, range),
     optional(get('/queues/{queue}/parked', params)),
     optional(get('/doctor', params)),
+    onlyCollects(id),
   ]);
-  return { queue, policy, tab, page, history, parkedKeys: parked?.keys ?? [], findings: doctor?.findings ?? [] };
+  return { queue, policy, tab, page, history, isCollecting, parkedKeys: parked?.keys ?? [], findings: doctor?.findings ?? [] };
 }
 
 type Data = Loaded<typeof load>;
@@ -86,7 +95,7 @@ function Summary({ queue }: { queue: Queue }) {
   );
 }
 
-function actionsOf({ queue, parkedKeys }: Data, id?: string): (Action | false)[] {
+function actionsOf({ queue, parkedKeys, isCollecting }: Data, id?: string): (Action | false)[] {
   const name = queue.queue;
   const parked = parkedKeys.find(({ key }) => key === id);
   return [
@@ -97,6 +106,7 @@ function actionsOf({ queue, parkedKeys }: Data, id?: string): (Action | false)[]
       label: queue.paused ? 'Resume' : 'Pause',
       shortcut: 'p',
       primary: queue.paused != null,
+      disabled: isCollecting && !queue.paused && !queue.consumers && EXTERNAL_CONSUMERS,
       dialog: <PauseDialog queue={queue} />,
     },
     { name: 'send', label: 'Send a message', role: 'produce', dialog: <SendDialog queue={name} /> },

@@ -2,9 +2,10 @@ import { get } from '../api/client';
 import { Card, PageHeader } from '../components/basics';
 import { Actions, type Action } from '../components/dialog';
 import { FilterBox } from '../components/forms';
-import { QueueTable } from '../components/queues';
+import { QueueTable, isQuietTemporary } from '../components/queues';
 import { defineScreen, type Loaded } from '../components/screen';
 import { Pager } from '../components/table';
+import { useWithoutTemporary } from '../components/temporary';
 import { CreateQueueDialog } from '../dialogs/queue';
 import { count } from '../lib/format';
 import type { Route } from '../state/route';
@@ -22,17 +23,21 @@ async function load({ query: { sort = 'name', name, after } }: Route) {
   return { queues: queues.slice(0, limit), total, next: hasMore && sort === 'name' && queues[limit - 1].queue, hasMore };
 }
 
-const View = ({ queues, total, next, hasMore }: Loaded<typeof load>) => (
-  <>
-    <PageHeader title={count(total, 'queue')} actions={<Actions actions={[CREATE_QUEUE]} />}>
-      {hasMore && !next && `Showing the top ${RANKED_MAX}.`}
-    </PageHeader>
-    <Card>
-      <FilterBox parameter="name" placeholder="Queue name" />
-      <QueueTable queues={queues} defaultSort="name" />
-      <Pager next={next} />
-    </Card>
-  </>
-);
+function View({ queues, total, next, hasMore }: Loaded<typeof load>) {
+  const [shown, temporaryLink] = useWithoutTemporary(queues, isQuietTemporary);
+  return (
+    <>
+      <PageHeader title={count(total, 'queue')} actions={<Actions actions={[CREATE_QUEUE]} />}>
+        {hasMore && !next && `Showing the top ${RANKED_MAX}.`}
+      </PageHeader>
+      <Card>
+        <FilterBox parameter="name" placeholder="Queue name" />
+        <QueueTable queues={shown} defaultSort="name" />
+        {temporaryLink}
+        <Pager next={next} />
+      </Card>
+    </>
+  );
+}
 
 export const Queues = defineScreen(load, View);

@@ -101,15 +101,16 @@ async function load({ query: { q = '', more } }: Route, task: LoadTask<Data>): P
   const publish = (part: Partial<Data>) => task.partial((data = { ...data, ...part }));
   publish({});
   // The message whose ID is an order number is not that order, so it is kept out of the matches.
-  const filter = toFilter(q, false);
+  const filter = toFilter(q, { withIds: false });
+  const liveFilter = toFilter(q, { withIds: false, isDead: false });
   const { result: dead, error } = await withFilterError(findLetters({ q: filter }, rows, task));
   if (!dead) return { ...data, error };
   publish({ dead: { messages: dead.letters, unjudged: dead.unjudged, hasMore: dead.next != null } });
   const queues = await listQueues(task);
   // A filter on fields that only dead letters have is rejected here, which omits the other sections.
-  publish({ waiting: (await withFilterError(findIn(queues, waitingCounts, filter, rows, task))).result });
+  publish({ waiting: (await withFilterError(findIn(queues, waitingCounts, liveFilter, rows, task))).result });
   if (data.waiting)
-    publish({ finished: (await withFilterError(findIn(await listQueues(task), finishedCounts, filter, rows, task))).result });
+    publish({ finished: (await withFilterError(findIn(await listQueues(task), finishedCounts, liveFilter, rows, task))).result });
   return { ...data, searched: queues.length };
 }
 
@@ -162,9 +163,9 @@ function Coverage({ q, dead, waiting, finished, searched }: Data) {
       {!finished && <Notice>The filter has a field that only dead letters have, so only they were searched.</Notice>}
       {finished && isEmpty && (
         <Notice>
-          No message matches <code>{toFilter(q, false)}</code>. Searched dead, waiting, in-progress, succeeded and discarded messages in{' '}
-          {count(searched, 'queue')}. It may still have succeeded: succeeded messages are kept only for their queue's retention, and can
-          lose their payload when the disk is full.
+          No message matches <code>{toFilter(q, { withIds: false })}</code>. Searched dead, waiting, in-progress, succeeded and discarded
+          messages in {count(searched, 'queue')}. It may still have succeeded: succeeded messages are kept only for their queue's retention,
+          and can lose their payload when the disk is full.
         </Notice>
       )}
       <UnjudgedNotice total={sum(sections.map(({ unjudged }) => unjudged))} />
@@ -174,7 +175,7 @@ function Coverage({ q, dead, waiting, finished, searched }: Data) {
 
 function View(data: Data) {
   const { q, rows, byId, queues = [], dead, waiting, finished, error } = data;
-  const filter = toFilter(q, false);
+  const filter = toFilter(q, { withIds: false });
   return (
     <>
       <PageHeader title={q ? `Results for ${q}` : 'Search'}>

@@ -2,6 +2,7 @@ import { get, getText, optional } from '../api/client';
 import { Badge, Card, PageHeader, QueueLink, Time } from '../components/basics';
 import { defineScreen, type Loaded } from '../components/screen';
 import { Pager, Table } from '../components/table';
+import { isTemporary, useWithoutTemporary } from '../components/temporary';
 import { capitalize, number } from '../lib/format';
 import { href, useQuery, type Route } from '../state/route';
 
@@ -27,6 +28,7 @@ async function load({ query: { queue, after } }: Route) {
 
 function View({ workers, next, connections }: Loaded<typeof load>) {
   const { queue } = useQuery();
+  const [shown, temporaryLink] = useWithoutTemporary(workers, (worker) => isTemporary(worker.queue));
   return (
     <>
       <PageHeader title="Workers">
@@ -35,7 +37,7 @@ function View({ workers, next, connections }: Loaded<typeof load>) {
       <Card>
         <Table
           label="Workers"
-          rows={workers}
+          rows={shown}
           rowKey={(w) => w.id}
           empty={next ? 'No workers on this page.' : 'No workers.'}
           columns={[
@@ -58,6 +60,7 @@ function View({ workers, next, connections }: Loaded<typeof load>) {
             { title: 'Last seen', className: 'wide', cell: (w) => <Time at={w.heard_at} /> },
           ]}
         />
+        {temporaryLink}
         <Pager next={next} />
       </Card>
       {connections && (

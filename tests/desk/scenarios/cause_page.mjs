@@ -1,0 +1,96 @@
+// The page of a cause, and what other screens say about it. The files in ../traces are the output of real programs.
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { DESKTOP, PHONE } from '../browser.mjs';
+
+const trace = (name) => readFileSync(new URL(`../traces/${name}.txt`, import.meta.url), 'utf8');
+const order = (country) => ({ payload: JSON.stringify({ price: 19.9, country }) });
+
+export async function rootCauseThenDifferencesThenTrace(ui, api) {
+  const { cause } = await api.deadLetters('orders', 20, order('BR'), { error_class: 'Wrapper', detail: trace('spring') });
+  await ui.page.route(`**/groups/${encodeURIComponent(cause)}`, async (route) =>
+    route.fulfill({ json: { ...(await api.get(`/groups/${cause}`)), culprit: 'rateOf (TaxTable.java)' } }),
+  );
+  await ui.open(`cause/${cause}`);
+  await ui.sees(/Culprit rateOf \(TaxTable.java\).*orders holds no succeeded messages to compare with/);
+  await api.enqueue('orders', 100, (i) => order(i < 3 ? 'BR' : 'DE'));
+  await api.work('orders', 100);
+  await ui.refresh();
+  await ui.sees(/^payload.country is "BR" 100% of these letters 3% of succeeded messages$/, '.differences');
+  for (const viewport of [PHONE, DESKTOP]) {
+    await ui.page.setViewportSize(viewport);
+    const cards = await ui.page
+      .locator('.card')
+      .evaluateAll((all) => all.map((card) => ({ title: card.querySelector('h2').textContent, ...card.getBoundingClientRect().toJSON() })));
+    assert.deepEqual(
+      cards
+        .sort((a, b) => a.y - b.y)
+        .map(({ title, width }) => [title, width])
+        .slice(0, 4),
+      ['Root cause', 'Differences', 'Stack trace', 'Common values'].map((title) => [title, cards.at(-1).width]),
+    );
+  }
+  await ui.follow('payload.country is "BR"');
+  await ui.sees(/^20 matching dead letters/);
+}
+
+export async function libraryFramesAreFolded(ui, api) {
+  for (const [language, root, application, library] of [
+    ['python', /^json.decoder.JSONDecodeError: Expecting/, /in fetch_rate return requests/, /models.py|decoder.py|_base.py|raw_decode/],
+    ['spring', /^java.lang.NullPointerException: Cannot/, /TaxTable.rateOf/, /at (org.springframework|java.base)|CGLIB/],
+    ['node', /^TypeError: Cannot read/, /at formatZip/, /p-limit|node:events/],
+    ['go', /^Timeout: no answer/, /UnmarshalJSON.* \/app\/main.go:4/, /debug.Stack|panic.go|decodeState/],
+  ]) {
+    const { cause } = await api.deadLetters(language, 1, {}, { detail: trace(language) });
+    await ui.open(`cause/${cause}`);
+    await ui.sees(root, '.root-cause');
+    await ui.sees(application, '.stack b');
+    await ui.lacks(library, '.stack');
+    await ui.page.locator('.stack .fold').first().click();
+    await ui.sees(library, '.stack');
+    await ui.press('Raw');
+    assert.equal(await ui.page.locator('.stack').textContent(), trace(language));
+  }
+}
+
+export async function aRunningRedriveIsShown(ui, api) {
+  const { cause } = await api.deadLetters('orders', 5);
+  const other = await api.deadLetters('orders', 1, {}, { error_class: 'BadData' });
+  await api.post('/redrives', { queue: 'orders', filter: 'error:Timeout', rate: 0.001 });
+  await ui.open(`cause/${cause}`);
+  await ui.sees(/Redrive 1 is running: .*remaining/);
+  await ui.open(`cause/${other.cause}`);
+  await ui.lacks(/Redrive 1 is running/);
+  await ui.open('');
+  await ui.sees(/^2 items need attention.*Running redrives Redrive 1 of orders/);
+}
+
+export async function theSampleDialogWarnsOnlyIfMessagesWait(ui, api) {
+  const { cause } = await api.deadLetters('orders', 20);
+  await api.post('/queues/orders/pause');
+  await ui.open(`cause/${cause}?do=sample`);
+  await ui.sees(/despite the pause/, 'dialog');
+  await ui.lacks(/Warning: orders is paused/, 'dialog');
+  await ui.field('despite the pause').uncheck();
+  await ui.sees(/Warning: orders is paused/, 'dialog');
+}
+
+export async function temporaryQueuesAreHidden(ui, api) {
+  for (const queue of ['orders', 'celeryev.4711', 'celery@host.celery.pidbox']) {
+    await api.put(`/queues/${encodeURIComponent(queue)}`, { owner: 'team' });
+    await api.post(`/queues/${encodeURIComponent(queue)}/claim`, { worker: 'worker-1' });
+  }
+  for (const screen of ['queues', 'workers', 'activity']) {
+    await ui.open(screen);
+    await ui.sees(/orders.*Show 2 more rows for temporary queues/);
+    await ui.lacks(/celery/);
+    await ui.follow('Show 2 more rows');
+    await ui.sees(/celeryev/);
+  }
+}
+
+export async function aQueueShowsItsLengthLimit(ui, api) {
+  await api.put('/api/queues/%2F/orders', { durable: true, arguments: { 'x-max-length': 5000, 'x-overflow': 'reject-publish' } });
+  await ui.open('queue/orders');
+  await ui.sees(/Length limit 5,000 messages; then new ones are rejected/);
+}
