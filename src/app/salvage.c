@@ -160,7 +160,8 @@ static bool salvage_source(struct salvage_command *c) {
         return fail(c->path, strerror(errno));
     /* A shared lock keeps servers out without writing to the file. */
     int lock = openat(c->dir, "lock", O_RDONLY | O_CLOEXEC);
-    bool is_in_use = lock >= 0 && flock(lock, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+    bool is_in_use = (flock(c->dir, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK) ||
+                     (lock >= 0 && flock(lock, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK);
     bool is_ok = is_in_use ? fail(c->path, "a server is using this directory; stop it first")
                            : salvage_directory(c);
     if (lock >= 0)

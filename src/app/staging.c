@@ -43,14 +43,15 @@ static void survey_entry(void *ctx, const char *name) {
 }
 
 static bool claim_target(const struct staging *s) {
-    if (flock(s->target, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
-        return fail(s, "another restore or salvage is writing to it");
+    bool is_busy = flock(s->target, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
     struct stat st;
     struct survey v = {.is_marked = fstatat(s->target, MARKER, &st, 0) == 0 && st.st_size == 0};
     if (!check(s, directory_visit(s->target, survey_entry, &v)))
         return false;
     if (v.is_occupied)
         return fail(s, "is not empty: existing data is never overwritten");
+    if (is_busy)
+        return fail(s, "another restore or salvage is writing to it");
     if (v.is_marked)
         return check(s, directory_remove(s->target, WORK_DIRECTORY));
     int marker = file_create(s->target, MARKER);

@@ -13,6 +13,7 @@
  * L6 a new segment's directory entry is synced before the first frame in it counts as durable.
  * L7 and before the frame that ends the segment before it is written: where one ends, another
  *    follows, or it was lost.
+ * L8 no batch is written or acknowledged without the lock file: another server may own the log by then.
  *
  *   loop thread                                    log thread
  *   frame_begin .. frame_end -> filling
@@ -511,8 +512,7 @@ static enum err write_chunks(struct log *log) {
     return handle >= 0 ? sync_handle(log, handle) : OK;
 }
 
-enum err log_batch_write(struct log *log) {
-    assert(log->batch_out);
+static enum err write_batch(struct log *log) {
     enum err e = write_chunks(log);
     if (e == ERR_DISK_FULL && log->dropping.count > 0) {
         /* What is being removed was durable elsewhere before this batch: it may make the room that
@@ -538,6 +538,22 @@ enum err log_batch_write(struct log *log) {
     return e;
 }
 
+static enum err check_lock(const struct log *log) {
+    bool is_held = log->io->holds_lock == NULL || log->io->holds_lock(log->io_ctx);
+    return is_held ? OK : log_err_of(-ESTALE);
+}
+
+enum err log_batch_write(struct log *log) {
+    assert(log->batch_out);
+    enum err e = check_lock(log); /* L8 */
+    if (e == OK)
+        e = write_batch(log);
+    if (e == OK && !log->skip_sync) /* a sync can take any time */
+        e = check_lock(log);
+    log->write_attempts++;
+    return e;
+}
+
 bool log_between_batches(struct log *log) {
     return log_give_back(log) || log_zero_ahead(log);
 }
@@ -554,6 +570,7 @@ void log_batch_done(struct log *log) {
     log->durable = log->taken_end;
     log->kept = log->batch_kept;
     log->batch_out = false;
+    log_health_end_batch(log);
     chunks_recycle(log);
 }
 

@@ -52,6 +52,16 @@ struct page {
     uint8_t p[PAGE_BYTES];
 };
 
+/* See log_health.h. Of any three consecutive batches of a node, at least one syncs. */
+#define LOG_HEALTH_BATCHES 4
+struct log_health {
+    uint64_t progress, batches;
+    int64_t sampled_ms, wait_ms, timeout_ms;
+    int64_t peaks_ms[LOG_HEALTH_BATCHES]; /* a ring: the longest wait of each batch */
+    bool was_writing, is_hang_logged;
+};
+void log_health_end_batch(struct log *log);
+
 struct log {
     const struct log_io *io;
     void *io_ctx;
@@ -89,6 +99,7 @@ struct log {
     size_t skip_count, skip_cap;
     struct page page;
     struct log_stats stats;
+    struct log_health health;
 
     /* handed over with a batch: written by the loop thread before, by the log thread while it is
      * out */
@@ -119,7 +130,9 @@ struct log {
     bool is_allocated;         /* the newest segment and the spares have all their room */
     uint64_t unzeroed_segment; /* begun while they had not; its rest is zeroed before the spares */
 
-    _Atomic unsigned parts; /* descriptors that log_part.c has open */
+    _Atomic unsigned parts;          /* descriptors that log_part.c has open */
+    _Atomic uint64_t write_attempts; /* finished calls of log_batch_write */
+    _Atomic int64_t free_disk_bytes;
 
     /* The log can grow up to this position: with the newest segment, the spares, and what could
      * still be made when the log thread last looked. */

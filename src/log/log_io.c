@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
@@ -17,10 +18,15 @@
  * accounts a whole folio for any later write into it, so large ones make small commits expensive. */
 #define WRITE_BYTES_MAX ((size_t)32 * 1024)
 
+#define LOCK_FILE "lock"
+
 struct log_dir {
     int fd;
     int lock_fd;
+    struct stat lock_stat;
     bool is_for_looking;
+    _Atomic uint64_t progress;
+    char lock_path[];
 };
 
 int log_dir_open(const char *path, struct log_dir **ret_dir) {
@@ -40,7 +46,9 @@ int log_dir_look(const char *path, struct log_dir **ret_dir) {
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return -errno;
-    struct log_dir *dir = mem_alloc(sizeof *dir);
+    size_t path_bytes = strlen(path) + sizeof "/" LOCK_FILE;
+    struct log_dir *dir = mem_alloc(sizeof *dir + path_bytes);
+    snprintf(dir->lock_path, path_bytes, "%s/" LOCK_FILE, path);
     dir->fd = fd;
     dir->lock_fd = -1;
     dir->is_for_looking = true;
@@ -62,6 +70,19 @@ static int dir_fd(void *ctx) {
     return dir->fd;
 }
 
+/* Counts a call that has finished, and passes on its result. */
+static int finished(void *ctx, int result) {
+    struct log_dir *dir = ctx;
+    if (dir != NULL) /* calls on a handle need no directory */
+        atomic_fetch_add_explicit(&dir->progress, 1, memory_order_relaxed);
+    return result;
+}
+
+static uint64_t posix_progress(void *ctx) {
+    struct log_dir *dir = ctx;
+    return atomic_load_explicit(&dir->progress, memory_order_relaxed);
+}
+
 static int posix_open(void *ctx, const char *name, bool create, int64_t size) {
     const struct log_dir *dir = ctx;
     int flags = (dir->is_for_looking ? O_RDONLY : O_RDWR) | (create ? O_CREAT | O_EXCL : 0);
@@ -78,11 +99,10 @@ static int posix_open(void *ctx, const char *name, bool create, int64_t size) {
 }
 
 static int posix_allocate(void *ctx, int handle, int64_t size) {
-    (void)ctx;
-    int e = posix_fallocate(handle, 0, size);
+    int e = finished(ctx, posix_fallocate(handle, 0, size));
     if (e != 0)
         return -e;
-    return fdatasync(handle) == 0 ? 0 : -errno;
+    return finished(ctx, fdatasync(handle) == 0 ? 0 : -errno);
 }
 
 static int posix_close(void *ctx, int handle) {
@@ -104,7 +124,6 @@ static int posix_read(void *ctx, int handle, int64_t offset, void *p, size_t n) 
 }
 
 static int posix_write(void *ctx, int handle, int64_t offset, const void *p, size_t n) {
-    (void)ctx;
     for (size_t done = 0; done < n;) {
         size_t piece = WRITE_BYTES_MAX - (size_t)((uint64_t)offset + done) % WRITE_BYTES_MAX;
         ssize_t put = pwrite(handle, (const uint8_t *)p + done, piece < n - done ? piece : n - done,
@@ -113,18 +132,17 @@ static int posix_write(void *ctx, int handle, int64_t offset, const void *p, siz
             continue;
         if (put <= 0)
             return put < 0 ? -errno : -EIO;
-        done += (size_t)put;
+        done += (size_t)finished(ctx, (int)put);
     }
     return 0;
 }
 
 static int posix_sync(void *ctx, int handle) {
-    (void)ctx;
-    return fdatasync(handle) == 0 ? 0 : -errno;
+    return finished(ctx, fdatasync(handle) == 0 ? 0 : -errno);
 }
 
 static int posix_sync_dir(void *ctx) {
-    return fsync(dir_fd(ctx)) == 0 ? 0 : -errno;
+    return finished(ctx, fsync(dir_fd(ctx)) == 0 ? 0 : -errno);
 }
 
 static int posix_remove(void *ctx, const char *name) {
@@ -132,8 +150,7 @@ static int posix_remove(void *ctx, const char *name) {
 }
 
 static int posix_shrink(void *ctx, int handle, int64_t size) {
-    (void)ctx;
-    return ftruncate(handle, size) == 0 ? 0 : -errno;
+    return finished(ctx, ftruncate(handle, size) == 0 ? 0 : -errno);
 }
 
 static int posix_rename(void *ctx, const char *from, const char *to) {
@@ -187,28 +204,60 @@ static void posix_prefetch(void *ctx, int handle, int64_t offset, int64_t n) {
     (void)posix_fadvise(handle, offset, n, POSIX_FADV_WILLNEED);
 }
 
-static int posix_lock(void *ctx) {
-    struct log_dir *dir = ctx;
-    int fd = openat(dir->fd, "lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return -errno;
-    if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
-        int e = errno;
-        close(fd);
-        return -e;
-    }
-    /* The process ID is only informational, so a full file system must not prevent the start. */
-    if (ftruncate(fd, 0) == 0)
-        (void)dprintf(fd, "%ld\n", (long)getpid());
-    dir->lock_fd = fd;
-    return 0;
-}
-
 static void posix_unlock(void *ctx) {
     struct log_dir *dir = ctx;
     if (dir->lock_fd >= 0)
         close(dir->lock_fd);
     dir->lock_fd = -1;
+    (void)flock(dir->fd, LOCK_UN);
+}
+
+/* The directory's own lock survives the removal of the lock file. Earlier releases know only the file, and some network
+ * file systems cannot lock a directory. */
+static int posix_lock(void *ctx) {
+    struct log_dir *dir = ctx;
+    if (flock(dir->fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+        return -EWOULDBLOCK;
+    int fd = dir->lock_fd = openat(dir->fd, LOCK_FILE, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) != 0 || fstat(fd, &dir->lock_stat) != 0) {
+        int e = errno;
+        posix_unlock(dir);
+        return -e;
+    }
+    /* The process ID is only informational, so a full file system must not prevent the start. */
+    if (ftruncate(fd, 0) == 0)
+        (void)dprintf(fd, "%ld\n", (long)getpid());
+    return 0;
+}
+
+static bool is_lock_file(const struct log_dir *dir, const struct stat *st) {
+    return st->st_dev == dir->lock_stat.st_dev && st->st_ino == dir->lock_stat.st_ino;
+}
+
+/* True if the lock file is intact, but its path now leads to another file system. The purpose of `umount -l` is to let
+ * programs keep their files. */
+static bool is_lazily_unmounted(const struct log_dir *dir) {
+    struct stat st;
+    if (fstatat(dir->fd, LOCK_FILE, &st, 0) != 0 || !is_lock_file(dir, &st))
+        return false;
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s", dir->lock_path);
+    for (char *slash; (slash = strrchr(path, '/')) != NULL;) {
+        *slash = '\0';
+        if (stat(path, &st) == 0)
+            return st.st_dev != dir->lock_stat.st_dev;
+    }
+    return false;
+}
+
+/* Follows the whole path, as the next server would. Other errors say nothing about the file's identity. */
+static bool posix_holds_lock(void *ctx) {
+    const struct log_dir *dir = ctx;
+    struct stat st;
+    bool is_gone = stat(dir->lock_path, &st) == 0
+                       ? !is_lock_file(dir, &st)
+                       : errno == ENOENT || errno == ENOTDIR || errno == ESTALE;
+    return !is_gone || is_lazily_unmounted(dir);
 }
 
 const struct log_io log_io_posix = {
@@ -228,4 +277,6 @@ const struct log_io log_io_posix = {
     .prefetch = posix_prefetch,
     .lock = posix_lock,
     .unlock = posix_unlock,
+    .holds_lock = posix_holds_lock,
+    .progress = posix_progress,
 };

@@ -48,6 +48,11 @@ struct log_io {
      * process ends or `unlock`. */
     int (*lock)(void *ctx);
     void (*unlock)(void *ctx);
+    /* False once the locked directory or its lock file has been removed or replaced. Optional. */
+    bool (*holds_lock)(void *ctx);
+
+    /* A count of the writes and syncs that have finished. Optional; any thread, and never blocks. */
+    uint64_t (*progress)(void *ctx);
 };
 
 extern const struct log_io log_io_posix;

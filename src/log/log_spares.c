@@ -43,7 +43,7 @@ static enum err spare_make(struct log *log) {
 
 /* How many files could still be made. Those of a small log will need their room, too. */
 static uint64_t files_left(const struct log *log) {
-    int64_t bytes = log->io->room(log->io_ctx);
+    int64_t bytes = log->free_disk_bytes;
     uint64_t left =
         bytes < 0 ? UINT32_MAX : ((uint64_t)bytes + log_bytes_removed(log)) / log->segment_bytes;
     uint64_t needed = log->is_allocated ? 0 : 1 + log->spares;
@@ -67,6 +67,7 @@ static void tell_room(struct log *log, uint64_t files) {
 }
 
 void log_tell_no_room(struct log *log) {
+    log->free_disk_bytes = log->io->room(log->io_ctx);
     tell_room(log, 0);
 }
 
@@ -162,6 +163,7 @@ enum err log_spares_fill(struct log *log) {
         e = spare_make(log);
     if (e != OK && e != ERR_DISK_FULL)
         return e;
+    log->free_disk_bytes = log->io->room(log->io_ctx);
     tell_room(log, e == OK ? files_left(log) : 0);
     return OK;
 }

@@ -22,6 +22,6 @@ enum collected {
     COLLECTED_NOTHING, /* no batch has come back */
     COLLECTED_BATCH,   /* log_durable has moved */
     COLLECTED_FULL,    /* no room for the batch: it is tried again by itself */
-    COLLECTED_FAILED,  /* the disk failed (errno): stop the process */
+    COLLECTED_FAILED,  /* the disk failed (errno), or the lock is gone (ESTALE): stop the process */
 };
 enum collected log_thread_collect(struct log_thread *t);

@@ -9,6 +9,7 @@ core_sources += files(
   'log_clean.c',
   'log_copy.c',
   'log_fetch.c',
+  'log_health.c',
   'log_io.c',
   'log_open.c',
   'log_part.c',

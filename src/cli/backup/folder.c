@@ -308,9 +308,10 @@ static void note_entry(void *ctx, const char *name) {
 }
 
 static int load_previous(struct folder *f) {
-    if (flock(f->dir, LOCK_EX | LOCK_NB) != 0)
-        return refuse(f, "another backup is being written there");
+    bool is_busy = flock(f->dir, LOCK_EX | LOCK_NB) != 0; /* a server locks its directory too */
     int e = directory_visit(f->dir, note_entry, f);
+    if (is_busy && !f->has_other_files)
+        return refuse(f, "another backup is being written there");
     if (e == 0)
         e = generations_load(&f->generations, f->dir);
     if (e < 0)
