@@ -178,6 +178,10 @@ struct log *cluster_log(const struct cluster *c) {
     return c->replica.log;
 }
 
+void cluster_report_hang(struct cluster *c) {
+    replica_report_hang(&c->replica);
+}
+
 bool cluster_prepare_restart(struct cluster *c) {
     struct log_trouble error;
     bool ok = replica_repair(&c->replica, &error);
@@ -274,6 +278,8 @@ static bool is_disconnected(const struct cluster *c) {
 
 static const char *why_not_ready(const struct cluster *c) {
     const struct node *n = &c->replica.node;
+    if (n->report.is_hung)
+        return "has a hung disk";
     if (c->service->draining)
         return "is stopping or handing over";
     if (is_disconnected(c))
@@ -330,7 +336,7 @@ void cluster_housekeeping(struct cluster *c) {
     const struct node_peer *leader = present_leader(c);
     if (node_may_answer(n))
         kafka_check_retention(n->carrier, replica_first_needed_offset(&c->replica));
-    if (n->report.has_aside_log)
+    if (n->report.has_aside_log && !n->report.is_hung)
         n->report.has_aside_log = has_aside_log(c->directory);
     report_worst_error(n);
     shared_settings_tags(&c->shared, leader != NULL ? leader->report.public_key : "",
@@ -370,6 +376,7 @@ void cluster_look(const struct cluster *c, struct cluster_view *ret) {
         .name = n->report.name,
         .leads = n->role == NODE_LEADS,
         .is_full = n->report.is_full,
+        .is_hung = n->report.is_hung,
         .is_disconnected = is_disconnected(c),
         .not_ready = why_not_ready(c),
         .behind_bytes = n->report.position > end ? 0 : end - n->report.position,
@@ -386,6 +393,7 @@ void cluster_look(const struct cluster *c, struct cluster_view *ret) {
             .leads = leads,
             .is_away = node_is_away(n, p),
             .is_full = p->report.is_full,
+            .is_hung = p->report.is_hung,
             .behind_bytes = leads || p->report.position > end ? 0 : end - p->report.position,
             .heard_ms_ago = now - p->heard_ms,
             .is_incomplete = p->report.is_incomplete,
@@ -403,7 +411,7 @@ static bool can_take_over(const struct node *n, const struct node_peer *p) {
     bool has_more_room =
         !p->report.is_full ||
         (n->report.is_full && p->report.capacity >= n->report.capacity + n->judge.segment_bytes);
-    return p->sender != n->me && !node_is_away(n, p) && has_more_room && !p->report.is_incomplete;
+    return node_can_succeed(n, p) && has_more_room;
 }
 
 /* Between equal logs the later report decides: the other node may just have stopped. */

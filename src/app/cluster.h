@@ -58,5 +58,8 @@ const char *cluster_lead_requester(const struct cluster *c);
  * true: it leads no more, or nobody took over in time. What was appended is on disk. */
 bool cluster_resign(struct cluster *c, const char *successor);
 
+/* In place of cluster_turn, while a restart waits for a hung disk: keeps reporting to the other nodes. */
+void cluster_report_hang(struct cluster *c);
+
 /* Prepares the data directory for the next cluster_new. The log thread has ended. Logs any failure. */
 bool cluster_prepare_restart(struct cluster *c);

@@ -26,8 +26,8 @@ static uint64_t known_end(const struct node *n) {
 }
 
 bool node_is_eligible(const struct node *n) {
-    return n->judge.is_begun && !n->is_incomplete && n->judge.whole >= n->init_end &&
-           known_end(n) >= n->gap_end;
+    return n->judge.is_begun && !n->is_incomplete && !n->report.is_hung &&
+           n->judge.whole >= n->init_end && known_end(n) >= n->gap_end;
 }
 
 /* N2: of those that wait, one is first. One without room lets the others go before it. */
@@ -171,6 +171,31 @@ int64_t node_turn(struct node *n) {
 
 bool node_is_away(const struct node *n, const struct node_peer *p) {
     return now_ms(n) - p->heard_ms > NODE_AWAY_MS;
+}
+
+bool node_can_succeed(const struct node *n, const struct node_peer *p) {
+    return p->sender != n->me && !node_is_away(n, p) && !p->report.is_incomplete;
+}
+
+static bool has_better_disk(const struct report *a, const struct report *b) {
+    return a->is_full != b->is_full ? b->is_full : a->disk_wait_ms < b->disk_wait_ms;
+}
+
+/* The factor of two keeps nodes with equally slow disks from passing the role around. The resignation is not awaited: if
+ * it is lost, the missing heartbeats start an election. */
+bool node_step_down(struct node *n, int64_t wait_ms) {
+    const struct report *best = NULL;
+    for (const struct node_peer *p = n->peers; p < n->peers + NODES_MAX && p->sender != 0; p++) {
+        if (node_can_succeed(n, p) && p->report.disk_wait_ms < wait_ms / 2 &&
+            (best == NULL || has_better_disk(&p->report, best)))
+            best = &p->report;
+    }
+    if (best == NULL)
+        return false;
+    log_warn("cluster: node %s has a hung disk and hands over to %s", n->report.name, best->name);
+    node_resign(n, best->name);
+    n->role = NODE_FOLLOWS;
+    return true;
 }
 
 /* That of the name, a free one, or the one that was heard last before all others. */

@@ -14,6 +14,7 @@
  * N7 Evidence that the topic has lost records makes it rescan the topic from the start. A scan that meets such
  *    evidence opens a gap: the node asks the others to rescan too, and only a node whose log covers the gap may
  *    claim. The gap closes when a leader continues the log as the topic has it.
+ * N8 With a hung disk it does not claim, and a leader steps down if another node's disk is clearly faster.
  *
  * Loop thread, but for node_send. */
 #pragma once
@@ -125,7 +126,7 @@ enum node_event node_next(struct node *n, struct node_news *ret);
 /* Sends what is due; returns when to be called again. */
 int64_t node_turn(struct node *n);
 
-/* True if its log is complete, so that it may lead (N6). */
+/* True if its log is complete and its disk responds, so that it may lead (N6, N8). */
 bool node_is_eligible(const struct node *n);
 bool node_may_answer(const struct node *n);
 /* A leader's piece of the log, sealed; by one thread, in order. The flags are PIECE_... */
@@ -133,10 +134,14 @@ void node_send(struct node *n, uint64_t position, struct span bytes, uint8_t fla
 /* It leads no more as soon as that counts, and the node of that name goes first. All it sent is confirmed. It
  * answers nobody from now on. */
 void node_resign(struct node *n, const char *successor);
+/* N8, for a leader whose disk has not responded for `wait_ms`. True if it stepped down, which is like NODE_DEPOSED. */
+bool node_step_down(struct node *n, int64_t wait_ms);
 
 /* Of who leads; NULL: nobody, or nothing was heard of it yet. */
 const struct node_peer *node_leader(const struct node *n);
 bool node_is_away(const struct node *n, const struct node_peer *p);
+/* True if the peer is another node that is up and eligible. */
+bool node_can_succeed(const struct node *n, const struct node_peer *p);
 /* Segments before that one are held here no more: neither need others. */
 void node_trim(struct node *n, uint64_t oldest_segment);
 

@@ -3,6 +3,7 @@
 #include "base/logging.h"
 #include "engine/checkpoint/checkpoint.h"
 #include "engine/upkeep.h"
+#include "log/log_health.h"
 #include "log/record.h"
 #include "replica/files.h"
 
@@ -126,11 +127,12 @@ static enum node_event open_with_tail(struct replica *r) {
         e = log_tail_sync(&r->config, j->end, tail.end);
     if (e < 0)
         return fail_io(r, "recover the end of the log", e);
+    memcpy(r->log_id, j->log_id, LOG_ID_BYTES);
     if (tail.end % j->segment_bytes == 0) { /* it was created, and never got a frame */
+        r->load_position = tail.end;
         e = files_discard(&r->config);
         return e < 0 ? fail_io(r, "remove an empty log", e) : NODE_NOTHING;
     }
-    memcpy(r->log_id, j->log_id, LOG_ID_BYTES);
     r->saved_position = j->end;
     r->confirmed_end = tail.confirmed;
     r->config.end = r->node.local_end = tail.end;
@@ -183,6 +185,9 @@ void replica_release(struct replica *r) {
 
 bool replica_repair(struct replica *r, struct log_trouble *error) {
     int e = repair_apply(&r->repair, &r->config, aside_id(r));
+    /* R5. If this write fails, the next attempt to load ends here again. */
+    if (e == 0 && r->repair.kind == REPAIR_DROP && !files_is_node(r->config.io, r->config.io_ctx))
+        (void)files_save_for_rescan(&r->config, &r->node.judge, r->repair.position);
     if (e < 0)
         snprintf(error->text, sizeof error->text, "cannot repair the log: %s", strerror(-e));
     return e == 0;
@@ -253,6 +258,11 @@ static enum node_event on_first_frames(struct replica *r, uint64_t position) {
 }
 
 static enum node_event follow(struct replica *r, struct node_news news) {
+    if (r->log == NULL && news.position < r->load_position &&
+        memcmp(r->log_id, r->node.judge.log_id, LOG_ID_BYTES) == 0) {
+        r->has_skipped = r->node.is_incomplete = true;
+        return NODE_NOTHING;
+    }
     enum node_event event =
         r->first_position == 0 ? on_first_frames(r, news.position) : NODE_NOTHING;
     if (event == NODE_NOTHING && r->mode == REPLICA_STORES && news.position < r->node.local_end)
@@ -277,14 +287,17 @@ static void drop_cleaned(struct replica *r) {
         log_clean_drop(r->log);
 }
 
-/* Reading pauses for a slow disk. On a full disk it continues without storing, to keep track of the leader. */
+/* Reading pauses for a slow disk. On a full or hung disk it continues without storing, to keep track of the leader. */
 static bool waits_for_disk(struct replica *r) {
     if (r->log == NULL || r->node.role == NODE_LEADS || r->mode != REPLICA_STORES ||
         log_unsynced_bytes(r->log) <= r->unsynced_bytes_max)
         return false;
-    if (!log_stats(r->log).full)
+    if (log_is_hung(r->log))
+        log_warn("cluster: this node stops copying the log until its disk responds");
+    else if (log_stats(r->log).full)
+        log_warn("cluster: the disk is full; this node stops copying the log until it fits");
+    else
         return true;
-    log_warn("cluster: the disk is full; this node stops copying the log until it fits");
     r->mode = REPLICA_FULL;
     return false;
 }
@@ -342,7 +355,7 @@ static uint64_t live_begin(const struct replica *r) {
 /* Normally a segment goes once its replacement is on disk. A full standby cannot write the replacement, so it removes
  * the segment first, provided that the live log will fit. Until it has caught up again, its log is incomplete. */
 static enum node_event recover_space(struct replica *r) {
-    bool is_full = r->node.report.is_full;
+    bool is_full = r->node.report.is_full && !log_is_hung(r->log);
     if (r->mode == REPLICA_FULL && log_unsynced_bytes(r->log) == 0)
         return restart_with(r, REPAIR_NONE, 0);
     if (!is_full || r->stall_ms == 0 || r->stall_position != r->saved_position ||
@@ -405,8 +418,23 @@ static uint64_t capacity_of(const struct log *log) {
     return (uint64_t)(space.used + space.free - space.over_limit);
 }
 
+static void report_disk(struct replica *r) {
+    r->node.report.is_hung = log_is_hung(r->log);
+    r->node.report.disk_wait_ms = log_recent_wait_ms(r->log);
+}
+
+void replica_report_hang(struct replica *r) {
+    report_disk(r);
+    r->node.role = NODE_FOLLOWS;
+    (void)node_turn(&r->node);
+}
+
 static enum node_event maintain(struct replica *r) {
     struct node *n = &r->node;
+    report_disk(r);
+    bool is_leading = n->role == NODE_LEADS && !n->has_resigned;
+    if (is_leading && n->report.is_hung && node_step_down(n, log_wait_ms(r->log)))
+        return NODE_DEPOSED;
     n->report.position = r->mode == REPLICA_OUTDATED ? r->saved_position : log_durable(r->log);
     engine_report_demand(r->engine, r->log);
     n->report.is_full = log_stats(r->log).full;
@@ -448,6 +476,8 @@ enum node_event replica_turn(struct replica *r, struct replica_next *ret) {
         log_limit_format(r->log, common_format(r));
     if (event == NODE_NOTHING && r->log != NULL)
         event = maintain(r);
+    else if (event == NODE_NOTHING && r->has_skipped && r->node.is_at_end)
+        event = restart_with(r, REPAIR_NONE, 0); /* the topic no longer reaches load_position */
     if (event != NODE_NOTHING && event != NODE_WON) {
         r->last_event = event == NODE_DEPOSED ? NODE_NOTHING : event;
         return event;

@@ -7,6 +7,7 @@
  * R3 A restart keeps the tail after the checkpoint and compares it with the topic. Data that the topic lacks is
  *    republished if this node wins the election; data that the topic contradicts is moved aside.
  * R4 A segment is deleted only after the record of its compaction was read from the topic.
+ * R5 A node that discards its log because the start of the topic did not fit skips that start when it loads again.
  *
  * Loop thread; the log's own thread calls the copier. */
 #pragma once
@@ -21,7 +22,7 @@ struct engine;
 enum replica_mode {
     REPLICA_STORES,
     REPLICA_OUTDATED, /* skipped: the topic begins after the checkpoint */
-    REPLICA_FULL,     /* skipped: the disk has no room */
+    REPLICA_FULL,     /* skipped: the disk has no room, or is hung */
 };
 
 struct replica {
@@ -38,7 +39,9 @@ struct replica {
     uint64_t confirmed_end;     /* the log found at the start was replicated at least up to here */
     uint64_t first_position;    /* of the first frames read since the start; 0 before that */
     uint8_t log_id[LOG_ID_BYTES]; /* of the log found at the start */
-    uint64_t stall_position;      /* the checkpoint has been here, on a full disk, since: */
+    uint64_t load_position;       /* R5: without a log, frames before this position are skipped */
+    bool has_skipped;
+    uint64_t stall_position; /* the checkpoint has been here, on a full disk, since: */
     int64_t stall_ms;
     int64_t warning_due_ms;
     struct repair repair;
@@ -65,6 +68,9 @@ struct replica_next {
 /* Reads and writes what there is to. NODE_NOTHING, or what the owner has to act on: NODE_WON, NODE_DEPOSED,
  * NODE_RESYNC or NODE_FAILED. When it leads, more may be durable then. */
 enum node_event replica_turn(struct replica *r, struct replica_next *ret);
+
+/* In place of replica_turn after an event that requires a restart, for as long as the log thread is hung. */
+void replica_report_hang(struct replica *r);
 
 /* Prepares the directory for a restart, as NODE_RESYNC requires; otherwise does nothing. The log thread has ended. */
 bool replica_repair(struct replica *r, struct log_trouble *error);

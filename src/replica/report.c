@@ -16,6 +16,14 @@ static void put_optional(struct json_writer *w, const struct report *r) {
         json_name(w, "incomplete");
         json_put_bool(w, true);
     }
+    if (r->is_hung) {
+        json_name(w, "hung");
+        json_put_bool(w, true);
+    }
+    if (r->disk_wait_ms > 0) {
+        json_name(w, "disk_wait_ms");
+        json_put_i64(w, r->disk_wait_ms);
+    }
     if (r->requests_lead) {
         json_name(w, "requests_lead");
         json_put_bool(w, true);
@@ -83,6 +91,10 @@ static void take_optional(const struct json *v, struct report *r) {
     if (json_is(capacity, JSON_INTEGER) && json_integer(capacity) > 0)
         r->capacity = (uint64_t)json_integer(capacity);
     r->has_aside_log = json_is(aside, JSON_BOOL) && json_bool(aside);
+    const struct json *hung = json_get(v, "hung"), *wait = json_get(v, "disk_wait_ms");
+    r->is_hung = json_is(hung, JSON_BOOL) && json_bool(hung);
+    if (json_is(wait, JSON_INTEGER) && json_integer(wait) > 0)
+        r->disk_wait_ms = json_integer(wait);
     const struct json *requests_lead = json_get(v, "requests_lead");
     r->requests_lead = json_is(requests_lead, JSON_BOOL) && json_bool(requests_lead);
     (void)take_text(v, "error", r->error, sizeof r->error);

@@ -17,6 +17,8 @@ struct report {
     /* Optional: older nodes neither send nor read these. */
     uint8_t format;               /* its LOG_RECORD_FORMAT; 0 if it did not report one */
     bool is_incomplete;           /* its log lacks records, so it cannot lead */
+    bool is_hung;                 /* its disk does not respond, so it cannot lead */
+    int64_t disk_wait_ms;         /* its slowest recent write or sync */
     bool requests_lead;           /* it is the preferred leader, and ready to take over */
     uint64_t capacity;            /* bytes that its log may take; reported only with is_full */
     bool has_aside_log;           /* its data directory holds a log that was moved aside */

@@ -13,6 +13,7 @@ struct cluster_node {
     bool leads;
     bool is_away;          /* it was not heard of lately */
     bool is_full;          /* its disk has no room for new messages */
+    bool is_hung;          /* its disk does not respond */
     uint64_t behind_bytes; /* of the log that it does not have on its disk yet */
     int64_t heard_ms_ago;
     bool is_incomplete; /* its log lacks records, so it cannot lead */
@@ -40,7 +41,7 @@ struct cluster_view {
 
     /* This node. */
     const char *name;
-    bool leads, is_full;
+    bool leads, is_full, is_hung;
     bool is_disconnected;  /* its records do not come back from Kafka */
     const char *not_ready; /* completes "node NAME ..."; NULL: it is ready */
     uint64_t behind_bytes, foreign_records;

@@ -11,7 +11,8 @@ static bool comes_back(const struct report *r) {
     return report_get(buf_span(&text), &back) && strcmp(r->name, back.name) == 0 &&
            strcmp(r->version, back.version) == 0 && strcmp(r->doors, back.doors) == 0 &&
            r->position == back.position && r->is_full == back.is_full &&
-           r->is_cut_off == back.is_cut_off && r->requests_lead == back.requests_lead;
+           r->is_cut_off == back.is_cut_off && r->requests_lead == back.requests_lead &&
+           r->is_hung == back.is_hung && r->disk_wait_ms == back.disk_wait_ms;
 }
 
 static void what_is_put_comes_back(void) {
@@ -21,6 +22,8 @@ static void what_is_put_comes_back(void) {
                        .position = 1ULL << 60,
                        .is_full = true,
                        .is_cut_off = true,
+                       .is_hung = true,
+                       .disk_wait_ms = 6000,
                        .requests_lead = true};
     CHECK(comes_back(&r));
     memset(r.name, 'n', sizeof r.name - 1);

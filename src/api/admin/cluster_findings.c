@@ -8,6 +8,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#define HUNG_DISK_FIX                                                                              \
+    "check the device, its mount and the kernel log; see NixieDiskHung in docs/runbook.md"
+
 struct sink {
     doctor_found *found;
     void *ctx;
@@ -81,7 +84,9 @@ static void check_listeners(const struct sink *s, const struct cluster_node *fro
 
 static void check_peer(const struct sink *s, const struct cluster_node *self,
                        const struct cluster_node *n) {
-    if (n->is_incomplete && !n->is_full)
+    if (n->is_hung)
+        add(s, "D116", SEVERITY_CRITICAL, HUNG_DISK_FIX, "node %s has a hung disk", n->name);
+    else if (n->is_incomplete && !n->is_full)
         add(s, "D51", SEVERITY_WARN, "wait until it has caught up; otherwise see its log",
             "node %s has an incomplete log and cannot take over", n->name);
     if (n->error[0] != '\0')
@@ -97,6 +102,10 @@ static void check_peer(const struct sink *s, const struct cluster_node *self,
 
 void cluster_findings(const struct cluster_view *v, doctor_found *found, void *ctx) {
     const struct sink s = {found, ctx};
+    if (v->is_hung) { /* it may have stopped reading the topic, so its view can be stale */
+        add(&s, "D116", SEVERITY_CRITICAL, HUNG_DISK_FIX, "node %s has a hung disk", v->name);
+        return;
+    }
     check_self(&s, v);
     if (v->is_disconnected)
         return; /* reports travel through Kafka, so all other nodes would appear to be down */
@@ -147,15 +156,32 @@ static void put_finding(void *ctx, const struct finding *f) {
     all->count++;
 }
 
+static void findings_begin(struct findings *all, struct reply *reply) {
+    all->count = 0;
+    json_writer_init(&all->w, reply->body);
+    json_begin(&all->w, '{');
+    json_name(&all->w, "findings");
+    json_begin(&all->w, '[');
+}
+
+static void findings_end(struct findings *all) {
+    json_end(&all->w, ']');
+    view_number(&all->w, "count", all->count);
+    view_text_or_null(&all->w, "next", span_of(NULL, 0));
+    json_end(&all->w, '}');
+}
+
 void cluster_findings_reply(const struct cluster_view *v, struct reply *reply) {
-    struct findings all = {.count = 0};
-    json_writer_init(&all.w, reply->body);
-    json_begin(&all.w, '{');
-    json_name(&all.w, "findings");
-    json_begin(&all.w, '[');
+    struct findings all;
+    findings_begin(&all, reply);
     cluster_findings(v, put_finding, &all);
-    json_end(&all.w, ']');
-    view_number(&all.w, "count", all.count);
-    view_text_or_null(&all.w, "next", span_of(NULL, 0));
-    json_end(&all.w, '}');
+    findings_end(&all);
+}
+
+void hung_disk_reply(struct reply *reply) {
+    struct findings all;
+    findings_begin(&all, reply);
+    add(&(struct sink){put_finding, &all}, "D116", SEVERITY_CRITICAL, HUNG_DISK_FIX,
+        "the disk is hung: nothing is acknowledged, and queues were not examined");
+    findings_end(&all);
 }

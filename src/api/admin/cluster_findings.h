@@ -9,5 +9,7 @@
 void cluster_findings(const struct cluster_view *v, doctor_found *found, void *ctx);
 /* A complete reply to GET /doctor with these findings only. */
 void cluster_findings_reply(const struct cluster_view *v, struct reply *reply);
+/* The same for any server whose disk is hung. */
+void hung_disk_reply(struct reply *reply);
 
 void view_finding(struct json_writer *w, const struct finding *f);

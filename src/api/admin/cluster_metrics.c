@@ -34,6 +34,10 @@ static uint64_t node_has_error(const struct cluster_node *n) {
     return !n->is_away && n->error[0] != '\0';
 }
 
+static uint64_t node_is_hung(const struct cluster_node *n) {
+    return !n->is_away && n->is_hung;
+}
+
 static uint64_t node_has_aside_log(const struct cluster_node *n) {
     return n->has_aside_log;
 }
@@ -68,6 +72,8 @@ void cluster_metrics_put(const struct cluster_view *v, struct buf *out) {
               "1 if shared settings of the node differ from the leader's.", node_settings_differ);
     put_nodes(out, v, "nixie_cluster_node_kafka_failing",
               "1 if the node reports an unresolved Kafka error.", node_has_error);
+    put_nodes(out, v, "nixie_cluster_disk_hung", "1 if the node reports a hung disk.",
+              node_is_hung);
     put_nodes(out, v, "nixie_cluster_log_moved_aside",
               "1 if the node holds a log that it moved aside.", node_has_aside_log);
     put_confirmed_age(out, v, "nixie_cluster_confirmed_age_seconds");
@@ -85,6 +91,8 @@ void cluster_metrics_put_node(const struct cluster_view *v, struct buf *out) {
             v->not_ready == NULL);
     put_one(out, "nixie_node_disk_full", "gauge", "1 if the disk has no room for new messages.",
             v->is_full);
+    put_one(out, "nixie_node_disk_hung", "gauge", "1 while a write or sync is overdue.",
+            v->is_hung);
     put_one(out, "nixie_node_behind_bytes", "gauge",
             "Log data read from Kafka that is not on disk yet.", v->behind_bytes);
     put_one(out, "nixie_node_connections", "gauge", "Client connections, served or relayed.",

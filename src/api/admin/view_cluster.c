@@ -38,6 +38,7 @@ static void put_node(struct json_writer *w, const struct cluster_node *n) {
     view_flag(w, "leads", n->leads);
     view_flag(w, "away", n->is_away);
     view_flag(w, "full", n->is_full);
+    view_flag(w, "hung", n->is_hung);
     view_number(w, "behind_bytes", n->behind_bytes);
     json_name(w, "heard_ms_ago");
     json_put_i64(w, n->heard_ms_ago);

@@ -41,7 +41,9 @@ static void add_behind(struct out *o, const struct json *node) {
 }
 
 static void add_disk(struct out *o, const struct json *node) {
-    out_cell(o, span_str(member_is_true(node, "full") ? "full" : "ok"));
+    out_cell(o, span_str(member_is_true(node, "hung")   ? "hung"
+                         : member_is_true(node, "full") ? "full"
+                                                        : "ok"));
 }
 
 static void add_heard(struct out *o, const struct json *node) {
