@@ -118,6 +118,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }}: the disk is full, new messages are refused'
           runbook_url: 'docs/runbook.md#nixielogfull'
+      - alert: NixieDiskHung
+        expr: 'nixie_cluster_disk_hung == 1 or nixie_disk_hung == 1'
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ or $labels.node $labels.instance }}: the disk does not finish writes'
+          runbook_url: 'docs/runbook.md#nixiediskhung'
       - alert: NixieDiskFillsUp
         expr: 'predict_linear((nixie_log_capacity_bytes - nixie_log_bytes)[1h:1m], 4 * 3600) < 0'
         for: 15m

@@ -142,6 +142,8 @@ static bool is_at_work(struct call *c, bool is_change) {
     if (c->service->draining && c->reading == NULL) { /* else it was whole before */
         reply_problem(&c->reply, 503, "draining", "the server is draining before shutdown");
         c->reply.closes = true;
+    } else if (!is_change && service_is_hung(c->service)) { /* changes wait in is_ready */
+        reply_problem(&c->reply, 503, "disk hung", "the server's disk is not responding");
     } else if (is_change && others >= c->service->limits.inflight_max) {
         reply_problem(&c->reply, 503, "overloaded", "too many requests are in flight");
     } else {
@@ -289,7 +291,9 @@ void call_dispatch(struct call *c) {
         dispatch_management(c);
     if (route == NULL || !call_require_route(c, route))
         return;
-    if (route->access == ACCESS_WORK && !is_at_work(c, route->method != METHOD_GET))
+    bool explains_hang = route->handle == handle_doctor && service_is_hung(c->service);
+    if (route->access == ACCESS_WORK && !explains_hang &&
+        !is_at_work(c, route->method != METHOD_GET))
         return;
     if (!set_clock(c))
         return;

@@ -6,6 +6,7 @@
 #include "base/setting.h"
 #include "base/system_memory.h"
 #include "log/log.h"
+#include "log/log_health.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -37,6 +38,7 @@ enum {
     SET_IDLE_TIMEOUT,
     SET_MEMORY_MAX,
     SET_DATA_MAX_BYTES,
+    SET_DISK_TIMEOUT,
     SET_SUCCEEDED_MAX_PERCENT,
     SET_SEGMENT_BYTES,
     SET_TEST_CLOCK,
@@ -167,6 +169,12 @@ static const struct setting own_rows[] = {
      .traits = SETTING_LIVE,
      .otherwise = "0",
      .help = "maximum disk space for the log; 0 = all free space"},
+    {.name = "disk-timeout",
+     .value = "SECONDS",
+     .id = SET_DISK_TIMEOUT,
+     .traits = SETTING_LIVE,
+     .otherwise = "5",
+     .help = "time after which an unfinished write or sync makes the server not ready"},
     {.name = "succeeded-max-percent",
      .value = "PERCENT",
      .id = SET_SUCCEEDED_MAX_PERCENT,
@@ -346,6 +354,8 @@ static bool set_own(struct config *c, int id, const char *text, struct trouble *
         return set_number(text, 1, CONNECTIONS_MOST, &c->limits.inflight_max, t);
     case SET_REQUEST_TIMEOUT:
         return value_seconds(text, 3600, &c->limits.request_timeout_ms, t);
+    case SET_DISK_TIMEOUT:
+        return value_seconds(text, 86400, &c->disk_timeout_ms, t);
     case SET_IDLE_TIMEOUT:
         return value_seconds(text, 86400, &c->limits.idle_timeout_ms, t);
     default: /* SET_CONFIG, SET_HELP: read before */
@@ -430,6 +440,7 @@ static bool fill(struct config *c, struct fronts *fronts, struct trouble *t) {
         .token_name = "token",
         .outbound = true,
         .log_level = LOG_LEVEL_INFO,
+        .disk_timeout_ms = LOG_DISK_TIMEOUT_MS,
         .succeeded_percent = 10,
         .memory_bytes_max = (int64_t)(system_memory_limit() / 100 * LIMIT_MEMORY_PERCENT),
         .limits = {.connections_max = LIMIT_CONNECTIONS,

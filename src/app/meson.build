@@ -17,6 +17,7 @@ core_sources += files(
   'salvage.c',
   'salvage_report.c',
   'serve.c',
+  'serve_disk.c',
   'serve_settings.c',
   'shared_settings.c',
   'staging.c',

@@ -202,6 +202,8 @@ static void on_drain(struct loop_timer *t) {
     struct serve *v = (struct serve *)(void *)((char *)t - offsetof(struct serve, drain));
     if (v->cluster != NULL)
         shorten_drain(v);
+    if (serve_watch_disk(v)) /* nothing in flight can finish */
+        v->drain_until = MIN(v->drain_until, loop_now(v->service.loop));
     bool late = loop_now(v->service.loop) >= v->drain_until;
     bool quiet =
         fronts_inflight(&v->fronts) == 0 && fronts_connections(&v->fronts) == 0 &&
@@ -447,8 +449,13 @@ static void work_in_cluster(struct serve *v) {
 
 static void on_turn(void *ctx) {
     struct serve *v = ctx;
+    bool is_hung = serve_watch_disk(v);
     if (v->cluster != NULL)
         work_in_cluster(v);
+    if (is_hung) { /* deliveries and compaction read from the disk, which would block the loop */
+        v->service.has_now = false;
+        return;
+    }
     if (v->is_resigning)
         commits_turn(&v->commits, true, false);
     else if (v->is_serving)
@@ -482,6 +489,7 @@ static void release(struct serve *v) {
     alerts_free(v->service.alerts);
     dispatcher_free(v->service.dispatcher);
     consumers_free(v->service.consumers);
+    serve_await_disk(v);
     commits_release(&v->commits);
     if (v->is_handing_over && !v->has_failed)
         v->has_failed = !cluster_prepare_restart(v->cluster);

@@ -46,3 +46,9 @@ void serve_on_hangup(void *ctx, int number);
 void serve_on_reloaded(struct reload *r);
 /* Handles --help and --check, and frees the settings. Returns the exit status. */
 int serve_check(struct serve *v);
+
+/* Call in each turn. True while the disk is hung: nothing may read from it then. */
+bool serve_watch_disk(struct serve *v);
+/* After the front ends have stopped: waits for the current batch while the status port keeps answering. A server that
+ * is stopping for good exits if the disk is hung. */
+void serve_await_disk(struct serve *v);

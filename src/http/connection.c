@@ -408,13 +408,14 @@ static struct span next_input(struct connection *k) {
 }
 
 /* So far `in` is the beginning of a GET. */
-static bool is_get(struct span in) {
-    return memcmp(in.p, "GET ", in.n < 4 ? in.n : 4) == 0;
+static bool is_get_or_head(struct span in) {
+    size_t n = in.n < 4 ? in.n : 4;
+    return memcmp(in.p, "GET ", n) == 0 || memcmp(in.p, "HEAD", n) == 0;
 }
 
 /* True when reading must wait for the handler. */
 static bool is_stalled(struct connection *k, struct span in) {
-    if (is_get(in) || k->server->handler->is_ready(k->user))
+    if (is_get_or_head(in) || k->server->handler->is_ready(k->user))
         return false;
     k->phase = PHASE_STALLED;
     conn_pause(k->conn);

@@ -2,10 +2,10 @@
 
 #include "base/limits.h"
 #include "log/log.h"
+#include "log/log_health.h"
 
 #include <assert.h>
 #include <string.h>
-#include <sys/statvfs.h>
 
 int64_t service_now(struct service *s) {
     if (!s->test_clock && !s->has_now) {
@@ -48,7 +48,16 @@ bool service_has_room(const struct service *s) {
 }
 
 bool service_is_behind(const struct service *s) {
-    return log_unsynced_bytes(s->log) >= LIMIT_UNSYNCED;
+    return log_unsynced_bytes(s->log) >= (log_is_hung(s->log) ? 1 : LIMIT_UNSYNCED);
+}
+
+bool service_is_hung(const struct service *s) {
+    return log_is_hung(s->log);
+}
+
+void service_probe_disk(struct service *s) {
+    if (!s->draining && service_has_room(s))
+        log_force_mark(s->log);
 }
 
 /* data-max-bytes less the space reserved for stored messages, so that alerts fire before messages are
@@ -62,10 +71,10 @@ static uint64_t usable_limit(const struct service *s) {
 
 static uint64_t capacity_bytes(const struct service *s) {
     uint64_t most = usable_limit(s);
-    struct statvfs disk;
-    if (s->data == NULL || statvfs(s->data, &disk) != 0)
+    int64_t free_bytes = log_free_disk_bytes(s->log);
+    if (free_bytes < 0)
         return most;
-    uint64_t room = log_bytes(s->log) + (uint64_t)disk.f_bavail * disk.f_frsize;
+    uint64_t room = log_bytes(s->log) + (uint64_t)free_bytes;
     return most > 0 && most < room ? most : room;
 }
 
@@ -79,6 +88,7 @@ struct disk_view service_disk(const struct service *s) {
     const struct log_stats stats = log_stats(s->log);
     struct disk_view view = (struct disk_view){.bytes = log_bytes(s->log),
                                                .capacity_bytes = capacity_bytes(s),
+                                               .wait_ms = log_wait_ms(s->log),
                                                .syncs = stats.syncs,
                                                .written_bytes = stats.written_bytes,
                                                .frames = stats.frames,

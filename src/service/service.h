@@ -136,6 +136,10 @@ void service_step_done(struct service *s);
 bool service_has_room(const struct service *s);
 /* True when so much waits for the disk that nothing more should be taken in. */
 bool service_is_behind(const struct service *s);
+/* True while a write or sync is overdue (log/log_health.h). Reading from the disk would block the loop. */
+bool service_is_hung(const struct service *s);
+/* Writes to the log, so that even an idle server notices a hung disk. */
+void service_probe_disk(struct service *s);
 
 /* For metrics. */
 #define DISK_SYNC_BUCKETS 16
@@ -146,6 +150,7 @@ struct disk_view {
     /* What it may take: what it takes and what is free there, but at most --data-max-bytes; 0 when the
      * system does not tell. */
     uint64_t capacity_bytes;
+    int64_t wait_ms;                       /* of the current write or sync */
     uint64_t syncs, written_bytes, frames; /* totals since the start */
     uint64_t sync_us;                      /* of all syncs */
     uint64_t syncs_by_time[DISK_SYNC_BUCKETS];

@@ -216,6 +216,7 @@ VALUES = {
                           "nixie_backup_timestamp_seconds{}": "3600+0x1600"}, 1590,
                          {"nixie_backup_timestamp_seconds{}": "60+0x1600"}, 1590),
     "NixieRestarts": ({"nixie_start_time_seconds{}": "1 200 400+0x15"}, 10, {"nixie_start_time_seconds{}": "1 200 400 600+0x15"}, 10),
+    "NixieDiskHung": ({"nixie_disk_hung{}": "1 0+0x9"}, 5, {"nixie_disk_hung{}": "0+0x4 1+0x4"}, 5),
     "NixieDiskFillsUp": ({**ROOM, "nixie_log_capacity_bytes{}": "9000000000-1000000x120"}, 100,
                          {**ROOM, "nixie_log_capacity_bytes{}": "9000000000-50000000x120"}, 100),
     "NixieNobodyClaims": ({**READY, 'nixie_queue_oldest_ready_age_seconds{queue="q"}': "900+60x20",

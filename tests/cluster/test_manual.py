@@ -211,6 +211,8 @@ def test_from_one_machine_to_a_cluster_and_back(site):
 
     b.stop()
     c.stop()
+    with open(a.root / "nixie.conf", "a") as settings:  # with these, it has every setting of the page's table
+        settings.write("node-host = 127.0.0.1\npreferred-leader = true\nkafka-properties = /nonexistent\n")
     a.follow("Back to one machine")
     site.check(a)
     assert not a.ask("/cluster")

@@ -477,6 +477,10 @@ void handle_doctor(struct call *c) {
     if (!call_is_valid(c) || !call_require_if_named(c, ACTION_MONITOR, values[0]) ||
         !call_require_if_named(c, ACTION_MONITOR, values[2]))
         return;
+    if (service_is_hung(c->service)) {
+        hung_disk_reply(&c->reply);
+        return;
+    }
     if (!barrier_may_answer(&c->service->barrier)) { /* the state of the queues may be stale */
         struct cluster_view view;
         c->service->cluster->look(c->service, &view);

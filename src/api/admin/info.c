@@ -65,6 +65,8 @@ void handle_healthz(struct call *c) {
 void handle_readyz(struct call *c) {
     if (c->service->draining)
         reply_problem(&c->reply, 503, "not ready", "the server is draining before shutdown");
+    else if (service_is_hung(c->service))
+        reply_problem(&c->reply, 503, "not ready", "the disk is hung");
     else if (!barrier_may_answer(&c->service->barrier)) /* asked here, and not waited for */
         reply_problem(
             &c->reply, 503, "not ready",

@@ -23,6 +23,9 @@
  * and for who stores it. */
 enum { QUEUES_SHOWN_MAX = 5000, NAMES_BYTES_MAX = 1024 * 1024 };
 
+/* A reply that is waiting checks at this interval whether the disk is hung. */
+enum { DISK_CHECK_MS = 1000, CHECKS_BEFORE_PROBE = 2 };
+
 struct numbers {
     size_t name_at, name_bytes; /* in `names`, escaped */
     struct queue_view view;     /* its pointers are not for use: they are the engine's */
@@ -35,7 +38,12 @@ struct numbers {
 struct metrics {
     struct loop_aside aside; /* first: see write_aside */
     struct later later;
-    struct connection *connection; /* NULL when it is gone */
+    struct connection *connection; /* NULL when it is gone, or has its reply */
+    struct api *api;
+    struct barrier_waiter commit; /* for the state that was copied */
+    struct loop_timer disk_check;
+    unsigned disk_checks;
+    bool is_written;
     struct buf text, *out;
     const struct engine *engine; /* loop thread only */
     const struct push *push;     /* the same */
@@ -490,23 +498,74 @@ static void metrics_free(struct metrics *m) {
     free(m);
 }
 
+#define METRICS_OF(pointer, member)                                                                \
+    ((struct metrics *)(void *)((char *)(pointer)-offsetof(struct metrics, member)))
+
+/* Sends `text` unless it is NULL. The background thread may still be using the rest. */
+static void finish(struct metrics *m, struct buf *text) {
+    struct connection *k = m->connection;
+    m->connection = NULL;
+    barrier_cancel(&m->api->service->barrier, &m->commit);
+    loop_timer_close(&m->disk_check);
+    if (text != NULL) {
+        connection_set_later(k, NULL);
+        call_answer(k, &(struct reply){.status = 200, .content_type = METRICS_TYPE, .body = text});
+    }
+    if (m->is_written)
+        metrics_free(m);
+}
+
 static void on_written(struct loop_aside *a) {
     struct metrics *m = (struct metrics *)a;
-    struct connection *k = m->connection;
-    if (k != NULL) {
-        struct reply r = {.status = 200, .content_type = METRICS_TYPE, .body = &m->text};
-        connection_set_later(k, NULL);
-        call_answer(k, &r);
-    }
-    metrics_free(m);
+    m->is_written = true;
+    if (m->connection == NULL)
+        metrics_free(m);
+    else if (m->commit.link == NULL)
+        finish(m, &m->text);
+}
+
+static void on_commit(struct barrier_waiter *w) {
+    struct metrics *m = METRICS_OF(w, commit);
+    if (m->is_written)
+        finish(m, &m->text);
 }
 
 static void on_closed(struct later *l) {
-    struct metrics *m = (struct metrics *)(void *)((char *)l - offsetof(struct metrics, later));
-    m->connection = NULL;
+    finish(METRICS_OF(l, later), NULL);
+}
+
+static void put_server(const struct call *c, size_t queues_shown, struct buf *out) {
+    const struct engine_stats stats = engine_stats(c->service->engine);
+    metrics_put_server(c, &stats, out);
+    put_one(out, "nixie_queues_not_shown", "gauge", "Queues omitted from per-queue metrics.",
+            stats.queues > queues_shown ? stats.queues - queues_shown : 0);
+}
+
+/* The background thread writes files too, so it can be the first to meet a hung disk. */
+static void on_disk_check(struct loop_timer *t) {
+    struct metrics *m = METRICS_OF(t, disk_check);
+    struct service *s = m->api->service;
+    if (!service_is_hung(s)) {
+        if (++m->disk_checks == CHECKS_BEFORE_PROBE && !m->is_written)
+            service_probe_disk(s);
+        loop_timer_start(t, DISK_CHECK_MS);
+        return;
+    }
+    struct buf text;
+    buf_init(&text, HTTP_REPLY_MAX);
+    if (m->permitted.n == 0)
+        put_server(&(struct call){.api = m->api, .service = s, .now = service_now(s)}, 0, &text);
+    finish(m, &text);
+    buf_release(&text);
 }
 
 void handle_metrics(struct call *c) {
+    if (service_is_hung(c->service)) { /* the queues' counters are not durable, and may go back */
+        c->reply.content_type = METRICS_TYPE;
+        if (call_permits(c, ACTION_MONITOR, WHOLE_SERVER))
+            put_server(c, 0, c->reply.body);
+        return;
+    }
     if (!barrier_may_answer(&c->service->barrier)) {
         /* What it counts may come to nothing, and a counter that goes back looks like a jump: nothing is
          * told but that. */
@@ -519,6 +578,7 @@ void handle_metrics(struct call *c) {
     m->aside = (struct loop_aside){.work = write_aside, .done = on_written};
     m->later = (struct later){.closed = on_closed};
     m->connection = c->connection;
+    m->api = c->api;
     m->now = c->now;
     m->out = &m->text;
     buf_init(&m->text, c->reply.body->max);
@@ -530,14 +590,15 @@ void handle_metrics(struct call *c) {
     enum err e = engine_queues(engine, span_of(NULL, 0), copy_queue, m);
     assert(e == OK);
 
-    if (m->permitted.n == 0) {
-        const struct engine_stats stats = engine_stats(engine);
-        metrics_put_server(c, &stats, m->out);
-        put_one(m->out, "nixie_queues_not_shown", "gauge", "Queues omitted from per-queue metrics.",
-                stats.queues > m->count ? stats.queues - m->count : 0);
-    }
+    if (m->permitted.n == 0)
+        put_server(c, m->count, m->out);
     source_metrics_put(c->service->sources, m->permitted, m->out);
     connection_set_later(c->connection, &m->later);
-    c->waits = true;
+    c->waits = c->skips_commit = true; /* its own wait ends if the disk hangs */
+    m->commit.done = on_commit;
+    if (!service_is_committed(c->service, service_position(c->service)))
+        service_wait(c->service, &m->commit);
+    loop_timer_init(c->service->loop, &m->disk_check, on_disk_check);
+    loop_timer_start(&m->disk_check, DISK_CHECK_MS);
     loop_aside(c->service->loop, &m->aside);
 }

@@ -96,6 +96,10 @@ static void put_log(struct buf *out, const struct service *s, const struct engin
             engine->cleaned_bytes);
     put_one(out, "nixie_log_syncs_total", "counter", "Syncs to disk.", disk.syncs);
     put_syncs(out, &disk);
+    put_one(out, "nixie_disk_hung", "gauge", "1 while a write or sync is overdue.",
+            service_is_hung(s));
+    put_one(out, "nixie_disk_wait_seconds", "gauge", "Age of the unfinished write or sync.",
+            (uint64_t)disk.wait_ms / 1000);
     put_one(out, "nixie_log_written_bytes_total", "counter", "Bytes written.", disk.written_bytes);
     put_one(out, "nixie_log_frames_total", "counter", "Transactions written.", disk.frames);
     put_one(out, "nixie_log_segments_made_total", "counter", "Segments begun.", disk.segments_made);

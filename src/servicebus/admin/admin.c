@@ -127,7 +127,7 @@ static enum outcome handle(void *user, const struct request *r, struct reply *re
     struct admin_client *client = user;
     struct service *s = client->sb->service;
     if (is_health_check(r)) {
-        bool is_healthy = !s->draining && barrier_may_answer(&s->barrier);
+        bool is_healthy = !s->draining && !service_is_hung(s) && barrier_may_answer(&s->barrier);
         reply->status = is_healthy ? 200 : 503;
         buf_printf(reply->body, "{\"status\":\"%s\"}", is_healthy ? "healthy" : "unhealthy");
         return OUTCOME_REPLY;

@@ -64,6 +64,7 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D54: ['Settings differ between nodes'],
   D55: ['Listener is missing or unreachable'],
   D56: ['Log was moved aside'],
+  D116: ['Disk is hung'],
   D60: ['Source errors and warnings'],
   D61: ['Source is not reading'],
   D62: ['Source is far behind'],
