@@ -168,6 +168,7 @@ sim_world = sim_disk + files(
   'tests/sim/model_turns.c',
   'tests/sim/steps.c',
   'tests/sim/steps_disk.c',
+  'tests/sim/steps_hang.c',
   'tests/sim/steps_letters.c',
   'tests/sim/steps_queues.c',
   'tests/sim/world.c',

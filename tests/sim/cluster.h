@@ -20,6 +20,7 @@
  *   the topic is made anew; Kafka loses what it acknowledged            cluster_losses.c
  *   a leader hands over, perhaps to nobody                              hand_over
  *   the disk is full, or fails                                          fill_disk, fail_calls
+ *   a sync does not finish; disks are slow; an empty node is small      hang_disk; cluster_disks.c
  *   Kafka refuses writes; another program writes to the topic           refuse_writes, write_foreign
  *   a lost tail, retention, an interrupted init, a duplicate name       cluster_scenarios.c
  *
@@ -58,6 +59,11 @@ enum cluster_control {
     BROKEN_TRIMMED_EARLY,     /* the topic, before the segments are cleaned */
     BROKEN_ANSWERS_UNREAD,    /* R2 */
     BROKEN_ANSWERS_UNSYNCED,  /* R2 */
+    /* Each of these is found by a scenario of cluster_disks.c. */
+    BROKEN_HUNG_LEADS,      /* N8 */
+    BROKEN_HUNG_CLAIMS,     /* N8 */
+    BROKEN_SLOW_SUCCEEDS,   /* N8 */
+    BROKEN_OBSOLETE_LOADED, /* R5 */
     BROKEN_COUNT,
 };
 
@@ -99,6 +105,10 @@ struct member {
     struct rng checkpoint_rng;
     enum member_batch batch;
     int64_t frozen_until, starts_at;
+    int64_t hung_until;                 /* no batch finishes before then */
+    int64_t batch_ms, taken_at;         /* how long a batch takes at least, and when it was taken */
+    int64_t bytes_max;                  /* data-max-bytes */
+    bool awaits_disk;                   /* to restart */
     int64_t boot_ms, boot_ppm, wall_ms; /* its clocks beside the true time */
     struct steady_clock steady;
     enum member_leaves leaves;
@@ -152,6 +162,19 @@ void cluster_converge(struct cluster *c, int64_t max_ms);
 struct member *cluster_active_leader(struct cluster *c); /* NULL if no node may answer */
 /* Checks failover, then runs one accident of cluster_scenarios.c. */
 void cluster_run_scenario(struct cluster *c, uint64_t seed);
+
+/* -- scenarios (cluster_scenarios.c, cluster_disks.c) -------------------------------------------- */
+
+void scenario_run_for(struct cluster *c, int64_t ms);
+void scenario_stop(struct member *m);
+/* Enqueues messages into a queue that the random load does not use, until each is acknowledged. */
+void scenario_keep(struct cluster *c, size_t count, size_t bytes);
+/* Receives and completes all of those messages. */
+void scenario_consume(struct cluster *c, size_t expected);
+
+void scenario_hung_leader(struct cluster *c);
+void scenario_slow_disks(struct cluster *c);
+void scenario_empty_node(struct cluster *c);
 
 /* -- a node and its owner (cluster_member.c) ----------------------------------------------------- */
 

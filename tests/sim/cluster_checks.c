@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "engine/upkeep.h"
+#include "log/log_int.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -30,6 +31,8 @@ void check_answer(struct member *m, const struct request *r) {
     const struct told *known = &r->known;
     c->report->answers++;
     c->report->reads += r->end == r->begin;
+    if (r->end > m->replica.log->durable)
+        cluster_fail(c, "n%d answers %" PRIu64 " before its sync has finished", m->number, r->end);
     if (c->has_lost)
         return;
     /* It knows all that anybody was told before. */

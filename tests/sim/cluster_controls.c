@@ -76,6 +76,18 @@ void control_turn(struct member *m) {
         if (log != NULL)
             log->kept = UINT64_MAX;
         break;
+    case BROKEN_HUNG_LEADS:
+    case BROKEN_HUNG_CLAIMS:
+        if (log != NULL && m->leads == (m->c->control == BROKEN_HUNG_LEADS))
+            log->health.wait_ms = 0;
+        break;
+    case BROKEN_SLOW_SUCCEEDS: /* only the current batch counts */
+        if (log != NULL)
+            memset(log->health.peaks_ms, 0, sizeof log->health.peaks_ms);
+        break;
+    case BROKEN_OBSOLETE_LOADED:
+        m->replica.load_position = 0;
+        break;
     case BROKEN_TRIMMED_EARLY:
         if (m->leads)
             node_trim(n, n->judge.end / n->judge.segment_bytes);

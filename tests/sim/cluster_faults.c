@@ -78,6 +78,11 @@ static void fill_disk(struct cluster *c, struct member *m) {
     cluster_note(c, "n%d's disk %s", m->number, ends ? "has room" : "is full");
 }
 
+static void hang_disk(struct cluster *c, struct member *m) {
+    m->hung_until = c->now + 3 * some_time(c);
+    cluster_note(c, "n%d's disk hangs until +%.3f", m->number, (double)m->hung_until / 1000);
+}
+
 /* Another machine in its place. */
 static void lose_disk(struct cluster *c, struct member *m) {
     if (!cluster_chance(c, 4))
@@ -85,6 +90,7 @@ static void lose_disk(struct cluster *c, struct member *m) {
     member_crash(m, true);
     crash_io_free(m->disk);
     m->disk = crash_io_new(rng_u64(&c->rng));
+    m->hung_until = 0;
     cluster_note(c, "n%d begins with an empty disk", m->number);
 }
 
@@ -98,9 +104,9 @@ static void hand_over(struct cluster *c, struct member *m) {
 
 void fault_any(struct cluster *c, struct member *m) {
     static void (*const faults[])(struct cluster *, struct member *) = {
-        end,       end,       die_writing, fail_calls,    freeze,
-        freeze,    cut_off,   stall,       jump_clock,    fill_disk,
-        lose_disk, hand_over, hand_over,   refuse_writes, write_foreign,
+        end,       end,           die_writing,   fail_calls, freeze,    freeze,
+        cut_off,   stall,         jump_clock,    fill_disk,  lose_disk, hand_over,
+        hand_over, refuse_writes, write_foreign, hang_disk,
     };
     if (m->is_up)
         faults[rng_below(&c->rng, sizeof faults / sizeof *faults)](c, m);
@@ -115,7 +121,7 @@ void faults_end(struct cluster *c) {
             c->partition.flying[i].due = c->now;
     for (int i = 0; i < MEMBERS; i++) {
         struct member *m = &c->members[i];
-        m->starts_at = m->frozen_until = m->fills_until = 0;
+        m->starts_at = m->frozen_until = m->fills_until = m->hung_until = 0;
         crash_io_die_in(m->disk, 0);
         crash_io_fail(m->disk, 0, 0, 0, 0);
         crash_io_capacity(m->disk, 0);

@@ -3,6 +3,7 @@
 
 #include "engine/routing/topology.h"
 #include "engine/upkeep.h"
+#include "log/log_health.h"
 #include "sim/checkpoints.h"
 
 #include <stddef.h>
@@ -68,7 +69,7 @@ static void end_process(struct member *m) {
     replica_release(&m->replica);
     m->replica = (struct replica){0};
     m->engine = NULL;
-    m->is_up = m->leads = m->has_begun = false;
+    m->is_up = m->leads = m->has_begun = m->awaits_disk = false;
     m->batch = BATCH_NONE;
     m->request_count = 0;
     m->leaves = LEAVES_NOT;
@@ -95,8 +96,10 @@ static void send_in_parts(void *ctx, uint64_t position, struct span bytes, unsig
 
 static bool try_open(struct member *m, struct log_trouble *trouble) {
     struct cluster *c = m->c;
-    const struct log_config config = {
-        .io = &crash_io_table, .io_ctx = m->disk, .segment_bytes = LOG_SEGMENT_BYTES_MIN};
+    const struct log_config config = {.io = &crash_io_table,
+                                      .io_ctx = m->disk,
+                                      .segment_bytes = LOG_SEGMENT_BYTES_MIN,
+                                      .bytes_max = m->bytes_max};
     m->replica = (struct replica){0};
     m->steady = (struct steady_clock){0};
     struct node *n = &m->replica.node;
@@ -246,9 +249,32 @@ static void begin_anew(struct member *m) {
     }
 }
 
+/* A batch hangs either before it has gone to the topic, or afterwards. */
+static bool is_writing(const struct member *m) {
+    return m->batch == (m->taken_at % 2 == 0 ? BATCH_TAKEN : BATCH_WRITTEN) &&
+           (m->c->now < m->hung_until || m->c->now < m->taken_at + m->batch_ms);
+}
+
+/* A restart closes the clients' connections, and waits for the log thread. */
+static void await_disk(struct member *m) {
+    m->awaits_disk = true;
+    m->leads = false;
+    m->request_count = 0;
+    if (!is_writing(m))
+        begin_anew(m);
+    else if (log_is_hung(m->replica.log))
+        replica_report_hang(&m->replica);
+}
+
 void member_turn(struct member *m) {
     struct replica_next next;
+    if (m->replica.log != NULL)
+        log_health_update(m->replica.log, boot_clock(m), LOG_DISK_TIMEOUT_MS);
     control_turn(m);
+    if (m->awaits_disk) {
+        await_disk(m);
+        return;
+    }
     enum node_event event = replica_turn(&m->replica, &next);
     if (crash_io_is_dead(m->disk)) {
         die(m);
@@ -264,7 +290,7 @@ void member_turn(struct member *m) {
         return;
     }
     if (event == NODE_RESYNC || event == NODE_DEPOSED) {
-        begin_anew(m);
+        await_disk(m);
         return;
     }
     if (event == NODE_WON || control_leads_unread(m))
@@ -275,12 +301,13 @@ void member_turn(struct member *m) {
 
 void member_write(struct member *m) {
     struct log *log = m->replica.log;
-    if (log == NULL)
+    if (log == NULL || is_writing(m))
         return;
     if (m != &m->c->witness && cluster_chance(m->c, 30))
         log_look_for_room(log);
     if (m->batch == BATCH_NONE && log_batch_take(log)) {
         m->batch = BATCH_TAKEN;
+        m->taken_at = m->c->now;
     } else if (m->batch == BATCH_TAKEN) {
         enum err e = log_batch_write(log);
         if (e == OK)

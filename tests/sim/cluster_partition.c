@@ -169,7 +169,7 @@ static enum carrier_got line_next(void *self, struct carried *ret) {
 
 static void line_trim(void *self, int64_t offset) {
     struct partition *p = ((struct line *)self)->partition;
-    if (offset <= p->first)
+    if (offset <= p->first || p->ignores_trims)
         return;
     size_t gone = 0;
     while (gone < p->count && p->stored[gone].offset < offset)

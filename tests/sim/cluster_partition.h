@@ -32,6 +32,7 @@ struct partition {
     size_t flying_count, flying_cap;
     int64_t stalled_until, refuses_until;
     bool is_reliable;
+    bool ignores_trims;
     size_t value_bytes_max; /* larger records are refused; 0 = no limit */
     uint64_t lines, trims;
 };

@@ -9,7 +9,7 @@
 #define KEPT_MAX 200
 #define REPAIR_MS 60000
 
-static void run_for(struct cluster *c, int64_t ms) {
+void scenario_run_for(struct cluster *c, int64_t ms) {
     for (int64_t until = c->now + ms; c->now < until;)
         cluster_work(c);
 }
@@ -18,7 +18,7 @@ static struct member *after(struct member *m) {
     return &m->c->members[(m->number + 1) % MEMBERS];
 }
 
-static void stop(struct member *m) {
+void scenario_stop(struct member *m) {
     if (m->is_up)
         member_crash(m, cluster_chance(m->c, 2));
     m->starts_at = INT64_MAX;
@@ -30,8 +30,7 @@ static void replace_machine(struct member *m) {
     member_open(m);
 }
 
-/* Enqueues messages into a queue that the random load does not use, until each is acknowledged. */
-static void keep(struct cluster *c, size_t count, size_t bytes) {
+void scenario_keep(struct cluster *c, size_t count, size_t bytes) {
     static const uint8_t payload[32 * 1024];
     const struct message_new item = {
         .payload = span_of(payload, bytes), .delay_ms = -1, .ttl_ms = -1};
@@ -50,8 +49,7 @@ static void keep(struct cluster *c, size_t count, size_t bytes) {
     }
 }
 
-/* Receives and completes all of those messages. */
-static void consume(struct cluster *c, size_t expected) {
+void scenario_consume(struct cluster *c, size_t expected) {
     struct member *m = cluster_active_leader(c);
     struct policy policy = policy_default();
     policy.keep_succeeded_ms = 0;
@@ -88,15 +86,15 @@ static void lose_since(struct cluster *c, int64_t offset) {
 /* Acknowledges messages, sometimes under two leaders, and returns the offset before them. */
 static int64_t write_tail(struct cluster *c, size_t count) {
     c->pauses_compaction = true;
-    run_for(c, 3000);
+    scenario_run_for(c, 3000);
     int64_t offset = c->partition.next;
-    keep(c, count - 1, 20000);
+    scenario_keep(c, count - 1, 20000);
     if (cluster_chance(c, 3)) {
         member_crash(cluster_active_leader(c), false);
         cluster_converge(c, REPAIR_MS);
     }
-    keep(c, 1, 100);
-    run_for(c, cluster_chance(c, 2) ? 0 : 1500);
+    scenario_keep(c, 1, 100);
+    scenario_run_for(c, cluster_chance(c, 2) ? 0 : 1500);
     return offset;
 }
 
@@ -105,13 +103,13 @@ static void lost_tail(struct cluster *c) {
     int64_t offset = write_tail(c, count);
     bool is_outage = cluster_chance(c, 2);
     for (int i = 0; i < MEMBERS && is_outage; i++) {
-        stop(&c->members[i]);
+        scenario_stop(&c->members[i]);
         c->members[i].starts_at = c->now + (int64_t)rng_below(&c->rng, 1000);
     }
     lose_since(c, offset + (int64_t)rng_below(&c->rng, (uint64_t)(c->partition.next - offset)));
-    run_for(c, 2000);
+    scenario_run_for(c, 2000);
     cluster_converge(c, REPAIR_MS);
-    consume(c, count);
+    scenario_consume(c, count);
 }
 
 /* The lost offsets are filled again before any reader notices. Only a new node finds the gap. */
@@ -121,49 +119,49 @@ static void hidden_gap(struct cluster *c) {
     lose_since(c, offset);
     while (c->partition.next < end)
         partition_append(&c->partition, span_str("other"), span_str("hello"));
-    run_for(c, 3000);
+    scenario_run_for(c, 3000);
     replace_machine(after(leader));
     cluster_converge(c, REPAIR_MS);
-    consume(c, 5);
+    scenario_consume(c, 5);
 }
 
 /* The only node with the lost tail returns after the others have written something else. */
 static void overwritten_tail(struct cluster *c) {
     struct member *leader = cluster_active_leader(c);
-    stop(after(leader));
-    stop(after(after(leader)));
+    scenario_stop(after(leader));
+    scenario_stop(after(after(leader)));
     c->pauses_compaction = true;
-    run_for(c, 3000);
+    scenario_run_for(c, 3000);
     int64_t offset = c->partition.next;
-    keep(c, 1 + rng_below(&c->rng, 3), 1000);
-    stop(leader);
-    run_for(c, 1000);
+    scenario_keep(c, 1 + rng_below(&c->rng, 3), 1000);
+    scenario_stop(leader);
+    scenario_run_for(c, 1000);
     lose_since(c, offset);
     after(leader)->starts_at = 0;
-    run_for(c, 10000);
-    keep(c, 2, 500);
+    scenario_run_for(c, 10000);
+    scenario_keep(c, 2, 500);
     int before = member_count_files(leader, "aside-");
     leader->starts_at = after(after(leader))->starts_at = 0;
     cluster_converge(c, REPAIR_MS);
     if (member_count_files(leader, "aside-") == before)
         cluster_fail(c, "n%d dropped acknowledged data without moving it aside", leader->number);
-    consume(c, 2);
+    scenario_consume(c, 2);
 }
 
 static void lost_topic(struct cluster *c) {
-    keep(c, 3, 1000);
+    scenario_keep(c, 3, 1000);
     struct member *leader = cluster_active_leader(c);
     uint64_t end = log_durable(leader->replica.log);
     for (int i = 0; i < MEMBERS; i++)
-        stop(&c->members[i]);
-    run_for(c, 1000);
+        scenario_stop(&c->members[i]);
+    scenario_run_for(c, 1000);
     lose_since(c, c->partition.stored[0].offset);
     c->partition.first = c->partition.next = 0;
     leader->starts_at = 0;
-    run_for(c, 20000);
+    scenario_run_for(c, 20000);
     if (cluster_active_leader(c) != NULL || leader->failures == 0)
         cluster_fail(c, "n%d does not report the lost topic", leader->number);
-    stop(leader);
+    scenario_stop(leader);
     member_open(leader);
     if (log_end(leader->replica.log) < end)
         cluster_fail(c, "n%d has cut its log", leader->number);
@@ -173,20 +171,20 @@ static void lost_topic(struct cluster *c) {
 static void deleted_start(struct cluster *c) {
     c->pauses_compaction = true;
     struct member *leader = cluster_active_leader(c), *outdated = after(leader);
-    stop(outdated);
+    scenario_stop(outdated);
     int segments = member_count_files(outdated, "segment-");
-    keep(c, 20, 30000);
+    scenario_keep(c, 20, 30000);
     int64_t offset = c->partition.next;
-    keep(c, rng_below(&c->rng, 20), 30000);
-    run_for(c, 1000);
+    scenario_keep(c, rng_below(&c->rng, 20), 30000);
+    scenario_run_for(c, 1000);
     c->has_lost = true;
     struct carrier transport = leader->replica.node.carrier;
     transport.calls->trim(transport.self, offset);
-    stop(leader);
+    scenario_stop(leader);
     replace_machine(after(outdated));
     outdated->starts_at = 0;
     uint64_t wins = c->report->wins;
-    run_for(c, 20000);
+    scenario_run_for(c, 20000);
     if (c->report->wins != wins || outdated->failures == 0 || after(outdated)->failures == 0)
         cluster_fail(c, "a node accepts an incomplete topic");
     if (member_count_files(outdated, "segment-") < segments)
@@ -197,14 +195,14 @@ static void deleted_start(struct cluster *c) {
 
 static void interrupted_init(struct cluster *c) {
     for (int i = 0; i < MEMBERS; i++)
-        stop(&c->members[i]);
-    run_for(c, 1000);
+        scenario_stop(&c->members[i]);
+    scenario_run_for(c, 1000);
     lose_since(c, c->partition.stored[0].offset);
     cluster_begin_log(c, 3 * SEGMENT);
     for (int i = 0; i < MEMBERS; i++)
         replace_machine(&c->members[i]);
     uint64_t wins = c->report->wins;
-    run_for(c, 20000);
+    scenario_run_for(c, 20000);
     if (c->report->wins != wins)
         cluster_fail(c, "a node leads after an interrupted init");
 }
@@ -212,10 +210,10 @@ static void interrupted_init(struct cluster *c) {
 static void full_standby(struct cluster *c) {
     struct member *m = after(cluster_active_leader(c));
     crash_io_capacity(m->disk, crash_io_counts(m->disk).bytes + 3 * SEGMENT);
-    keep(c, 120, 30000);
+    scenario_keep(c, 120, 30000);
     if (!m->replica.node.report.is_full)
         cluster_fail(c, "n%d has not filled up", m->number);
-    consume(c, 120);
+    scenario_consume(c, 120);
     cluster_converge(c, REPAIR_MS);
 }
 
@@ -230,7 +228,7 @@ static void oversized_write(struct cluster *c) {
     if (engine_enqueue(m->engine, member_time(m), span_str("large"), &item, 1, &done) != OK)
         cluster_fail(c, "the cluster accepts no message");
     cluster_converge(c, REPAIR_MS);
-    keep(c, 1, 100);
+    scenario_keep(c, 1, 100);
 }
 
 static void duplicate_name(struct cluster *c) {
@@ -261,30 +259,38 @@ static void idle_cluster(struct cluster *c) {
 
 /* Liveness: any standby can take over alone, and delivers what was acknowledged. */
 static void check_failover(struct cluster *c) {
-    keep(c, 3, 100);
+    scenario_keep(c, 3, 100);
     struct member *leader = cluster_active_leader(c);
     struct member *other = cluster_chance(c, 2) ? after(leader) : after(after(leader));
-    stop(leader);
-    stop(other);
-    run_for(c, 7000);
-    keep(c, 1, 100);
-    consume(c, 4);
+    scenario_stop(leader);
+    scenario_stop(other);
+    scenario_run_for(c, 7000);
+    scenario_keep(c, 1, 100);
+    scenario_consume(c, 4);
     leader->starts_at = other->starts_at = 0;
     cluster_converge(c, REPAIR_MS);
 }
 
 void cluster_run_scenario(struct cluster *c, uint64_t seed) {
     static void (*const scenarios[])(struct cluster *) = {
-        cluster_lose,   lost_tail,     hidden_gap,       overwritten_tail,
-        lost_topic,     deleted_start, interrupted_init, full_standby,
-        duplicate_name, idle_cluster,  oversized_write,
+        cluster_lose,        lost_tail,           hidden_gap,       overwritten_tail,
+        lost_topic,          deleted_start,       interrupted_init, full_standby,
+        duplicate_name,      idle_cluster,        oversized_write,  scenario_hung_leader,
+        scenario_slow_disks, scenario_empty_node,
     };
     partition_make_reliable(&c->partition);
-    run_for(c, 8000);
+    scenario_run_for(c, 8000);
     cluster_converge(c, REPAIR_MS);
     check_failover(c);
-    run_for(c, 3000);
+    scenario_run_for(c, 3000);
     for (int i = 0; i < MEMBERS; i++)
         c->members[i].failures = 0;
-    scenarios[seed % (sizeof scenarios / sizeof *scenarios)](c);
+    if (c->control == BROKEN_NOTHING)
+        scenarios[seed % (sizeof scenarios / sizeof *scenarios)](c);
+    else if (c->control == BROKEN_OBSOLETE_LOADED)
+        scenario_empty_node(c);
+    else if (c->control == BROKEN_SLOW_SUCCEEDS)
+        scenario_slow_disks(c);
+    else
+        scenario_hung_leader(c);
 }

@@ -43,6 +43,10 @@ static const char *const control_names[BROKEN_COUNT] = {
     [BROKEN_TRIMMED_EARLY] = "trimmed-early",
     [BROKEN_ANSWERS_UNREAD] = "answers-unread",
     [BROKEN_ANSWERS_UNSYNCED] = "answers-unsynced",
+    [BROKEN_HUNG_LEADS] = "hung-leads",
+    [BROKEN_HUNG_CLAIMS] = "hung-claims",
+    [BROKEN_SLOW_SUCCEEDS] = "slow-succeeds",
+    [BROKEN_OBSOLETE_LOADED] = "obsolete-loaded",
 };
 
 struct options {
@@ -73,7 +77,7 @@ static void run_seed(const void *ctx) {
         cluster_step(c);
     }
     cluster_settle(c);
-    if (o->control == BROKEN_NOTHING)
+    if (o->control == BROKEN_NOTHING || o->control >= BROKEN_HUNG_LEADS)
         cluster_run_scenario(c, seed);
     cluster_world_free(c);
 }

@@ -103,7 +103,7 @@ static void pass(struct cluster *c, uint64_t ms) {
 }
 
 static void work(struct cluster *c, struct member *m) {
-    if (!m->is_up && c->now >= m->starts_at)
+    if (!m->is_up && c->now >= m->starts_at && c->now >= m->hung_until)
         member_open(m);
     if (!member_is_awake(m))
         return;
@@ -111,7 +111,7 @@ static void work(struct cluster *c, struct member *m) {
     uint64_t writes = rng_below(&c->rng, 4);
     for (uint64_t i = 0; i < writes && m->is_up; i++)
         member_write(m);
-    if (m->is_up && cluster_chance(c, 4))
+    if (m->is_up && !m->awaits_disk && cluster_chance(c, 4))
         check_same(c, m);
 }
 
@@ -145,7 +145,7 @@ struct member *cluster_active_leader(struct cluster *c) {
 static bool is_same_everywhere(const struct cluster *c) {
     for (int i = 0; i < MEMBERS; i++) {
         const struct log *log = c->members[i].replica.log;
-        if (log == NULL || c->witness.replica.log == NULL ||
+        if (log == NULL || c->members[i].awaits_disk || c->witness.replica.log == NULL ||
             c->members[i].replica.node.judge.whole != log_end(log) ||
             log_end(log) != log_end(c->witness.replica.log) || log_durable(log) != log_end(log))
             return false;

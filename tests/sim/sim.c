@@ -45,6 +45,7 @@ static const char *const control_names[CONTROL_COUNT] = {
     [CONTROL_SKIP_CLEAN_CARRY] = "skip-clean-carry",
     [CONTROL_DOUBLE_CLAIM] = "double-claim",
     [CONTROL_CHECKPOINT_WRONG] = "checkpoint-wrong",
+    [CONTROL_HANG_UNNOTICED] = "hang-unnoticed",
     [CONTROL_JOB_SENDS_TWICE] = "job-sends-twice",
     [CONTROL_JOB_COUNT_DRIFT] = "job-count-drift",
     [CONTROL_JOB_ABOVE_FENCE] = "job-above-fence",

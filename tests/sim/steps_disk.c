@@ -46,7 +46,10 @@ void step_crash(struct world *w) {
 }
 
 void step_fault(struct world *w) {
-    switch (dice(w, 4)) {
+    switch (dice(w, 5)) {
+    case 4:
+        step_hang(w);
+        break;
     case 0:
         crash_io_fail(w->disk, CRASH_SYNC | CRASH_WRITE, (unsigned)dice(w, 6), 1, EIO);
         world_note(w, "a sync or write will fail");

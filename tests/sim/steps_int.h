@@ -10,6 +10,7 @@ void step_commit(struct world *w);
 void step_clean(struct world *w);
 void step_crash(struct world *w);
 void step_fault(struct world *w);
+void step_hang(struct world *w); /* steps_hang.c */
 void room_again(struct world *w);
 void room_in_time(struct world *w); /* when it was small for long enough */
 

@@ -87,6 +87,8 @@ void world_take(struct world *w) {
 bool world_write(struct world *w) {
     if (!w->batch_out || w->batch_written)
         return true;
+    if (w->is_hung)
+        return false;
     enum err e = log_batch_write(w->log);
     if (e == ERR_DISK_FULL)
         return false;
@@ -284,7 +286,7 @@ void world_crash(struct world *w, bool power) {
     log_free(w->log);
     if (crash_io_counts(w->disk).open_files != 0)
         world_fail(w, "%d files are still open", crash_io_counts(w->disk).open_files);
-    w->batch_out = w->batch_written = w->blocked = false;
+    w->batch_out = w->batch_written = w->blocked = w->is_hung = false;
     crash_io_restart(w->disk, power);
 
     struct log_findings found;

@@ -24,6 +24,7 @@ enum control {
     CONTROL_SKIP_CLEAN_CARRY,  /* segments are dropped without carrying what lives in them */
     CONTROL_DOUBLE_CLAIM,      /* a claim's reply names a message somebody else holds */
     CONTROL_CHECKPOINT_WRONG,  /* a checkpoint stores wrong positions of failures */
+    CONTROL_HANG_UNNOTICED,    /* a hung sync counts as progress */
     /* controls.c: */
     CONTROL_JOB_SENDS_TWICE,  /* a letter that a job sent and that died again goes once more */
     CONTROL_JOB_COUNT_DRIFT,  /* a job counts a success that never was */
@@ -157,6 +158,7 @@ struct world {
     struct engine *engine;
     struct checkpointer *checkpointer; /* or NULL */
     bool batch_out, batch_written;
+    bool is_hung;          /* the batch that is out does not finish */
     int64_t next_due;      /* as the last tick said */
     bool blocked;          /* the last tick found no room: what is ready is not known */
     struct queue *watched; /* by the engine that runs now; of the queue of this number: */
