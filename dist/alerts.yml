@@ -140,6 +140,37 @@ groups:
         annotations:
           summary: '{{ $labels.instance }}: the newest verified backup is more than 26 hours old'
           runbook_url: 'docs/runbook.md#nixiebackupstale'
+      - alert: NixieClockJumped
+        expr: 'nixie_clock_grace == 1'
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }}: retention is on hold after a clock jump or a long downtime'
+          runbook_url: 'docs/runbook.md#nixieclockjumped'
+      - alert: NixieClockAhead
+        expr: 'nixie_clock_ahead_seconds > 60'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }}: server time is ahead of the system clock'
+          runbook_url: 'docs/runbook.md#nixieclockahead'
+      - alert: NixieClockSkew
+        expr: 'nixie_clock_skew_seconds > 30'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }}: the system clocks of the nodes differ'
+          runbook_url: 'docs/runbook.md#nixieclockskew'
+      - alert: NixieRestoreHold
+        expr: 'nixie_restore_hold == 1'
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }}: the retention of restored data is still on hold'
+          runbook_url: 'docs/runbook.md#nixierestorehold'
       - alert: NixieServerErrors
         expr: 'increase(nixie_http_requests_total{code="5xx"}[5m]) > 5'
         labels:

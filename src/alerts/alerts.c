@@ -142,7 +142,7 @@ static void look_around(struct alerts *a, int64_t now) {
 
 void alerts_turn(struct alerts *a, int64_t now) {
     /* A test's clock stands, jumps and goes back: then each turn looks. */
-    bool looks = a->service->test_clock || now >= a->look_at;
+    bool looks = a->service->test_clock || a->service->is_time_reset || now >= a->look_at;
     if (looks && now > 0 && !a->service->draining) {
         a->look_at = now + LOOK_MS;
         look_around(a, now);

@@ -171,7 +171,7 @@ static bool start_call(struct receiver *r, struct dispatch *d) {
         webhook_call_add_header(call, span_str("Authorization"), buf_span(&authorization));
     buf_release(&authorization);
     if (alert.secret_bytes > 0) {
-        int64_t wall_seconds = (service_now(s) - s->clock.ahead_ms) / 1000;
+        int64_t wall_seconds = service_system_time(s) / 1000;
         alert_sign(span_of(alert.secret, alert.secret_bytes), wall_seconds, body, text);
         webhook_call_add_header(call, span_str("Nixie-Signature"), span_str(text));
     }

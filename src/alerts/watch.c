@@ -373,7 +373,7 @@ bool watch_ask(struct watch *w, struct engine *e, size_t i, const struct queue_v
     const struct alert *a = &w->alerts[i];
     struct alert_told *t = &w->told[i];
     if (!may_hold(w, a, t, q, now) || now < w->snoozed_until ||
-        (t->at != 0 && now < t->at + a->repeat_ms))
+        (t->at != 0 && t->at <= now && now < t->at + a->repeat_ms))
         return false;
     struct causes c;
     causes_init(&c, a->kind, t->since, now);

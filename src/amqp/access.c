@@ -33,7 +33,7 @@ void access_renew(struct session *s) {
     }
     if (s->user == NULL || s->phase == CLOSING)
         return;
-    if (!principal_is_valid(service, &s->principal, service_now(service)))
+    if (!principal_is_valid(service, &s->principal, service_system_time(service)))
         session_fail(s, CODE_CONNECTION_FORCED, 0,
                      has_token(s) ? "token '%s' has expired or was revoked"
                                   : "user '%s' is deleted",

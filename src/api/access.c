@@ -31,7 +31,7 @@ bool request_authenticate(const struct api *api, const struct request *r, struct
     if (!check_origin(s, r, reply))
         return false;
     struct span token = bearer_token(r);
-    *ret = authenticate_token(s, token, service_now(s));
+    *ret = authenticate_token(s, token, service_system_time(s));
     if (ret->kind == PRINCIPAL_NONE && token.n == 0)
         *ret = session_principal(api, r);
     if (ret->kind != PRINCIPAL_NONE)
@@ -42,7 +42,7 @@ bool request_authenticate(const struct api *api, const struct request *r, struct
     if (token.n > 0)
         reply_invalid_token(reply, token_text_is_named(token));
     else if (s->identities->token != NULL &&
-             session_authenticate(s, request_header(r, "Cookie"), service_now(s)).kind !=
+             session_authenticate(s, request_header(r, "Cookie"), service_system_time(s)).kind !=
                  PRINCIPAL_NONE)
         reply_problem(
             reply, 401, "unauthorized",

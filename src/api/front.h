@@ -212,6 +212,11 @@ void handle_events(struct call *c);
 void handle_doctor(struct call *c);
 void handle_config(struct call *c);
 
+/* clock.c */
+void handle_clock(struct call *c);
+void handle_clock_release(struct call *c);
+void handle_clock_reset(struct call *c);
+
 /* cluster.c */
 void handle_cluster(struct call *c);
 void handle_cluster_lead(struct call *c);

@@ -75,7 +75,7 @@ static bool is_still_authorized(void *user, struct reply *reply) {
     const struct caller *caller = user;
     struct service *s = caller->api->service;
     if (caller->principal.kind == PRINCIPAL_NONE ||
-        principal_is_valid(s, &caller->principal, service_now(s)))
+        principal_is_valid(s, &caller->principal, service_system_time(s)))
         return true;
     reply_invalid_token(reply, caller->principal.kind == PRINCIPAL_NAMED_TOKEN);
     return false;

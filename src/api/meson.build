@@ -22,6 +22,7 @@ core_sources += files(
   'admin/audit.c',
   'admin/backup.c',
   'admin/backup_pins.c',
+  'admin/clock.c',
   'admin/cluster.c',
   'admin/cluster_findings.c',
   'admin/cluster_metrics.c',

@@ -229,6 +229,7 @@ enum cluster_role cluster_turn(struct cluster *c) {
     struct replica_next next;
     bool has_led = r->node.role == NODE_LEADS;
     int64_t offset = r->node.judge.next;
+    r->node.report.clock_ms = clock_now_ms();
     enum node_event event = replica_turn(r, &next);
     c->has_read_all |= r->node.is_at_end;
     if (!r->node.report.is_full)
@@ -396,6 +397,8 @@ void cluster_look(const struct cluster *c, struct cluster_view *ret) {
             .is_hung = p->report.is_hung,
             .behind_bytes = leads || p->report.position > end ? 0 : end - p->report.position,
             .heard_ms_ago = now - p->heard_ms,
+            .has_clock = p->sender != n->me && p->clock_base_ms != 0,
+            .clock_offset_ms = p->clock_base_ms + now - clock_now_ms(),
             .is_incomplete = p->report.is_incomplete,
             .has_aside_log = p->report.has_aside_log,
             .error = p->report.error,

@@ -36,6 +36,7 @@ enum {
     SET_INFLIGHT_MAX,
     SET_REQUEST_TIMEOUT,
     SET_IDLE_TIMEOUT,
+    SET_CLOCK_GRACE,
     SET_MEMORY_MAX,
     SET_DATA_MAX_BYTES,
     SET_DISK_TIMEOUT,
@@ -157,6 +158,12 @@ static const struct setting own_rows[] = {
      .traits = SETTING_LIVE,
      .otherwise = "75",
      .help = "time after which an idle HTTP connection is closed"},
+    {.name = "clock-grace",
+     .value = "SECONDS",
+     .id = SET_CLOCK_GRACE,
+     .traits = SETTING_LIVE,
+     .otherwise = "1h",
+     .help = "time for which retention waits after a clock jump or a long downtime; 0: never"},
     {.name = "memory-max",
      .value = "BYTES",
      .id = SET_MEMORY_MAX,
@@ -358,6 +365,9 @@ static bool set_own(struct config *c, int id, const char *text, struct trouble *
         return value_seconds(text, 86400, &c->disk_timeout_ms, t);
     case SET_IDLE_TIMEOUT:
         return value_seconds(text, 86400, &c->limits.idle_timeout_ms, t);
+    case SET_CLOCK_GRACE:
+        c->clock_grace_ms = 0;
+        return strcmp(text, "0") == 0 || value_seconds(text, 30 * 86400, &c->clock_grace_ms, t);
     default: /* SET_CONFIG, SET_HELP: read before */
         return true;
     }
@@ -442,6 +452,7 @@ static bool fill(struct config *c, struct fronts *fronts, struct trouble *t) {
         .log_level = LOG_LEVEL_INFO,
         .disk_timeout_ms = LOG_DISK_TIMEOUT_MS,
         .succeeded_percent = 10,
+        .clock_grace_ms = 3600 * 1000,
         .memory_bytes_max = (int64_t)(system_memory_limit() / 100 * LIMIT_MEMORY_PERCENT),
         .limits = {.connections_max = LIMIT_CONNECTIONS,
                    .inflight_max = LIMIT_INFLIGHT,

@@ -24,6 +24,7 @@ struct config {
     enum log_format log_format;
     struct service_limits limits;
     int64_t segment_bytes, data_bytes_max, disk_timeout_ms;
+    int64_t clock_grace_ms;
     int64_t memory_bytes_max;   /* 0: no limit */
     unsigned succeeded_percent; /* of the log's room, for succeeded messages */
     struct cluster_settings cluster;

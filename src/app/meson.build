@@ -2,6 +2,7 @@
 core_sources += files(
   'check.c',
   'checkpoints.c',
+  'clock_watch.c',
   'cluster.c',
   'cluster_init.c',
   'cluster_leave.c',

@@ -98,7 +98,7 @@ static void look_for_absence(struct serve *v, int64_t now) {
 static void on_serving_turn(struct serve *v) {
     int64_t now = service_now(&v->service);
     look_for_absence(v, now);
-    if (now >= v->service.reauthorize_at) {
+    if (service_system_time(&v->service) >= v->service.reauthorize_at) {
         v->service.reauthorize_at = TIME_NEVER;
         fronts_reauthorize(&v->fronts);
     }
@@ -126,7 +126,7 @@ static void on_serving_turn(struct serve *v) {
         loop_again(v->service.loop);
     commits_turn(&v->commits, v->service.draining, v->service.is_streamed);
     v->service.is_streamed = false;
-    v->service.has_now = false;
+    v->service.has_now = v->service.is_time_reset = false;
 }
 
 static void on_due(struct loop_timer *t) {
@@ -134,16 +134,6 @@ static void on_due(struct loop_timer *t) {
 }
 
 /* -- housekeeping ---------------------------------------------------------------------------- */
-
-static void look_at_clock(struct serve *v) {
-    const struct steady_clock *c = &v->service.clock;
-    if (c->times_back == v->times_back_said)
-        return;
-    v->times_back_said = c->times_back;
-    log_warn("the clock was set back: the server's time is %" PRId64
-             " s ahead and runs 10%% slower until the clock catches up",
-             c->ahead_ms / 1000);
-}
 
 static void drain(struct serve *v, int64_t most_ms);
 
@@ -181,7 +171,8 @@ static void on_housekeeping(struct loop_timer *t) {
         log_look_for_room(v->service.log);
     if (v->cluster != NULL && !v->service.draining)
         look_at_nodes(v, full);
-    look_at_clock(v);
+    if (v->is_serving && !v->is_resigning)
+        clock_watch_turn(&v->clock, &v->service, v->config->clock_grace_ms);
     resources_watch(&v->watch, &v->service);
     failures_turn(v->service.failures, loop_now(v->service.loop));
     if (v->is_serving && log_end(v->service.log) == v->end_seen)
@@ -353,8 +344,7 @@ static bool begin_serving(struct serve *v) {
     if (!has_large_segments(v))
         return false;
     fit_payloads(&v->service.limits, v->service.log);
-    if (!v->service.test_clock) /* of a clock that was set back since, as while it runs */
-        v->service.clock.now = engine_newest_change(v->service.engine);
+    clock_watch_start(&v->clock, &v->service, v->config->clock_grace_ms);
     engine_came_back(v->service.engine, service_now(&v->service), 0);
     engine_keep_succeeded(v->service.engine, v->config->succeeded_percent);
     resources_limit_memory(&v->service, v->config->memory_bytes_max);

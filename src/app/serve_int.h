@@ -2,6 +2,7 @@
 #pragma once
 
 #include "app/checkpoints.h"
+#include "app/clock_watch.h"
 #include "app/cluster.h"
 #include "app/config.h"
 #include "app/fronts.h"
@@ -22,13 +23,13 @@ struct serve {
     struct checkpoints checkpoints;
     struct fronts fronts;
     struct resource_watch watch;
+    struct clock_watch clock;
     struct tls_context *tls;
     struct loop_timer due, housekeeping, drain;
-    int64_t turn_at;          /* the time of the last turn */
-    int64_t trim_at;          /* queues are longer than they may be: the next look at them */
-    int64_t due_at;           /* what the due timer is set to; TIME_NEVER = stopped */
-    uint64_t end_seen;        /* log_end at the last housekeeping */
-    uint64_t times_back_said; /* of the clock */
+    int64_t turn_at;   /* the time of the last turn */
+    int64_t trim_at;   /* queues are longer than they may be: the next look at them */
+    int64_t due_at;    /* what the due timer is set to; TIME_NEVER = stopped */
+    uint64_t end_seen; /* log_end at the last housekeeping */
     bool said_full, has_begun;
     bool is_serving; /* false: a node that stands by */
     bool has_failed;

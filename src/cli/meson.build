@@ -32,6 +32,7 @@ core_sources += files(
   'commands/balance.c',
   'commands/claim.c',
   'commands/classify.c',
+  'commands/clock.c',
   'commands/cluster.c',
   'commands/config.c',
   'commands/completion.c',

@@ -224,12 +224,16 @@ static uint32_t next_ready(struct engine *e, struct queue *q, int64_t now,
             if (park_if_parked(e, i))
                 continue;
         }
-        if (is_over(e, s, now))
-            expire_message(e, s, now);
-        else if (is_at_delivery_limit(e, q, s))
+        if (is_over(e, s, now)) {
+            if (!withhold_if_held(e, i))
+                expire_message(e, s, now);
+            else if (s->held)
+                return 0; /* it still blocks its key */
+        } else if (is_at_delivery_limit(e, q, s)) {
             die_of_deliveries(e, s, now);
-        else
+        } else {
             return i;
+        }
     }
     return 0;
 }

@@ -17,8 +17,10 @@
 #include "base/clock.h"
 #include "engine/dead_letters/retention.h"
 #include "engine/records/types.h"
+#include "engine/state/retention_hold.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
 /* before looking again whether a full disk has room for what is due */
 #define FULL_DISK_PAUSE_MS 500
@@ -84,10 +86,26 @@ static void end_lease(struct engine *e, struct slot *s, int64_t now) {
     rewind_after_failure(e, successor, now);
 }
 
+/* True if a hold postpones what the message's timer would do. Leases end regardless. */
+static bool postpone_if_held(struct engine *e, uint32_t i, int64_t now) {
+    const struct slot *s = slot_at(&e->st, i);
+    const struct extra *x = slot_extra(&e->st, s);
+    if (s->state == STATE_PENDING)
+        return x->expires_at && x->expires_at <= now && withhold_if_held(e, i);
+    bool is_removal = s->state == STATE_SUCCEEDED || s->state == STATE_DISCARDED;
+    bool is_observation = slot_is_outbound(&e->st, s) && grace_is_active(&e->st);
+    if (!(is_removal || is_observation) || !retention_is_held(&e->st, (int64_t)s->updated_at))
+        return false;
+    timers_set(&e->st.timers, i, TIME_NEVER);
+    return true;
+}
+
 /* False when it has to wait for room. */
 static bool message_due(struct engine *e, uint32_t i, int64_t now) {
     struct slot *s = slot_at(&e->st, i);
     const struct extra *x = slot_extra(&e->st, s);
+    if (postpone_if_held(e, i, now))
+        return true;
     switch (slot_set(s)) {
     case SET_WAITING:
         if (x->next_at <= now && !(x->expires_at && x->expires_at <= now)) {
@@ -163,7 +181,9 @@ static uint32_t trim_succeeded(struct engine *e, struct queue *q, int64_t now, u
     uint32_t i = set_after(st, q, SET_SUCCEEDED, 0, walks ? q->trim_after : 0);
     for (; i && looked < most && (walks || n < over); looked++) {
         const struct slot *s = slot_at(st, i);
-        int64_t over_at = (int64_t)s->updated_at + p->keep_succeeded_ms;
+        int64_t over_at = retention_is_held(st, (int64_t)s->updated_at)
+                              ? TIME_NEVER
+                              : (int64_t)s->updated_at + p->keep_succeeded_ms;
         if (!walks || over_at <= now)
             e->ids[n++] = s->id;
         else if (over_at < q->trim_next_at)
@@ -211,7 +231,7 @@ static uint32_t trim_group(struct engine *e, struct queue *q, int64_t now, uint3
     struct engine_state *st = &e->st;
     const struct group *g = group_at(st, q->dead_trim_group);
     struct record_gone gone = {.queue = q->number, .cause = GONE_RETENTION, .ids = e->ids};
-    uint32_t looked = 0, i = letters_above(st, &g->dead, q->dead_trim_after);
+    uint32_t looked = 0, i = first_unheld_letter(st, &g->dead, q->dead_trim_after);
     while (i && looked < most) {
         const struct letter *l = letter_at(st, i);
         const struct slot *s = slot_at(st, l->slot);
@@ -298,7 +318,7 @@ static bool queue_due(struct engine *e, struct queue *q, int64_t now, uint32_t b
         *ret_done = queue_empty_some(e, q, budget);
         return true;
     }
-    if (queue_expires_at(q) <= now)
+    if (queue_expires_at(&e->st, q) <= now)
         return archive_expire(e, q, now);
     if (q->backlog_change.is_pending && q->backlog_resume_at <= now) {
         (void)backlog_resume(e, q, now);
@@ -340,7 +360,7 @@ int64_t engine_trim(struct engine *e, int64_t now) {
     return relieve_next(e, now);
 }
 
-int64_t engine_tick(struct engine *e, int64_t now) {
+static int64_t run_timers(struct engine *e, int64_t now) {
     struct engine_state *st = &e->st;
     uint32_t budget = LIMIT_TICK_MESSAGES;
     const struct timer_entry *first;
@@ -377,4 +397,9 @@ int64_t engine_tick(struct engine *e, int64_t now) {
         return now + BEHIND_PAUSE_MS;
     first = timers_first(&st->timers);
     return first && first->at < at ? first->at : at;
+}
+
+int64_t engine_tick(struct engine *e, int64_t now) {
+    const int64_t guard_at = clock_guard_tick(e, now), timers_at = run_timers(e, now);
+    return MIN(guard_at, timers_at);
 }

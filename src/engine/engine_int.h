@@ -6,6 +6,7 @@
 #include "engine/engine.h"
 #include "engine/routing/route.h"
 #include "engine/routing/topology.h"
+#include "engine/time/review.h"
 #include "model/content/reader.h"
 #include "model/fingerprint/fingerprint.h"
 
@@ -41,6 +42,7 @@ struct engine {
     } masked;
     struct letter_upgrade upgrade;
     struct checkpoint_use checkpoint;
+    struct clock_guard clock;
     struct routes published, routed;
     struct copy *copies; /* of the current publish */
     size_t copies_cap;
@@ -125,6 +127,9 @@ void emit_gone(struct engine *e, const struct record_gone *r);
 /* Both assign a log id if there is none. */
 void emit_engine(struct engine *e);
 void emit_engine_image(struct engine *e, const struct record_engine *r);
+/* One frame. `entry` may be NULL. */
+void emit_identity(struct engine *e, const struct log_identity *identity,
+                   const struct audit_entry *entry);
 /* True when the message's latest delivery was inherited from before the last restore or salvage. */
 bool delivery_predates_fork(struct engine *e, const struct slot *s);
 

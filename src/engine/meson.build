@@ -49,6 +49,8 @@ core_sources += files(
   'tokens.c',
   'transaction.c',
   'use.c',
+  'time/clock_guard.c',
+  'time/review.c',
   'dead_letters/copies.c',
   'dead_letters/death.c',
   'dead_letters/deferred_moves.c',

@@ -1,6 +1,7 @@
 #include "engine/tokens.h"
 
 #include "engine/records/types.h"
+#include "engine/state/retention_hold.h"
 
 const struct token *engine_token(const struct engine *e, uint64_t id) {
     const struct stored_token *stored = token_by_id(&e->st.tokens, id);
@@ -86,7 +87,7 @@ enum err engine_session_end(struct engine *e, int64_t now, uint64_t id, int64_t 
     const struct token_table *ended = &e->st.ended_sessions;
     for (size_t i = ended->count; i-- > 0;) {
         const struct token *old = &ended->items[i].token;
-        if (old->expires_at <= now &&
+        if (old->expires_at <= now && !grace_is_active(&e->st) &&
             emit(e, LOG_USE_REMOVE, &(struct any_record){RECORD_TOKEN_GONE, .number = old->id},
                  NULL) != OK)
             return ERR_DISK_FULL;

@@ -1,18 +1,32 @@
-/* The identity of a log and the time of its last backup. Stored as the data of the engine record,
- * which earlier releases ignore (docs/decisions/0037-log-identity.md). Pure functions; any thread. */
+/* The identity of a log, the time of its last backup, and the state of its clock. Stored as the data of
+ * the engine record, which earlier releases ignore (docs/decisions/0037-log-identity.md).
+ * Pure functions; any thread. */
 #pragma once
 
 #include "base/bytes.h"
 
-#define LOG_IDENTITY_BYTES 32
+#define LOG_IDENTITY_BYTES 32     /* without a clock state */
+#define LOG_IDENTITY_BYTES_MAX 72 /* with one */
+
+/* See engine/time/clock_guard.h. In each member, 0 = none. */
+struct clock_state {
+    int64_t seen_at;     /* server time when this state was last stored */
+    int64_t grace_since; /* start of the current grace period */
+    int64_t jump_ms;     /* the part of server time that the grace period distrusts */
+    int64_t reset_at;    /* server time moved back to this, and later timestamps await correction */
+    int64_t restored_before; /* older data came from a backup, and its retention is on hold */
+};
 
 struct log_identity {
     uint64_t log_id;     /* random; 0 = not assigned yet */
     uint64_t generation; /* changed by every restore or salvage; 0 = the original log */
     int64_t forked_at;   /* time of the newest message change inherited by this generation */
     int64_t backup_at;   /* snapshot time of the newest verified backup; 0 = none */
+    struct clock_state clock;
 };
 
-void log_identity_put(uint8_t out[static LOG_IDENTITY_BYTES], const struct log_identity *identity);
+/* Returns the size. An empty clock state is left out. */
+size_t log_identity_put(uint8_t out[static LOG_IDENTITY_BYTES_MAX],
+                        const struct log_identity *identity);
 /* False when the data holds no identity. Trailing bytes are left to later versions. */
 bool log_identity_get(struct span data, struct log_identity *ret);

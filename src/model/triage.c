@@ -103,6 +103,7 @@ static const char *const audit_actions[AUDIT_ACTION_COUNT] = {
     [AUDIT_UNSUBSCRIBED] = "unsubscribed",
     [AUDIT_SOURCE] = "source",
     [AUDIT_TOPIC_CHANGED] = "topic_changed",
+    [AUDIT_CLOCK] = "clock",
 };
 
 const char *audit_action_name(enum audit_action a) {

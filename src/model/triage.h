@@ -131,8 +131,9 @@ enum audit_action {
     AUDIT_UNSUBSCRIBED = 31,
     AUDIT_SOURCE = 32, /* the result says what was done */
     AUDIT_TOPIC_CHANGED = 33,
+    AUDIT_CLOCK = 34, /* the result says what was done */
 };
-#define AUDIT_ACTION_COUNT 34
+#define AUDIT_ACTION_COUNT 35
 const char *audit_action_name(enum audit_action a); /* "replay", "job_created" */
 int audit_action_parse(struct span name);           /* -1 when it is none */
 

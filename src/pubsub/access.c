@@ -14,7 +14,7 @@ enum grpc_code rpc_authenticate(struct service *s, const struct request *head,
         return failure.status == 400 ? GRPC_INVALID_ARGUMENT : GRPC_PERMISSION_DENIED;
     }
     struct span token = bearer_token(head);
-    *ret_principal = authenticate_token(s, token, service_now(s));
+    *ret_principal = authenticate_token(s, token, service_system_time(s));
     *ret_text = token.n > 0
                     ? "the access token is not a valid Nixie token, has expired, or was revoked"
                     : "this server requires a Nixie token as the OAuth 2.0 access token "

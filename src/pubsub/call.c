@@ -365,7 +365,7 @@ bool rpc_server_is_busy(const struct rpc_server *s) {
 void rpc_server_reauthorize(struct rpc_server *s) {
     for (struct rpc_call *c = LIST_FIRST(&s->calls); c != NULL; c = LIST_NEXT(c, link)) {
         if (!c->is_ended &&
-            !principal_is_valid(s->service, &c->rpc.principal, service_now(s->service)))
+            !principal_is_valid(s->service, &c->rpc.principal, service_system_time(s->service)))
             rpc_call_cancel(c, GRPC_UNAUTHENTICATED, "the token has expired or was revoked");
     }
 }

@@ -438,7 +438,7 @@ static void reload(void *self, const void *settings) {
 static int64_t turn(void *self, int64_t now) {
     struct push *p = self;
     webhook_client_poll(p->client);
-    if (now >= p->sweep_at) {
+    if (now >= p->sweep_at || p->service->is_time_reset) {
         p->sweep_at = now + SWEEP_MS;
         sweep(p);
     }

@@ -125,6 +125,8 @@ void node_send(struct node *n, uint64_t position, struct span bytes, uint8_t fla
 void node_resign(struct node *n, const char *successor) {
     assert(n->role == NODE_LEADS);
     n->has_resigned = true;
+    send_report(n, POSTMARK_REPORT,
+                n->judge.epoch); /* a successor that has just started lacks its clock */
     send_control(n, POSTMARK_RESIGN, n->judge.epoch, span_str(successor));
 }
 
@@ -219,6 +221,11 @@ static void hear_report(struct node *n, const struct postmark *e, const struct r
     p->sender = e->sender;
     p->heard_ms = now_ms(n);
     p->report = *r;
+    /* A report that follows this node's own is about as old as that was on arrival. */
+    if (e->sender == n->me)
+        n->report_lag_ms = 1 + p->heard_ms - e->sent_ms;
+    p->clock_base_ms =
+        r->clock_ms && n->report_lag_ms ? r->clock_ms + n->report_lag_ms - p->heard_ms : 0;
 }
 
 /* True if a running process that joined earlier has this node's name. A late report of this node's previous process

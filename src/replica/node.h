@@ -41,6 +41,7 @@ struct node_peer {
     uint64_t sender; /* of its last start; 0 = there is none */
     int64_t heard_ms;
     struct report report;
+    int64_t clock_base_ms; /* its system clock minus this node's clock_ms(); 0 = unknown */
 };
 
 /* Where a record stands that begins a segment. */
@@ -81,9 +82,10 @@ struct node {
     int64_t patience_ms;        /* how long to wait for the next */
     int64_t beat_ms, report_ms; /* when the last was sent */
     int64_t answers_until_ms;
-    bool has_resigned;    /* its successor waits for nothing: it answers nobody */
-    unsigned beats_ahead; /* its last ones that came, and not what was sent before them */
-    struct buf part;      /* of a frame that is not whole yet; from: */
+    int64_t report_lag_ms; /* 1 + the delay of its own last report; 0 = none came back yet */
+    bool has_resigned;     /* its successor waits for nothing: it answers nobody */
+    unsigned beats_ahead;  /* its last ones that came, and not what was sent before them */
+    struct buf part;       /* of a frame that is not whole yet; from: */
     uint64_t part_position;
     struct node_peer peers[NODES_MAX];
     struct node_mark *marks; /* oldest first */

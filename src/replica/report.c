@@ -32,6 +32,10 @@ static void put_optional(struct json_writer *w, const struct report *r) {
         json_name(w, "capacity");
         json_put_u64(w, r->capacity);
     }
+    if (r->clock_ms > 0) {
+        json_name(w, "clock_ms");
+        json_put_u64(w, (uint64_t)r->clock_ms);
+    }
     if (r->has_aside_log) {
         json_name(w, "aside");
         json_put_bool(w, true);
@@ -97,6 +101,10 @@ static void take_optional(const struct json *v, struct report *r) {
         r->disk_wait_ms = json_integer(wait);
     const struct json *requests_lead = json_get(v, "requests_lead");
     r->requests_lead = json_is(requests_lead, JSON_BOOL) && json_bool(requests_lead);
+    const struct json *clock = json_get(v, "clock_ms");
+    if (json_is(clock, JSON_INTEGER) && json_integer(clock) > 0 &&
+        json_integer(clock) < INT64_MAX / 4)
+        r->clock_ms = json_integer(clock);
     (void)take_text(v, "error", r->error, sizeof r->error);
     (void)take_text(v, "relay_key", r->relay_key, sizeof r->relay_key);
     (void)take_text(v, "public_key", r->public_key, sizeof r->public_key);

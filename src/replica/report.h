@@ -23,6 +23,7 @@ struct report {
     uint64_t capacity;            /* bytes that its log may take; reported only with is_full */
     bool has_aside_log;           /* its data directory holds a log that was moved aside */
     char error[256];              /* its current Kafka error */
+    int64_t clock_ms;             /* its system clock when it sent the report; 0 = unknown */
     char relay_key[33];           /* net/forwarded.h */
     char public_key[65];          /* app/shared_settings.h */
     char tags[REPORT_TAGS_BYTES]; /* of a standby's shared settings, keyed for the leader of: */

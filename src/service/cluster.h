@@ -16,9 +16,11 @@ struct cluster_node {
     bool is_hung;          /* its disk does not respond */
     uint64_t behind_bytes; /* of the log that it does not have on its disk yet */
     int64_t heard_ms_ago;
-    bool is_incomplete; /* its log lacks records, so it cannot lead */
-    bool has_aside_log; /* its data directory holds a log that was moved aside */
-    const char *error;  /* its current Kafka error; empty: none */
+    bool has_clock;          /* its system clock is known: */
+    int64_t clock_offset_ms; /* its time minus this node's */
+    bool is_incomplete;      /* its log lacks records, so it cannot lead */
+    bool has_aside_log;      /* its data directory holds a log that was moved aside */
+    const char *error;       /* its current Kafka error; empty: none */
     const char
         *different_settings; /* from the leader's, separated by ", "; known to the leader only */
 };

@@ -413,7 +413,7 @@ static void fill_all(struct dispatcher *all) {
 
 int64_t dispatcher_turn(struct dispatcher *all, int64_t now) {
     struct service *s = all->service;
-    if (now >= all->rescan_at || s->test_clock)
+    if (now >= all->rescan_at || s->test_clock || s->is_time_reset)
         rescan(all, now);
     if (TAILQ_EMPTY(&all->active))
         return TIME_NEVER;

@@ -74,7 +74,7 @@ struct principal authenticate_password(struct service *s, struct span name, stru
     struct principal p = {.kind = PRINCIPAL_USER, .user = name};
     if (identity_is_user(s->identities, name, password, is_loopback))
         return p;
-    p = authenticate_named_token(s, password, service_now(s));
+    p = authenticate_named_token(s, password, service_system_time(s));
     return span_equal(principal_name(s, &p), name) ? p : (struct principal){0};
 }
 

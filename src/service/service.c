@@ -1,6 +1,7 @@
 #include "service/service.h"
 
 #include "base/limits.h"
+#include "engine/time/clock_guard.h"
 #include "log/log.h"
 #include "log/log_health.h"
 
@@ -9,10 +10,17 @@
 
 int64_t service_now(struct service *s) {
     if (!s->test_clock && !s->has_now) {
-        s->now = steady_clock_tell(&s->clock, clock_now_ms(), clock_monotonic_us());
+        const int64_t before = s->now;
+        s->now = engine_clock_read(s->engine, &s->clock, clock_now_ms(), clock_monotonic_us());
+        s->is_time_reset |= s->now < before;
         s->has_now = true;
     }
     return s->now;
+}
+
+int64_t service_system_time(struct service *s) {
+    const int64_t now = service_now(s);
+    return now - s->clock.ahead_ms;
 }
 
 void service_serve(struct service *s) {

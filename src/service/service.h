@@ -104,15 +104,19 @@ struct service {
     uint64_t step_end;
     /* In this turn, a connection sent on while what it sent before waits for the disk. */
     bool is_streamed;
-    /* the latest time told: service_now never goes below it, the test clock stands at it */
+    /* The latest result of service_now. The test clock stands at it. */
     int64_t now;
     bool has_now; /* it is this turn's */
+    /* Server time moved back in this loop iteration, so deadlines in memory may be too late. */
+    bool is_time_reset;
     struct steady_clock clock;
 };
 
 /* The time: a steady clock's, or the test clock's. A turn of the loop has one, so that
  * nothing runs out between two things that came together. */
 int64_t service_now(struct service *s);
+/* The system clock at that moment, or the test clock. For times that other parties set or check. */
+int64_t service_system_time(struct service *s);
 
 /* Gives what is ready to whoever waits for it, over any protocol; lengths hold for what is left. Done
  * in every turn, and before what would see that it was not done yet: to a client, a message goes to a

@@ -39,7 +39,8 @@ static bool is_valid(struct servicebus *sb, const struct sb_grant *g) {
     bool has_key = g->key_hash == 0;
     for (unsigned i = 0; !has_key && i < sb->settings->key_count; i++)
         has_key = hash_of(&sb->settings->keys[i]) == g->key_hash;
-    return has_key && principal_is_valid(sb->service, &g->principal, service_now(sb->service));
+    return has_key &&
+           principal_is_valid(sb->service, &g->principal, service_system_time(sb->service));
 }
 
 static void remove_grant(struct sb_access *a, struct sb_grant **link) {
@@ -86,7 +87,7 @@ bool sb_access_renew(struct servicebus *sb, struct sb_access *a) {
             link = &(*link)->next;
             continue;
         }
-        is_revoked |= expires_at == 0 || expires_at > service_now(sb->service);
+        is_revoked |= expires_at == 0 || expires_at > service_system_time(sb->service);
         remove_grant(a, link);
     }
     return is_revoked;
@@ -102,7 +103,8 @@ void sb_access_release(struct sb_access *a) {
 static struct sb_grant grant_of_token(struct servicebus *sb, struct sb_access *a,
                                       struct span text) {
     a->has_shown_token |= token_text_is_named(text);
-    const struct principal p = authenticate_token(sb->service, text, service_now(sb->service));
+    const struct principal p =
+        authenticate_token(sb->service, text, service_system_time(sb->service));
     return (struct sb_grant){.principal =
                                  p.kind != PRINCIPAL_ANONYMOUS ? p : (struct principal){0}};
 }

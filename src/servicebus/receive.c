@@ -56,7 +56,8 @@ static bool holds_deliveries(const struct sb_link *l) {
 }
 
 static uint32_t seconds_now(const struct sb_link *l) {
-    return (uint32_t)(service_now(l->sb->service) / 1000);
+    struct service *s = l->sb->service; /* a jump of the system clock must not count */
+    return (uint32_t)((s->test_clock ? service_now(s) : loop_now(s->loop)) / 1000);
 }
 
 static void on_ack_timer(struct loop_timer *t) {

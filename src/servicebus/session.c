@@ -172,7 +172,7 @@ static bool review(struct sb_session *s, int64_t now, struct sb_error *error) {
 
 void sb_sessions_review(struct servicebus *sb) {
     int64_t now = service_now(sb->service);
-    if (now < sb->sessions_due_at)
+    if (now < sb->sessions_due_at && !sb->service->is_time_reset)
         return;
     sb->sessions_due_at = TIME_NEVER;
     for (struct sb_session *s = LIST_FIRST(&sb->sessions), *next; s != NULL; s = next) {

@@ -62,7 +62,7 @@ struct source_reader {
 /* Waits up to wait_ms unless there is a batch to acknowledge. */
 static struct control read_control(struct source_reader *r, int wait_ms) {
     struct timespec until;
-    clock_gettime(CLOCK_REALTIME, &until);
+    clock_gettime(CLOCK_MONOTONIC, &until);
     int64_t ns = until.tv_nsec + wait_ms * INT64_C(1000000);
     until = (struct timespec){until.tv_sec + ns / 1000000000, ns % 1000000000};
     pthread_mutex_lock(&r->lock);
@@ -345,7 +345,11 @@ void source_reader_new(struct runner *runner) {
                           engine_source_limits(service->engine),
                           service->limits.payload_bytes_most);
     pthread_mutex_init(&r->lock, NULL);
-    pthread_cond_init(&r->changed, NULL);
+    pthread_condattr_t attr;
+    pthread_condattr_init(&attr);
+    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
+    pthread_cond_init(&r->changed, &attr);
+    pthread_condattr_destroy(&attr);
     runner->reader = r;
     runner->sessions[PART_READER] = &r->session;
 }

@@ -14,14 +14,15 @@ bool access_has_keys(const struct sqs *s) {
 /* -- who is it? ------------------------------------------------------------------------------------ */
 
 static bool is_in_time(struct call *c, const struct signature *s) {
+    const int64_t system_time = service_system_time(c->service);
     char now[TIME_TEXT_SIZE];
-    time_format(c->now, now);
-    if (s->at > c->now + SKEW_MS)
+    time_format(system_time, now);
+    if (s->at > system_time + SKEW_MS)
         return call_fail(c, FAULT_REQUEST_EXPIRED,
                          "Signature not yet current: %s is still later than %s UTC, the server's "
                          "time, + 15 min.",
                          s->stamp, now);
-    if (s->at + (s->lives_ms > 0 ? s->lives_ms : SKEW_MS) < c->now)
+    if (s->at + (s->lives_ms > 0 ? s->lives_ms : SKEW_MS) < system_time)
         return call_fail(c, FAULT_REQUEST_EXPIRED,
                          "Signature expired: %s is now earlier than %s UTC, the server's time, - "
                          "%lld s.",
@@ -136,7 +137,7 @@ bool access_recheck(struct call *c, const struct credential *saved) {
         c->principal.user = c->key != NULL ? c->key->user : span_of(NULL, 0);
     if (c->key != NULL
             ? hash64(c->key->secret, 0) != saved->secret_hash
-            : !principal_is_valid(c->service, &c->principal, c->now) ||
+            : !principal_is_valid(c->service, &c->principal, service_system_time(c->service)) ||
                   (access_has_keys(c->sqs) && c->principal.kind != PRINCIPAL_NAMED_TOKEN))
         return call_fail(c, FAULT_INVALID_TOKEN, NULL);
     return access_require(c, c->operation->action, c->queue_name);

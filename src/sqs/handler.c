@@ -90,7 +90,8 @@ static bool is_allowed(struct call *c) {
     struct request_failure failure;
     if (!origin_is_good(&rules, c->request, &failure))
         return call_fail(c, FAULT_ACCESS_DENIED, "%s", failure.detail);
-    const struct principal p = authenticate_token(c->service, token_of(c->request), c->now);
+    const struct principal p =
+        authenticate_token(c->service, token_of(c->request), service_system_time(c->service));
     if (has_keys && p.kind != PRINCIPAL_NAMED_TOKEN)
         return access_is_signed(c);
     c->principal = p;

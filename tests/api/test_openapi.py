@@ -139,6 +139,10 @@ def provoke(client, queue):
     yield one("get", "/config")
     yield one("get", "/server")
     yield one("get", "/session")
+    yield one("get", "/clock")
+    for path in ("/clock/release", "/clock/reset"):
+        yield one("post", path, {"reason": "a test"})
+        yield one("post", path, {"colour": 1})
     yield one("get", "/cluster")
     yield one("post", "/cluster/lead", {"node": "b"})
     yield one("post", "/session", {"token": "any"})

@@ -15,7 +15,7 @@ HANDLERS = {
     "public": "session_begin session_end healthz readyz",
     "inspect": "topics topic subscriptions queue queue_effective queues classify openapi root session",
     "monitor": """groups group redrives redrive_read discards discards_read workers doctor stats events metrics
-                  vhosts vhost policies policy cluster server""",
+                  vhosts vhost policies policy clock cluster server""",
     "read": "message any_message payload attempts list export parked dead group_differences scan audit",
     "produce": "enqueue publish",
     "declare": "topic_put",
@@ -24,6 +24,7 @@ HANDLERS = {
                   dead_import group_change redrive redrive_change discards_post discards_change discards_undo seek recall""",
     "admin": """push_test queue_put queue_patch queue_delete vhost_put vhost_delete policy_put policy_delete definitions definitions_post
                 cluster_lead config backup backup_segment backup_record backup_pin backup_unpin token_create tokens token_revoke topic_delete
+                clock_release clock_reset
                 sources source source_put source_delete source_pause source_resume source_skip source_return
                 source_withdraw source_remap""",
 }

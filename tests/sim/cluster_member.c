@@ -2,6 +2,7 @@
 #include "sim/cluster.h"
 
 #include "engine/routing/topology.h"
+#include "engine/time/clock_guard.h"
 #include "engine/upkeep.h"
 #include "log/log_health.h"
 #include "sim/checkpoints.h"
@@ -12,6 +13,7 @@
 #include <string.h>
 
 #define OPEN_TRIES 50
+#define CLOCK_GRACE_MS 5000
 
 /* -- clocks ----------------------------------------------------------------------------------------- */
 
@@ -25,7 +27,7 @@ static int64_t wall_clock(const struct member *m) {
 }
 
 int64_t member_time(struct member *m) {
-    return steady_clock_tell(&m->steady, wall_clock(m), boot_clock(m) * 1000);
+    return engine_clock_read(m->engine, &m->steady, wall_clock(m), boot_clock(m) * 1000);
 }
 
 bool member_is_awake(const struct member *m) {
@@ -186,6 +188,8 @@ static void win(struct member *m) {
     if (!engine_is_whole(m->engine))
         cluster_fail(c, "n%d leads, and its engine misses something", m->number);
     engine_attach(m->engine, m->replica.log);
+    engine_clock_set_grace(m->engine, CLOCK_GRACE_MS);
+    (void)engine_clock_start(m->engine, &m->steady, wall_clock(m), boot_clock(m) * 1000);
     m->leads = true;
 }
 

@@ -1,5 +1,5 @@
 # The simulator, build/tests/sim/sim.
-executable('sim', ['liveness.c', 'seeds.c', 'sim.c', 'source_broker.c', 'source_runner.c', 'source_steps.c', 'source_world.c', 'subscription_seeks.c', 'subscription_steps.c', 'subscription_world.c'] + sim_world,
+executable('sim', ['clock_world.c', 'liveness.c', 'seeds.c', 'sim.c', 'source_broker.c', 'source_runner.c', 'source_steps.c', 'source_world.c', 'subscription_seeks.c', 'subscription_steps.c', 'subscription_world.c'] + sim_world,
   c_args: '-DSIM_SEEDS="@0@"'.format(meson.current_source_dir() / 'seeds.txt'),
   include_directories: tests_include,
   dependencies: nixie_core_dep,

@@ -3,9 +3,9 @@
  * usage: sim [--world NAME] [--seed N] [--seeds COUNT] [--steps N] [--trace] [--reduce] [--control NAME]
  *            [--fixed] [--fresh-seconds S] [--until-failure]
  *
- * There are four worlds, each with its model: `queues` (what HTTP does: retries, letters, groups, jobs, guards), `brokers` (what AMQP adds:
- * exchanges, bindings, policies by pattern, lengths, dead-lettering through exchanges), `subscriptions` (filters, seeks, snapshots, push)
- * and `sources` (collecting from another broker, and redriving there).
+ * There are five worlds, each with its model: `queues` (what HTTP does: retries, letters, groups, jobs, guards), `brokers` (what AMQP adds:
+ * exchanges, bindings, policies by pattern, lengths, dead-lettering through exchanges), `subscriptions` (filters, seeks, snapshots, push),
+ * `sources` (collecting from another broker, and redriving there) and `clock` (a system clock that jumps).
  * Without --world each seed is run in all of them, and fresh ones in one after the other.
  *
  * Each seed runs in a process of its own, so that a failed assert is one seed's failure. A failure prints the seed, the step and the last
@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "sim/broker_world.h"
+#include "sim/clock_world.h"
 #include "sim/liveness.h"
 #include "sim/seeds.h"
 #include "sim/source_world.h"
@@ -119,6 +120,11 @@ static const char *const control_names[CONTROL_COUNT] = {
     [CONTROL_REFUSAL_COSTS] = "refusal-costs",
     [CONTROL_SEND_BEFORE_SYNC] = "send-before-sync",
     [CONTROL_ROUND_FORGOTTEN] = "round-forgotten",
+    [CONTROL_GRACE_SKIPPED] = "grace-skipped",
+    [CONTROL_RESTORE_UNHELD] = "restore-unheld",
+    [CONTROL_EXPIRED_DELIVERED] = "expired-delivered",
+    [CONTROL_CORRECTION_IGNORED] = "correction-ignored",
+    [CONTROL_REVIEW_SKIPPED] = "review-skipped",
     [CONTROL_COMPACTION_STOPS] = "compaction-stops",
     [CONTROL_RESERVE_SPENT] = "reserve-spent",
     [CONTROL_TIMERS_STOP] = "timers-stop",
@@ -134,7 +140,8 @@ struct options {
 };
 
 static const struct world_kind *const worlds[] = {&world_of_queues, &world_of_brokers,
-                                                  &world_of_subscriptions, &world_of_sources};
+                                                  &world_of_subscriptions, &world_of_sources,
+                                                  &world_of_clock};
 #define WORLDS (sizeof worlds / sizeof worlds[0])
 
 static struct report *report; /* shared with the process of a seed */
@@ -318,7 +325,8 @@ static void fixed_seeds(const struct options *o) {
 static bool control_applies(int control, const struct world_kind *kind) {
     if (control >= CONTROL_LIVENESS)
         return has_liveness_check(kind);
-    return kind == (control >= CONTROL_SOURCES         ? &world_of_sources
+    return kind == (control >= CONTROL_CLOCK           ? &world_of_clock
+                    : control >= CONTROL_SOURCES       ? &world_of_sources
                     : control >= CONTROL_SUBSCRIPTIONS ? &world_of_subscriptions
                     : control >= CONTROL_BROKERS       ? &world_of_brokers
                                                        : &world_of_queues);

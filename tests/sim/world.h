@@ -106,6 +106,13 @@ enum control {
     CONTROL_REFUSAL_COSTS,                     /* a refusal counts as a redrive */
     CONTROL_SEND_BEFORE_SYNC,                  /* rounds do not wait for the disk */
     CONTROL_ROUND_FORGOTTEN,                   /* one sender never reports its outcomes */
+    /* clock_world.c: */
+    CONTROL_CLOCK,
+    CONTROL_GRACE_SKIPPED = CONTROL_CLOCK, /* a jump starts no grace period */
+    CONTROL_RESTORE_UNHELD,                /* a restore holds nothing */
+    CONTROL_EXPIRED_DELIVERED,             /* claims ignore the jump */
+    CONTROL_CORRECTION_IGNORED,            /* server time never moves back by itself */
+    CONTROL_REVIEW_SKIPPED,                /* timers and timestamps stay as they are */
     /* liveness.c, in the worlds of queues and brokers: */
     CONTROL_LIVENESS,
     CONTROL_COMPACTION_STOPS = CONTROL_LIVENESS,

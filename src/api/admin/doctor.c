@@ -1,5 +1,6 @@
 /* GET /doctor: the findings of model/doctor/doctor.h over a page of queues, some queues a turn. */
 #include "api/access.h"
+#include "api/admin/clock.h"
 #include "api/admin/cluster_findings.h"
 #include "api/admin/source_findings.h"
 #include "api/kept.h"
@@ -405,6 +406,7 @@ static void check_server(struct round *d) {
         .audit_entries = engine_stats(d->engine).audit_entries,
     };
     doctor_check_server(&facts, put_finding, d);
+    clock_findings(s, put_finding, d);
     const struct engine_memory m = engine_memory(d->engine);
     const struct doctor_memory memory = {.used_bytes = m.used_bytes,
                                          .capacity_bytes = m.capacity_bytes,

@@ -25,6 +25,7 @@ void handle_root(struct call *c) {
     view_str(&w, "stats", "/stats");
     view_str(&w, "events", "/events");
     view_str(&w, "doctor", "/doctor");
+    view_str(&w, "clock", "/clock");
     view_str(&w, "cluster", "/cluster");
     view_str(&w, "config", "/config");
     view_str(&w, "server", "/server");

@@ -1,4 +1,5 @@
 /* The server-wide series of GET /metrics. */
+#include "api/admin/clock.h"
 #include "api/admin/cluster_metrics.h"
 #include "api/admin/metrics.h"
 #include "api/front.h"
@@ -130,17 +131,6 @@ static void put_memory(struct buf *out, const struct service *s) {
             "Connections waiting for request body memory.", s->bodies.waiting);
 }
 
-static void put_clock(struct buf *out, const struct service *s) {
-    put_one(out, "nixie_clock_set_back_total", "counter",
-            "Backward steps of the system clock by a second or more.", s->clock.times_back);
-    put_one(out, "nixie_clock_set_forward_total", "counter",
-            "Forward steps of the system clock by a second or more, including suspends.",
-            s->clock.times_forward);
-    put_one(out, "nixie_clock_ahead_seconds", "gauge",
-            "Offset of server time from the system clock after a backward step.",
-            (uint64_t)s->clock.ahead_ms / 1000);
-}
-
 /* Of this process; 0 where the system does not tell. */
 static uint64_t resident_bytes(void) {
     FILE *f = fopen("/proc/self/statm", "re");
@@ -216,7 +206,7 @@ void metrics_put_server(const struct call *c, const struct engine_stats *stats, 
     put_fronts(out, c->service);
     put_log(out, c->service, stats);
     put_backup(out, c->service->engine, c->now);
-    put_clock(out, c->service);
+    metrics_put_clock(out, c->service);
     metrics_put_cluster(out, c->service);
     put_engine(out, stats);
     put_deleted(out, &stats->deleted);

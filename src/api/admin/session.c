@@ -29,7 +29,7 @@ struct principal session_principal(const struct api *api, const struct request *
     struct span cookies = request_header(r, "Cookie");
     if (cookies.n == 0 || !origin_is_good(&rules, r, &failure))
         return (struct principal){0};
-    return session_authenticate(api->service, cookies, service_now(api->service));
+    return session_authenticate(api->service, cookies, service_system_time(api->service));
 }
 
 void handle_session(struct call *c) {
@@ -64,7 +64,8 @@ void handle_session_begin(struct call *c) {
     const struct fields f = {.object = json, .prefix = "", .errors = &c->api->errors};
     struct span token = field_string(&f, "token", SIZE_MAX);
     fields_known(&f, names);
-    const struct principal p = authenticate_token(c->service, token, c->now);
+    const struct principal p =
+        authenticate_token(c->service, token, service_system_time(c->service));
     json_free(json);
     if (!call_is_valid(c))
         return;
@@ -75,7 +76,8 @@ void handle_session_begin(struct call *c) {
     c->reply.status = 204;
     if (who->token == NULL)
         return;
-    const struct session_cookie cookie = session_begin(c->service, &p, c->now);
+    const struct session_cookie cookie =
+        session_begin(c->service, &p, service_system_time(c->service));
     set_cookie(c, cookie.name, cookie.value, SESSION_SECONDS);
 }
 
@@ -83,11 +85,12 @@ void handle_session_end(struct call *c) {
     c->reply.status = 204;
     if (c->service->identities->token == NULL)
         return;
-    const struct session_cookie cookie = session_begin(c->service, &c->principal, c->now);
+    const struct session_cookie cookie =
+        session_begin(c->service, &c->principal, service_system_time(c->service));
     set_cookie(c, cookie.name, "over", 0);
     /* The browser drops the cookie even if the sign-out cannot be stored. */
     const struct principal *p = &c->principal;
-    if (p->session != 0 &&
-        engine_session_end(call_engine(c), c->now, p->session, p->expires_at) == OK)
+    if (p->session != 0 && engine_session_end(call_engine(c), service_system_time(c->service),
+                                              p->session, p->expires_at) == OK)
         c->service->reauthorize_at = 0;
 }

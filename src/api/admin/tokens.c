@@ -82,7 +82,7 @@ static void reply_created(struct call *c, const struct token *t, const char *tex
     json_writer_init(&w, c->reply.body);
     json_begin(&w, '{');
     view_str(&w, "token", text);
-    put_members(t, c->now, &w);
+    put_members(t, service_system_time(c->service), &w);
     if (c->service->identities->token == NULL)
         view_str(
             &w, "warning",
@@ -134,7 +134,7 @@ void handle_token_create(struct call *c) {
     read_patterns(json_get(json, "queues"), &patterns, f.errors);
     t.queues = buf_span(&patterns);
     int64_t seconds = field_int_or_null(&f, "expires_seconds", 1, LIMIT_TOKEN_SECONDS, 0);
-    t.expires_at = seconds > 0 ? c->now + 1000 * seconds : 0;
+    t.expires_at = seconds > 0 ? service_system_time(c->service) + 1000 * seconds : 0;
     struct act act = {.reason = field_string(&f, "reason", LIMIT_AUDIT_REASON)};
     fields_known(&f, names);
     if (call_actor(c, &act.actor) && call_is_valid(c))
@@ -163,7 +163,7 @@ void handle_tokens(struct call *c) {
     json_begin(&w, '[');
     for (size_t i = 0; i < n; i++) {
         json_begin(&w, '{');
-        put_members(tokens[i], c->now, &w);
+        put_members(tokens[i], service_system_time(c->service), &w);
         json_end(&w, '}');
     }
     json_end(&w, ']');

@@ -27,7 +27,7 @@ static struct principal authenticate_basic(struct service *s, struct span header
     bool allows_guest = s->identities->token == NULL;
     struct principal p = authenticate_password(s, user, password, allows_guest);
     if (p.kind == PRINCIPAL_NONE && (!allows_guest || token_text_is_named(password)))
-        p = authenticate_token(s, password, service_now(s));
+        p = authenticate_token(s, password, service_system_time(s));
     return p;
 }
 

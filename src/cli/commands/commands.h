@@ -85,6 +85,7 @@
     X(backup)                                                                                      \
     X(restore)                                                                                     \
     X(log)                                                                                         \
+    X(clock)                                                                                       \
     TASK("Manage a cluster")                                                                       \
     X(cluster)                                                                                     \
     TASK("Generate load")                                                                          \

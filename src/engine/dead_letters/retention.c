@@ -1,6 +1,7 @@
 #include "engine/dead_letters/retention.h"
 
 #include "engine/dead_letters/copies.h"
+#include "engine/state/retention_hold.h"
 
 /* The interval at which letters that consumers have returned are noticed. */
 #define RECHECK_MS 10000
@@ -14,10 +15,17 @@ int64_t letter_expiry(const struct engine_state *st, const struct group *g, bool
     return keep_ms && died_at ? died_at + keep_ms : 0;
 }
 
+uint32_t first_unheld_letter(const struct engine_state *st, const struct letter_set *set,
+                             struct letter_place after) {
+    if (retention_is_held(st, after.died_at))
+        after = (struct letter_place){retention_held_before(st) - 1, UINT64_MAX};
+    return letters_above(st, set, after);
+}
+
 /* Removes the oldest letter if it has expired and `may_remove`; otherwise schedules the next step for it. */
 static bool expire_oldest(struct engine *e, struct queue *owner, const struct letter_set *set,
                           int64_t now, bool may_remove) {
-    uint32_t i = letters_first(&e->st, set);
+    uint32_t i = first_unheld_letter(&e->st, set, (struct letter_place){INT64_MIN, 0});
     if (!i)
         return false;
     const struct letter *l = letter_at(&e->st, i);

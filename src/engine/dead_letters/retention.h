@@ -7,6 +7,7 @@
 struct engine;
 struct engine_state;
 struct group;
+struct letter_set;
 struct queue;
 
 /* Counts the letters of a queue that a new retention would discard. The progress starts zeroed. */
@@ -24,5 +25,8 @@ bool engine_retention_count(struct engine *e, struct span queue, struct retentio
 /* When retention discards a letter of the group, which is dead or else pending there; 0 = never. */
 int64_t letter_expiry(const struct engine_state *st, const struct group *g, bool is_dead,
                       int64_t died_at);
+/* The first letter after that place which no hold covers (engine/state/retention_hold.h), or 0. */
+uint32_t first_unheld_letter(const struct engine_state *st, const struct letter_set *set,
+                             struct letter_place after);
 /* Discards up to `max` of the queue's expired letters in other queues, and returns their number. */
 uint32_t expire_moved_letters(struct engine *e, struct queue *q, int64_t now, uint32_t max);

@@ -152,10 +152,10 @@ static uint64_t payload_position(const struct engine_state *st, const struct any
 static void engine_images(const struct engine_state *st, uint64_t index,
                           const struct image_visitor *v) {
     (void)index;
-    uint8_t identity[LOG_IDENTITY_BYTES];
-    log_identity_put(identity, &st->identity);
+    uint8_t identity[LOG_IDENTITY_BYTES_MAX];
+    const size_t bytes = log_identity_put(identity, &st->identity);
     VISIT(v, st->engine_position, st->engine_bytes, .engine = engine_image(st),
-          .data = span_of(identity, st->is_identity_stored ? sizeof identity : 0));
+          .data = span_of(identity, st->is_identity_stored ? bytes : 0));
 }
 
 static struct index_range queue_range(const struct engine_state *st) {

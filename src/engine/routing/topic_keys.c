@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "engine/records/types.h"
+#include "engine/state/retention_hold.h"
 
 /* One record removes the keys that expire within this interval, which bounds both the number of records
  * and the work for each. */
@@ -22,7 +23,7 @@ void append_topic_key(struct engine *e, int64_t now, const struct exchange *topi
 
 int64_t topic_keys_expire(struct engine *e, int64_t now) {
     const struct timer_entry *first = timers_first(&e->st.topology.keys.by_expiry);
-    if (!first)
+    if (!first || grace_is_active(&e->st))
         return TIME_NEVER;
     int64_t cutoff = first->at + SWEEP_MS;
     if (e->st.sources.count > 0 && now < e->back_at + REDELIVERY_MS)

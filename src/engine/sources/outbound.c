@@ -186,6 +186,8 @@ static bool select_letter(void *ctx, const struct slot *s, const struct letter *
 
 void engine_write_back_select(struct engine *e, int64_t now, struct span name,
                               struct letter_place *cursor, struct outbound_selection *s) {
+    if (cursor->died_at > now) /* server time has moved back */
+        *cursor = (struct letter_place){0};
     struct walk walk = {.query = {.oldest_first = true, .has_after = true, .after = *cursor},
                         .only = queue_by_name(&e->st, name),
                         .looked_most = UINT64_MAX,

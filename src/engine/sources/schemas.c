@@ -94,8 +94,9 @@ const char *engine_schema_missing(const struct engine *e, int64_t now, struct sp
     const struct missing_schema *first = NULL;
     for (size_t i = 0; i < e->decoding->missing_count; i++) {
         const struct missing_schema *m = &e->decoding->missing[i];
-        if (m->registry == registry && m->retry_at <= now &&
-            (!first || m->retry_at < first->retry_at))
+        /* A longer wait began before server time moved back. */
+        bool is_due = m->retry_at <= now || m->retry_at - now > (int64_t)RETRY_MS << m->failures;
+        if (m->registry == registry && is_due && (!first || m->retry_at < first->retry_at))
             first = m;
     }
     return first ? first->id : NULL;

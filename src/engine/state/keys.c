@@ -3,6 +3,7 @@
 #include "engine/state/state.h"
 
 #include "base/mem.h"
+#include "engine/state/retention_hold.h"
 
 #include <assert.h>
 
@@ -56,6 +57,8 @@ void key_add(struct engine_state *st, struct queue *q, struct hash128 hash, uint
              int64_t until) {
     uint32_t old = find(st, hash);
     if (old) {
+        if (st->keys[old].id == id && until < st->keys[old].until)
+            st->keys[old].until = until; /* corrected after server time moved back */
         if (st->keys[old].id >= id)
             return; /* the same, or an older message is carried: the key is the newer one's */
         /* Its window was over: it stays in its queue's order, without meaning, until its time. */
@@ -84,7 +87,7 @@ static void forget(struct engine_state *st, uint32_t i) {
 }
 
 void keys_forget_until(struct engine_state *st, struct queue *q, int64_t now) {
-    while (q->keys_oldest && st->keys[q->keys_oldest].until <= now)
+    while (q->keys_oldest && st->keys[q->keys_oldest].until <= now && !grace_is_active(st))
         forget(st, take_oldest(st, q));
 }
 

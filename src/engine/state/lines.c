@@ -397,6 +397,8 @@ uint32_t line_taken_in(const struct engine_state *st, const struct queue *q, uin
 
 void line_set(struct engine_state *st, uint32_t slot, uint64_t key, uint64_t rank) {
     struct extra *x = slot_need_extra(st, slot_at(st, slot));
+    if (x->line && place_at(st, x->line)->rank != rank)
+        line_clear(st, slot); /* it belongs at another position */
     if (!x->line)
         x->line = place_new(st);
     struct line_place *p = place_at(st, x->line);

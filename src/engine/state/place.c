@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "engine/state/pause_bypass.h"
+#include "engine/state/retention_hold.h"
 
 #include <assert.h>
 
@@ -68,6 +69,13 @@ static int64_t timer_at(const struct engine_state *st, const struct slot *s,
         break;
     }
     return 0;
+}
+
+void slot_plan_timer(struct engine_state *st, uint32_t i) {
+    const struct slot *s = slot_at(st, i);
+    int64_t at = s->extra ? timer_at(st, s, extra_at(st, s->extra)) : 0;
+    if (at)
+        timers_set(&st->timers, i, at);
 }
 
 static bool slot_is_moved_letter(const struct slot *s, const struct letter *l) {
@@ -335,15 +343,23 @@ void slot_set_held(struct engine_state *st, uint32_t i, bool held) {
     enter_set(st, q, i);
 }
 
-void slot_end_aside(struct engine_state *st, uint32_t i) {
+static void set_aside(struct engine_state *st, uint32_t i, bool aside) {
     struct slot *s = slot_at(st, i);
-    assert(s->aside);
+    assert(s->aside != aside);
     struct queue *q = queue_at(st, s->queue);
     leave_set(st, q, i);
-    s->aside = 0;
+    s->aside = aside;
     s->held = line_holds(st, s);
     enter_set(st, q, i);
     line_review(st, i);
+}
+
+void slot_begin_aside(struct engine_state *st, uint32_t i) {
+    set_aside(st, i, true);
+}
+
+void slot_end_aside(struct engine_state *st, uint32_t i) {
+    set_aside(st, i, false);
 }
 
 void queue_plan_dead(struct queue *q, int64_t died_at) {
@@ -356,9 +372,10 @@ void queue_plan_dead(struct queue *q, int64_t died_at) {
         q->dead_trim_next_at = over_at; /* the walk may have passed it */
 }
 
-int64_t queue_expires_at(const struct queue *q) {
+int64_t queue_expires_at(const struct engine_state *st, const struct queue *q) {
     int64_t at = q->effective.archive.expires_at;
-    return at && !q->deleted_at && !q->dropping ? at : TIME_NEVER;
+    bool expires = at && !q->deleted_at && !q->dropping && !retention_is_held(st, q->created_at);
+    return expires ? at : TIME_NEVER;
 }
 
 /* Upkeep is due at once when the queue is being emptied or there are too many succeeded messages,
@@ -379,14 +396,14 @@ void queue_plan_upkeep(struct engine_state *st, struct queue *q) {
         at = q->breaker_until;
     if (q->guard && q->guard->token_due && q->guard->token_due < at)
         at = q->guard->token_due;
-    if (q->keys_oldest && st->keys[q->keys_oldest].until < at)
+    if (q->keys_oldest && st->keys[q->keys_oldest].until < at && !grace_is_active(st))
         at = st->keys[q->keys_oldest].until;
     if (q->backlog_change.is_pending && q->backlog_resume_at < at)
         at = q->backlog_resume_at;
     if (q->deferred_from && q->deferred_resume_at < at)
         at = q->deferred_resume_at;
-    if (q->effective.archive.expires_at && queue_expires_at(q) < at)
-        at = queue_expires_at(q);
+    if (q->effective.archive.expires_at && queue_expires_at(st, q) < at)
+        at = queue_expires_at(st, q);
     if (queue_has_keys_to_follow(q))
         at = INT64_MIN;
     if (at != TIME_NEVER)

@@ -558,7 +558,7 @@ void slot_detach(struct engine_state *st, uint32_t i);
 /* A waiting message becomes ready; one that was kept for its idempotency key gets ordinary retention. */
 void slot_end_aside(struct engine_state *st, uint32_t i);
 /* When an archive is deleted, or TIME_NEVER. */
-int64_t queue_expires_at(const struct queue *q);
+int64_t queue_expires_at(const struct engine_state *st, const struct queue *q);
 void queue_plan_upkeep(struct engine_state *st, struct queue *q);
 /* A letter that died at that time is there: retention may be due for it. */
 void queue_plan_dead(struct queue *q, int64_t died_at);

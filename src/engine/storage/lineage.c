@@ -3,6 +3,8 @@
 #include "engine/records/types.h"
 #include "engine/upkeep.h"
 
+#include <sys/param.h>
+
 /* After a fork, ids continue from the number of microseconds since 2020. No server sustains a
  * million ids per second, so that is above the ids of all earlier generations, including other
  * restores of the same backup. */
@@ -18,9 +20,9 @@ struct log_identity engine_identity(const struct engine *e) {
 /* One frame. `entry` may be NULL. */
 static void emit_engine_as(struct engine *e, const struct record_engine *r,
                            const struct log_identity *identity, const struct audit_entry *entry) {
-    uint8_t encoded[LOG_IDENTITY_BYTES];
-    log_identity_put(encoded, identity);
-    struct any_record record = {RECORD_ENGINE, .data = span_of(encoded, sizeof encoded),
+    uint8_t encoded[LOG_IDENTITY_BYTES_MAX];
+    const size_t encoded_bytes = log_identity_put(encoded, identity);
+    struct any_record record = {RECORD_ENGINE, .data = span_of(encoded, encoded_bytes),
                                 .engine = *r};
     log_frame_begin(e->log, record_bytes(&record) + (entry ? audit_bytes(entry) : 0));
     append_record(e, &record);
@@ -41,6 +43,12 @@ void emit_engine(struct engine *e) {
     emit_engine_image(e, &r);
 }
 
+void emit_identity(struct engine *e, const struct log_identity *identity,
+                   const struct audit_entry *entry) {
+    const struct record_engine r = engine_image(&e->st);
+    emit_engine_as(e, &r, identity, entry);
+}
+
 enum err engine_record_backup(struct engine *e, int64_t now, uint64_t backup_id,
                               int64_t snapshot_at, const struct act *act, uint64_t *ret_entry) {
     const struct act cut = act_cut(act);
@@ -58,9 +66,8 @@ enum err engine_record_backup(struct engine *e, int64_t now, uint64_t backup_id,
         identity.backup_at = snapshot_at;
     if (identity.backup_at > now)
         identity.backup_at = now;
-    const struct record_engine r = engine_image(&e->st);
-    emit_engine_as(e, &r, &identity, &entry);
-    *ret_entry = r.next_audit;
+    *ret_entry = e->st.next_audit;
+    emit_identity(e, &identity, &entry);
     return OK;
 }
 
@@ -86,10 +93,13 @@ void engine_fork(struct engine *e, const struct audit_entry *entry, int64_t back
     r.next_id = skip_ids(r.next_id, entry->at);
     r.next_dead_seq = skip_ids(r.next_dead_seq, entry->at);
     r.next_job = skip_jobs(r.next_job, entry->at);
-    const struct log_identity identity = {.log_id = e->st.identity.log_id,
-                                          .generation = 1 + rng_below(&e->rng, UINT32_MAX),
-                                          .forked_at = engine_newest_change(e),
-                                          .backup_at = backup_at};
+    struct log_identity identity = {.log_id = e->st.identity.log_id,
+                                    .generation = 1 + rng_below(&e->rng, UINT32_MAX),
+                                    .forked_at = engine_newest_change(e),
+                                    .backup_at = backup_at,
+                                    .clock = e->st.identity.clock};
+    if (entry->action == AUDIT_RESTORE)
+        identity.clock.restored_before = MAX(identity.forked_at, backup_at) + 1;
     emit_engine_as(e, &r, &identity, entry);
 }
 

@@ -372,6 +372,7 @@ bool salvage_write(struct salvage *v, struct engine *to, int64_t now) {
     counters.next_audit = st->next_audit > LIMIT_AUDIT ? st->next_audit - LIMIT_AUDIT : 1;
     if (counters.next_audit < counters.audit_floor)
         counters.next_audit = counters.audit_floor;
+    to->st.identity.clock = st->identity.clock;
     emit_engine_image(to, &counters);
     for (uint32_t i = st->oldest_queue; i; i = queue_at(st, i)->newer)
         write_queue(v, to, queue_at(st, i), now);

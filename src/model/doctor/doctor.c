@@ -635,7 +635,7 @@ void doctor_check_server(const struct doctor_server *s, doctor_found *found, voi
         put_span(&c.fact, s->clock_behind_ms);
         buf_add_str(&c.fact, ": server time runs 10% slower until the clock catches up");
         buf_add_str(&c.fix,
-                    "keep the system clock synchronized (NTP); message processing continues");
+                    "keep the system clock synchronized (NTP); if it is right: nixie clock reset");
         tell(&c, "D18", SEVERITY_WARN);
     }
     if (s->is_open_to_all) {

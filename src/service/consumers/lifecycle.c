@@ -5,6 +5,7 @@
 #include "base/logging.h"
 #include "base/mem.h"
 #include "engine/routing/topology.h"
+#include "engine/time/clock_guard.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -151,7 +152,9 @@ static const struct cause *confirm_idle(struct consumer_queue *q, int64_t now) {
     struct queue_view v;
     if (q->is_orphan || engine_queue(q->all->service->engine, q->source.name, &v) != OK)
         return &owner_ended;
-    q->used_at = MAX(q->used_at, MAX(v.claimed_at, v.created_at));
+    q->used_at = MIN(MAX(q->used_at, MAX(v.claimed_at, v.created_at)), now);
+    if (engine_retention_is_held(q->all->service->engine, v.created_at))
+        q->used_at = now;
     uint64_t arrivals = v.ledger.accepted + v.ledger.moved_in;
     if (v.effective->expires_only_if_empty && (arrivals != q->arrivals || holds_messages(&v)))
         q->used_at = now;
@@ -166,6 +169,8 @@ static const struct cause *confirm_idle(struct consumer_queue *q, int64_t now) {
 
 /* Returns true if it deleted the queue. Otherwise plans the next check. */
 static bool expire_if_idle(struct consumer_queue *q, int64_t now) {
+    if (q->all->service->is_time_reset)
+        q->used_at = MIN(q->used_at, now);
     if (q->idle_ms < 0 || (!TAILQ_EMPTY(&q->consumers) && !q->is_orphan))
         return false;
     q->source.refs++;
@@ -481,6 +486,6 @@ void consumers_free(struct consumers *all) {
 void consumers_work(struct consumers *all) {
     int64_t now = service_now(all->service);
     settler_return_abandoned(all->settler);
-    if (now >= all->expiry_at)
+    if (now >= all->expiry_at || all->service->is_time_reset)
         expire_queues(all, now);
 }

@@ -85,6 +85,9 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D97: ['Push credentials are withheld'],
   D98: ['Push format is not in effect'],
   D99: ['Webhook endpoint is throttling'],
+  D110: ['Retention waits after a clock jump'],
+  D111: ['Retention waits after a restore'],
+  D112: ['Clocks differ between nodes'],
 };
 
 async function load({ query: { queue } }: Route, task: LoadTask<Data>): Promise<Data> {

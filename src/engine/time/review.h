@@ -1,0 +1,37 @@
+/* A pass over the whole state, in bounded steps, after a hold has ended or server time has moved back. It sets the
+ * timers again, and corrects the timestamps that lie in the future. Internal to src/engine/. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct engine;
+
+struct time_review {
+    unsigned phase; /* from 1; 0 = no pass is in progress */
+    uint32_t index;
+    bool lacked_space; /* a correction was skipped, so the pass is repeated */
+    int64_t resume_at;
+};
+
+/* The part of clock_guard.h that is not durable. */
+struct clock_guard {
+    int64_t grace_ms;
+    int64_t heartbeat_at; /* 0 = engine_clock_start was not called */
+    bool is_disputed;     /* the system clock is ahead of all other nodes */
+    bool is_unsaved;      /* the log had no room for the current clock state */
+    struct time_review review;
+};
+
+void review_begin(struct engine *e);
+/* For a start: recovery brings back the idempotency keys of removed messages, with their uncorrected times. */
+void review_begin_at_keys(struct engine *e);
+/* Returns when to call it again; TIME_NEVER when the pass is complete. */
+int64_t review_step(struct engine *e, int64_t now);
+
+/* -- clock_guard.c ---------------------------------------------------------------------------- */
+
+/* The guard's part of engine_tick. Returns when to call it again. */
+int64_t clock_guard_tick(struct engine *e, int64_t now);
+/* For a pending message whose TTL is over. If a hold covers it, makes it unclaimable and returns true. */
+bool withhold_if_held(struct engine *e, uint32_t slot);
