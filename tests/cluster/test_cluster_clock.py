@@ -45,7 +45,7 @@ def test_a_leader_with_a_wrong_clock_removes_nothing(new_cluster, tmp_path):
     client = Client(wrong)
     assert client.get("/clock").json["ahead_of_cluster"] and client.queue("orders").counts()["dead"] == 1
 
-    eventually(lambda: all(not node["away"] for node in client.get("/cluster").json["nodes"]))
+    eventually(lambda: all(not node["away"] and node["behind_bytes"] == 0 for node in client.get("/cluster").json["nodes"]))
     runbook.run("NixieClockSkew", env={"NIXIE_SERVER": wrong.url}, replace={"NODE": right.name})
     cluster.wait_for_answer(right)
     client = Client(right)
