@@ -54,6 +54,15 @@ size_t bodies_first(const struct session *s) {
     return s->bodies != NULL ? s->bodies->after : SIZE_MAX;
 }
 
+/* The body is damaged. AMQP can withdraw a delivery that has begun only by closing the connection. */
+static void abandon(struct session *s) {
+    bodies_release(s);
+    while (byte_queue_size(&s->held) > 0)
+        (void)byte_queue_take(&s->held, SIZE_MAX);
+    s->held_free = s->held_covered = 0;
+    session_finish(s, CLOSE_ERROR);
+}
+
 bool bodies_send(struct session *s) {
     struct log_part *payload = s->bodies->payload;
     struct buf *out = conn_out(s->conn);
@@ -64,7 +73,11 @@ bool bodies_send(struct session *s) {
             return false;
         size_t n = left < most ? left : most,
                mark = frame_begin(out, FRAME_BODY, s->bodies->channel);
-        log_part_read(payload, buf_reserve(out, n), n);
+        if (!log_part_read(payload, buf_reserve(out, n), n)) {
+            out->n = mark;
+            abandon(s);
+            return false;
+        }
         out->n += n;
         frame_end(out, mark);
     }

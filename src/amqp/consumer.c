@@ -41,7 +41,7 @@ static struct delivery send_message(struct handout h, struct delivery_source *so
     struct message_view m;
     enum err e =
         engine_message_in_parts(s->amqp->service->engine, source->name, id, &m, &h.payload);
-    assert(e == OK); /* it was just claimed */
+    assert(e == OK && !m.is_damaged); /* it was just claimed */
     h.message = &m;
     h.tag = ++h.channel->delivery_tag;
     handout_write(session_out(s, true), &h);

@@ -27,7 +27,7 @@ struct filling {
     struct reply reply;
     struct buf text, whole;
     struct parts parts;
-    bool is_aside;
+    bool is_aside, is_damaged;
 };
 
 /* -- what a reply lacks ---------------------------------------------------------------------- */
@@ -108,8 +108,8 @@ static void put(struct filling *f, struct log_part *payload) {
     struct buf bytes;
     size_t n = log_part_left(payload);
     buf_init(&bytes, n);
-    log_part_read(payload, buf_reserve(&bytes, n), n);
-    bytes.n = n;
+    f->is_damaged |= !log_part_read(payload, buf_reserve(&bytes, n), n);
+    bytes.n = f->is_damaged ? 0 : n;
     if (f->parts.are_raw) {
         f->whole = bytes;
         return;
@@ -148,6 +148,11 @@ static void on_filled(struct loop_aside *a) {
     struct filling *f = (struct filling *)a;
     if (f->connection != NULL) {
         connection_set_later(f->connection, NULL);
+        if (f->is_damaged) {
+            buf_clear(&f->whole);
+            reply_problem(&f->reply, 503, "damaged message",
+                          "a payload is damaged on the disk and is being set aside; try again");
+        }
         call_answer(f->connection, &f->reply);
     }
     filling_free(f);

@@ -309,6 +309,8 @@ void view_message_members(const struct message_view *m, unsigned flags, int64_t 
         put_payload_gone(w);
     else if ((flags & VIEW_NO_PAYLOAD) == 0)
         put_payload(w, m);
+    if (m->is_damaged)
+        view_flag(w, "damaged", true);
     if ((flags & VIEW_TRUNCATED) != 0)
         view_flag(w, "payload_truncated", true);
     if (m->is_masked)

@@ -82,5 +82,7 @@ enum err recover(struct engine *e, const struct log_config *config, struct log *
 
 enum err recover_to_serve(struct engine *e, const struct log_config *config, struct log **ret_log,
                           struct log_findings *ret_findings, struct log_trouble *ret_trouble) {
-    return run_recovery(e, config, true, ret_log, ret_findings, ret_trouble);
+    struct log_config tolerant = *config;
+    tolerant.tolerates_damage = true;
+    return run_recovery(e, &tolerant, true, ret_log, ret_findings, ret_trouble);
 }

@@ -69,13 +69,19 @@ static bool is_wanted(const struct audit_query *q, const struct audit_entry *ent
            (q->action == 0 || (int)entry->action == q->action);
 }
 
-static struct audit_entry read_entry(struct engine *e, const struct audit_place *p) {
+bool read_audit_entry(struct engine *e, uint64_t number, struct audit_entry *ret) {
+    const struct audit_place *p = audit_at(&e->st, number);
+    assert(p);
     struct span meta, data;
-    (void)log_record_read(e->log, p->position, p->bytes, &e->message, &meta, &data);
     struct any_record r;
-    enum err err = record_decode(audit_fields, meta, data, &r);
-    assert(err == OK);
-    return r.audit;
+    bool is_intact =
+        log_record_read(e->log, p->position, p->bytes, &e->message, &meta, &data) == RECORD_AUDIT &&
+        record_decode(audit_fields, meta, data, &r) == OK;
+    *ret = is_intact ? r.audit
+                     : (struct audit_entry){.number = number,
+                                            .action = AUDIT_SALVAGE,
+                                            .result = span_str("this entry was damaged")};
+    return is_intact;
 }
 
 void engine_audit(struct engine *e, const struct audit_query *query,
@@ -90,9 +96,8 @@ void engine_audit(struct engine *e, const struct audit_query *query,
     size_t found = 0, looked = 0;
     uint64_t last = 0;
     while (at >= a->first && at < end && found < query->limit && looked < LIMIT_AUDIT_WALK) {
-        const struct audit_place *p = audit_at(&e->st, at);
-        assert(p);
-        struct audit_entry entry = read_entry(e, p);
+        struct audit_entry entry;
+        (void)read_audit_entry(e, at, &entry);
         if (is_wanted(query, &entry)) {
             mask_audit_entry(e, &entry);
             f(ctx, &entry);

@@ -5,6 +5,8 @@
 
 #include "base/mem.h"
 #include "engine/state/pause_bypass.h"
+#include "engine/storage/damage_int.h"
+#include "log/log_damage.h"
 
 #include <assert.h>
 #include <string.h>
@@ -277,6 +279,7 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
     size_t record_bytes_max = claim->record_bytes_max ? claim->record_bytes_max : RECORDS_MOST;
     bool in_company = false;
     e->run = 0;
+    log_verified_clear(e->log);
     uint32_t last = 0, reads = (uint32_t)claim->count + LIMIT_JOB_READS;
     while (n < claim->count && breaker_allows(q, 1) > 0 && limits_allow(q, now, 1) > 0) {
         uint32_t i = next_ready(e, q, now, claim->lock, last, &reads);
@@ -291,13 +294,17 @@ enum err engine_claim(struct engine *e, int64_t now, struct span queue, const st
             *claim->ret_alone = true;
         if (is_alone && claim->is_busy)
             break;
-        record_bytes += slot_content_bytes(s);
         if (n > 0 && (is_alone || bytes + s->payload_bytes > claim->bytes_max ||
-                      record_bytes > record_bytes_max))
+                      record_bytes + slot_content_bytes(s) > record_bytes_max))
             break;
+        if (!message_is_deliverable(e, s)) {
+            damage_set_aside(e, i, now);
+            continue;
+        }
         if (n == 0)
             in_company = has_second(e, q, now, claim, i);
         bytes += s->payload_bytes;
+        record_bytes += slot_content_bytes(s);
         bool is_retry = slot_extra(&e->st, s)->retry_count > 0;
         note_turn(q, s);
         hand_out(e, s, now, lease_ms, claim, in_company);

@@ -18,6 +18,7 @@
 #include "engine/dead_letters/retention.h"
 #include "engine/records/types.h"
 #include "engine/state/retention_hold.h"
+#include "engine/storage/damage_int.h"
 
 #include <assert.h>
 #include <sys/param.h>
@@ -366,6 +367,7 @@ static int64_t run_timers(struct engine *e, int64_t now) {
     const struct timer_entry *first;
     if (!e->first_tick_at)
         e->first_tick_at = now;
+    bool has_suspects = damage_step(e, now);
     while ((first = timers_first(&st->timers)) && first->at <= now) {
         if (budget == 0)
             return now;
@@ -391,6 +393,8 @@ static int64_t run_timers(struct engine *e, int64_t now) {
     int64_t at = keys_at < forward_at ? keys_at : forward_at;
     bool is_rerouted = reroute(e, now);
     int64_t next = relieve_next(e, now);
+    if (has_suspects)
+        return now;
     if (next != TIME_NEVER)
         return next;
     if (!is_rerouted)

@@ -6,6 +6,9 @@
 
 #include "base/mem.h"
 #include "engine/records/types.h"
+#include "engine/storage/damage_int.h"
+#include "log/format.h"
+#include "log/log_damage.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -31,7 +34,6 @@ struct engine *engine_new(uint64_t seed) {
     buf_init(&e->headers, SIZE_MAX);
     buf_init(&e->provenance, SIZE_MAX);
     buf_init(&e->scoped, SIZE_MAX);
-    buf_init(&e->shared_head, SIZE_MAX);
     e->shared_payload_bytes_min = SHARED_PAYLOAD_BYTES_MIN;
     e->emptied_seen = e->clean_frames_seen = UINT64_MAX;
     e->succeeded_percent = 100;
@@ -58,9 +60,10 @@ void engine_free(struct engine *e) {
     buf_release(&e->provenance);
     decoding_free(e->decoding);
     lanes_free(e);
+    damage_release(e);
+    evacuation_release(e);
     free(e->copies);
     buf_release(&e->scoped);
-    buf_release(&e->shared_head);
     reader_release(&e->reader);
     reader_release(&e->masked.cause);
     buf_release(&e->masked.envelope);
@@ -179,24 +182,56 @@ struct act act_cut(const struct act *act) {
                         .reason = span_cut_utf8(act->reason, LIMIT_AUDIT_REASON)};
 }
 
+/* Reads the message's own record. Unless `is_whole`, a payload at its end is left unread, and the data is not verified. */
+static void read_own_record(struct engine *e, const struct slot *s, bool is_whole, struct buf *into,
+                            struct record_message *ret) {
+    struct span meta, data;
+    uint64_t position = slot_position(s);
+    size_t bytes = slot_record_bytes(s);
+    bool is_sound = is_whole || !log_damage_overlaps(e->log, position, bytes) ||
+                    log_record_verify(e->log, position, bytes);
+    uint8_t type = is_whole ? log_record_read(e->log, position, bytes, into, &meta, &data)
+                            : log_record_read_front(e->log, position, bytes - s->payload_bytes,
+                                                    into, &meta, &data);
+    if (is_sound && type == RECORD_MESSAGE && log_record_bytes(meta.n, data.n) == bytes &&
+        record_message_get(meta, data, ret) == OK && ret->id == s->id)
+        return;
+    if (is_sound && type != 0) /* the checksums that were verified do not show this damage */
+        log_damage_report(e->log, (struct log_damage){position, bytes, true},
+                          "a record is not what was written");
+    message_placeholder(e, s, meta, data, ret);
+}
+
+/* Both records must end up in `into`. With enough room, adding the second does not move the first. */
+static void read_shared_message(struct engine *e, const struct slot *s, struct buf *into,
+                                struct record_message *ret) {
+    const struct shared_payload *p = slot_shared_payload(&e->st, s);
+    buf_clear(into);
+    (void)buf_reserve(into, p->record_bytes + slot_record_bytes(s));
+    const struct stored_payload payload = read_payload(e, p, into);
+    struct buf rest = {.p = into->p + into->n, .cap = slot_record_bytes(s), .max = SIZE_MAX};
+    read_own_record(e, s, true, &rest, ret);
+    into->n += rest.n;
+    if (ret->damaged_at)
+        return;
+    assert(payload.damaged_at || ret->payload.n == payload.bytes.n);
+    ret->payload = payload.bytes;
+    ret->damaged_at = payload.damaged_at;
+}
+
 void read_message_but(struct engine *e, const struct slot *s, size_t payload_most, struct buf *into,
                       struct record_message *ret) {
-    struct span meta, data;
-    size_t bytes = slot_record_bytes(s);
+    const struct shared_payload *p = slot_shared_payload(&e->st, s);
     bool is_whole = s->payload_bytes <= payload_most;
-    if (is_whole && s->is_shared) {
+    if (p && (is_whole || payload_may_be_lost(p) ||
+              log_damage_overlaps(e->log, p->position, p->record_bytes)))
         read_shared_message(e, s, into, ret);
-        return;
-    }
-    if (is_whole || s->is_shared)
-        (void)log_record_read(e->log, slot_position(s), bytes, into, &meta, &data);
-    else /* the payload is the end of the record */
-        (void)log_record_read_front(e->log, slot_position(s), bytes - s->payload_bytes, into, &meta,
-                                    &data);
-    enum err r = record_message_get(meta, data, ret);
-    assert(r == OK && ret->id == s->id);
+    else
+        read_own_record(e, s, is_whole || p, into, ret);
     if (!is_whole)
         ret->payload.p = NULL;
+    if (ret->damaged_at)
+        damage_suspect(e, s);
 }
 
 void read_message(struct engine *e, const struct slot *s, struct buf *into,
@@ -211,7 +246,9 @@ void read_message_head(struct engine *e, const struct slot *s, struct buf *into,
 
 void read_message_to_rewrite(struct engine *e, const struct slot *s, struct buf *into,
                              struct record_message *ret) {
-    read_message_but(e, s, s->is_shared ? 0 : SIZE_MAX, into, ret);
+    read_own_record(e, s, true, into, ret);
+    if (ret->damaged_at)
+        damage_suspect(e, s);
 }
 
 enum err event_of_record(const struct log_record *r, struct record_event *ret, size_t *ret_bytes) {
@@ -230,12 +267,15 @@ enum err event_of_record(const struct log_record *r, struct record_event *ret, s
     return OK;
 }
 
-void read_event(struct engine *e, uint64_t position, struct buf *into, struct record_event *ret,
+bool read_event(struct engine *e, uint64_t position, struct buf *into, struct record_event *ret,
                 size_t *ret_bytes) {
     struct log_record r = {.bytes = log_record_size(e->log, position)};
     r.type = log_record_read(e->log, position, r.bytes, into, &r.meta, &r.data);
-    enum err err = event_of_record(&r, ret, ret_bytes);
-    assert(err == OK);
+    if (r.type != 0 && event_of_record(&r, ret, ret_bytes) == OK)
+        return true;
+    r.type = r.meta.p ? record_view(into->p, position).type : 0;
+    event_placeholder(&r, ret, ret_bytes);
+    return false;
 }
 
 struct record_event read_claim(struct engine *e, uint64_t position, struct buf *into) {

@@ -32,7 +32,6 @@ struct engine {
     struct buf grouping;          /* the fingerprint of a death, by group_by */
     struct buf headers;           /* of message_headers */
     struct buf provenance;        /* of a letter from a source */
-    struct buf shared_head;       /* of read_shared_message */
     struct decoding *decoding;    /* engine/sources/schemas.c; NULL until it is needed */
     struct source_lanes *lanes;   /* engine/sources/lanes.c */
     struct {                      /* the other results of masking.c and mask_scope.c */
@@ -41,6 +40,8 @@ struct engine {
         uint8_t trail[TRAIL_MAX * TRAIL_ENTRY_BYTES];
     } masked;
     struct letter_upgrade upgrade;
+    struct damage_state *damage;   /* engine/storage/damage.c; NULL until damage is found */
+    struct evacuation *evacuation; /* engine/storage/evacuation.c, or NULL */
     struct checkpoint_use checkpoint;
     struct clock_guard clock;
     struct routes published, routed;
@@ -268,8 +269,8 @@ void discard_change(struct record_state *r, int64_t now, enum discard_reason why
 enum err event_of_record(const struct log_record *r, struct record_event *ret,
                          size_t *ret_bytes) MUST_CHECK;
 /* Reads a line of a story; spans are good until the next read into the same buffer. The record's
- * bytes come from its header. */
-void read_event(struct engine *e, uint64_t position, struct buf *into, struct record_event *ret,
+ * bytes come from its header. False if it is damaged: *ret is then a placeholder (engine/storage/damage_int.h). */
+bool read_event(struct engine *e, uint64_t position, struct buf *into, struct record_event *ret,
                 size_t *ret_bytes);
 /* The claim of the attempt that the line there (0 = none) tells of: that line, or one before it. Without an event when
  * there is none. */
@@ -289,7 +290,7 @@ static inline size_t view_read_bytes(const struct message_view *v) {
     return v->payload.n + (v->headers.n > v->envelope.n ? v->headers.n : v->envelope.n) +
            v->detail.n + 512;
 }
-/* Reads a message's whole image. */
+/* Reads a message's whole image. If it is damaged, these functions return a placeholder with `damaged_at` set. */
 void read_message(struct engine *e, const struct slot *s, struct buf *into,
                   struct record_message *ret);
 /* The same but for a payload of more bytes than that, whose p is NULL then. */
@@ -301,6 +302,11 @@ void read_message_head(struct engine *e, const struct slot *s, struct buf *into,
 /* Reads enough to write the message again: a shared payload is left unread. */
 void read_message_to_rewrite(struct engine *e, const struct slot *s, struct buf *into,
                              struct record_message *ret);
+
+/* These two return false if the record is damaged (audit.c, key_locks.c). The entry is then a placeholder. The key's state is
+ * empty, and its `queue` is 0 unless the key is still known. */
+bool read_audit_entry(struct engine *e, uint64_t number, struct audit_entry *ret);
+bool read_key_state(struct engine *e, const struct key_entry *k, struct record_key_state *ret);
 
 /* -- stories (story.c) ------------------------------------------------------------------------- */
 

@@ -117,13 +117,15 @@ void engine_key_unlock(struct engine *e, int64_t now, struct key_lock *lock,
 
 /* -- states ---------------------------------------------------------------------------------- */
 
-static struct record_key_state read_state(struct engine *e, const struct key_entry *k) {
+bool read_key_state(struct engine *e, const struct key_entry *k, struct record_key_state *ret) {
     struct span meta, data;
     struct any_record r;
-    (void)log_record_read(e->log, k->position, k->record_bytes, &e->message, &meta, &data);
-    enum err err = record_decode(key_state_fields, meta, data, &r);
-    assert(err == OK);
-    return r.key_state;
+    uint8_t type = log_record_read(e->log, k->position, k->record_bytes, &e->message, &meta, &data);
+    bool has_key = meta.p != NULL && record_decode(key_state_fields, meta, data, &r) == OK;
+    *ret = has_key ? r.key_state : (struct record_key_state){0};
+    if (type != RECORD_KEY_STATE)
+        ret->state = (struct span){0};
+    return has_key && type == RECORD_KEY_STATE;
 }
 
 static const struct key_entry *find_state(const struct queue *q, struct span key) {
@@ -167,22 +169,23 @@ enum err engine_key_state_put(struct engine *e, int64_t now, struct span queue, 
 
 bool engine_key_state(struct engine *e, struct span queue, struct span key, struct span *ret) {
     const struct key_entry *k = find_state(queue_in_use(&e->st, queue), key);
-    if (k)
-        *ret = read_state(e, k).state;
-    return k != NULL;
+    struct record_key_state stored;
+    if (!k || !read_key_state(e, k, &stored))
+        return false;
+    *ret = stored.state;
+    return true;
 }
 
 /* -- listing --------------------------------------------------------------------------------- */
 
 static struct span read_state_key(struct engine *e, const struct key_entry *k) {
     size_t head_bytes = log_record_bytes(RECORD_KEY_STATE_META_MAX, 0);
-    if (k->record_bytes <= head_bytes)
-        return read_state(e, k).key;
     struct span meta, data;
     struct any_record r;
-    (void)log_record_read_front(e->log, k->position, head_bytes, &e->message, &meta, &data);
-    enum err err = record_decode(key_state_fields, meta, data, &r);
-    assert(err == OK);
+    if (k->record_bytes <= head_bytes ||
+        !log_record_read_front(e->log, k->position, head_bytes, &e->message, &meta, &data) ||
+        record_decode(key_state_fields, meta, data, &r) != OK)
+        (void)read_key_state(e, k, &r.key_state);
     return r.key_state.key;
 }
 

@@ -3,6 +3,8 @@
 #include "engine/key_locks.h"
 #include "engine/park.h"
 #include "engine/settle.h"
+#include "engine/storage/damage_int.h"
+#include "log/log_damage.h"
 #include "model/predicate/message_fields.h"
 
 #include <assert.h>
@@ -141,6 +143,7 @@ bool engine_peek(struct engine *e, struct span queue, struct peek *p, uint64_t *
     if (!q || p->from > LIMIT_ID)
         return true;
     p->from += p->from == 0;
+    log_verified_clear(e->log);
     uint64_t hash = p->key ? hash64(*p->key, q->number) : 0;
     const struct line *l = p->key ? line_of_key(st, q, hash) : NULL;
     struct chunk chunk = {.is_from_line = p->key && q->effective.base.order == ORDER_BATCH};
@@ -151,7 +154,7 @@ bool engine_peek(struct engine *e, struct span queue, struct peek *p, uint64_t *
         const struct slot *s = slot_at(st, i);
         p->from = slot_arrival(st, s) + 1;
         bool is_superseded = p->is_letters && slot_letter(st, s)->edited_to;
-        if (!is_superseded && (!p->key || has_key(st, s, hash)))
+        if (!is_superseded && (!p->key || has_key(st, s, hash)) && message_is_intact(e, s))
             ids[(*n)++] = s->id;
     }
     return *n == p->count;
@@ -189,10 +192,11 @@ enum err engine_claim_deferred(struct engine *e, int64_t now, struct span queue,
     if (q->paused_at && !is_letters)
         return ERR_WRONG_STATE;
     size_t bytes = 0;
+    log_verified_clear(e->log);
     for (size_t k = 0; k < claim->count; k++) {
         const struct slot *s = find_deferred(&e->st, q, is_letters, sequences[k]);
         if (!s || is_repeated(sequences, k) ||
-            (claim->lock && !has_key(&e->st, s, claim->lock->hash)))
+            (claim->lock && !has_key(&e->st, s, claim->lock->hash)) || !message_is_intact(e, s))
             return ERR_NO_MESSAGE;
         if (!is_letters && (s->held || parked_key_of(e, s)))
             return ERR_WRONG_STATE;

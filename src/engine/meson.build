@@ -124,6 +124,8 @@ core_sources += files(
   'state/topic_key_table.c',
   'state/topology_table.c',
   'storage/clean.c',
+  'storage/damage.c',
+  'storage/evacuation.c',
   'storage/lineage.c',
   'storage/memory.c',
   'storage/salvage_replay.c',

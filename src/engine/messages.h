@@ -141,7 +141,7 @@ enum err engine_hurry(struct engine *e, int64_t now, struct span queue, uint64_t
 
 /* -- reading --------------------------------------------------------------------------------- */
 
-/* ERR_NO_QUEUE, ERR_NO_MESSAGE. */
+/* For deliveries. ERR_NO_QUEUE, ERR_NO_MESSAGE; ERR_CORRUPT if it is damaged, where other functions set `is_damaged`. */
 enum err engine_message(struct engine *e, struct span queue, uint64_t id,
                         struct message_view *ret) MUST_CHECK;
 

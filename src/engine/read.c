@@ -28,7 +28,8 @@ void view_set_record(struct message_view *v, const struct record_message *m) {
     v->created_at = m->created_at;
     v->ttl_ms = m->ttl_ms;
     v->payload = m->payload;
-    v->is_emptied = m->is_emptied;
+    v->is_damaged = m->damaged_at != 0;
+    v->is_emptied = m->is_emptied || v->is_damaged;
     v->headers = m->headers;
     v->key = m->key;
     v->parent_id = m->parent_id;
@@ -225,7 +226,7 @@ enum err engine_message(struct engine *e, struct span queue, uint64_t id,
     enum err r = find_message(e, queue, id, &i);
     if (r == OK)
         view_slot(e, slot_at(&e->st, i), SIZE_MAX, ret);
-    return r;
+    return r == OK && ret->is_damaged ? ERR_CORRUPT : r;
 }
 
 enum err engine_letter(struct engine *e, uint64_t id, struct message_view *ret) {
@@ -253,7 +254,7 @@ enum err engine_message_in_parts(struct engine *e, struct span queue, uint64_t i
     const struct slot *s = slot_at(&e->st, i);
     view_slot(e, s, LIMIT_PAYLOAD_AT_ONCE, ret);
     if (ret_payload)
-        *ret_payload = s->payload_bytes > LIMIT_PAYLOAD_AT_ONCE
+        *ret_payload = ret->payload.n > LIMIT_PAYLOAD_AT_ONCE
                            ? log_part_new(e->log, payload_position(e, s), s->payload_bytes)
                            : NULL;
     return OK;

@@ -2,6 +2,7 @@
  * are kept (docs/decisions/0007-what-attempts-keep.md): when its message is written anew, and before it gets so
  * long that a message which is handed out for ever fills the disk. */
 #include "engine/engine_int.h"
+#include "engine/storage/damage_int.h"
 
 #include "base/mem.h"
 
@@ -19,11 +20,12 @@ struct story_line {
 };
 
 /* All lines of the chain, newest first. */
-static size_t read_lines(struct engine *e, uint64_t newest, struct buf *lines) {
+static size_t read_lines(struct engine *e, const struct slot *s, struct buf *lines) {
     struct record_event ev;
-    for (uint64_t at = newest; at; at = ev.previous) {
+    for (uint64_t at = slot_extra(&e->st, s)->history; at; at = ev.previous) {
         struct story_line line = {.position = at};
-        read_event(e, at, &e->story, &ev, &line.bytes);
+        if (!read_event(e, at, &e->story, &ev, &line.bytes))
+            damage_suspect(e, s);
         line.attempt = ev.attempt;
         buf_add(lines, &line, sizeof line);
     }
@@ -72,7 +74,7 @@ void carry_plan(struct engine *e, const struct slot *s, const struct record_mess
     const struct extra *x = slot_extra(&e->st, s);
     c->error = x->error;
     buf_init(&c->lines, SIZE_MAX);
-    c->count = read_lines(e, x->history, &c->lines);
+    c->count = read_lines(e, s, &c->lines);
     struct story_line *line = (struct story_line *)(void *)c->lines.p;
     c->bytes = message_bytes(m);
     c->bytes += choose_lines(line, c->count, c->error, m->image.deliveries,
@@ -106,7 +108,7 @@ static size_t shorten(struct engine *e, const struct slot *s) {
     struct buf kept;
     uint64_t error = slot_extra(&e->st, s)->error;
     buf_init(&kept, SIZE_MAX);
-    size_t n = read_lines(e, slot_extra(&e->st, s)->history, &kept);
+    size_t n = read_lines(e, s, &kept);
     struct story_line *lines = (struct story_line *)(void *)kept.p;
     size_t bytes = choose_lines(lines, n, error, s->deliveries, log_frame_bytes_max(e->log));
     bool has_room = log_has_room(e->log, LOG_USE_OPTIONAL, bytes);

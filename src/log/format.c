@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/le.h"
 #include "log/log.h"
+#include "log/record.h"
 
 #include <assert.h>
 
@@ -161,7 +162,15 @@ static bool is_zero(const uint8_t *p, size_t n) {
     return true;
 }
 
-bool frame_body_valid(const uint8_t *frame, const struct frame_header *h) {
+bool record_data_is_intact(const uint8_t *p) {
+    const struct record_header h = record_header_get(p);
+    const uint8_t *data = p + RECORD_HEADER_BYTES + h.meta_bytes;
+    size_t used = RECORD_HEADER_BYTES + (size_t)h.meta_bytes + h.data_bytes;
+    return hash64(span_of(data, h.data_bytes), h.type) == h.data_sum &&
+           is_zero(p + used, align8(used) - used);
+}
+
+static bool verify_frame(const uint8_t *frame, const struct frame_header *h, bool needs_all_data) {
     size_t end = FRAME_HEADER_BYTES + (size_t)h->body_bytes;
     uint64_t sum = frame_sum_begin(frame);
     for (size_t at = FRAME_HEADER_BYTES; at < end;) {
@@ -170,15 +179,21 @@ bool frame_body_valid(const uint8_t *frame, const struct frame_header *h) {
         const uint8_t *r = frame + at;
         struct record_header rh = record_header_get(r);
         size_t used = RECORD_HEADER_BYTES + (size_t)rh.meta_bytes + rh.data_bytes;
-        if (align8(used) > end - at)
+        if (align8(used) > end - at ||
+            hash64(span_of(r + RECORD_HEADER_BYTES, rh.meta_bytes), rh.type) != rh.meta_sum)
             return false;
-        const uint8_t *meta = r + RECORD_HEADER_BYTES;
-        if (!record_sums_hold(&rh, span_of(meta, rh.meta_bytes),
-                              span_of(meta + rh.meta_bytes, rh.data_bytes)) ||
-            !is_zero(r + used, align8(used) - used))
+        if ((needs_all_data || !record_data_is_optional(rh.type)) && !record_data_is_intact(r))
             return false;
         sum = frame_sum_add(sum, r);
         at += align8(used);
     }
     return sum == h->sum;
+}
+
+bool frame_is_usable(const uint8_t *frame, const struct frame_header *h) {
+    return verify_frame(frame, h, false);
+}
+
+bool frame_body_valid(const uint8_t *frame, const struct frame_header *h) {
+    return verify_frame(frame, h, true);
 }

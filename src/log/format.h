@@ -92,5 +92,10 @@ bool record_sums_hold(const struct record_header *h, struct span meta, struct sp
 uint64_t frame_sum_begin(const uint8_t *frame_header);
 uint64_t frame_sum_add(uint64_t sum, const uint8_t *record_header);
 
+/* Of the whole record at p, whose size was checked: true if its data part and its padding are as written. */
+bool record_data_is_intact(const uint8_t *p);
+/* True if a frame in memory is valid apart from data parts that recovery does not need (record_data_is_optional). */
+bool frame_is_usable(const uint8_t *frame, const struct frame_header *h);
+
 /* Verifies every byte of a frame in memory (the header was found plausible). */
 bool frame_body_valid(const uint8_t *frame, const struct frame_header *h);

@@ -30,10 +30,14 @@ static enum err parse_segment_header(const struct frame_stream *s, struct span i
     return OK;
 }
 
-static enum err read_records(struct frame_stream *s, struct span frame) {
+static enum err read_records(struct frame_stream *s, struct span frame, bool is_intact) {
     enum err e = OK;
     for (size_t at = FRAME_HEADER_BYTES; e == OK && at < frame.n; s->records++) {
-        const struct log_record r = record_view(frame.p + at, s->position + at);
+        struct log_record r = record_view(frame.p + at, s->position + at);
+        if (!is_intact && !record_data_is_intact(frame.p + at)) {
+            damaged_records_add(&s->damaged, r.position, s->segment_bytes);
+            r.data.p = NULL;
+        }
         e = s->reader->record(s->reader->ctx, &r);
         at += r.bytes;
     }
@@ -51,9 +55,10 @@ static enum err parse_frame(struct frame_stream *s, struct span in, size_t *ret_
         return ERR_CORRUPT;
     if (in.n < bytes)
         return OK;
-    if (!frame_body_valid(in.p, &h))
+    bool is_intact = frame_body_valid(in.p, &h);
+    if (!is_intact && !(s->tolerates_damage && frame_is_usable(in.p, &h)))
         return ERR_CORRUPT;
-    enum err e = s->reader ? read_records(s, span_of(in.p, bytes)) : OK;
+    enum err e = s->reader ? read_records(s, span_of(in.p, bytes), is_intact) : OK;
     if (e != OK)
         return e;
     if (h.kind == FRAME_DATA || offset == SEGMENT_HEADER_BYTES)

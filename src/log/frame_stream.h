@@ -18,6 +18,8 @@ struct frame_stream {
     bool is_in_padding;              /* between an end frame and the next segment */
     struct frame_anchor anchor; /* the last frame that has records or is the first of its segment */
     uint64_t frames, records;
+    bool tolerates_damage; /* as in struct log_config; set it after frame_stream_init */
+    struct damaged_records damaged;
 };
 
 void frame_stream_init(struct frame_stream *s, uint64_t segment_bytes, uint64_t first_segment,

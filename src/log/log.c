@@ -596,6 +596,8 @@ void log_free(struct log *log) {
         log->io->close(log->io_ctx, log->drops[i].segment.handle);
     log_zero_end(log);
     window_release(&log->clean_window);
+    log_verified_free(log);
+    damage_table_release(&log->damage);
     chunks_free(&log->filling);
     chunks_free(&log->taken);
     chunks_free(&log->recent);

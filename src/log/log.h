@@ -55,6 +55,8 @@ struct log_config {
     uint64_t end, first_segment;
     /* Reading starts at this frame, and all before it is known to be durable; 0 = at the oldest segment. */
     uint64_t begin;
+    /* A durable record whose data part is damaged is passed on without it, if its type allows that. Otherwise it is refused. */
+    bool tolerates_damage;
 };
 
 struct log;
@@ -79,6 +81,16 @@ struct log_reader {
     enum err (*record)(void *ctx, const struct log_record *record);
 };
 
+/* The records with a damaged data part that a reader tolerated. */
+#define LOG_DAMAGED_LISTED 16
+struct damaged_records {
+    uint64_t count;
+    struct {
+        uint64_t segment, offset;
+    } first[LOG_DAMAGED_LISTED];
+};
+void damaged_records_add(struct damaged_records *d, uint64_t position, uint64_t segment_bytes);
+
 /* What a look at the directory found; for the start message and `nixie log check`. */
 struct log_findings {
     uint64_t first_segment, last_segment;
@@ -86,6 +98,7 @@ struct log_findings {
     uint64_t frames, records;
     uint64_t torn_bytes;    /* cut off at the tail, 0 when it was clean */
     uint64_t torn_position; /* where */
+    struct damaged_records damaged;
 };
 
 /* Locks the directory, reads every frame through `reader`, cuts a torn tail, and is ready to
@@ -174,8 +187,8 @@ void log_transaction_end(struct log *log);
 bool log_record_grow(struct log *log, uint64_t position, struct span more, size_t meta_bytes_max);
 
 /* Reads the record at a position (durable or not, or in the open frame) into `out` (cleared first): *ret_meta and
- * *ret_data point into it; returns its type. Its checksums are verified. Damage or a failing disk
- * ends the process with a message: see docs/storage-format.md. */
+ * *ret_data point into it; returns its type. Its checksums are verified. A damaged record is reported (log_damage.h)
+ * and returns 0; then ret_data->p is NULL, and so is ret_meta->p unless the header and the meta part are intact. */
 uint8_t log_record_read(struct log *log, uint64_t position, size_t bytes, struct buf *out,
                         struct span *ret_meta, struct span *ret_data);
 
@@ -184,7 +197,7 @@ uint8_t log_record_read(struct log *log, uint64_t position, size_t bytes, struct
 uint8_t log_record_read_front(struct log *log, uint64_t position, size_t bytes, struct buf *out,
                               struct span *ret_meta, struct span *ret_data);
 
-/* The bytes of the record there. */
+/* The bytes of the record there; 0 if its header is damaged. */
 size_t log_record_size(struct log *log, uint64_t position);
 
 /* -- committing ------------------------------------------------------------------------------ */
@@ -254,7 +267,7 @@ uint64_t log_oldest(const struct log *log);  /* number of the oldest segment */
 bool log_can_clean(const struct log *log);
 
 /* Reads records of the oldest segment from where the last call stopped, about `bytes` of them; true
- * when the last was among them. Damage ends the process, as in log_record_read; if the reader returns
+ * when the last was among them. Damage is reported: see log_clean_is_stuck. If the reader returns
  * an error, the next call repeats the current frame. Small frames that the reader appends are merged. */
 bool log_clean_read(struct log *log, size_t bytes, const struct log_reader *reader);
 /* Forgets the oldest segment; its file is removed once everything appended so far is durable. */

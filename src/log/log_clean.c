@@ -31,12 +31,14 @@ void log_clean_drop(struct log *log) {
     }
     log->drops[log->drop_count++] =
         (struct drop){.segment = log->segments.items[0], .after = log->end};
+    damage_table_remove(&log->damage, 0, (log_oldest(log) + 1) * log->segment_bytes);
     log->segments.count--;
     memmove(log->segments.items, log->segments.items + 1,
             log->segments.count * sizeof *log->segments.items);
     log->skipped -= log->skips[0];
     memmove(log->skips, log->skips + 1, --log->skip_count * sizeof *log->skips);
     log->clean_position = 0;
+    log->is_clean_stuck = false;
     window_release(&log->clean_window);
 }
 
@@ -56,8 +58,12 @@ static enum err pass_record(void *ctx, const struct log_record *record) {
     return pass->reader->record(pass->reader->ctx, record);
 }
 
+static void report(void *ctx, struct log_damage damage, const char *cause) {
+    log_damage_report(ctx, damage, cause);
+}
+
 bool log_clean_read(struct log *log, size_t bytes, const struct log_reader *reader) {
-    assert(log_can_clean(log));
+    assert(log_can_clean(log) && !log->is_clean_stuck);
     struct window *w = &log->clean_window;
     struct segment oldest = log->segments.items[0];
     uint64_t begin = oldest.number * log->segment_bytes;
@@ -74,16 +80,35 @@ bool log_clean_read(struct log *log, size_t bytes, const struct log_reader *read
                      .offset = log->clean_position - begin,
                      .budget = bytes,
                      .trusted = true,
-                     .reader = &tracking};
+                     .reader = &tracking,
+                     .tolerates_below = UINT64_MAX,
+                     .damaged = report,
+                     .damaged_ctx = log};
     log->merge_from = log->end;
     enum scan_stop stop = scan_frames(&s);
     log->merge_from = 0;
     log->clean_position = begin + s.offset;
     if (log->clean_passed < log->clean_position)
         log->clean_passed = log->clean_position;
-    if (stop == SCAN_IO)
-        log_damaged(log, log->clean_position, strerror(-w->error));
-    if (stop == SCAN_BAD)
-        log_damaged(log, log->clean_position, "a frame's checksum does not match");
+    log->is_clean_stuck = stop == SCAN_IO || stop == SCAN_BAD;
+    if (log->is_clean_stuck)
+        report(log, (struct log_damage){log->clean_position, FRAME_HEADER_BYTES, true},
+               stop == SCAN_IO ? log_read_error(log, log->clean_position, w->error)
+                               : "a frame's checksum does not match");
     return stop == SCAN_END;
+}
+
+bool log_clean_is_stuck(const struct log *log) {
+    return log->is_clean_stuck;
+}
+
+size_t log_clean_supply(struct log *log, const struct log_record *records, size_t count,
+                        size_t bytes, const struct log_reader *reader) {
+    struct pass pass = {.log = log, .reader = reader};
+    size_t done = 0;
+    log->merge_from = log->end;
+    for (size_t used = 0; done < count && used < bytes && pass_record(&pass, &records[done]) == OK;)
+        used += records[done++].bytes;
+    log->merge_from = 0;
+    return done;
 }

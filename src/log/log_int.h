@@ -4,8 +4,10 @@
 
 #include "log/format.h"
 #include "log/log.h"
+#include "log/log_damage.h"
 #include "log/window.h"
 
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 
@@ -62,6 +64,17 @@ struct log_health {
 };
 void log_health_end_batch(struct log *log);
 
+struct damage_table {
+    pthread_mutex_t mutex; /* the atomic members may be read without it */
+    struct log_damage *items;
+    _Atomic size_t count;
+    _Atomic uint64_t generation;
+};
+void damage_table_init(struct damage_table *t);
+void damage_table_release(struct damage_table *t);
+/* Removes the entries that start in the range. */
+void damage_table_remove(struct damage_table *t, uint64_t position, uint64_t bytes);
+
 struct log {
     const struct log_io *io;
     void *io_ctx;
@@ -69,6 +82,7 @@ struct log {
     _Atomic uint64_t bytes_max; /* 0: the disk decides */
     bool skip_sync;
     const struct log_copier *copier;
+    struct damage_table damage;
 
     /* loop thread */
     struct segments segments;                 /* what can be read, oldest first */
@@ -86,8 +100,9 @@ struct log {
     size_t drop_count, drop_cap;
     uint64_t clean_position;
     struct window clean_window; /* keeps its read-ahead from step to step */
-    uint64_t clean_passed;      /* no live record is left below this position */
-    uint64_t merge_from;        /* small frames from this position on are merged; 0 = none are */
+    bool is_clean_stuck;
+    uint64_t clean_passed; /* no live record is left below this position */
+    uint64_t merge_from;   /* small frames from this position on are merged; 0 = none are */
     struct log_transaction {
         size_t reserved; /* 0 = none is open */
         bool has_frame;  /* it is frame_before */
@@ -98,6 +113,7 @@ struct log {
     uint64_t *skips;  /* the same of each that has ended, oldest first */
     size_t skip_count, skip_cap;
     struct page page;
+    struct verified *verified; /* log_read.c, or NULL */
     struct log_stats stats;
     struct log_health health;
 
@@ -161,10 +177,7 @@ struct chunk *log_chunk_for(struct log *log, size_t bytes, bool is_sealed);
 /* Gives the copier what it did not get yet of a sealed chunk (log thread). */
 void log_copy_out(struct log *log, const struct chunk *c);
 
-/* Reads the first bytes of a record; false when they come from memory: what is still there has no sums
- * yet. */
-bool log_read_start(struct log *log, uint64_t position, size_t bytes, struct buf *out,
-                    struct record_header *ret, struct span *ret_meta, struct span *ret_data);
+void log_verified_free(struct log *log);
 
 /* Removes what is in `dropping`. */
 enum err log_remove_dropped(struct log *log) MUST_CHECK;
@@ -180,8 +193,8 @@ bool log_zero_ahead(struct log *log);
 /* Writes zeros to the offsets from .. to of a file; 0 or -errno. */
 int log_write_zeros(struct log *log, int handle, uint64_t from, uint64_t to);
 
-/* Ends the process: what was on disk is not what is read now. */
-_Noreturn void log_damaged(const struct log *log, uint64_t position, const char *what);
+/* Ends the process unless the read error (-errno) is damage. Returns its description. */
+const char *log_read_error(const struct log *log, uint64_t position, int error);
 
 /* Turns a spare into segment `number` (L6: its directory entry is synced before anything is written to
  * it). */

@@ -5,7 +5,6 @@
 #include "log/log_int.h"
 #include "log/scan.h"
 
-#include "base/logging.h"
 #include "base/mem.h"
 
 #include <errno.h>
@@ -19,6 +18,7 @@ struct opening {
     struct log *log;
     bool repair;                        /* false: log_check, which changes nothing */
     uint64_t begin, end, first_segment; /* as in log_config */
+    bool tolerates_damage;
     const struct log_reader *reader;
     struct log_findings *findings;
     struct log_trouble *trouble;
@@ -40,15 +40,6 @@ __attribute__((format(printf, 3, 4))) static enum err trouble(struct opening *o,
 
 static enum err io_trouble(struct opening *o, const char *what, const char *name, int e) {
     return trouble(o, ERR_IO, "cannot %s %s: %s", what, name, strerror(-e));
-}
-
-void log_damaged(const struct log *log, uint64_t position, const char *what) {
-    char name[LOG_NAME_BYTES];
-    log_segment_name(name, position / log->segment_bytes);
-    checkpoint_remove(log->io, log->io_ctx, true); /* so that the next start finds the damage */
-    log_fatal("%s: file %s, offset %" PRIu64
-              ": stopping to prevent further damage; `nixie log check DIR` shows what is damaged",
-              what, name, position % log->segment_bytes);
 }
 
 /* -- finding the files ----------------------------------------------------------------------- */
@@ -209,18 +200,61 @@ static bool is_trusted(struct opening *o, size_t i) {
                      .offset = SEGMENT_HEADER_BYTES,
                      .budget = 1,
                      .trusted = true};
-    return scan_frames(&s) != SCAN_BAD && s.durable_max > 0;
+    bool trusted = scan_frames(&s) != SCAN_BAD && s.durable_max > 0;
+    if (o->tolerates_damage)
+        o->window.error = 0; /* a lasting error occurs again when that segment is read */
+    return trusted;
+}
+
+/* L3: true if a valid frame after segment i, offset saw that position durable. Returns that frame's place. */
+static bool find_witness(struct opening *o, size_t i, uint64_t offset, size_t *ret_segment,
+                         uint64_t *ret_offset) {
+    for (size_t k = i; k < o->log->segments.count; k++) {
+        window_file(&o->window, o->log->segments.items[k].handle, o->log->segment_bytes);
+        if (scan_finds_later(&o->window, begin_of(o, k), k == i ? offset : SEGMENT_HEADER_BYTES,
+                             begin_of(o, i) + offset, ret_offset)) {
+            *ret_segment = k;
+            return true;
+        }
+    }
+    return false;
+}
+
+static void note_damage(void *ctx, struct log_damage damage, const char *cause) {
+    struct opening *o = ctx;
+    damaged_records_add(&o->findings->damaged, damage.position, o->log->segment_bytes);
+    if (o->repair)
+        log_damage_report(o->log, damage, cause);
+}
+
+/* Scans segment i. A frame with damaged data is read only if it cannot be part of a torn tail. */
+static enum scan_stop scan_segment(struct opening *o, size_t i, struct scan *s) {
+    if (!o->tolerates_damage)
+        return scan_frames(s);
+    s->damaged = note_damage;
+    s->damaged_ctx = o;
+    s->tolerates_below = o->end;
+    for (;;) {
+        enum scan_stop stop = scan_frames(s);
+        uint64_t position = s->segment_begin + s->offset, offset;
+        size_t k;
+        if (!s->may_tolerate || o->end > 0)
+            return stop;
+        if (stop == SCAN_IO)
+            o->window.error = 0; /* a torn write is readable */
+        else if (!find_witness(o, i, s->offset, &k, &offset))
+            return stop;
+        window_file(&o->window, o->log->segments.items[i].handle, o->log->segment_bytes);
+        s->tolerates_below = position + 1;
+    }
 }
 
 /* There is no valid frame at segment i, offset: torn or corrupt? L3: any valid frame behind it that
  * saw it durable. */
 static enum err judge(struct opening *o, size_t i, uint64_t offset) {
     uint64_t position = begin_of(o, i) + offset, found;
-    for (size_t k = i; k < o->log->segments.count; k++) {
-        uint64_t from = k == i ? offset : SEGMENT_HEADER_BYTES;
-        window_file(&o->window, o->log->segments.items[k].handle, o->log->segment_bytes);
-        if (!scan_finds_later(&o->window, begin_of(o, k), from, position, &found))
-            continue;
+    size_t k;
+    if (find_witness(o, i, offset, &k, &found)) {
         char name[LOG_NAME_BYTES], later[LOG_NAME_BYTES];
         log_segment_name(name, o->log->segments.items[i].number);
         log_segment_name(later, o->log->segments.items[k].number);
@@ -307,7 +341,7 @@ static enum err read_segment(struct opening *o, size_t i, bool *ret_last) {
     bool is_cut = o->end >= begin && o->end < begin_of(o, i) + o->log->segment_bytes;
     if (is_cut)
         s.budget = o->end - begin;
-    enum scan_stop stop = is_cut && s.budget == 0 ? SCAN_BUDGET : scan_frames(&s);
+    enum scan_stop stop = is_cut && s.budget == 0 ? SCAN_BUDGET : scan_segment(o, i, &s);
     o->durable_max = s.durable_max;
     o->findings->frames += s.frames;
     o->findings->records += s.records;
@@ -479,6 +513,7 @@ static enum err open_or_check(const struct log_config *config, bool repair,
     log->copier = config->copier;
     log->confirmed = log->kept = log->batch_kept = UINT64_MAX;
     log->zero_handle = -1;
+    damage_table_init(&log->damage);
     *findings = (struct log_findings){0};
     struct opening o = {.log = log,
                         .repair = repair,
@@ -486,6 +521,7 @@ static enum err open_or_check(const struct log_config *config, bool repair,
                         .durable_max = config->begin,
                         .end = config->end,
                         .first_segment = config->first_segment,
+                        .tolerates_damage = config->tolerates_damage,
                         .reader = reader,
                         .findings = findings,
                         .trouble = trouble_text};

@@ -1,26 +1,14 @@
-/* Records that are not read whole: only their front, or piece by piece. Each of the latter has a descriptor of its own, so that the log may clean and
+/* Records that are read piece by piece. Each has a descriptor of its own, so that the log may clean and
  * remove the segment meanwhile. */
 #include "log/log_int.h"
 
 #include "base/hash.h"
-#include "base/logging.h"
 #include "base/mem.h"
 
 #include <assert.h>
-#include <inttypes.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
-
-uint8_t log_record_read_front(struct log *log, uint64_t position, size_t bytes, struct buf *out,
-                              struct span *ret_meta, struct span *ret_data) {
-    struct record_header h;
-    bool has_sums = log_read_start(log, position, bytes, out, &h, ret_meta, ret_data);
-    if (RECORD_HEADER_BYTES + (size_t)h.meta_bytes > bytes ||
-        (has_sums && hash64(*ret_meta, h.type) != h.meta_sum))
-        log_damaged(log, position, "a record is not what was written");
-    return h.type;
-}
 
 enum { PREFIX_STEP = 64 * 1024 };
 
@@ -35,6 +23,7 @@ struct log_part {
     size_t left;
     struct hash_stream *sum; /* of the data read so far; NULL before the first */
     uint64_t data_sum;
+    bool is_damaged;
 };
 
 struct log_part *log_part_new(struct log *log, uint64_t position, size_t n) {
@@ -54,7 +43,7 @@ struct log_part *log_part_new(struct log *log, uint64_t position, size_t n) {
 }
 
 void log_part_open(struct log *log, struct log_part *p) {
-    if (p->handle >= 0 || p->whole.n > 0 || p->position >= log->durable)
+    if (p->handle >= 0 || p->whole.n > 0 || p->is_damaged || p->position >= log->durable)
         return;
     atomic_fetch_add(&log->parts, 1); /* before it is open: see log_remove_dropped */
     p->handle = log_segment_open(p->io, p->io_ctx, p->segment);
@@ -62,9 +51,10 @@ void log_part_open(struct log *log, struct log_part *p) {
         return;
     atomic_fetch_sub(&log->parts, 1);
     struct span meta, data;
-    (void)log_record_read(log, p->position, log_record_size(log, p->position), &p->whole, &meta,
-                          &data);
-    p->whole.n = (size_t)(data.p - p->whole.p) + data.n;
+    size_t bytes = log_record_size(log, p->position);
+    p->is_damaged = log_record_read(log, p->position, bytes, &p->whole, &meta, &data) == 0;
+    if (!p->is_damaged)
+        p->whole.n = (size_t)(data.p - p->whole.p) + data.n;
 }
 
 void log_part_free(struct log_part *p) {
@@ -83,51 +73,60 @@ size_t log_part_left(const struct log_part *p) {
     return p->left;
 }
 
-static _Noreturn void damaged(const struct log_part *p, const char *what) {
-    log_fatal("%s: file segment-%016" PRIu64 ", the record before offset %" PRIu64
-              ": stopping to prevent "
-              "further damage; `nixie log check DIR` shows what is damaged",
-              what, p->segment, p->offset);
+static void report(struct log_part *p, const char *cause) {
+    uint64_t end = p->segment * p->log->segment_bytes + p->offset + p->left;
+    if (!p->is_damaged)
+        log_damage_report(p->log, (struct log_damage){p->position, end - p->position, false},
+                          cause);
+    p->is_damaged = true;
 }
 
-static void read_next(struct log_part *p, void *to, size_t n) {
-    int e = p->io->read(p->io_ctx, p->handle, (int64_t)p->offset, to, n);
+static bool read_next(struct log_part *p, void *to, size_t n) {
+    int e = p->is_damaged ? 0 : p->io->read(p->io_ctx, p->handle, (int64_t)p->offset, to, n);
     if (e < 0)
-        damaged(p, strerror(-e));
+        report(p, log_read_error(p->log, p->position, e));
     p->offset += n;
+    return !p->is_damaged;
 }
 
 /* The header, and what stands before the part: that counts in the sum, too. */
 static void begin(struct log_part *p) {
     uint8_t header[RECORD_HEADER_BYTES];
-    read_next(p, header, sizeof header);
+    if (!read_next(p, header, sizeof header))
+        return;
     struct record_header h = record_header_get(header);
-    if (h.data_bytes < p->left)
-        damaged(p, "a record's size is not what was written");
+    if (h.data_bytes < p->left || p->offset + h.meta_bytes + h.data_bytes > p->log->segment_bytes) {
+        report(p, "a record's size is not what was written");
+        return;
+    }
     p->offset += h.meta_bytes;
     p->data_sum = h.data_sum;
     p->sum = hash_stream_new(h.type);
     uint8_t *bytes = mem_alloc(PREFIX_STEP);
     for (size_t before = h.data_bytes - p->left, n; before > 0; before -= n) {
         n = before < PREFIX_STEP ? before : PREFIX_STEP;
-        read_next(p, bytes, n);
-        hash_stream_add(p->sum, span_of(bytes, n));
+        if (read_next(p, bytes, n))
+            hash_stream_add(p->sum, span_of(bytes, n));
     }
     free(bytes);
 }
 
-void log_part_read(struct log_part *p, void *to, size_t n) {
+bool log_part_read(struct log_part *p, void *to, size_t n) {
+    if (p->is_damaged)
+        return false;
     assert(n <= p->left && (p->handle >= 0 || p->whole.n > 0));
     if (p->handle < 0) {
         memcpy(to, p->whole.p + p->whole.n - p->left, n);
         p->left -= n;
-        return;
+        return true;
     }
     if (!p->sum)
         begin(p);
-    read_next(p, to, n);
+    if (!read_next(p, to, n))
+        return false;
     p->left -= n;
     hash_stream_add(p->sum, span_of(to, n));
     if (p->left == 0 && hash_stream_sum(p->sum) != p->data_sum)
-        damaged(p, "a record's checksum does not match");
+        report(p, "a record's checksum does not match");
+    return !p->is_damaged;
 }

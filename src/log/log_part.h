@@ -1,6 +1,9 @@
 /* Reading the end of a record piece by piece: a payload that is too large to be in memory at once. */
 #pragma once
 
+#include "base/err.h"
+
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -16,6 +19,6 @@ struct log_part *log_part_new(struct log *log, uint64_t position, size_t n);
 void log_part_open(struct log *log, struct log_part *p);
 void log_part_free(struct log_part *p); /* NULL is fine; any thread; before the log */
 size_t log_part_left(const struct log_part *p);
-/* The next n bytes of those that are left. With the last of them the whole record is verified: damage
- * ends the process, as in log_record_read. */
-void log_part_read(struct log_part *p, void *to, size_t n);
+/* The next n bytes of those that are left. With the last of them the whole record is verified: false
+ * if it is damaged, and then none of its bytes may be used. */
+bool log_part_read(struct log_part *p, void *to, size_t n) MUST_CHECK;

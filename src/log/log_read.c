@@ -1,11 +1,33 @@
 /* Reading one record, from the chunks in memory or from its segment. Loop thread. */
-#include "log/checkpoint_file.h"
 #include "log/log_int.h"
 
-#include "base/logging.h"
+#include "base/hash.h"
+#include "base/limits.h"
+#include "base/mem.h"
 
 #include <assert.h>
-#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+enum {
+    VERIFIED_RECORDS_MAX = 2 * LIMIT_BATCH, /* a message and its shared payload */
+    VERIFIED_BUCKETS = 4096,
+    VERIFIED_BYTES_MAX = 4 * 1024 * 1024,
+    VERIFIED_BYTES_KEPT = 256 * 1024,
+    VERIFY_PIECE_BYTES = 256 * 1024,
+};
+
+/* The records that log_record_verify has read. */
+struct verified {
+    struct buf bytes;
+    size_t count;
+    struct {
+        uint64_t position;
+        size_t offset; /* in `bytes` */
+    } records[VERIFIED_RECORDS_MAX];
+    uint16_t buckets[VERIFIED_BUCKETS]; /* open addressing; an index plus 1, or 0 */
+};
+_Static_assert(VERIFIED_RECORDS_MAX < VERIFIED_BUCKETS, "a search must end at a free bucket");
 
 static const uint8_t *in_memory(const struct chunk_list *list, uint64_t position) {
     for (const struct chunk *c = list->first; c; c = c->next)
@@ -38,68 +60,210 @@ static bool read_memory(const struct log *log, uint64_t position, uint8_t *p, si
     return true;
 }
 
-static void read_bytes(const struct log *log, uint64_t position, uint8_t *p, size_t bytes) {
+/* These two return 0 or -errno. */
+static int read_bytes(const struct log *log, uint64_t position, uint8_t *p, size_t bytes) {
     const struct segment *s = segment_find(log, segment_of(log, position));
     int e = log->io->read(log->io_ctx, s->handle, (int64_t)offset_of(log, position), p, bytes);
-    if (e < 0)
-        log_damaged(log, position, strerror(-e));
+    return MIN(e, 0);
 }
 
 /* Durable bytes. A small read takes the rest of its page, too, and keeps it: what is asked for next
  * often lies right behind. */
-static void read_file(struct log *log, uint64_t position, uint8_t *p, size_t bytes) {
+static int read_file(struct log *log, uint64_t position, uint8_t *p, size_t bytes) {
     struct page *page = &log->page;
     if (position < page->position || position + bytes > page->position + page->n) {
         uint64_t offset = offset_of(log, position), end = (offset / PAGE_BYTES + 1) * PAGE_BYTES;
-        uint64_t n = end - offset, durable = log->durable - position;
-        if (n > durable)
-            n = durable;
-        if (bytes > n || end > log->segment_bytes) {
-            read_bytes(log, position, p, bytes);
-            return;
-        }
+        size_t n = (size_t)MIN(end - offset, log->durable - position);
+        page->n = 0;
+        if (bytes > n || end > log->segment_bytes || read_bytes(log, position, page->p, n) < 0)
+            return read_bytes(log, position, p, bytes);
         page->position = position;
-        page->n = (size_t)n;
-        read_bytes(log, position, page->p, page->n);
+        page->n = n;
     }
     memcpy(p, page->p + (position - page->position), bytes);
+    return 0;
 }
+
+/* -- verifying ------------------------------------------------------------------------------- */
 
 static size_t bytes_of(const struct record_header *h) {
     return align8(RECORD_HEADER_BYTES + (size_t)h->meta_bytes + h->data_bytes);
 }
 
-size_t log_record_size(struct log *log, uint64_t position) {
-    uint8_t p[RECORD_HEADER_BYTES];
-    if (!read_memory(log, position, p, sizeof p))
-        read_file(log, position, p, sizeof p);
-    struct record_header h = record_header_get(p);
-    if (offset_of(log, position) + bytes_of(&h) > log->segment_bytes)
-        log_damaged(log, position, "a record's size is not what was written");
-    return bytes_of(&h);
+/* `error` is that of the read, or 0. */
+static void report(struct log *log, struct log_damage damage, int error) {
+    log->page.n = 0;
+    log_damage_report(log, damage,
+                      error < 0 ? log_read_error(log, damage.position, error)
+                                : "a record's checksum does not match");
 }
 
-bool log_read_start(struct log *log, uint64_t position, size_t bytes, struct buf *out,
-                    struct record_header *ret, struct span *ret_meta, struct span *ret_data) {
+/* Of a record of which `n` bytes are at p. */
+static bool is_meta_intact(const uint8_t *p, size_t n) {
+    const struct record_header h = record_header_get(p);
+    return RECORD_HEADER_BYTES + (size_t)h.meta_bytes <= n &&
+           hash64(span_of(p + RECORD_HEADER_BYTES, h.meta_bytes), h.type) == h.meta_sum;
+}
+
+/* Reads only the header and the meta part, which may be readable although the data part is not. */
+static bool read_meta(struct log *log, uint64_t position, uint8_t *p, size_t n, size_t bytes) {
+    if (read_bytes(log, position, p, RECORD_HEADER_BYTES) < 0)
+        return false;
+    const struct record_header h = record_header_get(p);
+    size_t used = RECORD_HEADER_BYTES + (size_t)h.meta_bytes;
+    return bytes_of(&h) == bytes && used <= n && read_bytes(log, position, p, used) == 0 &&
+           is_meta_intact(p, used);
+}
+
+enum condition { INTACT, DATA_DAMAGED, META_DAMAGED };
+
+/* Reports a record of `bytes` that failed verification. `p` has room for `n` bytes, and receives its meta part. */
+static enum condition diagnose(struct log *log, uint64_t position, uint8_t *p, size_t n,
+                               size_t bytes, int error) {
+    bool has_meta = read_meta(log, position, p, n, bytes);
+    report(log, (struct log_damage){position, bytes, !has_meta}, error);
+    return has_meta ? DATA_DAMAGED : META_DAMAGED;
+}
+
+static enum condition read_verified(struct log *log, uint64_t position, uint8_t *p, size_t bytes) {
+    int e = read_file(log, position, p, bytes);
+    if (e < 0)
+        return diagnose(log, position, p, bytes, bytes, e);
+    const struct record_header h = record_header_get(p);
+    const struct log_record r = record_view(p, position);
+    if (r.bytes != bytes || !record_sums_hold(&h, r.meta, r.data))
+        return diagnose(log, position, p, bytes, bytes, 0);
+    damage_table_remove(&log->damage, position, 1);
+    return INTACT;
+}
+
+/* Continues after read_meta has filled `p`. Returns 1 if the data part is intact, 0 if not, or -errno. */
+static int verify_data(struct log *log, uint64_t position, uint8_t p[static VERIFY_PIECE_BYTES]) {
+    const struct record_header h = record_header_get(p);
+    struct hash_stream *sum = hash_stream_new(h.type);
+    uint64_t at = position + RECORD_HEADER_BYTES + h.meta_bytes, end = at + h.data_bytes;
+    int e = 0;
+    for (size_t n; e == 0 && at < end; at += n) {
+        n = (size_t)MIN(end - at, VERIFY_PIECE_BYTES);
+        if ((e = read_bytes(log, at, p, n)) == 0)
+            hash_stream_add(sum, span_of(p, n));
+    }
+    int result = e < 0 ? e : hash_stream_sum(sum) == h.data_sum;
+    hash_stream_free(sum);
+    return result;
+}
+
+static bool verify_in_pieces(struct log *log, uint64_t position, size_t bytes) {
+    uint8_t *p = mem_grow(NULL, VERIFY_PIECE_BYTES);
+    bool has_meta = read_meta(log, position, p, VERIFY_PIECE_BYTES, bytes);
+    int result = has_meta ? verify_data(log, position, p) : 0;
+    free(p);
+    if (result > 0)
+        damage_table_remove(&log->damage, position, 1);
+    else
+        report(log, (struct log_damage){position, bytes, !has_meta}, result);
+    return result > 0;
+}
+
+/* The bucket that has the position, or else a free one. */
+static uint16_t *verified_bucket(struct verified *v, uint64_t position) {
+    size_t i = (size_t)(position * UINT64_C(0x9e3779b97f4a7c15) >> 32) % VERIFIED_BUCKETS;
+    while (v->buckets[i] != 0 && v->records[v->buckets[i] - 1].position != position)
+        i = (i + 1) % VERIFIED_BUCKETS;
+    return &v->buckets[i];
+}
+
+static bool read_kept(struct log *log, uint64_t position, uint8_t *p, size_t bytes) {
+    struct verified *v = log->verified;
+    size_t i = v != NULL && v->count > 0 ? *verified_bucket(v, position) : 0;
+    if (i > 0)
+        memcpy(p, v->bytes.p + v->records[i - 1].offset, bytes);
+    return i > 0;
+}
+
+bool log_record_verify(struct log *log, uint64_t position, size_t bytes) {
+    if (position >= log->durable || in_memory(&log->recent, position))
+        return true;
+    if (log->verified == NULL) {
+        log->verified = mem_alloc(sizeof *log->verified);
+        buf_init(&log->verified->bytes, SIZE_MAX);
+    }
+    struct verified *v = log->verified;
+    if (v->count == VERIFIED_RECORDS_MAX || v->bytes.n + bytes > VERIFIED_BYTES_MAX ||
+        bytes > LIMIT_PAYLOAD_AT_ONCE)
+        return verify_in_pieces(log, position, bytes);
+    if (read_verified(log, position, buf_reserve(&v->bytes, bytes), bytes) != INTACT)
+        return false;
+    v->records[v->count].position = position;
+    v->records[v->count].offset = v->bytes.n;
+    v->bytes.n += bytes;
+    *verified_bucket(v, position) = (uint16_t)++v->count;
+    return true;
+}
+
+void log_verified_clear(struct log *log) {
+    struct verified *v = log->verified;
+    if (v == NULL || v->count == 0)
+        return;
+    if (v->bytes.n <= VERIFIED_BYTES_KEPT && v->bytes.cap > 2 * VERIFIED_BYTES_KEPT)
+        buf_release(&v->bytes);
+    buf_clear(&v->bytes);
+    v->count = 0;
+    memset(v->buckets, 0, sizeof v->buckets);
+}
+
+void log_verified_free(struct log *log) {
+    if (log->verified != NULL)
+        buf_release(&log->verified->bytes);
+    free(log->verified);
+}
+
+/* -- reading --------------------------------------------------------------------------------- */
+
+size_t log_record_size(struct log *log, uint64_t position) {
+    uint8_t p[RECORD_HEADER_BYTES] = {0};
+    int e = read_memory(log, position, p, sizeof p) ? 0 : read_file(log, position, p, sizeof p);
+    const struct record_header h = record_header_get(p);
+    if (e == 0 && offset_of(log, position) + bytes_of(&h) <= log->segment_bytes)
+        return bytes_of(&h);
+    report(log, (struct log_damage){position, RECORD_HEADER_BYTES, true}, e);
+    return 0;
+}
+
+static uint8_t *prepare(struct buf *out, size_t bytes) {
     buf_clear(out);
     uint8_t *p = buf_reserve(out, bytes);
-    bool memory = read_memory(log, position, p, bytes);
-    if (!memory)
-        read_file(log, position, p, bytes);
     out->n = bytes;
-    *ret = record_header_get(p);
-    *ret_meta = span_of(p + RECORD_HEADER_BYTES, ret->meta_bytes);
-    *ret_data = span_of(p + RECORD_HEADER_BYTES + ret->meta_bytes, ret->data_bytes);
-    return !memory;
+    return p;
+}
+
+static uint8_t finish(const uint8_t *p, enum condition condition, struct span *ret_meta,
+                      struct span *ret_data) {
+    const struct log_record r =
+        condition == META_DAMAGED ? (struct log_record){0} : record_view(p, 0);
+    *ret_meta = r.meta;
+    *ret_data = span_of(condition == INTACT ? r.data.p : NULL, r.data.n);
+    return condition == INTACT ? r.type : 0;
 }
 
 uint8_t log_record_read(struct log *log, uint64_t position, size_t bytes, struct buf *out,
                         struct span *ret_meta, struct span *ret_data) {
-    struct record_header h;
-    bool has_sums = log_read_start(log, position, bytes, out, &h, ret_meta, ret_data);
-    if (bytes_of(&h) != bytes)
-        log_damaged(log, position, "a record's size is not what was written");
-    if (has_sums && !record_sums_hold(&h, *ret_meta, *ret_data))
-        log_damaged(log, position, "a record's checksum does not match");
-    return h.type;
+    if (bytes == 0)
+        return finish(NULL, META_DAMAGED, ret_meta, ret_data);
+    uint8_t *p = prepare(out, bytes);
+    bool is_trusted = read_memory(log, position, p, bytes) || read_kept(log, position, p, bytes);
+    return finish(p, is_trusted ? INTACT : read_verified(log, position, p, bytes), ret_meta,
+                  ret_data);
+}
+
+uint8_t log_record_read_front(struct log *log, uint64_t position, size_t bytes, struct buf *out,
+                              struct span *ret_meta, struct span *ret_data) {
+    uint8_t *p = prepare(out, bytes);
+    if (read_memory(log, position, p, bytes) || read_kept(log, position, p, bytes))
+        return finish(p, INTACT, ret_meta, ret_data);
+    int e = read_file(log, position, p, bytes);
+    if (e == 0 && is_meta_intact(p, bytes))
+        return finish(p, INTACT, ret_meta, ret_data);
+    return finish(p, diagnose(log, position, p, bytes, log_record_size(log, position), e), ret_meta,
+                  ret_data);
 }

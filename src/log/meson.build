@@ -8,6 +8,7 @@ core_sources += files(
   'log.c',
   'log_clean.c',
   'log_copy.c',
+  'log_damage.c',
   'log_fetch.c',
   'log_health.c',
   'log_io.c',

@@ -235,7 +235,7 @@ size_t record_message_put(uint8_t meta[static RECORD_META_MAX], const struct rec
                     (r->provenance.n ? MESSAGE_HAS_PROVENANCE : 0U) |
                     (r->first_origin.n ? MESSAGE_HAS_FIRST_ORIGIN : 0U) |
                     (r->shared_payload ? MESSAGE_HAS_SHARED_PAYLOAD : 0U);
-    if (!more)
+    if (!more && !r->damaged_at)
         return o.n;
     put8(&o, more);
     if (r->origin_id)
@@ -251,6 +251,8 @@ size_t record_message_put(uint8_t meta[static RECORD_META_MAX], const struct rec
         put_text(&o, r->first_origin);
     if (r->shared_payload)
         put64(&o, r->shared_payload);
+    if (r->damaged_at)
+        put64(&o, r->damaged_at);
     return o.n;
 }
 
@@ -294,8 +296,10 @@ enum err record_message_get(struct span meta, struct span data, struct record_me
         ret->payload.n = payload;
         payload = 0;
     }
-    if (has_more && more == 0)
-        in.bad = true;
+    if (in.left.n > 0 || (has_more && more == 0)) {
+        ret->damaged_at = get64(&in);
+        in.bad |= ret->damaged_at == 0 || ret->payload.n + payload > 0;
+    }
     ret->trail = get_data(&in, &data, trail);
     ret->origin = get_data(&in, &data, origin);
     ret->headers = get_data(&in, &data, headers);

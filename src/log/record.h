@@ -227,6 +227,8 @@ struct record_message {
     /* succeeded, and kept for its idempotency key alone: texts and payload made way */
     bool is_emptied;
     struct source_image source;
+    /* Format 4: the content was lost with the record at this position, and `payload` is empty; 0 = it is intact. */
+    uint64_t damaged_at;
 };
 
 struct record_state {

@@ -129,4 +129,8 @@ void key_state_fields(struct codec *c, struct any_record *r) {
 void payload_fields(struct codec *c, struct any_record *r) {
     id_fields(c, r);
     code_remaining_data(c, &r->data);
+    if (code_has_more(c, r->damaged_at != 0)) {
+        CODE(c, r->damaged_at, 8);
+        code_require(c, r->damaged_at != 0 && r->data.n == 0);
+    }
 }

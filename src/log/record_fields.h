@@ -7,9 +7,10 @@
 /* A decoded record. `type` selects the member of the union. */
 struct any_record {
     enum record_type type;
-    uint64_t position; /* in the log */
-    size_t bytes;      /* in the log */
-    struct span data;  /* RECORD_ENGINE: the encoded log identity; RECORD_PAYLOAD: the payload */
+    uint64_t position;   /* in the log */
+    size_t bytes;        /* in the log */
+    struct span data;    /* RECORD_ENGINE: the encoded log identity; RECORD_PAYLOAD: the payload */
+    uint64_t damaged_at; /* RECORD_PAYLOAD: as in struct record_message */
     union {
         struct record_engine engine;
         struct record_queue queue;

@@ -20,9 +20,27 @@ static bool frame_small(struct scan *s, const struct frame_header *h) {
     return true;
 }
 
-/* A big frame, record by record, leaving big data unread. Twice: a frame is applied whole or not at
- * all. */
-static bool frame_big(struct scan *s, const struct frame_header *h, bool hand_out) {
+enum pass {
+    PASS_VERIFY,           /* all but big optional data */
+    PASS_READ,             /* the same records, to the reader */
+    PASS_VERIFY_ESSENTIAL, /* all but optional data */
+    PASS_READ_DAMAGED,     /* to the reader, with the optional data that is intact */
+};
+
+/* The record at `offset` if its data is intact. Otherwise reports it and returns NULL. */
+static const uint8_t *intact_record(struct scan *s, uint64_t offset, size_t bytes) {
+    const uint8_t *p = window_at(s->window, offset, bytes);
+    int error = s->window->error;
+    if (p ? record_data_is_intact(p) : !log_error_is_damage(error))
+        return p;
+    s->window->error = 0;
+    s->damaged(s->damaged_ctx, (struct log_damage){s->segment_begin + offset, bytes, false},
+               p ? "a record's checksum does not match" : strerror(-error));
+    return NULL;
+}
+
+/* A frame, record by record, leaving some data unread. Twice: a frame is applied whole or not at all. */
+static bool frame_by_records(struct scan *s, const struct frame_header *h, enum pass pass) {
     const uint8_t *p = window_at(s->window, s->offset, FRAME_HEADER_BYTES);
     if (!p)
         return false;
@@ -37,7 +55,10 @@ static bool frame_big(struct scan *s, const struct frame_header *h, bool hand_ou
         size_t used = align8(RECORD_HEADER_BYTES + (size_t)rh.meta_bytes + rh.data_bytes);
         if (used > end - at)
             return false;
-        bool skip = rh.data_bytes >= SCAN_SKIP_BYTES && record_data_is_optional(rh.type);
+        bool skip = record_data_is_optional(rh.type) &&
+                    (pass == PASS_READ_DAMAGED
+                         ? !intact_record(s, s->offset + at, used)
+                         : pass == PASS_VERIFY_ESSENTIAL || rh.data_bytes >= SCAN_SKIP_BYTES);
         p = window_at(s->window, s->offset + at,
                       skip ? RECORD_HEADER_BYTES + (size_t)rh.meta_bytes : used);
         if (!p)
@@ -45,12 +66,11 @@ static bool frame_big(struct scan *s, const struct frame_header *h, bool hand_ou
         struct log_record r = record_view(p, s->segment_begin + s->offset + at);
         if (skip)
             r.data.p = NULL;
-        if (hand_out) {
+        if (pass == PASS_READ || pass == PASS_READ_DAMAGED) {
             s->records++;
             if (s->reader && (s->error = s->reader->record(s->reader->ctx, &r)) != OK)
                 return true;
-        } else if (hash64(r.meta, rh.type) != rh.meta_sum ||
-                   (!skip && hash64(r.data, rh.type) != rh.data_sum)) {
+        } else if (hash64(r.meta, rh.type) != rh.meta_sum || (!skip && !record_data_is_intact(p))) {
             return false;
         }
         at += used;
@@ -66,7 +86,26 @@ static bool begins_with_big_data(const struct scan *s, const struct frame_header
     return p && record_header_get(p).data_bytes >= SCAN_SKIP_BYTES;
 }
 
+static bool read_frame(struct scan *s, const struct frame_header *h) {
+    bool is_big = s->trusted && begins_with_big_data(s, h);
+    if (is_big && frame_by_records(s, h, PASS_VERIFY))
+        return frame_by_records(s, h, PASS_READ);
+    if (!is_big && frame_small(s, h))
+        return true;
+    int error = s->window->error;
+    if (error < 0 && !log_error_is_damage(error))
+        return false;
+    s->may_tolerate = s->segment_begin + s->offset >= s->tolerates_below;
+    if (s->may_tolerate)
+        return false;
+    s->window->error = 0;
+    return frame_by_records(s, h, PASS_VERIFY_ESSENTIAL) &&
+           frame_by_records(s, h, PASS_READ_DAMAGED);
+}
+
 enum scan_stop scan_frames(struct scan *s) {
+    s->window->avoids_bad_blocks |= s->damaged != NULL;
+    s->may_tolerate = false;
     uint64_t stop = s->budget ? s->offset + s->budget : UINT64_MAX;
     while (s->offset < stop) {
         const uint8_t *p = window_at(s->window, s->offset, FRAME_HEADER_BYTES);
@@ -76,9 +115,7 @@ enum scan_stop scan_frames(struct scan *s) {
         if (!frame_header_plausible(&h, s->segment_begin + s->offset,
                                     s->window->file_bytes - s->offset))
             return SCAN_BAD;
-        bool big = s->trusted && begins_with_big_data(s, &h);
-        bool valid = big ? frame_big(s, &h, false) && frame_big(s, &h, true) : frame_small(s, &h);
-        if (!valid)
+        if (!read_frame(s, &h))
             return s->window->error < 0 ? SCAN_IO : SCAN_BAD;
         if (s->error != OK)
             return SCAN_READER;

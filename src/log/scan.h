@@ -4,6 +4,7 @@
 
 #include "log/format.h"
 #include "log/log.h"
+#include "log/log_damage.h"
 #include "log/window.h"
 
 /* Frames with at least this much body may have the data of their records left unread, where the
@@ -25,9 +26,15 @@ struct scan {
     uint64_t budget;                 /* stop after so many bytes; 0 = no limit */
     bool trusted;                    /* big data is neither read nor verified */
     const struct log_reader *reader; /* NULL: only verify */
-    uint64_t durable_max;            /* highest durable position seen (accumulates) */
+    /* In frames below this position, which must be durable, a record with a damaged data part goes to `damaged`, and to the
+     * reader without its data. */
+    uint64_t tolerates_below;
+    void (*damaged)(void *ctx, struct log_damage damage, const char *cause);
+    void *damaged_ctx;
+    uint64_t durable_max; /* highest durable position seen (accumulates) */
     uint64_t frames, records;
     enum err error;
+    bool may_tolerate; /* out: a higher tolerates_below might get past the frame where it stopped */
 };
 
 enum scan_stop scan_frames(struct scan *s);

@@ -46,6 +46,11 @@ const uint8_t *window_at(struct window *w, uint64_t offset, size_t n) {
     }
     w->n = 0;
     int e = w->io->read(w->io_ctx, w->handle, (int64_t)offset, w->p, want);
+    if (e < 0 && want > n && w->avoids_bad_blocks) {
+        want = n;
+        w->ahead = 0;
+        e = w->io->read(w->io_ctx, w->handle, (int64_t)offset, w->p, want);
+    }
     if (e < 0) {
         w->error = e;
         return NULL;

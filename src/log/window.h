@@ -13,8 +13,9 @@ struct window {
     size_t cap;
     uint64_t begin; /* what p holds: file offsets begin .. begin + n */
     size_t n;
-    size_t ahead; /* how much the last read asked for beyond need */
-    int error;    /* -errno of the read that failed; all later window_at give NULL */
+    size_t ahead;           /* how much the last read asked for beyond need */
+    bool avoids_bad_blocks; /* a read that fails is repeated without the read-ahead */
+    int error;              /* -errno of the read that failed; all later window_at give NULL */
 };
 
 void window_init(struct window *w, const struct log_io *io, void *io_ctx);

@@ -166,6 +166,7 @@ struct message_view {
     size_t *payload_place;
     bool is_masked;  /* engine_mask hid part of the payload or headers */
     bool is_emptied; /* succeeded: payload, headers and the like made way, for want of room */
+    bool is_damaged; /* its content cannot be read from the disk; implies is_emptied */
     bool has_error;  /* a failure since the last replay: */
     int64_t failed_at;
     struct span error_class, error, detail, fingerprint;

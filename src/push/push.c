@@ -47,6 +47,7 @@ struct delivery {
     struct endpoint *endpoint;
     struct dispatch *dispatch;
     int64_t started_us;
+    bool is_damaged;
     struct loop_aside task;
     LIST_ENTRY(delivery) link; /* during the task */
 };
@@ -203,7 +204,8 @@ static struct delivery *delivery_of_task(struct loop_aside *task) {
 }
 
 static void prepare(struct loop_aside *task) {
-    push_request_finish(&delivery_of_task(task)->request);
+    struct delivery *d = delivery_of_task(task);
+    d->is_damaged = !push_request_finish(&d->request);
 }
 
 static void on_prepared(struct loop_aside *task) {
@@ -213,6 +215,11 @@ static void on_prepared(struct loop_aside *task) {
         return;
     }
     LIST_REMOVE(d, link);
+    if (d->is_damaged) { /* the next claim sets it aside */
+        dispatch_complete(d->dispatch, &(struct dispatch_outcome){.result = DISPATCH_RELEASED});
+        delivery_free(d);
+        return;
+    }
     webhook_client_add(d->push->client, &d->request.call);
     webhook_client_flush(d->push->client);
 }

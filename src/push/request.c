@@ -229,11 +229,12 @@ static bool is_json(struct span body) {
     return is_valid;
 }
 
-void push_request_finish(struct push_request *r) {
+bool push_request_finish(struct push_request *r) {
     struct buf *body = &r->call.body;
     if (r->payload != NULL) {
         size_t n = log_part_left(r->payload);
-        log_part_read(r->payload, buf_reserve(body, n), n);
+        if (!log_part_read(r->payload, buf_reserve(body, n), n))
+            return false;
         body->n = n;
         log_part_free(r->payload);
         r->payload = NULL;
@@ -256,6 +257,7 @@ void push_request_finish(struct push_request *r) {
     }
     if (r->key_count > 0)
         add_header(r, "webhook-signature", buf_span(&signatures));
+    return true;
 }
 
 void push_request_release(struct push_request *r) {

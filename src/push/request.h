@@ -40,8 +40,9 @@ struct push_context {
 /* Copies everything that it needs. Loop thread. */
 void push_request_init(struct push_request *r, const struct push_template *t,
                        const struct message_view *m, const struct push_context *context);
-/* Does the work that grows with the payload: reading, encoding and signing. Any thread. */
-void push_request_finish(struct push_request *r);
+/* Does the work that grows with the payload: reading, encoding and signing. Any thread. False if the payload is
+ * damaged: the request must not be sent. */
+bool push_request_finish(struct push_request *r);
 void push_request_release(struct push_request *r);
 
 /* Appends the start of the response as UTF-8. */

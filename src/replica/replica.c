@@ -168,6 +168,7 @@ bool replica_open(struct replica *r, const struct log_config *config, struct eng
     r->copier = (struct log_copier){.ctx = r, .piece = on_piece, .synced = on_synced};
     r->config = *config;
     r->config.copier = &r->copier;
+    r->config.tolerates_damage = true;
     buf_init(&r->save, SIZE_MAX);
     if (open_directory(r) == NODE_FAILED) {
         *trouble = r->error;

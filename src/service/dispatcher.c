@@ -184,7 +184,8 @@ static bool read_claimed(struct dispatch *d, struct message_view *ret) {
     enum err err = c->streams_payloads
                        ? engine_message_in_parts(e, c->queue, d->id, ret, &d->payload)
                        : engine_message(e, c->queue, d->id, ret);
-    return err == OK && ret->state == STATE_PROCESSING && ret->deliveries == d->claim.lease;
+    return err == OK && !ret->is_damaged && ret->state == STATE_PROCESSING &&
+           ret->deliveries == d->claim.lease;
 }
 
 static void send_step(struct dispatch_target *t, int64_t now) {

@@ -99,7 +99,7 @@ static void select_batch(struct source_write_back *w) {
     w->outgoing = mem_alloc(s.count * sizeof *w->outgoing);
     for (size_t i = 0; i < s.count; i++) {
         struct message_view m;
-        if (engine_letter_stored(e, ids[i], &m) == OK)
+        if (engine_letter_stored(e, ids[i], &m) == OK && !m.is_damaged)
             add_letter(w, &m);
     }
     w->position = service_position(service);

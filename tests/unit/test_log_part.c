@@ -14,7 +14,7 @@ static bool is_right(struct log_part *p, uint64_t tag) {
     size_t done = 0;
     for (size_t n = 1; log_part_left(p) > 0; n = n * 3 + 1) {
         n = n < log_part_left(p) ? n : log_part_left(p);
-        log_part_read(p, got + done, n);
+        CHECK(log_part_read(p, got + done, n));
         done += n;
     }
     return done == sizeof got && memcmp(got, whole + DATA_BYTES - PART_BYTES, sizeof got) == 0;

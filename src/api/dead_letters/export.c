@@ -69,6 +69,8 @@ static void write_trailer(void *context, struct buf *body) {
 
 /* True if the page is full afterwards. */
 static bool write_line(struct export_page *p, const struct message_view *m) {
+    if (m->is_damaged)
+        return false;
     struct api *api = p->work.api;
     struct export_cursor *cursor = &p->trailer.cursor;
     struct json_writer w;

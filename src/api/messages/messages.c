@@ -235,7 +235,9 @@ void handle_payload(struct call *c) {
     }
     if (m.is_emptied) {
         reply_problem(&c->reply, 404, "payload gone",
-                      "the message succeeded, and its payload was removed to free space");
+                      m.is_damaged
+                          ? "the message is damaged on the disk"
+                          : "the message succeeded, and its payload was removed to free space");
         return;
     }
     c->reply.content_type = "application/octet-stream";

@@ -162,6 +162,11 @@ static int write_page(const struct cli *cli, struct export *e, const struct json
             *ret_is_end = true;
             return -1;
         }
+        if (json_get(letter, "damaged") != NULL) {
+            cli_error(cli, "dead letter %" PRId64 " is damaged on the server and is not exported",
+                      reply_number(letter, "id", 0));
+            continue;
+        }
         e->has_masked |= json_get(letter, "masked") != NULL;
         int code = write_letter(cli, e, letter);
         if (code >= 0)

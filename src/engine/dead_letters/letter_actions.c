@@ -8,6 +8,7 @@
 #include "engine/sources/kept.h"
 #include "engine/sources/schemas.h"
 #include "engine/sources/sources_int.h"
+#include "engine/storage/damage_int.h"
 #include "model/content/edit.h"
 #include "model/content/exposure.h"
 
@@ -76,6 +77,8 @@ int64_t expiry_of_sent(const struct queue *q, int64_t now, int64_t ttl_ms) {
 void send_again(struct engine *e, const struct slot *s, int64_t now, struct record_state *r) {
     struct record_message m = {0};
     struct queue *q = queue_at(&e->st, s->queue);
+    if (message_is_set_aside(e, s)) /* unless it was repaired, it comes straight back */
+        damage_suspect_again(e, s);
     /* One that came in dead has never stood in line. */
     bool wants_place = q->effective.base.order != ORDER_NONE && !r->image.is_ordered;
     /* One that was sent again before may have waited for a worker without an end. */
@@ -284,6 +287,8 @@ static enum err check_exposure(struct engine *e, const struct message_view *lett
 
 enum err engine_edit_content(struct engine *e, const struct message_view *letter,
                              const struct content_edit *edit, struct edited_content *out) {
+    if (letter->is_damaged)
+        return edited_content_refuse(out, "%s", DAMAGE_REFUSAL);
     struct message_view original = *letter;
     engine_decode(e, &original);
     struct message_view shown = original;
@@ -311,7 +316,7 @@ enum err engine_edit(struct engine *e, int64_t now, struct span queue, uint64_t 
     struct queue *to;
     if (!edit->force && (err = may_send_again(e, queue, s)) != OK)
         return err;
-    if (outbound_route(e, s, edit->topic, edit->has_payload).refusal ||
+    if (!message_is_intact(e, s) || outbound_route(e, s, edit->topic, edit->has_payload).refusal ||
         !find_way(e, s, queue_by_name(&e->st, queue), &to))
         return ERR_NO_HOME;
     if ((err = recall_if_sent(e, s, now, act)) != OK)
@@ -320,6 +325,8 @@ enum err engine_edit(struct engine *e, int64_t now, struct span queue, uint64_t 
         return ERR_DISK_FULL;
     struct record_message copy;
     read_message(e, s, &e->message, &copy);
+    if (copy.damaged_at)
+        return ERR_CORRUPT;
     copy_of(e, s, now, &copy);
     if (edit->has_payload)
         change_payload(e, &copy, edit->payload);

@@ -1,6 +1,8 @@
 #include "engine/dead_letters/letter_leases.h"
 
 #include "engine/settle.h"
+#include "engine/storage/damage_int.h"
+#include "log/log_damage.h"
 
 #include <assert.h>
 
@@ -29,8 +31,13 @@ enum err engine_claim_letters(struct engine *e, int64_t now, struct span queue,
     assert(claim->count > 0 && claim->count <= LIMIT_BATCH);
     const struct queue *q = queue_in_use(&e->st, queue);
     size_t n = 0, bytes = 0;
-    for (uint32_t i; q && n < claim->count && (i = set_first(&e->st, q, SET_DEAD));) {
+    uint64_t passed = 0;
+    log_verified_clear(e->log);
+    for (uint32_t i; q && n < claim->count && (i = set_after(&e->st, q, SET_DEAD, 0, passed));) {
         const struct slot *s = slot_at(&e->st, i);
+        passed = slot_arrival(&e->st, s);
+        if (message_is_set_aside(e, s) || !message_is_intact(e, s))
+            continue;
         bytes += slot_content_bytes(s);
         if (n > 0 && bytes > claim->bytes_max)
             break;

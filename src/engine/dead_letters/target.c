@@ -132,6 +132,8 @@ void target_find(struct engine *e, const struct queue *q, const struct slot *s, 
     struct record_message *m = &t->message;
     if (s)
         read_message_to_rewrite(e, s, &e->message, m);
+    if (m->damaged_at) /* it is set aside where it is */
+        return;
     t->priority = s ? (uint8_t)s->priority : m->image.priority;
     bool goes =
         has_exchange ? find_by_topic(e, q, s, now, facts, t) : find_by_policy(e, q, reason, t);

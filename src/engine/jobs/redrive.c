@@ -219,6 +219,10 @@ static bool send_copy(struct engine *e, struct job *j, const struct slot *s, con
                       const struct edited_content *content, int64_t now) {
     struct record_message copy;
     read_message(e, s, &e->message, &copy);
+    if (copy.damaged_at) {
+        skip(e, j, s->id, SKIP_UNPATCHABLE);
+        return false;
+    }
     copy.headers = message_headers(e, &copy);
     const struct queue *receiver = to ? to : queue_at(&e->st, s->queue);
     if (!find_room(e, j, s->id, receiver, content->payload.n) || !is_in_use(e, receiver))

@@ -1,6 +1,7 @@
 /* Writes records to the log and applies them. */
 #include "engine/park.h"
 #include "engine/records/types.h"
+#include "engine/storage/damage_int.h"
 #include "engine/storage/space.h"
 
 #include <assert.h>
@@ -106,7 +107,8 @@ void emit_queue(struct engine *e, const struct record_queue *r) {
 
 static size_t message_meta_bytes_max(const struct record_message *r) {
     return STATE_RECORD_BYTES + r->first_origin.n +
-           (r->shared_payload ? sizeof r->shared_payload : 0);
+           (r->shared_payload ? sizeof r->shared_payload : 0) +
+           (r->damaged_at ? 1 + sizeof r->damaged_at : 0);
 }
 
 size_t message_bytes(const struct record_message *r) {
@@ -116,6 +118,10 @@ size_t message_bytes(const struct record_message *r) {
 }
 
 void append_message(struct engine *e, const struct record_message *r) {
+    if (r->damaged_at) {
+        assert(r->payload.n == 0);
+        damage_require_format(e);
+    }
     uint8_t meta[RECORD_META_MAX];
     size_t n = record_message_put(meta, r);
     assert(n <= message_meta_bytes_max(r));
@@ -124,6 +130,8 @@ void append_message(struct engine *e, const struct record_message *r) {
     uint64_t position =
         log_record_append(e->log, RECORD_MESSAGE, span_of(meta, n), data, MESSAGE_SPANS);
     apply_message(&e->st, r, position, log_record_bytes(n, spans_bytes(data, MESSAGE_SPANS)));
+    if (r->damaged_at)
+        damage_suspect(e, slot_at(&e->st, slot_find(&e->st, r->id)));
     engine_report_demand(e, e->log);
 }
 

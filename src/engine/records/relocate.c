@@ -1,5 +1,6 @@
 /* Compaction's step for one record: a live one is written again at the end of the log. */
 #include "engine/records/types.h"
+#include "engine/storage/damage_int.h"
 #include "engine/storage/shared_payloads.h"
 #include "engine/storage/space.h"
 
@@ -109,10 +110,32 @@ enum err relocate_payload(struct engine *e, struct any_record *r) {
         return copy(e, &(struct any_record){RECORD_PAYLOAD_GONE, .number = r->number});
     if (!has_room(e, r->bytes))
         return ERR_DISK_FULL;
-    r->data = read_payload(e, p, &e->message);
+    const struct stored_payload stored = read_payload(e, p, &e->message);
+    r->data = stored.bytes;
+    r->damaged_at = stored.damaged_at;
+    if (stored.damaged_at) {
+        damage_require_format(e);
+        damage_suspect_sharers(e, r->number);
+    }
     emit_record(e, r);
     e->cleaned_bytes += r->bytes;
     return OK;
+}
+
+enum err relocate_audit(struct engine *e, struct any_record *r) {
+    (void)read_audit_entry(e, r->audit.number, &r->audit);
+    return copy(e, r);
+}
+
+/* Removes a state that is damaged. */
+enum err relocate_key_state(struct engine *e, struct any_record *r) {
+    const struct queue *q = queue_by_number(&e->st, r->key_state.queue);
+    struct record_key_state stored;
+    if (read_key_state(e, key_entry_find(q, hash64(r->key_state.key, q->number)), &stored))
+        r->key_state = stored;
+    else
+        r->key_state = (struct record_key_state){.queue = q->number, .key = r->key_state.key};
+    return copy(e, r);
 }
 
 enum err relocate_if_live(struct engine *e, const struct log_record *r) {
@@ -123,14 +146,10 @@ enum err relocate_if_live(struct engine *e, const struct log_record *r) {
     uint64_t ids[RECORD_GONE_IDS];
     struct any_record decoded;
     enum err err = decode_record(r, ids, &decoded);
-    if (err != OK || kind->live_position(&e->st, &decoded) != r->position)
-        return err;
-    if (kind->relocate)
-        return kind->relocate(e, &decoded);
-    if (r->data.n > 0 && !r->data.p) { /* the scan leaves large data unread */
-        struct log_record whole = *r;
-        (void)log_record_read(e->log, r->position, r->bytes, &e->message, &whole.meta, &whole.data);
-        err = decode_record(&whole, ids, &decoded);
-    }
-    return err == OK ? copy(e, &decoded) : err;
+    assert(err == OK);
+    if (kind->live_position(&e->st, &decoded) != r->position)
+        return OK;
+    if (damage_awaits_repair(e, r))
+        return ERR_CORRUPT;
+    return kind->relocate ? kind->relocate(e, &decoded) : copy(e, &decoded);
 }

@@ -74,7 +74,8 @@ void emit_record(struct engine *e, struct any_record *r);
 
 /* -- relocate.c ------------------------------------------------------------------------------ */
 
-/* Compaction: writes the record again at the end of the log if it is live. ERR_DISK_FULL. */
+/* Compaction: writes the record again at the end of the log if it is live. ERR_DISK_FULL; ERR_CORRUPT while it waits
+ * for a repair. */
 enum err relocate_if_live(struct engine *e, const struct log_record *r) MUST_CHECK;
 
 /* For the table. */
@@ -85,3 +86,5 @@ enum err relocate_group(struct engine *e, struct any_record *r);
 enum err relocate_job(struct engine *e, struct any_record *r);
 enum err relocate_source(struct engine *e, struct any_record *r);
 enum err relocate_payload(struct engine *e, struct any_record *r);
+enum err relocate_audit(struct engine *e, struct any_record *r);
+enum err relocate_key_state(struct engine *e, struct any_record *r);

@@ -53,6 +53,7 @@ static void make_copy(struct engine *e, int64_t now, const struct slot *s,
                                   .ttl_ms = -1};
     message_for(e, to, now, &m, ret);
     ret->shared_payload = old->shared_payload;
+    ret->damaged_at = old->damaged_at;
     ret->provenance = old->provenance; /* with it, the headers may be only in the envelope */
     ret->created_at = old->created_at;
     ret->publish_id = message_publish_id(old);

@@ -160,7 +160,7 @@ static uint32_t append_cause(const struct frame *f, const struct source_item *it
 static void set_content(struct record_message *m, const struct source_item *item) {
     m->key = item->key;
     m->payload = item->payload;
-    m->shared_payload = 0;
+    m->shared_payload = m->damaged_at = 0;
     m->headers = (struct span){0}; /* see message_headers */
     m->envelope = item->envelope;
     m->provenance = item->provenance;

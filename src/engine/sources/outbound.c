@@ -9,6 +9,7 @@
 #include "engine/sources/kept.h"
 #include "engine/sources/lanes.h"
 #include "engine/sources/sources_int.h"
+#include "engine/storage/damage_int.h"
 
 #define REFUSAL_CLASS "RedriveRefused"
 enum { RECHECK_MIN_MS = 250, RECHECK_MAX_MS = 30000 };
@@ -132,6 +133,8 @@ void outbound_edit_origin(struct engine *e, struct record_message *copy, const s
 
 const char *engine_outbound_refusal(struct engine *e, uint64_t id, bool has_new_payload) {
     uint32_t i = slot_find(&e->st, id);
+    if (i && !message_is_intact(e, slot_at(&e->st, i)))
+        return DAMAGE_REFUSAL;
     return i ? outbound_route(e, slot_at(&e->st, i), (struct span){0}, has_new_payload).refusal
              : NULL;
 }

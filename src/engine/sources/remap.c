@@ -103,7 +103,7 @@ static enum err remap_letter(struct engine *e, const struct slot *s, int64_t now
     struct message_view m;
     view_stored(e, s, SIZE_MAX, &m);
     *bytes += m.payload.n + m.envelope.n + m.detail.n;
-    const struct source_item *item = reader.read(reader.ctx, &m);
+    const struct source_item *item = m.is_damaged ? NULL : reader.read(reader.ctx, &m);
     if (item == NULL)
         return OK;
     r->examined++;

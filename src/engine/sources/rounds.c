@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "engine/state/pause_bypass.h"
+#include "engine/storage/damage_int.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -113,10 +114,13 @@ static void block(const struct selection *sel, const struct lane_letter *l) {
     *tally_of(&sel->taken, l->record) = BLOCKED;
 }
 
-static void take(struct selection *sel, struct lane_letter *l, const struct slot *s) {
+/* False if the letter is damaged. */
+static bool take(struct selection *sel, struct lane_letter *l, const struct slot *s) {
     struct engine *e = sel->engine;
     struct message_view m;
     view_stored(e, s, SIZE_MAX, &m);
+    if (m.is_damaged)
+        return false;
     struct round_letter letter = {
         .mark = {l->id, l->redrive_count, m.created_at},
         .may_be_repeat = l->may_be_repeat,
@@ -127,7 +131,7 @@ static void take(struct selection *sel, struct lane_letter *l, const struct slot
         /* A duplicate holds back nothing. */
         if (*tally_of(&sel->taken, l->record) == 0)
             block(sel, l);
-        return;
+        return true;
     }
     ++*tally_of(&sel->taken, l->key);
     *tally_of(&sel->taken, l->record) = BLOCKED;
@@ -136,6 +140,7 @@ static void take(struct selection *sel, struct lane_letter *l, const struct slot
     sel->bytes += slot_content_bytes(s);
     sel->round->letters[sel->round->count++] = letter;
     sel->request->add(sel->request->ctx, &m);
+    return true;
 }
 
 static void select_letters(struct selection *sel, struct send_lane *lane) {
@@ -158,8 +163,9 @@ static void select_letters(struct selection *sel, struct send_lane *lane) {
         } else if (!is_allowed || MAX(l->position, lane->position) > sel->request->durable) {
             sel->awaits_commit = true;
             break;
-        } else if (may_take(sel, l)) {
-            take(sel, l, s);
+        } else if (may_take(sel, l) && !take(sel, l, s) &&
+                   outbound_withdraw(e, s, sel->now, true, span_str(DAMAGE_REFUSAL)) == OK) {
+            lane_letter_remove(sel->all, l);
         }
     }
 }

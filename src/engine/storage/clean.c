@@ -2,8 +2,10 @@
  * goes (L5). Records of state need no look: whatever they say of a living message is in its image
  * when that is carried, and an image is never younger than its changes. */
 #include "engine/records/types.h"
+#include "engine/storage/damage_int.h"
 #include "engine/storage/space.h"
 #include "engine/upkeep.h"
+#include "log/log_damage.h"
 
 #include <assert.h>
 #include <sys/param.h>
@@ -32,13 +34,15 @@ static void trim_audit(struct engine *e) {
 struct step {
     struct engine *engine;
     bool is_blocked; /* a record found no room */
+    bool awaits_repair;
 };
 
 static enum err clean_record(void *ctx, const struct log_record *r) {
     struct step *step = ctx;
     enum err err = relocate_if_live(step->engine, r);
-    assert(err == OK || err == ERR_DISK_FULL);
-    step->is_blocked = err != OK;
+    step->awaits_repair = err == ERR_CORRUPT;
+    step->is_blocked = err == ERR_DISK_FULL;
+    assert(err == OK || step->is_blocked || step->awaits_repair);
     return err;
 }
 
@@ -98,12 +102,13 @@ static bool compact(struct engine *e, size_t bytes) {
     struct step step = {.engine = e};
     const struct log_reader reader = {.ctx = &step, .record = clean_record};
     e->cleaning = true;
-    if (log_clean_read(e->log, bytes, &reader))
+    if (log_clean_is_stuck(e->log) ? evacuation_step(e, bytes, &reader)
+                                   : log_clean_read(e->log, bytes, &reader))
         step.is_blocked = !end_segment(e);
     e->clean_end_seen = log_end(e->log);
     e->clean_frames_seen = log_stats(e->log).frames;
     log_set_stalled(e->log, step.is_blocked && !log_is_dropping(e->log));
-    return !step.is_blocked;
+    return !step.is_blocked && !step.awaits_repair;
 }
 
 static bool clean_step(struct engine *e) {
@@ -111,11 +116,12 @@ static bool clean_step(struct engine *e) {
         buf_release(&e->message);
     size_t bytes = pace(e);
     bool is_urgent = space_is_urgent(e);
-    if (!e->cleaning && !is_urgent && !is_due(e)) {
+    bool blocks_recovery = log_has_structural_damage(e->log);
+    if (!e->cleaning && !is_urgent && !blocks_recovery && !is_due(e)) {
         log_set_stalled(e->log, false);
         return false;
     }
-    if (is_futile(e)) {
+    if (is_futile(e) && !blocks_recovery) {
         log_set_stalled(e->log, space_is_exhausted(e));
         return false;
     }

@@ -13,10 +13,15 @@ size_t payload_record_bytes(size_t payload_bytes);
  * before it decides about their payload. */
 void append_payload(struct engine *e, uint64_t number, struct span payload);
 
-/* read_message for a slot with `is_shared`. */
-void read_shared_message(struct engine *e, const struct slot *s, struct buf *into,
-                         struct record_message *ret);
 /* The position of the record that ends with the message's payload. */
 uint64_t payload_position(const struct engine *e, const struct slot *s);
+
+struct stored_payload {
+    struct span bytes;
+    uint64_t damaged_at; /* as in struct record_message */
+};
 /* Reads a shared payload into `into`. */
-struct span read_payload(struct engine *e, const struct shared_payload *p, struct buf *into);
+struct stored_payload read_payload(struct engine *e, const struct shared_payload *p,
+                                   struct buf *into);
+/* True if its record has the size of one that only says that the payload was damaged. */
+bool payload_may_be_lost(const struct shared_payload *p);
