@@ -171,6 +171,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }}: the retention of restored data is still on hold'
           runbook_url: 'docs/runbook.md#nixierestorehold'
+      - alert: NixieDataDamaged
+        expr: 'nixie_damaged_messages + nixie_damaged_records > 0'
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }}: data on the disk is damaged'
+          runbook_url: 'docs/runbook.md#nixiedatadamaged'
       - alert: NixieServerErrors
         expr: 'increase(nixie_http_requests_total{code="5xx"}[5m]) > 5'
         labels:

@@ -6,6 +6,7 @@
 #include "backup/bounded_io.h"
 #include "engine/checkpoint/checkpoint.h"
 #include "engine/queues.h"
+#include "engine/storage/damage.h"
 #include "engine/upkeep.h"
 
 #include "app/recover.h"
@@ -75,6 +76,8 @@ static bool check_state(struct engine *e) {
         printf("%s\n", text);
         ok = false;
     }
+    if (engine_damaged_count(e) > 0)
+        printf("messages set aside as " DAMAGE_CLASS ": %" PRIu64 "\n", engine_damaged_count(e));
     printf("%" PRIu64 " messages in %u queues\n", s.messages, b.queues);
     return ok;
 }
@@ -94,17 +97,27 @@ static void print_findings(const struct log_findings *f, int64_t us) {
         printf("torn tail: %" PRIu64 " bytes at position %" PRIu64
                " that were never acknowledged; a server cuts them off when it starts\n",
                f->torn_bytes, f->torn_position);
+    for (size_t i = 0; i < f->damaged.count && i < LOG_DAMAGED_LISTED; i++)
+        printf("damaged: file segment-%016" PRIu64 ", offset %" PRIu64 ": the data of a record\n",
+               f->damaged.first[i].segment, f->damaged.first[i].offset);
+    if (f->damaged.count > 0)
+        printf("records with damaged data: %" PRIu64
+               "; a server starts on this log, and sets aside "
+               "the messages that need them (docs/damage.md)\n",
+               f->damaged.count);
 }
 
-int check_report(struct engine *e, const struct log_findings *f, int64_t elapsed_us,
-                 const char *damage) {
+enum check_result check_report(struct engine *e, const struct log_findings *f, int64_t elapsed_us,
+                               const char *damage) {
     if (f->end > 0)
         print_findings(f, elapsed_us);
     if (damage != NULL)
         printf("damaged: %s\n" SALVAGE_HINT "\n", damage);
-    bool is_ok = damage == NULL && check_state(e);
-    printf("%s\n", is_ok ? "ok" : "NOT ok");
-    return is_ok ? 0 : 1;
+    enum check_result result = damage != NULL || !check_state(e) ? CHECK_UNUSABLE
+                               : f->damaged.count > 0            ? CHECK_DATA_DAMAGED
+                                                                 : CHECK_INTACT;
+    printf("%s\n", result == CHECK_INTACT ? "ok" : "NOT ok");
+    return result;
 }
 
 /* A server ignores an unusable checkpoint, so only one that yields another state is a failure. */
@@ -124,8 +137,10 @@ static bool check_checkpoint(const struct log_config *config, const struct engin
 
 int check_log(const struct checked *c) {
     struct engine *e = engine_new(1);
-    struct log_config config = {
-        .io = c->io, .io_ctx = c->io_ctx, .segment_bytes = LOG_SEGMENT_BYTES};
+    struct log_config config = {.io = c->io,
+                                .io_ctx = c->io_ctx,
+                                .segment_bytes = LOG_SEGMENT_BYTES,
+                                .tolerates_damage = true};
     struct log_findings f;
     struct log_trouble trouble;
     int64_t begin = clock_monotonic_us();
@@ -138,7 +153,7 @@ int check_log(const struct checked *c) {
     } else {
         int64_t elapsed_us = clock_monotonic_us() - begin;
         if (r != OK || check_checkpoint(&config, e))
-            status = check_report(e, &f, elapsed_us, r == OK ? NULL : trouble.text);
+            status = check_report(e, &f, elapsed_us, r == OK ? NULL : trouble.text) != CHECK_INTACT;
         else
             printf("NOT ok\n");
     }

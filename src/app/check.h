@@ -14,7 +14,13 @@ struct checked {
 /* Verifies every byte, and that nothing was lost in any queue; changes nothing. 0 when all is well, else 1. */
 int check_log(const struct checked *c);
 
+enum check_result {
+    CHECK_INTACT,
+    CHECK_DATA_DAMAGED, /* a server starts on it, and sets the affected messages aside */
+    CHECK_UNUSABLE,
+};
+
 /* Prints the result of reading a log into `e`. If `damage` is NULL, it also checks and prints the
- * totals of each queue. Returns the exit status. */
-int check_report(struct engine *e, const struct log_findings *f, int64_t elapsed_us,
-                 const char *damage);
+ * totals of each queue. */
+enum check_result check_report(struct engine *e, const struct log_findings *f, int64_t elapsed_us,
+                               const char *damage);

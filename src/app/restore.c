@@ -29,7 +29,7 @@ static void print_snapshot_time(const struct backup *b) {
     buf_release(&local);
 }
 
-static bool verify(int dir, struct backup *b) {
+static enum check_result verify(int dir, struct backup *b) {
     int64_t begin_us = clock_monotonic_us();
     struct verifier *v = verifier_new(b);
     const char *damage = verifier_read_all(v, dir, b) ? NULL : v->error;
@@ -38,12 +38,14 @@ static bool verify(int dir, struct backup *b) {
                                           .begin = b->first_segment * b->segment_bytes,
                                           .end = v->stream.position,
                                           .frames = v->stream.frames,
-                                          .records = v->stream.records};
-    bool is_ok = check_report(v->engine, &findings, clock_monotonic_us() - begin_us, damage) == 0;
+                                          .records = v->stream.records,
+                                          .damaged = v->stream.damaged};
+    enum check_result result =
+        check_report(v->engine, &findings, clock_monotonic_us() - begin_us, damage);
     verifier_free(v);
-    if (is_ok)
+    if (result != CHECK_UNUSABLE)
         print_snapshot_time(b);
-    return is_ok;
+    return result;
 }
 
 static bool restore(int dir, const struct backup *b, struct staging *to) {
@@ -82,8 +84,10 @@ static bool read_backup(const char *from, struct staging *to) {
         is_ok = fail(from, "is not a finished backup: it has no valid " BACKUP_FILE);
     else if (e < 0)
         is_ok = fail(from, strerror(-e));
+    else if (to == NULL)
+        is_ok = verify(dir, &b) == CHECK_INTACT;
     else
-        is_ok = verify(dir, &b) && (to == NULL || restore(dir, &b, to));
+        is_ok = verify(dir, &b) != CHECK_UNUSABLE && restore(dir, &b, to);
     close(dir);
     return is_ok;
 }

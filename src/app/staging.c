@@ -118,8 +118,10 @@ static bool read_log(struct staging *s, uint64_t segment_bytes, struct log **ret
         seed = (uint64_t)clock_now_ms();
     engine_free(s->engine);
     s->engine = engine_new(seed);
-    const struct log_config config = {
-        .io = bounded_io(), .io_ctx = s->dir, .segment_bytes = (int64_t)segment_bytes};
+    const struct log_config config = {.io = bounded_io(),
+                                      .io_ctx = s->dir,
+                                      .segment_bytes = (int64_t)segment_bytes,
+                                      .tolerates_damage = true};
     struct log_trouble error;
     if (recover(s->engine, &config, ret_log, &s->findings, &error) != OK)
         return fail(s, error.text);

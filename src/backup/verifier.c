@@ -37,6 +37,7 @@ struct verifier *verifier_new(const struct backup *b) {
     v->engine = engine_new(1);
     v->reader = (struct log_reader){.ctx = v, .record = replay_record};
     frame_stream_init(&v->stream, b->segment_bytes, b->first_segment, &v->reader);
+    v->stream.tolerates_damage = true;
     return v;
 }
 

@@ -7,7 +7,6 @@
 #include "base/mem.h"
 #include "engine/records/types.h"
 #include "engine/storage/damage_int.h"
-#include "log/format.h"
 #include "log/log_damage.h"
 
 #include <assert.h>
@@ -273,7 +272,7 @@ bool read_event(struct engine *e, uint64_t position, struct buf *into, struct re
     r.type = log_record_read(e->log, position, r.bytes, into, &r.meta, &r.data);
     if (r.type != 0 && event_of_record(&r, ret, ret_bytes) == OK)
         return true;
-    r.type = r.meta.p ? record_view(into->p, position).type : 0;
+    r.type = r.meta.p ? log_damaged_type(into) : 0;
     event_placeholder(&r, ret, ret_bytes);
     return false;
 }

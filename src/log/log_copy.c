@@ -77,6 +77,7 @@ int log_open_extent(const struct log_io *io, void *io_ctx, const struct log_exte
     log->end = log->durable = log->confirmed =
         extent->last_segment * extent->segment_bytes + extent->last_bytes;
     log->zero_handle = -1;
+    damage_table_init(&log->damage);
     for (uint64_t number = extent->first_segment; number <= extent->last_segment; number++) {
         int handle = log_segment_open(io, io_ctx, number);
         if (handle < 0) {

@@ -26,6 +26,9 @@ void log_damage_forget(struct log *log, uint64_t position, uint64_t bytes);
 /* True if a read error (-errno) means that the stored bytes are lost. */
 bool log_error_is_damage(int error);
 
+/* The type of a record for which log_record_read has returned only the meta part, in that buffer. */
+uint8_t log_damaged_type(const struct buf *read);
+
 /* -- verifying (loop thread) ----------------------------------------------------------------- */
 
 /* Reads and verifies a whole record in bounded memory; reports it if it is damaged. Up to a limit, the bytes are kept for

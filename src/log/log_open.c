@@ -1,6 +1,5 @@
 /* Opening a directory: finding the segments, reading every frame, telling a torn tail from
  * corruption (L3, L4, L5), repairing the tail. */
-#include "log/checkpoint_file.h"
 #include "log/known_end.h"
 #include "log/log_int.h"
 #include "log/scan.h"

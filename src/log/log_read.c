@@ -21,9 +21,10 @@ enum {
 struct verified {
     struct buf bytes;
     size_t count;
-    struct {
+    struct verified_record {
         uint64_t position;
         size_t offset; /* in `bytes` */
+        uint16_t *bucket;
     } records[VERIFIED_RECORDS_MAX];
     uint16_t buckets[VERIFIED_BUCKETS]; /* open addressing; an index plus 1, or 0 */
 };
@@ -182,7 +183,7 @@ static bool read_kept(struct log *log, uint64_t position, uint8_t *p, size_t byt
 }
 
 bool log_record_verify(struct log *log, uint64_t position, size_t bytes) {
-    if (position >= log->durable || in_memory(&log->recent, position))
+    if (position >= log->durable)
         return true;
     if (log->verified == NULL) {
         log->verified = mem_alloc(sizeof *log->verified);
@@ -192,24 +193,26 @@ bool log_record_verify(struct log *log, uint64_t position, size_t bytes) {
     if (v->count == VERIFIED_RECORDS_MAX || v->bytes.n + bytes > VERIFIED_BYTES_MAX ||
         bytes > LIMIT_PAYLOAD_AT_ONCE)
         return verify_in_pieces(log, position, bytes);
-    if (read_verified(log, position, buf_reserve(&v->bytes, bytes), bytes) != INTACT)
+    /* A recent chunk is copied too: the next append may reuse it. */
+    uint8_t *p = buf_reserve(&v->bytes, bytes);
+    if (!read_memory(log, position, p, bytes) && read_verified(log, position, p, bytes) != INTACT)
         return false;
-    v->records[v->count].position = position;
-    v->records[v->count].offset = v->bytes.n;
+    uint16_t *bucket = verified_bucket(v, position);
+    v->records[v->count] = (struct verified_record){position, v->bytes.n, bucket};
     v->bytes.n += bytes;
-    *verified_bucket(v, position) = (uint16_t)++v->count;
+    *bucket = (uint16_t)++v->count;
     return true;
 }
 
 void log_verified_clear(struct log *log) {
     struct verified *v = log->verified;
-    if (v == NULL || v->count == 0)
+    if (v == NULL)
         return;
     if (v->bytes.n <= VERIFIED_BYTES_KEPT && v->bytes.cap > 2 * VERIFIED_BYTES_KEPT)
         buf_release(&v->bytes);
     buf_clear(&v->bytes);
-    v->count = 0;
-    memset(v->buckets, 0, sizeof v->buckets);
+    while (v->count > 0)
+        *v->records[--v->count].bucket = 0;
 }
 
 void log_verified_free(struct log *log) {
@@ -254,6 +257,10 @@ uint8_t log_record_read(struct log *log, uint64_t position, size_t bytes, struct
     bool is_trusted = read_memory(log, position, p, bytes) || read_kept(log, position, p, bytes);
     return finish(p, is_trusted ? INTACT : read_verified(log, position, p, bytes), ret_meta,
                   ret_data);
+}
+
+uint8_t log_damaged_type(const struct buf *read) {
+    return record_header_get(read->p).type;
 }
 
 uint8_t log_record_read_front(struct log *log, uint64_t position, size_t bytes, struct buf *out,

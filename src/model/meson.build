@@ -26,6 +26,7 @@ core_sources += files(
   'differences/describe.c',
   'differences/rank.c',
   'doctor/doctor.c',
+  'doctor/doctor_damage.c',
   'doctor/doctor_ignored.c',
   'doctor/doctor_no_effect.c',
   'doctor/doctor_push.c',

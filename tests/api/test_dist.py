@@ -228,6 +228,8 @@ VALUES = {
                           {**READY, 'nixie_queue_oldest_ready_age_seconds{queue="q"}': "0+60x20"}, 15),
     "NixieBalanceBroken": ({'nixie_queue_conservation_holds{queue="q"}': "1+0x9"}, 5,
                            {'nixie_queue_conservation_holds{queue="q"}': "1+0x3 0+0x9"}, 5),
+    "NixieDataDamaged": ({"nixie_damaged_messages{}": "0+0x9", "nixie_damaged_records{}": "0+0x9"}, 5,
+                         {"nixie_damaged_messages{}": "0+0x3 1+0x9", "nixie_damaged_records{}": "0+0x9"}, 5),
     "NixieDescriptorsRunOut": ({"nixie_open_fds{}": "800+0x20", "nixie_max_fds{}": "1024+0x20"}, 15,
                                {"nixie_open_fds{}": "900+0x20", "nixie_max_fds{}": "1024+0x20"}, 15),
     "NixieMemoryNearlyFull": ({"nixie_memory_used_bytes{}": "900+0x20", "nixie_memory_capacity_bytes{}": "0+0x20"}, 15,

@@ -42,7 +42,7 @@ ALWAYS = {"id", "queue", "payload", "status", "retry_count", "max_retries", "ret
           "updated_at", "properties"}
 SOMETIMES = {"kept_until", "refusal", "deferred", "servicebus", "pubsub_message_id", "pubsub_attributes",
              "header_list", "payload_truncated", "sqs_message_id", "key_base64", "payload_null", "source", "source_base64", "decoded",
-             "unroutable", "masked", "payload_base64", "payload_gone", "headers", "key", "priority", "available_at", "expires_at", "deliveries", "lease",
+             "unroutable", "masked", "payload_base64", "payload_gone", "damaged", "headers", "key", "priority", "available_at", "expires_at", "deliveries", "lease",
              "lease_expires_at", "attempt", "worker", "worker_version", "error_class", "detail", "reason", "died_at", "redrive_count", "generation",
              "parent_id", "edited_to", "origin_id", "publish_id", "origin_queue", "source_queue", "job", "death", "discarded"}
 STORY = {"attempts", "attempts_total", "attempts_omitted"}  # of letters, when they are asked for
@@ -125,7 +125,7 @@ def check_message(m, is_letter=False):
     for name in SOMETIMES & set(m):
         assert m[name] is not None, f"{name} says nothing: {m}"
     assert (m["payload"] is None) == ("payload_base64" in m or "payload_gone" in m), m
-    assert "payload_gone" not in m or (m["payload_gone"], m["status"]) == (True, "succeeded"), m
+    assert "payload_gone" not in m or "damaged" in m or (m["payload_gone"], m["status"]) == (True, "succeeded"), m
     for name in ("priority", "deliveries", "redrive_count", "parent_id", "edited_to", "job"):
         assert m.get(name) != 0, m
     has_died = m["status"] in ("dead", "discarded")

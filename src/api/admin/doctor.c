@@ -14,8 +14,11 @@
 #include "engine/masking.h"
 #include "engine/routing/topology.h"
 #include "engine/sources/sources.h"
+#include "engine/storage/damage.h"
 #include "engine/storage/memory.h"
+#include "log/log_damage.h"
 #include "model/doctor/doctor.h"
+#include "model/doctor/doctor_damage.h"
 #include "model/doctor/doctor_ignored.h"
 #include "model/doctor/doctor_no_effect.h"
 #include "model/doctor/doctor_resources.h"
@@ -413,6 +416,8 @@ static void check_server(struct round *d) {
                                          .key_bytes = engine_memory_key_bytes(d->engine),
                                          .uploads_waiting = s->bodies.waiting};
     doctor_check_memory(&memory, put_finding, d);
+    doctor_check_damage(engine_damaged_count(d->engine),
+                        s->log ? log_damage_list(s->log, NULL, 0) : 0, put_finding, d);
     doctor_check_certificate(s->certificate_expires_at, clock_now_ms(), put_finding, d);
     struct doctor_topics topics = {0};
     engine_exchanges(d->engine, add_topic, &topics);

@@ -4,9 +4,11 @@
 #include "api/admin/metrics.h"
 #include "api/front.h"
 #include "engine/queues.h"
+#include "engine/storage/damage.h"
 #include "engine/storage/lineage.h"
 #include "engine/storage/memory.h"
 #include "engine/upkeep.h"
+#include "log/log_damage.h"
 #include "service/cluster.h"
 
 #include <dirent.h>
@@ -77,6 +79,14 @@ static void put_space_losses(struct buf *out, const struct service *s) {
             "Audit entries removed to leave room for messages.", losses.audit_entries_dropped);
 }
 
+static void put_damage(struct buf *out, const struct service *s) {
+    put_one(out, "nixie_damaged_messages", "gauge",
+            "Dead letters that were set aside because they could not be read from the disk.",
+            engine_damaged_count(s->engine));
+    put_one(out, "nixie_damaged_records", "gauge", "Known damaged places in this server's log.",
+            s->log ? log_damage_list(s->log, NULL, 0) : 0);
+}
+
 static void put_backup(struct buf *out, const struct engine *engine, int64_t now) {
     int64_t at = engine_identity(engine).backup_at;
     put_one(out, "nixie_backup_timestamp_seconds", "gauge",
@@ -107,6 +117,7 @@ static void put_log(struct buf *out, const struct service *s, const struct engin
     put_one(out, "nixie_log_segments_removed_total", "counter", "Segments removed by compaction.",
             disk.segments_removed);
     put_space_losses(out, s);
+    put_damage(out, s);
     put_one(out, "nixie_log_full", "gauge", "1 if there is no disk space for new messages.",
             service_has_room(s) ? 0 : 1);
 }

@@ -19,6 +19,18 @@ void source_release(struct source *s) {
     verifier_free(s->verifier);
 }
 
+/* Returns -1: the backup is usable. */
+static int warn_of_damage(const struct source *s) {
+    const struct damaged_records *d = &s->verifier->stream.damaged;
+    if (d->count > 0)
+        cli_error(s->cli,
+                  "warning: the server's log has records with damaged data (%" PRIu64
+                  "), the first "
+                  "in file segment-%016" PRIu64 ", offset %" PRIu64 "; see docs/damage.md",
+                  d->count, d->first[0].segment, d->first[0].offset);
+    return -1;
+}
+
 static int report_damage(struct source *s) {
     ticker_clear(&s->ticker);
     cli_error(s->cli,
@@ -228,7 +240,9 @@ int source_copy(struct source *s, int (*copy)(void *ctx), void *ctx) {
         code = copy_snapshot(s, copy, ctx);
     if (s->pin != 0 && code != CLI_UNREACHABLE)
         remote_run(begin_pin(s), "DELETE", 0);
-    return code < 0 && !verifier_finish(s->verifier, &s->log) ? report_damage(s) : code;
+    if (code >= 0)
+        return code;
+    return verifier_finish(s->verifier, &s->log) ? warn_of_damage(s) : report_damage(s);
 }
 
 uint64_t source_record(struct source *s) {

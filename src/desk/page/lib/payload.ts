@@ -76,6 +76,7 @@ export function describeDecoded({ format, schema, wrappers = [] }: NonNullable<M
 }
 
 export async function readPayload(message: Message): Promise<Payload> {
+  if (message.damaged) return { text: '', format: 'damaged on the disk', size: 0, isText: false };
   if (message.payload_gone || message.payload_null)
     return { text: '', format: message.payload_gone ? 'removed to free disk space' : 'null', size: 0, isText: false };
   const data = message.payload_base64

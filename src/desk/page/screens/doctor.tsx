@@ -88,6 +88,7 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D110: ['Retention waits after a clock jump'],
   D111: ['Retention waits after a restore'],
   D112: ['Clocks differ between nodes'],
+  D113: ['Data on the disk is damaged'],
 };
 
 async function load({ query: { queue } }: Route, task: LoadTask<Data>): Promise<Data> {
