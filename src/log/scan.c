@@ -4,6 +4,8 @@
 #include "base/le.h"
 #include "log/record.h"
 
+#define SECTOR_BYTES UINT64_C(512)
+
 /* The whole frame in the window: verify, then hand out. */
 static bool frame_small(struct scan *s, const struct frame_header *h) {
     size_t bytes = FRAME_HEADER_BYTES + (size_t)h->body_bytes;
@@ -129,12 +131,27 @@ enum scan_stop scan_frames(struct scan *s) {
     return SCAN_BUDGET;
 }
 
+/* Lets a search go on after a bad block, if the window allows that. */
+static bool forgive(struct window *w, int *ret_error) {
+    if (!w->avoids_bad_blocks || !log_error_is_damage(w->error))
+        return false;
+    *ret_error = w->error;
+    w->error = 0;
+    return true;
+}
+
 bool scan_finds_later(struct window *w, uint64_t segment_begin, uint64_t offset, uint64_t position,
                       uint64_t *ret_offset) {
+    int error = 0; /* it counts only if nothing is found: the bad block may hide the frame */
+    (void)forgive(w, &error);
     for (uint64_t at = align8(offset); at + FRAME_HEADER_BYTES <= w->file_bytes; at += 8) {
         const uint8_t *p = window_at(w, at, FRAME_HEADER_BYTES);
-        if (!p)
+        if (!p && !forgive(w, &error))
             return false;
+        if (!p) {
+            at |= SECTOR_BYTES - 8;
+            continue;
+        }
         struct frame_header h = frame_header_get(p);
         if (h.durable <= position ||
             !frame_header_plausible(&h, segment_begin + at, w->file_bytes - at))
@@ -144,7 +161,10 @@ bool scan_finds_later(struct window *w, uint64_t segment_begin, uint64_t offset,
             *ret_offset = at;
             return true;
         }
+        (void)forgive(w, &error);
     }
+    if (error < 0)
+        w->error = error;
     return false;
 }
 

@@ -251,7 +251,7 @@ def test_damage_is_found_before_anything_is_written(small, tmp_path):
     backup(small, folder)
     file = folder / "segment-0000000000000001"
     content = bytearray(file.read_bytes())
-    content[len(content) // 2] ^= 1
+    content[content.index(b"NXFD", len(content) // 4)] ^= 1
     file.write_bytes(content)
     done = run("restore", folder, tmp_path / "elsewhere")
     assert done.returncode == 1 and file.name in done.stdout and "NOT ok" in done.stdout, done

@@ -51,6 +51,7 @@ def test_damage_on_the_server_fails_the_backup(source, folder, message):
     backup(source, folder)
     fill(source, "late", 600)
     file, offset = locate(source.data, message)
+    offset -= 1  # in the metadata; tests/crash/test_damage.py covers payloads
     flip(file, offset)
     assert file.name in backup(source, folder, expect=1)
     assert "300 messages in 1 queues" in restore(folder)
@@ -184,7 +185,8 @@ def test_a_slow_backup_fails_when_the_server_needs_the_space(tmp_path):
 
 def test_a_failed_first_backup_is_resumed_after_compaction(source, folder):
     fill(source, "q", 300)
-    place = locate(source.data, "q-00299-")
+    file, offset = locate(source.data, "q-00299-")
+    place = file, offset - 1  # in the metadata
     flip(*place)
     backup(source, folder, expect=1)
     restore(folder, expect=1)

@@ -104,19 +104,14 @@ def test_a_segment_that_was_copied_half_written_is_still_refused(data):
     assert segment.name in refused(data, *FLAGS)[2]
 
 
-def test_damage_that_a_start_skips_is_found_on_use_and_by_the_next_start(data):
+def test_damage_that_a_start_skips_is_found_on_use(data):
     segment = data / f"segment-{1:016}"
     flip(segment, segment.read_bytes().index(b"a" * 5000))
     assert run("log", "check", data).returncode == 1
-    server = Server(data, *FLAGS).start()
-    try:
-        with pytest.raises(OSError):
-            Client(server, T0).queue("q").payload(1)
-        assert server.wait() == 70
-    finally:
-        server.kill()
-    assert segment.name in server.stderr()
-    assert "salvage" in refused(data, *FLAGS)[2]
+    with Server(data, *FLAGS) as server:
+        assert USED in server.stderr()
+        assert Client(server, T0).queue("q").read(1)["damaged"]
+    assert segment.name in server.stderr() and (data / "checkpoint").exists()
 
 
 def test_the_checkpoint_is_removed_when_space_is_short(data):

@@ -80,11 +80,24 @@ def check_refusal(data, file, offset):
     assert {f.name: f.read_bytes() for f in segments(data)} == before, "the evidence is left as it was"
 
 
+def check_set_aside(data, file, number):
+    """`nixie log check` reports the damage, and a server starts and loses only that message."""
+    check = run("log", "check", data)
+    assert check.returncode == 1 and file.name in check.stdout and "torn" not in check.stdout, check
+    with Server(data) as server:
+        q = Client(server, now=T0).queue("q")
+        assert [int(m["payload"].split()[2]) for m in q.claim_many(300)] == [i for i in range(300) if i != number]
+        assert q.counts()["dead"] == 1 and file.name in server.stderr()
+
+
 @pytest.mark.parametrize("seed", range(16))
 def test_a_flipped_bit_in_the_middle(copy, seed):
+    """In the headers or the metadata before a payload."""
     rng = random.Random(seed)
     file = segments(copy)[0]
-    offset = rng.randrange(64, used(file) * 3 // 4)
+    raw = file.read_bytes()
+    payload = raw.index(f"message number {rng.randrange(225)} ".encode())
+    offset = rng.randrange(raw.rindex(b"NXFD", 0, payload), payload)
     flip(file, offset, rng.randrange(8))
     check_refusal(copy, file, offset)
 
@@ -103,7 +116,7 @@ def test_a_flipped_bit_in_a_payload(copy):
     file = segments(copy)[0]
     offset = file.read_bytes().index(b"message number 150 ") + 3
     flip(file, offset, 5)
-    check_refusal(copy, file, offset)
+    check_set_aside(copy, file, 150)
 
 
 def test_a_flipped_bit_in_the_last_message(copy):
@@ -111,7 +124,7 @@ def test_a_flipped_bit_in_the_last_message(copy):
     file = segments(copy)[0]
     offset = file.read_bytes().index(b"message number 299 ") + 3
     flip(file, offset, 5)
-    check_refusal(copy, file, offset)
+    check_set_aside(copy, file, 299)
 
 
 def test_zeros_in_the_middle(copy):
