@@ -79,7 +79,7 @@ def test_a_large_payload_that_a_start_skips(server):
     server.start()
 
 
-def test_a_dead_letter_is_shown_but_neither_sent_nor_exported(server, tmp_path):
+def test_a_dead_letter_is_shown_but_neither_sent_nor_exported(server):
     q = Client(server).queue("q")
     damaged, intact = q.dead("NEEDLE and more"), q.dead("intact and more")
     damage(server, "NEEDLE")
@@ -89,9 +89,9 @@ def test_a_dead_letter_is_shown_but_neither_sent_nor_exported(server, tmp_path):
     assert q.client.get(f"{q.path}/messages/{damaged['id']}/payload").status == 404
     for refusal in (q.replay(damaged, expect=409), q.edit(damaged, payload="new", expect=422)):
         assert "damaged" in str(refusal)
-    exported = cli(server, "export", "q", tmp_path / "letters")
+    exported = cli(server, "export", "q")
     assert exported.returncode == 0 and "is not exported" in exported.stderr
-    for text in ((tmp_path / "letters").read_bytes(), q.client.raw("GET", q.path + "/export").body):
+    for text in (exported.stdout, q.client.raw("GET", q.path + "/export").body):
         assert [line["id"] for line in map(json.loads, text.splitlines()) if "id" in line] == [intact["id"]]
 
 

@@ -2,7 +2,8 @@
  * are read or refused.
  *
  * The first byte chooses. Even: the rest is the segment behind its header. Odd: the rest are records, each `type, meta bytes (2), data
- * bytes (1), meta`, which are framed with good checksums first, so that their meaning is reached. */
+ * bytes (1), meta`, which are framed with good checksums first, so that their meaning is reached. Its second bit
+ * makes the log tolerate damaged data. */
 #include "base/le.h"
 #include "engine/records/types.h"
 #include "log/format.h"
@@ -17,6 +18,8 @@
 #define NAME "segment-0000000000000001"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static bool tolerates_damage;
 
 static void get(enum err e) {
     assert(e == OK || e == ERR_CORRUPT);
@@ -36,7 +39,10 @@ static enum err read_record(void *ctx, const struct log_record *r) {
 /* Opens the disk; false when it was refused. */
 static bool open_log(struct crash_io *d, uint64_t *ret_records, struct log_findings *ret_found,
                      bool append) {
-    const struct log_config config = {.io = &crash_io_table, .io_ctx = d, .segment_bytes = SEGMENT};
+    const struct log_config config = {.io = &crash_io_table,
+                                      .io_ctx = d,
+                                      .segment_bytes = SEGMENT,
+                                      .tolerates_damage = tolerates_damage};
     struct log_trouble trouble;
     struct log_reader reader = {.ctx = ret_records, .record = read_record};
     struct log *log;
@@ -61,7 +67,10 @@ static bool open_log(struct crash_io *d, uint64_t *ret_records, struct log_findi
 }
 
 static void check_disk(struct crash_io *d) {
-    const struct log_config config = {.io = &crash_io_table, .io_ctx = d, .segment_bytes = SEGMENT};
+    const struct log_config config = {.io = &crash_io_table,
+                                      .io_ctx = d,
+                                      .segment_bytes = SEGMENT,
+                                      .tolerates_damage = tolerates_damage};
     struct log_trouble trouble;
     struct log_findings looked, found;
     uint64_t records = 0, before;
@@ -110,6 +119,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     static uint8_t segment[SEGMENT];
     if (size == 0 || size > SEGMENT / 2)
         return 0;
+    tolerates_damage = data[0] & 2;
     memset(segment, 0, sizeof segment);
     segment_header_put(segment, 1, SEGMENT);
     if (data[0] & 1)

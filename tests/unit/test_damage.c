@@ -99,6 +99,18 @@ static void a_start_tolerates_a_bad_sector_only_in_data(void) {
     rig_end(&rig);
 }
 
+/* It knows where its log ends, so it needs no later frame as evidence. */
+static void a_node_of_a_cluster_starts_with_damage_in_its_last_frame(void) {
+    damage_begin(&rig, 1);
+    flip(&rig, last_byte_of(put("q", 500)), 0);
+    struct log_config config = tolerant_config(rig.disk);
+    config.end = log_end(rig.log);
+    struct log_findings found;
+    CHECK(log_check(&config, NULL, &found, &(struct log_trouble){0}) == OK);
+    CHECK(found.damaged.count == 1 && found.end == config.end);
+    rig_end(&rig);
+}
+
 static void damaged_metadata_is_compacted_away_without_other_writes(void) {
     damage_begin(&rig, 1);
     const uint64_t id = put("q", 100), next = put("q", 100);
@@ -239,6 +251,7 @@ int main(void) {
     RUN(every_byte_of_a_record_costs_at_most_its_message);
     RUN(a_start_tells_damage_from_a_torn_tail);
     RUN(a_start_tolerates_a_bad_sector_only_in_data);
+    RUN(a_node_of_a_cluster_starts_with_damage_in_its_last_frame);
     RUN(damaged_metadata_is_compacted_away_without_other_writes);
     RUN(a_repair_in_place_within_the_grace_period_is_enough);
     RUN(a_damaged_history_sets_aside_once);

@@ -209,6 +209,25 @@ static void a_job_does_not_overtake_a_replay_unless_that_fails(void) {
     end();
 }
 
+static void a_letter_that_is_damaged_on_the_disk_is_not_sent(void) {
+    begin();
+    store(letter("orders", "damaged value"), 1);
+    store(letter("orders", "intact value"), 1);
+    restart();
+    const char *name = "segment-0000000000000001";
+    int64_t size;
+    const uint8_t *bytes = crash_io_bytes(rig.disk, name, &size);
+    const uint8_t *value = memmem(bytes, (size_t)size, "damaged value", 13);
+    crash_io_poke(rig.disk, name, value - bytes, "?", 1);
+    uint32_t number = redrive((struct job_new){0});
+    CHECK_EQ(send_all(), 1);
+    pass(0);
+    CHECK(job(number).counts.skipped[SKIP_REFUSED] == 1);
+    CHECK(view(1).is_damaged && span_equal_str(view(1).error_class, "DamagedData"));
+    rig_end(&rig);
+    source_batch_release(&batch);
+}
+
 static void a_round_waits_until_its_letters_are_durable(void) {
     begin();
     store(letter("orders", "a"), 1);
@@ -598,6 +617,7 @@ int main(void) {
     RUN(a_failing_destination_delays_no_other_letter_of_the_job);
     RUN(a_failed_or_slow_request_holds_only_its_own_key);
     RUN(a_job_does_not_overtake_a_replay_unless_that_fails);
+    RUN(a_letter_that_is_damaged_on_the_disk_is_not_sent);
     RUN(a_round_waits_until_its_letters_are_durable);
     RUN(a_key_goes_in_the_order_of_its_origin_also_after_a_second_death);
     RUN(letters_of_one_record_are_sent_once_for_each_redrive);
