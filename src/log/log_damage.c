@@ -110,6 +110,7 @@ void damage_table_remove(struct damage_table *t, uint64_t position, uint64_t byt
 
 void log_damage_forget(struct log *log, uint64_t position, uint64_t bytes) {
     damage_table_remove(&log->damage, position, bytes);
+    log_verified_clear(log);
     log->page.n = 0;
     log->clean_window.n = 0;
 }

@@ -155,7 +155,8 @@ def test_a_failed_export_leaves_no_file(tmp_path):
         return run("export", queue, "--from", source, "--to", tmp_path / "export", env=NO_SERVER).returncode
 
     assert status("other", folder) == 4 and status("q", tmp_path / "data") == 1
-    flip(*locate(folder, "q-00005-"))
+    file, offset = locate(folder, "q-00005-")
+    flip(file, offset - 1)  # in the metadata
     assert status("q", folder) == 1 and not list(tmp_path.glob("export*"))
 
 

@@ -68,7 +68,8 @@ def test_a_failed_run_deletes_no_generation(server, folder, tmp_path):
     keep(server, folder, 2)
     generations = listed(folder)
     fill(server, "late", 10)
-    flip(*locate(server.data, "late-00000-"))
+    file, offset = locate(server.data, "late-00000-")
+    flip(file, offset - 1)  # in the metadata
     keep(server, folder, 1, expect=1)
     assert listed(folder) == generations
     for file in [folder / "backup.json", *folder.glob("segment-*")]:

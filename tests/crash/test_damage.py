@@ -125,6 +125,8 @@ def test_backup_and_restore_lose_only_that_message(server, tmp_path):
     file, _ = damage(server, "q-00100-")
     assert file.name in backup(server, tmp_path / "backup")
     assert file.name in restore(tmp_path / "backup", expect=1)
+    exported = run("export", "q", "--from", tmp_path / "backup")
+    assert file.name in exported.stderr and exported.stdout.count("x" * 1000) == 299
     restore(tmp_path / "backup", tmp_path / "restored")
     with Server(tmp_path / "restored", *SMALL, test_clock=False) as restored:
         q = Client(restored).queue("q")

@@ -289,6 +289,7 @@ bool damage_step(struct engine *e, int64_t now) {
     if (d->sweep_next == 0 && d->generation != generation) {
         d->generation = generation;
         d->sweep_next = 1;
+        log_damage_forget(e->log, 0, 0); /* only cached reads, which could hide the damage */
         d->grace_until = now + d->grace_ms;
     }
     if (now >= d->grace_until)
