@@ -271,7 +271,9 @@ static enum err judge(struct opening *o, size_t i, uint64_t offset) {
 
 /* A node of a cluster needs no evidence: it gets missing records from the topic. */
 static struct known_end known_end(const struct opening *o) {
-    return o->log->copier ? (struct known_end){0} : known_end_read(o->log->io, o->log->io_ctx);
+    if (o->log->copier)
+        return (struct known_end){0};
+    return known_end_read(o->log->io, o->log->io_ctx);
 }
 
 /* Refuses a log that ends at segment i, offset, although it was longer. */

@@ -242,8 +242,9 @@ static uint8_t *prepare(struct buf *out, size_t bytes) {
 
 static uint8_t finish(const uint8_t *p, enum condition condition, struct span *ret_meta,
                       struct span *ret_data) {
-    const struct log_record r =
-        condition == META_DAMAGED ? (struct log_record){0} : record_view(p, 0);
+    struct log_record r = {0};
+    if (condition != META_DAMAGED)
+        r = record_view(p, 0);
     *ret_meta = r.meta;
     *ret_data = span_of(condition == INTACT ? r.data.p : NULL, r.data.n);
     return condition == INTACT ? r.type : 0;

@@ -4,6 +4,8 @@
 #include "base/le.h"
 #include "log/record.h"
 
+#include <assert.h>
+
 #define SECTOR_BYTES UINT64_C(512)
 
 /* The whole frame in the window: verify, then hand out. */
@@ -36,6 +38,7 @@ static const uint8_t *intact_record(struct scan *s, uint64_t offset, size_t byte
     if (p ? record_data_is_intact(p) : !log_error_is_damage(error))
         return p;
     s->window->error = 0;
+    assert(s->damaged != NULL);
     s->damaged(s->damaged_ctx, (struct log_damage){s->segment_begin + offset, bytes, false},
                p ? "a record's checksum does not match" : strerror(-error));
     return NULL;

@@ -142,6 +142,7 @@ struct saved_record {
 static inline struct saved_record save_record(const struct rig *r, uint64_t position) {
     struct saved_record saved = {.bytes.max = SIZE_MAX};
     buf_add(&saved.bytes, disk_at(r, position), record_view(disk_at(r, position), 0).bytes);
+    assert(saved.bytes.p != NULL);
     saved.record = record_view(saved.bytes.p, position);
     return saved;
 }
