@@ -1,9 +1,12 @@
 #include "alerts/alerts.h"
 
+#include "alerts/incidents.h"
 #include "alerts/post.h"
 #include "alerts/watch.h"
+#include "base/hash.h"
 #include "base/logging.h"
 #include "base/mem.h"
+#include "engine/sources/sources.h"
 #include "outbound/url.h"
 #include "service/service.h"
 #include "sources/sources.h"
@@ -13,68 +16,163 @@
 #include <stdlib.h>
 
 #define LOOK_MS 2000
-#define QUEUES_A_LOOK 32 /* the others at the next ones, in turn */
+#define QUEUES_A_LOOK 32  /* the others at the next ones, in turn */
+#define SWEEP_QUEUES 1024 /* examined in each look for the first sign of a failure */
 
 struct alerts {
     struct service *service;
     struct address_rules rules;
     struct alerts_post *post;
-    struct watch **watches; /* of the queues with alerts, in no order */
+    /* Of the queues with alerts, in no order. Under the default, a queue gets one only once something fails in it. */
+    struct watch **watches;
+    struct hash_table by_name;
     size_t count, cap;
     size_t next;     /* where the next look begins */
     int64_t look_at; /* not before */
+    struct alert_list *defaults, *none;
+    int64_t defaults_since; /* 0: no sweep has applied them yet */
+    struct buf swept_to;    /* the name of a queue */
     struct buf body;
     struct source_status source; /* of the queue being checked */
 };
 
 /* -- which queues ---------------------------------------------------------------------------- */
 
-/* NULL when the queue is none of them. Looked for from one to the other: few queues have alerts, and
- * only a changed policy and a person who reads a queue ask. */
 static struct watch *find(const struct alerts *a, struct span queue) {
-    for (size_t i = 0; i < a->count; i++) {
-        if (span_equal(watch_name(a->watches[i]), queue))
-            return a->watches[i];
-    }
-    return NULL;
+    struct hash_link *link = hash_table_first(&a->by_name, hash64(queue, 0));
+    while (link != NULL && !span_equal(watch_name((struct watch *)link), queue))
+        link = hash_table_next(link);
+    return (struct watch *)link;
 }
 
-static struct watch *add(struct alerts *a, struct span queue) {
+static const struct watch *find_for_post(void *ctx, struct span queue) {
+    return find(ctx, queue);
+}
+
+static struct watch *add(struct alerts *a, const struct queue_view *q) {
     if (a->count == a->cap) {
         a->cap = a->cap == 0 ? 16 : a->cap * 2;
         a->watches = mem_grow(a->watches, a->cap * sizeof(struct watch *));
     }
-    return a->watches[a->count++] = watch_new(queue);
+    struct watch *w = a->watches[a->count++] = watch_new(q);
+    hash_table_add(&a->by_name, &w->by_name, hash64(q->name, 0));
+    watch_set_alerts(w, a->none, 0, 0);
+    return w;
 }
 
-static void drop(struct alerts *a, struct watch *w) {
-    size_t i = 0;
-    while (a->watches[i] != w)
-        i++;
+static void drop(struct alerts *a, size_t i) {
+    hash_table_remove(&a->by_name, &a->watches[i]->by_name);
+    watch_free(a->watches[i]);
     a->watches[i] = a->watches[--a->count];
-    watch_free(w);
+}
+
+/* An alert about undeliverable alerts would go to the same failing receiver, so their queue is exempt. */
+static bool has_default(const struct alerts *a, const struct queue_view *q) {
+    return a->defaults->count > 0 && q->texts->alerts.n == 0 &&
+           !span_equal_str(q->name, ALERTS_QUEUE);
+}
+
+/* Brings the watch's alerts up to date with the policy and the default. */
+static void update(struct alerts *a, struct watch *w, int64_t now) {
+    struct queue_view q = {0};
+    const bool exists = engine_queue_brief(a->service->engine, watch_name(w), &q) == OK;
+    const bool is_default = exists && has_default(a, &q);
+    const struct span text = is_default ? buf_span(&a->defaults->text)
+                             : exists   ? q.texts->alerts
+                                        : span_of(NULL, 0);
+    w->is_default = is_default;
+    if (span_equal(text, buf_span(&w->alerts->text)))
+        return;
+    struct alert_list *own = is_default ? NULL : alert_list_new(text);
+    struct alert_list *list = is_default ? a->defaults : own;
+    incidents_retire(w, list, a->post, now);
+    watch_set_alerts(w, list, now, q.breaker_opened);
+    alert_list_unref(own);
+}
+
+/* Starts to watch a queue in which nothing had failed at the previous sweep, so that all its failures are news. */
+static struct watch *add_with_default(struct alerts *a, const struct queue_view *q, int64_t now) {
+    struct watch *w = add(a, q);
+    if (a->defaults_since != 0) {
+        watch_set_alerts(w, a->defaults, a->defaults_since, 0);
+        watch_look(w, &(struct queue_view){0}, now);
+    }
+    return w;
+}
+
+struct sweep {
+    struct alerts *alerts;
+    int64_t now;
+    size_t left;
+};
+
+static bool needs_watch(const struct alerts *a, const struct queue_view *q) {
+    struct source_view source;
+    return q->deaths > 0 || q->dead_letters > 0 || q->breaker_opened > 0 || q->paused_at != 0 ||
+           q->redriven > 0 || engine_source(a->service->engine, q->name, &source);
+}
+
+static bool sweep_queue(void *ctx, const struct queue_view *q) {
+    struct sweep *s = ctx;
+    struct alerts *a = s->alerts;
+    if (has_default(a, q) && find(a, q->name) == NULL && needs_watch(a, q))
+        (void)add_with_default(a, q, s->now);
+    if (--s->left == 0) {
+        buf_clear(&a->swept_to);
+        buf_add_span(&a->swept_to, q->name);
+    }
+    return s->left > 0;
+}
+
+/* The first sweep covers all queues, so that later ones find only new failures. */
+static void sweep(struct alerts *a, int64_t now) {
+    const bool is_first = a->defaults_since == 0;
+    struct sweep s = {.alerts = a, .now = now, .left = is_first ? SIZE_MAX : SWEEP_QUEUES};
+    const struct queue_range range = {.after =
+                                          is_first ? span_of(NULL, 0) : buf_span(&a->swept_to)};
+    engine_queues_in(a->service->engine, &range, sweep_queue, &s);
+    if (s.left > 0)
+        buf_clear(&a->swept_to);
+    if (!is_first)
+        return;
+    a->defaults_since = now;
+    for (size_t i = 0; i < a->count; i++)
+        update(a, a->watches[i], now);
 }
 
 static bool add_if_alerted(void *ctx, const struct queue_view *q) {
-    if (q->texts->alerts.n > 0)
-        add(ctx, q->name);
+    if (q->texts->alerts.n > 0 || q->alert_state.n > 0)
+        add(ctx, q);
     return true;
 }
 
-struct alerts *alerts_new(struct service *service, bool private_is_fine) {
+static struct address_rules rules_of(const struct alerts_settings *settings) {
+    return (struct address_rules){.level = settings->allows_private ? ADDRESSES_ANY
+                                                                    : ADDRESSES_NOT_PRIVATE};
+}
+
+struct alerts *alerts_new(struct service *service, const struct alerts_settings *settings) {
     struct alerts *a = mem_alloc(sizeof *a);
     a->service = service;
-    a->rules.level = private_is_fine ? ADDRESSES_ANY : ADDRESSES_NOT_PRIVATE;
-    a->post = alerts_post_new(service, &a->rules);
+    a->rules = rules_of(settings);
+    a->post = alerts_post_new(service, &a->rules, (struct alerts_lookup){find_for_post, a});
+    a->defaults = alert_list_new(settings->defaults);
+    a->none = alert_list_new(span_of(NULL, 0));
     buf_init(&a->body, ALERT_BODY_MAX);
+    buf_init(&a->swept_to, LIMIT_QUEUE_NAME);
     enum err e = engine_queues(service->engine, span_of(NULL, 0), add_if_alerted, a);
     assert(e == OK);
     return a;
 }
 
-void alerts_allow_private(struct alerts *a, bool is_fine) {
-    a->rules.level = is_fine ? ADDRESSES_ANY : ADDRESSES_NOT_PRIVATE;
+void alerts_configure(struct alerts *a, const struct alerts_settings *settings) {
+    a->rules = rules_of(settings);
     alerts_post_set_rules(a->post, &a->rules);
+    if (span_equal(settings->defaults, buf_span(&a->defaults->text)))
+        return;
+    alert_list_unref(a->defaults);
+    a->defaults = alert_list_new(settings->defaults);
+    a->defaults_since = a->look_at = 0;
 }
 
 void alerts_free(struct alerts *a) {
@@ -84,6 +182,10 @@ void alerts_free(struct alerts *a) {
     for (size_t i = 0; i < a->count; i++)
         watch_free(a->watches[i]);
     free(a->watches);
+    hash_table_release(&a->by_name);
+    alert_list_unref(a->defaults);
+    alert_list_unref(a->none);
+    buf_release(&a->swept_to);
     buf_release(&a->body);
     free(a);
 }
@@ -94,49 +196,61 @@ void alerts_note(struct alerts *a, struct span queue, int64_t now) {
         return;
     struct watch *w = find(a, queue);
     if (w == NULL && q.texts->alerts.n > 0)
-        w = add(a, queue);
-    if (w != NULL && !watch_update(w, a->service->engine, now))
-        drop(a, w);
+        w = add(a, &q);
+    if (w != NULL)
+        update(a, w, now);
 }
 
 /* -- looking --------------------------------------------------------------------------------- */
+
+static void raise_alert(struct alerts *a, struct watch *w, size_t i, const struct queue_view *q,
+                        int64_t now) {
+    const struct alert *alert = &w->alerts->items[i];
+    struct alert_route route = {.is_default = w->is_default};
+    if (alert->format == ALERT_PAGERDUTY)
+        route.incident = incident_open(w, i, now);
+    /* First, so that no trigger is durable without the incident that resolves it. */
+    alert_state_save(&w->state, a->service->engine, watch_name(w));
+    enum err err = alerts_post_put(a->post, now, watch_name(w), alert, &route, buf_span(&a->body));
+    if (err == OK)
+        watch_told(w, i, q, now);
+    else
+        log_warn("cannot raise an alert: %s", err_text(err)); /* the next look tries */
+}
 
 /* False: the queue has no alerts any more. */
 static bool look(struct alerts *a, struct watch *w, struct stopped_jobs *stopped, int64_t now) {
     struct engine *e = a->service->engine;
     struct queue_view q;
-    if (!watch_update(w, e, now))
-        return false;
+    update(a, w, now);
     w->source = sources_status(a->service->sources, watch_name(w), &a->source) ? &a->source : NULL;
-    for (size_t i = 0; i < w->count; i++) {
-        /* Anew for each: what it points to is valid until the engine is called again. */
-        if (engine_queue(e, watch_name(w), &q) != OK)
-            return false;
+    w->desk_url = a->service->desk_url;
+    /* Anew for each: what it points to is valid until the engine is called again. */
+    for (size_t i = 0; i < w->alerts->count && engine_queue(e, watch_name(w), &q) == OK; i++) {
         if (i == 0)
             watch_look(w, &q, now);
         buf_clear(&a->body);
-        w->desk_url = a->service->desk_url;
-        if (!watch_ask(w, e, i, &q, stopped, now, &a->body))
-            continue;
-        enum err err =
-            alerts_post_put(a->post, now, watch_name(w), &w->alerts[i], buf_span(&a->body));
-        if (err == OK)
-            watch_told(w, i, &q, now);
-        else
-            log_warn("cannot raise an alert: %s", err_text(err)); /* the next look tries */
+        if (watch_ask(w, e, i, &q, stopped, now, &a->body))
+            raise_alert(a, w, i, &q, now);
     }
-    return true;
+    incidents_review(w, e, a->post, stopped, now);
+    if (w->state.snoozed_until != 0 && (w->state.snoozed_until <= now || w->alerts->count == 0))
+        alert_state_snooze(&w->state, 0);
+    alert_state_save(&w->state, e, watch_name(w));
+    return w->alerts->text.n > 0 || w->state.is_changed;
 }
 
 static void look_around(struct alerts *a, int64_t now) {
     struct stopped_jobs stopped = {0};
+    if (a->defaults->count > 0 || a->defaults_since == 0)
+        sweep(a, now);
     size_t n = a->count < QUEUES_A_LOOK ? a->count : QUEUES_A_LOOK;
     for (size_t i = 0; i < n && a->count > 0; i++) {
         a->next = a->next < a->count ? a->next : 0;
         if (look(a, a->watches[a->next], &stopped, now))
             a->next++;
         else
-            drop(a, a->watches[a->next]);
+            drop(a, a->next);
     }
 }
 
@@ -156,9 +270,8 @@ void alerts_drain(struct alerts *a) {
 
 /* -- for the front end ----------------------------------------------------------------------- */
 
-void alerts_check_urls(const struct alerts *a, struct span text, struct field_errors *errors) {
-    if (a == NULL || text.n == 0)
-        return;
+static void check_urls(const struct address_rules *rules, struct span text,
+                       struct field_errors *errors) {
     struct alert *alerts = mem_alloc(ALERTS_MAX * sizeof *alerts);
     size_t n = alerts_read(text, alerts, ALERTS_MAX);
     for (size_t i = 0; i < n; i++) {
@@ -168,7 +281,7 @@ void alerts_check_urls(const struct alerts *a, struct span text, struct field_er
         if (!url_origin_parse(alerts[i].url, &origin))
             field_error_add(errors, "", field, "out_of_range", "must be a URL with a host");
         else if (origin.is_literal &&
-                 address_check(&a->rules, &origin.address, origin.is_tls) != ADDRESS_ALLOWED)
+                 address_check(rules, &origin.address, origin.is_tls) != ADDRESS_ALLOWED)
             field_error_add(errors, "", field, "not_allowed",
                             "must not be a private address, unless the server is started with "
                             "--alerts-private");
@@ -176,15 +289,67 @@ void alerts_check_urls(const struct alerts *a, struct span text, struct field_er
     free(alerts);
 }
 
-bool alerts_snooze(struct alerts *a, struct span queue, int64_t until) {
-    struct watch *w = a == NULL ? NULL : find(a, queue);
-    if (w == NULL)
+void alerts_check_urls(const struct alerts *a, struct span text, struct field_errors *errors) {
+    if (a != NULL && text.n > 0)
+        check_urls(&a->rules, text, errors);
+}
+
+void alerts_check_settings(const struct alerts_settings *settings, struct field_errors *errors) {
+    if (settings->defaults.n == 0)
+        return;
+    struct json_error ignored;
+    struct json *alerts = json_parse(settings->defaults, &ignored);
+    alerts_check(alerts, errors);
+    json_free(alerts);
+    if (errors->count > 0)
+        return;
+    const struct address_rules rules = rules_of(settings);
+    struct buf unused = {.max = SIZE_MAX};
+    alerts_unmask(settings->defaults, span_of(NULL, 0), &unused, errors); /* refuses masks */
+    check_urls(&rules, settings->defaults, errors);
+    buf_release(&unused);
+}
+
+struct span alerts_default_of(const struct alerts *a, const struct queue_view *q) {
+    return a != NULL && has_default(a, q) ? buf_span(&a->defaults->text) : span_of(NULL, 0);
+}
+
+bool alerts_snooze(struct alerts *a, struct span queue, int64_t now, int64_t until) {
+    struct queue_view q;
+    if (a == NULL || engine_queue_brief(a->service->engine, queue, &q) != OK)
         return false;
-    w->snoozed_until = until;
+    struct watch *w = find(a, queue);
+    if (w == NULL && !has_default(a, &q))
+        return false;
+    if (w == NULL)
+        w = add_with_default(a, &q, now);
+    update(a, w, now);
+    if (w->alerts->count == 0)
+        return false;
+    alert_state_snooze(&w->state, until > now ? until : 0);
+    alert_state_save(&w->state, a->service->engine, queue);
     return true;
 }
 
 int64_t alerts_snoozed_until(const struct alerts *a, struct span queue, int64_t now) {
     const struct watch *w = a == NULL || a->count == 0 ? NULL : find(a, queue);
-    return w != NULL && w->snoozed_until > now ? w->snoozed_until : 0;
+    return w != NULL && w->state.snoozed_until > now ? w->state.snoozed_until : 0;
+}
+
+const char *alerts_test(struct alerts *a, struct span queue, struct span alerts, size_t index,
+                        alerts_tested *done, void *ctx) {
+    if (a == NULL || a->service->is_outbound_off || a->service->draining)
+        return "the server sends no alerts: outbound is off, or it is stopping";
+    struct alert_list *list = alert_list_new(alerts);
+    const char *refusal = index < list->count ? NULL : "the queue has no such alert";
+    if (refusal == NULL) {
+        const int64_t now = service_now(a->service);
+        buf_clear(&a->body);
+        watch_write_test(queue, list->items[index].kind, a->service->desk_url, now, &a->body);
+        if (!alerts_post_test(a->post, &list->items[index], hash64(queue, ~(uint64_t)now),
+                              buf_span(&a->body), done, ctx))
+            refusal = "the URL is invalid";
+    }
+    alert_list_unref(list);
+    return refusal;
 }

@@ -6,8 +6,9 @@
  * becomes a message in the queue ALERTS_QUEUE. The dispatcher delivers that queue,
  * with the retries and the dead letters of any queue.
  *
- * What was told when, and who was snoozed until when, is in memory only: after a restart what still
- * holds is told again, and what is news is what happens from then on. */
+ * A queue whose policy has no `alerts` has the server's default. Snoozes and open PagerDuty incidents are durable
+ * (state.h). What was told when is in memory only: after a restart what still holds is told again, and what is news is
+ * what happens from then on. */
 #pragma once
 
 #include "base/bytes.h"
@@ -16,13 +17,20 @@
 #define ALERTS_QUEUE "nixie.alerts"
 #define ALERTS_SNOOZE_SECONDS 2592000 /* at most */
 
+struct queue_view;
 struct service;
 struct alerts;
 
-/* Of a server whose engine is ready; looks once at all queues. private_is_fine: any address may be
- * called. */
-struct alerts *alerts_new(struct service *service, bool private_is_fine);
-void alerts_allow_private(struct alerts *a, bool is_fine);
+struct alerts_settings {
+    bool allows_private;  /* any address may be called */
+    struct span defaults; /* a JSON array of alerts, or empty */
+};
+
+/* Adds an error for each fault in the default alerts. Any thread. */
+void alerts_check_settings(const struct alerts_settings *settings, struct field_errors *errors);
+/* Of a server whose engine is ready; looks once at all queues. The settings are checked, and are copied. */
+struct alerts *alerts_new(struct service *service, const struct alerts_settings *settings);
+void alerts_configure(struct alerts *a, const struct alerts_settings *settings);
 void alerts_free(struct alerts *a); /* breaks off what is being sent; NULL is fine */
 
 /* Raises the alerts that are due and collects finished calls. Call before each dispatcher_turn. */
@@ -35,8 +43,17 @@ void alerts_drain(struct alerts *a);
 /* Adds an error for each alert (a policy's text, checked) whose URL is none that this server may
  * call, as far as the URL itself tells. */
 void alerts_check_urls(const struct alerts *a, struct span text, struct field_errors *errors);
+/* The server's default if it covers the queue, with its secrets; otherwise empty. */
+struct span alerts_default_of(const struct alerts *a, const struct queue_view *q);
 /* The queue got a policy. */
 void alerts_note(struct alerts *a, struct span queue, int64_t now);
 /* Tells nothing of the queue until then (0: at once again). False: it has no alerts. */
-bool alerts_snooze(struct alerts *a, struct span queue, int64_t until);
+bool alerts_snooze(struct alerts *a, struct span queue, int64_t now, int64_t until);
 int64_t alerts_snoozed_until(const struct alerts *a, struct span queue, int64_t now); /* 0 = not */
+
+/* `status` is 0 without a response. The texts are empty after a success. */
+typedef void alerts_tested(void *ctx, int status, struct span error_class, struct span error);
+/* Sends a test message for alert `index` of a checked JSON array, and calls `done` in a later turn. Returns NULL, or the
+ * reason why it cannot. */
+const char *alerts_test(struct alerts *a, struct span queue, struct span alerts, size_t index,
+                        alerts_tested *done, void *ctx);

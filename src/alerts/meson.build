@@ -1,7 +1,10 @@
 core_sources += files(
   'alerts.c',
+  'formats.c',
+  'incidents.c',
   'post.c',
   'sign.c',
   'source_alerts.c',
+  'state.c',
   'watch.c',
 )

@@ -1,6 +1,6 @@
 #include "alerts/post.h"
 
-#include "alerts/alerts.h"
+#include "alerts/formats.h"
 #include "alerts/sign.h"
 #include "base/json_member.h"
 #include "base/logging.h"
@@ -11,6 +11,7 @@
 #include "service/dispatcher.h"
 #include "service/service.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,13 +26,15 @@
 /* Further alerts for a slow receiver are deferred, so that they do not fill the window. */
 #define RECEIVER_BACKLOG_MAX 128
 #define DEFER_MS 30000
+#define RETIRED_MAX 64
+#define REFUSAL "the address is private: only a server with --alerts-private calls it"
 
-/* A URL with claimed alerts. The first is being sent. */
+/* A destination with claimed alerts. The first is being sent. */
 struct receiver {
     struct webhook_call call; /* first */
     LIST_ENTRY(receiver) link;
     struct alerts_post *post;
-    char *url;
+    char *name; /* see receiver_name */
     struct dispatch *backlog[RECEIVER_BACKLOG_MAX];
     unsigned first, count;
 };
@@ -41,9 +44,20 @@ struct alerts_post {
     struct webhook_client *client;
     struct dispatch_target *target;
     LIST_HEAD(receiver_list, receiver) receivers;
+    struct alerts_lookup lookup;
+    struct alert *retired; /* a ring of RETIRED_MAX, or NULL */
+    size_t retired_count;
 };
 
 /* -- in -------------------------------------------------------------------------------------- */
+
+static const struct alert *find_retired(const struct alerts_post *p, uint64_t receiver) {
+    for (size_t i = 0; i < p->retired_count && i < RETIRED_MAX; i++) {
+        if (alert_receiver_id(&p->retired[i]) == receiver)
+            return &p->retired[i];
+    }
+    return NULL;
+}
 
 static enum err need_queue(struct engine *e, int64_t now) {
     struct queue_view q;
@@ -61,7 +75,8 @@ static enum err need_queue(struct engine *e, int64_t now) {
 }
 
 enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
-                         const struct alert *alert, struct span body) {
+                         const struct alert *alert, const struct alert_route *route,
+                         struct span body) {
     struct engine *e = p->service->engine;
     enum err err = need_queue(e, now);
     if (err != OK)
@@ -71,8 +86,14 @@ enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
     buf_init(&headers, HEADERS_BYTES_MAX);
     json_writer_init(&w, &headers);
     json_begin(&w, '{');
-    json_name(&w, "url");
-    json_put_str(&w, alert->url);
+    if (alert->format == ALERT_JSON && !route->is_default)
+        member_put_text(&w, "url", span_str(alert->url));
+    else
+        alert_id_put(&w, "receiver", alert_receiver_id(alert));
+    if (route->incident != 0) {
+        alert_id_put(&w, "incident", route->incident);
+        member_put_text(&w, "action", span_str(route->resolves ? "resolve" : "trigger"));
+    }
     json_name(&w, "kind");
     json_put_str(&w, alert_kind_name(alert->kind));
     json_name(&w, "queue");
@@ -91,6 +112,14 @@ enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
     return err;
 }
 
+void alerts_post_retire(struct alerts_post *p, const struct alert *alert) {
+    const uint64_t receiver = alert_receiver_id(alert);
+    if (p->retired == NULL)
+        p->retired = mem_alloc(RETIRED_MAX * sizeof *p->retired);
+    if (find_retired(p, receiver) == NULL)
+        p->retired[p->retired_count++ % RETIRED_MAX] = *alert;
+}
+
 /* -- out ------------------------------------------------------------------------------------- */
 
 static void fail(struct dispatch *d, enum dispatch_result result, const char *error_class,
@@ -102,81 +131,96 @@ static void fail(struct dispatch *d, enum dispatch_result result, const char *er
     dispatch_complete(d, &outcome);
 }
 
-/* The alert of a message, as the policy has it now, into *ret; false when there is none. */
-static bool find_alert(struct engine *e, const struct json *headers, struct alert *ret) {
-    struct queue_view q;
-    struct span url = member_text(headers, "url");
-    int kind = alert_kind_parse(member_text(headers, "kind"));
-    if (engine_queue_brief(e, member_text(headers, "queue"), &q) != OK)
+static bool is_addressed(const struct watch *w, size_t i, const struct json *headers) {
+    const struct alert *a = &w->alerts->items[i];
+    if (!span_equal_str(member_text(headers, "kind"), alert_kind_name(a->kind)))
         return false;
-    struct alert *alerts = mem_alloc(ALERTS_MAX * sizeof *alerts);
-    size_t n = alerts_read(q.texts->alerts, alerts, ALERTS_MAX);
-    size_t i = 0;
-    while (i < n && !((int)alerts[i].kind == kind && span_equal_str(url, alerts[i].url)))
-        i++;
-    if (i < n)
-        *ret = alerts[i];
-    free(alerts);
-    return i < n;
+    if (json_get(headers, "url") == NULL)
+        return w->alerts->receivers[i] == alert_id_get(headers, "receiver");
+    return a->format == ALERT_JSON && span_equal_str(member_text(headers, "url"), a->url);
 }
 
-/* Reads a message and its alert. If the alert is withdrawn, rejects the message and returns false. */
-static bool read_alert(struct engine *e, struct dispatch *d, struct alert *ret_alert,
-                       struct span *ret_body) {
-    struct message_view m;
-    struct json_error ignored;
-    bool is_valid = engine_message(e, span_str(ALERTS_QUEUE), dispatch_message_id(d), &m) == OK &&
-                    m.payload.n <= ALERT_BODY_MAX;
-    struct json *headers = is_valid ? json_parse(m.headers, &ignored) : NULL;
-    is_valid = is_valid && find_alert(e, headers, ret_alert);
-    json_free(headers);
-    if (is_valid)
-        *ret_body = m.payload;
-    else
-        fail(d, DISPATCH_REJECTED, "Withdrawn", "the queue's policy has no such alert any more");
-    return is_valid;
+/* The alert of a message, as the queue has it now; NULL if it is withdrawn. */
+static const struct alert *find_alert(const struct alerts_post *p, const struct watch *w,
+                                      const struct json *headers, bool resolves) {
+    for (size_t i = 0; w != NULL && i < w->alerts->count; i++) {
+        if (is_addressed(w, i, headers))
+            return &w->alerts->items[i];
+    }
+    return resolves ? find_retired(p, alert_id_get(headers, "receiver")) : NULL;
+}
+
+static void add_headers(struct service *s, struct webhook_call *call, const struct alert *alert,
+                        uint64_t message_id) {
+    char text[ALERT_SIGNATURE_SIZE];
+    snprintf(text, sizeof text, "%" PRIu64, message_id);
+    webhook_call_add_header(call, span_str("Content-Type"), span_str("application/json"));
+    webhook_call_add_header(call, span_str("Nixie-Message"), span_str(text));
+    struct buf authorization;
+    buf_init(&authorization, SIZE_MAX);
+    url_add_authorization(alert->url, &authorization);
+    if (authorization.n > 0)
+        webhook_call_add_header(call, span_str("Authorization"), buf_span(&authorization));
+    buf_release(&authorization);
+    if (alert->secret_bytes > 0) {
+        int64_t wall_seconds = service_system_time(s) / 1000;
+        alert_sign(span_of(alert->secret, alert->secret_bytes), wall_seconds, buf_span(&call->body),
+                   text);
+        webhook_call_add_header(call, span_str("Nixie-Signature"), span_str(text));
+    }
+}
+
+/* The caller flushes the client. Returns false if the URL is invalid. */
+static bool add_call(struct alerts_post *p, struct webhook_call *call,
+                     void (*done)(struct webhook_call *), const struct alert_event *event,
+                     uint64_t message_id) {
+    struct url_origin origin;
+    if (!url_origin_parse(event->alert->url, &origin))
+        return false;
+    webhook_call_init(call, event->alert->url, &origin);
+    call->timeout_ms = CALL_TIMEOUT_MS;
+    call->done = done;
+    alert_event_write(event, p->service->desk_url, &call->body);
+    add_headers(p->service, call, event->alert, message_id);
+    webhook_client_add(p->client, call);
+    return true;
 }
 
 static void on_call_done(struct webhook_call *call);
 
 /* Returns false if it completed the dispatch instead. */
 static bool start_call(struct receiver *r, struct dispatch *d) {
-    struct service *s = r->post->service;
-    struct alert alert;
-    struct span body;
-    struct url_origin origin;
+    struct alerts_post *p = r->post;
+    struct service *s = p->service;
     if (s->draining || s->is_outbound_off) {
         dispatch_complete(d, &(struct dispatch_outcome){.result = DISPATCH_RELEASED});
         return false;
     }
-    if (!read_alert(s->engine, d, &alert, &body))
-        return false;
-    if (!url_origin_parse(alert.url, &origin)) {
+    struct message_view m;
+    if (engine_message(s->engine, span_str(ALERTS_QUEUE), dispatch_message_id(d), &m) != OK ||
+        m.payload.n > ALERT_BODY_MAX)
+        m = (struct message_view){0};
+    struct json *headers = json_parse_stored(m.headers);
+    const struct watch *w = p->lookup.find(p->lookup.ctx, member_text(headers, "queue"));
+    struct alert_event event = {.document = m.payload,
+                                .incident = alert_id_get(headers, "incident"),
+                                .resolves =
+                                    span_equal_str(member_text(headers, "action"), "resolve")};
+    event.alert = find_alert(p, w, headers, event.resolves);
+    json_free(headers);
+    if (event.alert == NULL)
+        fail(d, DISPATCH_REJECTED, "Withdrawn", "the queue's policy has no such alert any more");
+    else if (event.alert->format == ALERT_PAGERDUTY && !event.resolves &&
+             alert_state_find(&w->state, event.incident) == NULL)
+        /* A retry that followed the resolution would open an incident that nothing resolves. */
+        dispatch_complete(d, &(struct dispatch_outcome){
+                                 .result = DISPATCH_SUCCEEDED,
+                                 .detail = span_str("not sent: the incident is already resolved")});
+    else if (!add_call(p, &r->call, on_call_done, &event, dispatch_message_id(d)))
         fail(d, DISPATCH_REJECTED, "Transfer", "the URL is invalid");
-        return false;
-    }
-    struct webhook_call *call = &r->call;
-    webhook_call_init(call, alert.url, &origin);
-    call->timeout_ms = CALL_TIMEOUT_MS;
-    call->done = on_call_done;
-    buf_add_span(&call->body, body);
-    char text[ALERT_SIGNATURE_SIZE];
-    snprintf(text, sizeof text, "%" PRIu64, dispatch_message_id(d));
-    webhook_call_add_header(call, span_str("Content-Type"), span_str("application/json"));
-    webhook_call_add_header(call, span_str("Nixie-Message"), span_str(text));
-    struct buf authorization;
-    buf_init(&authorization, SIZE_MAX);
-    url_add_authorization(alert.url, &authorization);
-    if (authorization.n > 0)
-        webhook_call_add_header(call, span_str("Authorization"), buf_span(&authorization));
-    buf_release(&authorization);
-    if (alert.secret_bytes > 0) {
-        int64_t wall_seconds = service_system_time(s) / 1000;
-        alert_sign(span_of(alert.secret, alert.secret_bytes), wall_seconds, body, text);
-        webhook_call_add_header(call, span_str("Nixie-Signature"), span_str(text));
-    }
-    webhook_client_add(r->post->client, call);
-    return true;
+    else
+        return true;
+    return false;
 }
 
 static void remove_first(struct receiver *r) {
@@ -191,7 +235,7 @@ static void advance(struct receiver *r) {
             return;
     }
     LIST_REMOVE(r, link);
-    free(r->url);
+    free(r->name);
     free(r);
 }
 
@@ -202,8 +246,7 @@ static void on_call_done(struct webhook_call *call) {
     if (result->is_cancelled)
         dispatch_complete(d, &(struct dispatch_outcome){.result = DISPATCH_RELEASED});
     else if (result->refusal != ADDRESS_ALLOWED)
-        fail(d, DISPATCH_REJECTED, result->error_class,
-             "the address is private: only a server with --alerts-private calls it");
+        fail(d, DISPATCH_REJECTED, result->error_class, REFUSAL);
     else if (result->error_class[0] != '\0')
         fail(d, DISPATCH_FAILED, result->error_class, result->error);
     else
@@ -213,16 +256,20 @@ static void on_call_done(struct webhook_call *call) {
     advance(r);
 }
 
-static struct receiver *need_receiver(struct alerts_post *p, struct span url) {
+static struct span receiver_name(const struct json *headers) {
+    return member_text(headers, json_get(headers, "url") != NULL ? "url" : "receiver");
+}
+
+static struct receiver *need_receiver(struct alerts_post *p, struct span name) {
     for (struct receiver *r = LIST_FIRST(&p->receivers); r != NULL; r = LIST_NEXT(r, link)) {
-        if (span_equal_str(url, r->url))
+        if (span_equal_str(name, r->name))
             return r;
     }
     struct receiver *r = mem_alloc(sizeof *r);
     r->post = p;
-    r->url = mem_alloc(url.n + 1);
-    if (url.n > 0)
-        memcpy(r->url, url.p, url.n);
+    r->name = mem_alloc(name.n + 1);
+    if (name.n > 0)
+        memcpy(r->name, name.p, name.n);
     LIST_INSERT_HEAD(&p->receivers, r, link);
     return r;
 }
@@ -231,7 +278,7 @@ static void send_alert(void *ctx, int64_t now, struct dispatch *d, const struct 
     (void)now;
     struct json_error ignored;
     struct json *headers = json_parse(m->headers, &ignored);
-    struct receiver *r = need_receiver(ctx, member_text(headers, "url"));
+    struct receiver *r = need_receiver(ctx, receiver_name(headers));
     json_free(headers);
     if (r->count == RECEIVER_BACKLOG_MAX) {
         dispatch_complete(
@@ -247,7 +294,55 @@ static void flush_alerts(void *ctx) {
     webhook_client_flush(((struct alerts_post *)ctx)->client);
 }
 
-struct alerts_post *alerts_post_new(struct service *service, const struct address_rules *rules) {
+/* -- tests ----------------------------------------------------------------------------------- */
+
+struct test {
+    struct webhook_call call; /* first */
+    struct alerts_post *post;
+    struct alert alert;
+    struct alert_event event;
+    alerts_tested *done;
+    void *ctx;
+};
+
+static void on_test_done(struct webhook_call *call) {
+    struct test *t = (struct test *)call;
+    const struct webhook_result *r = &call->result;
+    const bool has_failed = r->is_cancelled || r->error_class[0] != '\0';
+    if (!has_failed && t->alert.format == ALERT_PAGERDUTY && !t->event.resolves) {
+        webhook_call_release(call);
+        t->event.resolves = true;
+        bool is_added = add_call(t->post, call, on_test_done, &t->event, 0);
+        assert(is_added); /* the URL is the same */
+        return;
+    }
+    const char *error = r->is_cancelled ? "the server stopped or reloaded its settings"
+                        : r->refusal != ADDRESS_ALLOWED ? REFUSAL
+                                                        : r->error;
+    t->done(t->ctx, r->status, span_str(r->is_cancelled ? "Cancelled" : r->error_class),
+            span_str(has_failed ? error : ""));
+    webhook_call_release(call);
+    free(t);
+}
+
+bool alerts_post_test(struct alerts_post *p, const struct alert *alert, uint64_t incident,
+                      struct span body, alerts_tested *done, void *ctx) {
+    struct test *t = mem_alloc(sizeof *t);
+    *t = (struct test){.post = p, .alert = *alert, .done = done, .ctx = ctx};
+    t->event = (struct alert_event){.alert = &t->alert, .document = body, .incident = incident};
+    if (!add_call(p, &t->call, on_test_done, &t->event, 0)) {
+        free(t);
+        return false;
+    }
+    t->event.document = span_of(NULL, 0);
+    webhook_client_flush(p->client);
+    return true;
+}
+
+/* -- life cycle ------------------------------------------------------------------------------ */
+
+struct alerts_post *alerts_post_new(struct service *service, const struct address_rules *rules,
+                                    struct alerts_lookup lookup) {
     struct alerts_post *p = mem_alloc(sizeof *p);
     const struct dispatch_config config = {.queue = span_str(ALERTS_QUEUE),
                                            .protocol = "push",
@@ -256,6 +351,7 @@ struct alerts_post *alerts_post_new(struct service *service, const struct addres
                                            .flush = flush_alerts,
                                            .ctx = p};
     p->service = service;
+    p->lookup = lookup;
     p->client = webhook_client_new(service->loop);
     p->target = dispatch_open(service->dispatcher, &config);
     alerts_post_set_rules(p, rules);
@@ -269,6 +365,7 @@ void alerts_post_set_rules(struct alerts_post *p, const struct address_rules *ru
 void alerts_post_free(struct alerts_post *p) {
     webhook_client_free(p->client);
     dispatch_close(p->target);
+    free(p->retired);
     free(p);
 }
 

@@ -1,12 +1,14 @@
 /* Stores alerts in the queue ALERTS_QUEUE and delivers them: in order for each URL, and concurrently across URLs.
  * Internal to alerts.c. Loop thread.
  *
- * A message there has the JSON that is sent as its payload, and the headers url, kind and queue. It
- * is sent only while the queue's policy has such an alert; its secret is looked up there then, so
- * that no message holds one and nothing else put into that queue is ever sent. */
+ * A message's payload is the alert as a JSON document, which formats.h translates at delivery. Its headers are kind,
+ * queue, and either url or, if the destination is a secret, receiver. Those for PagerDuty add incident and action.
+ * A message is sent only while the queue has such an alert. Credentials are looked up then, so that no message holds
+ * one and nothing else put into that queue is ever sent. */
 #pragma once
 
-#include "model/policy/alert.h"
+#include "alerts/alerts.h"
+#include "alerts/watch.h"
 
 #define ALERT_BODY_MAX (64 * 1024) /* what is sent, at most */
 
@@ -14,13 +16,32 @@ struct address_rules;
 struct service;
 struct alerts_post;
 
-struct alerts_post *alerts_post_new(struct service *service, const struct address_rules *rules);
+struct alerts_lookup {
+    /* NULL if the queue has no alerts. Does not invalidate what the engine has returned. */
+    const struct watch *(*find)(void *ctx, struct span queue);
+    void *ctx;
+};
+
+struct alert_route {
+    bool is_default;   /* of the server, whose URLs are secret */
+    uint64_t incident; /* PagerDuty's; otherwise 0 */
+    bool resolves;
+};
+
+struct alerts_post *alerts_post_new(struct service *service, const struct address_rules *rules,
+                                    struct alerts_lookup lookup);
 void alerts_post_set_rules(struct alerts_post *p, const struct address_rules *rules);
 void alerts_post_free(struct alerts_post *p);
 
 /* Enqueues; makes the queue when it is missing. */
 enum err alerts_post_put(struct alerts_post *p, int64_t now, struct span queue,
-                         const struct alert *alert, struct span body) MUST_CHECK;
+                         const struct alert *alert, const struct alert_route *route,
+                         struct span body) MUST_CHECK;
+/* Remembers an alert that was removed, so that its incidents can still be resolved. Only the newest few are kept. */
+void alerts_post_retire(struct alerts_post *p, const struct alert *alert);
+/* Sends one alert directly, and resolves its incident at once. Returns false if the URL is invalid. */
+bool alerts_post_test(struct alerts_post *p, const struct alert *alert, uint64_t incident,
+                      struct span body, alerts_tested *done, void *ctx);
 
 /* Reports finished calls to the dispatcher. */
 void alerts_post_turn(struct alerts_post *p);

@@ -14,24 +14,54 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define MINUTE_MS 60000
 #define SAMPLE_MS 2000
 #define MILLION 1000000
 enum { CAUSES_SHOWN = 10, TITLE_SHOWN = 256, CAUSES_BYTES_MAX = 48 * 1024 };
 
-struct watch *watch_new(struct span name) {
+struct alert_list *alert_list_new(struct span text) {
+    struct alert_list *list = mem_alloc(sizeof *list);
+    struct alert *all = mem_alloc(ALERTS_MAX * sizeof *all);
+    list->references = 1;
+    list->count = alerts_read(text, all, ALERTS_MAX);
+    list->items = mem_grow(all, MAX(list->count, 1) * sizeof *all);
+    for (size_t i = 0; i < list->count; i++)
+        list->receivers[i] = alert_receiver_id(&list->items[i]);
+    buf_init(&list->text, SIZE_MAX);
+    buf_add_span(&list->text, text);
+    return list;
+}
+
+void alert_list_unref(struct alert_list *list) {
+    if (list == NULL || --list->references > 0)
+        return;
+    buf_release(&list->text);
+    free(list->items);
+    free(list);
+}
+
+int alert_list_find(const struct alert_list *list, enum alert_kind kind, uint64_t receiver) {
+    for (size_t i = 0; list != NULL && i < list->count; i++) {
+        if (list->items[i].kind == kind && list->receivers[i] == receiver)
+            return (int)i;
+    }
+    return -1;
+}
+
+struct watch *watch_new(const struct queue_view *q) {
     struct watch *w = mem_alloc(sizeof *w);
-    assert(name.n <= sizeof w->name);
-    memcpy(w->name, name.p, name.n);
-    w->name_bytes = name.n;
-    buf_init(&w->text, LIMIT_POLICY_TEXT);
+    assert(q->name.n <= sizeof w->name);
+    memcpy(w->name, q->name.p, q->name.n);
+    w->name_bytes = q->name.n;
+    alert_state_read(q->alert_state, &w->state);
     return w;
 }
 
 void watch_free(struct watch *w) {
-    buf_release(&w->text);
-    free(w->alerts);
+    alert_list_unref(w->alerts);
+    alert_state_release(&w->state);
     free(w);
 }
 
@@ -39,34 +69,17 @@ struct span watch_name(const struct watch *w) {
     return span_of(w->name, w->name_bytes);
 }
 
-/* What the same alert had told before the policy changed. */
-static struct alert_told told_before(const struct watch *w, const struct alert *a, int64_t now,
-                                     uint64_t opened) {
-    for (size_t i = 0; i < w->count; i++) {
-        if (w->alerts[i].kind == a->kind && strcmp(w->alerts[i].url, a->url) == 0)
-            return w->told[i];
-    }
-    return (struct alert_told){.since = now, .opened = opened};
-}
-
-bool watch_update(struct watch *w, struct engine *e, int64_t now) {
-    struct queue_view q;
-    if (engine_queue_brief(e, watch_name(w), &q) != OK || q.texts->alerts.n == 0)
-        return false;
-    if (span_equal(q.texts->alerts, buf_span(&w->text)))
-        return w->count > 0;
-    struct alert *alerts = mem_alloc(ALERTS_MAX * sizeof *alerts);
+void watch_set_alerts(struct watch *w, struct alert_list *list, int64_t since, uint64_t opened) {
     struct alert_told told[ALERTS_MAX] = {0};
-    size_t n = alerts_read(q.texts->alerts, alerts, ALERTS_MAX);
-    for (size_t i = 0; i < n; i++)
-        told[i] = told_before(w, &alerts[i], now, q.breaker_opened);
-    memcpy(w->told, told, n * sizeof told[0]);
-    free(w->alerts);
-    w->alerts = alerts;
-    w->count = n;
-    buf_clear(&w->text);
-    buf_add_span(&w->text, q.texts->alerts);
-    return n > 0;
+    for (size_t i = 0; i < list->count; i++) {
+        int before = alert_list_find(w->alerts, list->items[i].kind, list->receivers[i]);
+        told[i] =
+            before >= 0 ? w->told[before] : (struct alert_told){.since = since, .opened = opened};
+    }
+    memcpy(w->told, told, sizeof told);
+    list->references++;
+    alert_list_unref(w->alerts);
+    w->alerts = list;
 }
 
 /* -- a look ---------------------------------------------------------------------------------- */
@@ -77,8 +90,8 @@ static const struct deaths_sample *sample_back(const struct watch *w, size_t n) 
 
 void watch_look(struct watch *w, const struct queue_view *q, int64_t now) {
     bool goes_back = w->sample_count > 0 && sample_back(w, 0)->at > now;
-    if (goes_back)
-        w->sample_count = 0; /* only a test's clock does */
+    if (goes_back || q->deaths < w->deaths_seen)
+        w->sample_count = 0; /* a test's clock, or a new queue with the same name */
     if (w->sample_count == 0 || now - sample_back(w, 0)->at >= SAMPLE_MS) {
         w->samples[w->sample_next] = (struct deaths_sample){.at = now, .deaths = q->deaths};
         w->sample_next = (w->sample_next + 1) % WATCH_SAMPLES;
@@ -130,6 +143,7 @@ struct causes {
     struct span desk;
     enum alert_kind kind;
     int64_t since, until;
+    size_t unresolved;        /* of the n */
     size_t n;                 /* all of them: CAUSES_SHOWN are written */
     char key[GROUP_KEY_SIZE]; /* of the last group written */
 };
@@ -147,13 +161,15 @@ static void put_time(struct json_writer *w, const char *name, int64_t ms) {
 
 static bool is_listed(const struct causes *c, const struct group_view *g) {
     int64_t at = c->kind == ALERT_NEW_GROUP ? g->first_seen : g->regressed_at;
-    bool all = c->kind != ALERT_NEW_GROUP && c->kind != ALERT_REGRESSED_GROUP;
-    return all || (at >= c->since && at < c->until && at > 0);
+    return !alert_is_about_causes(c->kind) || (at >= c->since && at < c->until && at > 0);
 }
 
 static void add_cause(void *ctx, const struct group_view *g) {
     struct causes *c = ctx;
-    if (!is_listed(c, g) || ++c->n > CAUSES_SHOWN)
+    if (!is_listed(c, g))
+        return;
+    c->unresolved += g->state != GROUP_RESOLVED;
+    if (++c->n > CAUSES_SHOWN)
         return;
     group_key_write(g->key, c->key);
     struct json_writer *w = &c->w;
@@ -178,13 +194,12 @@ static void causes_init(struct causes *c, enum alert_kind kind, int64_t since, i
 }
 
 static void add_groups(struct causes *c, const struct watch *w, struct engine *e, int64_t now) {
-    bool is_news = c->kind == ALERT_NEW_GROUP || c->kind == ALERT_REGRESSED_GROUP;
     const struct group_query query = {
         .queue = watch_name(w),
         .order = c->kind == ALERT_NEW_GROUP         ? GROUPS_BY_FIRST_SEEN
                  : c->kind == ALERT_REGRESSED_GROUP ? GROUPS_BY_LAST_SEEN
                                                     : GROUPS_BY_COUNT,
-        .with_empty = is_news,
+        .with_empty = alert_is_about_causes(c->kind),
         .limit = LIMIT_BATCH,
     };
     uint64_t ignored;
@@ -251,10 +266,19 @@ static bool is_endpoint_gone(const struct queue_view *q) {
     return span_equal_str(q->pause_reason, PUSH_GONE_REASON);
 }
 
+/* The default covers both a queue and its dead-letter queue, but only the letters' owner reports them. */
+static bool leaves_to_owner(const struct watch *w, const struct alert *a,
+                            const struct queue_view *q) {
+    bool is_about_letters = alert_is_about_causes(a->kind) || a->kind == ALERT_DEAD_LETTER;
+    return w->is_default && is_about_letters && q->dead_letters > 0 && q->owned_letters == 0;
+}
+
 /* Whether it has something to tell, as far as the queue itself shows. */
 static bool may_hold(const struct watch *w, const struct alert *a, struct alert_told *t,
                      const struct queue_view *q, int64_t now) {
     int64_t oldest = q->oldest_death_at, kept_from = oldest_kept(q);
+    if (leaves_to_owner(w, a, q))
+        return false;
     switch (a->kind) {
     case ALERT_DEAD_LETTER:
         return oldest != 0 && now - oldest >= a->after_ms;
@@ -340,7 +364,7 @@ static void write_body(struct watch *w, const struct alert *a, const struct queu
     json_begin(out, '{');
     member_put_text(out, "kind", span_str(alert_kind_name(a->kind)));
     member_put_text(out, "queue", watch_name(w));
-    if (c->n == 1 && (a->kind == ALERT_NEW_GROUP || a->kind == ALERT_REGRESSED_GROUP))
+    if (c->n == 1 && alert_is_about_causes(a->kind))
         put_link(out, w->desk_url, "cause", span_str(c->key));
     else
         put_link(out, w->desk_url, "queue", watch_name(w));
@@ -368,11 +392,30 @@ static void write_body(struct watch *w, const struct alert *a, const struct queu
     buf_release(&summary);
 }
 
+void watch_write_test(struct span queue, enum alert_kind kind, struct span desk_url, int64_t now,
+                      struct buf *body) {
+    char summary[LIMIT_QUEUE_NAME + 64];
+    snprintf(summary, sizeof summary, "%.*s: test of the alert %s", (int)queue.n,
+             (const char *)queue.p, alert_kind_name(kind));
+    struct json_writer w;
+    json_writer_init(&w, body);
+    json_begin(&w, '{');
+    member_put_text(&w, "kind", span_str("test"));
+    member_put_text(&w, "queue", queue);
+    put_link(&w, desk_url, "queue", queue);
+    put_time(&w, "at", now);
+    member_put_text(&w, "summary", span_str(summary));
+    member_put_number(&w, "causes_total", 0);
+    json_name(&w, "causes");
+    json_put_raw(&w, span_str("[]"));
+    json_end(&w, '}');
+}
+
 bool watch_ask(struct watch *w, struct engine *e, size_t i, const struct queue_view *q,
                struct stopped_jobs *stopped, int64_t now, struct buf *body) {
-    const struct alert *a = &w->alerts[i];
+    const struct alert *a = &w->alerts->items[i];
     struct alert_told *t = &w->told[i];
-    if (!may_hold(w, a, t, q, now) || now < w->snoozed_until ||
+    if (!may_hold(w, a, t, q, now) || now < w->state.snoozed_until ||
         (t->at != 0 && t->at <= now && now < t->at + a->repeat_ms))
         return false;
     struct causes c;
@@ -385,7 +428,7 @@ bool watch_ask(struct watch *w, struct engine *e, size_t i, const struct queue_v
     else if (!alert_is_about_source(a->kind))
         add_groups(&c, w, e, now);
     json_end(&c.w, ']');
-    bool is_news = a->kind == ALERT_NEW_GROUP || a->kind == ALERT_REGRESSED_GROUP;
+    bool is_news = alert_is_about_causes(a->kind);
     bool holds = c.n > 0 || !(is_news || a->kind == ALERT_REDRIVE_STOPPED);
     struct queue_view again; /* looking at groups ended what q's texts were valid for */
     if (holds && engine_queue(e, watch_name(w), &again) == OK)
@@ -394,6 +437,28 @@ bool watch_ask(struct watch *w, struct engine *e, size_t i, const struct queue_v
         t->since = now;
     buf_release(&c.out);
     return holds;
+}
+
+bool watch_persists(const struct watch *w, struct engine *e, size_t i, const struct queue_view *q,
+                    const struct incident *incident, struct stopped_jobs *stopped, int64_t now) {
+    const struct alert *a = &w->alerts->items[i];
+    struct alert_told t = w->told[i];
+    if (a->kind == ALERT_SOURCE_LOST) /* a loss is an event, so it lasts for one repeat interval */
+        return now - incident->until < a->repeat_ms;
+    if (alert_is_about_source(a->kind))
+        return source_alert_is_due(a, &t, w->source, now) || t.met_since != 0;
+    if (a->kind == ALERT_BREAKER_OPENED)
+        return q->breaker != BREAKER_CLOSED || is_endpoint_gone(q);
+    if (a->kind != ALERT_REDRIVE_STOPPED && !alert_is_about_causes(a->kind))
+        return may_hold(w, a, &t, q, now);
+    struct causes c;
+    causes_init(&c, a->kind, incident->since, incident->until);
+    if (a->kind == ALERT_REDRIVE_STOPPED)
+        add_stopped(&c, w, e, stopped, now);
+    else
+        add_groups(&c, w, e, now);
+    buf_release(&c.out);
+    return a->kind == ALERT_REDRIVE_STOPPED ? c.n > 0 : c.unresolved > 0;
 }
 
 void watch_told(struct watch *w, size_t i, const struct queue_view *q, int64_t now) {

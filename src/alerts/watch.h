@@ -5,6 +5,8 @@
  * were last told, up to now but without this very millisecond, which is not over yet. */
 #pragma once
 
+#include "alerts/state.h"
+#include "base/hash_table.h"
 #include "engine/queues.h"
 #include "model/policy/alert.h"
 
@@ -26,16 +28,36 @@ struct deaths_sample {
 
 struct source_status;
 
+/* True for the kinds that report each cause once. */
+static inline bool alert_is_about_causes(enum alert_kind k) {
+    return k == ALERT_NEW_GROUP || k == ALERT_REGRESSED_GROUP;
+}
+
+/* A parsed list of alerts. */
+struct alert_list {
+    struct buf text;
+    struct alert *items;
+    uint64_t receivers[ALERTS_MAX]; /* alert_receiver_id of each */
+    size_t count;
+    unsigned references;
+};
+
+struct alert_list *alert_list_new(struct span text);
+void alert_list_unref(struct alert_list *list); /* accepts NULL */
+/* The index of the first such alert, or -1. */
+int alert_list_find(const struct alert_list *list, enum alert_kind kind, uint64_t receiver);
+
 struct watch {
+    struct hash_link by_name;           /* first */
     const struct source_status *source; /* during a check; NULL: the queue has none */
     struct span desk_url;               /* for links; empty: there are none */
     uint8_t name[LIMIT_QUEUE_NAME];
     size_t name_bytes;
-    struct buf text; /* the alerts as they stand in the policy */
-    struct alert *alerts;
+    struct alert_list
+        *alerts; /* of the policy, or the server's default; NULL before watch_set_alerts */
+    bool is_default;
     struct alert_told told[ALERTS_MAX];
-    size_t count;
-    int64_t snoozed_until;
+    struct alert_state state;
     struct deaths_sample samples[WATCH_SAMPLES]; /* a ring */
     size_t sample_count, sample_next;
     uint64_t deaths_seen; /* by the newest look; only deaths make or reopen a group */
@@ -49,13 +71,13 @@ struct stopped_jobs {
     uint32_t numbers[LIMIT_JOBS_ACTIVE];
 };
 
-struct watch *watch_new(struct span name);
+struct watch *watch_new(const struct queue_view *q);
 void watch_free(struct watch *w);
 struct span watch_name(const struct watch *w);
 
-/* Takes over the alerts of the queue's policy when they are others than before: what was told to an
- * address stays told. False: there are none (any more). */
-bool watch_update(struct watch *w, struct engine *e, int64_t now);
+/* Replaces the alerts, and takes a reference. One that stays keeps its history. A new one reports the causes that appear
+ * from `since`, and the openings of the circuit breaker after the first `opened`. */
+void watch_set_alerts(struct watch *w, struct alert_list *list, int64_t since, uint64_t opened);
 
 /* Notes what the queue looks like now; before watch_ask. */
 void watch_look(struct watch *w, const struct queue_view *q, int64_t now);
@@ -63,5 +85,11 @@ void watch_look(struct watch *w, const struct queue_view *q, int64_t now);
 /* True when alert i has something to tell, which is appended to `body` as JSON (ALERT_BODY_MAX). */
 bool watch_ask(struct watch *w, struct engine *e, size_t i, const struct queue_view *q,
                struct stopped_jobs *stopped, int64_t now, struct buf *body);
+/* Whether the condition that alert i has reported as this incident still applies. */
+bool watch_persists(const struct watch *w, struct engine *e, size_t i, const struct queue_view *q,
+                    const struct incident *incident, struct stopped_jobs *stopped, int64_t now);
+/* Appends a document of the same form that says that it is a test. */
+void watch_write_test(struct span queue, enum alert_kind kind, struct span desk_url, int64_t now,
+                      struct buf *body);
 /* It was told. */
 void watch_told(struct watch *w, size_t i, const struct queue_view *q, int64_t now);

@@ -229,6 +229,7 @@ void handle_parked(struct call *c);
 void handle_key_park(struct call *c);
 void handle_key_unpark(struct call *c);
 void handle_alerts_snooze(struct call *c);
+void handle_alerts_test(struct call *c);
 void handle_classify(struct call *c);
 void handle_queues(struct call *c);
 void handle_queue(struct call *c);

@@ -77,6 +77,7 @@ core_sources += files(
   'queues/classify.c',
   'queues/dry_run.c',
   'queues/parked.c',
+  'queues/queue_alerts.c',
   'queues/queue_document.c',
   'queues/queue_push.c',
   'queues/queue_settings.c',

@@ -57,6 +57,8 @@ static const struct route routes[] = {
      ON_QUEUE},
     {METHOD_POST, "/queues/{queue}/alerts/snooze", handle_alerts_snooze, ACCESS_WORK,
      ACTION_OPERATE, ON_QUEUE},
+    {METHOD_POST, "/queues/{queue}/alerts/test", handle_alerts_test, ACCESS_WORK, ACTION_CONFIGURE,
+     ON_QUEUE},
     {METHOD_POST, "/queues/{queue}/push/test", handle_push_test, ACCESS_WORK, ACTION_CONFIGURE,
      ON_QUEUE},
     {METHOD_POST, "/queues/{queue}/seek", handle_seek, ACCESS_WORK, ACTION_OPERATE, ON_QUEUE},

@@ -1,6 +1,7 @@
 #include "api/view.h"
 
 #include "api/messages/bodies.h"
+#include "api/queues/queue_alerts.h"
 #include "service/receipt.h"
 
 #include "api/messages/metadata_json.h"
@@ -462,6 +463,7 @@ void view_queue(const struct queue_view *q, const struct queue_more *more, struc
         json_end(w, '}');
     }
     view_time_or_null(w, "alerts_snoozed_until", more->snoozed_until);
+    view_default_alerts(more->default_alerts, w);
     view_number(w, "consumers", q->waiting);
     if (more->unattended_since != 0)
         view_time(w, "no_worker_since", more->unattended_since);

@@ -25,6 +25,7 @@ enum {
     SET_TLS_CERT,
     SET_TLS_KEY,
     SET_INSECURE,
+    SET_ALERTS_DEFAULT,
     SET_ALERTS_PRIVATE,
     SET_OUTBOUND,
     SET_SECRETS_DIR,
@@ -97,6 +98,12 @@ static const struct setting own_rows[] = {
      .id = SET_INSECURE,
      .traits = SETTING_LIVE,
      .help = "allow a non-loopback HTTP address without a token"},
+    {.name = "alerts-default",
+     .value = "JSON",
+     .id = SET_ALERTS_DEFAULT,
+     .traits = SETTING_LIVE | SETTING_SECRET,
+     .otherwise = "none",
+     .help = "array of alerts for the queues that have none of their own"},
     {.name = "alerts-private",
      .id = SET_ALERTS_PRIVATE,
      .traits = SETTING_LIVE,
@@ -328,8 +335,11 @@ static bool set_own(struct config *c, int id, const char *text, struct trouble *
         return true;
     case SET_INSECURE:
         return value_switch(text, &c->insecure, t);
+    case SET_ALERTS_DEFAULT:
+        c->alerts.defaults = span_str(text);
+        return true;
     case SET_ALERTS_PRIVATE:
-        return value_switch(text, &c->alerts_private, t);
+        return value_switch(text, &c->alerts.allows_private, t);
     case SET_OUTBOUND:
         return value_switch(text, &c->outbound, t);
     case SET_SECRETS_DIR:
@@ -401,6 +411,11 @@ static bool check_all(struct config *c, struct fronts *fronts, struct trouble *t
     set_payload_limits(c);
     if (!c->tls_cert != !c->tls_key)
         return trouble_say(t, "--tls-cert and --tls-key must be set together");
+    struct field_errors errors = {0};
+    alerts_check_settings(&c->alerts, &errors);
+    if (errors.count > 0)
+        return trouble_say(t, "--alerts-default: %s %s", errors.items[0].field,
+                           errors.items[0].message);
     const struct common_settings common = {
         .has_tls = c->tls_cert != NULL,
         .is_insecure = c->insecure,

@@ -2,6 +2,7 @@
  * come. Loop thread. */
 #pragma once
 
+#include "alerts/alerts.h"
 #include "app/cluster_settings.h"
 #include "app/fronts.h"
 #include "base/limits.h"
@@ -19,7 +20,8 @@ struct config {
     const char *token_name;
     const char *tls_cert, *tls_key;
     const char *secrets_dir;
-    bool insecure, alerts_private, outbound, test_clock, is_check;
+    struct alerts_settings alerts;
+    bool insecure, outbound, test_clock, is_check;
     enum log_level log_level;
     enum log_format log_format;
     struct service_limits limits;

@@ -351,7 +351,7 @@ static bool begin_serving(struct serve *v) {
     begin_engine(v, service_now(&v->service));
     v->service.consumers = consumers_new(&v->service);
     v->service.dispatcher = dispatcher_new(&v->service);
-    v->service.alerts = alerts_new(&v->service, v->config->alerts_private);
+    v->service.alerts = alerts_new(&v->service, &v->config->alerts);
     v->service.history = history_new(&v->service);
     v->is_serving = true;
     return fronts_start(&v->fronts, &v->service, v->tls);

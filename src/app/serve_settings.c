@@ -67,7 +67,7 @@ void serve_on_reloaded(struct reload *r) {
     if (v->is_serving) {
         engine_keep_succeeded(v->service.engine, v->config->succeeded_percent);
         resources_limit_memory(&v->service, v->config->memory_bytes_max);
-        alerts_allow_private(v->service.alerts, v->config->alerts_private);
+        alerts_configure(v->service.alerts, &v->config->alerts);
     }
     fronts_reload(&v->fronts, &r->fronts, v->tls);
     if (v->cluster != NULL)

@@ -55,7 +55,7 @@ static uint64_t hash_body_max(const struct config *c) {
 }
 
 static uint64_t hash_alerts_private(const struct config *c) {
-    return c->alerts_private;
+    return c->alerts.allows_private;
 }
 
 static uint64_t hash_outbound(const struct config *c) {
@@ -85,6 +85,7 @@ static const struct {
     {"push", NULL},
     {"push-allow", NULL},
     {"pubsub-project", NULL},
+    {"alerts-default", NULL},
 };
 #define SHARED_COUNT (sizeof shared / sizeof shared[0])
 static_assert(SHARED_COUNT <= SHARED_SETTINGS_MAX &&

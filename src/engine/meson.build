@@ -1,6 +1,7 @@
 core_sources += files(
   'amend.c',
   'audit.c',
+  'alert_state.c',
   'backlog.c',
   'checkpoint/checkpointer.c',
   'checkpoint/load.c',

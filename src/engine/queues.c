@@ -171,6 +171,8 @@ static enum err configure(struct engine *e, int64_t now, struct span queue,
     if (texts && !log_allows_format(e->log, 3) &&
         (texts->extensions.n > 0 || alerts_need_format_3(texts->alerts)))
         return ERR_OLD_NODE;
+    if (texts && !log_allows_format(e->log, 4) && alerts_need_format_4(texts->alerts))
+        return ERR_OLD_NODE;
     *ret_created = !q || q->deleted_at;
     if (q && !queue_bring_back(e, q))
         return ERR_DISK_FULL;
@@ -475,6 +477,7 @@ static void view_brief(const struct queue *q, struct queue_view *v) {
         .policy = &q->effective.base,
         .effective = &q->effective,
         .protocols = q->extras,
+        .alert_state = q->alert_state,
         .ready = q->ready,
         .bytes = q->bytes[STATE_PENDING] + q->bytes[STATE_PROCESSING] + q->bytes[STATE_PARKED] +
                  q->bytes[STATE_DEAD],

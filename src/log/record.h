@@ -112,10 +112,12 @@ struct record_queue {
     struct record_queue_amqp amqp;
     int64_t
         deleted_at; /* it only holds its dead letters; 0 = it is in use. Not in the oldest logs */
-    struct span extras; /* what front ends keep with it: a JSON object, or empty */
+    struct span extras;      /* what front ends keep with it: a JSON object, or empty */
+    struct span alert_state; /* format 4: a JSON object (alerts/state.h), or empty */
 };
 #define QUEUE_AMQP_SPANS 3
-#define QUEUE_SPANS (POLICY_TEXTS + QUEUE_AMQP_SPANS + 3) /* breaker_cause, extras, extensions */
+/* The other four are breaker_cause, extras, extensions and alert_state. */
+#define QUEUE_SPANS (POLICY_TEXTS + QUEUE_AMQP_SPANS + 4)
 
 /* What there is of a message once it died. */
 struct letter_image {

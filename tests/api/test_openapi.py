@@ -239,6 +239,9 @@ def provoke_letters(client, queue):
     yield one("post", snooze, {"seconds": -1})
     yield one("post", snooze, {"seconds": 0}, queue_name=nobody)
     yield one("post", snooze, {"seconds": 0})
+    refused = [{"kind": "rate", "url": f"http://localhost:{client.server.port}/"}]  # before it connects
+    for name, body in ((queue.name, {}), (nobody, {}), (queue.name, {"index": -1}), (queue.name, {"alerts": refused})):
+        yield one("post", f"{q}/alerts/test", body, queue_name=name)
     queue.put(redrive_limit=1, max_messages=2, alerts=[{"kind": "rate", "url": "https://example.org/"}])
     yield one("post", snooze, {"seconds": 0})
     for verb, body in (("edit", {"payload": "y"}), ("discard", {"why": "test"}), ("undiscard", {})):

@@ -83,7 +83,8 @@ static void check_masks(struct span json) {
     assert(errors.count == 0);
     assert(alerts_read(buf_span(&back), alerts, ALERTS_MAX) == n);
     alerts_unmask(json, span_of(NULL, 0), &masked, &errors);
-    assert(had_mask == (errors.count > 0));
+    assert(had_mask ? errors.count > 0
+                    : errors.count == 0 || memmem(json.p, json.n, "***", 3) != NULL);
     buf_release(&masked);
     buf_release(&back);
 }

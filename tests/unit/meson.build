@@ -4,6 +4,7 @@ unit_tests = [
   'alert',
   'alert_address',
   'alert_sign',
+  'alert_state',
   'amqp1_codec',
   'amqp1_connection',
   'amqp_content',
@@ -147,6 +148,7 @@ unit_tests = [
 
 # Those that need a disk which fails.
 unit_on_disk = ['checkpoint', 'clock_guard', 'settlement', 'settlement_model', 'rewind', 'redrive_to_broker', 'sources', 'backlog', 'space', 'late_settling', 'park', 'workers', 'fair', 'dispatcher', 'consumers', 'happened', 'clean', 'clean_pace', 'lists', 'damage', 'damage_sim', 'dead_letter', 'moved_letters', 'due', 'job_steps', 'rate', 'tries', 'vacate', 'kept', 'keys', 'commits', 'topology', 'publish', 'forwarding', 'shared_payloads', 'letters', 'letters_walk', 'log', 'log_damage', 'log_grow', 'log_part', 'log_removed', 'log_reuse', 'log_small', 'runs', 'log_shared']
+unit_on_disk += ['alert_state']
 
 # The tests are not optimized, which would take longer than running them. The code under test is.
 foreach name : unit_tests

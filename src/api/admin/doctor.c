@@ -8,6 +8,7 @@
 #include "api/view.h"
 #include "api/work.h"
 
+#include "alerts/alerts.h"
 #include "api/admin/mask_findings.h"
 #include "base/clock.h"
 #include "base/mem.h"
@@ -371,9 +372,12 @@ static void check_patient(struct round *d, const struct patient *p) {
     s.durations = q.durations;
     s.newest_at = newest_of(&q);
     const struct policy_sources sources = {q.policy, q.texts, q.effective, q.protocols};
+    struct policy_texts texts = *q.texts;
+    if (texts.alerts.n == 0)
+        texts.alerts = alerts_default_of(d->work.api->service->alerts, &q);
     const struct doctor_queue facts = {.name = q.name,
                                        .policy = q.policy,
-                                       .texts = q.texts,
+                                       .texts = &texts,
                                        .sources = &sources,
                                        .target = target,
                                        .sharer = kept(&p->sharer),

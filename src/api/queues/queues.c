@@ -48,6 +48,7 @@ void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
         .has_no_policy = has_no_policy,
     };
     history_deaths(s->history, now, q->name, more.deaths);
+    more.default_alerts = alerts_default_of(s->alerts, q);
     struct buf storage;
     const struct policy_texts texts = visible_texts(s, p, q, &storage);
     struct queue_view visible = *q;
@@ -216,7 +217,7 @@ void handle_alerts_snooze(struct call *c) {
     enum err e = engine_queue_brief(call_engine(c), c->queue, &q);
     if (e != OK)
         reply_error(&c->reply, e);
-    else if (alerts_snooze(c->service->alerts, c->queue, c->now + 1000 * seconds))
+    else if (alerts_snooze(c->service->alerts, c->queue, c->now, c->now + 1000 * seconds))
         reply_queue(c, 200);
     else
         reply_problem(&c->reply, 409, "no alerts", "the queue's policy has no alerts");

@@ -116,6 +116,7 @@ void queue_take_texts(struct queue *q, const struct record_queue *r) {
     q->effective.texts = policy_texts_of(spans);
     q->breaker_cause = spans[POLICY_TEXTS];
     q->extras = spans[POLICY_TEXTS + 4];
+    q->alert_state = spans[POLICY_TEXTS + 6];
     q->effective.texts.extensions = spans[POLICY_TEXTS + 5];
     struct record_queue_amqp declaration = r->amqp;
     declaration.arguments = spans[POLICY_TEXTS + 1];
@@ -263,6 +264,7 @@ struct record_queue queue_image(const struct queue *q) {
         .redriven_died = q->redriven_died,
         .texts = q->effective.texts,
         .extras = q->extras,
+        .alert_state = q->alert_state,
         .breaker = q->breaker,
         .breaker_at = q->breaker_at,
         .breaker_until = q->breaker_until,

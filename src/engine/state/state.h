@@ -303,7 +303,7 @@ struct queue {
     int64_t paused_at;
     char *pause_texts; /* by, then reason */
     uint32_t paused_by_bytes, pause_reason_bytes;
-    struct span extras; /* in texts_memory, like effective.texts */
+    struct span extras, alert_state; /* in texts_memory, like effective.texts */
     char *texts_memory;
     struct rules *rules;
     struct json *extensions; /* texts.extensions, parsed; or NULL */

@@ -1,12 +1,15 @@
 #include "model/policy/alert.h"
 
+#include "base/hmac.h"
 #include "base/json_member.h"
+#include "base/le.h"
 
 #include <assert.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-enum { PREFIX_SIZE = 32 };
+enum { PREFIX_SIZE = 32, DIGEST_DIGITS = 8 };
 
 #define MILLION 1000000
 #define YEAR_SECONDS INT64_C(31536000)
@@ -21,6 +24,17 @@ static const char *const kind_names[ALERT_KIND_COUNT + 1] = {
     [ALERT_SOURCE_FAILING] = "source_failing", [ALERT_SOURCE_LAG] = "source_lag",
     [ALERT_SOURCE_LOST] = "source_lost",       [ALERT_CONSUMER_STALLED] = "consumer_stalled",
 };
+
+static const char *const format_names[] = {[ALERT_JSON] = "json",
+                                           [ALERT_SLACK] = "slack",
+                                           [ALERT_TEAMS] = "teams",
+                                           [ALERT_PAGERDUTY] = "pagerduty",
+                                           NULL};
+
+const char *alert_format_name(enum alert_format f) {
+    assert((unsigned)f <= ALERT_PAGERDUTY);
+    return format_names[f];
+}
 
 const char *alert_kind_name(enum alert_kind k) {
     assert((unsigned)k < ALERT_KIND_COUNT);
@@ -99,11 +113,48 @@ static void read_kind(const struct fields *f, struct alert *a) {
         a->within_ms = 1000 * field_int(f, "within_seconds", 1, YEAR_SECONDS, 86400);
 }
 
+/* Whether a routing key or URL ends with the mask and a digest. */
+static bool is_masked(struct span text) {
+    const size_t n = strlen(ALERT_SECRET_MASK) + DIGEST_DIGITS;
+    return text.n >= n && span_starts_with(span_of(text.p + text.n - n, n), ALERT_SECRET_MASK);
+}
+
+static void refuse_with_format(const struct fields *f, enum alert_format format, const char *name) {
+    if (json_get(f->object, name) != NULL)
+        field_error_add(f->errors, f->prefix, name, "not_allowed", "has no meaning with format %s",
+                        format_names[format]);
+}
+
+static void read_routing_key(const struct fields *f, char ret[static ALERT_ROUTING_KEY_BYTES + 1]) {
+    field_require(f, "routing_key");
+    const struct span key = field_string(f, "routing_key", SIZE_MAX);
+    bool is_valid = key.n == (is_masked(key) ? strlen(ALERT_SECRET_MASK) + DIGEST_DIGITS
+                                             : ALERT_ROUTING_KEY_BYTES);
+    for (size_t i = 0; i < key.n; i++)
+        is_valid &= key.p[i] > ' ' && key.p[i] < 0x7f;
+    if (is_valid)
+        memcpy(ret, key.p, key.n);
+    else if (key.p != NULL)
+        field_error_add(f->errors, f->prefix, "routing_key", "out_of_range",
+                        "must be the integration key of a PagerDuty service: %d characters",
+                        ALERT_ROUTING_KEY_BYTES);
+}
+
+static void read_format(const struct fields *f, struct alert *a) {
+    a->format = (enum alert_format)field_choice(f, "format", format_names, ALERT_JSON);
+    if (a->format != ALERT_JSON)
+        refuse_with_format(f, a->format, "secret");
+    if (a->format == ALERT_PAGERDUTY)
+        read_routing_key(f, a->routing_key);
+    else
+        refuse_with_format(f, a->format, "routing_key");
+}
+
 static void read_alert(const struct json *v, size_t number, struct field_errors *errors,
                        struct alert *ret) {
-    static const char *const names[] = {"kind",       "url",   "secret",         "after_seconds",
-                                        "per_minute", "share", "within_seconds", "repeat_seconds",
-                                        "records",    NULL};
+    static const char *const names[] = {"kind",       "url",    "secret",         "after_seconds",
+                                        "per_minute", "share",  "within_seconds", "repeat_seconds",
+                                        "records",    "format", "routing_key",    NULL};
     char prefix[PREFIX_SIZE];
     snprintf(prefix, sizeof prefix, "alerts[%zu].", number);
     const struct fields f = {.object = v, .prefix = prefix, .errors = errors};
@@ -111,6 +162,7 @@ static void read_alert(const struct json *v, size_t number, struct field_errors 
     fields_known(&f, names);
     read_kind(&f, ret);
     read_url(&f, ret->url);
+    read_format(&f, ret);
     struct span secret = field_string(&f, "secret", ALERT_SECRET_MAX);
     if (secret.n > 0)
         memcpy(ret->secret, secret.p, secret.n);
@@ -166,40 +218,106 @@ bool alerts_need_format_3(struct span json) {
     return false;
 }
 
+bool alerts_need_format_4(struct span json) {
+    struct json *alerts = json_parse_stored(json);
+    bool has_format = false;
+    for (size_t i = 0; i < json_count(alerts); i++)
+        has_format |= json_get(json_at(alerts, i), "format") != NULL;
+    json_free(alerts);
+    return has_format;
+}
+
+static uint64_t digest(const struct span *parts, size_t count) {
+    uint8_t sum[HMAC_BYTES];
+    hmac_sha256(span_str("nixie alert"), parts, count, sum);
+    return le_get64(sum);
+}
+
+uint64_t alert_receiver_id(const struct alert *a) {
+    const struct span parts[] = {span_str(format_names[a->format]), span_str(a->routing_key),
+                                 span_str(a->url)};
+    return digest(parts, sizeof parts / sizeof parts[0]);
+}
+
 /* -- secrets that are not shown -------------------------------------------------------------- */
 
-/* One alert, written anew with another secret. */
+/* The members of an alert that can hold a secret. */
+struct credentials {
+    struct span url, secret, routing_key;
+};
+
+static struct credentials credentials_of(const struct json *alert) {
+    return (struct credentials){.url = member_text(alert, "url"),
+                                .secret = member_text(alert, "secret"),
+                                .routing_key = member_text(alert, "routing_key")};
+}
+
+/* One alert, written again with other credentials. */
 struct rewriting {
     struct json_writer *w;
-    struct span secret;
-    bool masks_url;
+    const struct credentials *credentials;
 };
 
 static bool rewrite_member(void *ctx, const char *name, const struct json *member) {
     struct rewriting *r = ctx;
     json_name(r->w, name);
-    if (strcmp(name, "secret") == 0) {
-        json_put_string(r->w, r->secret);
-        return true;
-    }
-    if (r->masks_url && strcmp(name, "url") == 0) {
-        json_put_str(r->w, ALERT_URL_MASK);
-        return true;
-    }
-    struct buf text;
-    buf_init(&text, LIMIT_POLICY_TEXT);
-    json_dump(member, &text);
-    json_put_raw(r->w, buf_span(&text));
-    buf_release(&text);
+    if (strcmp(name, "url") == 0)
+        json_put_string(r->w, r->credentials->url);
+    else if (strcmp(name, "secret") == 0)
+        json_put_string(r->w, r->credentials->secret);
+    else if (strcmp(name, "routing_key") == 0)
+        json_put_string(r->w, r->credentials->routing_key);
+    else
+        json_put_value(r->w, member);
     return true;
 }
 
-static void rewrite(const struct json *alert, struct span secret, bool masks_url,
+static void rewrite(const struct json *alert, const struct credentials *credentials,
                     struct json_writer *w) {
-    struct rewriting r = {.w = w, .secret = secret, .masks_url = masks_url};
+    struct rewriting r = {.w = w, .credentials = credentials};
     json_begin(w, '{');
     (void)json_each(alert, rewrite_member, &r);
     json_end(w, '}');
+}
+
+static bool has_secret_url(const struct json *alert) {
+    const struct span format = member_text(alert, "format");
+    return span_equal_str(format, format_names[ALERT_SLACK]) ||
+           span_equal_str(format, format_names[ALERT_TEAMS]);
+}
+
+/* Appends "https://HOST/", without a user name or password. */
+static void add_origin(struct span url, struct buf *out) {
+    const size_t scheme_bytes = strlen(span_starts_with(url, "https") ? "https://" : "http://");
+    assert(url.n > scheme_bytes); /* alerts_check found it good */
+    size_t start = scheme_bytes, end = scheme_bytes;
+    for (; end < url.n && strchr("/?#", url.p[end]) == NULL; end++)
+        if (url.p[end] == '@')
+            start = end + 1;
+    buf_add(out, url.p, scheme_bytes);
+    buf_add(out, url.p + start, end - start);
+    buf_add_byte(out, '/');
+}
+
+/* Returns the masked form of a URL or routing key, which is valid until `storage` changes. */
+static struct span mask_value(struct span value, bool is_url, struct buf *storage) {
+    if (is_masked(value))
+        return value;
+    buf_clear(storage);
+    if (is_url)
+        add_origin(value, storage);
+    buf_printf(storage, ALERT_SECRET_MASK "%0*" PRIx32, DIGEST_DIGITS, (uint32_t)digest(&value, 1));
+    return buf_span(storage);
+}
+
+static struct credentials masked_credentials(const struct json *alert, struct buf *storage) {
+    struct credentials c = credentials_of(alert);
+    c.secret = span_str(c.secret.n > 0 ? ALERT_SECRET_MASK : "");
+    if (has_secret_url(alert))
+        c.url = mask_value(c.url, true, storage);
+    else if (c.routing_key.n > 0)
+        c.routing_key = mask_value(c.routing_key, false, storage);
+    return c;
 }
 
 static void mask(struct span json, bool masks_urls, struct buf *out) {
@@ -207,16 +325,19 @@ static void mask(struct span json, bool masks_urls, struct buf *out) {
         return;
     struct json_error error;
     struct json_writer w;
+    struct buf storage = {.max = SIZE_MAX};
     struct json *alerts = json_parse(json, &error);
     assert(json_is(alerts, JSON_ARRAY)); /* alerts_check found it good */
     json_writer_init(&w, out);
     json_begin(&w, '[');
     for (size_t i = 0; i < json_count(alerts); i++) {
-        const struct json *alert = json_at(alerts, i);
-        bool is_signed = member_text(alert, "secret").n > 0;
-        rewrite(alert, span_str(is_signed ? ALERT_SECRET_MASK : ""), masks_urls, &w);
+        struct credentials c = masked_credentials(json_at(alerts, i), &storage);
+        if (masks_urls)
+            c.url = span_str(ALERT_URL_MASK);
+        rewrite(json_at(alerts, i), &c, &w);
     }
     json_end(&w, ']');
+    buf_release(&storage);
     json_free(alerts);
 }
 
@@ -244,6 +365,41 @@ static struct span find_secret(const struct json *present, const struct json *al
     return found;
 }
 
+/* Replaces a masked URL or routing key with that of the alert among `present` that is shown in the same way. */
+static bool find_credentials(const struct json *present, struct credentials *c) {
+    struct buf storage = {.max = SIZE_MAX};
+    bool is_found = false;
+    for (size_t i = 0; i < json_count(present) && !is_found; i++) {
+        const struct credentials shown = masked_credentials(json_at(present, i), &storage);
+        is_found = span_equal(shown.url, c->url) && span_equal(shown.routing_key, c->routing_key);
+        if (is_found)
+            *c = credentials_of(json_at(present, i));
+    }
+    buf_release(&storage);
+    return is_found;
+}
+
+static struct credentials unmask(const struct json *alert, const struct json *present,
+                                 const char *prefix, struct field_errors *errors) {
+    struct credentials c = credentials_of(alert);
+    if (span_equal_str(c.url, ALERT_URL_MASK)) {
+        field_error_add(errors, prefix, "url", "required",
+                        "is masked: read the policy again with the role admin");
+    } else if (span_equal_str(c.secret, ALERT_SECRET_MASK)) {
+        c.secret = find_secret(present, alert);
+        if (c.secret.n == 0)
+            field_error_add(
+                errors, prefix, "secret", "required",
+                "refers to the stored secret for this URL, but there is none: give the secret itself");
+    } else if (is_masked(has_secret_url(alert) ? c.url : c.routing_key) &&
+               !find_credentials(present, &c)) {
+        field_error_add(errors, prefix, has_secret_url(alert) ? "url" : "routing_key", "required",
+                        "is masked, and the queue has no such stored value for this receiver: "
+                        "give the value itself");
+    }
+    return c;
+}
+
 void alerts_unmask(struct span json, struct span present, struct buf *out,
                    struct field_errors *errors) {
     if (json.n == 0)
@@ -256,21 +412,10 @@ void alerts_unmask(struct span json, struct span present, struct buf *out,
     json_writer_init(&w, out);
     json_begin(&w, '[');
     for (size_t i = 0; i < json_count(alerts); i++) {
-        const struct json *alert = json_at(alerts, i);
-        struct span secret = member_text(alert, "secret");
         char prefix[PREFIX_SIZE];
         snprintf(prefix, sizeof prefix, "alerts[%zu].", i);
-        if (span_equal_str(member_text(alert, "url"), ALERT_URL_MASK)) {
-            field_error_add(errors, prefix, "url", "required",
-                            "is masked: read the policy again with the role admin");
-        } else if (span_equal_str(secret, ALERT_SECRET_MASK)) {
-            secret = find_secret(known, alert);
-            if (secret.n == 0)
-                field_error_add(
-                    errors, prefix, "secret", "required",
-                    "refers to the stored secret for this URL, but there is none: give the secret itself");
-        }
-        rewrite(alert, secret, false, &w);
+        const struct credentials c = unmask(json_at(alerts, i), known, prefix, errors);
+        rewrite(json_at(alerts, i), &c, &w);
     }
     json_end(&w, ']');
     json_free(known);

@@ -11,6 +11,7 @@
 #define ALERTS_MAX 16
 #define ALERT_URL_MAX 1024
 #define ALERT_SECRET_MAX 255
+#define ALERT_ROUTING_KEY_BYTES 32
 
 enum alert_kind {
     ALERT_DEAD_LETTER,     /* a letter has been dead for longer than after_ms */
@@ -34,6 +35,10 @@ static inline bool alert_is_about_source(enum alert_kind k) {
     return k >= ALERT_SOURCE_FAILING;
 }
 
+/* The request body. All but the first need record format 4. */
+enum alert_format { ALERT_JSON, ALERT_SLACK, ALERT_TEAMS, ALERT_PAGERDUTY };
+
+const char *alert_format_name(enum alert_format f);
 const char *alert_kind_name(enum alert_kind k);
 int alert_kind_parse(struct span name); /* -1 when it is none */
 
@@ -44,7 +49,9 @@ int alert_kind_parse(struct span name); /* -1 when it is none */
 
 struct alert {
     enum alert_kind kind;
-    char url[ALERT_URL_MAX + 1]; /* http:// or https://, of visible ASCII */
+    enum alert_format format;
+    char routing_key[ALERT_ROUTING_KEY_BYTES + 1]; /* PagerDuty's; otherwise empty */
+    char url[ALERT_URL_MAX + 1];                   /* http:// or https://, of visible ASCII */
     uint8_t secret[ALERT_SECRET_MAX];
     size_t secret_bytes; /* 0 = what is sent is not signed */
     int64_t repeat_ms;   /* what holds on is told again after so long */
@@ -61,8 +68,14 @@ void alerts_check(const struct json *alerts, struct field_errors *errors);
 size_t alerts_read(struct span json, struct alert *ret, size_t most);
 /* True if such a text has a kind that a node of record format 2 cannot read. */
 bool alerts_need_format_3(struct span json);
+/* True if it has a member that a node of record format 3 cannot read. */
+bool alerts_need_format_4(struct span json);
 
-/* Appends such JSON text with the mask in place of each secret; nothing for an empty text. */
+/* Identifies the alert's destination (format, URL and routing key) without revealing it. */
+uint64_t alert_receiver_id(const struct alert *a);
+
+/* Appends such JSON text with the mask in place of each secret; nothing for an empty text. A routing key, and the
+ * path of a Slack or Teams URL, become the mask and a short digest, by which alerts_unmask finds them again. */
 void alerts_mask(struct span json, struct buf *out);
 /* The same, and also masks the URLs. */
 void alerts_mask_urls(struct span json, struct buf *out);

@@ -151,7 +151,7 @@ const struct policy_field policy_fields[] = {
      .expected = "an array of names of queues", .help = "Queues that may use this one as their target; null means all"},
     {"alerts", POLICY_ARRAY, SPAN(alerts), 0, ALERTS_MAX, .is_nullable = true, .check = alerts_check,
      .expected = "an array of alerts",
-     .help = "[Webhook alerts](../guarding.md#alerts): `kind`, `url`, `secret`, `repeat_seconds` and fields specific "
+     .help = "[Webhook alerts](../guarding.md#alerts): `kind`, `format`, `url`, `secret`, `repeat_seconds` and fields specific "
              "to the kind"},
     /* policy_extensions_inherit_mask needs the mask to be the first extension. */
     {"mask", POLICY_ARRAY, EXTENSION, 0, MASK_PATHS_MAX, .check = mask_check, .expected = "an array of paths",

@@ -1,0 +1,41 @@
+/* The part of a queue's alerting that survives a restart and a failover: its snooze and its open PagerDuty incidents.
+ * The queue's record stores it as JSON. Internal to src/alerts/. Loop thread. */
+#pragma once
+
+#include "base/json.h"
+#include "model/policy/alert.h"
+
+struct engine;
+
+struct incident {
+    uint64_t id;       /* the deduplication key; not 0 */
+    uint64_t receiver; /* alert_receiver_id */
+    enum alert_kind kind;
+    /* It covers the causes that appeared in this interval, which ends with its latest trigger. */
+    int64_t since, until;
+    int64_t clear_since; /* when its condition ended; 0: it has not. Not durable */
+};
+
+/* Zeros are an empty state. */
+struct alert_state {
+    int64_t snoozed_until; /* 0: no snooze */
+    struct incident *incidents;
+    size_t count;
+    bool is_changed; /* since it was last saved */
+};
+
+/* Ignores what it does not understand. */
+void alert_state_read(struct span json, struct alert_state *ret);
+void alert_state_release(struct alert_state *s);
+/* Stores a changed state. While the disk is full, or a node of the cluster is too old, it stays changed. */
+void alert_state_save(struct alert_state *s, struct engine *e, struct span queue);
+
+void alert_state_snooze(struct alert_state *s, int64_t until);
+/* The result is valid until the next addition or removal. */
+struct incident *alert_state_add(struct alert_state *s, struct incident incident);
+void alert_state_remove(struct alert_state *s, size_t index);
+const struct incident *alert_state_find(const struct alert_state *s, uint64_t id); /* or NULL */
+
+/* The id of an incident or a receiver as a JSON member of 16 hexadecimal digits. A missing one reads as 0. */
+void alert_id_put(struct json_writer *w, const char *name, uint64_t id);
+uint64_t alert_id_get(const struct json *object, const char *name);
