@@ -104,7 +104,7 @@ function ServiceBusFacts({ of: bus }: { of: Schema['ServiceBusQueue'] }) {
   );
 }
 
-export function PolicyCard({ effective, settings }: Props) {
+export function PolicyCard({ effective, settings, hasDefaultAlerts }: Props & { hasDefaultAlerts: boolean }) {
   const { breaker, retention, ttl_seconds } = settings;
   const { servicebus: bus, rules, pubsub_subscription } = effective;
   const waits = effective.retry_waits_seconds ?? [];
@@ -147,7 +147,9 @@ export function PolicyCard({ effective, settings }: Props) {
         </Fact>
         <Fact label="Masked">{settings.mask?.join(', ')}</Fact>
         <Fact label="Owner">{settings.owner}</Fact>
-        <Fact label="Alerts">{settings.alerts?.map(({ kind }) => kind).join(', ') || 'None'}</Fact>
+        <Fact label="Alerts">
+          {settings.alerts?.map(({ kind }) => kind).join(', ') || (hasDefaultAlerts ? "The server's default" : 'None')}
+        </Fact>
       </Facts>
       {configured.length > 0 && (
         <details>

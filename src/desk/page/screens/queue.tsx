@@ -11,6 +11,7 @@ import { DeadLetterRoute, PolicyCard, loadPolicy } from '../components/policy';
 import { QueueBadge, causesHref, isBreakerOpen } from '../components/queues';
 import { defineScreen, type Loaded } from '../components/screen';
 import { Pager, Table, Tabs } from '../components/table';
+import { AlertsDialog } from '../dialogs/alerts';
 import {
   CancelMessageDialog,
   CloseBreakerDialog,
@@ -117,6 +118,7 @@ function actionsOf({ queue, parkedKeys, isCollecting }: Data, id?: string): (Act
       disabled: queue.deleted_at && 'The queue was deleted.',
       dialog: <ParkDialog queue={name} />,
     },
+    { name: 'alerts', label: 'Alerts', role: 'admin', dialog: <AlertsDialog queue={queue} /> },
     { name: 'settings', label: 'Settings', shortcut: 'e', role: 'admin', dialog: <SettingsDialog queue={queue} /> },
     { name: 'empty', label: 'Empty', dialog: <EmptyQueueDialog queue={queue} /> },
     { name: 'delete', label: 'Delete', role: 'admin', dialog: <DeleteQueueDialog queue={queue} /> },
@@ -232,7 +234,7 @@ function View(data: Data) {
       <Messages {...data} />
       {policy && <DeadLetterRoute {...policy} />}
       <div className="columns">
-        {policy && <PolicyCard {...policy} />}
+        {policy && <PolicyCard {...policy} hasDefaultAlerts={Boolean(queue.default_alerts)} />}
         {findings.length > 0 && (
           <Card title="Doctor">
             <ul className="items">

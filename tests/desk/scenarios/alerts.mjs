@@ -1,0 +1,35 @@
+// The alert form.
+import assert from 'node:assert/strict';
+
+export async function alertForm(ui, api, { receiver, setStatus, paths }) {
+  await api.put('/queues/orders');
+  await ui.open('queue/orders');
+  await ui.sees(/Alerts The server's default/);
+  await ui.press('Alerts');
+  await ui.sees(/default applies.*Many messages fail: Microsoft Teams/, 'dialog');
+  await ui.press('Send a test');
+  await ui.sees(/accepted the test/, 'dialog');
+
+  await ui.press('Add an alert');
+  await ui.field('When').selectOption('dead_letter');
+  await ui.fill('For (seconds)', '600');
+  await ui.fill('URL', `${receiver}/slack`);
+  await setStatus(404);
+  await ui.press('Send a test');
+  await ui.sees(/test failed.*404/, 'dialog');
+  await setStatus(200);
+  await ui.confirm('Save');
+  const [{ url: shown, ...saved }] = (await api.get('/queues/orders')).policy.alerts;
+  assert.deepEqual(saved, { kind: 'dead_letter', format: 'slack', after_seconds: 600 });
+
+  await ui.sees(/Alerts dead_letter/);
+  await ui.press('Alerts');
+  assert.equal(await ui.field('URL').inputValue(), shown);
+  await ui.press('Send a test');
+  await ui.sees(/accepted the test/, 'dialog');
+  assert.deepEqual(await paths(), ['/hook/default', '/hook/slack', '/hook/slack']);
+  await ui.press('Remove');
+  await ui.field("Never use the server's default").check();
+  await ui.confirm('Save');
+  assert.deepEqual((await api.get('/queues/orders')).policy.alerts, []);
+}
