@@ -104,6 +104,7 @@ static void on_serving_turn(struct serve *v) {
     }
     int64_t due = TIME_NEVER;
     begin_engine(v, now);
+    deployments_turn(&v->deployments, &v->service, now);
     if (!v->service.test_clock || now > 0) /* a test clock that was not set yet stands nowhere */
         due = engine_tick(v->service.engine, now);
     fronts_work(&v->fronts);

@@ -11,6 +11,7 @@
 #include "app/resources.h"
 #include "service/cluster.h"
 #include "service/commits.h"
+#include "service/deployments.h"
 
 struct serve {
     struct service service;
@@ -21,6 +22,7 @@ struct serve {
     struct leadership leadership;
     struct commits commits;
     struct checkpoints checkpoints;
+    struct deployments deployments;
     struct fronts fronts;
     struct resource_watch watch;
     struct clock_watch clock;

@@ -69,6 +69,7 @@ core_sources += files(
   'dead_letters/target.c',
   'jobs/cancel.c',
   'jobs/deferral.c',
+  'jobs/deployment.c',
   'jobs/job_audit.c',
   'jobs/job_plan.c',
   'jobs/jobs.c',

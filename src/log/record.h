@@ -397,6 +397,8 @@ struct record_job {
     /* Format 3: it sends letters to a broker. If `to` is 0, `to_name` is the topic for them. */
     bool is_outbound;
     bool without_evidence, is_return; /* format 4: as in struct job_new */
+    /* Format 4: as in struct job_new. The job sends nothing while it awaits the deployment. */
+    bool when_deployed, awaits_deployment;
 };
 
 /* Marks them; the job's image in the same frame counts them. */

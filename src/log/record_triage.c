@@ -82,10 +82,13 @@ static void code_job_additions(struct codec *c, struct record_job *j) {
                &j->bypass_pause, &j->without_evidence, &j->is_return);
     CODE(c, j->counts.skipped[SKIP_HOMELESS], 8);
     int end = SKIP_COUNT; /* older formats do not know the last counts */
-    while (end > SKIP_UNSENDABLE && j->counts.skipped[end - 1] == 0)
+    while (!j->when_deployed && end > SKIP_UNSENDABLE && j->counts.skipped[end - 1] == 0)
         end--;
     for (int i = SKIP_TOO_LARGE; i < SKIP_COUNT && code_has_more(c, i < end); i++)
         CODE(c, j->counts.skipped[i], 8);
+    static_assert(SKIP_COUNT == 12, "a further count must be stored after these flags");
+    if (code_has_more(c, j->when_deployed))
+        CODE_FLAGS(c, &j->when_deployed, &j->awaits_deployment);
 }
 
 void job_fields(struct codec *c, struct any_record *r) {

@@ -33,15 +33,16 @@ const char *job_kind_name(enum job_kind k) {
 
 static const char *const job_states[] = {
     [JOB_SAMPLING] = "sampling", [JOB_RUNNING] = "running",     [JOB_PAUSED] = "paused",
-    [JOB_STOPPED] = "stopped",   [JOB_CANCELLED] = "cancelled", [JOB_DONE] = "done"};
+    [JOB_STOPPED] = "stopped",   [JOB_CANCELLED] = "cancelled", [JOB_DONE] = "done",
+    [JOB_WAITING] = "waiting"};
 
 const char *job_state_name(enum job_state s) {
-    assert(s >= JOB_SAMPLING && s <= JOB_DONE);
+    assert(s >= JOB_SAMPLING && s <= JOB_WAITING);
     return job_states[s];
 }
 
 int job_state_parse(struct span name) {
-    return parse(name, job_states, JOB_SAMPLING, JOB_DONE + 1);
+    return parse(name, job_states, JOB_SAMPLING, JOB_WAITING + 1);
 }
 
 const char *job_skip_name(enum job_skip s) {

@@ -46,6 +46,8 @@ enum job_state {
     JOB_STOPPED = 4, /* by itself; resuming goes on */
     JOB_CANCELLED = 5,
     JOB_DONE = 6,
+    JOB_WAITING =
+        7, /* never stored: the view of a sampling or running job that awaits a deployment */
 };
 const char *job_state_name(enum job_state s);
 int job_state_parse(struct span name); /* -1 when it is none */

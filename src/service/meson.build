@@ -7,6 +7,7 @@ core_sources += files(
   'consumers/scheduler.c',
   'consumers/settler.c',
   'consumers/unsettled.c',
+  'deployments.c',
   'dispatcher.c',
   'failures.c',
   'http_call.c',

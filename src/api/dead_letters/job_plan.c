@@ -141,6 +141,13 @@ static void put_related(const struct job_outlook *outlook, struct json_writer *w
     }
 }
 
+bool job_plan_refuse(struct reply *reply, const struct job_outlook *outlook) {
+    if (outlook->deployment_refusal != NULL)
+        reply_problem(reply, 409, "cannot wait for a deployment", "%s",
+                      outlook->deployment_refusal);
+    return outlook->deployment_refusal != NULL;
+}
+
 static bool go_on(struct work *work) {
     struct planning *p = (struct planning *)work;
     struct service *s = work->api->service;
@@ -148,6 +155,8 @@ static bool go_on(struct work *work) {
         p->is_counted = engine_job_plan_step(s->engine, work->now, p->plan, &p->outlook);
         work->looked_at = p->outlook.looked_at;
         work->matched = p->outlook.job.counts.selected;
+        if (job_plan_refuse(&work->reply, &p->outlook))
+            return true;
         if (!p->is_counted)
             return false;
         send_check_begin(&p->check, s, kept(&p->queue), p->outlook.targets);

@@ -67,6 +67,8 @@ static void put_settings(const struct job_view *j, struct json_writer *w) {
         view_flag(w, "without_evidence", true);
     if (j->is_return)
         view_flag(w, "return", true);
+    if (j->when_deployed)
+        view_flag(w, "when_deployed", true);
     if (j->patch.n > 0) {
         json_name(w, "patch");
         json_put_raw(w, j->patch);
@@ -121,7 +123,9 @@ void view_warnings(const struct job_view *j, struct json_writer *w) {
     const char *p = (const char *)queue.p;
     json_name(w, "warnings");
     json_begin(w, '[');
-    for (size_t i = 0; warnings->old_version_claims && i < j->version_count; i++) {
+    const bool warns_of_workers = !j->when_deployed; /* such a job waits for the right ones */
+    for (size_t i = 0; warns_of_workers && warnings->old_version_claims && i < j->version_count;
+         i++) {
         const struct job_version *v = &j->versions[i];
         if (v->is_claiming)
             put_warning(
@@ -136,7 +140,7 @@ void view_warnings(const struct job_view *j, struct json_writer *w) {
         put_warning(w, "breaker_open",
                     "the circuit breaker of %.*s is open: messages will wait until it closes", n,
                     p);
-    if (warnings->has_no_worker)
+    if (warns_of_workers && warnings->has_no_worker)
         put_warning(
             w, "no_worker",
             "no worker asked %.*s for work in the last %d seconds: messages will wait for one", n,
@@ -187,6 +191,8 @@ void view_job(const struct job_view *j, enum job_shown shown, struct json_writer
         view_number(w, "unsent", j->unsent);
         view_text_or_null(w, "waiting_for", j->waiting_for);
         view_text_or_null(w, "refusal", j->refusal);
+    } else if (j->state == JOB_WAITING) {
+        view_text_or_null(w, "waiting_for", j->waiting_for);
     }
     if (shown != SHOWN_LISTED) {
         view_number(w, "new_since", j->new_since);

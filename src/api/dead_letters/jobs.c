@@ -52,8 +52,21 @@ static bool check_queue(struct call *c, struct span name) {
     return false;
 }
 
+/* Examines as many letters as one step can. A later letter without a version cancels the job during its selection. */
+static bool can_await_deployment(struct call *c, const struct job_new *job) {
+    struct job_plan *plan;
+    struct job_outlook outlook;
+    if (engine_job_plan_begin(call_engine(c), c->now, job, &plan) != OK)
+        return true; /* the start reports the error */
+    (void)engine_job_plan_step(call_engine(c), c->now, plan, &outlook);
+    engine_job_plan_end(plan);
+    return !job_plan_refuse(&c->reply, &outlook);
+}
+
 static void start(struct call *c, const struct job_new *job) {
     uint32_t number;
+    if (job->when_deployed && !can_await_deployment(c, job))
+        return;
     enum err e = job->is_return ? source_return_start(c, job, &number)
                                 : engine_job_start(call_engine(c), c->now, job, &number);
     if (e != OK) {
@@ -182,8 +195,8 @@ static bool put_listed(void *ctx, const struct job_view *j) {
 }
 
 static int read_state(struct span value, struct field_errors *errors) {
-    const char *names[JOB_DONE + 1] = {NULL};
-    for (int state = 1; state <= JOB_DONE; state++)
+    const char *names[JOB_WAITING + 1] = {NULL};
+    for (int state = 1; state <= JOB_WAITING; state++)
         names[state - 1] = job_state_name((enum job_state)state);
     return value.p != NULL ? parameter_choice(value, "state", names, errors) + 1 : 0;
 }

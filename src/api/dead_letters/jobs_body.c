@@ -193,7 +193,7 @@ static void read_job(struct job_body *b, const struct fields *f, enum filter_sco
 
 /* A return sends letters unchanged to a fixed place, and no consumer takes them there. */
 static void make_return(struct job_new *job, const struct fields *f) {
-    static const char *const excluded[] = {"to", "topic", "patch", NULL};
+    static const char *const excluded[] = {"to", "topic", "patch", "when_deployed", NULL};
     for (const char *const *name = excluded; *name; name++)
         if (json_get(f->object, *name))
             field_error_add(f->errors, "", *name, "conflict", "must not be given with return");
@@ -208,14 +208,14 @@ static void make_return(struct job_new *job, const struct fields *f) {
 
 void redrive_body_read(struct job_body *b, const struct json *v, int64_t now,
                        struct field_errors *errors) {
-    static const char *const names[] = {"queue",        "filter",    "all",
-                                        "to",           "rate",      "sample",
-                                        "stop_if",      "patch",     "force",
-                                        "name",         "reason",    "dry_run",
-                                        "clear_deaths", "home",      "hold",
-                                        "bypass_pause", "topic",     "fence",
-                                        "ages_from_ms", "max_count", "without_evidence",
-                                        "return",       NULL};
+    static const char *const names[] = {"queue",        "filter",        "all",
+                                        "to",           "rate",          "sample",
+                                        "stop_if",      "patch",         "force",
+                                        "name",         "reason",        "dry_run",
+                                        "clear_deaths", "home",          "hold",
+                                        "bypass_pause", "topic",         "fence",
+                                        "ages_from_ms", "max_count",     "without_evidence",
+                                        "return",       "when_deployed", NULL};
     if (!check_object(v, false, errors))
         return;
     const struct fields f = fields_of(v, errors);
@@ -242,7 +242,8 @@ void redrive_body_read(struct job_body *b, const struct json *v, int64_t now,
     if (job->bypass_pause && job->sample != SAMPLE_BY_DEFAULT && job->sample > BYPASS_SAMPLE_MAX)
         field_error_add(errors, "", "sample", "out_of_range",
                         "must be at most %d with bypass_pause", BYPASS_SAMPLE_MAX);
-    if (job->bypass_pause && job->sample == SAMPLE_BY_DEFAULT)
+    job->when_deployed = field_bool(&f, "when_deployed", false);
+    if ((job->bypass_pause || job->when_deployed) && job->sample == SAMPLE_BY_DEFAULT)
         job->sample = LIMIT_SAMPLE;
     const struct json *stop_if = json_get(v, "stop_if");
     job->stop_if_ppm = stop_if == NULL ? SHARE_DEFAULT : stop_if_read(stop_if, errors);

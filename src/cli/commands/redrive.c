@@ -13,7 +13,7 @@
 static struct {
     const char *to, *topic, *rate, *stop_if;
     int64_t sample;
-    bool force, clear_deaths, home, hold, bypass_pause, without_evidence;
+    bool force, clear_deaths, home, hold, bypass_pause, without_evidence, when_deployed;
     struct patch_args patch_args;
     struct buf patch; /* JSON; empty: none */
 } given = {.sample = OPTION_NOT_GIVEN};
@@ -31,6 +31,7 @@ static void write_redrive(struct json_writer *w) {
     body_put_flag(w, "hold", given.hold);
     body_put_flag(w, "bypass_pause", given.bypass_pause);
     body_put_flag(w, "without_evidence", given.without_evidence);
+    body_put_flag(w, "when_deployed", given.when_deployed);
     if (given.patch.n > 0) {
         json_name(w, "patch");
         json_put_raw(w, buf_span(&given.patch));
@@ -69,6 +70,10 @@ static const struct option_spec options[] = {
     {.name = "hold",
      .flag = &given.hold,
      .help = "pause after the sample; continue with nixie jobs ID --resume"},
+    {.name = "when-deployed",
+     .flag = &given.when_deployed,
+     .is_whole = true,
+     .help = "wait until no active worker runs a version on which the letters failed"},
     {.name = "bypass-pause",
      .flag = &given.bypass_pause,
      .help = "deliver the sample even if the destination is paused"},
@@ -124,6 +129,7 @@ const struct command redrive_command = {
         "not, and 4 if none matched. See nixie-redrive(1).\n",
     .examples =
         "  nixie redrive emails error:Timeout --sample 10 --rate 50 --stop-if 5% --reason 'fixed in 1.4.3'\n"
+        "  nixie redrive emails error:KeyError --when-deployed --rate 50 --no-wait\n"
         "  nixie redrive emails --all --to emails-slow --dry-run\n"
         "  nixie redrive emails payload.country:UK --set payload.country=GB\n",
     .args_min = 1,

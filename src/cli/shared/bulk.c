@@ -110,6 +110,19 @@ static void add_evidence_row(const struct json *plan, struct buf *out) {
             : "the job stops after the sample, unless the broker shows that a consumer took it\n");
 }
 
+static void add_deployment_row(const struct json *plan, struct buf *out) {
+    const struct json *versions = json_get(plan, "versions");
+    if (!member_is_true(plan, "when_deployed"))
+        return;
+    begin_row("starts", out);
+    buf_add_str(out, "when there are active workers, and none runs version ");
+    for (size_t i = 0; i < json_count(versions); i++) {
+        buf_add_str(out, i > 0 ? " or " : "");
+        text_escape(reply_text(json_at(versions, i), "version"), TEXT_ONE_LINE, out);
+    }
+    buf_add_byte(out, '\n');
+}
+
 static void add_skip_row(const struct json *plan, struct buf *out) {
     if (job_number(plan, "skipped") == 0)
         return;
@@ -191,6 +204,7 @@ static void show(const struct bulk *b, const struct cli *cli, const struct json 
     send_check_add_topics(plan, &text);
     add_text_row(plan, "why", &text);
     if (job_is_redrive(plan)) {
+        add_deployment_row(plan, &text);
         add_rate_row(plan, &text);
         add_sample_row(plan, &text);
         add_evidence_row(plan, &text);

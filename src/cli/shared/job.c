@@ -246,7 +246,10 @@ void job_print_counts(const struct json *job) {
     add_escaped(job, "stop_reason", ", ", &text);
     buf_add_byte(&text, '\n');
     add_rows(job, &text);
-    add_line(job, "waiting_for", "The sample is waiting: ", &text);
+    add_line(job, "waiting_for",
+             job_state(job) == JOB_WAITING ? "Waiting for the deployment: "
+                                           : "The sample is waiting: ",
+             &text);
     add_line(job, "refusal", "The broker's latest refusal: ", &text);
     (void)fwrite(text.p, 1, text.n, stdout);
     buf_release(&text);

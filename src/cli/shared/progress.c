@@ -247,7 +247,10 @@ static void show(struct progress *p) {
         return;
     if (!p->is_json && !is_selecting && !job_is_over(job)) {
         show_warnings(p, job);
-        show_change(p, "waiting_for", "the sample is waiting", p->waiting_for);
+        show_change(p, "waiting_for",
+                    job_state(job) == JOB_WAITING ? "waiting for the deployment"
+                                                  : "the sample is waiting",
+                    p->waiting_for);
     }
     if (!p->is_json)
         show_change(p, "refusal", "the broker refused a letter", p->refusal);

@@ -259,10 +259,12 @@ struct job_new {
     bool has_count_max;
     uint64_t count_max;
     /* redrive: */
-    struct span to;        /* another queue; empty: each letter's own */
-    struct span topic;     /* of the source's broker; empty: where each letter failed */
-    bool home;             /* each to the queue that it came to first; not with `to` */
-    bool hold;             /* it stops behind its sample */
+    struct span to;    /* another queue; empty: each letter's own */
+    struct span topic; /* of the source's broker; empty: where each letter failed */
+    bool home;         /* each to the queue that it came to first; not with `to` */
+    bool hold;         /* it stops behind its sample */
+    /* It sends only while the destination's workers run none of the versions on which its letters failed. */
+    bool when_deployed;
     bool without_evidence; /* a sample that goes to a broker passes if it does not return */
     bool
         is_return; /* each letter goes back to where its source collected it, even while that is paused */
@@ -323,11 +325,12 @@ struct job_view {
     uint32_t sample; /* 0 = none */
     uint32_t stop_if_ppm;
     bool force, clear_deaths, home, hold, bypass_pause, without_evidence, is_return;
+    bool when_deployed;
     bool is_awaiting_approval; /* stopped only by `hold`, after a good sample */
     struct job_counts counts;
     uint64_t sent;           /* to a broker: only those that it has confirmed */
     uint64_t unsent;         /* part of counts.open: not yet confirmed by the broker */
-    struct span waiting_for; /* what the sample of an outbound job waits for, or empty */
+    struct span waiting_for; /* of an outbound sample or a waiting job; or empty */
     struct span refusal;     /* the broker's latest, or empty; lost in a restart */
     uint64_t new_since;      /* letters that match and died after the fence, now */
     bool new_since_is_complete;
@@ -343,6 +346,8 @@ struct job_view {
 struct job_outlook {
     struct job_view job; /* its counts.selected, skipped, remaining; warnings, versions, fence */
     uint64_t looked_at;
+    const char
+        *deployment_refusal; /* why `when_deployed` is impossible, or NULL; set in every step */
     const struct send_targets
         *targets; /* of an outbound job (engine/sources/targets.h), else NULL */
     size_t destination_count, other_job_count;
@@ -389,6 +394,13 @@ struct job_change {
 /* ERR_NO_JOB, ERR_WRONG_STATE (it has ended), ERR_DISK_FULL. To the state it is in: OK. */
 enum err engine_job_change(struct engine *e, int64_t now, uint32_t number,
                            const struct job_change *change, const struct act *act) MUST_CHECK;
+
+/* Finds the first job after number `after` that has `when_deployed` and letters to send, and is not paused or stopped. */
+bool engine_deployment_next(struct engine *e, int64_t now, uint32_t after, struct job_view *ret);
+/* Lets such a job send, or makes it wait. `detail` describes the workers, for the job's view and the audit log. Without
+ * disk space the job is unchanged, so the caller repeats its report. */
+void engine_deployment_report(struct engine *e, int64_t now, uint32_t number, bool is_deployed,
+                              struct span detail);
 
 /* -- the audit (audit.c) --------------------------------------------------------------------- */
 

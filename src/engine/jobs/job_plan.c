@@ -129,6 +129,7 @@ bool engine_job_plan_step(struct engine *e, int64_t now, struct job_plan *p,
     *ret = p->found;
     ret->looked_at = p->walk.looked_at;
     ret->job.counts = r->counts;
+    ret->deployment_refusal = p->selection.deployment_refusal;
     if (!is_complete)
         return false;
     r->selecting = false;

@@ -146,6 +146,7 @@ struct job_view view_of_job(const struct engine *e, int64_t now, const struct re
         .bypass_pause = r->bypass_pause,
         .without_evidence = r->without_evidence,
         .is_return = r->is_return,
+        .when_deployed = r->when_deployed,
         .is_awaiting_approval = is_awaiting_approval(r),
         .counts = r->counts,
         .sent = r->sent,
@@ -204,7 +205,9 @@ static struct job_view view_job(struct engine *e, int64_t now, const struct job 
     v.unsent = MIN(v.unsent, MIN(v.sent, image.counts.open));
     v.sent -= v.unsent;
     v.refusal = span_str(j->sending.refusal);
-    if (image.state == JOB_SAMPLING)
+    if (image.awaits_deployment && job_needs_deployment(&image))
+        v.state = JOB_WAITING;
+    if (v.state == JOB_WAITING || (image.state == JOB_SAMPLING && image.is_outbound))
         v.waiting_for = span_str(j->sending.waiting_for);
     return v;
 }
@@ -273,6 +276,8 @@ enum err job_image_of_new(const struct engine *e, int64_t now, const struct job_
         .bypass_pause = job->bypass_pause,
         .without_evidence = job->without_evidence,
         .is_return = job->is_return,
+        .when_deployed = job->when_deployed,
+        .awaits_deployment = job->when_deployed,
         .only_in_use = job->only_in_use,
         .queue = q ? q->number : 0,
         .to = to && to != q ? to->number : 0,
@@ -354,7 +359,8 @@ static unsigned format_of_job(const struct record_job *r) {
                         filter_has(f, WORD_TEXT));
     for (enum filter_word word = WORD_TOPIC; f && word <= WORD_CONSUMER; word++)
         is_new |= filter_has(f, word);
-    bool is_newest = r->without_evidence || r->is_return || (f && filter_needs_format_4(f));
+    bool is_newest =
+        r->without_evidence || r->is_return || r->when_deployed || (f && filter_needs_format_4(f));
     filter_free(f);
     return is_newest ? 4 : is_new || r->bypass_pause || (r->to_name.n > 0 && !r->to) ? 3 : 2;
 }
@@ -371,7 +377,7 @@ enum err engine_job_start(struct engine *e, int64_t now, const struct job_new *j
         return ERR_TOO_MANY_JOBS;
     const struct act who = {.actor = r.actor, .reason = r.reason};
     struct audit_entry entry = job_entry(&r, now, AUDIT_JOB_CREATED, &who);
-    entry.result = span_str(job_kind_name(r.kind));
+    entry.result = span_str(r.when_deployed ? "redrive when deployed" : job_kind_name(r.kind));
     if (!log_has_room(e->log, start_use(e, &r), job_bytes(&r) + audit_bytes(&entry)))
         return ERR_DISK_FULL;
     if (e->st.job_count >= LIMIT_JOBS_KEPT)
@@ -422,6 +428,7 @@ static void change_state(struct record_job *r, int64_t now, enum job_state state
             r->stop_reason = (struct span){0};
         }
         r->state = r->sample_passed ? JOB_RUNNING : JOB_SAMPLING;
+        r->awaits_deployment = r->when_deployed; /* the workers may have changed meanwhile */
     }
 }
 

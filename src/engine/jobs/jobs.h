@@ -34,7 +34,8 @@ void emit_job(struct engine *e, const struct record_job *r, const struct audit_e
 struct selection {
     struct engine *engine;
     struct record_job *job;
-    struct outbound_route route; /* of the last letter */
+    struct outbound_route route;    /* of the last letter */
+    const char *deployment_refusal; /* as in struct job_outlook */
 };
 bool selection_add(struct selection *sel, const struct slot *s, const struct letter *l);
 /* Bounded steps (selection.c). Both return the work done, in letters. */
@@ -63,6 +64,14 @@ enum admission { ADMIT_NOW, ADMIT_DEFERRED, ADMIT_WAIT };
 enum admission job_admit(struct engine *e, struct job *j, const struct slot *s);
 /* Makes a deferred letter the next one, if its lane has room. */
 void job_resume_deferred(struct engine *e, struct job *j);
+
+/* -- waiting for a deployment (deployment.c) -------------------------------------------------------- */
+
+/* True for a job with `when_deployed` that would otherwise send now. */
+bool job_needs_deployment(const struct record_job *r);
+/* Why the job cannot wait for the fix of a letter that it has just counted, or NULL. */
+const char *deployment_refusal(const struct selection *sel, const struct record_group *g,
+                               const struct letter *l);
 
 /* "job 7": who did it, in a story. */
 struct span job_actor(uint32_t number, char text[static 24]);

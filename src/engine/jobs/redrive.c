@@ -1,6 +1,7 @@
 /* What a job does, a bounded step at a time, from engine_tick:
  *
  *   selecting: looks for letters up to the fence and marks them as its own ("remaining")
+ *   waiting:   with `when_deployed`, sends nothing until the workers run a fix (deployment.c)
  *   sampling:  sends the first few, then waits for what becomes of them
  *   running:   sends (or discards) the rest at its rate
  *
@@ -535,7 +536,7 @@ bool job_due(struct engine *e, struct job *j, int64_t now, uint32_t *ret_done) {
         *ret_done = is_of_waiting ? change_waiting(e, j, now) : job_select_some(e, j, now);
         if (!job_has_ended(j))
             plan_next(e, j, now); /* behind what was due before */
-    } else if (goes_on(e, j, now)) {
+    } else if (goes_on(e, j, now) && !j->image.awaits_deployment) {
         *ret_done = send_now(e, j, now);
     }
     return true;

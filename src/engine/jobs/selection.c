@@ -63,6 +63,8 @@ bool selection_add(struct selection *sel, const struct slot *s, const struct let
         const struct record_group *g = &group_at(st, l->group)->image;
         if (l->version < g->version_count)
             count_version(r, g->versions[l->version].name);
+        if (r->when_deployed && !sel->deployment_refusal)
+            sel->deployment_refusal = deployment_refusal(sel, g, l);
     }
     r->counts.remaining++;
     return true;
@@ -132,16 +134,20 @@ uint32_t job_select_some(struct engine *e, struct job *j, int64_t now) {
                  number_grouped(job_skipped(&r.counts)).text);
         entry.result = span_str(result);
     }
+    const char *refusal = t.selection.deployment_refusal;
     if (is_last && j->has_count_max && r.counts.remaining > j->count_max) {
         snprintf(result, sizeof result, "%s letters match now, but only %s were confirmed",
                  number_grouped(r.counts.remaining).text, number_grouped(j->count_max).text);
-        entry.result = r.stop_reason = span_str(result);
+        refusal = result;
+    }
+    if (refusal) {
+        entry.result = r.stop_reason = span_str(refusal);
         r.state = JOB_CANCELLED;
         r.changed_at = r.ended_at = now;
     }
     log_frame_begin(e->log, log_record_bytes(RECORD_JOB_LETTERS_META_MAX, 0) + job_bytes(&r) +
                                 audit_bytes(&entry));
-    if (is_last)
+    if (is_last || refusal)
         append_audit(e, &entry);
     if (t.n > 0)
         append_letters(e, &(struct record_job_letters){.job = r.job, .count = t.n, .ids = t.ids});

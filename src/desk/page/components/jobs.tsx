@@ -6,7 +6,7 @@ import { Badge, Fact, Facts, Notice, Time, type Tone } from './basics';
 
 export const jobName = (job: Job) => `${job.kind === 'cancel' ? 'Cancellation' : capitalize(job.kind)} ${job.id}`;
 export const jobHref = (job: Job, action?: string) => href(job.kind === 'redrive' ? 'redrive' : 'discard', job.id, { do: action });
-export const isActive = (job: Job) => job.state === 'running' || job.state === 'sampling';
+export const isActive = (job: Job) => job.state === 'running' || job.state === 'sampling' || job.state === 'waiting';
 export const hasEnded = (job: Job) => job.state === 'done' || job.state === 'cancelled';
 /** It sends to a broker, and has stopped for another reason than to wait for approval. */
 export const isUnproven = (job: Job) => Boolean(job.outbound) && job.state === 'stopped' && !job.awaiting_approval;
@@ -26,6 +26,7 @@ export async function loadRunningJobs() {
 }
 
 const STATE_TONES: Record<Job['state'], Tone> = {
+  waiting: 'info',
   sampling: 'info',
   running: 'info',
   paused: 'warn',
@@ -70,6 +71,7 @@ export function jobSummary(job: Job) {
   if (job.awaiting_approval) return `${result} ${count(job.remaining, 'message is', 'messages are')} waiting for your decision.`;
   if (job.stop_reason) return sentence(job.stop_reason);
   if (job.selecting) return 'Selecting messages.';
+  if (job.state === 'waiting') return `${count(job.remaining, 'message')} will be sent when the fix is deployed.`;
   return hasEnded(job) || !job.remaining ? result : `${result} ${number(job.remaining)} remaining.`;
 }
 
@@ -87,6 +89,8 @@ export const skipSummary = (job: Job | Plan) =>
   Object.entries(job.skipped_by)
     .map(([reason, n]) => `${number(n)} ${SKIP_REASONS[reason] ?? humanize(reason).toLowerCase()}`)
     .join(', ');
+
+export const failedVersions = ({ versions }: Job | Plan) => versions.map(({ version }) => version).join(' or ');
 
 const oldVersions = ({ versions }: Job | Plan) =>
   versions

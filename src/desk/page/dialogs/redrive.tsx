@@ -3,7 +3,7 @@ import { planJob, startJob } from '../api/scans';
 import type { Job, Plan } from '../api/types';
 import { Dialog, PendingDialog, statusText } from '../components/dialog';
 import { AuditFields, Choice, Input, QueueInput, type Values } from '../components/forms';
-import { JobNotice, PlanFacts, Warnings, jobHref, loadJob } from '../components/jobs';
+import { JobNotice, PlanFacts, Warnings, failedVersions, jobHref, loadJob } from '../components/jobs';
 import { duration, number, percent } from '../lib/format';
 import { useResource } from '../state/resource';
 
@@ -49,7 +49,7 @@ export function RedriveDialog({ queue, filter, isSample, agesFromMs }: Props) {
   const bypasses = canBypassPause(plan) && ('rate' in values ? Boolean(values.bypass) : isSample);
   const warnings = plan.warnings.filter(({ code }) => !bypasses || code !== 'paused');
 
-  async function submit({ reason, bypass, unproven }: Values, key: string) {
+  async function submit({ reason, bypass, unproven, deployed }: Values, key: string) {
     const pace = {
       sample: hasSample ? Number(sample) : 0,
       hold,
@@ -57,6 +57,7 @@ export function RedriveDialog({ queue, filter, isSample, agesFromMs }: Props) {
       stop_if: STOP_IF,
       bypass_pause: bypass ? true : undefined,
       without_evidence: unproven ? true : undefined,
+      when_deployed: deployed ? true : undefined,
     };
     return jobHref(await startJob('/redrives', plan, { ...body, ...pace, reason }, key));
   }
@@ -73,6 +74,13 @@ export function RedriveDialog({ queue, filter, isSample, agesFromMs }: Props) {
         <JobNotice key={job.id} job={job} />
       ))}
       <Warnings of={{ ...plan, warnings }} />
+      {hasKnownVersions(plan) && (
+        <Choice
+          name="deployed"
+          label="Wait until the fix is deployed"
+          help={`Starts when workers are active and none runs version ${failedVersions(plan)}.`}
+        />
+      )}
       {canBypassPause(plan) && (
         <Choice
           name="bypass"
@@ -138,6 +146,9 @@ export function RedriveDialog({ queue, filter, isSample, agesFromMs }: Props) {
     </Dialog>
   );
 }
+
+const hasKnownVersions = (plan: Plan) =>
+  !plan.outbound && !plan.home && plan.remaining > 0 && plan.versions.reduce((sum, { count }) => sum + count, 0) === plan.remaining;
 
 /** A paused source sends nothing, not even a sample. */
 const canBypassPause = (plan: Plan) => !plan.outbound && plan.warnings.some(({ code }) => code === 'paused');

@@ -10,6 +10,7 @@ import { AuditFields, Choice, Input, type Values } from '../components/forms';
 import {
   JobBadge,
   Warnings,
+  failedVersions,
   hasEnded,
   isActive,
   isUnproven,
@@ -202,6 +203,7 @@ const Details = ({ job, cause }: Data) => (
       <Fact label="Destination">{job.to ? <QueueLink name={job.to} /> : job.return ? 'Where the messages were collected' : job.topic}</Fact>
       {job.kind === 'redrive' && (
         <>
+          <Fact label="Sends">{job.when_deployed && `While workers are active and none runs version ${failedVersions(job)}`}</Fact>
           <Fact label="Rate">{job.rate ? `${job.rate} per second` : 'Unlimited'}</Fact>
           <Fact label="Sample">{job.sample > 0 && count(job.sample, 'message')}</Fact>
           <Fact label="Evidence">{job.without_evidence && 'Not required'}</Fact>
@@ -236,7 +238,11 @@ function View(data: Data) {
           `Since then, ${count(released, 'was', 'were')} restored${(restored ?? 0) < released ? ' or permanently deleted' : ''}.`}
       </PageHeader>
       {!hasEnded(job) && <Warnings of={job} />}
-      {job.waiting_for && <Notice>The sample is waiting: {withPeriod(job.waiting_for)}</Notice>}
+      {job.waiting_for && (
+        <Notice>
+          {job.state === 'waiting' ? 'Waiting for the deployment' : 'The sample is waiting'}: {withPeriod(job.waiting_for)}
+        </Notice>
+      )}
       {isUnproven(job) && (
         <Notice tone="warn">
           Check the consumer first, because sending the remaining messages overrides this stop. If you cancel, they stay dead letters.
