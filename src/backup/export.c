@@ -22,12 +22,17 @@ struct walk {
     struct buf line;
 };
 
-static void show_as_dead(struct message_view *m) {
-    m->state = STATE_DEAD;
+static void show_death(struct message_view *m) {
     m->is_letter = true;
     m->is_outbound = false;
     m->reason = m->death.reason != REASON_NONE ? m->death.reason : REASON_MANUAL;
     m->died_at = m->death.at != 0 ? m->death.at : m->updated_at;
+}
+
+static bool waits_in_dead_letter_queue(const struct message_view *m) {
+    bool is_unfinished =
+        m->state == STATE_PENDING || m->state == STATE_PROCESSING || m->state == STATE_PARKED;
+    return is_unfinished && m->source.n > 0 && m->death.reason != REASON_NONE;
 }
 
 /* Makes `status` decide whether an import creates a dead letter or a pending message. */
@@ -36,7 +41,10 @@ static void normalize(struct engine *e, bool is_stored_elsewhere, struct message
     if (engine_sent_view_as_dead(e, m))
         return;
     if (is_stored_elsewhere || m->is_outbound) {
-        show_as_dead(m);
+        m->state = STATE_DEAD;
+        show_death(m);
+    } else if (waits_in_dead_letter_queue(m)) {
+        show_death(m);
     } else if (m->state != STATE_DEAD && m->state != STATE_DISCARDED) {
         m->is_letter = m->is_unroutable = false;
         m->source = (struct span){0};
@@ -75,15 +83,28 @@ static bool write_list(struct walk *w, struct list list) {
     return true;
 }
 
+static bool write_messages(struct walk *w) {
+    return write_list(w, (struct list){.state = -1}) &&
+           write_list(w, (struct list){.state = STATE_DISCARDED}) &&
+           write_list(w, (struct list){.state = STATE_DEAD, .with_moved = true});
+}
+
+static bool write_definition(struct walk *w, const struct queue_view *queue) {
+    struct queue_amqp_view amqp;
+    bool has_amqp = engine_queue_amqp(w->engine, queue->name, &amqp) == OK;
+    struct json_writer json;
+    json_writer_init(&json, &w->line);
+    view_queue(queue, &(struct queue_more){.amqp = has_amqp ? &amqp : NULL}, &json);
+    return w->export->write(w->export->ctx, buf_span(&w->line));
+}
+
 static enum err write_queue(struct backup_export *x, struct engine *e) {
     struct queue_view queue;
     enum err err = engine_queue_brief(e, x->queue, &queue);
     if (err != OK)
         return err;
     struct walk w = {.export = x, .engine = e, .line.max = SIZE_MAX};
-    bool is_done = write_list(&w, (struct list){.state = -1}) &&
-                   write_list(&w, (struct list){.state = STATE_DISCARDED}) &&
-                   write_list(&w, (struct list){.state = STATE_DEAD, .with_moved = true});
+    bool is_done = x->is_definition ? write_definition(&w, &queue) : write_messages(&w);
     buf_release(&w.line);
     return is_done ? OK : ERR_REFUSED;
 }

@@ -1,4 +1,4 @@
-/* Reads one queue's messages from a backup, as the lines of an export file. The backup is verified first, and is not
+/* Reads one queue's messages or its definition from a backup. The backup is verified first, and is not
  * changed. No time passes for the replayed state, so no retention, expiry or lease takes effect. One thread. */
 #pragma once
 
@@ -7,7 +7,8 @@
 
 struct backup_export {
     struct span queue;
-    unsigned states; /* 1 << enum state */
+    unsigned states;    /* 1 << enum state */
+    bool is_definition; /* write the queue as the API shows it, instead of its messages */
     /* Receives a JSON object. False stops the export. */
     bool (*write)(void *ctx, struct span message);
     void *ctx;

@@ -8,6 +8,7 @@ import pytest
 
 from lib import runbook
 from lib.client import Client, at
+from lib.observe import eventually
 from lib.server import Server, run
 from lib.storage import SMALL, backup, fill, flip, locate, server_env, small_server
 
@@ -37,7 +38,7 @@ def test_the_runbook_recovers_from_a_wrong_purge(tmp_path):
     with small_server(tmp_path / "data") as server:
         client = Client(server)
         q = client.queue("orders")
-        q.put(retention={"succeeded_max": 0})
+        policy = q.put(retention={"succeeded_max": 0}, order="block")["policy"]
         letter = q.dead("poison")
         q.enqueue("typed", key="a", header_list=[{"name": "n", "type": "int32", "value": 7}], properties={"message_id": "m-1"})
         q.batch([{"payload_base64": base64.b64encode(b"\xff\x00").decode(), "key_base64": "/w==", "headers": {"h": [1]}}])
@@ -47,15 +48,18 @@ def test_the_runbook_recovers_from_a_wrong_purge(tmp_path):
         assert run("backup", folder, "--keep", "3", env=server_env(server)).returncode == 0
         q.delete(discard=True)
         assert run("backup", folder, "--keep", "3", env=server_env(server)).returncode == 0
-        q.put(retention={"succeeded_max": 0}, order="block")
 
         page = {"env": server_env(server), "cwd": tmp_path}
         listing = runbook.run("Recover from a wrong purge", replace={"/var/backups/nixie": folder}, **page)
         good = json.loads(listing.splitlines()[0])["path"]
 
         def recover():
-            runbook.run("Recover from a wrong purge", block=1, replace={"BACKUP": good, "QUEUE": "orders"}, **page)
+            runbook.run("Recover from a wrong purge", block=2, replace={"BACKUP": good, "QUEUE": "orders"}, **page)
 
+        with pytest.raises(AssertionError, match="no such queue; create it first"):
+            recover()
+        runbook.run("Recover from a wrong purge", block=1, replace={"BACKUP": good, "QUEUE": "orders"}, **page)
+        assert client.get("/queues/orders").json["policy"] == policy
         recover()
         recover()
         after = q.all()
@@ -87,6 +91,7 @@ def test_an_amqp_consumer_gets_the_same_messages_after_a_purge(tmp_path):
         backup(server, folder)
         export("q", folder, file)
         assert load(server, file) == (0, 3)
+        assert "3 skipped" in run("import", file, "--yes", env=server_env(server)).stderr
         channel.queue_purge("q")
         assert load(server, file) == (3, 0)
         for body, properties in sent:
@@ -128,7 +133,7 @@ def test_every_state_is_exported_and_no_time_passes(tmp_path):
     with Server(tmp_path / "other") as other:
         client = Client(other, now=at(10))
         client.queue("taken").batch([{"payload": "x"}] * 7)  # some of the ids
-        assert load(other, file) == (7, 0)
+        assert load(other, file, "--queue", "q") == (7, 0)
         assert statuses(export("q", folder, file, "--state", "succeeded", "--state", "discarded")) == [
             ("succeeded", "succeeded"), ("discarded", "discarded")]
         assert load(other, file) == (2, 0)
@@ -143,6 +148,45 @@ def test_every_state_is_exported_and_no_time_passes(tmp_path):
         client.queue("dlq").put(max_messages=1)
         done = run("import", file, "--yes", env=server_env(third))
         assert done.returncode != 0 and "queue full" in done.stderr and client.queue("dlq").counts()["pending"] == 0
+
+
+@pytest.mark.parametrize("has_source", [True, False])
+def test_the_letters_of_a_purged_dead_letter_queue_can_be_redriven(tmp_path, has_source):
+    folder, file = tmp_path / "backup", tmp_path / "export"
+    with small_server(tmp_path / "data") as server:
+        client = Client(server)
+        q, dlq = client.queue("q"), client.queue("dlq")
+        dlq.put(max_retries=9)
+        q.put(dead_target={"queue": "dlq"})
+        for payload in ("held", "waiting"):
+            q.enqueue(payload, max_retries=2)
+            q.fail(q.claim(), permanent=True, error="boom")
+        dlq.claim()
+        backup(server, folder)
+        dlq.delete(discard=True)
+        dlq.put(max_retries=9)
+        if not has_source:
+            q.delete(discard=True)
+        export("dlq", folder, file)
+        assert load(server, file) == (2, 0)
+        server.restart(kill=True)
+        assert load(server, file) == (0, 2)
+        client = Client(server)
+        q, dlq = client.queue("q"), client.queue("dlq")
+        letters = (q if has_source else dlq).letters()
+        assert sorted((m["payload"], m["queue"], m["status"], m["last_error"], m["max_retries"]) for m in letters) == [
+            ("held", "dlq", "pending", "boom", 9), ("waiting", "dlq", "pending", "boom", 9)]
+        first = dlq.claim()
+        assert first["payload"] == "held"
+        dlq.succeed(first)
+        q.put()
+        done = run("redrive", "dlq", "--all", "--home", "--yes", "--no-wait", env=server_env(server))
+        assert done.returncode == 0, done
+        eventually(lambda: q.counts()["pending"] == 1)
+        redriven = q.claim()
+        assert (redriven["payload"], redriven["max_retries"]) == ("waiting", 2 if has_source else 3)
+        client.check_conservation()
+    assert run("log", "check", server.data).returncode == 0
 
 
 def test_a_failed_export_leaves_no_file(tmp_path):

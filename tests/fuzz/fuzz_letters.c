@@ -26,7 +26,8 @@ static void check_line(const struct letter_attempt *a, uint32_t deliveries) {
 static void check_letter(const struct letter_new *m) {
     assert(m->id > 0 && m->id <= LIMIT_IMPORT_ID && m->payload.n <= PAYLOAD_MAX);
     assert(m->max_retries >= 1);
-    assert(m->is_pending ? m->may_be_renumbered : m->reason > REASON_NONE && m->died_at > 0);
+    assert(m->is_pending ? m->may_be_renumbered : m->source.n == 0);
+    assert((m->is_pending && m->source.n == 0) || (m->reason > REASON_NONE && m->died_at > 0));
     assert(m->reason < REASON_COUNT && m->available_at >= 0);
     assert(m->deliveries <= LIMIT_DELIVERIES && m->origin.n <= LIMIT_QUEUE_NAME);
     assert(m->created_at > 0 && m->first_failed_at >= 0 && m->ttl_ms >= 0);
@@ -35,6 +36,7 @@ static void check_letter(const struct letter_new *m) {
     touch(m->headers);
     touch(m->key);
     touch(m->origin);
+    touch(m->source);
     uint32_t attempt = 0;
     for (size_t i = 0; i < m->attempt_count; i++) {
         assert(m->attempts[i].attempt >= attempt);

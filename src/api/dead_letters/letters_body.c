@@ -316,6 +316,12 @@ static struct span read_origin(const struct letters_body *b, const struct fields
     return span_equal(origin, b->queue) ? span_of(NULL, 0) : origin;
 }
 
+/* The owner of a pending dead letter. In its own queue it is an ordinary message again. */
+static struct span read_source(const struct letters_body *b, const struct fields *f) {
+    struct span source = field_string(f, "source_queue", LIMIT_QUEUE_NAME);
+    return span_equal(source, b->queue) ? span_of(NULL, 0) : source;
+}
+
 static void read_letter(struct letters_body *b, size_t i, const struct fields *f) {
     char prefix[PREFIX_SIZE];
     snprintf(prefix, sizeof prefix, "%.40sdeath.", f->prefix);
@@ -330,7 +336,9 @@ static void read_letter(struct letters_body *b, size_t i, const struct fields *f
     field_require(f, "id");
     field_require(f, "max_retries");
     bool is_pending = read_is_pending(b, f);
-    int reason = is_pending ? -1 : read_name(f, "reason", reason_parse);
+    struct span source = is_pending && death.object != NULL ? read_source(b, f) : span_of(NULL, 0);
+    bool has_died = !is_pending || source.n > 0;
+    int reason = has_died ? read_name(f, "reason", reason_parse) : -1;
     struct letter_new *m = &b->items[i];
     *m = (struct letter_new){
         .id = (uint64_t)field_int(f, "id", 1, (int64_t)LIMIT_IMPORT_ID, 1),
@@ -341,9 +349,10 @@ static void read_letter(struct letters_body *b, size_t i, const struct fields *f
         .deliveries = (uint32_t)field_int(f, "deliveries", 0, LIMIT_DELIVERIES, 0),
         .redrive_count = (uint32_t)field_int(f, "redrive_count", 0, REDRIVES_MOST, 0),
         .created_at = read_required_time(f, "created_at"),
-        .died_at = is_pending ? 0 : read_required_time(f, "died_at"),
+        .died_at = has_died ? read_required_time(f, "died_at") : 0,
         .available_at = is_pending ? read_time(f, "available_at") : 0,
         .is_pending = is_pending,
+        .source = source,
         .first_failed_at = read_time(&death, "first_failed_at"),
         .ttl_ms = field_int(f, "ttl_ms", 0, LIMIT_DELAY_SECONDS * INT64_C(1000), 0),
         .parent_id = (uint64_t)field_int(f, "parent_id", 1, (int64_t)LIMIT_ID, 0),
@@ -359,7 +368,7 @@ static void read_letter(struct letters_body *b, size_t i, const struct fields *f
     read_envelope(b, i, f);
     read_provenance(b, i, f);
     b->attempts_at[i] = b->attempt_count;
-    if (!is_pending)
+    if (has_died)
         read_story(b, m, f, &death);
     m->attempt_count = b->attempt_count - b->attempts_at[i];
     check_names(f, &death);

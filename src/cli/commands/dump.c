@@ -1,5 +1,6 @@
 /* nixie dump: the policies of the server as a file that nixie apply takes; or its topology as a file
  * that RabbitMQ takes, and nixie import-rabbitmq. */
+#include "backup/export.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"
 #include "cli/out.h"
@@ -63,6 +64,33 @@ static int dump_policies(struct remote *r, char **queues, bool with_topology) {
     return code;
 }
 
+static bool print_text(void *ctx, struct span text) {
+    struct json *queue = json_parse(text, &(struct json_error){0});
+    bool is_ok = print(ctx, queue);
+    json_free(queue);
+    return is_ok;
+}
+
+static int dump_backup(const struct cli *cli, const char *path, char **queues) {
+    if (queues[0] == NULL || queues[1] != NULL)
+        return cli_usage_error(cli, "--from needs exactly one queue");
+    struct backup_export x = {.queue = span_str(queues[0]),
+                              .is_definition = true,
+                              .write = print_text,
+                              .ctx = &(struct dump){0}};
+    enum err err = backup_export(&x, path);
+    if (err == ERR_NO_QUEUE) {
+        cli_error(cli, "%s: the backup has no such queue", queues[0]);
+        return CLI_NOT_FOUND;
+    }
+    if (err != OK) {
+        cli_error(cli, "%s: %s", path, x.error);
+        return CLI_FAILED;
+    }
+    cli_note(cli, "subscriptions to topics (bindings) are not included");
+    return -1;
+}
+
 static void tell_own(const struct remote *r, const char *section, const char *what) {
     size_t n = json_count(json_get(r->reply, section));
     if (n > 0)
@@ -94,7 +122,7 @@ static int dump_rabbitmq(struct remote *r, const char *vhost) {
 }
 
 static bool is_all, is_rabbitmq;
-static const char *only_vhost;
+static const char *only_vhost, *from;
 
 static const struct option_spec options[] = {
     {.name = "all",
@@ -108,6 +136,10 @@ static const struct option_spec options[] = {
      .text = &only_vhost,
      .max = LIMIT_QUEUE_NAME,
      .help = "with --rabbitmq: export only VHOST"},
+    {.name = "from",
+     .value = "BACKUP",
+     .text = &from,
+     .help = "read one queue's policy from a backup, without a server"},
     OPTION_END,
 };
 
@@ -119,7 +151,9 @@ static int run_dump(struct cli *cli, char **args) {
     if (only_vhost != NULL && !is_rabbitmq)
         return cli_usage_error(cli, "--vhost requires --rabbitmq");
     struct remote *r = cli->remote;
-    int code = is_rabbitmq ? dump_rabbitmq(r, only_vhost) : dump_policies(r, args, is_all);
+    int code = from != NULL  ? dump_backup(cli, from, args)
+               : is_rabbitmq ? dump_rabbitmq(r, only_vhost)
+                             : dump_policies(r, args, is_all);
     return out_check(cli, code < 0 ? CLI_DONE : code);
 }
 
@@ -132,6 +166,7 @@ const struct command dump_command = {
         "nixie apply to keep the existing secret. Sources are included for the admin role.\n",
     .examples = "  nixie dump > queues.yaml\n"
                 "  nixie dump emails\n"
+                "  nixie dump emails --from /backup/nixie > emails.yaml\n"
                 "  nixie dump --all > server.yaml\n"
                 "  nixie dump --rabbitmq > definitions.json\n",
     .args_max = -1,

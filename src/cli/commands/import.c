@@ -241,8 +241,23 @@ static int import_all(struct remote *r, struct import *im) {
     return CLI_PARTLY;
 }
 
+/* An import would create the queue with the default policy, and deliver the messages without their ordering. */
+static int require_queue(struct remote *r, const char *queue) {
+    remote_begin_queue(r, queue);
+    remote_run(r, "GET", 0);
+    if (r->status != 404)
+        return -1;
+    cli_error(r->cli,
+              "%s: no such queue; create it first with the policy that `nixie dump QUEUE --from "
+              "BACKUP` prints, or pass --queue to use the default policy",
+              queue);
+    return CLI_NOT_FOUND;
+}
+
 static int run(struct remote *r, struct import *im) {
     int code = letters_verify(r->cli, name_of(im), im->fd, &im->manifest);
+    if (code < 0 && im->queue == NULL && im->manifest.is_any_state)
+        code = require_queue(r, im->manifest.queue);
     if (code >= 0)
         return code;
     if (im->queue == NULL)
@@ -258,6 +273,11 @@ static int run(struct remote *r, struct import *im) {
     if (code < 0 && !im->is_dry && im->renumbered > 0)
         cli_note(r->cli, "%llu of them have new ids: the old one is their origin_id",
                  (unsigned long long)im->renumbered);
+    if (code < 0 && im->known > 0 && im->manifest.is_any_state)
+        cli_note(r->cli,
+                 "%llu skipped, because the server has them in some queue and state; nixie "
+                 "undiscard restores those that are discarded",
+                 (unsigned long long)im->known);
     return code < 0 ? print_result(r->cli, im) : code;
 }
 

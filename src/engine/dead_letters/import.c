@@ -1,6 +1,7 @@
 /* Imports exported messages, all of a batch or none: dead letters with their attempt history, and others as pending. */
 #include "engine/dead_letters/envelopes.h"
 #include "engine/dead_letters/error_report.h"
+#include "engine/dead_letters/letter_source.h"
 #include "engine/engine_int.h"
 #include "engine/sources/sources_int.h"
 #include "engine/storage/memory.h"
@@ -184,10 +185,14 @@ static void restore_position(const struct queue *q, const struct letter_new *l,
         set_order(&m->image, q, first_id(l), m->key);
 }
 
-static void append_letter(struct engine *e, int64_t now, const struct queue *q,
-                          const struct letter_new *l, uint64_t id) {
+/* Appends the letter's cause group in `q`. `source` is the queue that owns the letter, or NULL if `q` does. */
+static void append_cause(struct engine *e, int64_t now, const struct queue *q,
+                         const struct queue *source, const struct letter_new *l,
+                         struct group_choice *ret) {
     const struct letter_attempt *failure = fatal_failure(l);
-    struct failure_facts facts = {.queue = span_of(q->name, q->name_bytes), .reason = l->reason};
+    const struct queue *owner = source ? source : q;
+    struct failure_facts facts = {.queue = span_of(owner->name, owner->name_bytes),
+                                  .reason = l->reason};
     struct span version = {0};
     if (failure) {
         facts.error_class = failure->error_class;
@@ -204,15 +209,12 @@ static void append_letter(struct engine *e, int64_t now, const struct queue *q,
                                    .provenance = l->provenance};
     const struct message_view original = content;
     facts = mask_cause_of_new(e, original, error_group_by_content(e, &content, facts));
-    struct group_choice choice;
-    group_choose(e, now, q, &facts, version, true, &choice);
-    group_append(e, &choice);
-    struct record_message m = message_of(e, q, l, id, &choice);
-    if (was_routed_from(q, m.envelope))
-        restore_publishing(e, &m);
-    restore_position(q, l, &m);
-    append_message(e, &m);
-    identity_append_imported(e, now, q, &m);
+    group_choose(e, now, q, &facts, version, !source, ret);
+    group_append(e, ret);
+}
+
+static void append_attempts(struct engine *e, const struct letter_new *l, uint64_t id) {
+    const struct letter_attempt *failure = fatal_failure(l);
     uint64_t previous = 0;
     for (size_t i = 0; i < l->attempt_count; i++) {
         const struct letter_attempt *a = &l->attempts[i];
@@ -221,20 +223,54 @@ static void append_letter(struct engine *e, int64_t now, const struct queue *q,
     }
 }
 
+static void append_letter(struct engine *e, int64_t now, const struct queue *q,
+                          const struct letter_new *l, uint64_t id) {
+    struct group_choice choice;
+    append_cause(e, now, q, NULL, l, &choice);
+    struct record_message m = message_of(e, q, l, id, &choice);
+    if (was_routed_from(q, m.envelope))
+        restore_publishing(e, &m);
+    restore_position(q, l, &m);
+    append_message(e, &m);
+    identity_append_imported(e, now, q, &m);
+    append_attempts(e, l, id);
+}
+
 /* -- one pending message --------------------------------------------------------------------- */
+
+/* Makes `m` a dead letter that waits in the dead-letter queue `q`, which owns it if its source is gone. The exported
+ * time to live and max_retries are those of the source. */
+static void restore_death(struct engine *e, int64_t now, const struct queue *q,
+                          const struct letter_new *l, struct record_message *m) {
+    const struct queue *source =
+        log_allows_format(e->log, SOURCE_FORMAT) ? queue_by_name(&e->st, l->source) : NULL;
+    struct group_choice choice;
+    append_cause(e, now, q, source, l, &choice);
+    m->image.has_letter = true;
+    m->image.letter = message_of(e, q, l, m->id, &choice).image.letter;
+    m->image.letter.deliveries_before = m->image.deliveries = l->deliveries;
+    m->image.reason = l->reason;
+    m->image.first_failed_at = l->first_failed_at;
+    if (source)
+        m->source = (struct source_image){.queue = source->number,
+                                          .ttl_ms = l->ttl_ms,
+                                          .max_retries = l->max_retries,
+                                          .priority = l->priority};
+}
 
 /* The new id keeps the order of the file, and makes the leases of the original stale. The idempotency key keeps the
  * message known to a repeated import even if the queue does not retain succeeded messages. */
 static void append_pending(struct engine *e, int64_t now, const struct queue *q,
                            const struct letter_new *l) {
+    bool has_died = l->source.n > 0;
     const struct message_new copy = {.payload = l->payload,
                                      .headers = l->headers,
                                      .key = l->key,
                                      .envelope = l->envelope,
-                                     .max_retries = l->max_retries,
+                                     .max_retries = has_died ? 0 : l->max_retries,
                                      .priority = l->priority,
                                      .delay_ms = l->available_at > now ? l->available_at - now : 0,
-                                     .ttl_ms = l->ttl_ms};
+                                     .ttl_ms = has_died ? -1 : l->ttl_ms};
     struct record_message m;
     message_for(e, q, now, &copy, &m);
     m.created_at = l->created_at;
@@ -245,7 +281,10 @@ static void append_pending(struct engine *e, int64_t now, const struct queue *q,
     le_put64(key + 1, m.id);
     m.idempotency_hash = key_hash(q->number, span_of(key, sizeof key));
     m.idempotency_until = now + q->effective.base.idempotency_window_ms;
+    if (has_died)
+        restore_death(e, now, q, l, &m);
     append_message(e, &m);
+    append_attempts(e, l, m.id);
 }
 
 /* -- a batch --------------------------------------------------------------------------------- */
@@ -263,7 +302,7 @@ static size_t bytes_of(const struct letter_new *items, size_t n, const enum impo
             bytes += log_record_bytes(STATE_RECORD_BYTES, l->origin.n + l->headers.n + l->key.n +
                                                               l->provenance.n + l->payload.n +
                                                               envelope_max) +
-                     (l->is_pending
+                     (l->is_pending && l->source.n == 0
                           ? 0
                           : lines_bytes(l) + log_record_bytes(GROUP_ROOM, 0) + topic_key_bytes());
     }

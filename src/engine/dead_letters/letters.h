@@ -91,9 +91,11 @@ struct letter_new {
     struct span error_class,
         error;              /* identify the fatal failure among the attempts; may be empty */
     bool may_be_renumbered; /* when its id is taken */
-    /* Not a dead letter: it is enqueued under a new id, without its attempts. Needs may_be_renumbered. */
+    /* It is enqueued under a new id. Needs may_be_renumbered. */
     bool is_pending;
     int64_t available_at; /* of such a message; 0 = now */
+    /* Of a pending message that is a dead letter of this other queue. Only then does it have a death and attempts. */
+    struct span source;
     struct span origin;
     struct span envelope;                  /* packed and good, or empty */
     struct span provenance;                /* the same */
