@@ -3,6 +3,7 @@
 #include "app/check.h"
 #include "app/salvage.h"
 #include "app/serve.h"
+#include "app/staging.h"
 #include "backup/bounded_io.h"
 #include "engine/checkpoint/checkpoint.h"
 #include "engine/queues.h"
@@ -109,7 +110,7 @@ static void print_findings(const struct log_findings *f, int64_t us) {
 
 enum check_result check_report(struct engine *e, const struct log_findings *f, int64_t elapsed_us,
                                const char *damage) {
-    if (f->end > 0)
+    if (f->last_segment > 0)
         print_findings(f, elapsed_us);
     if (damage != NULL)
         printf("damaged: %s\n" SALVAGE_HINT "\n", damage);
@@ -145,8 +146,11 @@ int check_log(const struct checked *c) {
     struct log_trouble trouble;
     int64_t begin = clock_monotonic_us();
     enum err r = recover(e, &config, NULL, &f, &trouble);
+    const char *other = r == ERR_CORRUPT ? staging_explain(c->path) : NULL;
     int status = 1;
-    if (r == OK && f.end == 0) {
+    if (other != NULL) {
+        status = cannot_check(c, other);
+    } else if (r == OK && f.end == 0) {
         status = cannot_check(c, "there is no log in it");
     } else if (r == ERR_IO || r == ERR_VERSION) {
         status = cannot_check(c, trouble.text);

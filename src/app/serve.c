@@ -15,6 +15,7 @@
 #include "app/recover.h"
 #include "app/salvage.h"
 #include "app/serve_int.h"
+#include "app/staging.h"
 #include "base/clock.h"
 #include "base/limits.h"
 #include "base/notify.h"
@@ -307,11 +308,13 @@ static bool open_log(struct serve *v) {
     int64_t begin = clock_monotonic_us();
     enum err r = recover_to_serve(v->service.engine, &config, &v->service.log, &findings, &trouble);
     if (r != OK) {
+        const char *other = r == ERR_CORRUPT ? staging_explain(v->config->data) : NULL;
         const char *hint = r == ERR_CORRUPT ? "; " SALVAGE_HINT
                            : r == ERR_VERSION
                                ? "; if it was not, its header is damaged: " SALVAGE_HINT
                                : "";
-        log_error("data directory %s: %s%s", v->config->data, trouble.text, hint);
+        log_error("data directory %s: %s%s%s", v->config->data, trouble.text, other ? "; " : "",
+                  other ? other : hint);
         return false;
     }
     report_findings(&findings, v->service.engine, clock_monotonic_us() - begin);

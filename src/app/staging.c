@@ -42,10 +42,28 @@ static void survey_entry(void *ctx, const char *name) {
                           strcmp(name, "lock") != 0);
 }
 
+static bool is_marked(int dir) {
+    struct stat st;
+    return fstatat(dir, MARKER, &st, 0) == 0 && st.st_size == 0;
+}
+
+const char *staging_explain(const char *path) {
+    int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (dir < 0)
+        return NULL;
+    struct survey v = {.is_marked = is_marked(dir)};
+    const char *text = NULL;
+    if (faccessat(dir, BACKUP_FILE, F_OK, 0) == 0)
+        text = "it is a backup, not a data directory: use `nixie restore BACKUP [DIR]`";
+    else if (v.is_marked && directory_visit(dir, survey_entry, &v) == 0 && !v.is_occupied)
+        text = "a restore or salvage into it has not finished: repeat that command";
+    close(dir);
+    return text;
+}
+
 static bool claim_target(const struct staging *s) {
     bool is_busy = flock(s->target, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
-    struct stat st;
-    struct survey v = {.is_marked = fstatat(s->target, MARKER, &st, 0) == 0 && st.st_size == 0};
+    struct survey v = {.is_marked = is_marked(s->target)};
     if (!check(s, directory_visit(s->target, survey_entry, &v)))
         return false;
     if (v.is_occupied)

@@ -21,6 +21,10 @@ bool staging_begin(struct staging *s, const char *command, const char *path) MUS
 /* Removes the data that was not committed. */
 void staging_release(struct staging *s);
 
+/* Explains why a directory without a valid log is not a damaged data directory: it is a backup, or was left by a failed
+ * run. NULL if it is neither. */
+const char *staging_explain(const char *path);
+
 /* Copies the first `bytes` of the file `name` in the directory `from`, and pads it to `size`. */
 bool staging_copy(struct staging *s, int from, const char *name, uint64_t bytes,
                   uint64_t size) MUST_CHECK;

@@ -6,8 +6,8 @@ import shutil
 import pytest
 
 from lib.client import Client
-from lib.server import run
-from lib.storage import backup, compact_past, fill, flip, locate, restore, server_env, small_server
+from lib.server import refused, run
+from lib.storage import backup, compact_past, contents, fill, flip, locate, restore, server_env, small_server
 
 
 @pytest.fixture
@@ -94,3 +94,21 @@ def test_a_repair_reaches_the_generations_that_share_the_segment(server, folder)
 @pytest.mark.parametrize("args", [("-", "--keep", "2"), ("-", "--list"), ("x", "--keep", "0"), ("x", "--keep", "1", "--list")])
 def test_wrong_usage(args):
     assert run("backup", *args, "--server", "http://127.0.0.1:1").returncode == 2
+
+
+def test_a_generation_is_not_a_destination(server, folder):
+    keep(server, folder, 2)
+    (generation,) = listed(folder)
+    before = contents(generation)
+    fill(server, "q", 1)
+    assert "is a generation" in keep(server, f"{generation}/.", 2, expect=5)
+    assert contents(generation) == before
+
+
+def test_mistaking_the_folder_for_a_data_directory_is_harmless(server, folder):
+    keep(server, folder, 2)
+    for error in (refused(folder)[2], run("log", "check", folder).stderr):
+        assert "it is a backup" in error and "salvage" not in error
+    keep(server, folder, 2)
+    (folder / "q.ndjson").touch()
+    assert "q.ndjson" in keep(server, folder, 2, expect=5)

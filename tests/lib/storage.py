@@ -51,7 +51,7 @@ def assert_is_refused_and_holds_no_data(data):
     """What a failed restore or salvage must leave."""
     assert not any(contents(data).values())
     code, _, error = refused(data)
-    assert code == 1 and "all segments are missing" in error, error
+    assert code == 1 and "all segments are missing" in error and "repeat that command" in error, error
 
 
 def contents(folder):

@@ -14,7 +14,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/file.h>
 #include <unistd.h>
 
@@ -26,10 +28,10 @@ struct folder {
     struct source *source;
     const char *path;
     int dir;
-    int part;                /* SEGMENT_PART, while it is written */
-    uint64_t newest_segment; /* before this run; 0 = none */
-    bool has_other_files;
-    size_t keep; /* the number of generations; 0 = they are left alone */
+    int part;                      /* SEGMENT_PART, while it is written */
+    uint64_t newest_segment;       /* before this run; 0 = none */
+    char other_file[NAME_MAX + 1]; /* an entry that is not part of a backup, or empty */
+    size_t keep;                   /* the number of generations; 0 = they are left alone */
     struct generations generations;
 
     struct backup previous;    /* zeros when no backup was finished */
@@ -297,27 +299,47 @@ static int commit(struct folder *f) {
     return s->log.audit_entry != 0 ? replace_manifest(f) : -1;
 }
 
+static bool is_expected(const struct folder *f, const char *name) {
+    if (strcmp(name, "lock") == 0) /* left by a server that was started on a backup by mistake */
+        return faccessat(f->dir, BACKUP_FILE, F_OK, 0) == 0;
+    return strcmp(name, BACKUP_FILE) == 0 || strcmp(name, GENERATION_PART) == 0 ||
+           is_temporary(name) || generation_is_name(name);
+}
+
 static void note_entry(void *ctx, const char *name) {
     struct folder *f = ctx;
     uint64_t number;
-    if (!backup_segment_number(name, &number))
-        f->has_other_files |= strcmp(name, BACKUP_FILE) != 0 && !is_temporary(name) &&
-                              strcmp(name, GENERATION_PART) != 0 && !generation_is_name(name);
-    else if (number > f->newest_segment)
-        f->newest_segment = number;
+    if (backup_segment_number(name, &number))
+        f->newest_segment = number > f->newest_segment ? number : f->newest_segment;
+    else if (!is_expected(f, name))
+        (void)snprintf(f->other_file, sizeof f->other_file, "%s", name);
+}
+
+static bool is_generation(const struct folder *f) {
+    char path[PATH_MAX];
+    return realpath(f->path, path) != NULL && generation_is_name(strrchr(path, '/') + 1) &&
+           faccessat(f->dir, "../" BACKUP_FILE, F_OK, 0) == 0;
 }
 
 static int load_previous(struct folder *f) {
     bool is_busy = flock(f->dir, LOCK_EX | LOCK_NB) != 0; /* a server locks its directory too */
     int e = directory_visit(f->dir, note_entry, f);
-    if (is_busy && !f->has_other_files)
+    if (is_busy && f->other_file[0] == '\0')
         return refuse(f, "another backup is being written there");
     if (e == 0)
         e = generations_load(&f->generations, f->dir);
     if (e < 0)
         return fail(f, "", -e);
-    if (f->has_other_files)
-        return refuse(f, "holds other files: a backup needs a folder of its own");
+    if (is_generation(f))
+        return refuse(f,
+                      "is a generation, which is never replaced: use the folder that contains it");
+    if (f->other_file[0] != '\0') {
+        char reason[NAME_MAX + 80];
+        (void)snprintf(reason, sizeof reason,
+                       "holds other files, such as %s: a backup needs a folder of its own",
+                       f->other_file);
+        return refuse(f, reason);
+    }
     e = backup_manifest_read(f->dir, BACKUP_FILE, &f->previous);
     if (e == -ENOENT || e == -EBADMSG)
         return -1;
