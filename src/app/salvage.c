@@ -85,7 +85,9 @@ static bool read_old_log(struct salvage_command *c) {
             &(struct damage){.kind = DAMAGE_MISSING,
                              .position = (c->compacted + 1) * x->segment_bytes,
                              .bytes = (x->first_segment - c->compacted - 1) * x->segment_bytes});
-    if (!c->log.ends_with_mark && x->last_bytes == 0)
+    if (c->log.has_lost_end)
+        printf("warning: acknowledged data is missing at the end of the log\n");
+    else if (!c->log.ends_with_mark && x->last_bytes == 0)
         printf(
             "warning: the log ends abruptly. This is normal after a crash; otherwise its newest records are lost\n");
     return true;

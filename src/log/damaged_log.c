@@ -124,13 +124,16 @@ static void check_tail(struct damaged_log *d, const struct file *f,
     bool is_last = f->number == d->extent.last_segment;
     uint64_t stop = s->position + s->end, next = s->position + s->n;
     d->ends_with_mark = is_last && s->last_kind == FRAME_MARK;
+    bool is_short = is_last && known_end_is_beyond(d->known_end, stop);
+    bool ends_with_damage = s->last_kind == 0 && s->end > SEGMENT_HEADER_BYTES;
+    d->has_lost_end = is_short || (is_last && ends_with_damage && stop < d->known_end.position);
     if (is_last && d->extent.last_bytes > 0)
         report(s->reader, DAMAGE_RANGE, stop, s->position + d->extent.last_bytes);
     else if (s->last_kind == FRAME_END && is_last)
         report(s->reader, DAMAGE_MISSING, next, next + s->n);
     else if (s->last_kind != FRAME_END && (!is_last || f->bytes < s->end + FRAME_HEADER_BYTES))
         report(s->reader, DAMAGE_RANGE, stop, next);
-    else if (is_last && known_end_is_beyond(d->known_end, stop))
+    else if (is_short)
         report(s->reader, DAMAGE_RANGE, stop, d->known_end.position);
 }
 

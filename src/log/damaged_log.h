@@ -35,6 +35,7 @@ struct damaged_log {
     void *io_ctx;
     struct log_extent extent; /* last_bytes is 0 unless the end is known */
     bool ends_with_mark;      /* after the scan: the server had finished writing */
+    bool has_lost_end;        /* after the scan: other files show that the log was longer */
     int error;                /* -errno, with ERR_IO */
     /* private */
     struct known_end known_end;

@@ -44,7 +44,7 @@ def check_refusal(data, evidence):
     with pytest.raises(StartFailed) as refusal:
         small_server(data).start()
     check = run("log", "check", data)
-    assert check.returncode == 1
+    assert check.returncode == 1 and "segments 0 to 0" not in check.stdout
     for text in (refusal.value.stderr, check.stdout):
         assert "acknowledged data is missing" in text and f"`{evidence}`" in text, text
     assert before.items() <= contents(data).items()
@@ -71,6 +71,7 @@ def test_salvage_reports_the_loss_and_reuses_no_id(data, tmp_path):
     lose_end(data)
     salvage = run("log", "salvage", data, tmp_path / "new")
     assert salvage.returncode == 0 and "bytes are unreadable" in salvage.stdout, salvage
+    assert "acknowledged data is missing" in salvage.stdout and "normal after a crash" not in salvage.stdout
     server = small_server(tmp_path / "new").start()
     assert Client(server).post("/queues/orders/messages", {"payload": "new"}).json["id"] > 1500
     server.stop()
