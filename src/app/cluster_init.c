@@ -3,6 +3,7 @@
 #include "app/cluster_settings.h"
 #include "app/recover.h"
 #include "app/serve.h"
+#include "backup/bounded_io.h"
 #include "base/clock.h"
 #include "engine/queues.h"
 #include "engine/upkeep.h"
@@ -131,7 +132,7 @@ static bool send_log(struct founding *f) {
 }
 
 static bool open_log(struct founding *f, struct engine *engine) {
-    struct log_config config = {.io = &log_io_posix, .segment_bytes = LOG_SEGMENT_BYTES};
+    struct log_config config = {.io = bounded_io(), .segment_bytes = LOG_SEGMENT_BYTES};
     int e = log_dir_open_existing(f->data, &f->dir);
     if (e < 0) {
         (void)fail(f->data, strerror(-e));

@@ -1,6 +1,7 @@
 /* `nixie cluster leave DIR`: converts a stopped node's data directory into a standalone server's. Needs no Kafka. */
 #include "app/recover.h"
 #include "app/serve.h"
+#include "backup/bounded_io.h"
 #include "engine/queues.h"
 #include "engine/upkeep.h"
 #include "log/log_tail.h"
@@ -81,7 +82,7 @@ static int leave(const char *path, bool is_dry_run) {
     int e = log_dir_open_existing(path, &dir);
     if (e < 0)
         return fail(path, strerror(-e));
-    struct log_config config = {.io = &log_io_posix, .io_ctx = dir};
+    struct log_config config = {.io = bounded_io(), .io_ctx = dir};
     struct node saved = {0};
     e = config.io->lock(dir);
     const char *error = e == -EWOULDBLOCK ? "the directory is in use: stop the node first"

@@ -275,6 +275,16 @@ def test_deleting_the_checkpoint_by_hand_keeps_the_log(pair):
         assert payloads(alone) == sent
 
 
+def test_init_and_leave_need_few_descriptors(new_cluster, tmp_path):
+    with Server(tmp_path / "data", "--segment-bytes", "256K", "--payload-max", "64K") as server:
+        for _ in range(70):  # one segment each
+            Client(server).queue("q").batch([{"payload": "x" * 60000}] * 4)
+    for command in (("init", new_cluster(nodes=0).url, "--data", server.data), ("leave", server.data)):
+        done = run("cluster", *command, prefix=("prlimit", "--nofile=64:64"), timeout=120)
+        assert done.returncode == 0, done
+    assert "280 messages" in done.stdout
+
+
 def test_checkpoints_continue_on_a_full_file_system(new_cluster, mount_disk):
     cluster = new_cluster(*SMALL, nodes=1)
     cluster.init("--segment-bytes", "256K")
