@@ -6,6 +6,7 @@ core_sources += files(
   'commands/source_letters.c',
   'commands/source_skip.c',
   'context.c',
+  'error_output.c',
   'guess.c',
   'input.c',
   'options.c',

@@ -19,6 +19,7 @@ struct engine *engine_new(uint64_t seed) {
     buf_init(&e->message, SIZE_MAX);
     buf_init(&e->story, SIZE_MAX);
     buf_init(&e->cause, SIZE_MAX);
+    buf_init(&e->detail, LIMIT_DETAIL);
     buf_init(&e->title, SIZE_MAX);
     buf_init(&e->masked.envelope, SIZE_MAX);
     buf_init(&e->masked.filter, SIZE_MAX);
@@ -47,6 +48,7 @@ void engine_free(struct engine *e) {
     buf_release(&e->message);
     buf_release(&e->story);
     buf_release(&e->cause);
+    buf_release(&e->detail);
     buf_release(&e->title);
     buf_release(&e->heads);
     buf_release(&e->keys);

@@ -20,6 +20,7 @@ struct engine {
     /* Memory for what is read from the log; kept between calls. */
     struct buf message, story;
     struct buf cause;             /* of a death: its claim, or its last failure */
+    struct buf detail;            /* a reported stack trace that had to be shortened */
     struct buf title;             /* of a new cause group */
     struct buf heads;             /* of a walk over letters */
     struct buf keys;              /* of a message whose key matters (park.c) */

@@ -4,6 +4,7 @@
 #include "engine/rewind.h"
 #include "engine/routing/unrouted.h"
 #include "model/metadata/metadata.h"
+#include "model/stacktrace/trace.h"
 
 #include <assert.h>
 
@@ -98,7 +99,7 @@ static void fail(struct engine *e, struct slot *s, int64_t now, const struct set
         .pushback = item->pushback,
         .error_class = span_cut_utf8(item->error_class, LIMIT_ERROR_CLASS),
         .error = span_cut_utf8(item->error, LIMIT_ERROR),
-        .detail = span_cut_utf8(item->detail, LIMIT_DETAIL),
+        .detail = trace_fit(item->detail, LIMIT_DETAIL, &e->detail),
         .fingerprint = span_cut_utf8(item->fingerprint, LIMIT_FINGERPRINT),
     };
     if (f.error.n == 0)

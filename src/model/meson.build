@@ -72,6 +72,10 @@ core_sources += files(
   'rabbitmq/definitions.c',
   'rabbitmq/exchange.c',
   'rabbitmq/rabbitmq_policy.c',
+  'stacktrace/origin.c',
+  'stacktrace/scan.c',
+  'stacktrace/shorten.c',
+  'stacktrace/trace.c',
 )
 subdir('content')
 subdir('filter')

@@ -2,6 +2,7 @@
 #include "sources/batch.h"
 
 #include "base/limits.h"
+#include "model/stacktrace/trace.h"
 #include "sources/dialects.h"
 #include "sources/stored_record.h"
 
@@ -110,13 +111,17 @@ static void add_failure(struct buf *out, const struct source_record *r, struct s
     item->error = add_text(out, r->error, LIMIT_ERROR);
 
     size_t start = out->n, half = LIMIT_DETAIL / 2 - 4;
+    struct buf shortened = {.max = LIMIT_DETAIL};
     if (r->detail.n <= LIMIT_DETAIL) {
         source_text_add(r->detail, LIMIT_DETAIL, out);
-    } else { /* the root cause is at the end of a stack trace */
+    } else if (trace_shorten(r->detail, LIMIT_DETAIL, &shortened)) {
+        source_text_add(buf_span(&shortened), LIMIT_DETAIL, out);
+    } else { /* in an unknown format, the root cause may be at either end */
         source_text_add(r->detail, half, out);
         buf_add_str(out, "\n...\n");
         source_text_add(span_of(r->detail.p + r->detail.n - half, half), half, out);
     }
+    buf_release(&shortened);
     item->detail.n = out->n - start;
     if (r->error_class.n + r->error.n + r->detail.n > 0)
         return;

@@ -47,6 +47,7 @@ fuzz_targets = [
   'request',
   'rules',
   'servers',
+  'stacktrace',
   'servicebus_source',
   'servicebus_admin',
   'servicebus_config',

@@ -43,6 +43,7 @@ unit_tests = [
   'filter',
   'filter_errors',
   'filter_values',
+  'exception_chain',
   'fingerprint',
   'format',
   'forwarded',

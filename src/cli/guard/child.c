@@ -4,7 +4,6 @@
 #include "base/mem.h"
 #include "cli/text.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -119,6 +118,7 @@ int child_start(struct child *c, char *const *command, const char *topic, const 
     if (pipe2(fds, O_CLOEXEC) != 0)
         return errno;
     (void)fcntl(fds[0], F_SETFL, O_NONBLOCK);
+    error_output_release(&c->output);
     *c = (struct child){.stderr_fd = fds[0]};
     char **argv = arguments_new(command, topic, group), **env = environment_new(topic, group);
     int error = spawn(c, argv, env, fds[1]);
@@ -133,17 +133,14 @@ int child_start(struct child *c, char *const *command, const char *topic, const 
 /* Bounded, because a process outside the group may keep writing. */
 static void copy_stderr(struct child *c) {
     for (int i = 0; i < PIPE_BYTES_MAX / CHUNK_BYTES && c->stderr_fd >= 0; i++) {
-        if (c->tail_bytes > CHILD_TAIL_BYTES - CHUNK_BYTES) {
-            c->tail_bytes -= CHUNK_BYTES;
-            memmove(c->tail, c->tail + CHUNK_BYTES, c->tail_bytes);
-        }
-        ssize_t n = read(c->stderr_fd, c->tail + c->tail_bytes, CHUNK_BYTES);
+        uint8_t chunk[CHUNK_BYTES];
+        ssize_t n = read(c->stderr_fd, chunk, sizeof chunk);
         if (n == 0)
             close_fd(&c->stderr_fd);
         if (n <= 0)
             return;
-        (void)!write(STDERR_FILENO, c->tail + c->tail_bytes, (size_t)n);
-        c->tail_bytes += (size_t)n;
+        (void)!write(STDERR_FILENO, chunk, (size_t)n);
+        error_output_add(&c->output, span_of(chunk, (size_t)n));
     }
 }
 
@@ -185,16 +182,4 @@ void child_stop(struct child *c, int64_t grace_ms) {
     (void)kill(-c->pid, SIGTERM);
     if (!child_wait(c, grace_ms))
         reap(c);
-}
-
-struct span child_error_line(const struct child *c) {
-    struct span found = {0};
-    for (size_t start = 0; start < c->tail_bytes;) {
-        const uint8_t *line = c->tail + start, *newline = memchr(line, '\n', c->tail_bytes - start);
-        size_t n = newline != NULL ? (size_t)(newline - line) : c->tail_bytes - start;
-        if (!isspace(line[0]))
-            found = span_of(line, n);
-        start += n + 1;
-    }
-    return found;
 }

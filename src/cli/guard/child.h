@@ -2,17 +2,14 @@
  * standard error is copied to the guard's. Main thread only. */
 #pragma once
 
-#include "base/bytes.h"
+#include "cli/error_output.h"
 
 #include <sys/types.h>
-
-enum { CHILD_TAIL_BYTES = 16384 };
 
 struct child {
     pid_t pid; /* 0: not running */
     int pidfd, stderr_fd;
-    uint8_t tail[CHILD_TAIL_BYTES]; /* the end of its standard error */
-    size_t tail_bytes;
+    struct error_output output;
     /* Set when it has exited. */
     bool has_crashed;
     char status[32]; /* "exit 1", "SIGSEGV" */
@@ -25,5 +22,3 @@ int child_start(struct child *c, char *const *command, const char *topic, const 
 bool child_wait(struct child *c, int64_t wait_ms);
 /* Sends SIGTERM, and SIGKILL after grace_ms. Does nothing if it is not running. */
 void child_stop(struct child *c, int64_t grace_ms);
-/* The last line of standard error that is not indented, which skips the frames of a stack trace. */
-struct span child_error_line(const struct child *c);

@@ -1,5 +1,4 @@
 #include "base/clock.h"
-#include "base/encoding.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "cli/guard/guard.h"
@@ -137,11 +136,18 @@ static bool offer(struct isolation *s) {
     return await_outcome(s);
 }
 
-static void put_repaired(struct json_writer *w, const char *name, struct span bytes) {
+static void put_error(struct json_writer *w, const struct child *child) {
+    enum { DETAIL_BYTES = 16384 };
     struct buf text;
     buf_init(&text, TEXT_BYTES_MAX);
-    encoding_repair(bytes, &text);
-    json_name(w, name);
+    body_put_text(w, "error_class", child->status);
+    if (!error_output_exception(&child->output, &text))
+        error_output_last_line(&child->output, true, &text);
+    json_name(w, "error");
+    json_put_string(w, buf_span(&text));
+    buf_clear(&text);
+    error_output_detail(&child->output, DETAIL_BYTES, &text);
+    json_name(w, "detail");
     json_put_string(w, buf_span(&text));
     buf_release(&text);
 }
@@ -160,9 +166,7 @@ static bool request_skip(struct guard *g, struct kafka_position at) {
     json_begin(&w, '[');
     json_put_i64(&w, at.offset);
     json_end(&w, ']');
-    body_put_text(&w, "error_class", g->child.status);
-    put_repaired(&w, "error", child_error_line(&g->child));
-    put_repaired(&w, "detail", span_of(g->child.tail, g->child.tail_bytes));
+    put_error(&w, &g->child);
     json_end(&w, '}');
     remote_run(r, "POST", SKIP_WAIT_S);
     return remote_check(r, "skip") < 0 ||

@@ -53,10 +53,10 @@ static void put_result(struct json_writer *w, const struct task *task) {
     json_put_str(w, task->error_class);
     json_name(w, "error");
     json_put_string(w, buf_span(&task->error));
-    if (task->stderr_bytes > 0) {
+    if (task->output.tail.n > 0) {
         struct buf detail;
         buf_init(&detail, 4 * (size_t)WORK_TAIL_BYTES);
-        task_add_detail(task, &detail);
+        error_output_detail(&task->output, WORK_TAIL_BYTES, &detail);
         json_name(w, "detail");
         json_put_string(w, buf_span(&detail));
         buf_release(&detail);

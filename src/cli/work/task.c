@@ -1,7 +1,6 @@
 #include "cli/work/work.h"
 
 #include "base/clock.h"
-#include "base/encoding.h"
 #include "base/mem.h"
 #include "cli/text.h"
 
@@ -42,12 +41,13 @@ void task_release(struct task *task) {
     buf_release(&task->payload);
     buf_release(&task->environment);
     buf_release(&task->error);
+    error_output_release(&task->output);
 }
 
 /* Forgets the run of a child. */
 static void forget_run(struct task *task) {
     task->payload_written = 0;
-    task->stderr_bytes = 0;
+    error_output_release(&task->output);
     task->error_class[0] = '\0';
     buf_clear(&task->error);
 }
@@ -328,12 +328,6 @@ static void feed(struct task *task) {
     }
 }
 
-static void keep_tail(struct task *task, const uint8_t *p, size_t n) {
-    for (size_t i = 0; i < n; i++)
-        task->tail[(task->stderr_bytes + i) % WORK_TAIL_BYTES] = p[i];
-    task->stderr_bytes += n;
-}
-
 static bool our_stderr_takes_more(void) {
     struct pollfd p = {.fd = STDERR_FILENO, .events = POLLOUT};
     return poll(&p, 1, 0) > 0;
@@ -352,7 +346,7 @@ static bool pass_stderr(struct work *w, struct task *task, bool is_last) {
         }
         ssize_t n = read(task->stderr_fd, chunk, sizeof chunk);
         if (n > 0) {
-            keep_tail(task, chunk, (size_t)n);
+            error_output_add(&task->output, span_of(chunk, (size_t)n));
             if (is_ready)
                 (void)!write(STDERR_FILENO, chunk, (size_t)n);
         } else if (n < 0 && errno == EAGAIN) {
@@ -377,41 +371,6 @@ void task_terminate(struct task *task, int64_t now_ms) {
 }
 
 /* -- its end --------------------------------------------------------------------------------- */
-
-void task_add_detail(const struct task *task, struct buf *out) {
-    struct buf bytes;
-    buf_init(&bytes, WORK_TAIL_BYTES);
-    uint64_t kept = task->stderr_bytes < WORK_TAIL_BYTES ? task->stderr_bytes : WORK_TAIL_BYTES;
-    for (uint64_t i = task->stderr_bytes - kept; i < task->stderr_bytes; i++)
-        buf_add_byte(&bytes, task->tail[i % WORK_TAIL_BYTES]);
-    struct span text = buf_span(&bytes);
-    /* The cut may have gone through a character. */
-    for (int i = 0; i < 3 && task->stderr_bytes > kept && text.n > 0 && (text.p[0] & 0xc0) == 0x80;
-         i++)
-        text = span_of(text.p + 1, text.n - 1);
-    encoding_repair(text, out);
-    buf_release(&bytes);
-}
-
-static bool is_blank(uint8_t c) {
-    return c == ' ' || c == '\t' || c == '\r' || c == '\n';
-}
-
-/* The last line of stderr that is not blank; empty when there is none. */
-static void add_last_line(const struct task *task, struct buf *out) {
-    struct buf detail;
-    buf_init(&detail, 4 * (size_t)WORK_TAIL_BYTES);
-    task_add_detail(task, &detail);
-    size_t end = detail.n;
-    while (end > 0 && is_blank(detail.p[end - 1]))
-        end--;
-    size_t start = end;
-    while (start > 0 && detail.p[start - 1] != '\n')
-        start--;
-    if (end > start)
-        buf_add_span(out, span_cut_utf8(span_of(detail.p + start, end - start), LIMIT_ERROR));
-    buf_release(&detail);
-}
 
 static void name_signal(int signal, char *ret, size_t size) {
     const char *name = sigabbrev_np(signal);
@@ -450,7 +409,8 @@ static void decide(const struct work *w, struct task *task, const siginfo_t *inf
                   (unsigned long long)task->id, how);
     }
     if (task->error_class[0] != '\0' && task->error.n == 0) {
-        add_last_line(task, &task->error);
+        if (!error_output_exception(&task->output, &task->error))
+            error_output_last_line(&task->output, false, &task->error);
         if (task->error.n == 0)
             buf_add_str(&task->error, how);
     }

@@ -21,6 +21,7 @@
  *    be killed while they run, so the server is told beforehand. */
 #pragma once
 
+#include "cli/error_output.h"
 #include "cli/remote.h"
 
 #include <signal.h>
@@ -68,8 +69,7 @@ struct task {
     /* the child; descriptors are -1 when closed */
     pid_t pid;
     int pidfd, stdin_fd, stderr_fd;
-    uint8_t tail[WORK_TAIL_BYTES]; /* a ring: byte k of standard error is at k % WORK_TAIL_BYTES */
-    uint64_t stderr_bytes;
+    struct error_output output;
 
     /* monotonic, TIME_NEVER when not set */
     int64_t renew_at_ms;    /* the lease */
@@ -163,9 +163,6 @@ void task_terminate(struct task *task, int64_t now_ms);
 void task_kill(struct task *task);
 
 void task_free(struct task *task); /* to FREE */
-
-/* The kept end of stderr, as UTF-8. */
-void task_add_detail(const struct task *task, struct buf *out);
 
 /* -- requests ------------------------------------------------------------------------------- */
 

@@ -10,6 +10,7 @@
 #include "engine/masking.h"
 #include "model/fingerprint/fingerprint.h"
 #include "model/metadata/told.h"
+#include "model/stacktrace/trace.h"
 
 #include <string.h>
 
@@ -330,7 +331,9 @@ static void read_facts(struct engine *e, const struct slot *s, struct record_eve
     (void)buf_reserve(&e->facts, LIMIT_ERROR_CLASS + LIMIT_ERROR + LIMIT_DETAIL); /* stays put */
     ret->error_class = keep_fact(e, told.error_class, LIMIT_ERROR_CLASS);
     ret->error = keep_fact(e, told.error, LIMIT_ERROR);
-    ret->detail = keep_fact(e, told.detail, LIMIT_DETAIL);
+    struct buf shortened = {.max = LIMIT_DETAIL};
+    ret->detail = keep_fact(e, trace_fit(told.detail, LIMIT_DETAIL, &shortened), LIMIT_DETAIL);
+    buf_release(&shortened);
     json_free(headers);
 }
 
@@ -390,7 +393,7 @@ static struct record_state change_by_receiver(struct engine *e, const struct slo
     r.event.error = span_cut_utf8(item->error, LIMIT_ERROR);
     bool keeps_whole_class = item->detail.n == 0 && item->error_class.n > LIMIT_ERROR_CLASS;
     r.event.detail =
-        span_cut_utf8(keeps_whole_class ? item->error_class : item->detail, LIMIT_DETAIL);
+        trace_fit(keeps_whole_class ? item->error_class : item->detail, LIMIT_DETAIL, &e->detail);
     r.event.fingerprint = span_cut_utf8(item->fingerprint, LIMIT_FINGERPRINT);
     if (event == EVENT_FAILED && !r.image.first_failed_at)
         r.image.first_failed_at = now;

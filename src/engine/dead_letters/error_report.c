@@ -5,6 +5,7 @@
 #include "engine/sources/schemas.h"
 #include "model/fingerprint/group_by.h"
 #include "model/policy/policy_extensions.h"
+#include "model/stacktrace/trace.h"
 
 bool error_is_attached(const struct record_event *line) {
     return line->event == EVENT_FAILED && line->next_at == 0;
@@ -50,7 +51,7 @@ enum err engine_attach_error(struct engine *e, int64_t now, struct span queue,
                   .previous = slot_extra(&e->st, s)->history,
                   .error_class = span_cut_utf8(report->error_class, LIMIT_ERROR_CLASS),
                   .error = span_cut_utf8(report->error, LIMIT_ERROR),
-                  .detail = span_cut_utf8(report->detail, LIMIT_DETAIL),
+                  .detail = trace_fit(report->detail, LIMIT_DETAIL, &e->detail),
                   .fingerprint = span_cut_utf8(report->fingerprint, LIMIT_FINGERPRINT)},
     };
     struct record_event replaced;

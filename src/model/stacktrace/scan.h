@@ -1,0 +1,84 @@
+/* Splits a text into stack frames and other lines. Private to model/stacktrace. Pure functions; any thread. */
+#pragma once
+
+#include "model/stacktrace/trace.h"
+
+/* A frame with its continuation lines, or one line of other text. */
+struct trace_entry {
+    struct span raw;  /* including the final line break */
+    struct span text; /* the first line without indentation */
+    size_t indent;
+    bool is_frame;
+    struct trace_frame frame;
+    /* Python: the source line. Ruby: the exception that follows the frame on its line. */
+    struct span annex;
+};
+
+/* Initialize `rest` only. The first frame sets the language; frames of other languages are then text. A
+ * copy continues independently. */
+struct trace_scanner {
+    struct span rest;
+    enum trace_language language;
+    bool in_rust_backtrace;
+    struct span php_location; /* of the next frame's function, which PHP prints one line earlier */
+};
+
+bool trace_scan(struct trace_scanner *s, struct trace_entry *ret);
+
+enum frame_origin frame_origin_of(enum trace_language language, const struct trace_frame *frame);
+
+/* -- text helpers ------------------------------------------------------------------------------ */
+
+static inline struct span skip_bytes(struct span s, size_t n) {
+    return n < s.n ? span_of(s.p + n, s.n - n) : span_of(s.n > 0 ? s.p + s.n : s.p, 0);
+}
+
+/* Returns the offset of the first occurrence, or s.n. */
+static inline size_t offset_of(struct span s, const char *word) {
+    const size_t n = strlen(word);
+    for (size_t i = 0; i + n <= s.n; i++) {
+        const uint8_t *p = memchr(s.p + i, word[0], s.n - n + 1 - i);
+        if (p == NULL)
+            break;
+        i = (size_t)(p - s.p);
+        if (memcmp(p, word, n) == 0)
+            return i;
+    }
+    return s.n;
+}
+
+static inline bool contains(struct span s, const char *word) {
+    return offset_of(s, word) < s.n;
+}
+
+/* All of `s` if the word is missing. */
+static inline struct span before_word(struct span s, const char *word) {
+    return span_of(s.p, offset_of(s, word));
+}
+
+/* Empty if the word is missing. */
+static inline struct span after_word(struct span s, const char *word) {
+    return skip_bytes(s, offset_of(s, word) + strlen(word));
+}
+
+static inline bool ends_with(struct span s, const char *suffix) {
+    const size_t n = strlen(suffix);
+    return s.n >= n && memcmp(s.p + s.n - n, suffix, n) == 0;
+}
+
+static inline bool remove_prefix(struct span *s, const char *prefix) {
+    const bool has_prefix = span_starts_with(*s, prefix);
+    if (has_prefix)
+        *s = skip_bytes(*s, strlen(prefix));
+    return has_prefix;
+}
+
+/* Removes the first line from `rest`, and returns it without its line break. */
+static inline struct span take_line(struct span *rest) {
+    const struct span line = before_word(*rest, "\n");
+    *rest = skip_bytes(*rest, line.n + 1);
+    return line;
+}
+
+/* Removes white space at both ends, and the margin of a Python exception group. */
+struct span trace_trim_line(struct span line, size_t *ret_indent);

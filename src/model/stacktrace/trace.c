@@ -1,0 +1,406 @@
+/* Builds the chain of exceptions from runs of frames and the blocks of text between them.
+ *
+ * Python prints an exception after its frames, Ruby on its first frame, and all others before their frames.
+ * Python and PHP print the root cause first, and the others last. */
+#include "base/encoding.h"
+#include "model/ascii.h"
+#include "model/stacktrace/scan.h"
+
+struct parser {
+    struct trace *trace;
+    size_t current;   /* the exception that receives frames */
+    bool is_skipping; /* suppressed exceptions, or other goroutines */
+    size_t skipped_indent;
+    size_t frame_count; /* of the current exception, in Ruby and PHP */
+    /* Python */
+    struct trace_frame outermost, handler, innermost;
+    bool is_context; /* "During handling ...": the previous exception need not be the cause */
+    bool is_raise;   /* the innermost frame is a raise statement */
+};
+
+/* -- the chain --------------------------------------------------------------------------------- */
+
+static struct trace_exception *insert(struct parser *p, size_t index) {
+    struct trace *t = p->trace;
+    if (t->count == TRACE_CHAIN_MAX) {
+        const size_t middle = TRACE_CHAIN_MAX / 2;
+        memmove(&t->chain[middle], &t->chain[middle + 1], (--t->count - middle) * sizeof *t->chain);
+        index -= index > middle;
+    }
+    memmove(&t->chain[index + 1], &t->chain[index], (t->count++ - index) * sizeof *t->chain);
+    t->chain[index] = (struct trace_exception){0};
+    p->current = index;
+    p->frame_count = 0;
+    p->is_skipping = false;
+    return &t->chain[index];
+}
+
+static struct trace_exception *add_cause(struct parser *p) {
+    return insert(p, 0);
+}
+
+static struct trace_exception *add_wrapper(struct parser *p) {
+    return insert(p, p->trace->count);
+}
+
+static struct trace_exception *begin_trace(struct parser *p) {
+    p->trace->count = 0;
+    return insert(p, 0);
+}
+
+static struct trace_exception *current(struct parser *p) {
+    return p->trace->count > 0 ? &p->trace->chain[p->current] : begin_trace(p);
+}
+
+static bool is_same_function(const struct trace_frame *a, const struct trace_frame *b) {
+    return span_equal(a->function, b->function) && span_equal(a->file, b->file);
+}
+
+static bool is_same_line(const struct trace_frame *a, const struct trace_frame *b) {
+    return a->line == b->line && span_equal(a->file, b->file);
+}
+
+static void add_frame(struct trace_exception *x, const struct trace_frame *f, bool is_innermost) {
+    struct trace_frames *list = f->origin == FRAME_APPLICATION ? &x->application : &x->other;
+    if (!is_innermost && list->count == TRACE_FRAMES_MAX)
+        return;
+    size_t i = 0;
+    while (i < list->count && !is_same_function(&list->items[i], f))
+        i++;
+    const bool is_new = i == list->count;
+    list->count += is_new && list->count < TRACE_FRAMES_MAX;
+    if (is_innermost) {
+        memmove(&list->items[1], list->items, (is_new ? list->count - 1 : i) * sizeof *f);
+        list->items[0] = *f;
+    } else if (is_new) {
+        list->items[i] = *f;
+    }
+}
+
+/* -- headings: "Type: message" ----------------------------------------------------------------- */
+
+static bool is_type_byte(uint8_t c) {
+    return is_word(c) || (c != 0 && strchr("._$\\`+<>", c) != NULL);
+}
+
+/* Returns the type at the start of a heading, or an empty span. Node.js and .NET may add a code to it, as
+ * in "Error [ERR_X]: " and "SqlException (0x80131904): ". */
+static struct span heading_type(struct span line) {
+    size_t n = 0;
+    while (n < line.n && is_type_byte(line.p[n]))
+        n++;
+    const struct span rest = skip_bytes(line, n), code = before_word(rest, ":");
+    const bool has_code = (span_starts_with(code, " [") && ends_with(code, "]")) ||
+                          (span_starts_with(code, " (") && ends_with(code, ")"));
+    const bool is_heading = n > 0 && !is_digit(line.p[0]) &&
+                            (rest.n == 0 || span_equal_str(rest, ":") || has_code ||
+                             span_starts_with(rest, ": ") || span_starts_with(rest, " in /"));
+    return span_of(line.p, is_heading ? n : 0);
+}
+
+/* The message continues to the next empty line, or to `end`. */
+static struct span paragraph(const uint8_t *start, const uint8_t *end) {
+    const struct span text = span_of(start, start < end ? (size_t)(end - start) : 0);
+    return encoding_trim(before_word(before_word(text, "\n\n"), "\n\r\n"));
+}
+
+/* The message ends with the line, until extend_message is called. */
+static void read_heading(struct trace_exception *x, struct span line) {
+    x->type = heading_type(line);
+    x->message = x->type.n > 0 ? after_word(line, ": ") : line;
+}
+
+static void extend_message(struct trace_exception *x, const uint8_t *end) {
+    if (x != NULL && x->message.n > 0)
+        x->message = paragraph(x->message.p, end);
+}
+
+/* Removes the words with which a runtime announces an uncaught exception. */
+static bool remove_announcement(struct span *line) {
+    if (span_starts_with(*line, "Exception in thread \"")) {
+        *line = after_word(*line, "\" ");
+        return true;
+    }
+    if (contains(*line, "Fatal error: ") && contains(*line, " Uncaught ")) {
+        *line = after_word(*line, " Uncaught ");
+        return true;
+    }
+    return remove_prefix(line, "Unhandled exception. ") ||
+           remove_prefix(line, "Unhandled Exception: ") || remove_prefix(line, "Uncaught ");
+}
+
+/* Rates how likely an unindented line begins a trace, as opposed to being a log line or part of a message. */
+static int rate_heading(struct span *line) {
+    if (remove_announcement(line))
+        return 3;
+    const struct span type = heading_type(*line);
+    if (ends_with(type, "Exception") || ends_with(type, "Error"))
+        return 2;
+    return type.n > 1 && (contains(type, ".") ? type.n < line->n || !ends_with(type, ".")
+                                              : is_upper(type.p[0]) && type.n + 1 < line->n);
+}
+
+/* -- the JVM, Node.js, .NET and PHP ------------------------------------------------------------ */
+
+/* .NET Framework prints the whole chain on one line. */
+static struct trace_exception *read_headings(struct parser *p, struct trace_exception *x,
+                                             struct span line) {
+    while (p->trace->language == TRACE_DOTNET && contains(line, " ---> ")) {
+        read_heading(x, before_word(line, " ---> "));
+        line = after_word(line, " ---> ");
+        x = add_cause(p);
+    }
+    read_heading(x, line);
+    return x;
+}
+
+static bool is_trailer(struct span line) {
+    return span_starts_with(line, "... ") || span_starts_with(line, "--- End of ") ||
+           span_equal_str(line, "Stack trace:");
+}
+
+static bool is_sibling(struct span line) {
+    return span_starts_with(line, "Suppressed: ") || span_starts_with(line, "---> (Inner ") ||
+           span_starts_with(line, "[errors]: ");
+}
+
+/* Returns the exception that the line links to the chain, or NULL. */
+static struct trace_exception *read_link(struct parser *p, struct span line, size_t indent) {
+    if (p->is_skipping && (indent >= p->skipped_indent || p->trace->language == TRACE_DOTNET))
+        return NULL;
+    if (is_sibling(line)) {
+        p->is_skipping = true;
+        p->skipped_indent = indent;
+    } else if (remove_prefix(&line, "Caused by: ") || remove_prefix(&line, "[cause]: ") ||
+               remove_prefix(&line, "cause: ") || remove_prefix(&line, "---> ")) {
+        return read_headings(p, add_cause(p), line);
+    } else if (remove_prefix(&line, "Wrapped by: ") ||
+               (p->trace->language == TRACE_PHP && remove_prefix(&line, "Next "))) {
+        return read_headings(p, add_wrapper(p), line);
+    } else if (span_starts_with(line, "--- End of inner exception")) {
+        p->current += p->current + 1 < p->trace->count;
+    }
+    return NULL;
+}
+
+static void read_exceptions(struct parser *p, struct span block, bool has_frames) {
+    struct trace_exception *open = NULL; /* its message may continue */
+    int best = 1;
+    while (block.n > 0) {
+        size_t indent;
+        const uint8_t *start = block.p;
+        struct span line = trace_trim_line(take_line(&block), &indent);
+        if (is_trailer(line) || is_sibling(line) || span_starts_with(line, "---> ") ||
+            span_starts_with(line, "Caused by: ")) {
+            extend_message(open, start);
+            open = NULL;
+        }
+        struct trace_exception *linked = read_link(p, line, indent);
+        const int rating = linked == NULL && indent == 0 && has_frames ? rate_heading(&line) : 0;
+        if (linked != NULL) {
+            open = linked;
+            best = 3;
+        } else if (rating >= best) {
+            open = read_headings(p, begin_trace(p), line);
+            best = rating == 3 ? 3 : 2;
+        }
+    }
+    if (has_frames)
+        extend_message(open, block.p);
+}
+
+/* PHP appends " in FILE:LINE" to each message. */
+static void remove_php_locations(struct trace *t) {
+    for (struct trace_exception *x = t->chain; x < t->chain + t->count; x++) {
+        struct span last = {0};
+        for (struct span rest = x->message; (rest = after_word(rest, " in ")).n > 0;)
+            last = rest;
+        if (contains(last, ".php:"))
+            x->message.n -= last.n + strlen(" in ");
+    }
+}
+
+/* -- Python ------------------------------------------------------------------------------------ */
+
+/* An exception that was being handled is the cause only if the handler itself raised the next one. */
+static void end_python_frames(struct parser *p, struct span block) {
+    struct trace *t = p->trace;
+    if (p->is_context && !(p->is_raise && is_same_function(&p->innermost, &p->handler))) {
+        t->chain[0] = t->chain[p->current];
+        t->count = 1;
+        p->current = 0;
+    }
+    size_t indent;
+    struct span rest = block;
+    struct trace_exception *x = current(p);
+    read_heading(x, trace_trim_line(take_line(&rest), &indent));
+    if (x->type.n == 0)
+        x->message.n = 0;
+    if (indent == 0)
+        extend_message(x, block.p + offset_of(block, "\nTraceback ("));
+}
+
+static void read_python(struct parser *p, struct span block, bool has_frames) {
+    if (p->trace->count > 0 && !p->is_skipping)
+        end_python_frames(p, block);
+    if (!has_frames)
+        return;
+    p->is_context = contains(block, "During handling of the above exception");
+    p->handler = p->outermost;
+    p->outermost = (struct trace_frame){0};
+    if (contains(block, "- 1 -")) /* the first member of an exception group */
+        (void)add_cause(p);
+    else if (contains(block, "+-----") || (p->is_skipping && contains(block, "| Traceback")))
+        p->is_skipping = true;
+    else if (p->trace->count > 0 && (p->is_context || contains(block, "was the direct cause of")))
+        (void)add_wrapper(p);
+    else
+        (void)begin_trace(p);
+}
+
+/* -- Go, Rust and Ruby ------------------------------------------------------------------------- */
+
+static void read_go(struct parser *p, struct span block) {
+    bool is_new = false;
+    while (block.n > 0) {
+        const struct span line = encoding_trim(take_line(&block));
+        const bool is_panic = span_starts_with(line, "panic: ") || contains(line, "http: panic ");
+        if (!is_new && (is_panic || span_starts_with(line, "fatal error: "))) {
+            struct trace_exception *x = begin_trace(p);
+            x->type = span_str(is_panic ? "panic" : "fatal error");
+            x->message = after_word(is_panic ? after_word(line, "panic") : line, ": ");
+            x->message = before_word(x->message, " [recovered");
+            is_new = true;
+        } else if (!is_new && span_starts_with(line, "goroutine ") && p->trace->count > 0) {
+            p->is_skipping |= current(p)->application.count > 0;
+        }
+    }
+}
+
+/* Reads a line of an error report in the format of the anyhow crate. */
+static void read_rust_report(struct parser *p, struct span line, bool is_cause) {
+    if (is_cause) {
+        add_cause(p)->message = is_digit(line.p[0]) ? after_word(line, ": ") : line;
+        current(p)->type = span_str("Error");
+    } else if (span_starts_with(line, "Error: ")) {
+        read_heading(begin_trace(p), line);
+    }
+}
+
+static void read_rust(struct parser *p, struct span block) {
+    struct trace_scanner s = {.rest = block};
+    bool in_causes = false;
+    for (struct trace_entry e; trace_scan(&s, &e);) {
+        if (e.is_frame || e.frame.file.n == 0) {
+            in_causes = span_equal_str(e.text, "Caused by:") || (in_causes && e.indent > 0);
+            read_rust_report(p, e.text, in_causes && e.indent > 0 && e.text.n > 0);
+            continue;
+        }
+        struct trace_exception *x = begin_trace(p);
+        const struct span quoted = after_word(e.text, " panicked at '");
+        struct span next = s.rest;
+        x->type = span_str("panic");
+        x->message = quoted.n > 0 ? before_word(quoted, "', ") : encoding_trim(take_line(&next));
+        add_frame(x, &e.frame, false);
+    }
+}
+
+/* Reads "message (Type)". A cause directly follows the frames of its wrapper. */
+static void read_ruby(struct parser *p, struct span heading, bool follows_frame) {
+    struct trace_exception *x = follows_frame ? add_cause(p) : begin_trace(p);
+    const uint8_t *open = ends_with(heading, ")") ? memrchr(heading.p, '(', heading.n) : NULL;
+    x->message = heading;
+    if (open != NULL) {
+        x->message = encoding_trim(span_of(heading.p, (size_t)(open - heading.p)));
+        x->type = span_of(open + 1, (size_t)(heading.p + heading.n - open) - 2);
+    }
+}
+
+/* -- the whole text ---------------------------------------------------------------------------- */
+
+static void read_block(struct parser *p, struct span block, bool has_frames) {
+    switch (p->trace->language) {
+    case TRACE_PYTHON:
+        read_python(p, block, has_frames);
+        break;
+    case TRACE_GO:
+        if (has_frames)
+            read_go(p, block);
+        break;
+    case TRACE_RUST:
+        read_rust(p, block);
+        break;
+    case TRACE_JVM:
+    case TRACE_NODE:
+    case TRACE_DOTNET:
+    case TRACE_PHP:
+        read_exceptions(p, block, has_frames);
+        break;
+    case TRACE_RUBY:
+    case TRACE_NONE:
+        break;
+    }
+}
+
+static void read_frame(struct parser *p, const struct trace_entry *e, bool follows_frame) {
+    const enum trace_language language = p->trace->language;
+    if (language == TRACE_RUBY && e->annex.n > 0)
+        read_ruby(p, e->annex, follows_frame);
+    if (p->is_skipping)
+        return;
+    struct trace_exception *x = current(p);
+    if (language == TRACE_GO && span_equal_str(e->frame.function, "panic"))
+        x->application.count = x->other.count = 0; /* those frames recovered from it */
+    if (language == TRACE_RUST && e->frame.origin == FRAME_APPLICATION &&
+        x->application.count == 1 && x->application.items[0].function.n == 0) {
+        x->application.items[0].function = e->frame.function; /* the location of the panic */
+        return;
+    }
+    if ((language == TRACE_RUBY || language == TRACE_PHP) && ++p->frame_count == 2 &&
+        x->application.count == 1 && is_same_line(&x->application.items[0], &e->frame))
+        x->application.count = 0; /* a built-in function, which has the location of its caller */
+    if (language == TRACE_PYTHON) {
+        p->outermost = p->outermost.file.n > 0 ? p->outermost : e->frame;
+        p->innermost = e->frame;
+        p->is_raise = span_starts_with(e->annex, "raise ");
+    }
+    add_frame(x, &e->frame, language == TRACE_PYTHON);
+}
+
+/* The marks of trace_shorten do not end a run of frames. */
+static bool is_omission(struct span block) {
+    size_t indent;
+    const struct span line = trace_trim_line(take_line(&block), &indent);
+    return block.n == 0 && span_starts_with(line, "... ") && ends_with(line, " omitted");
+}
+
+bool trace_parse(struct span text, struct trace *ret) {
+    struct parser p = {.trace = ret};
+    struct trace_scanner s = {.rest = text};
+    struct span block = span_of(text.p, 0);
+    ret->count = 0;
+    for (struct trace_entry e; trace_scan(&s, &e);) {
+        if (!e.is_frame) {
+            block.n += e.raw.n;
+            continue;
+        }
+        ret->language = s.language;
+        const bool follows_frame = block.p != text.p && (block.n == 0 || is_omission(block));
+        if (!follows_frame)
+            read_block(&p, block, true);
+        read_frame(&p, &e, follows_frame);
+        block = span_of(s.rest.p, 0);
+    }
+    ret->language = s.language;
+    read_block(&p, block, false);
+    if (ret->language == TRACE_PHP)
+        remove_php_locations(ret);
+    return ret->count > 0;
+}
+
+const struct trace_frame *trace_culprit(const struct trace *t) {
+    for (size_t i = 0; i < t->count; i++)
+        if (t->chain[i].application.count > 0)
+            return &t->chain[i].application.items[0];
+    return NULL;
+}
