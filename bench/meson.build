@@ -16,6 +16,7 @@ bench_programs = {
   ],
   'dead': ['dead.c'],
   'fsync_probe': ['fsync_probe.c'],
+  'grouping': ['grouping.c'],
   'kafka_probe': ['kafka_probe.c'],
   'null_peer': ['null_peer.c'],
   'redis_peer': ['redis_peer.c', 'resp.c'],

@@ -8,7 +8,7 @@
 #include "engine/routing/topology.h"
 #include "engine/time/review.h"
 #include "model/content/reader.h"
-#include "model/fingerprint/fingerprint.h"
+#include "model/fingerprint/cause.h"
 
 #define OTHER_CAUSES_TITLE "(other causes)"
 #define BREAKERS_TURNED 64 /* kept for engine_breakers_turned */
@@ -19,23 +19,24 @@ struct engine {
     struct rng rng;
     /* Memory for what is read from the log; kept between calls. */
     struct buf message, story;
-    struct buf cause;             /* of a death: its claim, or its last failure */
-    struct buf detail;            /* a reported stack trace that had to be shortened */
-    struct buf title;             /* of a new cause group */
-    struct buf heads;             /* of a walk over letters */
-    struct buf keys;              /* of a message whose key matters (park.c) */
-    struct buf result;            /* of an audit entry */
-    struct buf envelope;          /* of what is published */
-    struct buf onward;            /* of what is dead-lettered */
-    struct buf facts;             /* of a failure, as a message's headers tell it */
-    struct message_reader reader; /* of engine_mask */
-    struct buf scoped;            /* a name */
-    struct buf grouping;          /* the fingerprint of a death, by group_by */
-    struct buf headers;           /* of message_headers */
-    struct buf provenance;        /* of a letter from a source */
-    struct decoding *decoding;    /* engine/sources/schemas.c; NULL until it is needed */
-    struct source_lanes *lanes;   /* engine/sources/lanes.c */
-    struct {                      /* the other results of masking.c and mask_scope.c */
+    struct buf cause;                  /* of a death: its claim, or its last failure */
+    struct failure_cause chosen_cause; /* holds the texts of the last group_choice */
+    struct buf detail;                 /* a reported stack trace that had to be shortened */
+    struct buf title;                  /* of a new cause group */
+    struct buf heads;                  /* of a walk over letters */
+    struct buf keys;                   /* of a message whose key matters (park.c) */
+    struct buf result;                 /* of an audit entry */
+    struct buf envelope;               /* of what is published */
+    struct buf onward;                 /* of what is dead-lettered */
+    struct buf facts;                  /* of a failure, as a message's headers tell it */
+    struct message_reader reader;      /* of engine_mask */
+    struct buf scoped;                 /* a name */
+    struct buf grouping;               /* the fingerprint of a death, by group_by */
+    struct buf headers;                /* of message_headers */
+    struct buf provenance;             /* of a letter from a source */
+    struct decoding *decoding;         /* engine/sources/schemas.c; NULL until it is needed */
+    struct source_lanes *lanes;        /* engine/sources/lanes.c */
+    struct {                           /* the other results of masking.c and mask_scope.c */
         struct message_reader cause;
         struct buf envelope, filter, patch;
         uint8_t trail[TRAIL_MAX * TRAIL_ENTRY_BYTES];
@@ -351,7 +352,8 @@ void renewal_release(struct renewal *n);
 /* What a cause group's image takes at most. */
 #define GROUP_ROOM                                                                                 \
     (RECORD_META_MAX + FINGERPRINT_TITLE_MAX + LIMIT_ERROR_CLASS + LIMIT_OWNER + LIMIT_NOTE +      \
-     GROUP_VERSIONS_STORED * LIMIT_WORKER + LIMIT_QUEUE_NAME + 64)
+     GROUP_VERSIONS_STORED * LIMIT_WORKER + LIMIT_QUEUE_NAME + PATTERN_STORED_MAX +                \
+     CAUSE_CULPRIT_MAX + 64)
 
 /* Where a message goes when it dies, found before the frame begins. */
 struct target {

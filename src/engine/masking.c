@@ -245,15 +245,18 @@ void mask_audit_entry(struct engine *e, struct audit_entry *entry) {
 /* -- causes -------------------------------------------------------------------------------------- */
 
 static bool may_quote(const struct engine *e, const struct failure_facts *facts) {
-    return has_masks(e) && facts->error_class.n + facts->error.n + facts->fingerprint.n > 0;
+    return has_masks(e) &&
+           facts->error_class.n + facts->error.n + facts->detail.n + facts->fingerprint.n > 0;
 }
 
-/* The stack trace stays as it is: only a hash of its frames is kept, and a value may be the name of a function. */
+/* Frames are hashed from the original stack trace, because a value may be the name of a function. */
 static struct failure_facts hide_in_facts(struct engine *e, struct failure_facts facts) {
-    struct span detail = {0};
+    struct span detail = facts.detail;
     (void)quotes_hide_in_failure(
         &e->masked.cause.quotes,
         (struct failure_texts){&facts.error_class, &facts.error, &detail, &facts.fingerprint});
+    if (detail.p != facts.detail.p)
+        facts.masked_detail = detail;
     return facts;
 }
 
@@ -301,11 +304,15 @@ static enum err retitle(struct engine *e, const struct group *g, const struct sl
     struct record_event failure;
     if (letter != NULL)
         facts = mask_cause(e, letter, error_group_by(e, letter, letter_facts(e, letter, &failure)));
-    fingerprint_title(&facts, &e->title);
+    struct failure_cause cause;
+    cause_read(&facts, &cause);
+    cause_title(&cause, image.total > 1, &e->title);
     image.group = g->number;
     image.title = buf_span(&e->title);
     image.error_class = facts.error_class;
-    if (span_equal(image.title, g->image.title) &&
+    if (letter != NULL && image.culprit.n > 0)
+        image.culprit = cause.culprit;
+    if (span_equal(image.title, g->image.title) && span_equal(image.culprit, g->image.culprit) &&
         span_equal(image.error_class, g->image.error_class))
         return OK;
     if (!log_has_room(e->log, LOG_USE_CLAIM, group_bytes(&image)))

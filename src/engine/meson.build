@@ -57,6 +57,7 @@ core_sources += files(
   'dead_letters/deferred_moves.c',
   'dead_letters/envelopes.c',
   'dead_letters/error_report.c',
+  'dead_letters/group_search.c',
   'dead_letters/groups.c',
   'dead_letters/import.c',
   'dead_letters/late_success.c',

@@ -330,6 +330,7 @@ struct record_pattern {
 #define GROUP_MINUTES 60
 #define GROUP_HOURS 24
 #define GROUP_VERSIONS_STORED 16
+#define GROUP_SIGNATURE_FORMAT 4
 
 struct group_version {
     struct span name;
@@ -355,6 +356,10 @@ struct record_group {
     struct span title, error_class, owner, note;
     /* Name of the queue where its letters failed, if that is not `queue`. Format 3. */
     struct span source;
+    /* From GROUP_SIGNATURE_FORMAT; see model/fingerprint/cause.h. `site` is 0 without a signature. */
+    uint64_t site;
+    uint32_t lines;
+    struct span pattern, culprit;
 };
 
 /* -- jobs ------------------------------------------------------------------------------------ */
@@ -417,7 +422,7 @@ struct record_job_skip {
 /* Writing: fills `meta` and returns its bytes; the data spans to append, in this order, are the
  * caller's: record_*_spans; of state and history those of its event. Others: none. */
 #define MESSAGE_SPANS 7
-#define GROUP_SPANS (5 + GROUP_VERSIONS_STORED)
+#define GROUP_SPANS (7 + GROUP_VERSIONS_STORED)
 #define JOB_SPANS (9 + GROUP_VERSIONS_STORED)
 void record_event_spans(const struct record_event *r, struct span ret[static EVENT_SPANS]);
 void record_message_spans(const struct record_message *r, struct span ret[static MESSAGE_SPANS]);

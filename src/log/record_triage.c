@@ -38,9 +38,18 @@ void group_fields(struct codec *c, struct any_record *r) {
     code_data(c, &g->owner, 1);
     code_data(c, &g->note, 2);
     code_versions(c, &g->version_count, g->versions);
-    if (code_has_more(c, g->source.n > 0)) {
+    const bool has_signature = g->site != 0 || g->culprit.n > 0;
+    if (code_has_more(c, g->source.n > 0 || has_signature)) {
         code_data(c, &g->source, 1);
-        code_require(c, g->source.n > 0);
+        if (code_has_more(c, has_signature)) {
+            CODE(c, g->site, 8);
+            CODE(c, g->lines, 4);
+            code_data(c, &g->pattern, 1);
+            code_data(c, &g->culprit, 1);
+            code_require(c, g->site != 0 || g->culprit.n > 0);
+        } else {
+            code_require(c, g->source.n > 0);
+        }
     }
     code_require(c, g->group > 0);
 }
@@ -53,7 +62,9 @@ size_t record_group_spans(const struct record_group *r, struct span ret[static G
     for (unsigned i = 0; i < r->version_count; i++)
         ret[4 + i] = r->versions[i].name;
     ret[4 + r->version_count] = r->source;
-    return 4U + r->version_count + (r->source.n > 0);
+    ret[5 + r->version_count] = r->pattern;
+    ret[6 + r->version_count] = r->culprit;
+    return 7U + r->version_count;
 }
 
 /* -- jobs ------------------------------------------------------------------------------------ */

@@ -267,10 +267,10 @@ def test_groups_survive_a_restart(start):
 
 
 def test_identifiers_and_quotes_of_any_language_make_no_causes(queue):
-    """The second version of the fingerprint; what it folds is in tests/unit/test_fingerprint.c."""
+    """tests/unit/test_fingerprint_v3.c has further values."""
     for customer in ("cus_NffrFeUfNV2Hib", "cus_thSdddxHxjMTFa"):
         die(queue, error=f"fichier « {customer} » introuvable: {customer}")
     [g] = queue.groups()
-    assert g["key"].startswith("v2:") and (g["title"], g["count"]) == ("Timeout: fichier <s> introuvable: cus_<id>", 2)
+    assert g["key"].startswith("v3:") and (g["title"], g["count"]) == ("Timeout: fichier <s> introuvable: cus_<id>", 2)
     assert queue.client.group(g["key"]) == g and len(queue.letters(f"group:{g['key']}")) == 2
     assert queue.client.patch("/groups/" + g["key"], {"note": "ticket 812"}).json["note"] == "ticket 812"

@@ -122,7 +122,7 @@ class FixedWorker(Worker):
 
 def shape(words):
     """A command without what differs from server to server."""
-    words = [re.sub(r"\d+", "N", re.sub(r"v1:[0-9a-f]+", "KEY", str(word))) for word in words if word != "--yes"]
+    words = [re.sub(r"\d+", "N", re.sub(r"v[13]:[0-9a-f]+", "KEY", str(word))) for word in words if word != "--yes"]
     return ["FILE" if word.endswith(".ndjson") else word for word in words]
 
 
@@ -261,7 +261,7 @@ def it_stops(path, scene, redrive):
     assert (job["succeeded"] + job["open"], job["died_again"], job["remaining"]) == (9, 1, HIT - 10)
     assert "stopped automatically" in said and f"nixie jobs {job['id']} --resume" in said
     [group], _ = path.do("groups", "orders", "--limit", "1")
-    assert (group["title"], group["count"], group["newest_id"]) == ("BadOrder: order <n> has no currency", 1, scene.hit[BAD])
+    assert (group["title"], group["count"], group["newest_id"]) == ("BadOrder: order 48004 has no currency", 1, scene.hit[BAD])
     story, _ = path.do("attempts", scene.hit[BAD])
     assert [(e["event"], e.get("error_class")) for e in story if e["event"] != "claimed"] == [
         ("failed", "PaymentTimeout"), ("redriven", None), ("failed", "BadOrder")]

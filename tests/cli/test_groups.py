@@ -102,7 +102,7 @@ def test_beginning_of_a_key(cli, causes):
     for n in range(len("v1:") + 8, len(causes[0])):
         [group] = cli.ok("group", causes[0][:n])
         assert group["key"] == causes[0]
-    assert "ambiguous key prefix: v1:" in cli.fails(2, "group", "v1:")
+    assert "ambiguous key prefix: v3:" in cli.fails(2, "group", "v3:")
     assert "no cause has a key with this prefix" in cli.fails(4, "group", "v1:ffffffffffffffff")
     assert "no cause has a key with this prefix" in cli.fails(4, "group", "v9:")
 

@@ -1,7 +1,7 @@
 /* Fingerprints of any bytes: after a byte for the reason, queue NUL own fingerprint NUL class NUL
  * message NUL detail. What is made of them is bounded, one line, UTF-8 if they are, and the same
  * again. */
-#include "model/fingerprint/fingerprint.h"
+#include "model/fingerprint/cause.h"
 
 #include <assert.h>
 #include <string.h>
@@ -62,9 +62,11 @@ static void check_frames(struct span detail) {
 }
 
 static void check_key(const struct failure_facts *f) {
-    const uint64_t keys[] = {fingerprint_v1(f), fingerprint_v2(f)};
+    struct failure_cause cause;
+    cause_read(f, &cause);
+    const uint64_t keys[] = {fingerprint_v1(f), fingerprint_v2(f), cause.key};
     assert(keys[0] == fingerprint_v1(f) && keys[1] == fingerprint_v2(f));
-    for (size_t i = 0; i < 2; i++) {
+    for (size_t i = 0; i < 3; i++) {
         char text[GROUP_KEY_SIZE];
         uint64_t parsed;
         group_key_write(keys[i], text);
@@ -73,15 +75,26 @@ static void check_key(const struct failure_facts *f) {
     }
 }
 
+/* Compares the failure with one that has its queue name as the message. */
 static void check_title(const struct failure_facts *f) {
-    struct buf out;
-    buf_init(&out, FINGERPRINT_TITLE_MAX);
-    fingerprint_title(f, &out);
-    assert(out.n > 0);
-    bool is_utf8 =
-        span_is_utf8(f->error_class) && span_is_utf8(f->error) && span_is_utf8(f->fingerprint);
-    check_line(buf_span(&out), is_utf8);
-    buf_release(&out);
+    struct buf title = {.max = FINGERPRINT_TITLE_MAX}, merged = {.max = FINGERPRINT_TITLE_MAX};
+    struct failure_facts other_facts = *f;
+    struct failure_cause cause, other;
+    other_facts.error = f->queue;
+    cause_read(f, &cause);
+    cause_read(&other_facts, &other);
+    cause_title(&cause, false, &title);
+    struct cause_search search = {.cause = &other};
+    (void)cause_search_offer(&search, cause.key, &cause.signature);
+    cause_title_merge(&other, buf_span(&title), cause_search_finish(&search), &merged);
+    assert(title.n > 0 && merged.n > 0);
+    const bool is_utf8 = span_is_utf8(f->error_class) && span_is_utf8(f->error) &&
+                         span_is_utf8(f->fingerprint) && span_is_utf8(f->detail);
+    check_line(buf_span(&title), is_utf8);
+    check_line(buf_span(&merged), is_utf8 && span_is_utf8(f->queue));
+    assert(!is_utf8 || span_is_utf8(cause.culprit));
+    buf_release(&title);
+    buf_release(&merged);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {

@@ -55,7 +55,7 @@ WORK = ("claimed", "failed", "lease_expired", "released", "expired", "succeeded"
 ACTS = ("replayed", "edited", "discarded", "undiscarded", "redriven", "patched")
 GROUP = {"key", "queue", "title", "error_class", "reason", "count", "open", "total", "last_hour", "last_day", "deaths_by_minute", "deaths_by_hour", "first_seen",
          "last_seen", "versions", "state", "state_at", "owner", "note", "regressed_at", "quiet_seconds", "newest_id", "oldest_id"}
-GROUP_KEY = re.compile(r"(v1:[0-9a-f]{16}|v2:[0-9a-f]{11})\Z")
+GROUP_KEY = re.compile(r"(v1:[0-9a-f]{16}|v[23]:[0-9a-f]{11})\Z")
 ENTRY = {"number", "at", "actor", "action", "queue", "scope", "target", "count", "reason", "result"}
 TERMS = ("succeeded", "died_again", "open", "discarded", "skipped", "remaining")  # of a job: their sum is what it selected
 
@@ -240,7 +240,7 @@ def check_breaker(b):
 def check_group(g):
     minutes, hours = g["deaths_by_minute"], g["deaths_by_hour"]
     assert (len(minutes), len(hours), sum(minutes), sum(hours)) == (60, 24, g["last_hour"], g["last_day"]), g
-    assert set(g) - {"source_queue", "stored_in"} == GROUP, g
+    assert set(g) - {"source_queue", "stored_in", "culprit"} == GROUP, g
     assert GROUP_KEY.match(g["key"]) and g["title"] and g["queue"] and g["reason"] in REASONS, g
     check_times(g, ("first_seen", "last_seen", "state_at", "regressed_at"))
     assert g["first_seen"] <= g["last_seen"] and g["last_hour"] <= g["last_day"] <= g["total"], g

@@ -1,8 +1,9 @@
 /* The model beside the engine: pages of dead letters, cause groups, jobs, the audit. */
 #include "sim/compare_int.h"
 
+#include "base/glob.h"
 #include "base/limits.h"
-#include "model/fingerprint/fingerprint.h"
+#include "model/fingerprint/cause.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -46,6 +47,19 @@ static uint64_t window(const struct model_bucket *buckets, size_t n, int64_t siz
     return deaths;
 }
 
+/* True if `title` is `first` with any of its values replaced by placeholders. */
+static bool title_covers(struct span title, struct span first) {
+    uint8_t pattern[FINGERPRINT_TITLE_MAX];
+    size_t n = 0;
+    bool in_placeholder = false;
+    for (size_t i = 0; i < title.n; i++) {
+        if (!in_placeholder)
+            pattern[n++] = title.p[i] == '<' ? '*' : title.p[i];
+        in_placeholder = title.p[i] == '<' || (in_placeholder && title.p[i] != '>');
+    }
+    return glob_match(span_of(pattern, n), first);
+}
+
 static bool same_group_texts(const struct complaint *c, const struct model_group *g,
                              const struct group_view *v) {
     static uint8_t memory[2 * FINGERPRINT_TITLE_MAX];
@@ -57,8 +71,11 @@ static bool same_group_texts(const struct complaint *c, const struct model_group
         facts.detail = detail_kept(g->error_tag);
         facts.fingerprint = span_cut_utf8(model_fingerprint(g->error_tag), LIMIT_FINGERPRINT);
     }
-    fingerprint_title(&facts, &title);
-    if (!span_equal(v->title, buf_span(&title)) || !span_equal(v->error_class, facts.error_class) ||
+    struct failure_cause cause;
+    cause_read(&facts, &cause);
+    cause_title(&cause, false, &title);
+    if (!title_covers(v->title, buf_span(&title)) ||
+        !span_equal(v->error_class, facts.error_class) ||
         !span_equal(v->source, model_queue_name(g->failed_in)))
         return differs(c, "group %llx: another title, class or queue", (unsigned long long)g->key);
     if (!span_equal(v->owner, model_owner(g->owner)) || !span_equal(v->note, model_note(g->note)))

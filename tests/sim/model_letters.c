@@ -2,7 +2,7 @@
 #include "sim/model_int.h"
 
 #include "base/limits.h"
-#include "model/fingerprint/fingerprint.h"
+#include "model/fingerprint/cause.h"
 
 #include <assert.h>
 #include <string.h>
@@ -48,6 +48,12 @@ static struct failure_facts facts_of(const struct model_death *d) {
         f.detail = detail_kept(d->error_tag);
     }
     return f;
+}
+
+static uint64_t key_of(const struct failure_facts *facts) {
+    struct failure_cause cause;
+    cause_read(facts, &cause);
+    return cause.key;
 }
 
 static size_t group_find(const struct model *m, int queue, uint64_t key) {
@@ -134,7 +140,7 @@ static void count_version(struct model_group *g, uint8_t version) {
 void group_join(struct run *r, const struct model_death *d) {
     struct model *m = r->m;
     struct failure_facts facts = facts_of(d);
-    uint64_t key = fingerprint_v1(&facts);
+    uint64_t key = key_of(&facts);
     size_t i = group_find(m, d->queue, key);
     if (i == m->group_count) {
         i = group_make(r, d, key);
@@ -410,7 +416,7 @@ void join_taken_back(struct run *r, struct model_message *x) {
                                   .has_error = x->has_error,
                                   .error_tag = x->error_tag};
     const struct failure_facts facts = facts_of(&d);
-    uint64_t key = fingerprint_v1(&facts);
+    uint64_t key = key_of(&facts);
     size_t i = group_find(r->m, x->queue, key);
     if (i == r->m->group_count) {
         i = group_make(r, &d, key);

@@ -45,6 +45,7 @@ unit_tests = [
   'filter_values',
   'exception_chain',
   'fingerprint',
+  'fingerprint_v3',
   'format',
   'forwarded',
   'fronts',

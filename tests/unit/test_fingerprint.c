@@ -481,53 +481,6 @@ static void keys_as_text(void) {
     }
 }
 
-/* -- titles ---------------------------------------------------------------------------------- */
-
-static bool has_title(const struct failure_facts *f, const char *expected) {
-    struct buf out;
-    buf_init(&out, FINGERPRINT_TITLE_MAX);
-    buf_add_str(&out, "what was there");
-    fingerprint_title(f, &out);
-    bool is_so = span_equal_str(buf_span(&out), expected);
-    if (!is_so)
-        printf("# got %.*s\n", (int)out.n, (const char *)out.p);
-    buf_release(&out);
-    return is_so;
-}
-
-static void titles(void) {
-    CHECK(has_title(
-        FACTS(.error_class = TEXT("Timeout"), .error = TEXT("connecting to 10.0.0.1:80 took 7 ms")),
-        "Timeout: connecting to <addr> took <n> ms"));
-    CHECK(has_title(FACTS(.error = TEXT("order 7\n\tis gone")), "order <n> is gone"));
-    CHECK(has_title(FACTS(.error_class = TEXT("Timeout"), .fingerprint = TEXT("f")), "Timeout"));
-    CHECK(has_title(FACTS(.error_class = TEXT("KeyError"), .error = TEXT("KeyError: 'a'")),
-                    "KeyError: <s>"));
-    CHECK(has_title(FACTS(.error_class = TEXT("a.\x1b[1mB\n")), "a. [1mB"));
-    CHECK(has_title(FACTS(.fingerprint = TEXT("pay\x7f"
-                                              "ment\xc2\x9b-7")),
-                    "pay ment -7"));
-    CHECK(has_title(FACTS(.fingerprint = TEXT("\n")), "max_retries"));
-    struct failure_facts nothing = {.reason = REASON_EXPIRED};
-    CHECK(has_title(&nothing, "expired"));
-}
-
-static void titles_are_cut_at_a_character(void) {
-    char text[1000];
-    for (size_t i = 0; i + 3 < sizeof text; i += 3)
-        memcpy(text + i, "\xe2\x82\xac", 4);
-    struct buf out;
-    buf_init(&out, FINGERPRINT_TITLE_MAX);
-    for (size_t i = 0; i < 3; i++) {
-        char class[4] = {'A', 'B', 'C', '\0'};
-        class[i] = '\0';
-        fingerprint_title(FACTS(.error_class = TEXT(class), .error = TEXT(text)), &out);
-        CHECK(out.n <= FINGERPRINT_TITLE_MAX && out.n > FINGERPRINT_TITLE_MAX - 3);
-        CHECK(span_is_utf8(buf_span(&out)));
-    }
-    buf_release(&out);
-}
-
 int main(void) {
     RUN(placeholders);
     RUN(together_and_apart);
@@ -540,7 +493,5 @@ int main(void) {
     RUN(keys_never_change);
     RUN(keys_of_version_2);
     RUN(keys_as_text);
-    RUN(titles);
-    RUN(titles_are_cut_at_a_character);
     return check_done();
 }

@@ -145,6 +145,12 @@ static void group_round_trip(void) {
     buf_init(&b, 1 << 20);
     for (int i = 0; i < ROUNDS; i++) {
         struct record_group r = any_group(), s;
+        if (i % 2 == 1) {
+            r.site = any64() | 1;
+            r.lines = (uint32_t)any64();
+            r.pattern = r.note.n < 256 ? r.note : r.owner;
+            r.culprit = r.title;
+        }
         struct span parts[GROUP_SPANS];
         struct span data = joined(&b, parts, record_group_spans(&r, parts));
         struct span m = span_of(meta, group_put(meta, &r));
@@ -160,7 +166,9 @@ static void group_round_trip(void) {
               versions_equal(s.version_count, s.versions, r.versions));
         CHECK(span_equal(s.title, r.title) && span_equal(s.error_class, r.error_class) &&
               span_equal(s.owner, r.owner) && span_equal(s.note, r.note));
-        if (i < 20)
+        CHECK(s.site == r.site && s.lines == r.lines && span_equal(s.pattern, r.pattern) &&
+              span_equal(s.culprit, r.culprit));
+        if (i < 20 && r.site == 0) /* optional fields can be cut off */
             cuts_are_corrupt(read_group, m, data);
         for (int k = 0; k < 20; k++)
             changes_are_corrupt_or_sane(read_group, m, data);

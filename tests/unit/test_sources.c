@@ -322,7 +322,8 @@ static void collect_some(struct rng *rng) {
     uint64_t offset = stored_offset();
     for (uint64_t n = rng_below(rng, 8); n > 0; n--) {
         struct source_record r = letter(NULL);
-        r.value = span_of(zeros, rng_below(rng, 20000));
+        /* A record with the content of a sent letter would count as its return. */
+        r.value = span_of(zeros, rng_below(rng, 20) * 1000 + offset % 1000);
         r.error_class = span_str(classes[rng_below(rng, 3)]);
         r.origin.offset = (int64_t)offset++;
         source_batch_add(&batch, &r);

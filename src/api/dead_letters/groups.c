@@ -55,6 +55,7 @@ void view_group(const struct group_view *g, struct json_writer *w) {
         view_text(w, "stored_in", g->stored_in);
     }
     view_text(w, "title", g->title);
+    view_text_if_any(w, "culprit", g->culprit);
     view_text_or_null(w, "error_class", g->error_class);
     view_str(w, "reason", reason_name(g->reason));
     view_number(w, "count", g->count);

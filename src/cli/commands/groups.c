@@ -68,6 +68,17 @@ static void add_last_seen(struct out *o, const struct json *group) {
     add_age(o, group, "last_seen");
 }
 
+static void add_cause(struct out *o, const struct json *group) {
+    const struct span culprit = reply_text(group, "culprit");
+    struct buf text;
+    buf_init(&text, TEXT_BYTES_MAX);
+    buf_add_span(&text, reply_text(group, "title"));
+    buf_add_str(&text, culprit.n > 0 ? ", in " : "");
+    buf_add_span(&text, culprit);
+    out_cell(o, buf_span(&text));
+    buf_release(&text);
+}
+
 static const struct column columns[] = {
     {.title = "COUNT", .member = "count", .is_right = true},
     {.title = "HOUR", .member = "last_hour", .is_right = true, .spare = 4},
@@ -78,7 +89,7 @@ static const struct column columns[] = {
     {.title = "QUEUE", .cell = add_queue, .is_name = true},
     {.title = "VERSIONS", .cell = add_versions, .width_max = 24, .spare = 3},
     {.title = "KEY", .member = "key"},
-    {.title = "CAUSE", .member = "title", .width_max = 80},
+    {.title = "CAUSE", .cell = add_cause, .width_max = 80},
 };
 
 struct listing {

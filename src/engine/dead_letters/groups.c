@@ -2,9 +2,9 @@
 #include "engine/storage/space.h"
 
 #include "base/mem.h"
+#include "engine/dead_letters/group_search.h"
 #include "engine/records/types.h"
 #include "model/filter/class_name.h"
-#include "model/fingerprint/fingerprint.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -46,7 +46,6 @@ static uint8_t version_place(struct record_group *image, struct span version, bo
 
 static void begin_group(struct engine *e, int64_t now, const struct queue *q,
                         const struct failure_facts *facts, uint64_t key, struct group_choice *c) {
-    fingerprint_title(facts, &e->title);
     c->image = (struct record_group){
         .group = e->st.next_group,
         .queue = q->number,
@@ -54,7 +53,6 @@ static void begin_group(struct engine *e, int64_t now, const struct queue *q,
         .reason = facts->reason,
         .is_explicit = facts->fingerprint.n > 0,
         .state_at = now,
-        .title = buf_span(&e->title),
         .error_class = facts->error_class,
     };
     if (!span_equal(facts->queue, span_of(q->name, q->name_bytes)))
@@ -96,6 +94,32 @@ static void finish_choice(struct group_choice *ret, struct span worker_version) 
         ret->bytes += group_bytes(&ret->image);
 }
 
+/* Sets the texts of a new group. */
+static void describe_group(struct engine *e, const struct failure_cause *cause,
+                           struct record_group *image) {
+    cause_title(cause, false, &e->title);
+    image->title = buf_span(&e->title);
+    if (!log_allows_format(e->log, GROUP_SIGNATURE_FORMAT))
+        return;
+    image->site = cause->signature.site;
+    image->lines = cause->signature.lines;
+    if (cause->signature.pattern.n <= PATTERN_STORED_MAX)
+        image->pattern = cause->signature.pattern;
+    image->culprit = cause->culprit;
+}
+
+/* Makes the texts of a group cover one more letter. Returns true if they change. */
+static bool widen_group(struct engine *e, const struct failure_cause *cause,
+                        struct group_match match, struct record_group *image) {
+    cause_title_merge(cause, image->title, match.has_variable, &e->title);
+    const bool is_new_title = !span_equal(image->title, buf_span(&e->title));
+    if (is_new_title)
+        image->title = buf_span(&e->title);
+    if (match.replaces_pattern && image->site != 0)
+        image->pattern = cause->signature.pattern;
+    return is_new_title || match.replaces_pattern;
+}
+
 void group_choose(struct engine *e, int64_t now, const struct queue *q,
                   const struct failure_facts *facts, struct span worker_version, bool stays,
                   struct group_choice *ret) {
@@ -103,28 +127,29 @@ void group_choose(struct engine *e, int64_t now, const struct queue *q,
     const struct failure_facts other = {.queue = facts->queue,
                                         .reason = facts->reason,
                                         .fingerprint = span_str(OTHER_CAUSES_TITLE)};
-    uint64_t key = fingerprint_v1(facts);
-    struct group *g = find_group(e, q, facts->queue, &key);
-    if (!g && !cause_primary(&e->st, key)) { /* those that are there keep their letters */
-        key = fingerprint_v2(facts);
-        g = find_group(e, q, facts->queue, &key);
-    }
+    struct failure_cause *cause = &e->chosen_cause;
+    cause_read(facts, cause);
+    struct group_match match = group_search(e, q, facts, cause);
+    struct group *g = find_group(e, q, facts->queue, &cause->key);
     *ret = (struct group_choice){0};
     bool has_room = space_allows_diagnostics(e, 0);
     if (!g && (e->st.live_groups >= LIMIT_GROUPS || !has_room)) {
         ret->forgotten = has_room ? find_forgettable(e) : 0;
         if (!ret->forgotten) {
             facts = &other;
-            key = fingerprint_v1(facts);
-            g = find_group(e, q, facts->queue, &key);
+            match = (struct group_match){0};
+            cause_read(facts, cause);
+            g = find_group(e, q, facts->queue, &cause->key);
         }
     }
     if (g) {
         ret->image = g->image;
         ret->image.group = g->number;
         ret->is_written = stays && reopen(e, now, &ret->image);
+        ret->is_written |= widen_group(e, cause, match, &ret->image);
     } else {
-        begin_group(e, now, q, facts, key, ret);
+        begin_group(e, now, q, facts, cause->key, ret);
+        describe_group(e, cause, &ret->image);
     }
     finish_choice(ret, worker_version);
 }
@@ -147,6 +172,7 @@ static void group_inherit(struct engine *e, int64_t now, const struct queue *to,
     } else if (e->st.live_groups < LIMIT_GROUPS) {
         begin_group(e, now, to, &facts, key, ret);
         ret->image.title = cause->title;
+        ret->image.culprit = cause->culprit;
         ret->image.is_explicit = cause->is_explicit;
     } else {
         group_choose(e, now, to, &facts, version, false, ret);
@@ -216,6 +242,7 @@ static struct group_view brief_of(const struct engine *e, const struct group *g,
         .key = r->key,
         .queue = span_of(q->name, q->name_bytes),
         .title = r->title,
+        .culprit = r->culprit,
         .error_class = r->error_class,
         .reason = r->reason,
         .is_explicit = r->is_explicit,

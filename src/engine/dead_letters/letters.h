@@ -178,15 +178,16 @@ struct group_view {
     uint64_t key;
     struct span
         queue; /* the queue of the query; else the source, or stored_in if the source is gone */
-    struct span source;             /* where its letters failed */
-    struct span stored_in;          /* the dead-letter queue with most of them; empty = none */
-    struct span title, error_class; /* of its first letter */
-    enum reason reason;             /* the same */
-    bool is_explicit;               /* the fingerprint came from the worker */
-    uint64_t count;                 /* dead now */
-    uint64_t open;                  /* sent again, outcome unknown */
-    uint64_t total;                 /* deaths since ever */
-    uint64_t hour, day;             /* deaths in the last 60 minutes, 24 hours */
+    struct span source;    /* where its letters failed */
+    struct span stored_in; /* the dead-letter queue with most of them; empty = none */
+    struct span title;
+    struct span error_class, culprit; /* of its first letter */
+    enum reason reason;               /* the same */
+    bool is_explicit;                 /* the fingerprint came from the worker */
+    uint64_t count;                   /* dead now */
+    uint64_t open;                    /* sent again, outcome unknown */
+    uint64_t total;                   /* deaths since ever */
+    uint64_t hour, day;               /* deaths in the last 60 minutes, 24 hours */
     /* the same one by one, the newest last: that is under way. Only in what is shown */
     uint32_t minutes[GROUP_VIEW_MINUTES], hours[GROUP_VIEW_HOURS];
     int64_t first_seen, last_seen;

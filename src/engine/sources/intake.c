@@ -89,14 +89,14 @@ static struct failure_facts cause_of(const struct frame *f, const struct source_
                              facts.fingerprint.n > 0 ? facts : facts_of(f, item));
 }
 
-/* Neighbouring records often have the same stack trace, and comparing it is cheaper than parsing it. */
+/* Neighbouring records often have the same stack trace, and comparing it is cheaper than hashing it. */
 static uint64_t cause_key(struct frame *f, struct failure_facts cause) {
     const struct failure_facts *last = &f->last_cause;
     const bool is_masked = queue_mask(f->engine, f->name) != NULL; /* its last texts are gone */
     if (is_masked || cause.fingerprint.n + last->fingerprint.n > 0 ||
         cause.reason != last->reason || !span_equal(cause.error_class, last->error_class) ||
         !span_equal(cause.error, last->error) || !span_equal(cause.detail, last->detail))
-        f->last_key = fingerprint_v1(&cause);
+        f->last_key = failure_hash(&cause);
     f->last_cause = cause;
     return f->last_key;
 }

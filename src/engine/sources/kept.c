@@ -56,9 +56,14 @@ static enum reason infer_reason(const struct engine *e, const struct queue *q,
                                 struct last_death d) {
     for (d.reason = REASON_NONE + 1; d.reason < REASON_COUNT; d.reason++) {
         const struct failure_facts facts = facts_of(q, &d);
-        const struct group *g = group_by_key(&e->st, fingerprint_v2(&facts), q->place);
-        if (g || (g = group_by_key(&e->st, fingerprint_v1(&facts), q->place)))
-            return g->image.reason;
+        struct failure_cause cause;
+        cause_read(&facts, &cause);
+        const uint64_t keys[] = {cause.key, fingerprint_v2(&facts), fingerprint_v1(&facts)};
+        for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+            const struct group *g = group_by_key(&e->st, keys[i], q->place);
+            if (g)
+                return g->image.reason;
+        }
     }
     return REASON_MAX_RETRIES;
 }

@@ -94,6 +94,8 @@ static void keep_texts(struct group *g, const struct record_group *r) {
         g->image.versions[i].name = spans[4 + i];
     if (r->source.n > 0)
         g->image.source = spans[4 + r->version_count];
+    g->image.pattern = spans[5 + r->version_count];
+    g->image.culprit = spans[6 + r->version_count];
     free(g->texts); /* r may point into the old ones */
     g->texts = texts;
 }

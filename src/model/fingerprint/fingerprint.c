@@ -69,15 +69,18 @@ uint64_t fingerprint_v2(const struct failure_facts *f) {
 }
 
 void group_key_write(uint64_t key, char out[static GROUP_KEY_SIZE]) {
-    bool is_v2 = key < GROUP_KEY_V2_END;
-    snprintf(out, GROUP_KEY_SIZE, "v%d:%0*llx", is_v2 ? 2 : 1, is_v2 ? KEY_DIGITS_V2 : KEY_DIGITS,
-             (unsigned long long)key);
+    if (key >= GROUP_KEY_V3_END)
+        snprintf(out, GROUP_KEY_SIZE, "v1:%0*llx", KEY_DIGITS, (unsigned long long)key);
+    else
+        snprintf(out, GROUP_KEY_SIZE, "v%d:%0*llx", key < GROUP_KEY_V2_END ? 2 : 3, KEY_DIGITS_V2,
+                 (unsigned long long)(key % GROUP_KEY_V2_END));
 }
 
 bool group_key_parse(struct span text, uint64_t *ret_key) {
     bool is_v1 = text.n == KEY_PREFIX + KEY_DIGITS && memcmp(text.p, "v1:", KEY_PREFIX) == 0;
     bool is_v2 = text.n == KEY_PREFIX + KEY_DIGITS_V2 && memcmp(text.p, "v2:", KEY_PREFIX) == 0;
-    if (!is_v1 && !is_v2)
+    bool is_v3 = text.n == KEY_PREFIX + KEY_DIGITS_V2 && memcmp(text.p, "v3:", KEY_PREFIX) == 0;
+    if (!is_v1 && !is_v2 && !is_v3)
         return false;
     uint64_t key = 0;
     for (size_t i = KEY_PREFIX; i < text.n; i++) {
@@ -89,54 +92,9 @@ bool group_key_parse(struct span text, uint64_t *ret_key) {
         else
             return false;
     }
+    key += is_v3 ? GROUP_KEY_V2_END : 0;
     if (key == 0)
         return false;
     *ret_key = key;
     return true;
-}
-
-/* -- the title ------------------------------------------------------------------------------- */
-
-static void cut_space(struct buf *out) {
-    while (out->n > 0 && out->p[out->n - 1] == ' ')
-        out->n--;
-}
-
-/* Into an empty buffer, as one line: each run of control characters and spaces is a space, none at
- * the ends. */
-static void put_line(struct buf *out, struct span s) {
-    for (size_t i = 0; i < s.n; i++) {
-        uint8_t c = s.p[i];
-        bool is_c1 = c == 0xc2 && i + 1 < s.n && s.p[i + 1] >= 0x80 && s.p[i + 1] < 0xa0;
-        i += is_c1;
-        if (c > ' ' && c != 0x7f && !is_c1)
-            buf_add_byte(out, c);
-        else if (out->n > 0 && out->p[out->n - 1] != ' ')
-            buf_add_byte(out, ' ');
-    }
-    cut_space(out);
-}
-
-/* True when the message says its class itself ("KeyError: ..."). */
-static bool begins_with(struct span message, struct span class) {
-    return message.n >= class.n && span_equal(span_of(message.p, class.n), class);
-}
-
-void fingerprint_title(const struct failure_facts *f, struct buf *out) {
-    SCRATCH(text);
-    SCRATCH(message);
-    put_line(&text, span_cut_utf8(f->error_class, FINGERPRINT_TITLE_MAX));
-    (void)message_normalise_v2(f->error, &message);
-    if (begins_with(buf_span(&message), buf_span(&text)))
-        buf_clear(&text);
-    if (text.n > 0 && message.n > 0)
-        buf_add_str(&text, ": ");
-    buf_add_span(&text, buf_span(&message));
-    if (text.n == 0)
-        put_line(&text, span_cut_utf8(f->fingerprint, FINGERPRINT_TITLE_MAX));
-    if (text.n == 0)
-        buf_add_str(&text, reason_name(f->reason));
-    buf_clear(out);
-    buf_add_span(out, span_cut_utf8(buf_span(&text), FINGERPRINT_TITLE_MAX));
-    cut_space(out);
 }

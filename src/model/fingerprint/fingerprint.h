@@ -11,7 +11,9 @@
  *
  * Version 2 folds more of a message: what stands in quotes of other languages than English, names of
  * Kubernetes' pods, and random identifiers behind a prefix (cus_NffrFeUfNV2Hib). Where there is
- * nothing of the kind in a message, the key of version 1 is its key. */
+ * nothing of the kind in a message, the key of version 1 is its key.
+ *
+ * New groups use version 3 (cause.h). Versions 1 and 2 still find the groups that were made with them. */
 #pragma once
 
 #include "model/message.h"
@@ -24,27 +26,24 @@
 #define GROUP_KEY_SIZE 20            /* "v1:" + 16 hex digits + NUL */
 /* Keys of version 2 are below; of version 1 one in a million is, and is written as one of 2. */
 #define GROUP_KEY_V2_END (UINT64_C(1) << 44)
+#define GROUP_KEY_V3_END (UINT64_C(1) << 45) /* version 3 has the next range, in the same way */
 
 struct failure_facts {
     struct span queue;
     enum reason reason;
     struct span fingerprint; /* the worker's own, or empty */
     struct span error_class, error, detail;
+    struct span masked_detail; /* set if a mask hides part of the detail */
 };
 
 /* The 64 bits of the key. Never 0. */
 uint64_t fingerprint_v1(const struct failure_facts *f);
 uint64_t fingerprint_v2(const struct failure_facts *f);
 
-/* "v1:0123456789abcdef" or "v2:0123456789a", and back. False when text is no such key. A small one may
+/* "v1:0123456789abcdef", "v2:0123456789a" or "v3:0123456789a", and back. False when text is no such key. A small one may
  * be given in either form. */
 void group_key_write(uint64_t key, char out[static GROUP_KEY_SIZE]);
 bool group_key_parse(struct span text, uint64_t *ret_key);
-
-/* A line for people: "Timeout: connecting to <addr> took <n> ms", or the class, or the worker's
- * fingerprint, or the reason when there is nothing else. Replaces out (at most
- * FINGERPRINT_TITLE_MAX bytes, valid UTF-8 if the facts are, no control characters). */
-void fingerprint_title(const struct failure_facts *f, struct buf *out);
 
 /* -- its parts, for tests -------------------------------------------------------------------- */
 

@@ -27,8 +27,10 @@ const PLACEHOLDERS: Record<string, string> = {
   path: 'path',
   time: 'time',
   addr: 'address',
+  unit: 'unit',
+  '*': 'text',
 };
-const PLACEHOLDER = new RegExp(`<(${Object.keys(PLACEHOLDERS).join('|')})>`);
+const PLACEHOLDER = new RegExp(`<(${Object.keys(PLACEHOLDERS).join('|').replace('*', '[*]')})>`);
 
 export function CauseTitle({ group }: { group: Group }) {
   if (group.title === group.reason) return <>{REASONS[group.reason]}</>;

@@ -1,0 +1,14 @@
+/* Finds the key of the cause group that a failure joins. Loop thread. */
+#pragma once
+
+#include "engine/engine_int.h"
+#include "model/fingerprint/cause.h"
+
+struct group_match {
+    bool has_variable;     /* the failure may differ from the group's other letters in some words */
+    bool replaces_pattern; /* the group takes the pattern of the cause */
+};
+
+/* Updates the key and the pattern of `cause`, which was read from `facts`. `q` stores the letter. */
+struct group_match group_search(const struct engine *e, const struct queue *q,
+                                const struct failure_facts *facts, struct failure_cause *cause);

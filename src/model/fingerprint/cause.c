@@ -1,0 +1,231 @@
+#include "model/fingerprint/cause.h"
+
+#include "base/hash.h"
+#include "base/le.h"
+#include "model/ascii.h"
+#include "model/stacktrace/trace.h"
+
+enum {
+    FRAMES_HASHED = 5,
+    FUNCTION_BYTES_MAX = 200,
+    /* A position becomes a variable when this many groups differ only there. */
+    WORD_VALUES = 3,
+    NAME_VALUES = 8,
+    SITE_GROUPS_MAX = 32, /* further messages from the same frames share one group */
+};
+
+/* -- frames ------------------------------------------------------------------------------------ */
+
+static bool has_suffix(struct span s, struct span suffix) {
+    return s.n >= suffix.n && span_equal(span_of(s.p + s.n - suffix.n, suffix.n), suffix);
+}
+
+static struct span base_name(struct span path) {
+    size_t i = path.n;
+    while (i > 0 && path.p[i - 1] != '/' && path.p[i - 1] != '\\')
+        i--;
+    return i > 0 ? span_of(path.p + i, path.n - i) : path;
+}
+
+/* Leaves out the numbers that compilers give to closures and generated classes: lambda$run$0, <Run>d__5,
+ * main.run.func1, {closure:/app/run.php:7}. */
+static uint64_t hash_function(struct span name, enum trace_language language, uint64_t seed) {
+    uint8_t kept[FUNCTION_BYTES_MAX];
+    size_t n = 0;
+    const bool numbers_closures =
+        language == TRACE_JVM || language == TRACE_DOTNET || language == TRACE_GO;
+    for (size_t i = 0; i < name.n && n < sizeof kept; i++) {
+        const struct span before = span_of(kept, n);
+        if (language == TRACE_PHP && (has_suffix(before, span_str("{closure")) ||
+                                      has_suffix(before, span_str("@anonymous"))))
+            break;
+        if (!(numbers_closures && is_digit(name.p[i]) && n > 0 &&
+              (!is_word(kept[n - 1]) || has_suffix(before, span_str(".func")) ||
+               has_suffix(before, span_str("Accessor")) ||
+               has_suffix(before, span_str("DisplayClass")))))
+            kept[n++] = name.p[i];
+    }
+    return hash64(span_of(kept, n), seed);
+}
+
+/* Leaves out the folders, and the content hash in a name such as main.3f2a9c1e.js. */
+static uint64_t hash_file(struct span path, uint64_t seed) {
+    const struct span name = base_name(path);
+    for (size_t start = 0, end; start < name.n; start = end + 1) {
+        bool is_hash = true;
+        for (end = start; end < name.n && name.p[end] != '.' && name.p[end] != '-'; end++)
+            is_hash &= is_hex(name.p[end]);
+        if (!is_hash || end - start < 6)
+            seed = hash64(span_of(name.p + start, end - start), seed);
+    }
+    return seed;
+}
+
+/* Hashes the innermost distinct frames. Their order does not count, because a recursion can overflow in any
+ * of its functions. */
+static uint64_t hash_frames(const struct trace *t, uint32_t *ret_lines) {
+    const bool has_application = trace_culprit(t) != NULL;
+    const bool needs_file =
+        t->language != TRACE_JVM && t->language != TRACE_DOTNET && t->language != TRACE_GO;
+    uint64_t hashes[FRAMES_HASHED], sum = 0;
+    size_t count = 0;
+    uint32_t lines = 0;
+    for (const struct trace_exception *x = t->chain; x < t->chain + t->count; x++) {
+        const struct trace_frames *frames = has_application ? &x->application : &x->other;
+        for (size_t i = 0; i < frames->count && count < FRAMES_HASHED; i++) {
+            const struct trace_frame *f = &frames->items[i];
+            hashes[count] =
+                hash_function(f->function, t->language, needs_file ? hash_file(f->file, 0) : 0);
+            size_t first = 0;
+            while (hashes[first] != hashes[count])
+                first++;
+            if (first < count)
+                continue;
+            if (count == 0 || lines != 0)
+                lines = lines * 65599 + f->line;
+            sum += hashes[count++];
+        }
+    }
+    *ret_lines = has_application ? lines : 0;
+    return sum;
+}
+
+static void add_printable(struct span text, size_t bytes_max, struct buf *out) {
+    text = span_cut_utf8(text, bytes_max);
+    for (size_t i = 0; i < text.n; i++)
+        buf_add_byte(out, text.p[i] < ' ' || text.p[i] == 0x7f ? ' ' : text.p[i]);
+}
+
+static void set_culprit(struct failure_cause *c, const struct trace_frame *f) {
+    enum { FILE_BYTES_MAX = 50 };
+    struct buf out = {.p = c->culprit_bytes, .cap = CAUSE_CULPRIT_MAX, .max = CAUSE_CULPRIT_MAX};
+    add_printable(f->function, CAUSE_CULPRIT_MAX - FILE_BYTES_MAX - strlen(" ()"), &out);
+    const bool has_both = out.n > 0 && f->file.n > 0;
+    buf_add_str(&out, has_both ? " (" : "");
+    add_printable(base_name(f->file), FILE_BYTES_MAX, &out);
+    buf_add_str(&out, has_both ? ")" : "");
+    c->culprit = buf_span(&out);
+}
+
+/* -- the cause --------------------------------------------------------------------------------- */
+
+/* The reported class and message take precedence if they are those of the root cause. */
+static void set_root(struct failure_cause *c, const struct trace *t) {
+    const struct trace_exception *root = &t->chain[0];
+    if (root->type.n == 0)
+        return;
+    const bool is_reported =
+        c->type.n > 0 && (has_suffix(root->type, c->type) || has_suffix(c->type, root->type));
+    if (!is_reported || t->count > 1 || c->message.n == 0 ||
+        span_equal_str(c->message, "unknown error"))
+        c->message = root->message;
+    if (!is_reported)
+        c->type = root->type;
+}
+
+bool cause_quotes_names(const struct failure_cause *c) {
+    return has_suffix(c->type, span_str("KeyError")) || span_starts_with(c->message, "KeyError: ");
+}
+
+static uint64_t hash_number(uint64_t number, uint64_t seed) {
+    uint8_t bytes[8];
+    le_put64(bytes, number);
+    return hash64(span_of(bytes, sizeof bytes), seed);
+}
+
+static void set_key(struct failure_cause *c) {
+    const uint64_t hash = hash64(c->signature.pattern, c->signature.site);
+    c->key = GROUP_KEY_V2_END + hash % (GROUP_KEY_V3_END - GROUP_KEY_V2_END);
+}
+
+void cause_read(const struct failure_facts *f, struct failure_cause *ret) {
+    struct failure_cause *c = ret;
+    const bool is_explicit = f->fingerprint.n > 0;
+    *c = (struct failure_cause){.type = f->error_class, .message = f->error};
+    c->fallback_title = is_explicit ? f->fingerprint : span_str(reason_name(f->reason));
+    struct trace t;
+    c->has_trace = trace_parse(f->detail, &t);
+    const uint64_t frames = c->has_trace ? hash_frames(&t, &c->signature.lines) : 0;
+    if (c->has_trace && (f->masked_detail.n == 0 || trace_parse(f->masked_detail, &t))) {
+        if (trace_culprit(&t) != NULL)
+            set_culprit(c, trace_culprit(&t));
+        if (!is_explicit)
+            set_root(c, &t);
+    }
+    if (is_explicit) {
+        c->signature.lines = 0;
+        c->key = fingerprint_v1(f);
+        return;
+    }
+    struct buf pattern = {
+        .p = c->pattern_bytes, .cap = PATTERN_BYTES_MAX, .max = PATTERN_BYTES_MAX};
+    uint64_t site = pattern_write(c->message, cause_quotes_names(c), &pattern);
+    site = hash_number(frames, hash_number(f->reason, site));
+    c->signature.site = hash64(f->queue, hash64(f->error_class, hash64(c->type, site))) | 1;
+    c->signature.pattern = buf_span(&pattern);
+    set_key(c);
+}
+
+uint64_t failure_hash(const struct failure_facts *f) {
+    const struct span texts[] = {f->queue, f->fingerprint, f->error_class,
+                                 f->error, f->detail,      f->masked_detail};
+    uint64_t hash = f->reason;
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        hash = hash64(texts[i], hash);
+    return hash;
+}
+
+/* -- learning ---------------------------------------------------------------------------------- */
+
+/* Without a trace, the common words are the only evidence. A first word is often a verb, and needs more. */
+static bool has_context(const struct failure_cause *c, const struct pattern_difference *d) {
+    if (c->has_trace)
+        return d->has_name || d->common_words >= 2;
+    return d->common_words >= (d->prefix > 0 ? 2U : 3U);
+}
+
+bool cause_search_offer(struct cause_search *s, uint64_t key, const struct cause_signature *group) {
+    const struct cause_signature *own = &s->cause->signature;
+    struct pattern_difference d;
+    if (group->site != own->site)
+        return false;
+    s->site_groups++;
+    if (pattern_matches(group->pattern, own->pattern)) {
+        s->found = key;
+        s->is_new_variable = false;
+        return true;
+    }
+    if (s->found != 0 || own->pattern.n > PATTERN_STORED_MAX ||
+        !pattern_compare(own->pattern, group->pattern, &d) || !has_context(s->cause, &d))
+        return false;
+    if (own->lines != 0 && own->lines == group->lines && !d.has_name) {
+        s->found = key; /* one statement raised both, so the words were filled in */
+        s->is_new_variable = true;
+        s->variable = d;
+    } else if (s->values > 0 && d.prefix == s->variable.prefix && d.suffix == s->variable.suffix) {
+        s->values++;
+        s->variable.has_name |= d.has_name;
+    } else if (s->values <= 1) {
+        s->values = 1;
+        s->variable = d;
+    }
+    return false;
+}
+
+bool cause_search_finish(struct cause_search *s) {
+    struct failure_cause *c = s->cause;
+    uint8_t bytes[PATTERN_BYTES_MAX];
+    struct buf learned = {.p = bytes, .cap = sizeof bytes, .max = sizeof bytes};
+    if (s->found != 0 ? s->is_new_variable
+                      : s->values >= (s->variable.has_name ? NAME_VALUES : WORD_VALUES))
+        pattern_generalize(c->signature.pattern, &s->variable, &learned);
+    else if (s->found == 0 && c->has_trace && s->site_groups >= SITE_GROUPS_MAX)
+        buf_add_str(&learned, PATTERN_ANY);
+    if (learned.n > 0) {
+        c->signature.pattern = span_of(memcpy(c->pattern_bytes, bytes, learned.n), learned.n);
+        set_key(c);
+    }
+    if (s->found != 0)
+        c->key = s->found;
+    return s->found != 0 || learned.n > 0;
+}

@@ -1,0 +1,93 @@
+#include "model/fingerprint/pattern.h"
+
+#include "base/hash.h"
+#include "model/fingerprint/lexer.h"
+#include "model/fingerprint/vocabulary.h"
+
+enum { VARIABLE_WORDS_MAX = 3, NAME_MARK = '\'', CODE_MARK = '=' };
+
+static bool is_comparison(const struct lexer *l, struct span text) {
+    return (text.p[0] == '<' || text.p[0] == '>') && l->at < l->text.n &&
+           (l->text.p[l->at] == ' ' || l->text.p[l->at] == '=') && l->at > 1 && text.p[-1] == ' ';
+}
+
+uint64_t pattern_write(struct span message, bool quotes_are_names, struct buf *out) {
+    const size_t start = out->n;
+    uint64_t codes = 0;
+    bool follows_value = false;
+    struct lexer l = lexer_begin(message, quotes_are_names);
+    for (struct lexeme x; lexer_next(&l, &x);) {
+        const bool is_value = x.kind == LEXEME_VALUE;
+        if ((x.kind == LEXEME_SEPARATOR && !is_comparison(&l, x.text)) ||
+            (is_value && follows_value))
+            continue;
+        const struct span text = is_value ? span_str("#") : x.text;
+        if (out->n - start + text.n + 2 > PATTERN_BYTES_MAX)
+            break;
+        if (out->n > start)
+            buf_add_byte(out, ' ');
+        if (x.kind == LEXEME_NAME || x.kind == LEXEME_CODE)
+            buf_add_byte(out, x.kind == LEXEME_NAME ? NAME_MARK : CODE_MARK);
+        for (size_t i = 0; i < text.n; i++)
+            if (text.p[i] != ' ')
+                buf_add_byte(out, text.p[i]);
+        if (x.kind == LEXEME_CODE)
+            codes = hash64(text, codes);
+        follows_value = is_value;
+    }
+    return codes;
+}
+
+/* Examines the words in which a pattern differs from another. */
+static bool may_be_variable(struct span words, bool *has_name) {
+    size_t count = 1;
+    for (size_t i = 0; i < words.n; i++) {
+        const bool begins_word = i == 0 || words.p[i - 1] == ' ';
+        count += words.p[i] == ' ';
+        *has_name |= begins_word && words.p[i] == NAME_MARK;
+        if (begins_word && strchr("=<>", words.p[i]) != NULL)
+            return false;
+    }
+    return words.n > 0 && count <= VARIABLE_WORDS_MAX && !text_describes_failure(words);
+}
+
+bool pattern_matches(struct span learned, struct span pattern) {
+    const uint8_t *star = learned.n > 0 ? memchr(learned.p, '*', learned.n) : NULL;
+    if (star == NULL)
+        return false;
+    const size_t prefix = (size_t)(star - learned.p), suffix = learned.n - prefix - 1;
+    bool has_name = false;
+    return pattern.n > prefix + suffix && memcmp(pattern.p, learned.p, prefix) == 0 &&
+           memcmp(pattern.p + pattern.n - suffix, star + 1, suffix) == 0 &&
+           may_be_variable(span_of(pattern.p + prefix, pattern.n - prefix - suffix), &has_name);
+}
+
+bool pattern_compare(struct span a, struct span b, struct pattern_difference *ret) {
+    const size_t shorter = a.n < b.n ? a.n : b.n;
+    struct pattern_difference d = {0};
+    if (shorter == 0 || memchr(a.p, '*', a.n) != NULL || memchr(b.p, '*', b.n) != NULL)
+        return false;
+    for (size_t i = 0; i < shorter && a.p[i] == b.p[i]; i++) {
+        if (a.p[i] == ' ') {
+            d.prefix = i + 1;
+            d.common_words++;
+        }
+    }
+    for (size_t i = 1; d.prefix + i < shorter && a.p[a.n - i] == b.p[b.n - i]; i++) {
+        if (a.p[a.n - i] == ' ') {
+            d.suffix = i;
+            d.common_words++;
+        }
+    }
+    if (!may_be_variable(span_of(a.p + d.prefix, a.n - d.prefix - d.suffix), &d.has_name) ||
+        !may_be_variable(span_of(b.p + d.prefix, b.n - d.prefix - d.suffix), &d.has_name))
+        return false;
+    *ret = d;
+    return true;
+}
+
+void pattern_generalize(struct span pattern, const struct pattern_difference *d, struct buf *out) {
+    buf_add(out, pattern.p, d->prefix);
+    buf_add_str(out, PATTERN_ANY);
+    buf_add(out, pattern.p + pattern.n - d->suffix, d->suffix);
+}

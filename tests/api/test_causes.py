@@ -1,0 +1,104 @@
+"""Version 3 of the grouping: real crashes, learned variables, titles and culprits."""
+import collections
+import json
+import pathlib
+
+import pytest
+
+from lib.client import Client
+from lib.server import Server
+
+CRASHES = [json.loads(line) for line in (pathlib.Path(__file__).parent / "bugs/errors.jsonl").read_text().splitlines()]
+USERS = ["alice", "bob", "carol", "dmitri", "eve", "fatima"]
+
+
+def die(queue, error, **fields):
+    """Returns the key of the cause."""
+    queue.enqueue("x")
+    return queue.fail(queue.claim(), permanent=True, error=error, **fields)["death"]["group"]
+
+
+def raise_at(queue, line, message):
+    return die(queue, message, error_class="Error", detail=f"Error: {message}\n    at pay (/app/billing.js:{line}:9)\n")
+
+
+def causes(queue):
+    return {g["title"]: g["count"] for g in queue.groups()}
+
+
+def test_each_bug_of_the_corpus_is_one_cause(queue):
+    keys = collections.defaultdict(set)
+    for crash in CRASHES:
+        keys[crash["bug"]].add(die(queue, "crashed", error_class=f"exit {crash['status']}", detail=crash["output"]))
+    assert [bug for bug in keys if len(keys[bug]) > 1] == []
+    groups = {g["key"]: (g["title"], g["culprit"]) for g in queue.groups(limit=100)}
+    assert len(set(groups.values())) == len(keys) == 48
+    for bug, title, culprit in [
+            ("bugs.py:http_404", "requests.exceptions.HTTPError: 404 Client Error: Not Found for url: <url>", "fetch (bugs.py)"),
+            ("Bugs.java:status_502", "java.lang.IllegalStateException: payment service returned 502 for order <n>", "Bugs.charge (Bugs.java)"),
+            ("bugs.js:mailbox", "RangeError: no mailbox is configured for <*> yet", "Object.greet (bugs.js)"),
+            ("bugs.go:map", "panic: assignment to entry in nil map", "main.count (bugs.go)"),
+            ("bugs.rs:coupon", "panic: the coupon was validated", "bugs::discount (bugs.rs)"),
+            ("bugs.rb:zero", "ZeroDivisionError: divided by 0", "share (bugs.rb)"),
+            ("bugs.php:json", "JsonException: Syntax error", "import (bugs.php)")]:
+        assert [groups[key] for key in keys[bug]] == [(title, culprit)]
+
+
+def test_a_title_loses_only_the_values_that_differ(queue):
+    die(queue, "order 7 timed out after 30 s")
+    assert causes(queue) == {"order 7 timed out after 30 s": 1}
+    die(queue, "order 8 timed out after 30 s")
+    die(queue, "order 7 timed out after 30 s")
+    assert causes(queue) == {"order <n> timed out after 30 s": 3}
+    assert "culprit" not in queue.groups()[0]
+
+
+def test_a_variable_is_learned_from_several_values(queue):
+    for user in [*USERS, "alice", "nobody expired"]:
+        die(queue, f"the mailbox for {user} is over quota")
+    assert causes(queue) == {f"the mailbox for {user} is over quota": count
+                             for user, count in {"alice": 2, "bob": 1, "carol": 1, "<*>": 3, "nobody expired": 1}.items()}
+
+
+@pytest.mark.parametrize("form,words", [("the gateway said: connection {}", "refused reset closed aborted timeout"),
+                                        ("the order lacks its {}", "currency address amount email phone"),
+                                        ("the gateway returned {}", "400 404 429 500 503")])
+def test_words_that_tell_bugs_apart_are_not_learned(queue, form, words):
+    for word in words.split():
+        die(queue, form.format(word))
+        raise_at(queue, 1, form.format(word))
+    assert len(queue.groups()) == 10
+
+
+def test_one_statement_teaches_a_variable_that_survives_restarts_and_releases(tmp_path):
+    with Server(tmp_path / "data") as server:
+        client = Client(server)
+        queue = client.queue("mail")
+        key = raise_at(queue, 4, "no mailbox for alice yet")
+        assert raise_at(queue, 9, "no mailbox for robots yet") != key
+        assert raise_at(queue, 4, "no mailbox for bob yet") == key
+        client.close()
+        server.restart(kill=True)
+        assert raise_at(queue, 17, "no mailbox for carol yet") == key
+        assert client.group(key)["culprit"] == "pay (billing.js)"
+        client.close()
+
+
+def test_free_text_from_one_place_makes_a_bounded_number_of_causes(queue):
+    for n in range(1, 41):
+        raise_at(queue, 1, "rejected " * n)
+    assert len(queue.groups(limit=100)) == 33
+
+
+@pytest.mark.parametrize("is_set_later", [False, True])
+def test_a_mask_applies_to_the_root_cause(queue, is_set_later):
+    def set_mask():
+        assert queue.client.put(queue.path, {"mask": ["payload.name"]}).status < 300
+
+    if not is_set_later:
+        set_mask()
+    queue.enqueue(json.dumps({"name": "Rumpelstiltskin"}))
+    queue.fail(queue.claim(), permanent=True, error="failed",
+               detail="a.OuterError: failed\n\tat a.B.c(B.java:1)\nCaused by: a.RootError: Rumpelstiltskin is banned\n")
+    set_mask()
+    assert causes(queue) == {"a.RootError: [masked] is banned": 1}
