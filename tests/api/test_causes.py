@@ -84,6 +84,12 @@ def test_one_statement_teaches_a_variable_that_survives_restarts_and_releases(tm
         client.close()
 
 
+def test_a_message_can_have_several_variables(queue):
+    for line, user, team in [(4, "alice", "sales"), (4, "bob", "sales"), (4, "carol", "legal"), (9, "eve", "support")]:
+        raise_at(queue, line, f"the seat for {user} in team {team} is taken")
+    assert causes(queue) == {"Error: the seat for <*> in team <*> is taken": 4}
+
+
 def test_free_text_from_one_place_makes_a_bounded_number_of_causes(queue):
     for n in range(1, 41):
         raise_at(queue, 1, "rejected " * n)

@@ -184,45 +184,59 @@ static bool has_context(const struct failure_cause *c, const struct pattern_diff
     return d->common_words >= (d->prefix > 0 ? 2U : 3U);
 }
 
+static void count_value(struct cause_search *s, const struct pattern_difference *d) {
+    if (s->values > 0 && d->prefix == s->variable.prefix && d->suffix == s->variable.suffix) {
+        s->values++;
+        s->variable.has_name |= d->has_name;
+    } else if (s->values <= 1) {
+        s->values = 1;
+        s->variable = *d;
+    }
+}
+
 bool cause_search_offer(struct cause_search *s, uint64_t key, const struct cause_signature *group) {
     const struct cause_signature *own = &s->cause->signature;
-    struct pattern_difference d;
     if (group->site != own->site)
         return false;
     s->site_groups++;
-    if (pattern_matches(group->pattern, own->pattern)) {
+    if (own->pattern.n > PATTERN_STORED_MAX)
+        return false;
+    uint8_t bytes[PATTERN_STORED_MAX];
+    struct buf united = {.p = bytes, .cap = sizeof bytes, .max = sizeof bytes};
+    bool is_united = pattern_unite(own->pattern, group->pattern, &united);
+    if (pattern_matches(group->pattern, own->pattern) ||
+        (is_united && span_equal(buf_span(&united), group->pattern))) {
         s->found = key;
         s->is_new_variable = false;
         return true;
     }
-    if (s->found != 0 || own->pattern.n > PATTERN_STORED_MAX ||
-        !pattern_compare(own->pattern, group->pattern, &d) || !has_context(s->cause, &d))
-        return false;
-    if (own->lines != 0 && own->lines == group->lines && !d.has_name) {
+    struct pattern_difference d;
+    if (pattern_compare(own->pattern, group->pattern, &d) && has_context(s->cause, &d)) {
+        count_value(s, &d);
+        buf_clear(&united);
+        pattern_generalize(own->pattern, &d, &united);
+        is_united = !d.has_name;
+    }
+    if (is_united && s->found == 0 && own->lines != 0 && own->lines == group->lines) {
         s->found = key; /* one statement raised both, so the words were filled in */
         s->is_new_variable = true;
-        s->variable = d;
-    } else if (s->values > 0 && d.prefix == s->variable.prefix && d.suffix == s->variable.suffix) {
-        s->values++;
-        s->variable.has_name |= d.has_name;
-    } else if (s->values <= 1) {
-        s->values = 1;
-        s->variable = d;
+        s->learned_bytes = united.n;
+        memcpy(s->learned, bytes, united.n);
     }
     return false;
 }
 
 bool cause_search_finish(struct cause_search *s) {
     struct failure_cause *c = s->cause;
-    uint8_t bytes[PATTERN_BYTES_MAX];
-    struct buf learned = {.p = bytes, .cap = sizeof bytes, .max = sizeof bytes};
-    if (s->found != 0 ? s->is_new_variable
-                      : s->values >= (s->variable.has_name ? NAME_VALUES : WORD_VALUES))
+    struct buf learned = {.p = s->learned, .cap = sizeof s->learned, .max = sizeof s->learned};
+    if (s->found != 0)
+        learned.n = s->is_new_variable ? s->learned_bytes : 0;
+    else if (s->values >= (s->variable.has_name ? NAME_VALUES : WORD_VALUES))
         pattern_generalize(c->signature.pattern, &s->variable, &learned);
-    else if (s->found == 0 && c->has_trace && s->site_groups >= SITE_GROUPS_MAX)
+    else if (c->has_trace && s->site_groups >= SITE_GROUPS_MAX)
         buf_add_str(&learned, PATTERN_ANY);
     if (learned.n > 0) {
-        c->signature.pattern = span_of(memcpy(c->pattern_bytes, bytes, learned.n), learned.n);
+        c->signature.pattern = span_of(memcpy(c->pattern_bytes, learned.p, learned.n), learned.n);
         set_key(c);
     }
     if (s->found != 0)

@@ -38,9 +38,11 @@ uint64_t failure_hash(const struct failure_facts *f);
 /* Compares a failure that has no group under its own key with the existing groups. */
 struct cause_search {
     struct failure_cause *cause;
-    uint64_t found;                     /* the key of the group to join, or 0 */
-    bool is_new_variable;               /* that group's pattern must be replaced by the cause's */
-    struct pattern_difference variable; /* the position that most neighbours differ in */
+    uint64_t found;       /* the key of the group to join, or 0 */
+    bool is_new_variable; /* that group must take the learned pattern */
+    uint8_t learned[PATTERN_STORED_MAX];
+    size_t learned_bytes;
+    struct pattern_difference variable; /* the position that `values` groups differ in */
     size_t values, site_groups;
 };
 

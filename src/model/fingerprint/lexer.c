@@ -73,7 +73,36 @@ static struct lexeme sensitive(struct lexeme x, bool is_sensitive) {
     return x;
 }
 
+/* Non-ASCII punctuation and the no-break space end a word. */
+static bool is_word_at(struct span s, size_t i) {
+    const uint8_t c = byte_at(s, i), next = byte_at(s, i + 1);
+    return is_word(c) && c != 0xc2 && !((c == 0xe2 || c == 0xe3) && next == 0x80);
+}
+
+/* Words that are joined by punctuation: order_id, web-1.internal, blk_-42. */
+static size_t compound_bytes(struct span s) {
+    size_t n = 0;
+    for (size_t i = 0; i < s.n; i++) {
+        if (is_word_at(s, i))
+            n = i + 1;
+        else if (n == 0 || i > n + 1 || !is_one_of(s.p[i], "_-./$@+#"))
+            break;
+    }
+    return n;
+}
+
 /* -- codes ------------------------------------------------------------------------------------- */
+
+/* Weaker evidence is enough for the statuses that services usually send. */
+static bool is_likely_status(const struct lexer *l, struct span number) {
+    if (!word_is(number, WORDS_COMMON_STATUSES))
+        return false;
+    const struct span rest = rest_after(l, number.n + (l->at + number.n < l->text.n));
+    const bool follows_address =
+        l->previous.kind == LEXEME_VALUE && has_byte(l->previous.text, '/');
+    return follows_address || follows_loosely(l, WORDS_NEAR_STATUS) ||
+           word_is(span_of(rest.p, compound_bytes(rest)), WORDS_NEAR_STATUS);
+}
 
 static bool is_http_status(const struct lexer *l, struct span number) {
     if (number.n != 3 || number.p[0] < '1' || number.p[0] > '5')
@@ -81,8 +110,9 @@ static bool is_http_status(const struct lexer *l, struct span number) {
     const struct span rest = rest_after(l, number.n);
     const bool is_first = l->previous.text.n == 0 && number.p[0] >= '4' &&
                           (rest.n == 0 || rest.p[0] == ':' || span_starts_with(rest, " - ") ||
-                           is_upper(byte_at(rest, 1)));
-    return is_first || follows_loosely(l, WORDS_BEFORE_STATUS) || text_follows_status(number, rest);
+                           byte_at(rest, 2) == '.' || is_upper(byte_at(rest, 1)));
+    return is_first || is_likely_status(l, number) || follows_loosely(l, WORDS_BEFORE_STATUS) ||
+           text_follows_status(number, rest);
 }
 
 /* `text` begins here and has a digit. */
@@ -93,7 +123,9 @@ static bool is_code(const struct lexer *l, struct span text) {
         return false;
     if (is_integer && is_http_status(l, text))
         return true;
-    if (follows_loosely(l, WORDS_BEFORE_CODE) && !word_is(l->before, WORDS_OF_OTHER_CODES))
+    const bool is_character_code = l->before.n == 3 && l->before.p[0] == '\''; /* '<' (code 60) */
+    if (follows_loosely(l, WORDS_BEFORE_CODE) && !is_character_code &&
+        !word_is(l->before, WORDS_OF_OTHER_CODES))
         return digits <= 5 || span_starts_with(text, "0x");
     if (is_integer) /* "Error 1062", and (1062, "Duplicate entry") */
         return digits == 4 &&
@@ -153,7 +185,8 @@ static struct lexeme classify_quotation(struct lexer *l, struct span inside, siz
                            is_one_of(byte_at(l->text, l->at - 1 - (byte_before(l) == ' ')), "{,");
     const bool is_reason = follows(l, WORDS_BEFORE_REASON) || follows(l, WORDS_BEFORE_STATUS);
     if (is_member || (is_reason && inside.n <= CODE_BYTES_MAX && count_of(inside, is_digit) > 0) ||
-        (has_byte(inside, ' ') && !has_byte(inside, '(') && text_describes_failure(inside))) {
+        (has_byte(inside, ' ') && !has_byte(inside, '(') && !follows(l, WORDS_BEFORE_INPUT) &&
+         !span_starts_with(rest, " is not valid") && text_describes_failure(inside))) {
         l->nested_end = l->at + open + inside.n;
         return lexeme(l, LEXEME_SEPARATOR, open);
     }
@@ -194,7 +227,7 @@ static size_t object_bytes(struct lexer *l) {
         depth += (size_t)((s.p[i] == '{') - (s.p[i] == '}'));
         if (depth == 0)
             return i + 1;
-        if (is_letter(s.p[i]))
+        if (is_letter(s.p[i]) || byte_before(l) == '=')
             continue;
         const struct span name = span_of(s.p + word, i - word);
         if (word_is(name, WORDS_BEFORE_CODE) || span_starts_with_nocase(name, "error") ||
@@ -207,24 +240,6 @@ static size_t object_bytes(struct lexer *l) {
 }
 
 /* -- words and identifiers --------------------------------------------------------------------- */
-
-/* Non-ASCII punctuation and the no-break space end a word. */
-static bool is_word_at(struct span s, size_t i) {
-    const uint8_t c = byte_at(s, i), next = byte_at(s, i + 1);
-    return is_word(c) && c != 0xc2 && !((c == 0xe2 || c == 0xe3) && next == 0x80);
-}
-
-/* Words that are joined by punctuation: order_id, web-1.internal, blk_-42. */
-static size_t compound_bytes(struct span s) {
-    size_t n = 0;
-    for (size_t i = 0; i < s.n; i++) {
-        if (is_word_at(s, i))
-            n = i + 1;
-        else if (n == 0 || i > n + 1 || !is_one_of(s.p[i], "_-./$@+#"))
-            break;
-    }
-    return n;
-}
 
 static size_t port_bytes(struct span s) {
     size_t n = 1;
@@ -241,6 +256,12 @@ static bool is_host(const struct lexer *l, struct span s, size_t port) {
         return (port > 0 && follows(l, WORDS_BEFORE_HOST)) || span_equal_str(s, "localhost");
     return port > 0 ||
            word_is(span_of(dot + 1, (size_t)(s.p + s.n - dot) - 1), WORDS_TOP_LEVEL_DOMAINS);
+}
+
+static bool is_file_name(const struct lexer *l, struct span s) {
+    const uint8_t *dot = memrchr(s.p, '.', s.n);
+    return dot != NULL && !text_follows_name(rest_after(l, s.n)) &&
+           word_is(span_of(dot + 1, (size_t)(s.p + s.n - dot) - 1), WORDS_FILE_EXTENSIONS);
 }
 
 static bool is_generated(struct span s) {
@@ -320,6 +341,8 @@ static struct lexeme read_word(struct lexer *l) {
         return sensitive(value(l, "<n>", s.n), digits >= SECRET_BYTES_MIN - 3);
     if (is_host(l, s, port))
         return value(l, "<addr>", s.n + port);
+    if (is_file_name(l, s))
+        return value(l, "<path>", s.n);
     if (is_assigned(l) || is_user_name(l, s))
         return sensitive(value(l, "<s>", s.n), s.n >= SECRET_BYTES_MIN || is_assigned(l));
     if (span_starts_with(s, "HTTP/"))
@@ -388,7 +411,9 @@ static struct lexeme read_lexeme(struct lexer *l) {
         x = read_quotation(l);
     if (x.text.n == 0 && c == '{')
         x = sensitive(value(l, "<s>", object_bytes(l)), true);
-    if (x.text.n == 0 && c == '(' && before == '=' && has_byte(s, ')')) /* Key (id)=(7) */
+    if (x.text.n == 0 && c == '(' &&
+        (before == '=' || (before == ' ' && follows(l, WORDS_BEFORE_INPUT))) &&
+        has_byte(s, ')')) /* Key (id)=(7) */
         x = sensitive(value(l, "<s>", (size_t)((const uint8_t *)memchr(s.p, ')', s.n) - s.p) + 1),
                       true);
     if (x.text.n > 0)

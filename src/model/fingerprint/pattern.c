@@ -91,3 +91,26 @@ void pattern_generalize(struct span pattern, const struct pattern_difference *d,
     buf_add_str(out, PATTERN_ANY);
     buf_add(out, pattern.p + pattern.n - d->suffix, d->suffix);
 }
+
+static struct span take_word(struct span *rest) {
+    const uint8_t *space = memchr(rest->p, ' ', rest->n);
+    const struct span word = span_of(rest->p, space != NULL ? (size_t)(space - rest->p) : rest->n);
+    const size_t n = word.n + (space != NULL);
+    *rest = span_of(rest->p + n, rest->n - n);
+    return word;
+}
+
+bool pattern_unite(struct span a, struct span b, struct buf *out) {
+    size_t words = 0, variables = 0;
+    bool has_name = false;
+    for (; a.n > 0 && b.n > 0; words++) {
+        const struct span x = take_word(&a), y = take_word(&b);
+        const bool is_equal = span_equal(x, y);
+        if (!is_equal && (++variables > VARIABLE_WORDS_MAX || !may_be_variable(x, &has_name) ||
+                          !may_be_variable(y, &has_name) || has_name))
+            return false;
+        buf_add_span(out, is_equal ? x : span_str(PATTERN_ANY));
+        buf_add_str(out, a.n > 0 ? " " : "");
+    }
+    return a.n + b.n == 0 && variables > 0 && words >= 3 * variables;
+}

@@ -112,12 +112,18 @@ void cause_title_merge(const struct failure_cause *c, struct span title, bool is
            corresponds(&old.items[old.count - 1 - tail], &new.items[new.count - 1 - tail]))
         tail++;
     const struct lexeme variable = {.kind = LEXEME_VALUE, .placeholder = "<*>"};
+    /* Variables of one word each leave the text between them aligned. */
+    const bool is_aligned = is_variable && old.count == new.count;
     bool has_room = true;
     for (size_t i = 0; i < old.count && has_room; i++) {
         const struct lexeme *x = &old.items[i];
         if (i < head || i >= old.count - tail) {
             const struct lexeme *other = &new.items[i < head ? i : new.count - (old.count - i)];
             has_room = add_lexeme(x, !span_equal(x->text, other->text), out);
+        } else if (is_aligned) {
+            const bool is_shared = span_equal(x->text, new.items[i].text);
+            has_room = add_lexeme(is_shared || corresponds(x, &new.items[i]) ? x : &variable,
+                                  !is_shared, out);
         } else if (!is_variable || i == head) {
             has_room = add_lexeme(is_variable ? &variable : x, true, out);
         }

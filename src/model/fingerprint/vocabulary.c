@@ -17,10 +17,15 @@ static const char *const classes[] = {
     [WORDS_BEFORE_NAME] =
         " field fields key attribute property column table relation constraint parameter"
         " argument method function module named class type reading setting variable invoke"
-        " because header member missing required option of ",
+        " because header member missing required option ",
     [WORDS_BEFORE_SUBJECT] = " no invalid bad empty failed ",
     [WORDS_BEFORE_USER] = " user username login ",
     [WORDS_BEFORE_HOST] = " to at from tcp host server connect lookup econnrefused ",
+    [WORDS_BEFORE_INPUT] = " string input text value values data token contains parameters ",
+    [WORDS_NEAR_STATUS] = " got said gave received error response status ",
+    [WORDS_COMMON_STATUSES] =
+        " 400 401 402 403 404 405 408 409 410 413 415 422 429 500 502 503 504 ",
+    [WORDS_FILE_EXTENSIONS] = " csv gz html jpg jpeg json mp4 parquet pdf png txt xlsx xml yaml ",
     [WORDS_AFTER_USER] = " from by not is has does was in on at to for with cannot already ",
     [WORDS_OF_USER] =
         " id name email address account password token role record data profile input type agent"
@@ -33,7 +38,7 @@ static const char *const classes[] = {
         " b kb mb gb tb kib mib gib tib byte bytes ns us ms s sec secs second seconds millisecond"
         " milliseconds min mins minute minutes h hour hours day days week weeks month months year years"
         " g kg lb mm cm m km am pm utc gmt cet cest est edt cst cdt mst mdt pst pdt bst ist jst"
-        " usd eur gbp jpy chf ",
+        " usd eur gbp jpy chf row rows item items record records attempt attempts ",
     [WORDS_CALENDAR] =
         " monday tuesday wednesday thursday friday saturday sunday mon tue wed thu fri sat sun"
         " january february march april may june july august september october november december"

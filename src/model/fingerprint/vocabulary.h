@@ -12,6 +12,10 @@ enum word_class {
     WORDS_BEFORE_SUBJECT, /* invalid currency */
     WORDS_BEFORE_USER,    /* user alice */
     WORDS_BEFORE_HOST,    /* connect to db:5432 */
+    WORDS_BEFORE_INPUT,   /* string "abc" */
+    WORDS_NEAR_STATUS,    /* got 503 */
+    WORDS_COMMON_STATUSES,
+    WORDS_FILE_EXTENSIONS,
     WORDS_AFTER_USER,
     WORDS_OF_USER,        /* user id */
     WORDS_OF_OTHER_CODES, /* zip code */

@@ -4,7 +4,7 @@
 #include <assert.h>
 
 enum {
-    EXAMINED_BYTES_MAX = 1 << 20, /* half at each end */
+    EXAMINED_BYTES_MAX = 1 << 19, /* half at each end */
     INNERMOST_KEPT = 5,           /* frames of each exception, whatever their origin */
 };
 
