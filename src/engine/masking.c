@@ -1,6 +1,7 @@
 #include "engine/masking.h"
 
 #include "engine/dead_letters/error_report.h"
+#include "engine/dead_letters/group_search.h"
 #include "engine/mask_scope.h"
 #include "engine/sources/schemas.h"
 #include "model/content/mask_request.h"
@@ -305,7 +306,7 @@ static enum err retitle(struct engine *e, const struct group *g, const struct sl
     if (letter != NULL)
         facts = mask_cause(e, letter, error_group_by(e, letter, letter_facts(e, letter, &failure)));
     struct failure_cause cause;
-    cause_read(&facts, &cause);
+    group_read_cause(e, facts, &cause);
     cause_title(&cause, image.total > 1, &e->title);
     image.group = g->number;
     image.title = buf_span(&e->title);

@@ -77,6 +77,7 @@ core_sources += files(
   'rabbitmq/definitions.c',
   'rabbitmq/exchange.c',
   'rabbitmq/rabbitmq_policy.c',
+  'stacktrace/frame_rules.c',
   'stacktrace/origin.c',
   'stacktrace/scan.c',
   'stacktrace/shorten.c',

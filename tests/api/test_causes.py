@@ -90,6 +90,21 @@ def test_a_message_can_have_several_variables(queue):
     assert causes(queue) == {"Error: the seat for <*> in team <*> is taken": 4}
 
 
+@pytest.mark.parametrize("rules,function", [(None, "net.vendor.Pool.get"), (["com.shop."], "com.shop.retry.Loop.run"),
+                                            (["com.shop.", "!.retry."], "com.shop.Billing.charge"),
+                                            (["!net.vendor."], "com.shop.retry.Loop.run"), (["org.apache."], "org.apache.Client.send")])
+def test_a_queue_corrects_the_application_frames(queue, rules, function):
+    assert queue.client.put(queue.path, {"application_frames": rules}).status < 300
+    frames = ["org.apache.Client.send", "net.vendor.Pool.get", "com.shop.retry.Loop.run", "com.shop.Billing.charge"]
+    die(queue, "x", detail="a.Error: x\n" + "".join(f"\tat {frame}(Unknown Source)\n" for frame in frames))
+    assert queue.groups()[0]["culprit"] == function
+
+
+@pytest.mark.parametrize("rules", ["com.shop.", [""], ["!"], [7], ["x" * 101], ["x"] * 17])
+def test_invalid_application_frames_are_refused(queue, rules):
+    assert queue.client.put(queue.path, {"application_frames": rules}).status == 422
+
+
 def test_free_text_from_one_place_makes_a_bounded_number_of_causes(queue):
     for n in range(1, 41):
         raise_at(queue, 1, "rejected " * n)

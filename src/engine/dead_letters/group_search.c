@@ -1,6 +1,16 @@
 #include "engine/dead_letters/group_search.h"
 
+#include "model/policy/policy_extensions.h"
+
 enum { GROUPS_COMPARED_MAX = 1000 };
+
+void group_read_cause(const struct engine *e, struct failure_facts facts,
+                      struct failure_cause *ret) {
+    const struct queue *owner = facts.detail.n > 0 ? queue_by_name(&e->st, facts.queue) : NULL;
+    if (owner != NULL)
+        facts.frame_rules = policy_extension(owner->extensions, "application_frames");
+    cause_read(&facts, ret);
+}
 
 /* A group of an earlier version keeps receiving its failures while anything refers to it. */
 static bool is_in_use(const struct engine_state *st, uint64_t key) {

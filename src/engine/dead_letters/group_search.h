@@ -4,6 +4,10 @@
 #include "engine/engine_int.h"
 #include "model/fingerprint/cause.h"
 
+/* cause_read with the settings of the queue that owns the letter. */
+void group_read_cause(const struct engine *e, struct failure_facts facts,
+                      struct failure_cause *ret);
+
 struct group_match {
     bool has_variable;     /* the failure may differ from the group's other letters in some words */
     bool replaces_pattern; /* the group takes the pattern of the cause */

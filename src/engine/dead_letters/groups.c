@@ -128,7 +128,7 @@ void group_choose(struct engine *e, int64_t now, const struct queue *q,
                                         .reason = facts->reason,
                                         .fingerprint = span_str(OTHER_CAUSES_TITLE)};
     struct failure_cause *cause = &e->chosen_cause;
-    cause_read(facts, cause);
+    group_read_cause(e, *facts, cause);
     struct group_match match = group_search(e, q, facts, cause);
     struct group *g = find_group(e, q, facts->queue, &cause->key);
     *ret = (struct group_choice){0};
@@ -138,7 +138,7 @@ void group_choose(struct engine *e, int64_t now, const struct queue *q,
         if (!ret->forgotten) {
             facts = &other;
             match = (struct group_match){0};
-            cause_read(facts, cause);
+            group_read_cause(e, *facts, cause);
             g = find_group(e, q, facts->queue, &cause->key);
         }
     }

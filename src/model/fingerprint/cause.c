@@ -144,9 +144,10 @@ void cause_read(const struct failure_facts *f, struct failure_cause *ret) {
     *c = (struct failure_cause){.type = f->error_class, .message = f->error};
     c->fallback_title = is_explicit ? f->fingerprint : span_str(reason_name(f->reason));
     struct trace t;
-    c->has_trace = trace_parse(f->detail, &t);
+    c->has_trace = trace_parse_with(f->detail, f->frame_rules, &t);
     const uint64_t frames = c->has_trace ? hash_frames(&t, &c->signature.lines) : 0;
-    if (c->has_trace && (f->masked_detail.n == 0 || trace_parse(f->masked_detail, &t))) {
+    if (c->has_trace &&
+        (f->masked_detail.n == 0 || trace_parse_with(f->masked_detail, f->frame_rules, &t))) {
         if (trace_culprit(&t) != NULL)
             set_culprit(c, trace_culprit(&t));
         if (!is_explicit)

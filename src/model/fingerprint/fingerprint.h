@@ -33,7 +33,8 @@ struct failure_facts {
     enum reason reason;
     struct span fingerprint; /* the worker's own, or empty */
     struct span error_class, error, detail;
-    struct span masked_detail; /* set if a mask hides part of the detail */
+    struct span masked_detail;      /* set if a mask hides part of the detail */
+    const struct json *frame_rules; /* the queue's `application_frames`, or NULL */
 };
 
 /* The 64 bits of the key. Never 0. */

@@ -7,6 +7,7 @@
 #include "model/policy/archive_policy.h"
 #include "model/policy/push_policy.h"
 #include "model/policy/rules.h"
+#include "model/stacktrace/frame_rules.h"
 
 #include <assert.h>
 #include <stddef.h>
@@ -159,6 +160,8 @@ const struct policy_field policy_fields[] = {
     {"group_by", POLICY_TEXT, EXTENSION, 0, GROUP_BY_BYTES_MAX, .check = group_by_check,
      .expected = "`header.NAME` or `payload.PATH`",
      .help = "[Groups causes by that value](../dead-letters.md#workers-that-cannot-report-an-error)"},
+    {"application_frames", POLICY_ARRAY, EXTENSION, 0, FRAME_RULES_MAX, .check = frame_rules_check, .expected = "an array of texts",
+     .help = "Corrects which [frames of a stack trace](../stack-traces.md#application-frames) are the application's"},
     {"expire_moved", POLICY_BOOL, EXTENSION,
      .help = "Applies `retention.dead_seconds` to dead letters that moved to a DLQ"},
     {"push", POLICY_OBJECT, EXTENSION, .check = push_policy_check, .expected = "an object with `url`",

@@ -4,10 +4,12 @@
  * Python and PHP print the root cause first, and the others last. */
 #include "base/encoding.h"
 #include "model/ascii.h"
+#include "model/stacktrace/frame_rules.h"
 #include "model/stacktrace/scan.h"
 
 struct parser {
     struct trace *trace;
+    const struct json *rules;
     size_t current;   /* the exception that receives frames */
     bool is_skipping; /* suppressed exceptions, or other goroutines */
     size_t skipped_indent;
@@ -301,6 +303,7 @@ static void read_rust(struct parser *p, struct span block) {
         struct span next = s.rest;
         x->type = span_str("panic");
         x->message = quoted.n > 0 ? before_word(quoted, "', ") : encoding_trim(take_line(&next));
+        e.frame.origin = frame_rules_origin(p->rules, &e.frame);
         add_frame(x, &e.frame, false);
     }
 }
@@ -375,7 +378,11 @@ static bool is_omission(struct span block) {
 }
 
 bool trace_parse(struct span text, struct trace *ret) {
-    struct parser p = {.trace = ret};
+    return trace_parse_with(text, NULL, ret);
+}
+
+bool trace_parse_with(struct span text, const struct json *rules, struct trace *ret) {
+    struct parser p = {.trace = ret, .rules = rules};
     struct trace_scanner s = {.rest = text};
     struct span block = span_of(text.p, 0);
     ret->count = 0;
@@ -388,6 +395,7 @@ bool trace_parse(struct span text, struct trace *ret) {
         const bool follows_frame = block.p != text.p && (block.n == 0 || is_omission(block));
         if (!follows_frame)
             read_block(&p, block, true);
+        e.frame.origin = frame_rules_origin(rules, &e.frame);
         read_frame(&p, &e, follows_frame);
         block = span_of(s.rest.p, 0);
     }

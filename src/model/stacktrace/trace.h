@@ -51,6 +51,9 @@ struct trace {
 /* Reads the last trace in `text`, which may also contain log lines. Returns false if there is none. The
  * result points into the text. */
 bool trace_parse(struct span text, struct trace *ret);
+/* The same with a queue's rules for the origin of frames (frame_rules.h). */
+struct json;
+bool trace_parse_with(struct span text, const struct json *rules, struct trace *ret);
 
 /* Returns the innermost application frame of the chain, or NULL. */
 const struct trace_frame *trace_culprit(const struct trace *t);
