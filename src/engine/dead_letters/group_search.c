@@ -19,8 +19,9 @@ static bool is_in_use(const struct engine_state *st, uint64_t key) {
                          g->image.state == GROUP_ACKNOWLEDGED);
 }
 
-static struct group_match search_similar(const struct engine_state *st, const struct queue *q,
-                                         struct failure_cause *cause) {
+static struct group_search_result search_similar(const struct engine_state *st,
+                                                 const struct queue *q,
+                                                 struct failure_cause *cause) {
     struct cause_search search = {.cause = cause};
     uint32_t place = q->first_group;
     for (size_t n = 0; place != 0 && n < GROUPS_COMPARED_MAX; n++) {
@@ -30,21 +31,22 @@ static struct group_match search_similar(const struct engine_state *st, const st
             break;
         place = g->next_of_queue;
     }
-    return (struct group_match){.has_variable = cause_search_finish(&search),
-                                .replaces_pattern = search.is_new_variable};
+    return (struct group_search_result){.has_variable = cause_search_finish(&search),
+                                        .replaces_pattern = search.is_new_variable};
 }
 
-struct group_match group_search(const struct engine *e, const struct queue *q,
-                                const struct failure_facts *facts, struct failure_cause *cause) {
+struct group_search_result group_search(const struct engine *e, const struct queue *q,
+                                        const struct failure_facts *facts,
+                                        struct failure_cause *cause) {
     const bool is_supported = log_allows_format(e->log, GROUP_SIGNATURE_FORMAT);
     if (cause->signature.site == 0 || cause_primary(&e->st, cause->key) != NULL)
-        return (struct group_match){0};
+        return (struct group_search_result){0};
     const uint64_t v1 = fingerprint_v1(facts);
     const uint64_t old = cause_primary(&e->st, v1) != NULL ? v1 : fingerprint_v2(facts);
     if (!is_supported || is_in_use(&e->st, old)) {
         cause->key = old;
         cause->signature = (struct cause_signature){0};
-        return (struct group_match){0};
+        return (struct group_search_result){0};
     }
     const struct queue *owner = queue_by_name(&e->st, facts->queue);
     return search_similar(&e->st, owner != NULL ? owner : q, cause);

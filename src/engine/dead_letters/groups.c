@@ -110,7 +110,7 @@ static void describe_group(struct engine *e, const struct failure_cause *cause,
 
 /* Makes the texts of a group cover one more letter. Returns true if they change. */
 static bool widen_group(struct engine *e, const struct failure_cause *cause,
-                        struct group_match match, struct record_group *image) {
+                        struct group_search_result match, struct record_group *image) {
     cause_title_merge(cause, image->title, match.has_variable, &e->title);
     const bool is_new_title = !span_equal(image->title, buf_span(&e->title));
     if (is_new_title)
@@ -129,7 +129,7 @@ void group_choose(struct engine *e, int64_t now, const struct queue *q,
                                         .fingerprint = span_str(OTHER_CAUSES_TITLE)};
     struct failure_cause *cause = &e->chosen_cause;
     group_read_cause(e, *facts, cause);
-    struct group_match match = group_search(e, q, facts, cause);
+    struct group_search_result match = group_search(e, q, facts, cause);
     struct group *g = find_group(e, q, facts->queue, &cause->key);
     *ret = (struct group_choice){0};
     bool has_room = space_allows_diagnostics(e, 0);
@@ -137,7 +137,7 @@ void group_choose(struct engine *e, int64_t now, const struct queue *q,
         ret->forgotten = has_room ? find_forgettable(e) : 0;
         if (!ret->forgotten) {
             facts = &other;
-            match = (struct group_match){0};
+            match = (struct group_search_result){0};
             group_read_cause(e, *facts, cause);
             g = find_group(e, q, facts->queue, &cause->key);
         }

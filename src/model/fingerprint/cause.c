@@ -222,7 +222,7 @@ bool cause_search_offer(struct cause_search *s, uint64_t key, const struct cause
         s->found = key; /* one statement raised both, so the words were filled in */
         s->is_new_variable = true;
         s->learned_bytes = united.n;
-        memcpy(s->learned, bytes, united.n);
+        memcpy(s->learned, united.p, united.n);
     }
     return false;
 }

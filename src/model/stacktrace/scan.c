@@ -139,7 +139,7 @@ static enum trace_language read_php(struct trace_scanner *s, struct trace_entry 
     if (digits == 0 || !remove_prefix(&body, " "))
         return TRACE_NONE;
     const bool is_main = span_equal_str(body, "{main}");
-    const struct span caller = is_main ? (struct span){0} : before_word(body, ": ");
+    const struct span caller = span_of(body.p, is_main ? 0 : offset_of(body, ": "));
     if (!is_main && !contains(caller, "php(") && !span_equal_str(caller, "[internal function]"))
         return TRACE_NONE;
     (void)read_location(s->php_location.n > 0 ? s->php_location : caller, &e->frame);
