@@ -166,5 +166,7 @@ const struct log_io *bounded_io(void) {
     io.remove = bounded_remove;
     io.rename = bounded_rename;
     io.exchange = bounded_exchange;
+    io.read_direct = NULL; /* the handles are not descriptors */
+    io.lock_file = NULL;
     return &io;
 }

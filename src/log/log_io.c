@@ -123,6 +123,17 @@ static int posix_read(void *ctx, int handle, int64_t offset, void *p, size_t n) 
     return 0;
 }
 
+static int posix_read_direct(void *ctx, int handle, int64_t offset, void *p, size_t n) {
+    int e = fcntl(handle, F_SETFL, O_DIRECT) == 0 ? posix_read(ctx, handle, offset, p, n) : -EINVAL;
+    (void)fcntl(handle, F_SETFL, 0);
+    return e == -EINVAL ? posix_read(ctx, handle, offset, p, n) : e;
+}
+
+static int posix_lock_file(void *ctx, int handle) {
+    (void)ctx;
+    return flock(handle, LOCK_EX | LOCK_NB) == 0 ? 0 : -errno;
+}
+
 static int posix_write(void *ctx, int handle, int64_t offset, const void *p, size_t n) {
     for (size_t done = 0; done < n;) {
         size_t piece = WRITE_BYTES_MAX - (size_t)((uint64_t)offset + done) % WRITE_BYTES_MAX;
@@ -266,6 +277,8 @@ const struct log_io log_io_posix = {
     .close = posix_close,
     .read = posix_read,
     .write = posix_write,
+    .read_direct = posix_read_direct,
+    .lock_file = posix_lock_file,
     .sync = posix_sync,
     .sync_dir = posix_sync_dir,
     .remove = posix_remove,

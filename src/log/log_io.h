@@ -22,6 +22,12 @@ struct log_io {
     int (*read)(void *ctx, int handle, int64_t offset, void *p, size_t n);
     int (*write)(void *ctx, int handle, int64_t offset, const void *p, size_t n);
 
+    /* Like `read`, but from the device where the file system and the alignment allow that: it neither uses nor fills
+     * the page cache. No other thread may use the handle. Optional. */
+    int (*read_direct)(void *ctx, int handle, int64_t offset, void *p, size_t n);
+    /* Locks a file until the handle is closed: -EWOULDBLOCK if another handle has the lock. Optional. */
+    int (*lock_file)(void *ctx, int handle);
+
     /* The file's data (and what is needed to read it) is on disk when this returns 0. */
     int (*sync)(void *ctx, int handle);
     /* So are the directory's entries: files made, removed, renamed. */

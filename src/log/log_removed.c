@@ -2,6 +2,7 @@
  * file system needs some 40 ms to free 64 MiB at once, which would delay the next batch. Log thread. */
 #include "log/log_int.h"
 
+#include <errno.h>
 #include <stdatomic.h>
 #include <string.h>
 
@@ -32,6 +33,11 @@ static bool should_recycle(struct log *log, uint64_t segment) {
     return log->spares <= log->spares_wanted && !must_erase(log, segment);
 }
 
+/* P3 in log_repair.h. Otherwise the lock is held until the file has been renamed. */
+static bool is_being_repaired(const struct log *log, int handle) {
+    return log->io->lock_file != NULL && log->io->lock_file(log->io_ctx, handle) == -EWOULDBLOCK;
+}
+
 static enum err recycle_oldest(struct log *log, const char *name) {
     struct segments *d = &log->dropping;
     enum err e =
@@ -52,7 +58,7 @@ enum err log_remove_dropped(struct log *log) {
         struct segment oldest = d->items[0];
         char name[LOG_NAME_BYTES];
         log_segment_name(name, oldest.number);
-        if (should_recycle(log, oldest.number)) {
+        if (should_recycle(log, oldest.number) && !is_being_repaired(log, oldest.handle)) {
             enum err err = recycle_oldest(log, name);
             if (err != OK)
                 return err;

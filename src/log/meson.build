@@ -16,6 +16,7 @@ core_sources += files(
   'log_part.c',
   'log_read.c',
   'log_removed.c',
+  'log_repair.c',
   'log_reuse.c',
   'log_shared.c',
   'log_small.c',
@@ -31,5 +32,6 @@ core_sources += files(
   'record_trail.c',
   'record_triage.c',
   'scan.c',
+  'scrub.c',
   'window.c',
 )

@@ -12,4 +12,5 @@ core_sources += files(
   'repair.c',
   'replica.c',
   'report.c',
+  'topic_repair.c',
 )

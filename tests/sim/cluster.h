@@ -200,6 +200,11 @@ void faults_end(struct cluster *c);
 /* The partition loses records, or is made anew. Whoever goes on has to have what is there now. */
 void cluster_lose(struct cluster *c);
 
+/* -- damaged bytes (cluster_repair.c) ------------------------------------------------------------ */
+
+/* On a cluster that has converged. */
+void cluster_check_repair(struct cluster *c, uint64_t seed);
+
 /* -- rules broken on purpose (cluster_controls.c) ------------------------------------------------ */
 
 void control_record(void *ctx, struct carried *record); /* ctx: the member that reads it */

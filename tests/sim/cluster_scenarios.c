@@ -281,6 +281,7 @@ void cluster_run_scenario(struct cluster *c, uint64_t seed) {
     partition_make_reliable(&c->partition);
     scenario_run_for(c, 8000);
     cluster_converge(c, REPAIR_MS);
+    cluster_check_repair(c, seed);
     check_failover(c);
     scenario_run_for(c, 3000);
     for (int i = 0; i < MEMBERS; i++)

@@ -9,7 +9,7 @@ executable('sim', ['clock_world.c', 'liveness.c', 'seeds.c', 'sim.c', 'source_br
 
 # That of a cluster.
 executable('sim-cluster',
-  ['cluster_checks.c', 'cluster_controls.c', 'cluster_disks.c', 'cluster_faults.c', 'cluster_load.c', 'cluster_losses.c', 'cluster_member.c', 'cluster_partition.c', 'cluster_scenarios.c', 'cluster_sim.c', 'cluster_world.c', 'seeds.c'] + sim_disk,
+  ['cluster_checks.c', 'cluster_controls.c', 'cluster_disks.c', 'cluster_faults.c', 'cluster_load.c', 'cluster_losses.c', 'cluster_member.c', 'cluster_partition.c', 'cluster_repair.c', 'cluster_scenarios.c', 'cluster_sim.c', 'cluster_world.c', 'seeds.c'] + sim_disk,
   c_args: '-DSIM_SEEDS="@0@"'.format(meson.current_source_dir() / 'cluster_seeds.txt'),
   include_directories: tests_include,
   dependencies: nixie_core_dep,
