@@ -172,12 +172,19 @@ groups:
           summary: '{{ $labels.instance }}: the retention of restored data is still on hold'
           runbook_url: 'docs/runbook.md#nixierestorehold'
       - alert: NixieDataDamaged
-        expr: 'nixie_damaged_messages + nixie_damaged_records > 0'
+        expr: 'nixie_damaged_messages > 0 or nixie_damaged_records > 0'
         labels:
           severity: critical
         annotations:
           summary: '{{ $labels.instance }}: data on the disk is damaged'
           runbook_url: 'docs/runbook.md#nixiedatadamaged'
+      - alert: NixieScrubStale
+        expr: 'nixie_scrub_age_seconds > 7 * 86400'
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }}: the log has not been verified completely for a week'
+          runbook_url: 'docs/runbook.md#nixiescrubstale'
       - alert: NixieServerErrors
         expr: 'increase(nixie_http_requests_total{code="5xx"}[5m]) > 5'
         labels:

@@ -33,6 +33,8 @@ core_sources += files(
   'admin/mask_findings.c',
   'admin/metrics.c',
   'admin/metrics_server.c',
+  'admin/repair.c',
+  'admin/scrub_report.c',
   'admin/session.c',
   'admin/source_findings.c',
   'admin/source_metrics.c',

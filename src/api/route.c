@@ -1,6 +1,7 @@
 #include "api/route.h"
 
 #include "api/admin/backup.h"
+#include "api/admin/repair.h"
 #include "api/front.h"
 #include "api/queues/queue_push.h"
 #include "api/sources/sources.h"
@@ -138,6 +139,8 @@ static const struct route routes[] = {
      ON_SERVER},
     {METHOD_DELETE, "/backup/pins/{key}", handle_backup_unpin, ACCESS_WORK, ACTION_ADMINISTER,
      ON_SERVER},
+    {METHOD_GET, "/repair", handle_repair_list, ACCESS_WORK, ACTION_ADMINISTER, ON_SERVER},
+    {METHOD_POST, "/repair", handle_repair, ACCESS_WORK, ACTION_ADMINISTER, ON_SERVER},
     {METHOD_GET, "/sources", handle_sources, ACCESS_WORK, ACTION_ADMINISTER, ON_SERVER},
     {METHOD_GET, "/sources/{queue}", handle_source, ACCESS_WORK, ACTION_ADMINISTER, ON_SERVER},
     {METHOD_PUT, "/sources/{queue}", handle_source_put, ACCESS_WORK, ACTION_ADMINISTER, ON_SERVER},

@@ -1,6 +1,7 @@
 /* `nixie log check DIR`: verifies every frame of a directory that no server has open, and the
  * equation of conservation of what it holds. */
 #include "app/check.h"
+#include "app/repair_files.h"
 #include "app/salvage.h"
 #include "app/serve.h"
 #include "app/staging.h"
@@ -20,18 +21,22 @@
 static void print_help(void) {
     printf(
         "usage: nixie log check DIR\n"
+        "       nixie log repair DIR BACKUP\n"
         "       nixie log salvage DIR NEW\n\n"
         "check reads every byte of the log in a data directory and reports its segments, a torn tail and\n"
         "damage. It then verifies the checkpoint, the state and the conservation equation of each queue:\n"
         "  accepted + moved_in = pending + processing + parked + dead\n"
         "                      + succeeded_total + discarded_total + moved_out\n\n"
+        "repair rewrites the damaged parts of DIR from a backup: a folder, an archive, or - for an archive on\n"
+        "standard input. A server may be running on DIR.\n\n"
         "salvage copies everything that is intact in a damaged data directory or backup to the new data\n"
         "directory NEW, and reports what is lost and what may be delivered again.\n\n"
-        "Neither command changes DIR. Stop the server first.\n\n"
+        "check and salvage do not change DIR. Stop the server first.\n\n"
         "exit status: 0 success (check: a torn tail is allowed; salvage: NEW is usable, even if data was\n"
-        "lost); 1 check found damage, or a directory cannot be read or written; 2 wrong usage\n\n"
+        "lost); 1 damage remains, or a directory cannot be read or written; 2 wrong usage\n\n"
         "examples:\n"
         "  nixie log check /var/lib/nixie\n"
+        "  nixie log repair /var/lib/nixie /backup/nixie\n"
         "  nixie log salvage /var/lib/nixie.damaged /var/lib/nixie\n");
 }
 
@@ -185,9 +190,12 @@ int log_main(int argc, char **argv) {
         }
     if (argc == 4 && strcmp(argv[2], "check") == 0)
         return check(argv[3]);
+    if (argc == 5 && strcmp(argv[2], "repair") == 0 && argv[3][0] != '-')
+        return repair_files_run(argv[3], argv[4]);
     if (argc == 5 && strcmp(argv[2], "salvage") == 0 && argv[3][0] != '-' && argv[4][0] != '-')
         return salvage_run(argv[3], argv[4]);
-    fprintf(stderr,
-            "usage: nixie log check DIR, or nixie log salvage DIR NEW (see nixie log --help)\n");
+    fprintf(
+        stderr,
+        "usage: nixie log check DIR | repair DIR BACKUP | salvage DIR NEW (see nixie log --help)\n");
     return 2;
 }

@@ -1,11 +1,14 @@
 #include "app/cluster.h"
 
 #include "api/admin/status.h"
+#include "app/cluster_repair.h"
 #include "app/config.h"
 #include "app/shared_settings.h"
 #include "base/clock.h"
 #include "base/logging.h"
 #include "base/mem.h"
+#include "engine/storage/damage.h"
+#include "engine/upkeep.h"
 #include "net/forwarded.h"
 #include "net/loop.h"
 #include "replica/kafka.h"
@@ -148,7 +151,13 @@ struct cluster *cluster_new(const struct config *config, struct tls_context *tls
         return NULL;
     }
     struct log_trouble trouble;
-    if (!replica_open(&c->replica, log_config, service->engine, seed, &trouble)) {
+    bool is_open = replica_open(&c->replica, log_config, service->engine, seed, &trouble);
+    if (!is_open && cluster_repair_directory(&place, log_config)) {
+        engine_free(service->engine);
+        service->engine = engine_new(seed);
+        is_open = replica_open(&c->replica, log_config, service->engine, seed, &trouble);
+    }
+    if (!is_open) {
         log_error("data directory: %s", trouble.text);
         cluster_free(c);
         return NULL;
@@ -218,6 +227,7 @@ static enum cluster_role won(struct cluster *c) {
     c->replica.node.report.is_cut_off = false;
     c->replica.node.report.requests_lead = false;
     const struct node *n = &c->replica.node;
+    engine_set_repair_grace(c->service->engine, CLUSTER_REPAIR_GRACE_MS);
     barrier->may_answer = may_answer;
     barrier->ctx = c;
     log_info("cluster: node %s leads, epoch %" PRIu64, n->report.name, n->judge.epoch);
@@ -382,6 +392,7 @@ void cluster_look(const struct cluster *c, struct cluster_view *ret) {
         .not_ready = why_not_ready(c),
         .behind_bytes = n->report.position > end ? 0 : end - n->report.position,
         .foreign_records = n->foreign_records,
+        .scrub = c->service->scrub,
         .connections = fronts_connections(c->fronts),
     };
     add_errors(n, ret);

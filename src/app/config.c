@@ -43,6 +43,8 @@ enum {
     SET_DISK_TIMEOUT,
     SET_SUCCEEDED_MAX_PERCENT,
     SET_SEGMENT_BYTES,
+    SET_SCRUB_RATE,
+    SET_SCRUB_INTERVAL,
     SET_TEST_CLOCK,
     SET_CHECK,
     SET_HELP,
@@ -200,6 +202,18 @@ static const struct setting own_rows[] = {
      .id = SET_SEGMENT_BYTES,
      .otherwise = "64M, or twice --payload-max",
      .help = "segment size of a new log, 256K to 1G"},
+    {.name = "scrub-rate",
+     .value = "BYTES",
+     .id = SET_SCRUB_RATE,
+     .traits = SETTING_LIVE,
+     .otherwise = "8M",
+     .help = "bytes per second at which the log is verified; 0 = no scrub"},
+    {.name = "scrub-interval",
+     .value = "SECONDS",
+     .id = SET_SCRUB_INTERVAL,
+     .traits = SETTING_LIVE,
+     .otherwise = "86400",
+     .help = "time from the start of one scrub to the next"},
     {.name = "test-clock",
      .id = SET_TEST_CLOCK,
      .help = "for tests: take the time from the X-Now request header"},
@@ -288,6 +302,12 @@ static bool set_memory_max(struct config *c, const char *text, struct trouble *t
             trouble_say(t, "must be at least %dM, or 0 for no limit", LIMIT_MEMORY_MIN >> 20));
 }
 
+static bool set_scrub_rate(struct config *c, const char *text, struct trouble *t) {
+    return value_number(text, true, 0, INT64_MAX / 2, &c->scrub_rate, t) &&
+           (c->scrub_rate == 0 || c->scrub_rate >= SCRUB_RATE_MIN ||
+            trouble_say(t, "must be at least %dK, or 0 for no scrub", SCRUB_RATE_MIN >> 10));
+}
+
 static bool set_durability(struct config *c, const char *text, struct trouble *t) {
     c->durability_none = strcmp(text, "none") == 0;
     return c->durability_none || strcmp(text, "sync") == 0 ||
@@ -312,6 +332,17 @@ static bool set_secrets_dir(struct config *c, const char *path, struct trouble *
     if (stat(path, &st) != 0)
         return trouble_say(t, "%s", strerror(errno));
     return S_ISDIR(st.st_mode) || trouble_say(t, "must be a directory");
+}
+
+static bool set_scrub(struct config *c, int id, const char *text, struct trouble *t) {
+    switch (id) {
+    case SET_SCRUB_RATE:
+        return set_scrub_rate(c, text, t);
+    case SET_SCRUB_INTERVAL:
+        return value_seconds(text, SCRUB_INTERVAL_MAX_S, &c->scrub_interval_ms, t);
+    default: /* SET_CONFIG, SET_HELP: read before */
+        return true;
+    }
 }
 
 static bool set_own(struct config *c, int id, const char *text, struct trouble *t) {
@@ -378,8 +409,8 @@ static bool set_own(struct config *c, int id, const char *text, struct trouble *
     case SET_CLOCK_GRACE:
         c->clock_grace_ms = 0;
         return strcmp(text, "0") == 0 || value_seconds(text, 30 * 86400, &c->clock_grace_ms, t);
-    default: /* SET_CONFIG, SET_HELP: read before */
-        return true;
+    default:
+        return set_scrub(c, id, text, t);
     }
 }
 
@@ -468,6 +499,8 @@ static bool fill(struct config *c, struct fronts *fronts, struct trouble *t) {
         .disk_timeout_ms = LOG_DISK_TIMEOUT_MS,
         .succeeded_percent = 10,
         .clock_grace_ms = 3600 * 1000,
+        .scrub_rate = SCRUB_RATE_DEFAULT,
+        .scrub_interval_ms = SCRUB_INTERVAL_DEFAULT_S * 1000,
         .memory_bytes_max = (int64_t)(system_memory_limit() / 100 * LIMIT_MEMORY_PERCENT),
         .limits = {.connections_max = LIMIT_CONNECTIONS,
                    .inflight_max = LIMIT_INFLIGHT,

@@ -457,6 +457,7 @@ static void on_turn(void *ctx) {
     else if (v->service.log != NULL && log_unsynced_bytes(v->service.log) > STAND_BY_BYTES)
         commits_turn(&v->commits, false, false); /* else with the look for room, once a second */
     checkpoints_turn(&v->checkpoints, &v->service);
+    scrubber_turn(v->scrubber, &v->service, v->config, v->dir);
 }
 
 static void init(struct serve *v) {
@@ -484,6 +485,7 @@ static void release(struct serve *v) {
     dispatcher_free(v->service.dispatcher);
     consumers_free(v->service.consumers);
     serve_await_disk(v);
+    scrubber_pause(v->scrubber);
     commits_release(&v->commits);
     if (v->is_handing_over && !v->has_failed)
         v->has_failed = !cluster_prepare_restart(v->cluster);
@@ -507,6 +509,7 @@ static bool run(struct serve *v, bool is_first) {
                         .config = v->config,
                         .tls = v->tls,
                         .fronts = v->fronts,
+                        .scrubber = v->scrubber,
                         .reload = v->reload,
                         .is_reload_due = v->is_reload_due,
                         .leadership = v->leadership};
@@ -548,10 +551,12 @@ int serve_main(int argc, char **argv) {
     signal(SIGHUP, SIG_IGN); /* until serve_on_hangup */
     source_budget_prepare_process();
     v.reload.loop = loop_new();
+    v.scrubber = scrubber_new(v.reload.loop, &v.config->cluster);
     v.leadership.is_preferred = v.config->cluster.is_preferred_leader;
     bool is_first = true;
     while (run(&v, is_first))
         is_first = false;
+    scrubber_free(v.scrubber);
     loop_free(v.reload.loop);
     fronts_free(&v.fronts);
     tls_context_free(v.tls);

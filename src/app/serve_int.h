@@ -9,6 +9,7 @@
 #include "app/leadership.h"
 #include "app/reload.h"
 #include "app/resources.h"
+#include "app/scrubber.h"
 #include "service/cluster.h"
 #include "service/commits.h"
 #include "service/deployments.h"
@@ -23,6 +24,7 @@ struct serve {
     struct commits commits;
     struct checkpoints checkpoints;
     struct deployments deployments;
+    struct scrubber *scrubber;
     struct fronts fronts;
     struct resource_watch watch;
     struct clock_watch clock;

@@ -3,5 +3,7 @@ core_sources += files(
   'export.c',
   'files.c',
   'generations.c',
+  'record_search.c',
+  'stream.c',
   'verifier.c',
 )

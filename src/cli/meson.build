@@ -20,6 +20,7 @@ core_sources += files(
   'backup/backup.c',
   'backup/folder.c',
   'backup/list.c',
+  'backup/repair.c',
   'backup/source.c',
   'backup/tar.c',
   'bench/bench.c',

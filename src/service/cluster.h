@@ -1,6 +1,8 @@
 /* The state of the cluster as this node sees it, for the API, the metrics and the doctor. Loop thread. */
 #pragma once
 
+#include "model/scrub_status.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -47,6 +49,7 @@ struct cluster_view {
     bool is_disconnected;  /* its records do not come back from Kafka */
     const char *not_ready; /* completes "node NAME ..."; NULL: it is ready */
     uint64_t behind_bytes, foreign_records;
+    struct scrub_status scrub;
     unsigned connections, error_count;
     struct cluster_error errors[CLUSTER_ERROR_KINDS_MAX];
 };

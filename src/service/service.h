@@ -14,6 +14,7 @@
 
 #include "base/clock.h"
 #include "base/err.h"
+#include "model/scrub_status.h"
 #include "net/budget.h"
 #include "service/barrier.h"
 #include "service/workers.h"
@@ -83,6 +84,7 @@ struct service {
     struct failures *failures;           /* for the log */
     const struct cluster_calls *cluster; /* NULL: it belongs to none */
     struct service_limits limits;
+    struct scrub_status scrub;
     struct budget bodies;           /* memory for the request bodies of all protocols */
     int64_t certificate_expires_at; /* 0: no TLS */
     const char *data;               /* its directory */

@@ -219,6 +219,7 @@ VALUES = {
     "NixieClockAhead": ({"nixie_clock_ahead_seconds{}": "90-6x15"}, 10, {"nixie_clock_ahead_seconds{}": "7200-6x15"}, 10),
     "NixieClockSkew": ({"nixie_clock_skew_seconds{}": "0+0x8 90 90 0"}, 10, {"nixie_clock_skew_seconds{}": "90+0x15"}, 10),
     "NixieRestoreHold": ({"nixie_restore_hold{}": "1+0x9 0+0x20"}, 20, {"nixie_restore_hold{}": "1+0x30"}, 20),
+    "NixieScrubStale": ({"nixie_scrub_age_seconds{}": "86400+60x20"}, 15, {"nixie_scrub_age_seconds{}": "604800+60x20"}, 15),
     "NixieRestarts": ({"nixie_start_time_seconds{}": "1 200 400+0x15"}, 10, {"nixie_start_time_seconds{}": "1 200 400 600+0x15"}, 10),
     "NixieDiskHung": ({"nixie_disk_hung{}": "1 0+0x9"}, 5, {"nixie_disk_hung{}": "0+0x4 1+0x4"}, 5),
     "NixieDiskFillsUp": ({**ROOM, "nixie_log_capacity_bytes{}": "9000000000-1000000x120"}, 100,

@@ -349,6 +349,8 @@ def provoke_backup(client, queue):
     yield one("delete", "/backup/pins/{key}", key="k")
     for log_id in (about.json["log_id"], "0" * 16, "x"):
         yield one("post", "/backup", {"log_id": log_id, "backup_id": "1" * 16, "at_ms": 0})
+        yield one("post", "/repair", {"log_id": log_id, "record": "AAAAAAAAAAAAAAAAAAAAAMKU0zgFgAYtwpTTOAWABi0="})  # empty, of type 0
+    yield one("get", "/repair")
 
 
 def provoke_scans(client, queue):

@@ -26,7 +26,7 @@ HANDLERS = {
                 cluster_lead config backup backup_segment backup_record backup_pin backup_unpin token_create tokens token_revoke topic_delete
                 clock_release clock_reset
                 sources source source_put source_delete source_pause source_resume source_skip source_return
-                source_withdraw source_remap""",
+                source_withdraw source_remap repair repair_list""",
 }
 REQUIRED = {handler: access for access, handlers in HANDLERS.items() for handler in handlers.split()}
 READS = [path for method, path, handler in ROUTES if method == "GET" and handler != "openapi"]

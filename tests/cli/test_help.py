@@ -13,7 +13,7 @@ COMMANDS = ["queues", "enqueue", "claim", "succeed", "fail", "release", "extend"
             "audit", "stats", "token", "top", "workers", "classify", "doctor", "config", "cluster", "plan", "balance", "apply", "dump", "import-rabbitmq", "import-sqs",
             "import-servicebus",
             "publish", "topics", "topic", "subscribe", "unsubscribe", "source", "guard",
-            "policies", "policy", "vhosts", "vhost", "work", "push", "backup", "clock", "bench", "completion", "version", "help"]
+            "policies", "policy", "vhosts", "vhost", "work", "push", "backup", "repair", "clock", "bench", "completion", "version", "help"]
 
 
 def test_overview_lists_every_command():

@@ -1,8 +1,10 @@
 /* Arbitrary bytes as the frames of a segment, for the two readers that get unverified logs: that of
  * backups, whose result must not depend on how the bytes are split, and that of salvage. */
+#include "backup/stream.h"
 #include "log/damaged_segment.h"
 #include "log/format.h"
 #include "log/frame_stream.h"
+#include "log/scrub.h"
 
 #include <assert.h>
 
@@ -41,6 +43,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         return 0;
     segment_header_put(segment, 1, SEGMENT);
     memcpy(segment + SEGMENT_HEADER_BYTES, data + 1, size - 1);
+    const struct span frames = span_of(segment + SEGMENT_HEADER_BYTES, INPUT_BYTES_MAX);
+    assert(scrub_measure(frames, SEGMENT + SEGMENT_HEADER_BYTES, frames.n, SEGMENT) <= frames.n);
+    struct tar_entry entry;
+    assert(!tar_header_parse(frames.p, &entry) || strlen(entry.name) < sizeof entry.name);
     uint64_t streamed = count_streamed(segment, sizeof segment, sizeof segment), salvaged = 0;
     uint64_t in_pieces = count_streamed(segment, sizeof segment, 1U + data[0]);
     struct buf corrections;

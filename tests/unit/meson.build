@@ -140,6 +140,7 @@ unit_tests = [
   'forwarding',
   'trace',
   'tries',
+  'scrub',
   'settlement',
   'settlement_model',
   'unsettled',
@@ -153,6 +154,7 @@ unit_tests = [
 unit_on_disk = ['checkpoint', 'clock_guard', 'settlement', 'settlement_model', 'rewind', 'redrive_to_broker', 'sources', 'backlog', 'space', 'late_settling', 'park', 'workers', 'fair', 'dispatcher', 'consumers', 'happened', 'clean', 'clean_pace', 'lists', 'damage', 'damage_sim', 'dead_letter', 'moved_letters', 'due', 'job_steps', 'rate', 'tries', 'vacate', 'kept', 'keys', 'commits', 'topology', 'publish', 'forwarding', 'shared_payloads', 'letters', 'letters_walk', 'log', 'log_damage', 'log_grow', 'log_part', 'log_removed', 'log_reuse', 'log_small', 'runs', 'log_shared']
 unit_on_disk += ['alert_state']
 unit_on_disk += ['deployment']
+unit_on_disk += ['scrub']
 
 # The tests are not optimized, which would take longer than running them. The code under test is.
 foreach name : unit_tests

@@ -1,5 +1,7 @@
 #include "api/admin/cluster_metrics.h"
 
+#include "api/admin/scrub_report.h"
+
 #include <inttypes.h>
 
 static void put_nodes(struct buf *out, const struct cluster_view *v, const char *name,
@@ -97,6 +99,7 @@ void cluster_metrics_put_node(const struct cluster_view *v, struct buf *out) {
             "Log data read from Kafka that is not on disk yet.", v->behind_bytes);
     put_one(out, "nixie_node_connections", "gauge", "Client connections, served or relayed.",
             v->connections);
+    scrub_metrics_put_node(v, out);
     put_confirmed_age(out, v, "nixie_node_confirmed_age_seconds");
     put_errors(out, v, "nixie_node_kafka_errors_total", "nixie_node_kafka_failing");
 }

@@ -10,6 +10,7 @@
 
 #include "alerts/alerts.h"
 #include "api/admin/mask_findings.h"
+#include "api/admin/scrub_report.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "engine/masking.h"
@@ -422,6 +423,7 @@ static void check_server(struct round *d) {
     doctor_check_memory(&memory, put_finding, d);
     doctor_check_damage(engine_damaged_count(d->engine),
                         s->log ? log_damage_list(s->log, NULL, 0) : 0, put_finding, d);
+    scrub_findings(&s->scrub, put_finding, d);
     doctor_check_certificate(s->certificate_expires_at, clock_now_ms(), put_finding, d);
     struct doctor_topics topics = {0};
     engine_exchanges(d->engine, add_topic, &topics);

@@ -33,6 +33,7 @@ void handle_root(struct call *c) {
     view_str(&w, "sources", "/sources");
     view_str(&w, "tokens", "/tokens");
     view_str(&w, "backup", "/backup");
+    view_str(&w, "repair", "/repair");
     view_str(&w, "openapi", "/openapi.json");
     view_str(&w, "metrics", "/metrics");
     view_str(&w, "health", "/healthz");

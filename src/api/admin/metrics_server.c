@@ -2,6 +2,7 @@
 #include "api/admin/clock.h"
 #include "api/admin/cluster_metrics.h"
 #include "api/admin/metrics.h"
+#include "api/admin/scrub_report.h"
 #include "api/front.h"
 #include "engine/queues.h"
 #include "engine/storage/damage.h"
@@ -217,6 +218,7 @@ void metrics_put_server(const struct call *c, const struct engine_stats *stats, 
     put_fronts(out, c->service);
     put_log(out, c->service, stats);
     put_backup(out, c->service->engine, c->now);
+    scrub_metrics_put(&c->service->scrub, out);
     metrics_put_clock(out, c->service);
     metrics_put_cluster(out, c->service);
     put_engine(out, stats);

@@ -83,6 +83,7 @@
     X(import_sqs)                                                                                  \
     TASK("Protect data")                                                                           \
     X(backup)                                                                                      \
+    X(repair)                                                                                      \
     X(restore)                                                                                     \
     X(log)                                                                                         \
     X(clock)                                                                                       \

@@ -81,8 +81,8 @@ const struct command serve_command = {
 
 const struct command log_command = {
     .name = "log",
-    .summary = "Check or salvage a data directory, offline",
-    .usage = "check DIR | salvage DIR NEW",
+    .summary = "Check, repair or salvage a data directory",
+    .usage = "check DIR | repair DIR BACKUP | salvage DIR NEW",
 };
 
 const struct command restore_command = {

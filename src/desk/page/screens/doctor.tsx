@@ -89,6 +89,8 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D111: ['Retention waits after a restore'],
   D112: ['Clocks differ between nodes'],
   D113: ['Data on the disk is damaged'],
+  D114: ['Log is not being verified'],
+  D115: ['Log of a node is damaged'],
 };
 
 async function load({ query: { queue } }: Route, task: LoadTask<Data>): Promise<Data> {

@@ -1,0 +1,14 @@
+/* The metrics and doctor findings of the background scrub. Loop thread. */
+#pragma once
+
+#include "model/doctor/doctor.h"
+#include "model/scrub_status.h"
+
+struct cluster_view;
+
+void scrub_metrics_put(const struct scrub_status *s, struct buf *out);
+void scrub_findings(const struct scrub_status *s, doctor_found *found, void *ctx);
+
+/* For a node's status port, which is the only place where a standby reports. */
+void scrub_metrics_put_node(const struct cluster_view *v, struct buf *out);
+void scrub_findings_of_node(const struct cluster_view *v, doctor_found *found, void *ctx);

@@ -1,0 +1,101 @@
+#include "app/repair_files.h"
+
+#include "backup/stream.h"
+#include "log/log_repair.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+struct repairing {
+    struct log_config files;
+    struct log_repair *repair;
+};
+
+static int fail(const char *path, const char *reason) {
+    fprintf(stderr, "nixie log repair: %s: %s\n", path, reason);
+    return 1;
+}
+
+static bool needs_segment(void *ctx, uint64_t segment) {
+    const struct repairing *r = ctx;
+    return log_repair_position(r->repair) / (uint64_t)r->files.segment_bytes <= segment;
+}
+
+static void add_piece(void *ctx, uint64_t segment, uint64_t offset, struct span bytes) {
+    const struct repairing *r = ctx;
+    if (offset + bytes.n <= (uint64_t)r->files.segment_bytes)
+        log_repair_add(r->repair, segment * (uint64_t)r->files.segment_bytes + offset, bytes);
+}
+
+static void note_segment(void *arg, const char *name, int64_t size) {
+    uint64_t number, *first = arg;
+    (void)size;
+    if (backup_segment_number(name, &number) && number < *first)
+        *first = number;
+}
+
+/* Verifies the ranges again, and prints those that are still damaged. Returns their number, or -errno. */
+static int print_remaining(const struct log_config *files, const struct log_ranges *damage,
+                           uint64_t durable) {
+    struct scrub scrub = {.files = files};
+    struct log_ranges left = {0};
+    int e = 0, count = 0;
+    for (size_t i = 0; e == 0 && i < damage->count && damage->items[i].begin < durable; i++)
+        e = scrub_range(&scrub, damage->items[i], &left);
+    uint64_t first = UINT64_MAX; /* a running server may have compacted some of them */
+    if (e == 0)
+        e = files->io->list(files->io_ctx, note_segment, &first);
+    for (size_t i = 0; e == 0 && i < left.count; i++) {
+        const struct log_range r = left.items[i];
+        if (r.begin >= durable || r.begin / (uint64_t)files->segment_bytes < first)
+            continue;
+        printf("still damaged: %s\n", log_range_text(r, (uint64_t)files->segment_bytes).text);
+        count++;
+    }
+    scrub_release(&scrub);
+    log_ranges_release(&left);
+    return e < 0 ? e : count;
+}
+
+static int repair(struct repairing *r, const struct log_ranges *damage, uint64_t durable,
+                  const char *path, const char *backup) {
+    const struct backup_stream stream = {.ctx = r, .needs = needs_segment, .piece = add_piece};
+    struct backup manifest;
+    r->repair = log_repair_new(&r->files, damage, false);
+    const char *error = backup_stream_read(backup, &stream, &manifest);
+    struct log_repair_result result = log_repair_finish(r->repair);
+    const size_t repaired = result.written.count;
+    for (size_t i = 0; i < repaired; i++)
+        printf("repaired: %s\n",
+               log_range_text(result.written.items[i], (uint64_t)r->files.segment_bytes).text);
+    log_ranges_release(&result.written);
+    const int left = print_remaining(&r->files, damage, durable);
+    if (left >= 0)
+        printf("%zu repaired, %d still damaged\n", repaired, left);
+    fflush(stdout);
+    if (error != NULL)
+        return fail(backup, error);
+    if (result.error < 0 || left < 0)
+        return fail(path, strerror(left < 0 ? -left : -result.error));
+    if (left == 0)
+        return 0;
+    return fail(backup, result.has_diverged
+                            ? "is a backup of another log, or of another history of this one"
+                            : "cannot replace the remaining parts (see docs/scrub.md)");
+}
+
+int repair_files_run(const char *path, const char *backup) {
+    struct log_dir *dir;
+    int e = log_dir_open_existing(path, &dir);
+    if (e < 0)
+        return fail(path, strerror(-e));
+    struct repairing r = {.files = {.io = &log_io_posix, .io_ctx = dir}};
+    struct log_ranges damage = {0};
+    uint64_t durable;
+    e = scrub_directory(&r.files, &damage, &durable);
+    const int status = e == 0 ? repair(&r, &damage, durable, path, backup)
+                              : fail(path, e == -ENOENT ? "there is no log in it" : strerror(-e));
+    log_ranges_release(&damage);
+    log_dir_free(dir);
+    return status;
+}
