@@ -136,14 +136,17 @@ def test_an_archive_repairs_what_it_has(server):
 
 
 def test_older_generations_are_searched(server, tmp_path):
-    (tmp_path / "backup").rename(tmp_path / "old")
+    def keep():
+        assert run("backup", tmp_path / "kept", "--keep", "3", env=server_env(server)).returncode == 0
+
+    keep()
     damage_payload(server)
     wait_until_set_aside(server)
     compact_past(server, 3)
+    keep()
     backup(server, tmp_path / "backup")
     repair(server, tmp_path / "backup", expect=1)
-    (tmp_path / "old").rename(tmp_path / "backup/20260101T000000.000Z")
-    repair(server, tmp_path / "backup")
+    repair(server, tmp_path / "kept")
 
 
 def test_a_shared_payload_is_repaired_for_every_queue(server, tmp_path):

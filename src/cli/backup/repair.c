@@ -1,15 +1,17 @@
 /* nixie repair: gives the messages that a server has set aside as damaged their content back from a backup. */
+#include "backup/generations.h"
 #include "backup/record_search.h"
 #include "cli/commands/commands.h"
 #include "cli/remote.h"
 
 #include "base/mem.h"
 
-#include <glob.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 /* The server's reply to GET /repair. */
 struct damage {
@@ -84,15 +86,19 @@ static int repair_from(struct cli *cli, const char *path, struct damage *d) {
 
 /* A backup that was made after compaction lacks the content too, so older generations are searched next. */
 static int repair_from_generations(struct cli *cli, const char *path, struct damage *d) {
-    char pattern[PATH_MAX];
-    glob_t found = {0};
+    const int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (dir < 0) /* an archive */
+        return -1;
+    struct generations g;
     int code = -1;
-    snprintf(pattern, sizeof pattern, "%s/[0-9]*Z/", path);
-    if (glob(pattern, 0, NULL, &found) == 0) {
-        for (size_t i = found.gl_pathc; i > 0 && code < 0 && json_count(d->messages) > 0; i--)
-            code = repair_from(cli, found.gl_pathv[i - 1], d);
+    for (size_t i = generations_load(&g, dir) == 0 ? g.count : 0;
+         i > 0 && code < 0 && json_count(d->messages) > 0; i--) {
+        char folder[PATH_MAX];
+        snprintf(folder, sizeof folder, "%s/%s", path, g.items[i - 1].name);
+        code = repair_from(cli, folder, d);
     }
-    globfree(&found);
+    generations_release(&g);
+    close(dir);
     return code;
 }
 
