@@ -77,6 +77,7 @@ core_sources += files(
   'completion/candidates.c',
   'shared/assignment.c',
   'shared/bulk.c',
+  'shared/bulk_queues.c',
   'shared/carried.c',
   'shared/change.c',
   'shared/chart.c',

@@ -3,6 +3,7 @@
 #include "cli/input.h"
 #include "cli/remote.h"
 #include "cli/shared/bulk.h"
+#include "cli/shared/bulk_queues.h"
 #include "cli/shared/job.h"
 #include "cli/shared/letters.h"
 #include "cli/shared/patch_args.h"
@@ -13,7 +14,7 @@
 static struct {
     const char *to, *topic, *rate, *stop_if;
     int64_t sample;
-    bool force, clear_deaths, home, hold, bypass_pause, without_evidence, when_deployed;
+    bool force, clear_deaths, home, hold, bypass_pause, without_evidence, when_deployed, all_queues;
     struct patch_args patch_args;
     struct buf patch; /* JSON; empty: none */
 } given = {.sample = OPTION_NOT_GIVEN};
@@ -101,17 +102,31 @@ static const struct option_spec options[] = {
     {.name = "clear-deaths", .flag = &given.clear_deaths, .help = "reset the x-death header"},
     PATCH_OPTION_SET(given.patch_args),
     PATCH_OPTION_REMOVE(given.patch_args),
+    {.name = "all-queues",
+     .flag = &given.all_queues,
+     .is_whole = true,
+     .help = "apply FILTER to every queue, and start one job for each that has matches"},
     BULK_OPTIONS(bulk, "select all dead letters in the queue"),
     OPTION_END,
 };
 
+static int read_subject(const struct cli *cli, char **args) {
+    if (!given.all_queues)
+        return subject_read(&bulk.subject, cli, args[0], args + 1);
+    int code = subject_read(&bulk.subject, cli, NULL, args);
+    if (code < 0 && (bulk.subject.queue != NULL || bulk.is_all))
+        return cli_usage_error(
+            cli, "--all-queues takes only a filter, such as error:Timeout or 'queue:*'");
+    return code;
+}
+
 static int run_redrive(struct cli *cli, char **args) {
     buf_init(&given.patch, TEXT_BYTES_MAX);
-    int code = subject_read(&bulk.subject, cli, args[0], args + 1);
+    int code = read_subject(cli, args);
     if (code < 0)
         code = check(cli);
     if (code < 0)
-        code = bulk_run(&bulk, cli);
+        code = given.all_queues ? bulk_queues_run(&bulk, cli) : bulk_run(&bulk, cli);
     subject_release(&bulk.subject);
     buf_release(&given.patch);
     return code;
@@ -130,6 +145,7 @@ const struct command redrive_command = {
     .examples =
         "  nixie redrive emails error:Timeout --sample 10 --rate 50 --stop-if 5% --reason 'fixed in 1.4.3'\n"
         "  nixie redrive emails error:KeyError --when-deployed --rate 50 --no-wait\n"
+        "  nixie redrive --all-queues error:ConnectionRefused --rate 50\n"
         "  nixie redrive emails --all --to emails-slow --dry-run\n"
         "  nixie redrive emails payload.country:UK --set payload.country=GB\n",
     .args_min = 1,

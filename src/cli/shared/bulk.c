@@ -186,8 +186,8 @@ static void add_examples(const struct json *plan, struct buf *out) {
     }
 }
 
-static void show(const struct bulk *b, const struct cli *cli, const struct json *plan,
-                 struct warnings *warnings) {
+void bulk_show_plan(const struct bulk *b, const struct cli *cli, const struct json *plan,
+                    struct warnings *warnings) {
     struct buf text;
     buf_init(&text, TEXT_BYTES_MAX);
     add_letters(b, plan, job_number(plan, "selected"), &text);
@@ -244,7 +244,7 @@ int bulk_require_exact(const struct cli *cli, const struct json *plan) {
     return CLI_FAILED;
 }
 
-static void begin_request(const struct bulk *b, struct remote *r, bool is_dry_run) {
+void bulk_begin_request(const struct bulk *b, struct remote *r, bool is_dry_run) {
     struct json_writer w;
     remote_begin(r);
     if (b->is_waiting)
@@ -314,7 +314,7 @@ static int print_plan(struct cli *cli, const struct json *plan) {
 
 /* -1 when the job is to be made: then of what the plan told. */
 static int prepare(struct bulk *b, struct cli *cli, struct remote *r, struct warnings *warnings) {
-    begin_request(b, r, true);
+    bulk_begin_request(b, r, true);
     bulk_fetch_plan(r);
     int code = subject_check(&b->subject, r, b->subject.queue);
     if (code >= 0)
@@ -332,7 +332,7 @@ static int prepare(struct bulk *b, struct cli *cli, struct remote *r, struct war
         b->count_max = reply_number(r->reply, "max_count", OPTION_NOT_GIVEN);
     }
     if (code < 0 && (!b->is_sure || (!cli->quiet && b->progress == NULL)))
-        show(b, cli, r->reply, warnings);
+        bulk_show_plan(b, cli, r->reply, warnings);
     return code < 0 && !b->is_sure ? ask(b, cli, r->reply) : code;
 }
 
@@ -352,7 +352,7 @@ static int make(const struct bulk *b, const struct cli *cli, struct remote *r,
     struct progress progress;
     progress_begin(&progress, r, b->progress);
     progress.warnings = *warnings;
-    begin_request(b, r, false);
+    bulk_begin_request(b, r, false);
     int code = progress_run(&progress, "POST");
     if (code < 0)
         code = subject_check(&b->subject, r, b->subject.queue);

@@ -64,6 +64,11 @@ int bulk_check(const struct bulk *b, const struct cli *cli);
 /* All of it; returns the exit code. */
 int bulk_run(struct bulk *b, struct cli *cli);
 
+/* Prepares in `r` the request for the plan or for the job. */
+void bulk_begin_request(const struct bulk *b, struct remote *r, bool is_dry_run);
+/* Describes the plan and its warnings on standard error. */
+void bulk_show_plan(const struct bulk *b, const struct cli *cli, const struct json *plan,
+                    struct warnings *warnings);
 /* Posts the dry run prepared in `r` and shows its progress. The outcome is in `r`, as after remote_run. */
 void bulk_fetch_plan(struct remote *r);
 /* -1 if the plan's count is exact. Servers of earlier releases stop counting early: then prints an

@@ -431,7 +431,7 @@ static void say_begun(const struct progress *p) {
                  (unsigned long long)p->id);
 }
 
-int progress_follow(struct progress *p) {
+int progress_wait(struct progress *p) {
     int code = check_job(p);
     if (code < 0)
         say_begun(p);
@@ -442,7 +442,7 @@ int progress_follow(struct progress *p) {
             keep_line(p);
             if (!p->is_json)
                 job_advise(p->r->cli, p->r->reply);
-            return job_print_end(p->r->cli, p->r->reply);
+            return -1;
         }
         code = wait_ms(p, pause_ms) ? look(p) : detach(p);
         if (code < 0)
@@ -450,4 +450,9 @@ int progress_follow(struct progress *p) {
     }
     keep_line(p);
     return code;
+}
+
+int progress_follow(struct progress *p) {
+    int code = progress_wait(p);
+    return code < 0 ? job_print_end(p->r->cli, p->r->reply) : code;
 }

@@ -66,3 +66,5 @@ int progress_run(struct progress *p, const char *method);
 /* Follows the job that is r's reply until it is over (or was stopped: somebody may resume it), and
  * prints what became of it. Returns the exit code. */
 int progress_follow(struct progress *p);
+/* The same without printing the result. Returns -1 with the final job in r's reply, or the exit code. */
+int progress_wait(struct progress *p);
