@@ -7,9 +7,9 @@ import { JobNotice, PlanFacts, Warnings, failedVersions, jobHref, loadJob } from
 import { duration, number, percent } from '../lib/format';
 import { useResource } from '../state/resource';
 
-const SAMPLE = 10;
-const RATE = 50;
-const STOP_IF = 0.05;
+export const SAMPLE = 10;
+export const RATE = 50;
+export const STOP_IF = 0.05;
 
 interface Props {
   queue: string;
@@ -109,45 +109,48 @@ export function RedriveDialog({ queue, filter, isSample, agesFromMs }: Props) {
         ) : (
           <QueueInput name="to" label="Destination" placeholder={plan.destinations?.join(', ')} />
         )}
-        <Input
-          name="rate"
-          label="Messages per second"
-          type="number"
-          min={0.001}
-          step="any"
-          defaultValue={RATE}
-          placeholder="Unlimited"
-          help={seconds >= 2 && isFinite(seconds) && `About ${duration(Math.round(seconds))} in total.`}
-        />
-        {hasSample && <Input name="sample" label="Sample size" type="number" min={1} max={total} required defaultValue={SAMPLE} />}
+        <RateInput help={seconds >= 2 && isFinite(seconds) && `About ${duration(Math.round(seconds))} in total.`} />
+        {hasSample && <SampleInput max={total} />}
       </div>
-      {hasSample && (
-        <fieldset className="fields">
-          <legend>After the sample</legend>
-          <Choice
-            type="radio"
-            name="then"
-            value="wait"
-            label="Wait for approval"
-            help="You decide about the rest."
-            defaultChecked={isSample}
-          />
-          <Choice
-            type="radio"
-            name="then"
-            value="continue"
-            label="Continue"
-            help={`Stops if over ${percent(STOP_IF)} fail again.`}
-            defaultChecked={!isSample}
-          />
-        </fieldset>
-      )}
+      {hasSample && <AfterSample isSample={isSample} />}
       <AuditFields />
     </Dialog>
   );
 }
 
-const hasKnownVersions = (plan: Plan) =>
+export const RateInput = ({ help }: { help: string | false }) => (
+  <Input
+    name="rate"
+    label="Messages per second"
+    type="number"
+    min={0.001}
+    step="any"
+    defaultValue={RATE}
+    placeholder="Unlimited"
+    help={help}
+  />
+);
+
+export const SampleInput = ({ max }: { max: number }) => (
+  <Input name="sample" label="Sample size" type="number" min={1} max={max} required defaultValue={SAMPLE} />
+);
+
+export const AfterSample = ({ isSample }: { isSample?: boolean }) => (
+  <fieldset className="fields">
+    <legend>After the sample</legend>
+    <Choice type="radio" name="then" value="wait" label="Wait for approval" help="You decide about the rest." defaultChecked={isSample} />
+    <Choice
+      type="radio"
+      name="then"
+      value="continue"
+      label="Continue"
+      help={`Stops if over ${percent(STOP_IF)} fail again.`}
+      defaultChecked={!isSample}
+    />
+  </fieldset>
+);
+
+export const hasKnownVersions = (plan: Plan) =>
   !plan.outbound && !plan.home && plan.remaining > 0 && plan.versions.reduce((sum, { count }) => sum + count, 0) === plan.remaining;
 
 /** A paused source sends nothing, not even a sample. */

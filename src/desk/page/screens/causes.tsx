@@ -2,9 +2,11 @@ import { get } from '../api/client';
 import { Card, PageHeader, Time } from '../components/basics';
 import { CauseBadge, CauseTitle, culpritOf } from '../components/causes';
 import { Bars } from '../components/charts';
+import { Actions } from '../components/dialog';
 import { FilterBox, withFilterError } from '../components/forms';
 import { defineScreen, type Loaded } from '../components/screen';
 import { Pager, Table } from '../components/table';
+import { RedriveCausesDialog } from '../dialogs/redrive_causes';
 import { count, number } from '../lib/format';
 import { href, useQuery, type Route } from '../state/route';
 
@@ -18,9 +20,19 @@ function load({ query: { q = '', sort, after } }: Route) {
 function View({ result, error }: Loaded<typeof load>) {
   const { q, after = 0 } = useQuery();
   const end = Number(after) + PAGE;
+  const causes = q && result ? result.groups.filter((group) => group.count > 0) : [];
+  const redrive = causes.length > 0 && {
+    name: 'redrive',
+    label: `Redrive ${count(causes.length, 'listed cause')}`,
+    shortcut: 'r',
+    // With these fields, the list counts only the matching letters of each cause.
+    dialog: <RedriveCausesDialog causes={causes} letterFilter={/(^|[\s(-])(topic|consumer):/.test(q ?? '') ? q : undefined} />,
+  };
   return (
     <>
-      <PageHeader title={result ? count(result.total, 'cause') : 'Causes'}>Dead letters, grouped by the error that ended them.</PageHeader>
+      <PageHeader title={result ? count(result.total, 'cause') : 'Causes'} actions={<Actions actions={[redrive]} />}>
+        Dead letters, grouped by the error that ended them.
+      </PageHeader>
       <Card>
         <FilterBox placeholder="queue:orders state:open error:Timeout*" error={error} />
         {result && (

@@ -54,17 +54,17 @@ async function countRestored(job: Job) {
 async function load({ screen, id }: Route, task: Task) {
   const job = await (screen === 'discard' ? get('/discards/{id}', { id }) : loadJob(id));
   const isBlocked = job.warnings.some(({ code }) => code === 'paused');
-  const key = /(?:^|[\s(])group:(v\d+:[\da-f]+)/.exec(job.filter ?? '')?.[1];
-  const [failures, undo, destination, cause, restored] = await Promise.all([
+  const keys = Array.from((job.filter ?? '').matchAll(/(?:^|[\s(])group:(v\d+:[\da-f]+)/g), ([, key]) => key);
+  const [failures, undo, destination, causes, restored] = await Promise.all([
     job.died_again ? optional(loadFailures(job, task)) : null,
     job.kind === 'discard' && hasEnded(job) ? optional(post('/discards/{id}/undo', { id }, { dry_run: true })) : null,
     isBlocked ? optional(get('/queues/{queue}', { queue: job.to ?? job.queue })) : null,
-    key ? optional(get('/groups/{key}', { key })) : null,
+    Promise.all([...new Set(keys)].map((key) => optional(get('/groups/{key}', { key })))),
     job.kind === 'discard' && hasEnded(job) ? optional(countRestored(job)) : null,
   ]);
   return {
     job,
-    cause,
+    causes: causes.filter((cause) => cause !== null),
     restored,
     failures: failures ?? [],
     restorable: undo?.undiscarded,
@@ -184,7 +184,7 @@ function actionsOf(data: Data): (Action | false)[] {
   ];
 }
 
-const Details = ({ job, cause }: Data) => (
+const Details = ({ job, causes }: Data) => (
   <Card title="Details">
     <Facts>
       <Fact label="Started">
@@ -192,12 +192,13 @@ const Details = ({ job, cause }: Data) => (
       </Fact>
       <Fact label="Ended">{job.ended_at && <Time at={job.ended_at} exact />}</Fact>
       <Fact label="Reason">{[job.why, job.reason].filter(Boolean).join(': ')}</Fact>
-      <Fact label="Cause">
-        {cause && (
-          <a href={href('cause', cause.key)}>
-            <CauseTitle group={cause} />
-          </a>
-        )}
+      <Fact label={causes.length > 1 ? 'Causes' : 'Cause'}>
+        {causes.length > 0 &&
+          causes.map((cause) => (
+            <a key={cause.key} className="block" href={href('cause', cause.key)}>
+              <CauseTitle group={cause} />
+            </a>
+          ))}
       </Fact>
       <Fact label="Filter">{job.filter ? <code>{job.filter}</code> : 'All messages'}</Fact>
       <Fact label="Destination">{job.to ? <QueueLink name={job.to} /> : job.return ? 'Where the messages were collected' : job.topic}</Fact>
