@@ -1,6 +1,7 @@
 /* nixie doctor: what is likely to hurt, of a running server or of policies in a file. */
 #include "model/doctor/doctor.h"
 #include "base/json_member.h"
+#include "base/number.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"
 #include "cli/out.h"
@@ -11,11 +12,23 @@
 #include <stdio.h>
 #include <string.h>
 
+/* These findings apply to default settings, so an import can produce one for each of its queues. A
+ * table shows only the first REPEATS_SHOWN of each. */
+#define REPEATS_SHOWN 3
+static const struct {
+    const char *code, *advice;
+} repeated[] = {
+    {"D04", ""},
+    {"D11", "; the server setting alerts-default gives all of them alerts"},
+    {"D71", "; the server setting alerts-default covers those without their own alerts"},
+};
+#define REPEATED_COUNT (sizeof repeated / sizeof *repeated)
+
 struct report {
     const struct cli *cli;
     struct out out; /* unless it is a page */
     enum severity worst;
-    uint64_t count;
+    uint64_t count, repeats[REPEATED_COUNT];
 };
 
 static void report_begin(struct report *p, const struct cli *cli) {
@@ -52,18 +65,38 @@ static void print_page(const struct json *finding) {
     buf_release(&line);
 }
 
+/* Counts the finding, and returns true if the table omits it. */
+static bool fold(struct report *p, const struct json *finding) {
+    for (size_t i = 0; i < REPEATED_COUNT; i++)
+        if (span_equal_str(reply_text(finding, "code"), repeated[i].code))
+            return ++p->repeats[i] > REPEATS_SHOWN;
+    return false;
+}
+
+static void print_folded(const struct report *p) {
+    for (size_t i = 0; i < REPEATED_COUNT; i++) {
+        if (p->repeats[i] <= REPEATS_SHOWN)
+            continue;
+        uint64_t more = p->repeats[i] - REPEATS_SHOWN;
+        print_severity(SEVERITY_WARN);
+        (void)printf("%s  %s more queue%s, listed by -o ndjson%s\n", repeated[i].code,
+                     number_grouped(more).text, more == 1 ? "" : "s", repeated[i].advice);
+    }
+}
+
 static void report_add(struct report *p, const struct json *finding) {
     int severity = severity_parse(reply_text(finding, "severity"));
     if (severity > (int)p->worst)
         p->worst = (enum severity)severity;
     p->count++;
-    if (p->cli->format == FORMAT_TABLE)
-        print_page(finding);
-    else
+    if (p->cli->format != FORMAT_TABLE)
         out_item(&p->out, finding);
+    else if (!fold(p, finding))
+        print_page(finding);
 }
 
 static int report_end(struct report *p, int code) {
+    print_folded(p);
     if (code < 0 && p->count == 0)
         cli_note(p->cli, "nothing found");
     if (code < 0)
