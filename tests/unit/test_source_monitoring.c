@@ -43,7 +43,7 @@ static void lag_must_last_without_interruption(void) {
 static void a_loss_is_reported_once(void) {
     const struct alert a = {.kind = ALERT_SOURCE_LOST};
     struct source_status s = healthy();
-    struct watch *w = watch_new(span_str("orders"));
+    struct watch *w = watch_new(&(struct queue_view){.name = span_str("orders")});
     w->source = &s;
     for (int i = 0; i < 2; i++) {
         CHECK(!source_alert_is_due(&a, &w->told[0], &s, 1000));
