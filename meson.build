@@ -132,8 +132,7 @@ endif
 
 tests_include = include_directories('tests')
 # The simulated disk, and the simulated server on it: also for unit tests and fuzz targets.
-sim_disk = files('tests/sim/crash_io.c')
-sim_world = sim_disk + files(
+sim_sources = files(
   'tests/sim/broker_compare.c',
   'tests/sim/broker_content.c',
   'tests/sim/broker_controls.c',
@@ -153,6 +152,7 @@ sim_world = sim_disk + files(
   'tests/sim/content_policy.c',
   'tests/sim/controls.c',
   'tests/sim/controls_guards.c',
+  'tests/sim/crash_io.c',
   'tests/sim/look.c',
   'tests/sim/model.c',
   'tests/sim/model_breaker.c',
@@ -175,6 +175,13 @@ sim_world = sim_disk + files(
   'tests/sim/world_ops.c',
   'tests/sim/world_run.c',
 )
+sim_dep = declare_dependency(
+  link_with: static_library('sim_world', sim_sources,
+    include_directories: tests_include,
+    dependencies: nixie_core_dep,
+    override_options: ['b_lto=false'],
+    gnu_symbol_visibility: 'hidden'),
+  dependencies: nixie_core_dep)
 
 if get_option('fuzz')
   subdir('tests/fuzz')

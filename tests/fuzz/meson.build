@@ -67,12 +67,7 @@ fuzz_targets = [
 ]
 # Further sources and libraries of a target, for those that have some.
 fuzz_sources = {
-  'amqp_session': sim_disk + files('amqp_conn.c'),
-  'checkpoint': sim_disk,
-  'follow': sim_disk,
-  'frames': sim_disk,
-  'servicebus_management': sim_disk,
-  'session': sim_world,
+  'amqp_session': ['amqp_conn.c'],
   'json': ['jansson_oracle.c'],
 }
 fuzz_dependencies = {
@@ -86,7 +81,7 @@ foreach name : fuzz_targets
   executable('fuzz_' + name,
     ['fuzz_' + name + '.c'] + fuzz_sources.get(name, []),
     include_directories: tests_include,
-    dependencies: [nixie_core_dep] + fuzz_dependencies.get(name, []),
+    dependencies: [sim_dep] + fuzz_dependencies.get(name, []),
     link_args: '-fsanitize=fuzzer',
     gnu_symbol_visibility: 'hidden')
 endforeach

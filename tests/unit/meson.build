@@ -150,12 +150,6 @@ unit_tests = [
   'workers',
 ]
 
-# Those that need a disk which fails.
-unit_on_disk = ['checkpoint', 'clock_guard', 'settlement', 'settlement_model', 'rewind', 'redrive_to_broker', 'sources', 'backlog', 'space', 'late_settling', 'park', 'workers', 'fair', 'dispatcher', 'consumers', 'happened', 'clean', 'clean_pace', 'lists', 'damage', 'damage_sim', 'dead_letter', 'moved_letters', 'due', 'job_steps', 'rate', 'tries', 'vacate', 'kept', 'keys', 'commits', 'topology', 'publish', 'forwarding', 'shared_payloads', 'letters', 'letters_walk', 'log', 'log_damage', 'log_grow', 'log_part', 'log_removed', 'log_reuse', 'log_small', 'runs', 'log_shared']
-unit_on_disk += ['alert_state']
-unit_on_disk += ['deployment']
-unit_on_disk += ['scrub']
-
 # The tests are not optimized, which would take longer than running them. The code under test is.
 foreach name : unit_tests
   if name.startswith('amqp_') and not get_option('amqp')
@@ -163,9 +157,9 @@ foreach name : unit_tests
   endif
   test(name,
     executable('test_' + name,
-      ['test_' + name + '.c'] + (unit_on_disk.contains(name) ? sim_disk : []) + (name == 'salvage' ? sim_world : []),
+      'test_' + name + '.c',
       include_directories: tests_include,
-      dependencies: nixie_core_dep,
+      dependencies: sim_dep,
       c_args: ['-U_FORTIFY_SOURCE'] + (name == 'policy_fields' ? ['-DSOURCE_ROOT="@0@"'.format(meson.project_source_root())] : []),
       override_options: ['b_lto=false', 'optimization=0'],
       link_args: as_they_are,
