@@ -155,6 +155,7 @@ static int bounded_exchange(void *dir, const char *a, const char *b) {
 const struct log_io *bounded_io(void) {
     static struct log_io io;
     io = log_io_posix;
+    io.is_unlinked = NULL; /* it takes a descriptor, and only a server needs it */
     io.open = bounded_open;
     io.close = bounded_close;
     io.read = bounded_read;

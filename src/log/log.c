@@ -14,6 +14,7 @@
  * L7 and before the frame that ends the segment before it is written: where one ends, another
  *    follows, or it was lost.
  * L8 no batch is written or acknowledged without the lock file: another server may own the log by then.
+ *    Nor is one acknowledged whose segment has been deleted or replaced.
  *
  *   loop thread                                    log thread
  *   frame_begin .. frame_end -> filling
@@ -459,6 +460,13 @@ static enum err sync_handle(struct log *log, int handle) {
     return OK;
 }
 
+static enum err finish_segment_writes(struct log *log, int handle) {
+    enum err e = sync_handle(log, handle);
+    if (e == OK && log->io->is_unlinked != NULL && log->io->is_unlinked(log->io_ctx, handle))
+        return log_err_of(-ESTALE); /* L8 */
+    return e;
+}
+
 static bool ends_segment(const struct log *log, const struct chunk *c) {
     uint64_t next = c->next ? c->next->position : log->taken_end;
     return segment_of(log, next) != segment_of(log, c->position);
@@ -496,7 +504,7 @@ static enum err write_chunks(struct log *log) {
             log_copy_out(log, c);
         }
         if (handle >= 0 && segment_of(log, c->position) != number) {
-            enum err e = sync_handle(log, handle);
+            enum err e = finish_segment_writes(log, handle);
             if (e != OK)
                 return e;
         }
@@ -509,7 +517,7 @@ static enum err write_chunks(struct log *log) {
             return log_err_of(w);
         log->batch_stats.written_bytes += c->n;
     }
-    return handle >= 0 ? sync_handle(log, handle) : OK;
+    return handle >= 0 ? finish_segment_writes(log, handle) : OK;
 }
 
 static enum err write_batch(struct log *log) {

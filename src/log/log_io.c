@@ -51,6 +51,7 @@ int log_dir_look(const char *path, struct log_dir **ret_dir) {
     snprintf(dir->lock_path, path_bytes, "%s/" LOCK_FILE, path);
     dir->fd = fd;
     dir->lock_fd = -1;
+    dir->lock_stat = (struct stat){0};
     dir->is_for_looking = true;
     *ret_dir = dir;
     return 0;
@@ -271,6 +272,14 @@ static bool posix_holds_lock(void *ctx) {
     return !is_gone || is_lazily_unmounted(dir);
 }
 
+/* Some file systems report no links for any file. Asking for the timestamps too would make the next write update them. */
+static bool posix_is_unlinked(void *ctx, int handle) {
+    const struct log_dir *dir = ctx;
+    struct statx st;
+    return dir->lock_stat.st_nlink > 0 && statx(handle, "", AT_EMPTY_PATH, STATX_NLINK, &st) == 0 &&
+           (st.stx_mask & STATX_NLINK) && st.stx_nlink == 0;
+}
+
 const struct log_io log_io_posix = {
     .open = posix_open,
     .allocate = posix_allocate,
@@ -291,5 +300,6 @@ const struct log_io log_io_posix = {
     .lock = posix_lock,
     .unlock = posix_unlock,
     .holds_lock = posix_holds_lock,
+    .is_unlinked = posix_is_unlinked,
     .progress = posix_progress,
 };

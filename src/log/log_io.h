@@ -56,6 +56,8 @@ struct log_io {
     void (*unlock)(void *ctx);
     /* False once the locked directory or its lock file has been removed or replaced. Optional. */
     bool (*holds_lock)(void *ctx);
+    /* True once the open file has been deleted or replaced, so that its data ends with the handle. Optional. */
+    bool (*is_unlinked)(void *ctx, int handle);
 
     /* A count of the writes and syncs that have finished. Optional; any thread, and never blocks. */
     uint64_t (*progress)(void *ctx);

@@ -119,8 +119,8 @@ static void on_wake(void *ctx) {
         break;
     case COLLECTED_FAILED:
         if (errno == ESTALE)
-            log_fatal("the data directory or its lock file was removed or replaced: stopping "
-                      "immediately; no unwritten data was acknowledged");
+            log_fatal("the data directory, its lock file or its newest segment was removed or "
+                      "replaced: stopping immediately; no unwritten data was acknowledged");
         log_fatal("the disk failed: %s: stopping immediately; no unwritten data was acknowledged",
                   strerror(errno));
     }

@@ -62,7 +62,7 @@ def test_readiness_follows_the_disk(slow, disk, call):
             assert client.raw("HEAD", "/healthz").status == 200
             assert metric(client, "nixie_disk_wait_seconds") >= 1
             assert findings(client) == {"D116": "critical"}
-            assert client.get("/queues/orders/messages").status == 503
+            assert client.get("/queues/orders/messages").status == client.get("/clock").status == 503
             assert "the disk is hung" in slow.stderr()
             output = runbook.run("NixieDiskHung", env={"NIXIE_SERVER": f"127.0.0.1:{slow.port}"}, replace={"/var/lib/nixie": slow.data})
             assert "D116" in output
@@ -98,16 +98,23 @@ def replace_directory(data):
     (data / "lock").touch()
 
 
+def replace_segment(data):
+    shutil.copy(max(data.glob("segment-*")), data / "other")
+    (data / "other").replace(max(data.glob("segment-*")))
+
+
 @pytest.mark.parametrize("accident", [lambda data: (data / "lock").unlink(), replace_lock, replace_directory,
-                                      lambda data: shutil.rmtree(data, ignore_errors=True)],
-                         ids=["lock removed", "lock replaced", "directory replaced", "directory removed"])
-def test_nothing_is_acknowledged_without_the_lock(tmp_path, accident):
+                                      lambda data: shutil.rmtree(data, ignore_errors=True),
+                                      lambda data: max(data.glob("segment-*")).unlink(), replace_segment],
+                         ids=["lock removed", "lock replaced", "directory replaced", "directory removed", "segment removed",
+                              "segment replaced"])
+def test_nothing_is_acknowledged_without_the_files(tmp_path, accident):
     server = Server(tmp_path / "data").start()
     assert enqueue(server) == 201
     accident(server.data)
     assert enqueue(server) is None
     assert server.wait() == 70
-    assert "the data directory or its lock file was removed or replaced" in server.stderr()
+    assert "the data directory, its lock file or its newest segment was removed or replaced" in server.stderr()
 
 
 def test_others_stay_out_without_the_lock_file(tmp_path):
