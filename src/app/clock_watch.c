@@ -26,10 +26,11 @@ static void log_grace(const struct clock_status *now, const struct clock_status 
     if (now->grace_since != 0 && now->grace_since != before->grace_since) {
         char until[TIME_TEXT_SIZE];
         time_format(now->grace_until, until);
-        log_warn("server time jumped forward by %" PRId64
-                 " s: retention is on hold and expired messages are withheld until %s UTC; "
-                 "correct the system clock, or run `nixie clock release` if it is right",
-                 now->jump_ms / 1000, until);
+        log_warn(
+            "after %s of %" PRId64
+            " s, retention is on hold and expired messages are withheld until %s UTC; "
+            "if the system clock is wrong, correct it; otherwise wait, or run `nixie clock release`",
+            clock_status_cause(now), now->jump_ms / 1000, until);
     } else if (now->grace_since == 0 && before->grace_since != 0) {
         log_info("the clock's grace period has ended");
     }
@@ -67,6 +68,8 @@ void clock_watch_start(struct clock_watch *w, struct service *s, int64_t grace_m
         const int64_t lead_ms = lead_over_cluster(s);
         w->seconds_ahead = lead_ms >= CLOCK_SKEW_MIN_MS ? CONFIRM_SECONDS : 0;
         engine_clock_compare(s->engine, s->now, lead_ms);
+        if (engine_clock_status(s->engine).is_correcting)
+            log_info("server time was moved back: correcting the timestamps in the future");
         if (s->clock.ahead_ms >= CLOCK_JUMP_MIN_MS)
             log_warn("the last record is %" PRId64
                      " s ahead of the system clock, and so is server time; "

@@ -1,5 +1,6 @@
 /* Purging a queue, in bounded steps. Each step that discards messages is recorded in the audit log. */
 #include "engine/engine_int.h"
+#include "engine/state/retention_hold.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -41,6 +42,25 @@ static bool select_expired(const struct engine_state *st, const struct queue *q,
             return true;
         *cursor = slot_arrival(st, slot_at(st, i));
         if (slot_extra(st, slot_at(st, i))->reason == REASON_EXPIRED)
+            step->slots[step->count++] = i;
+    }
+    return false;
+}
+
+/* Withheld messages wait among the delayed ones, and a corrected clock would make them ready again. Returns true when all
+ * have been examined. */
+static bool select_withheld(const struct engine_state *st, const struct queue *q, int64_t now,
+                            struct purge *p, struct step *step) {
+    if (retention_held_before(st) == 0)
+        return true;
+    for (uint32_t n = 0; n < LIMIT_JOB_LOOKS && step->count < RECORD_GONE_IDS; n++) {
+        uint32_t i = set_after(st, q, SET_WAITING, 0, p->cursor);
+        if (!i || slot_arrival(st, slot_at(st, i)) > p->fence)
+            return true;
+        const struct slot *s = slot_at(st, i);
+        const struct extra *x = slot_extra(st, s);
+        p->cursor = slot_arrival(st, s);
+        if (x->expires_at && x->expires_at <= now && !x->is_deferred && !is_unrouted(s, x))
             step->slots[step->count++] = i;
     }
     return false;
@@ -91,8 +111,9 @@ enum err engine_queue_purge_some(struct engine *e, int64_t now, struct span queu
     }
     if (p->scope != PURGE_EXPIRED)
         select_set(st, q, SET_READY, p->fence, &step);
-    bool is_scanned = p->scope == PURGE_READY || p->keeps_expired ||
-                      select_expired(st, q, &p->dead_cursor, &step);
+    bool is_scanned = p->scope == PURGE_READY
+                          ? select_withheld(st, q, now, p, &step)
+                          : p->keeps_expired || select_expired(st, q, &p->cursor, &step);
     uint32_t discarded = step.count;
     if (discarded > 0)
         emit_audit(e, entry, &step); /* first, so that a crash cannot leave a removal unaudited */

@@ -1,5 +1,6 @@
 """A wrong system clock, a long downtime and a restore (docs/time.md)."""
 import calendar
+import re
 import time
 
 import pytest
@@ -63,7 +64,9 @@ def test_a_short_jump_destroys_nothing_and_is_undone(serve, clock):
     await_timers(client)
     assert kept(client) == (1, 1) and client.queue("offers").claim() is None
     assert metric(client, "nixie_clock_grace") == 1 and findings(client)["D110"] == "warn"
-    eventually(lambda: "server time jumped forward" in server.stderr())
+    eventually(lambda: "after a clock jump or a downtime of" in server.stderr())
+    assert "next dead letter in 0 s" not in str(client.get("/doctor").json)
+    assert re.search(r"^restore_hold +\w+$", run("clock", "-o", "table", env=storage.server_env(server)).stdout, re.M)
     leased = client.queue("work").enqueue()
     client.queue("work").claim(lease_seconds=3600)
 
@@ -92,6 +95,18 @@ def test_a_hold_after_a_long_downtime_survives_a_crash(serve, clock):
     runbook.run("NixieClockJumped", env=storage.server_env(server), block=0)
     runbook.run("NixieClockJumped", env=storage.server_env(server), block=1)
     eventually(lambda: kept(client) == (0, 0))
+
+
+def test_a_start_follows_a_correction_beyond_the_jump(serve, clock):
+    server = serve()
+    client = fill(server)
+    shift(client, clock, 400)
+    client.queue("work").enqueue()
+    server.stop()
+    clock.shift("-2d")
+    client = Client(server.start())
+    assert days_ahead(client.get("/clock").json["server_time"]) == 0 and "server time was moved back" in server.stderr()
+    assert kept(client) == (1, 1) and client.queue("offers").claim() is not None
 
 
 def test_a_clock_that_stays_wrong_needs_a_reset(serve, clock):
@@ -156,7 +171,7 @@ def test_a_restored_server_keeps_its_letters_until_the_release(serve, clock, tmp
     client = Client(server)
     await_timers(client)
     assert kept(client) == (1, 1) and client.queue("offers").claim() is None
-    assert metric(client, "nixie_restore_hold") == 1 and findings(client)["D111"] == "warn"
+    assert metric(client, "nixie_restore_hold") == 1 and findings(client)["D111"] == "warn" and "D09" not in findings(client)
     assert "restored from a backup" in server.stderr()
 
     runbook.run("NixieRestoreHold", env=storage.server_env(server), cwd=tmp_path, replace={"QUEUE": "orders"})

@@ -184,16 +184,43 @@ static void an_idle_server_restarts_without_a_grace_period(void) {
     rig_end(&r);
 }
 
-static void a_step_back_beyond_the_jump_is_not_followed(void) {
+static void a_step_back_beyond_the_jump_undoes_only_the_jump(void) {
     struct rig r;
     begin(&r);
+    configure(&r, policy_default(), true);
+    const uint64_t id = enqueue(&r, HOUR);
     shift(&r, JUMP);
     shift(&r, -JUMP);
-    CHECK(r.now > true_ms + JUMP / 2);
+    CHECK(r.now <= true_ms && r.now > true_ms - MINUTE && !is_in_grace(&r));
+    CHECK_EQ(claim_in_session(&r), id);
     shift(&r, HOUR);
     CHECK(r.now == true_ms + HOUR && is_in_grace(&r));
     shift(&r, 0);
     CHECK(r.now == true_ms && !is_in_grace(&r));
+    rig_end(&r);
+}
+
+static void a_purge_removes_withheld_messages(void) {
+    enum { WITHHELD = 1100 }; /* more than one step removes */
+    struct rig r;
+    begin(&r);
+    configure(&r, policy_default(), false);
+    const struct message_new delayed = {.delay_ms = 3 * HOUR, .ttl_ms = HOUR};
+    struct enqueued done;
+    CHECK(engine_enqueue(r.engine, r.now, s("q"), &delayed, 1, &done) == OK);
+    for (int i = 0; i < WITHHELD; i++) {
+        enqueue(&r, HOUR);
+        rig_commit(&r);
+    }
+    shift(&r, 2 * HOUR);
+    struct purge purge = {.scope = PURGE_READY};
+    while (!purge.is_over)
+        CHECK(engine_queue_purge_some(r.engine, r.now, s("q"), &ann, &purge) == OK);
+    CHECK_EQ(purge.count, WITHHELD);
+    shift(&r, 0);
+    CHECK_EQ(hold(&r, "q"), 0);
+    pass(&r, 3 * HOUR);
+    CHECK_EQ(hold(&r, "q"), done.id);
     rig_end(&r);
 }
 
@@ -216,7 +243,8 @@ int main(void) {
     RUN(a_breaker_that_opened_in_the_future_closes);
     RUN(topic_keys_snapshots_and_sessions_are_held);
     RUN(an_idle_server_restarts_without_a_grace_period);
-    RUN(a_step_back_beyond_the_jump_is_not_followed);
+    RUN(a_step_back_beyond_the_jump_undoes_only_the_jump);
+    RUN(a_purge_removes_withheld_messages);
     RUN(other_nodes_prolong_the_grace_period);
     return check_done();
 }

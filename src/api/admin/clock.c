@@ -10,6 +10,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* The reachable node whose system clock differs most from this one's; NULL if none is known. */
 static const struct cluster_node *farthest_node(const struct service *s,
@@ -114,6 +115,14 @@ static struct finding warning(const char *code, const char *fact, const char *fi
         .code = code, .severity = SEVERITY_WARN, .fact = span_str(fact), .fix = span_str(fix)};
 }
 
+int64_t clock_soonest_expiry(const struct engine *e, const struct queue_view *q) {
+    const struct clock_status status = engine_clock_status(e);
+    if (q->soonest_expiry == 0 || !engine_retention_is_held(e, q->oldest_death_at))
+        return q->soonest_expiry;
+    return status.is_restored || status.is_disputed ? 0
+                                                    : MAX(q->soonest_expiry, status.grace_until);
+}
+
 void clock_findings(const struct service *s, doctor_found *found, void *ctx) {
     const struct clock_status status = engine_clock_status(s->engine);
     char fact[256], until[TIME_TEXT_SIZE];
@@ -121,11 +130,13 @@ void clock_findings(const struct service *s, doctor_found *found, void *ctx) {
     if (status.grace_since != 0) {
         time_format(status.grace_until, until);
         snprintf(fact, sizeof fact,
-                 "server time jumped forward by %" PRId64 " s: retention is on hold and expired "
+                 "after %s of %" PRId64 " s, retention is on hold and expired "
                  "messages are withheld until %s UTC%s",
-                 status.jump_ms / 1000, until,
+                 clock_status_cause(&status), status.jump_ms / 1000, until,
                  status.is_disputed ? ", and while the clock is ahead of all other nodes" : "");
-        f = warning("D110", fact, "correct the system clock; if it is right: nixie clock release");
+        f = warning(
+            "D110", fact,
+            "if the system clock is wrong, correct it; otherwise wait, or: nixie clock release");
         found(ctx, &f);
     }
     if (status.is_restored) {

@@ -369,7 +369,7 @@ static void check_patient(struct round *d, const struct patient *p) {
     s.throttled_since = q.throttle.since;
     s.is_dead_topic_unbound = is_unbound(d->engine, &q.effective->dead_topic);
     s.expired = q.dead_by[REASON_EXPIRED];
-    s.soonest_expiry = q.soonest_expiry;
+    s.soonest_expiry = clock_soonest_expiry(d->engine, &q);
     s.durations = q.durations;
     s.newest_at = newest_of(&q);
     const struct policy_sources sources = {q.policy, q.texts, q.effective, q.protocols};

@@ -24,7 +24,10 @@ static int call(struct remote *r, const char *action) {
     int code = remote_call(r, action != NULL ? "POST" : "GET", NULL);
     if (code >= 0)
         return code;
-    out_document(r->cli, r->reply);
+    if (r->cli->format == FORMAT_TABLE)
+        out_object(r->reply);
+    else
+        out_document(r->cli, r->reply);
     return CLI_DONE;
 }
 

@@ -105,17 +105,17 @@ enum doctor_use engine_queue_use(const struct engine *e, struct span queue);
 enum err engine_queue_declare(struct engine *e, int64_t now, const struct queue_declare *d,
                               bool *ret_created) MUST_CHECK;
 enum purge_scope {
-    PURGE_READY,
+    PURGE_READY,   /* also those that a hold on retention withholds */
     PURGE_EXPIRED, /* dead letters with the reason `expired` */
     PURGE_ALL,     /* both, and delayed, held and in-flight messages, and idempotency keys */
 };
 /* A purge discards messages without dead-lettering them. The caller sets the scope, and zeroes the rest. */
 struct purge {
     enum purge_scope scope;
-    bool keeps_expired;   /* optional, with PURGE_ALL */
-    uint64_t dead_cursor; /* the arrival of the last dead letter examined */
-    uint64_t fence;       /* what came later stays */
-    uint64_t count;       /* removed so far */
+    bool keeps_expired; /* optional, with PURGE_ALL */
+    uint64_t cursor;    /* the arrival of the last dead letter or waiting message examined */
+    uint64_t fence;     /* what came later stays */
+    uint64_t count;     /* removed so far */
     bool is_over;
 };
 /* Removes up to a thousand. ERR_NO_QUEUE (once it has begun, that is its end), ERR_DISK_FULL. */

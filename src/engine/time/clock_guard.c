@@ -76,9 +76,9 @@ void engine_clock_release(struct engine *e, int64_t now, const struct act *act) 
 /* -- moving back ----------------------------------------------------------------------------- */
 
 /* The grace period continues if at least `jump_min_ms` of its jump remain. */
-static int64_t move_back(struct engine *e, struct steady_clock *c, int64_t jump_min_ms,
-                         const struct act *act) {
-    const int64_t now = c->now - c->ahead_ms, distance_ms = c->ahead_ms;
+static int64_t move_back(struct engine *e, struct steady_clock *c, int64_t distance_ms,
+                         int64_t jump_min_ms, const struct act *act) {
+    const int64_t now = c->now - distance_ms;
     struct log_identity identity = e->st.identity;
     struct clock_state *s = &identity.clock;
     bool continues = s->grace_since && s->jump_ms - distance_ms >= jump_min_ms;
@@ -96,7 +96,8 @@ static int64_t move_back(struct engine *e, struct steady_clock *c, int64_t jump_
     store(e, now, identity, &entry);
 
     c->now = now;
-    c->ahead_ms = 0;
+    c->from_ms -= distance_ms;
+    c->ahead_ms -= distance_ms;
     e->clock.heartbeat_at = now + HEARTBEAT_MS;
     e->first_tick_at = MIN(e->first_tick_at, now);
     e->forward_paused_until = 0;
@@ -106,18 +107,18 @@ static int64_t move_back(struct engine *e, struct steady_clock *c, int64_t jump_
 }
 
 int64_t engine_clock_reset(struct engine *e, struct steady_clock *c, const struct act *act) {
-    return move_back(e, c, CLOCK_JUMP_MIN_MS, act);
+    return move_back(e, c, c->ahead_ms, CLOCK_JUMP_MIN_MS, act);
 }
 
 /* T3 */
 static int64_t follow_correction(struct engine *e, struct steady_clock *c, int64_t jump_min_ms) {
-    bool undoes_jump = grace_is_active(&e->st) && c->ahead_ms >= CLOCK_JUMP_MIN_MS &&
-                       c->ahead_ms <= e->st.identity.clock.jump_ms + CLOCK_JUMP_MIN_MS;
-    if (!undoes_jump)
+    if (!grace_is_active(&e->st) || c->ahead_ms < CLOCK_JUMP_MIN_MS)
         return c->now;
+    const int64_t jump_ms = e->st.identity.clock.jump_ms;
+    const int64_t distance_ms = c->ahead_ms <= jump_ms + CLOCK_JUMP_MIN_MS ? c->ahead_ms : jump_ms;
     const struct act act = {.actor = span_str("system"),
                             .reason = span_str("the system clock was corrected")};
-    return move_back(e, c, jump_min_ms, &act);
+    return move_back(e, c, distance_ms, jump_min_ms, &act);
 }
 
 /* -- reading the clock ----------------------------------------------------------------------- */
@@ -188,6 +189,10 @@ struct clock_status engine_clock_status(const struct engine *e) {
                                  .is_disputed = e->clock.is_disputed,
                                  .is_restored = s->restored_before != 0,
                                  .is_correcting = s->reset_at != 0};
+}
+
+const char *clock_status_cause(const struct clock_status *status) {
+    return status->is_disputed ? "a clock difference between nodes" : "a clock jump or a downtime";
 }
 
 bool engine_retention_is_held(const struct engine *e, int64_t created_at) {

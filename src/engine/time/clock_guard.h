@@ -46,6 +46,8 @@ struct clock_status {
     bool is_correcting; /* T4 */
 };
 struct clock_status engine_clock_status(const struct engine *e);
+/* What `jump_ms` measures, as a noun phrase for messages. */
+const char *clock_status_cause(const struct clock_status *status);
 
 /* True if time may not remove something that was created at `created_at` (T2). */
 bool engine_retention_is_held(const struct engine *e, int64_t created_at);
