@@ -38,6 +38,7 @@ static bool reads_as(const char *text, const char *expected) {
 #define DURING "\nDuring handling of the above exception, another exception occurred:\n\n"
 
 static void python(void) {
+    CHECK(reads_as("_RemoteTraceback: \n\"\"\"\n" LOOKUP "\"\"\"\n", "KeyError: 'k' [get:3]"));
     CHECK(reads_as(LOOKUP DURING TRACEBACK
                    "  File \"/app/a.py\", line 9, in run\n    get()\n"
                    "  File \"/app/a.py\", line 5, in get\n    raise Failed()\nFailed\n",
@@ -86,6 +87,28 @@ static void node(void) {
                    "      at get (/app/node_modules/got/index.js:1:1)\n      at /app/api.js:7:3\n"
                    "      at Array.map (<anonymous>)\n}\n\nNode.js v20.20.2\n",
                    "TypeError: bad [/app/api.js:7] < Error: cannot pay [pay:2]"));
+}
+
+#define UNCAUGHT(value) "/app/job.js:2\n  throw e;\n  ^\n" value "\n\nNode.js v20.20.2\n"
+
+static void node_without_frames(void) {
+    CHECK(reads_as(UNCAUGHT("db is locked\n(Use `node --trace-uncaught ...` to show where)"),
+                   "uncaught: db is locked []"));
+    CHECK(reads_as("Error: logged\n    at f (/app/a.js:1:1)\n" UNCAUGHT(
+                       "\n[Error: ENOENT: open 'a'] {\n  errno: -2\n}"),
+                   "Error: ENOENT: open 'a' []"));
+    CHECK(reads_as("Error: no\n    at f (/app/a.js:1:1) {\n  [cause]: [Error: EACCES] {\n  }\n}",
+                   "Error: EACCES [] < Error: no [f:1]"));
+    CHECK(reads_as("  ^\nno version follows\n", ""));
+}
+
+static void the_first_member_of_an_aggregate_error_is_its_cause(void) {
+#define MEMBERS                                                                                      \
+    " {\n  [errors]: [\n    Error: one\n        at a (/app/a.js:1:1) {\n      errno: -111\n    },\n" \
+    "    Error: two\n        at b (/app/a.js:2:1) {\n      [cause]: Error: three\n    }\n  ]\n}"
+    CHECK(reads_as("AggregateError: all\n    at f (/app/a.js:3:1)" MEMBERS,
+                   "Error: one [a:1] < AggregateError: all [f:3]"));
+    CHECK(reads_as(UNCAUGHT("\n[AggregateError: all]" MEMBERS), "Error: one [a:1]"));
 }
 
 static void dotnet(void) {
@@ -211,6 +234,8 @@ int main(void) {
     RUN(python);
     RUN(jvm);
     RUN(node);
+    RUN(node_without_frames);
+    RUN(the_first_member_of_an_aggregate_error_is_its_cause);
     RUN(dotnet);
     RUN(go);
     RUN(ruby);

@@ -140,7 +140,17 @@ static void titles_keep_shared_values(void) {
                     "ids 1, <n>, <n> are locked"));
 }
 
+static void a_timeout_is_not_titled_as_a_cancellation(void) {
+    CHECK(has_title(
+        FACTS(.detail =
+                  TEXT("File \"a.py\", line 1, in f\nasyncio.exceptions.CancelledError\n\n"
+                       "The above exception was the direct cause of the following exception:\n\n"
+                       "File \"a.py\", line 2, in g\nTimeoutError\n")),
+        NULL, "TimeoutError"));
+}
+
 static void titles_hide_sensitive_values(void) {
+    CHECK(has_title(FACTS(.error = TEXT("interface {} is nil")), NULL, "interface {} is nil"));
     CHECK(has_title(FACTS(.error = TEXT("ann@example.com at https://a.example/?token=x, card "
                                         "4111111111111111, password=hunter, {\"name\": \"Ann\"}")),
                     NULL, "<email> at <url>, card <n>, password=<s>, <s>"));
@@ -178,6 +188,7 @@ int main(void) {
     RUN(functions_and_root_causes_do);
     RUN(keys_never_change);
     RUN(titles_keep_shared_values);
+    RUN(a_timeout_is_not_titled_as_a_cancellation);
     RUN(titles_hide_sensitive_values);
     RUN(titles_without_a_message);
     RUN(titles_are_cut_at_a_character);

@@ -109,9 +109,11 @@ static void set_culprit(struct failure_cause *c, const struct trace_frame *f) {
 
 /* -- the cause --------------------------------------------------------------------------------- */
 
-/* The reported class and message take precedence if they are those of the root cause. */
+/* The reported class and message take precedence if they are those of the root cause. An asyncio timeout
+ * cancels its task, so the cancellation is an effect although it comes first. */
 static void set_root(struct failure_cause *c, const struct trace *t) {
     const struct trace_exception *root = &t->chain[0];
+    root += t->count > 1 && span_equal_str(root->type, "asyncio.exceptions.CancelledError");
     if (root->type.n == 0)
         return;
     const bool is_reported =
@@ -144,9 +146,10 @@ void cause_read(const struct failure_facts *f, struct failure_cause *ret) {
     *c = (struct failure_cause){.type = f->error_class, .message = f->error};
     c->fallback_title = is_explicit ? f->fingerprint : span_str(reason_name(f->reason));
     struct trace t;
-    c->has_trace = trace_parse_with(f->detail, f->frame_rules, &t);
-    const uint64_t frames = c->has_trace ? hash_frames(&t, &c->signature.lines) : 0;
-    if (c->has_trace &&
+    const bool is_parsed = trace_parse_with(f->detail, f->frame_rules, &t);
+    const uint64_t frames = is_parsed ? hash_frames(&t, &c->signature.lines) : 0;
+    c->has_trace = frames != 0;
+    if (is_parsed &&
         (f->masked_detail.n == 0 || trace_parse_with(f->masked_detail, f->frame_rules, &t))) {
         if (trace_culprit(&t) != NULL)
             set_culprit(c, trace_culprit(&t));

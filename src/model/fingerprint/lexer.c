@@ -410,7 +410,7 @@ static struct lexeme read_lexeme(struct lexer *l) {
         (!is_word(before) || before >= 0x80 || follows_string_prefix))
         x = read_quotation(l);
     if (x.text.n == 0 && c == '{')
-        x = sensitive(value(l, "<s>", object_bytes(l)), true);
+        x = sensitive(value(l, "<s>", object_bytes(l)), !span_starts_with(s, "{}"));
     if (x.text.n == 0 && c == '(' &&
         (before == '=' || (before == ' ' && follows(l, WORDS_BEFORE_INPUT))) &&
         has_byte(s, ')')) /* Key (id)=(7) */

@@ -14,6 +14,9 @@ struct parser {
     bool is_skipping; /* suppressed exceptions, or other goroutines */
     size_t skipped_indent;
     size_t frame_count; /* of the current exception, in Ruby and PHP */
+    /* Node.js: the members of an AggregateError */
+    bool expects_member;
+    size_t member_indent; /* 0 outside the list */
     /* Python */
     struct trace_frame outermost, handler, innermost;
     bool is_context; /* "During handling ...": the previous exception need not be the cause */
@@ -47,6 +50,7 @@ static struct trace_exception *add_wrapper(struct parser *p) {
 
 static struct trace_exception *begin_trace(struct parser *p) {
     p->trace->count = 0;
+    p->member_indent = 0;
     return insert(p, 0);
 }
 
@@ -144,6 +148,14 @@ static int rate_heading(struct span *line) {
 
 /* -- the JVM, Node.js, .NET and PHP ------------------------------------------------------------ */
 
+/* Node.js prints an error that has no frames in brackets: "[Error: message] {". */
+static struct span without_brackets(struct span line) {
+    const uint8_t *close = span_starts_with(line, "[") ? memrchr(line.p, ']', line.n) : NULL;
+    const struct span inside =
+        close != NULL ? span_of(line.p + 1, (size_t)(close - line.p) - 1) : line;
+    return ends_with(heading_type(inside), "Error") ? inside : line;
+}
+
 /* .NET Framework prints the whole chain on one line. */
 static struct trace_exception *read_headings(struct parser *p, struct trace_exception *x,
                                              struct span line) {
@@ -152,7 +164,7 @@ static struct trace_exception *read_headings(struct parser *p, struct trace_exce
         line = after_word(line, " ---> ");
         x = add_cause(p);
     }
-    read_heading(x, line);
+    read_heading(x, p->trace->language == TRACE_NODE ? without_brackets(line) : line);
     return x;
 }
 
@@ -162,15 +174,25 @@ static bool is_trailer(struct span line) {
 }
 
 static bool is_sibling(struct span line) {
-    return span_starts_with(line, "Suppressed: ") || span_starts_with(line, "---> (Inner ") ||
-           span_starts_with(line, "[errors]: ");
+    return span_starts_with(line, "Suppressed: ") || span_starts_with(line, "---> (Inner ");
 }
 
 /* Returns the exception that the line links to the chain, or NULL. */
 static struct trace_exception *read_link(struct parser *p, struct span line, size_t indent) {
     if (p->is_skipping && (indent >= p->skipped_indent || p->trace->language == TRACE_DOTNET))
         return NULL;
-    if (is_sibling(line)) {
+    if (p->expects_member) {
+        p->expects_member = false;
+        p->member_indent = indent;
+        return read_headings(p, add_cause(p), line);
+    }
+    if (span_equal_str(line, "[errors]: [")) {
+        p->expects_member = true;
+    } else if (p->member_indent > 0 &&
+               indent <= p->member_indent) { /* the first member has ended */
+        p->is_skipping = true;
+        p->skipped_indent = 0;
+    } else if (is_sibling(line)) {
         p->is_skipping = true;
         p->skipped_indent = indent;
     } else if (remove_prefix(&line, "Caused by: ") || remove_prefix(&line, "[cause]: ") ||
@@ -211,6 +233,25 @@ static void read_exceptions(struct parser *p, struct span block, bool has_frames
         extend_message(open, block.p);
 }
 
+/* Reads an uncaught value without frames. Node.js prints it between a marked source line and its version. */
+static void read_node_uncaught(struct parser *p, struct span block) {
+    const struct span report = before_word(block, "\nNode.js v");
+    struct span value = {0};
+    for (struct span rest = report; report.n < block.n && rest.n > 0;)
+        if (span_starts_with(encoding_trim(take_line(&rest)), "^"))
+            value = encoding_trim(before_word(rest, "\n(Use `node "));
+    if (value.n == 0)
+        return;
+    p->trace->language = TRACE_NODE;
+    struct trace_exception *x = begin_trace(p);
+    struct span properties = value;
+    read_heading(x, without_brackets(take_line(&properties)));
+    if (ends_with(x->type, "Error"))
+        read_exceptions(p, properties, false);
+    else
+        *x = (struct trace_exception){.type = span_str("uncaught"), .message = value};
+}
+
 /* PHP appends " in FILE:LINE" to each message. */
 static void remove_php_locations(struct trace *t) {
     for (struct trace_exception *x = t->chain; x < t->chain + t->count; x++) {
@@ -232,6 +273,7 @@ static void end_python_frames(struct parser *p, struct span block) {
         t->count = 1;
         p->current = 0;
     }
+    block = before_word(block, "\n\"\"\""); /* a process pool quotes its worker's trace */
     size_t indent;
     struct span rest = block;
     struct trace_exception *x = current(p);
@@ -401,6 +443,8 @@ bool trace_parse_with(struct span text, const struct json *rules, struct trace *
     }
     ret->language = s.language;
     read_block(&p, block, false);
+    if (ret->language == TRACE_NONE || ret->language == TRACE_NODE)
+        read_node_uncaught(&p, block);
     if (ret->language == TRACE_PHP)
         remove_php_locations(ret);
     return ret->count > 0;

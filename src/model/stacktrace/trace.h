@@ -37,7 +37,8 @@ struct trace_frames {
 };
 
 struct trace_exception {
-    struct span type;    /* empty if the text has only frames; "panic" in Go and Rust */
+    struct span
+        type; /* empty if the text has only frames; "panic" or "uncaught" if there is no class */
     struct span message; /* may have several lines */
     struct trace_frames application, other;
 };
