@@ -97,6 +97,24 @@ static void functions_and_root_causes_do(void) {
     check_pairs(pairs, LENGTH(pairs), true, false);
 }
 
+#define PYTHON(line, statement, error)                                                             \
+    "  File \"/app/a.py\", line " #line ", in f\n    " statement "\n" error
+
+static void statements_separate_errors_that_do_not_name_them(void) {
+    static const char *const different[][2] = {
+        {PYTHON(1, "assert paid", "AssertionError"), PYTHON(2, "assert sent", "AssertionError")},
+        {PYTHON(1, "a[0]", "IndexError: out of range"),
+         PYTHON(2, "b[0]", "IndexError: out of range")},
+    };
+    static const char *const same[][2] = {
+        {PYTHON(1, "assert a=='x'", "AssertionError"),
+         PYTHON(9, "assert a == \"x\"", "AssertionError")},
+        {PYTHON(1, "load()", "TimeoutError"), PYTHON(2, "save()", "TimeoutError")},
+    };
+    check_pairs(different, LENGTH(different), true, false);
+    check_pairs(same, LENGTH(same), true, true);
+}
+
 static void keys_never_change(void) {
     char text[GROUP_KEY_SIZE];
     uint64_t parsed = 0;
@@ -186,6 +204,7 @@ int main(void) {
     RUN(codes_and_names_do);
     RUN(builds_do_not_split_a_cause);
     RUN(functions_and_root_causes_do);
+    RUN(statements_separate_errors_that_do_not_name_them);
     RUN(keys_never_change);
     RUN(titles_keep_shared_values);
     RUN(a_timeout_is_not_titled_as_a_cancellation);

@@ -90,6 +90,22 @@ static uint64_t hash_frames(const struct trace *t, uint32_t *ret_lines) {
     return sum;
 }
 
+/* The messages of these Python errors do not say which expression failed, but the source line does. Other
+ * errors, such as timeouts, can interrupt any statement. Spacing and the style of quotes do not count. */
+static uint64_t hash_statement(const struct trace *t) {
+    static const char *const types[] = {
+        "AssertionError", "AttributeError",    "IndexError", "TypeError",
+        "ValueError",     "ZeroDivisionError", NULL};
+    const struct trace_frame *f = trace_culprit(t);
+    if (f == NULL || !span_is_one_of(t->chain[0].type, types))
+        return 0;
+    uint64_t hash = 0;
+    for (size_t i = 0; i < f->statement.n; i++)
+        if (is_word(f->statement.p[i]))
+            hash = hash * 65599 + f->statement.p[i];
+    return hash;
+}
+
 static void add_printable(struct span text, size_t bytes_max, struct buf *out) {
     text = span_cut_utf8(text, bytes_max);
     for (size_t i = 0; i < text.n; i++)
@@ -147,7 +163,8 @@ void cause_read(const struct failure_facts *f, struct failure_cause *ret) {
     c->fallback_title = is_explicit ? f->fingerprint : span_str(reason_name(f->reason));
     struct trace t;
     const bool is_parsed = trace_parse_with(f->detail, f->frame_rules, &t);
-    const uint64_t frames = is_parsed ? hash_frames(&t, &c->signature.lines) : 0;
+    const uint64_t frames =
+        is_parsed ? hash_frames(&t, &c->signature.lines) + hash_statement(&t) : 0;
     c->has_trace = frames != 0;
     if (is_parsed &&
         (f->masked_detail.n == 0 || trace_parse_with(f->masked_detail, f->frame_rules, &t))) {

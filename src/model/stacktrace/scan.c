@@ -70,8 +70,8 @@ static enum trace_language read_python(struct trace_scanner *s, struct trace_ent
         if (line.n == 0 || (indent <= e->indent && !span_starts_with(line, "[Previous line")) ||
             span_starts_with(line, "File \""))
             return TRACE_PYTHON;
-        if (e->annex.n == 0)
-            e->annex = line;
+        if (e->frame.statement.n == 0)
+            e->frame.statement = line;
         s->rest = rest;
     }
 }

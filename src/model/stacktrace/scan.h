@@ -10,7 +10,7 @@ struct trace_entry {
     size_t indent;
     bool is_frame;
     struct trace_frame frame;
-    /* Python: the source line. Ruby: the exception that follows the frame on its line. */
+    /* Ruby: the exception that follows the frame on its line. */
     struct span annex;
 };
 

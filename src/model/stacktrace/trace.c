@@ -407,7 +407,7 @@ static void read_frame(struct parser *p, const struct trace_entry *e, bool follo
     if (language == TRACE_PYTHON) {
         p->outermost = p->outermost.file.n > 0 ? p->outermost : e->frame;
         p->innermost = e->frame;
-        p->is_raise = span_starts_with(e->annex, "raise ");
+        p->is_raise = span_starts_with(e->frame.statement, "raise ");
     }
     add_frame(x, &e->frame, language == TRACE_PYTHON);
 }

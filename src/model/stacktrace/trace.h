@@ -26,6 +26,7 @@ enum frame_origin { FRAME_APPLICATION, FRAME_LIBRARY, FRAME_RUNTIME };
 struct trace_frame {
     struct span function, file; /* either may be empty */
     struct span archive;        /* the JAR file that a JVM logger has added */
+    struct span statement;      /* the source line that Python prints */
     uint32_t line;              /* 0 if unknown */
     enum frame_origin origin;
 };
