@@ -90,6 +90,15 @@ def test_a_message_can_have_several_variables(queue):
     assert causes(queue) == {"Error: the seat for <*> in team <*> is taken": 4}
 
 
+def test_a_proper_noun_is_one_variable(queue):
+    def refuse(person, city):
+        return raise_at(queue, 4, f"cannot ship to {person} in {city}: no carrier")
+
+    key = refuse("Ann Lee", "Oslo")
+    assert refuse("Ludwig van der Rohe", "New York") == refuse("Seán O'Casey", "Rio de Janeiro") == key
+    assert refuse("Ann Lee", "Oslo Suspended") != key
+
+
 @pytest.mark.parametrize("rules,function", [(None, "net.vendor.Pool.get"), (["com.shop."], "com.shop.retry.Loop.run"),
                                             (["com.shop.", "!.retry."], "com.shop.Billing.charge"),
                                             (["!net.vendor."], "com.shop.retry.Loop.run"), (["org.apache."], "org.apache.Client.send")])

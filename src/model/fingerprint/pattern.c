@@ -1,10 +1,11 @@
 #include "model/fingerprint/pattern.h"
 
 #include "base/hash.h"
+#include "model/ascii.h"
 #include "model/fingerprint/lexer.h"
 #include "model/fingerprint/vocabulary.h"
 
-enum { VARIABLE_WORDS_MAX = 3, NAME_MARK = '\'', CODE_MARK = '=' };
+enum { VARIABLE_WORDS_MAX = 3, PROPER_NOUN_WORDS_MAX = 5, NAME_MARK = '\'', CODE_MARK = '=' };
 
 static bool is_comparison(const struct lexer *l, struct span text) {
     return (text.p[0] == '<' || text.p[0] == '>') && l->at < l->text.n &&
@@ -100,6 +101,27 @@ static struct span take_word(struct span *rest) {
     return word;
 }
 
+static bool may_be_proper_noun(struct span word) {
+    return word.n > 0 && (is_upper(word.p[0]) || word.p[0] >= 0x80 || word.p[0] == '*');
+}
+
+/* Skips the further words of a proper noun, up to the word with which the other pattern continues. */
+static void skip_proper_noun(struct span first, struct span *rest, struct span other) {
+    if (!may_be_proper_noun(first))
+        return;
+    const struct span stop = take_word(&other);
+    struct span ahead = *rest;
+    for (size_t count = 1; count < PROPER_NOUN_WORDS_MAX && ahead.n > 0; count++) {
+        const struct span word = take_word(&ahead);
+        if (span_equal(word, stop) || text_describes_failure(word))
+            return;
+        if (may_be_proper_noun(word))
+            *rest = ahead;
+        else if (!word_is(word, WORDS_WITHIN_NAMES))
+            return;
+    }
+}
+
 bool pattern_unite(struct span a, struct span b, struct buf *out) {
     size_t words = 0, variables = 0;
     bool has_name = false;
@@ -109,6 +131,10 @@ bool pattern_unite(struct span a, struct span b, struct buf *out) {
         if (!is_equal && (++variables > VARIABLE_WORDS_MAX || !may_be_variable(x, &has_name) ||
                           !may_be_variable(y, &has_name) || has_name))
             return false;
+        if (!is_equal) {
+            skip_proper_noun(x, &a, b);
+            skip_proper_noun(y, &b, a);
+        }
         buf_add_span(out, is_equal ? x : span_str(PATTERN_ANY));
         buf_add_str(out, a.n > 0 ? " " : "");
     }

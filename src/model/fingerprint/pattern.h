@@ -29,6 +29,6 @@ bool pattern_compare(struct span a, struct span b, struct pattern_difference *re
 /* Appends `pattern` with "*" in place of the difference. */
 void pattern_generalize(struct span pattern, const struct pattern_difference *d, struct buf *out);
 
-/* For patterns of equal length that differ in a few single words other than names: appends `a` with "*" for
+/* For patterns that differ in a few single words or proper nouns, but not in names: appends `a` with "*" for
  * each, which makes it no longer. `b` may be learned. Returns false, with `out` incomplete, for other patterns. */
 bool pattern_unite(struct span a, struct span b, struct buf *out);

@@ -33,6 +33,7 @@ static const char *const classes[] = {
         " or the a may can cannot must already phone status state error request ",
     [WORDS_OF_OTHER_CODES] =
         " zip postal coupon country area promo discount product currency voucher ",
+    [WORDS_WITHIN_NAMES] = " al bin da de del den der di do dos du el la le van von ",
     [WORDS_LINKING] = " with of is was a an ",
     [WORDS_UNITS] =
         " b kb mb gb tb kib mib gib tib byte bytes ns us ms s sec secs second seconds millisecond"

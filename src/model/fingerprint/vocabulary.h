@@ -19,6 +19,7 @@ enum word_class {
     WORDS_AFTER_USER,
     WORDS_OF_USER,        /* user id */
     WORDS_OF_OTHER_CODES, /* zip code */
+    WORDS_WITHIN_NAMES,   /* Rio de Janeiro */
     WORDS_LINKING,
     WORDS_UNITS,
     WORDS_CALENDAR,
