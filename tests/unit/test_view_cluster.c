@@ -40,15 +40,16 @@ static void its_nodes(void) {
                    .heard_ms_ago = 60000}},
     };
     CHECK(shows(
-        &v, "{\"leader\":\"a\",\"epoch\":7,\"confirmed_ms_ago\":120,\"kafka_errors\":[],\"nodes\":["
-            "{\"name\":\"a\",\"leads\":true,\"away\":false,\"full\":false,\"behind_bytes\":0,"
-            "\"heard_ms_ago\":100,\"version\":\"1.2.3\","
-            "\"addresses\":{\"http\":\"10.0.0.1:8072\",\"amqp\":\"[::1]:5672\"},"
-            "\"incomplete\":false,\"kafka_error\":null,\"different_settings\":[]},"
-            "{\"name\":\"b\",\"leads\":false,\"away\":true,\"full\":true,\"behind_bytes\":4096,"
-            "\"heard_ms_ago\":60000,\"version\":\"1.2.2\",\"addresses\":{},\"incomplete\":true,"
-            "\"kafka_error\":\"refused\",\"different_settings\":[\"token\",\"sqs-key\"]}],"
-            "\"count\":2}"));
+        &v,
+        "{\"leader\":\"a\",\"epoch\":7,\"confirmed_ms_ago\":120,\"kafka_errors\":[],\"nodes\":["
+        "{\"name\":\"a\",\"leads\":true,\"away\":false,\"full\":false,\"hung\":false,\"behind_bytes\":0,"
+        "\"heard_ms_ago\":100,\"version\":\"1.2.3\","
+        "\"addresses\":{\"http\":\"10.0.0.1:8072\",\"amqp\":\"[::1]:5672\"},"
+        "\"incomplete\":false,\"kafka_error\":null,\"different_settings\":[]},"
+        "{\"name\":\"b\",\"leads\":false,\"away\":true,\"full\":true,\"hung\":false,\"behind_bytes\":4096,"
+        "\"heard_ms_ago\":60000,\"version\":\"1.2.2\",\"addresses\":{},\"incomplete\":true,"
+        "\"kafka_error\":\"refused\",\"different_settings\":[\"token\",\"sqs-key\"]}],"
+        "\"count\":2}"));
 }
 
 /* At its start a node has heard of nobody. */
