@@ -134,7 +134,8 @@ class Scenario:
     def plant_http(self):
         queue, identifier = self.queue("http"), self.markers.word("http key")
         self.send("http", idempotency_key="known")
-        queue.enqueue(json.dumps({"iban": identifier}), key=identifier, properties={"message_id": identifier, "correlation_id": identifier})
+        queue.enqueue(json.dumps({"iban": identifier}), key=identifier,
+                      properties=dict.fromkeys(["message_id", "correlation_id", "content_type", "content_encoding"], identifier))
         self.fail_all(queue)
         self.send("http pending", queue.path)
 

@@ -130,8 +130,9 @@ static bool hide_in_properties(struct quotes *q, struct span *list, struct buf *
     struct properties p;
     if (!properties_read(*list, &p))
         return false;
-    struct span *texts[] = {&p.correlation_id, &p.message_id, &p.reply_to,  &p.type,
-                            &p.user_id,        &p.app_id,     &p.cluster_id};
+    struct span *texts[] = {&p.correlation_id, &p.message_id,   &p.reply_to,
+                            &p.type,           &p.user_id,      &p.app_id,
+                            &p.cluster_id,     &p.content_type, &p.content_encoding};
     bool is_hidden = false;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         is_hidden |= hide_if_quoting(q, texts[i]);
