@@ -500,5 +500,10 @@ struct record_key_state {
     uint64_t queue;
     int64_t updated_at; /* 0 removes the state */
     struct span key, state;
+    uint64_t
+        lost_key; /* format 4: the hash of a key that cannot be read; it replaces `key` in a removal */
 };
+static inline uint64_t key_state_hash(const struct record_key_state *r) {
+    return r->lost_key != 0 ? r->lost_key : hash64(r->key, r->queue);
+}
 #define RECORD_KEY_STATE_META_MAX (21 + LIMIT_KEY)

@@ -124,6 +124,10 @@ void key_state_fields(struct codec *c, struct any_record *r) {
     code_data(c, &r->key_state.state, 4);
     code_text(c, &r->key_state.key, 1);
     code_require(c, r->key_state.queue > 0);
+    if (code_has_more(c, r->key_state.lost_key != 0)) {
+        CODE(c, r->key_state.lost_key, 8);
+        code_require(c, r->key_state.lost_key != 0 && r->key_state.updated_at == 0);
+    }
 }
 
 void payload_fields(struct codec *c, struct any_record *r) {

@@ -104,7 +104,7 @@ static const struct any_record SAMPLES[] = {
     {RECORD_TOPIC_KEY, .topic_key = {{1, 2}, 3, 4}},
     {RECORD_TOPIC_KEYS_EXPIRED, .number = 4},
     {RECORD_SOURCE, .source = {SOURCE_ENTRY_POSITION, TEXT("kafka"), TEXT("t/0"), TEXT("42")}},
-    {RECORD_KEY_STATE, .key_state = {1, 2, TEXT("key1"), TEXT("state")}},
+    {RECORD_KEY_STATE, .key_state = {1, 2, TEXT("key1"), TEXT("state"), 0}},
     {RECORD_PAYLOAD, .data = TEXT("shared"), .number = 9},
     {RECORD_PAYLOAD_GONE, .number = 9},
 };

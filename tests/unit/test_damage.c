@@ -245,6 +245,27 @@ static void audit_entries_and_key_states_are_lost_singly(void) {
     rig_end(&rig);
 }
 
+static void a_key_state_without_a_readable_key_is_removed(void) {
+    damage_begin(&rig, 1);
+    const struct span state = s("a state");
+    struct span read;
+    put("q", 1);
+    CHECK(engine_key_state_put(rig.engine, rig.now, s("q"), s("kept"), &state) == OK);
+    CHECK(engine_key_state_put(rig.engine, rig.now, s("q"), s("lost"), &state) == OK);
+    const struct queue *q = queue_by_name(&rig.engine->st, s("q"));
+    const uint64_t position = key_entry_find(q, hash64(s("lost"), q->number))->position;
+    flush();
+    flip(&rig, position + RECORD_HEADER_BYTES, 0);
+    CHECK(compact_past(&rig, position));
+    for (int is_restarted = 0; is_restarted < 2; is_restarted++) {
+        CHECK_EQ(rig.engine->st.key_states, 1);
+        CHECK(engine_key_state(rig.engine, s("q"), s("kept"), &read) && span_equal(read, state));
+        damage_stop(&rig);
+        CHECK(damage_open(&rig, &(struct log_findings){0}) == OK);
+    }
+    rig_end(&rig);
+}
+
 int main(void) {
     setvbuf(stdout, NULL, _IOLBF, 0);
     log_level_set(LOG_LEVEL_ERROR);
@@ -258,5 +279,6 @@ int main(void) {
     RUN(dead_letter_consumers_and_browsers_skip_it);
     RUN(a_seek_does_not_turn_lost_content_into_empty_content);
     RUN(audit_entries_and_key_states_are_lost_singly);
+    RUN(a_key_state_without_a_readable_key_is_removed);
     return check_done();
 }

@@ -131,10 +131,15 @@ enum err relocate_audit(struct engine *e, struct any_record *r) {
 enum err relocate_key_state(struct engine *e, struct any_record *r) {
     const struct queue *q = queue_by_number(&e->st, r->key_state.queue);
     struct record_key_state stored;
-    if (read_key_state(e, key_entry_find(q, hash64(r->key_state.key, q->number)), &stored))
+    const uint64_t hash = key_state_hash(&r->key_state);
+    if (read_key_state(e, key_entry_find(q, hash), &stored)) {
         r->key_state = stored;
-    else
-        r->key_state = (struct record_key_state){.queue = q->number, .key = r->key_state.key};
+    } else if (stored.queue != 0) {
+        r->key_state = (struct record_key_state){.queue = q->number, .key = stored.key};
+    } else {
+        damage_require_format(e);
+        r->key_state = (struct record_key_state){.queue = q->number, .lost_key = hash};
+    }
     return copy(e, r);
 }
 

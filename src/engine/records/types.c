@@ -135,7 +135,7 @@ static uint64_t source_position(const struct engine_state *st, const struct any_
 
 static uint64_t key_state_position(const struct engine_state *st, const struct any_record *r) {
     const struct queue *q = queue_by_number(st, r->key_state.queue);
-    const struct key_entry *x = q ? key_entry_find(q, hash64(r->key_state.key, q->number)) : NULL;
+    const struct key_entry *x = q ? key_entry_find(q, key_state_hash(&r->key_state)) : NULL;
     return x ? x->position : 0;
 }
 

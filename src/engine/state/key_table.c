@@ -77,8 +77,8 @@ void key_state_set(struct engine_state *st, struct queue *q, uint64_t hash, int6
 
 void apply_key_state(struct engine_state *st, const struct record_key_state *r, uint64_t position,
                      size_t bytes) {
-    key_state_set(st, queue_of_record(st, r->queue), hash64(r->key, r->queue), r->updated_at,
-                  position, bytes);
+    key_state_set(st, queue_of_record(st, r->queue), key_state_hash(r), r->updated_at, position,
+                  bytes);
 }
 
 void key_table_clear(struct engine_state *st, struct queue *q) {

@@ -2,7 +2,6 @@
  * substitute for each: the whole image of an object that is kept in memory, and only the key of any other. */
 #include "engine/storage/damage_int.h"
 
-#include "base/logging.h"
 #include "base/mem.h"
 #include "engine/records/types.h"
 #include "log/log_damage.h"
@@ -84,21 +83,13 @@ static void add_payloads_and_audit(const struct engine_state *st, struct evacuat
     }
 }
 
-/* Memory has only the hash of a key, so the key itself has to come from the record. */
-static void add_key_states(struct engine *e, const struct queue *q, struct evacuation *v) {
+static void add_key_states(const struct queue *q, struct evacuation *v) {
     v->type = RECORD_KEY_STATE;
-    for (const struct key_entry *k = NULL; (k = key_entry_next(q, k)) != NULL;) {
-        if (k->position == 0 || k->position >= v->end)
-            continue;
-        struct any_record r = {.position = k->position, .bytes = k->record_bytes};
-        (void)read_key_state(e, k, &r.key_state);
-        if (r.key_state.queue == 0)
-            log_fatal("the state of a key in queue %.*s is damaged beyond recognition; see "
-                      "docs/damage.md",
-                      (int)q->name_bytes, q->name);
-        r.key_state.state = (struct span){0};
-        add_image(v, &r);
-    }
+    for (const struct key_entry *k = NULL; (k = key_entry_next(q, k)) != NULL;)
+        add_image(
+            v, &(struct any_record){.position = k->position,
+                                    .bytes = k->record_bytes,
+                                    .key_state = {.queue = q->number, .lost_key = k->link.hash}});
 }
 
 static int compare_positions(const void *a, const void *b) {
@@ -117,7 +108,7 @@ static struct evacuation *evacuation_new(struct engine *e) {
     add_payloads_and_audit(&e->st, v);
     for (uint32_t i = 1; i <= e->st.queue_count; i++)
         if (queue_at(&e->st, i) != NULL)
-            add_key_states(e, queue_at(&e->st, i), v);
+            add_key_states(queue_at(&e->st, i), v);
     if (count_of(v) > 0)
         qsort(records_of(v), count_of(v), sizeof(struct log_record), compare_positions);
     return v;
