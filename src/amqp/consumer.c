@@ -35,17 +35,22 @@ static struct worker_who worker_identity(const struct session *s, struct span qu
                                .client = span_str(s->client != NULL ? s->client : "")};
 }
 
-/* Writes a claimed message with the channel's next tag. `h` supplies the method. Returns the delivery without a consumer. */
-static struct delivery send_message(struct handout h, struct delivery_source *source, uint64_t id) {
+/* Writes a claimed message with the channel's next tag. `h` supplies the method. *ret is the delivery without a consumer.
+ * False if the message has become unreadable. */
+static bool send_message(struct handout h, struct delivery_source *source, uint64_t id,
+                         struct delivery *ret) {
     struct session *s = h.channel->session;
     struct message_view m;
     enum err e =
         engine_message_in_parts(s->amqp->service->engine, source->name, id, &m, &h.payload);
-    assert(e == OK && !m.is_damaged); /* it was just claimed */
+    assert(e == OK); /* it was just claimed */
+    if (m.is_damaged)
+        return false;
     h.message = &m;
     h.tag = ++h.channel->delivery_tag;
     handout_write(session_out(s, true), &h);
-    return (struct delivery){.tag = h.tag, .id = id, .lease = m.deliveries, .source = source};
+    *ret = (struct delivery){.tag = h.tag, .id = id, .lease = m.deliveries, .source = source};
+    return true;
 }
 
 /* -- basic.consume --------------------------------------------------------------------------- */
@@ -73,7 +78,11 @@ static void on_deliver(struct consumer *consumer, const uint64_t *ids, size_t n)
                               .with_ids = k->wants_ids,
                               .is_quorum = k->is_quorum};
     for (size_t i = 0; i < n; i++) {
-        struct delivery d = send_message(h, consumer->source, ids[i]);
+        struct delivery d;
+        if (!send_message(h, consumer->source, ids[i], &d)) {
+            consumer_withdraw(consumer, ids[i]);
+            continue;
+        }
         d.consumer = k;
         if (!consumer->is_presettled)
             delivery_add(k->channel, &d);
@@ -158,6 +167,11 @@ void channel_wake_consumers(struct channel *c) {
 
 /* -- basic.get ------------------------------------------------------------------------------- */
 
+static void send_empty(struct channel *c) {
+    amqp_basic_get_empty_t empty = {.cluster_id = amqp_empty_bytes};
+    channel_send(c, true, AMQP_BASIC_GET_EMPTY_METHOD, &empty);
+}
+
 enum err queue_get(struct channel *c, const struct place *queue, bool no_ack, bool is_quorum) {
     struct service *s = c->session->amqp->service;
     const struct worker_who who = worker_identity(c->session, queue->scoped);
@@ -171,8 +185,7 @@ enum err queue_get(struct channel *c, const struct place *queue, bool no_ack, bo
     if (e != OK)
         return e;
     if (n == 0) {
-        amqp_basic_get_empty_t empty = {.cluster_id = amqp_empty_bytes};
-        channel_send(c, true, AMQP_BASIC_GET_EMPTY_METHOD, &empty);
+        send_empty(c);
         return OK;
     }
     struct queue_view v;
@@ -181,8 +194,14 @@ enum err queue_get(struct channel *c, const struct place *queue, bool no_ack, bo
                               .is_get = true,
                               .is_quorum = is_quorum,
                               .ready = ready > UINT32_MAX ? UINT32_MAX : (uint32_t)ready};
-    const struct delivery d = send_message(h, delivery_source_ref(s->consumers, queue->scoped), id);
-    if (no_ack) { /* the settlement takes over the reference */
+    struct delivery_source *source = delivery_source_ref(s->consumers, queue->scoped);
+    struct delivery d;
+    if (!send_message(h, source, id, &d)) {
+        consumers_withdraw(s->consumers, queue->scoped, id);
+        consumer_group_settled(&c->session->group);
+        delivery_source_unref(source);
+        send_empty(c);
+    } else if (no_ack) { /* the settlement takes over the reference */
         delivery_settle(c, &d, SETTLE_SUCCEED, WAS_TRIED);
     } else {
         delivery_add(c, &d);

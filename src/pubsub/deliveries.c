@@ -4,7 +4,6 @@
 #include "service/receipt.h"
 #include "wire/pubsub/message.h"
 
-#include <assert.h>
 #include <stdlib.h>
 
 #define ACK_ID_BYTES_MAX 48
@@ -37,11 +36,12 @@ void deliveries_fail(struct rpc *call, struct span queue, enum err why) {
         rpc_check(call, why);
 }
 
-static void received_init(struct received *r, struct service *service,
+/* False if the message has become unreadable. */
+static bool received_init(struct received *r, struct service *service,
                           const struct pubsub_subscription *s, uint64_t id, struct buf *scratch) {
     struct message_view view;
-    enum err e = engine_message(service->engine, scoped_span(&s->name), id, &view);
-    assert(e == OK); /* it was just claimed */
+    if (engine_message(service->engine, scoped_span(&s->name), id, &view) != OK)
+        return false;
     pubsub_message_init(&r->message, &view, service->pubsub_project);
     buf_clear(scratch);
     receipt_write(id, view.deliveries, view.generation, scratch);
@@ -49,11 +49,12 @@ static void received_init(struct received *r, struct service *service,
     r->wire.ack_id = pb_bytes(span_of(memcpy(r->ack_id, scratch->p, scratch->n), scratch->n));
     r->wire.message = &r->message.wire;
     r->wire.delivery_attempt = s->has_dead_letter_policy ? r->message.delivery_attempt : 0;
+    return true;
 }
 
 void deliveries_init(struct deliveries *d, struct service *service,
                      const struct pubsub_subscription *s, const uint64_t *ids, size_t count) {
-    *d = (struct deliveries){.count = count};
+    *d = (struct deliveries){0};
     if (count == 0)
         return;
     d->items = mem_grow(NULL, count * sizeof *d->items);
@@ -61,8 +62,11 @@ void deliveries_init(struct deliveries *d, struct service *service,
     struct buf scratch;
     buf_init(&scratch, ACK_ID_BYTES_MAX);
     for (size_t i = 0; i < count; i++) {
-        received_init(&d->items[i], service, s, ids[i], &scratch);
-        d->messages[i] = &d->items[i].wire;
+        struct received *r = &d->items[d->count];
+        if (received_init(r, service, s, ids[i], &scratch))
+            d->messages[d->count++] = &r->wire;
+        else
+            consumers_withdraw(service->consumers, scoped_span(&s->name), ids[i]);
     }
     buf_release(&scratch);
 }

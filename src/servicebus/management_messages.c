@@ -10,8 +10,6 @@
 #include "servicebus/transaction.h"
 #include "wire/amqp1/writer.h"
 
-#include <assert.h>
-
 enum {
     PEEK_BYTES_MAX = 1024 * 1024, /* a longer page ends early */
     PEEK_STEPS_MAX = 50,          /* only the peek of a session needs more than one */
@@ -126,8 +124,11 @@ static void add_message(struct sb_link *l, uint64_t id, enum listing listing, st
     struct servicebus *sb = l->sb;
     struct engine *e = sb->service->engine;
     struct message_view m;
-    enum err err = engine_message(e, l->entity.name, id, &m);
-    assert(err == OK);
+    if (engine_message(e, l->entity.name, id, &m) != OK) {
+        if (listing != LIST_PEEKED)
+            consumers_withdraw(sb->service->consumers, l->entity.name, id);
+        return;
+    }
     const struct sb_lock lock = {id, engine_claim_info(e, id).lease, m.generation};
     buf_clear(&sb->message);
     sb_message_encode(sb, &m, listing == LIST_LOCKED ? &lock : NULL, &sb->message);

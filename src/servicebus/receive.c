@@ -6,7 +6,6 @@
 #include "servicebus/session.h"
 #include "servicebus/settle.h"
 
-#include <assert.h>
 #include <inttypes.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -104,8 +103,10 @@ static void send_message(struct sb_link *l, uint64_t id) {
     struct sb_lock lock = {.id = id,
                            .lease = is_locked ? engine_claim_info(e, id).lease : RECEIPT_NONE};
     struct message_view m;
-    enum err err = engine_message(e, l->entity.name, id, &m);
-    assert(err == OK); /* the consumer service has just found it */
+    if (engine_message(e, l->entity.name, id, &m) != OK) {
+        consumer_withdraw(&l->consumer, id);
+        return;
+    }
     lock.generation = m.generation;
     uint8_t tag[AMQP1_UUID_BYTES];
     sb_lock_write(&lock, SB_TOKEN_TAG, tag);

@@ -13,7 +13,6 @@
 #include "net/loop.h"
 #include "service/consumers/long_poll.h"
 
-#include <assert.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -138,14 +137,14 @@ static bool answer_body(struct call *c, uint64_t id, struct span payload) {
     return is_encoded;
 }
 
-/* Returns its receipt. */
-static struct handle answer_message(struct call *c, const struct receive *r, uint64_t id,
-                                    int64_t received_at) {
+/* Sets its receipt. False if the message has become unreadable. */
+static bool answer_message(struct call *c, const struct receive *r, uint64_t id,
+                           int64_t received_at, struct handle *ret) {
     bool wants_first = names_ask_for(r->system, "ApproximateFirstReceiveTimestamp");
     int64_t first_received = wants_first ? first_received_at(c, id) : 0;
     struct message_view m;
-    enum err e = engine_message(c->service->engine, c->queue_name, id, &m);
-    assert(e == OK); /* it was claimed a moment ago */
+    if (engine_message(c->service->engine, c->queue_name, id, &m) != OK)
+        return false;
     struct handle h = {id, m.deliveries, received_at, handle_of_queue(c->queue_name), m.generation};
     char text[UUID_TEXT];
     message_id_write(m.created_at, message_first_id(&m), text);
@@ -165,16 +164,17 @@ static struct handle answer_message(struct call *c, const struct receive *r, uin
     attributes_answer(&a, &c->out);
     attributes_release(&a);
     answer_close(&c->out);
-    return h;
+    *ret = h;
+    return true;
 }
 
 /* Never hidden: back at once, but received all the same. Where receives are counted, that may have been the last. */
-static void give_back(struct call *c, const uint64_t *ids, size_t n) {
+static void give_back(struct call *c, const struct handle *handles, size_t n) {
     bool is_counted = c->queue.policy->deliveries_max > 0;
     for (size_t i = 0; i < n; i++) {
         const struct settle item = {
             .action = is_counted ? SETTLE_FAIL : SETTLE_RETURN,
-            .id = ids[i],
+            .id = handles[i].id,
             .error_class = span_str(is_counted ? "returned" : ""),
             .error = span_str(is_counted ? "it was received with a VisibilityTimeout of 0" : "")};
         enum err result;
@@ -193,13 +193,18 @@ static void answer_messages(struct call *c, const struct receive *r, const uint6
                             size_t n) {
     struct handle handles[MESSAGES_MOST];
     answer_list(&c->out, "Messages", "Message");
-    for (size_t i = 0; i < n; i++)
-        handles[i] = answer_message(c, r, ids[i], c->now);
+    size_t count = 0;
+    for (size_t i = 0; i < n; i++) {
+        if (answer_message(c, r, ids[i], c->now, &handles[count]))
+            count++;
+        else
+            consumers_withdraw(c->service->consumers, c->queue_name, ids[i]);
+    }
     answer_close(&c->out);
-    if (r->has_attempt)
-        attempts_note(&c->sqs->attempts, c->now, r->attempt, handles, n);
+    if (r->has_attempt && count > 0)
+        attempts_note(&c->sqs->attempts, c->now, r->attempt, handles, count);
     if (r->is_never_hidden)
-        give_back(c, ids, n);
+        give_back(c, handles, count);
 }
 
 /* Returns true if the call has messages or an error. As at Amazon, a long poll does not fail when too many are in flight. */
@@ -246,7 +251,8 @@ static bool repeat(struct call *c, const struct receive *r) {
     a->given_at = c->now;
     answer_list(&c->out, "Messages", "Message");
     for (size_t i = 0; i < a->n; i++)
-        (void)answer_message(c, r, a->handles[i].id, a->handles[i].received_at);
+        (void)answer_message(c, r, a->handles[i].id, a->handles[i].received_at,
+                             &(struct handle){0});
     answer_close(&c->out);
     return true;
 }

@@ -118,6 +118,8 @@ static enum err consume(struct management_call *m, struct get *g) {
                                    .delay_ms = -1};
         if (engine_message(e, m->queue, items[i].id, &message) == OK)
             write_message(&m->out, g, &message);
+        else
+            items[i].action = SETTLE_RETURN; /* it has become unreadable */
     }
     err = engine_settle(e, c->now, m->queue, items, n, c->api->results);
     free(items);

@@ -6,19 +6,25 @@
 
 #include <assert.h>
 
-static void put_messages(struct api *api, struct reply *r, struct span queue, const uint64_t *ids,
-                         size_t n, int64_t now) {
+/* Returns their number, without those that have become unreadable. */
+static size_t put_messages(struct api *api, struct reply *r, struct span queue, const uint64_t *ids,
+                           size_t n, int64_t now) {
     struct json_writer w;
-    json_writer_init(&w, r->body);
+    size_t count = 0;
     for (size_t i = 0; i < n; i++) {
         struct message_view m;
         enum err e = parts_message(api, queue, ids[i], VIEW_CLAIM, &m);
         assert(e == OK); /* it was claimed a moment ago */
-        if (i > 0)
+        if (m.is_damaged) {
+            consumers_withdraw(api->service->consumers, queue, ids[i]);
+            continue;
+        }
+        if (count++ > 0)
             buf_add_byte(r->body, ',');
         json_writer_init(&w, r->body);
         view_message(&m, VIEW_CLAIM, now, &w);
     }
+    return count;
 }
 
 /* Where there was nothing to claim, whether that is because the queue is paused or its breaker not
@@ -40,25 +46,26 @@ static void put_brakes(struct api *api, struct reply *r, struct span queue) {
     }
 }
 
+static void begin_messages(struct reply *r, enum claim_shape shape, bool is_claimed) {
+    const char *flag = is_claimed ? "true" : "false";
+    if (shape == CLAIM_ONE)
+        buf_printf(r->body, "{\"claimed\":%s,\"message\":%s", flag, is_claimed ? "" : "null");
+    else if (shape == CLAIM_MANY)
+        buf_printf(r->body, "{\"claimed\":%s,\"messages\":[", flag);
+    else
+        buf_add_str(r->body, ",\"messages\":[");
+}
+
 void claim_reply(struct api *api, struct reply *r, struct span queue, enum claim_shape shape,
                  const uint64_t *ids, size_t n, int64_t now) {
-    const char *is_claimed = n > 0 ? "true" : "false";
-    switch (shape) {
-    case CLAIM_ONE:
-        buf_printf(r->body, "{\"claimed\":%s,\"message\":%s", is_claimed, n > 0 ? "" : "null");
-        put_messages(api, r, queue, ids, n, now);
-        break;
-    case CLAIM_MANY:
-        buf_printf(r->body, "{\"claimed\":%s,\"messages\":[", is_claimed);
-        put_messages(api, r, queue, ids, n, now);
-        buf_add_byte(r->body, ']');
-        break;
-    case CLAIM_AFTER_SETTLE:
-        buf_add_str(r->body, ",\"messages\":[");
-        put_messages(api, r, queue, ids, n, now);
-        buf_add_byte(r->body, ']');
-        break;
+    const size_t begin = r->body->n;
+    begin_messages(r, shape, n > 0);
+    if (n > 0 && put_messages(api, r, queue, ids, n, now) == 0) {
+        r->body->n = begin;
+        begin_messages(r, shape, false);
     }
+    if (shape != CLAIM_ONE)
+        buf_add_byte(r->body, ']');
     if (n == 0)
         put_brakes(api, r, queue);
     buf_add_byte(r->body, '}');

@@ -6,7 +6,6 @@
 #include "engine/transaction.h"
 #include "model/metadata/metadata.h"
 
-#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -158,8 +157,8 @@ static enum err forward_one(struct engine *e, const struct queue *q, int64_t now
     struct message_view v;
     struct refusal why;
     err = engine_message(e, name, id, &v);
-    assert(err == OK);
-    err = transfer(e, q, &v, now, &why);
+    if (err == OK)
+        err = transfer(e, q, &v, now, &why);
     if (err != OK)
         return_message(e, slot_at(&e->st, slot_find(&e->st, id)), now,
                        &(struct settle){.action = SETTLE_RETURN, .tried = WAS_BUFFERED});

@@ -112,6 +112,10 @@ void consumer_wake(struct consumer *c);
 bool consumer_fill(struct consumer *c);
 /* With `reports_settlements`: returns the credit of one delivery, also after the consumer was detached. */
 void consumer_settled(struct consumer *c);
+/* A message can go bad between its claim and its delivery. This returns it to its queue, where it is set aside. */
+void consumers_withdraw(struct consumers *all, struct span queue, uint64_t id);
+/* The same for a stream, during `deliver`. The message takes no credit, and is not settled as delivered. */
+void consumer_withdraw(struct consumer *c, uint64_t id);
 /* Lets the rest of its group receive again, if they were held back for it. Call it when a client withdraws its credit. */
 void consumer_stop_awaiting(struct consumer *c);
 

@@ -51,6 +51,8 @@ struct consumers {
     struct service *service;
     struct hash_table queues;
     struct settler *settler;
+    uint64_t withdrawn[LIMIT_BATCH]; /* from the current presettled delivery, in its order */
+    size_t withdrawn_count;
 
     TAILQ_HEAD(consumer_queue_tailq, consumer_queue) due;
     unsigned due_count;

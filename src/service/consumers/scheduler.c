@@ -204,11 +204,42 @@ static bool browse(struct consumer *c, struct room room, uint64_t *ids, size_t *
     }
 }
 
+void consumers_withdraw(struct consumers *all, struct span queue, uint64_t id) {
+    struct service *s = all->service;
+    const struct settle item = {.action = SETTLE_RETURN,
+                                .tried = WAS_BUFFERED,
+                                .id = id,
+                                .lease = engine_claim_info(s->engine, id).lease,
+                                .delay_ms = -1};
+    enum err result;
+    (void)!engine_settle(s->engine, service_now(s), queue, &item, 1, &result);
+}
+
+static bool is_browser(const struct consumer *c) {
+    return c->mode == BROWSE_MESSAGES || c->mode == BROWSE_LETTERS;
+}
+
+void consumer_withdraw(struct consumer *c, uint64_t id) {
+    if (is_browser(c))
+        return;
+    consumers_withdraw(c->all, c->queue, id);
+    if (c->is_presettled)
+        c->all->withdrawn[c->all->withdrawn_count++] = id;
+    else if (c->reports_settlements)
+        consumer_settled(c);
+}
+
 static void settle_delivered(struct consumer *c, const uint64_t *ids, size_t n) {
-    const struct engine *e = c->all->service->engine;
-    for (size_t i = 0; i < n; i++)
-        settler_add(c->all->settler, c->source, ids[i], engine_claim_info(e, ids[i]).lease,
-                    SETTLE_SUCCEED, WAS_TRIED);
+    struct consumers *all = c->all;
+    for (size_t i = 0, skipped = 0; i < n; i++) {
+        if (skipped < all->withdrawn_count && all->withdrawn[skipped] == ids[i])
+            skipped++;
+        else
+            settler_add(all->settler, c->source, ids[i],
+                        engine_claim_info(all->service->engine, ids[i]).lease, SETTLE_SUCCEED,
+                        WAS_TRIED);
+    }
+    all->withdrawn_count = 0;
 }
 
 enum offer {
@@ -235,7 +266,7 @@ static enum offer offer(struct consumer *c, struct room room, int64_t *budget) {
     struct consumer_group *g = c->group;
     uint64_t ids[LIMIT_BATCH], bytes_before = bytes_in_flight(c);
     size_t n = 0;
-    if (c->mode == BROWSE_MESSAGES || c->mode == BROWSE_LETTERS) {
+    if (is_browser(c)) {
         bool is_done = browse(c, room, ids, &n);
         *budget -= is_done ? (int64_t)n * MESSAGE_COST : STEP_BUDGET;
         if (n > 0)
