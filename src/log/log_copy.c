@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* New messages are refused, and finished ones evicted, below three free segments. */
 enum { AMPLE_SEGMENTS = 4 };
@@ -57,6 +58,28 @@ void log_copy_free(struct log_copy *c) {
 
 int log_copy_read(struct log_copy *c, uint64_t offset, void *p, size_t n) {
     return c->log->io->read(c->log->io_ctx, c->handle, (int64_t)offset, p, n);
+}
+
+int log_copy_read_tolerantly(struct log_copy *c, uint64_t offset, void *p, size_t n,
+                             struct log_damage *ret_lost) {
+    *ret_lost = (struct log_damage){0};
+    int e = log_copy_read(c, offset, p, n);
+    if (!log_error_is_damage(e))
+        return e;
+    for (uint64_t at = offset, next; at < offset + n; at = next) {
+        next = MIN((at / PAGE_BYTES + 1) * PAGE_BYTES, offset + n);
+        uint8_t *block = (uint8_t *)p + (at - offset);
+        e = log_copy_read(c, at, block, (size_t)(next - at));
+        if (e >= 0)
+            continue;
+        if (!log_error_is_damage(e))
+            return e;
+        memset(block, 0, (size_t)(next - at));
+        if (ret_lost->bytes == 0)
+            ret_lost->position = at;
+        ret_lost->bytes = next - ret_lost->position;
+    }
+    return 0;
 }
 
 /* The file system counts a removed file that is still open, but the log's own limit does not. */

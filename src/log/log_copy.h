@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 struct log;
+struct log_damage;
 struct log_io;
 
 struct log_extent {
@@ -30,6 +31,10 @@ struct log_copy *log_copy_share(struct log_copy *c);
 void log_copy_free(struct log_copy *c); /* NULL is fine; any thread; before the log */
 /* 0 or -errno. Any thread, one at a time. */
 int log_copy_read(struct log_copy *c, uint64_t offset, void *p, size_t n) MUST_CHECK;
+/* The same, but blocks that the disk has lost become zeros, which fail their checksums like any other damage. *ret_lost
+ * spans them, with an offset as its position, or has no bytes. */
+int log_copy_read_tolerantly(struct log_copy *c, uint64_t offset, void *p, size_t n,
+                             struct log_damage *ret_lost) MUST_CHECK;
 
 /* True if that many compacted segments may stay open: the log has ample space without theirs (loop thread). */
 bool log_copy_has_room(const struct log *log, uint64_t segments);

@@ -4,6 +4,7 @@ import json
 import pytest
 
 from lib import runbook
+from lib.bad_disk import BadDisk
 from lib.client import Client
 from lib.server import Server, run
 from lib.storage import SMALL, backup, compact_past, fill, flip, locate, restore, server_env
@@ -131,6 +132,18 @@ def test_backup_and_restore_lose_only_that_message(server, tmp_path):
     with Server(tmp_path / "restored", *SMALL, test_clock=False) as restored:
         q = Client(restored).queue("q")
         assert len(q.claim_many(300)) == 299 and q.counts()["dead"] == 1
+
+
+def test_a_read_error_does_not_stop_backups(tmp_path):
+    disk = BadDisk(tmp_path)
+    with Server(tmp_path / "data", *FLAGS, test_clock=False, env=disk.env) as server:
+        q = Client(server).queue("q")
+        q.enqueue("x" * 20000 + "NEEDLE" * 2 + "x" * 20000)
+        fill(server, "q", 300)
+        disk.lose("NEEDLE")
+        assert "damaged data" in backup(server, tmp_path / "backup")
+        assert "a backup cannot read it" in server.stderr()
+    assert run("export", "q", "--from", tmp_path / "backup").stdout.count("q-00") == 300
 
 
 def test_the_runbook(server):

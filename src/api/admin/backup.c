@@ -10,6 +10,7 @@
 #include "engine/storage/lineage.h"
 #include "http/stream.h"
 #include "log/log_copy.h"
+#include "log/log_damage.h"
 #include "model/backup.h"
 
 #include "base/mem.h"
@@ -32,6 +33,7 @@ struct sending {
     uint64_t at, end;
     size_t n; /* of the piece */
     int error;
+    struct log_damage lost;    /* of the piece */
     bool is_reading;           /* a piece, aside */
     bool is_gone, is_draining; /* meanwhile */
     uint8_t piece[PIECE_BYTES];
@@ -51,7 +53,16 @@ static void read_piece(struct loop_aside *a) {
     struct sending *s = (struct sending *)a;
     uint64_t left = s->end - s->at;
     s->n = left < PIECE_BYTES ? (size_t)left : PIECE_BYTES;
-    s->error = log_copy_read(s->file, s->at, s->piece, s->n);
+    s->error = log_copy_read_tolerantly(s->file, s->at, s->piece, s->n, &s->lost);
+}
+
+static void report_lost(const struct sending *s) {
+    struct log *log = s->service->log;
+    if (s->lost.bytes == 0 || s->number < log_oldest(log))
+        return;
+    struct log_damage lost = s->lost;
+    lost.position += s->number * log_extent(log).segment_bytes;
+    log_damage_report(log, lost, "a backup cannot read it");
 }
 
 static void go_on(struct sending *s) {
@@ -72,6 +83,7 @@ static void on_read(struct loop_aside *a) {
         end(s, STREAM_BREAKS);
         return;
     }
+    report_lost(s);
     stream_write(&s->stream, span_of(s->piece, s->n));
     backup_pins_renew(s->pins, s->service->now, s->number);
     s->at += s->n;
