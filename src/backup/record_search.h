@@ -1,4 +1,5 @@
-/* Finds intact copies of messages and shared payloads in a backup. One thread. */
+/* Finds intact copies of messages and shared payloads in a backup, which may be damaged itself. Holds one segment in memory.
+ * One thread. */
 #pragma once
 
 #include "model/backup.h"

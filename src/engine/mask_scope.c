@@ -113,6 +113,16 @@ struct span mask_carry(struct engine *e, const struct message_view *original,
     return span_of(memcpy(e->masked.trail, c.trail, c.bytes), c.bytes);
 }
 
+struct span mask_carry_from_stored(struct engine *e, const struct record_message *stored,
+                                   const struct queue *to) {
+    const struct queue *q = queue_or_heir(e, stored->queue);
+    struct message_view view = {0};
+    if (q != NULL)
+        view.queue = span_of(q->name, q->name_bytes);
+    view_set_record(&view, stored);
+    return mask_carry(e, &view, to, stored->trail);
+}
+
 bool engine_mask_is_kept(const struct engine *e, struct span from, struct span to) {
     return mask_includes(queue_mask(e, to), queue_mask(e, from));
 }

@@ -20,6 +20,9 @@ struct message_view mask_view_of(const struct engine *e, const struct slot *s,
  * original. Every operation that copies a message calls it. The result is valid until the next call. */
 struct span mask_carry(struct engine *e, const struct message_view *original,
                        const struct queue *to, struct span trail);
+/* The same for an earlier record of a message that has since moved from the record's queue to `to`. */
+struct span mask_carry_from_stored(struct engine *e, const struct record_message *stored,
+                                   const struct queue *to);
 
 /* The image of an empty, deleted queue that keeps the name and mask of `q`. Its texts are appended to the
  * empty buffer `storage`. False if `q` has no mask. */

@@ -1,4 +1,4 @@
-/* Finds the intact records of one damaged segment in memory. Internal to src/log/. */
+/* Finds the intact records of one damaged segment in memory. */
 #pragma once
 
 #include "log/damaged_log.h"

@@ -105,6 +105,7 @@ static const char *const audit_actions[AUDIT_ACTION_COUNT] = {
     [AUDIT_SOURCE] = "source",
     [AUDIT_TOPIC_CHANGED] = "topic_changed",
     [AUDIT_CLOCK] = "clock",
+    [AUDIT_REPAIR] = "repair",
 };
 
 const char *audit_action_name(enum audit_action a) {

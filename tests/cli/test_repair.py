@@ -118,6 +118,7 @@ def test_runbook_recovers_a_message_after_compaction(server, tmp_path):
                          replace={"/backup/nixie": tmp_path / "backup", "QUEUE": "q"})
     assert "1 of 1 messages repaired" in output
     assert metric(Client(server), "nixie_log_restored_records_total") == 1
+    assert [(entry["queue"], entry["target"]) for entry in Client(server).audit(action="repair")] == [("q", "101")]
     eventually(lambda: Client(server).queue("q").counts()["pending"] == COUNT)
     server.restart(kill=True)
     assert_all_delivered(server)
@@ -161,6 +162,33 @@ def test_a_shared_payload_is_repaired_for_every_queue(server, tmp_path):
     wait_until_set_aside(server, 2)
     assert "2 of 2" in repair(server, tmp_path / "backup")
     assert [letter["payload"] for name in "ab" for letter in client.queue(name).letters()] == [payload] * 2
+    assert len(client.audit(action="repair")) == 1
+
+
+def test_a_message_that_has_moved_since_the_backup_keeps_its_mask(server, tmp_path):
+    client = Client(server)
+    private, other = client.queue("private"), client.queue("other")
+    private.put(mask=["payload.card"])
+    other.put()
+    letter = private.dead('{"card": "4111-1111-1111-1111-1111"}')
+    backup(server, tmp_path / "backup")
+    assert run("redrive", "private", "--all", "--to", "other", "--yes", "--no-wait", env=server_env(server)).returncode == 0
+    eventually(lambda: other.counts()["pending"] == 1)
+    fill(server, "later", COUNT)
+    for file in server.data.glob("segment-*"):
+        if (at := file.read_bytes().rfind(b"4111-")) >= 0:
+            flip(file, at)
+    wait_until_set_aside(server)
+    repair(server, tmp_path / "backup")
+    assert other.read(letter["id"])["payload"] == '{"card":"[masked]"}'
+
+
+@pytest.mark.parametrize("offset, size", [(20, 4), (64, 4096)], ids=["segment header", "first frames"])
+def test_damage_elsewhere_in_the_backup_is_no_obstacle(server, tmp_path, offset, size):
+    overwrite(locate(tmp_path / "backup", TEXT)[0], offset, b"?" * size)
+    damage_payload(server)
+    wait_until_set_aside(server)
+    assert "1 of 1" in repair(server, tmp_path / "backup")
 
 
 def test_a_backup_of_another_log_repairs_nothing(server, tmp_path):

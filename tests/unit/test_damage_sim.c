@@ -361,7 +361,9 @@ static void begin(uint64_t seed, enum control control) {
 }
 
 static void restore(const struct saved_record *saved) {
-    enum err e = saved->bytes.n > 0 ? engine_damage_restore(w.rig.engine, &saved->record) : OK;
+    enum err e = saved->bytes.n > 0 ? engine_damage_restore(w.rig.engine, w.rig.now, &saved->record,
+                                                            &(struct act){0})
+                                    : OK;
     CHECK(e == OK || e == ERR_NO_MESSAGE);
 }
 

@@ -43,14 +43,14 @@ static bool is_intact_record(struct span bytes) {
     return record_sums_hold(&h, r.meta, r.data);
 }
 
-static void restore(struct call *c, uint64_t log_id, struct span bytes) {
+static void restore(struct call *c, uint64_t log_id, struct span bytes, const struct act *act) {
     struct engine *engine = call_engine(c);
     if (log_id != engine_identity(engine).log_id) {
         reply_problem(&c->reply, 409, "another log", "the record is not from this server's log");
         return;
     }
     const struct log_record record = record_view(bytes.p, 0);
-    const enum err e = engine_damage_restore(engine, &record);
+    const enum err e = engine_damage_restore(engine, c->now, &record, act);
     if (e == ERR_CORRUPT) {
         field_error_add(&c->api->errors, "", "record", "bad_encoding", "cannot be decoded");
         (void)call_is_valid(c);
@@ -91,8 +91,9 @@ void handle_repair(struct call *c) {
         (base64_decode(text, &record) != OK || !is_intact_record(buf_span(&record))))
         field_error_add(f.errors, "", "record", "bad_encoding",
                         "must be a log record with valid checksums, in base64");
-    if (call_is_valid(c))
-        restore(c, log_id, buf_span(&record));
+    struct act act = {0};
+    if (call_actor(c, &act.actor) && call_is_valid(c))
+        restore(c, log_id, buf_span(&record), &act);
     buf_release(&record);
     json_free(json);
 }

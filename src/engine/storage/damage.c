@@ -2,6 +2,7 @@
 
 #include "base/logging.h"
 #include "base/mem.h"
+#include "engine/mask_scope.h"
 #include "engine/records/types.h"
 #include "engine/storage/shared_payloads.h"
 #include "engine/storage/space.h"
@@ -354,17 +355,24 @@ bool damage_awaits_repair(struct engine *e, const struct log_record *r) {
            (d->grace_until != 0 || d->generation != log_damage_generation(e->log));
 }
 
-static enum err restore_payload(struct engine *e, struct any_record *intact) {
+static enum err restore_payload(struct engine *e, int64_t now, struct any_record *intact,
+                                const struct act *who) {
     const struct shared_payload *p = payload_by_number(&e->st.payloads, intact->number);
     if (p == NULL || intact->damaged_at || !read_payload(e, p, &e->message).damaged_at)
         return ERR_NO_MESSAGE;
-    if (!log_has_room(e->log, LOG_USE_OPTIONAL, record_bytes(intact)))
+    const struct audit_entry entry = {.at = now,
+                                      .action = AUDIT_REPAIR,
+                                      .target = intact->number,
+                                      .actor = who->actor,
+                                      .result = span_str("shared payload restored from a backup")};
+    if (!log_has_room(e->log, LOG_USE_OPTIONAL, record_bytes(intact) + audit_bytes(&entry)))
         return ERR_DISK_FULL;
     emit_record(e, intact);
-    return OK;
+    return emit_audit_entry(e, LOG_USE_SETTLE, &entry);
 }
 
-static enum err restore_message(struct engine *e, struct record_message *m) {
+static enum err restore_message(struct engine *e, int64_t now, struct record_message *m,
+                                const struct act *who) {
     uint32_t slot = slot_find(&e->st, m->id);
     if (!slot || m->damaged_at || m->is_emptied ||
         (m->shared_payload && !payload_by_number(&e->st.payloads, m->shared_payload)))
@@ -374,30 +382,38 @@ static enum err restore_message(struct engine *e, struct record_message *m) {
     read_message_to_rewrite(e, s, &e->message, &current);
     if (!current.damaged_at)
         return ERR_NO_MESSAGE;
+    const struct queue *q = queue_at(&e->st, s->queue);
+    const struct audit_entry entry =
+        entry_about(q, now, AUDIT_REPAIR, m->id, who, "content restored from a backup");
+    if (m->queue != q->number)
+        m->trail = mask_carry_from_stored(e, m, q);
     m->how = MESSAGE_CARRIED;
-    m->queue = queue_at(&e->st, s->queue)->number;
+    m->queue = q->number;
     m->image = slot_image(&e->st, s);
     m->idempotency_until = slot_extra(&e->st, s)->idempotency_until;
     m->crowd_key = current.crowd_key;
     m->source = current.source;
     struct carry carry;
     carry_plan(e, s, m, &carry);
-    bool has_room = log_has_room(e->log, LOG_USE_OPTIONAL, carry.bytes);
+    bool has_room = log_has_room(e->log, LOG_USE_OPTIONAL, carry.bytes + audit_bytes(&entry));
     if (has_room) {
         log_frame_begin(e->log, carry.bytes);
         carry_append(e, m, &carry);
         log_frame_end(e->log);
     }
     carry_release(&carry);
-    return has_room ? OK : ERR_DISK_FULL;
+    return has_room ? emit_audit_entry(e, LOG_USE_SETTLE, &entry) : ERR_DISK_FULL;
 }
 
-enum err engine_damage_restore(struct engine *e, const struct log_record *intact) {
+enum err engine_damage_restore(struct engine *e, int64_t now, const struct log_record *intact,
+                               const struct act *act) {
     if (intact->type != RECORD_MESSAGE && intact->type != RECORD_PAYLOAD)
         return ERR_NO_MESSAGE;
     uint64_t ids[RECORD_GONE_IDS];
     struct any_record r;
     if ((intact->data.n > 0 && intact->data.p == NULL) || decode_record(intact, ids, &r) != OK)
         return ERR_CORRUPT;
-    return r.type == RECORD_PAYLOAD ? restore_payload(e, &r) : restore_message(e, &r.message);
+    const struct act who = act_cut(act);
+    return r.type == RECORD_PAYLOAD ? restore_payload(e, now, &r, &who)
+                                    : restore_message(e, now, &r.message, &who);
 }

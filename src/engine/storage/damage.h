@@ -6,6 +6,7 @@
 
 #define DAMAGE_CLASS "DamagedData"
 
+struct act;
 struct engine;
 
 struct damaged_message {
@@ -28,6 +29,7 @@ uint64_t engine_damaged_count(const struct engine *e);
 void engine_set_repair_grace(struct engine *e, int64_t grace_ms);
 
 /* Replaces unreadable content with that of a verified record from another copy of the log: a RECORD_MESSAGE with the same id,
- * or a RECORD_PAYLOAD with the same number. The message keeps its state. ERR_NO_MESSAGE if the record repairs nothing;
- * ERR_CORRUPT, ERR_DISK_FULL. */
-enum err engine_damage_restore(struct engine *e, const struct log_record *intact) MUST_CHECK;
+ * or a RECORD_PAYLOAD with the same number. The message keeps its state, and the repair is audited.
+ * ERR_NO_MESSAGE if the record repairs nothing; ERR_CORRUPT, ERR_DISK_FULL. */
+enum err engine_damage_restore(struct engine *e, int64_t now, const struct log_record *intact,
+                               const struct act *act) MUST_CHECK;
