@@ -135,7 +135,7 @@ class Scenario:
         queue, identifier = self.queue("http"), self.markers.word("http key")
         self.send("http", idempotency_key="known")
         queue.enqueue(json.dumps({"iban": identifier}), key=identifier,
-                      properties=dict.fromkeys(["message_id", "correlation_id", "content_type", "content_encoding"], identifier))
+                      properties=dict.fromkeys(["message_id", "correlation_id", "content_type"], identifier))
         self.fail_all(queue)
         self.send("http pending", queue.path)
 
