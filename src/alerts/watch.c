@@ -143,7 +143,8 @@ struct causes {
     struct span desk;
     enum alert_kind kind;
     int64_t since, until;
-    size_t unresolved;        /* of the n */
+    size_t unresolved; /* of the n */
+    size_t muted;
     size_t n;                 /* all of them: CAUSES_SHOWN are written */
     char key[GROUP_KEY_SIZE]; /* of the last group written */
 };
@@ -159,13 +160,25 @@ static void put_time(struct json_writer *w, const char *name, int64_t ms) {
     json_put_str(w, text);
 }
 
+/* Warnings that letters are about to be lost cannot be muted. */
+static bool is_silenced(const struct causes *c, const struct group_view *g) {
+    return g->rules->is_muted && c->kind != ALERT_OLDEST_AGE && c->kind != ALERT_SOONEST_EXPIRY;
+}
+
+static bool is_all_muted(const struct causes *c) {
+    return (c->kind == ALERT_DEAD_LETTER || c->kind == ALERT_RATE) && c->n == 0 && c->muted > 0;
+}
+
 static bool is_listed(const struct causes *c, const struct group_view *g) {
     int64_t at = c->kind == ALERT_NEW_GROUP ? g->first_seen : g->regressed_at;
+    if (is_silenced(c, g))
+        return false;
     return !alert_is_about_causes(c->kind) || (at >= c->since && at < c->until && at > 0);
 }
 
 static void add_cause(void *ctx, const struct group_view *g) {
     struct causes *c = ctx;
+    c->muted += g->rules->is_muted;
     if (!is_listed(c, g))
         return;
     c->unresolved += g->state != GROUP_RESOLVED;
@@ -429,7 +442,7 @@ bool watch_ask(struct watch *w, struct engine *e, size_t i, const struct queue_v
         add_groups(&c, w, e, now);
     json_end(&c.w, ']');
     bool is_news = alert_is_about_causes(a->kind);
-    bool holds = c.n > 0 || !(is_news || a->kind == ALERT_REDRIVE_STOPPED);
+    bool holds = c.n > 0 || !(is_news || a->kind == ALERT_REDRIVE_STOPPED || is_all_muted(&c));
     struct queue_view again; /* looking at groups ended what q's texts were valid for */
     if (holds && engine_queue(e, watch_name(w), &again) == OK)
         write_body(w, a, &again, &c, now, body);
@@ -449,8 +462,9 @@ bool watch_persists(const struct watch *w, struct engine *e, size_t i, const str
         return source_alert_is_due(a, &t, w->source, now) || t.met_since != 0;
     if (a->kind == ALERT_BREAKER_OPENED)
         return q->breaker != BREAKER_CLOSED || is_endpoint_gone(q);
-    if (a->kind != ALERT_REDRIVE_STOPPED && !alert_is_about_causes(a->kind))
-        return may_hold(w, a, &t, q, now);
+    const bool is_about_queue = a->kind != ALERT_REDRIVE_STOPPED && !alert_is_about_causes(a->kind);
+    if (is_about_queue && !may_hold(w, a, &t, q, now))
+        return false;
     struct causes c;
     causes_init(&c, a->kind, incident->since, incident->until);
     if (a->kind == ALERT_REDRIVE_STOPPED)
@@ -458,6 +472,8 @@ bool watch_persists(const struct watch *w, struct engine *e, size_t i, const str
     else
         add_groups(&c, w, e, now);
     buf_release(&c.out);
+    if (is_about_queue)
+        return !is_all_muted(&c);
     return a->kind == ALERT_REDRIVE_STOPPED ? c.n > 0 : c.unresolved > 0;
 }
 

@@ -179,6 +179,7 @@ void handle_group_differences(struct call *c);
 void handle_groups(struct call *c);
 void handle_group(struct call *c);
 void handle_group_change(struct call *c);
+void handle_regroup(struct call *c);
 
 /* jobs.c */
 void handle_redrive(struct call *c); /* POST /redrives */

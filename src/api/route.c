@@ -94,6 +94,7 @@ static const struct route routes[] = {
     {METHOD_GET, "/groups/{key}/differences", handle_group_differences, ACCESS_WORK, ACTION_READ,
      ON_RESOLVED},
     {METHOD_PATCH, "/groups/{key}", handle_group_change, ACCESS_WORK, ACTION_OPERATE, ON_RESOLVED},
+    {METHOD_POST, "/queues/{queue}/regroup", handle_regroup, ACCESS_WORK, ACTION_OPERATE, ON_QUEUE},
     {METHOD_POST, "/redrives", handle_redrive, ACCESS_WORK, ACTION_OPERATE, ON_RESOLVED},
     {METHOD_GET, "/redrives", handle_redrives, ACCESS_WORK, ACTION_MONITOR, ON_RESOLVED},
     {METHOD_GET, "/redrives/{job}", handle_redrive_read, ACCESS_WORK, ACTION_MONITOR, ON_RESOLVED},

@@ -49,6 +49,7 @@ core_sources += files(
   'commands/find.c',
   'commands/group.c',
   'commands/groups.c',
+  'commands/regroup.c',
   'commands/help.c',
   'commands/import.c',
   'commands/import_rabbitmq.c',

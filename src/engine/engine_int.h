@@ -9,6 +9,7 @@
 #include "engine/time/review.h"
 #include "model/content/reader.h"
 #include "model/fingerprint/cause.h"
+#include "model/fingerprint/group_by.h"
 
 #define OTHER_CAUSES_TITLE "(other causes)"
 #define BREAKERS_TURNED 64 /* kept for engine_breakers_turned */
@@ -42,6 +43,10 @@ struct engine {
         uint8_t trail[TRAIL_MAX * TRAIL_ENTRY_BYTES];
     } masked;
     struct letter_upgrade upgrade;
+    struct regroup_cursor {
+        uint64_t key; /* of the cause in progress, or 0 */
+        struct letter_place after;
+    } regroup;
     struct damage_state *damage;   /* engine/storage/damage.c; NULL until damage is found */
     struct evacuation *evacuation; /* engine/storage/evacuation.c, or NULL */
     struct checkpoint_use checkpoint;
@@ -353,7 +358,7 @@ void renewal_release(struct renewal *n);
 #define GROUP_ROOM                                                                                 \
     (RECORD_META_MAX + FINGERPRINT_TITLE_MAX + LIMIT_ERROR_CLASS + LIMIT_OWNER + LIMIT_NOTE +      \
      GROUP_VERSIONS_STORED * LIMIT_WORKER + LIMIT_QUEUE_NAME + PATTERN_STORED_MAX +                \
-     CAUSE_CULPRIT_MAX + 64)
+     CAUSE_CULPRIT_MAX + GROUP_BY_BYTES_MAX + 64)
 
 /* Where a message goes when it dies, found before the frame begins. */
 struct target {
@@ -410,6 +415,15 @@ struct failure_facts;
 void group_choose(struct engine *e, int64_t now, const struct queue *q,
                   const struct failure_facts *facts, struct span worker_version, bool stays,
                   struct group_choice *ret);
+/* The message whose fields a split reads: a stored one, or a new one. Without either, no split applies. */
+struct group_subject {
+    const struct slot *slot;
+    const struct message_view *view;
+};
+/* group_choose for a known message. Invalidates the results of engine_decode and engine_mask. */
+void group_choose_for(struct engine *e, int64_t now, const struct queue *q,
+                      const struct failure_facts *facts, struct group_subject subject,
+                      struct span worker_version, bool stays, struct group_choice *ret);
 /* For a dead letter that reaches `to` after its death: puts `m` into the group there that has the cause of `l`, in an open
  * frame. The failure report may have been shortened or dropped since. */
 void group_append_inherited(struct engine *e, int64_t now, const struct queue *to,

@@ -36,6 +36,9 @@ bool engine_clean(struct engine *e);
 /* One bounded step of assigning older dead letters to their source queues; true as for engine_clean. */
 bool engine_upgrade_letters(struct engine *e);
 
+/* One bounded step of moving dead letters after a merge, split or regroup; true as for engine_clean. */
+bool engine_regroup_step(struct engine *e, int64_t now);
+
 /* -- the surroundings ----------------------------------------------------------------------- */
 
 /* The server was away for so long (frozen, asleep, or the clock has jumped; 0 after a start: nobody

@@ -9,6 +9,7 @@
 
 #include "base/hash.h"
 #include "model/access.h"
+#include "model/group_rules.h"
 #include "model/policy/backlog_change.h"
 #include "model/policy/policy.h"
 #include "model/rabbitmq/exchange.h"
@@ -331,6 +332,7 @@ struct record_pattern {
 #define GROUP_HOURS 24
 #define GROUP_VERSIONS_STORED 16
 #define GROUP_SIGNATURE_FORMAT 4
+#define GROUP_RULES_FORMAT 4
 
 struct group_version {
     struct span name;
@@ -360,6 +362,9 @@ struct record_group {
     uint64_t site;
     uint32_t lines;
     struct span pattern, culprit;
+    /* From GROUP_RULES_FORMAT. */
+    struct group_rules rules;
+    uint64_t moved_in_seq; /* a dead_seq that was allocated when a letter was last moved here */
 };
 
 /* -- jobs ------------------------------------------------------------------------------------ */
@@ -422,7 +427,7 @@ struct record_job_skip {
 /* Writing: fills `meta` and returns its bytes; the data spans to append, in this order, are the
  * caller's: record_*_spans; of state and history those of its event. Others: none. */
 #define MESSAGE_SPANS 7
-#define GROUP_SPANS (7 + GROUP_VERSIONS_STORED)
+#define GROUP_SPANS (8 + GROUP_VERSIONS_STORED)
 #define JOB_SPANS (9 + GROUP_VERSIONS_STORED)
 void record_event_spans(const struct record_event *r, struct span ret[static EVENT_SPANS]);
 void record_message_spans(const struct record_message *r, struct span ret[static MESSAGE_SPANS]);

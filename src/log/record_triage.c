@@ -13,6 +13,27 @@ static void code_versions(struct codec *c, uint8_t *count, struct group_version 
     }
 }
 
+static bool has_rules(const struct record_group *g) {
+    const struct group_rules *r = &g->rules;
+    return r->is_muted || r->is_merge_target || r->is_retired || r->task != REGROUP_NONE ||
+           r->merged_into != 0 || r->split_from != 0 || r->split_by.n > 0 ||
+           r->successor_count > 0 || g->moved_in_seq != 0;
+}
+
+static void code_rules(struct codec *c, struct record_group *g) {
+    struct group_rules *r = &g->rules;
+    CODE_FLAGS(c, &r->is_muted, &r->is_merge_target, &r->is_retired);
+    CODE_BYTE(c, r->task, REGROUP_RECOMPUTE);
+    CODE(c, r->merged_into, 8);
+    CODE(c, r->split_from, 8);
+    code_data(c, &r->split_by, 1);
+    CODE_BYTE(c, r->successor_count, GROUP_SUCCESSORS_MAX);
+    for (unsigned i = 0; i < r->successor_count; i++)
+        CODE(c, r->successors[i], 8);
+    CODE(c, g->moved_in_seq, 8);
+    code_require(c, has_rules(g));
+}
+
 void group_fields(struct codec *c, struct any_record *r) {
     struct record_group *g = &r->group;
     CODE(c, g->group, 4);
@@ -38,7 +59,7 @@ void group_fields(struct codec *c, struct any_record *r) {
     code_data(c, &g->owner, 1);
     code_data(c, &g->note, 2);
     code_versions(c, &g->version_count, g->versions);
-    const bool has_signature = g->site != 0 || g->culprit.n > 0;
+    const bool has_signature = g->site != 0 || g->culprit.n > 0 || has_rules(g);
     if (code_has_more(c, g->source.n > 0 || has_signature)) {
         code_data(c, &g->source, 1);
         if (code_has_more(c, has_signature)) {
@@ -46,7 +67,10 @@ void group_fields(struct codec *c, struct any_record *r) {
             CODE(c, g->lines, 4);
             code_data(c, &g->pattern, 1);
             code_data(c, &g->culprit, 1);
-            code_require(c, g->site != 0 || g->culprit.n > 0);
+            if (code_has_more(c, has_rules(g)))
+                code_rules(c, g);
+            else
+                code_require(c, g->site != 0 || g->culprit.n > 0);
         } else {
             code_require(c, g->source.n > 0);
         }
@@ -64,7 +88,8 @@ size_t record_group_spans(const struct record_group *r, struct span ret[static G
     ret[4 + r->version_count] = r->source;
     ret[5 + r->version_count] = r->pattern;
     ret[6 + r->version_count] = r->culprit;
-    return 7U + r->version_count;
+    ret[7 + r->version_count] = r->rules.split_by;
+    return 8U + r->version_count;
 }
 
 /* -- jobs ------------------------------------------------------------------------------------ */

@@ -9,7 +9,7 @@ import pytest
 from lib.server import NIXIE, ROOT, run
 
 COMMANDS = ["queues", "enqueue", "claim", "succeed", "fail", "release", "extend", "replay", "find", "ls", "show", "dead", "groups", "group",
-            "attempts", "diff", "redrive", "jobs", "discard", "cancel", "hurry", "undiscard", "edit", "purge", "pause", "resume", "seek", "park", "unpark", "export", "import",
+            "regroup", "attempts", "diff", "redrive", "jobs", "discard", "cancel", "hurry", "undiscard", "edit", "purge", "pause", "resume", "seek", "park", "unpark", "export", "import",
             "audit", "stats", "token", "top", "workers", "classify", "doctor", "config", "cluster", "plan", "balance", "apply", "dump", "import-rabbitmq", "import-sqs",
             "import-servicebus",
             "publish", "topics", "topic", "subscribe", "unsubscribe", "source", "guard",

@@ -105,6 +105,7 @@ unit_tests = [
   'report',
   'request',
   'response',
+  'regroup',
   'rewind',
   'rng',
   'route',

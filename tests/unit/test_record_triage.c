@@ -151,6 +151,16 @@ static void group_round_trip(void) {
             r.pattern = r.note.n < 256 ? r.note : r.owner;
             r.culprit = r.title;
         }
+        if (i % 3 == 2) {
+            r.rules = (struct group_rules){.is_muted = any_bool(),
+                                           .task = REGROUP_FOLLOW,
+                                           .merged_into = any64(),
+                                           .split_from = any64(),
+                                           .split_by = r.owner,
+                                           .successor_count = 2,
+                                           .successors = {any64(), any64()}};
+            r.moved_in_seq = any64();
+        }
         struct span parts[GROUP_SPANS];
         struct span data = joined(&b, parts, record_group_spans(&r, parts));
         struct span m = span_of(meta, group_put(meta, &r));
@@ -168,7 +178,13 @@ static void group_round_trip(void) {
               span_equal(s.owner, r.owner) && span_equal(s.note, r.note));
         CHECK(s.site == r.site && s.lines == r.lines && span_equal(s.pattern, r.pattern) &&
               span_equal(s.culprit, r.culprit));
-        if (i < 20 && r.site == 0) /* optional fields can be cut off */
+        CHECK(s.rules.is_muted == r.rules.is_muted && s.rules.task == r.rules.task &&
+              s.rules.merged_into == r.rules.merged_into &&
+              s.rules.split_from == r.rules.split_from &&
+              span_equal(s.rules.split_by, r.rules.split_by) &&
+              s.rules.successors[1] == r.rules.successors[1] && s.moved_in_seq == r.moved_in_seq);
+        if (i < 20 && r.site == 0 &&
+            r.rules.task == REGROUP_NONE) /* optional fields can be cut off */
             cuts_are_corrupt(read_group, m, data);
         for (int k = 0; k < 20; k++)
             changes_are_corrupt_or_sane(read_group, m, data);

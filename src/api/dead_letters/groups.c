@@ -5,7 +5,9 @@
 #include "api/parameters.h"
 #include "api/view.h"
 
+#include "model/content/path.h"
 #include "model/fingerprint/fingerprint.h"
+#include "model/fingerprint/group_by.h"
 
 /* -- as shown -------------------------------------------------------------------------------- */
 
@@ -34,6 +36,36 @@ static void put_state(struct json_writer *w, const struct group_view *g) {
         json_put_i64(w, g->quiet_ms / 1000);
     else
         json_put_null(w);
+}
+
+static void put_key(struct json_writer *w, uint64_t key) {
+    char text[GROUP_KEY_SIZE];
+    group_key_write(key, text);
+    json_put_str(w, text);
+}
+
+/* Each member is present only if it applies. */
+static void put_rules(struct json_writer *w, const struct group_rules *r) {
+    if (r->is_muted)
+        view_flag(w, "muted", true);
+    if (r->task != REGROUP_NONE)
+        view_flag(w, "regrouping", true);
+    if (r->merged_into != 0) {
+        json_name(w, "merged_into");
+        put_key(w, r->merged_into);
+    }
+    view_text_if_any(w, "split_by", r->split_by);
+    if (r->split_from != 0) {
+        json_name(w, "split_from");
+        put_key(w, r->split_from);
+    }
+    if (r->successor_count == 0)
+        return;
+    json_name(w, "moved_to");
+    json_begin(w, '[');
+    for (size_t i = 0; i < r->successor_count; i++)
+        put_key(w, r->successors[i]);
+    json_end(w, ']');
 }
 
 static void put_deaths(struct json_writer *w, const char *name, const uint32_t *deaths, size_t n) {
@@ -69,6 +101,7 @@ void view_group(const struct group_view *g, struct json_writer *w) {
     view_time(w, "last_seen", g->last_seen);
     put_versions(w, g);
     put_state(w, g);
+    put_rules(w, g->rules);
     view_number_or_null(w, "newest_id", g->newest);
     view_number_or_null(w, "oldest_id", g->oldest);
     json_end(w, '}');
@@ -114,9 +147,29 @@ static bool read_text(const struct fields *f, const char *name, size_t most,
     return v != NULL;
 }
 
+static void read_rules(const struct fields *f, struct group_change *change) {
+    change->has_muted = json_get(f->object, "muted") != NULL;
+    change->is_muted = field_bool(f, "muted", false);
+    struct span target;
+    change->has_merge = read_text(f, "merged_into", GROUP_KEY_SIZE, &target);
+    if (json_is(json_get(f->object, "merged_into"), JSON_STRING) &&
+        (!group_key_parse(target, &change->merge_into) || change->merge_into == 0))
+        field_error_add(f->errors, "", "merged_into", "not_allowed", "must be the key of a cause");
+    change->has_split = read_text(f, "split_by", GROUP_BY_BYTES_MAX, &change->split_by);
+    const char *error = json_is(json_get(f->object, "split_by"), JSON_STRING)
+                            ? path_check(change->split_by, false)
+                            : NULL;
+    if (error != NULL)
+        field_error_add(f->errors, "", "split_by", "not_allowed", "%s", error);
+    if (change->has_merge && change->has_split)
+        field_error_add(f->errors, "", "split_by", "not_allowed",
+                        "cannot be combined with merged_into");
+}
+
 static struct group_change read_change(const struct json *v, struct field_errors *errors,
                                        struct span *ret_reason) {
-    static const char *const names[] = {"state", "owner", "note", "reason", "expected", NULL};
+    static const char *const names[] = {"state",    "owner",  "note",     "muted", "merged_into",
+                                        "split_by", "reason", "expected", NULL};
     const char *states[GROUP_STATE_COUNT + 1] = {NULL};
     for (int i = 0; i < GROUP_STATE_COUNT; i++)
         states[i] = group_state_name((enum group_state)i);
@@ -133,7 +186,9 @@ static struct group_change read_change(const struct json *v, struct field_errors
     change.has_owner = read_text(&f, "owner", LIMIT_OWNER, &change.owner);
     change.has_note = read_text(&f, "note", LIMIT_NOTE, &change.note);
     *ret_reason = field_string(&f, "reason", LIMIT_AUDIT_REASON);
-    if (!change.has_state && !change.has_owner && !change.has_note)
+    read_rules(&f, &change);
+    if (!change.has_state && !change.has_owner && !change.has_note && !change.has_muted &&
+        !change.has_merge && !change.has_split)
         field_error_add(errors, "", "state", "required",
                         "is required unless owner or note is given");
     return change;
@@ -163,15 +218,44 @@ void handle_group_change(struct call *c) {
     const struct group_change change = read_change(json, &c->api->errors, &act.reason);
     bool is_current = is_as_expected(c, key, json_get(json, "expected"));
     bool is_valid = call_actor(c, &act.actor) && call_is_valid(c);
+    const char *refusal = is_valid ? engine_group_refusal(call_engine(c), key, &change) : NULL;
     if (is_valid && !is_current) {
         reply_problem(&c->reply, 412, "the group has changed",
                       "its owner or note was changed after it was read; read it again and retry");
+    } else if (refusal != NULL) {
+        reply_problem(&c->reply, 409, change.has_merge ? "cannot merge" : "cannot split", "%s",
+                      refusal);
     } else if (is_valid) {
         enum err e = engine_group_change(call_engine(c), c->now, key, &change, &act);
         if (e == OK)
             reply_group(c, key);
         else
             reply_error(&c->reply, e);
+    }
+    json_free(json);
+}
+
+void handle_regroup(struct call *c) {
+    static const char *const names[] = {"reason", NULL};
+    struct json *json;
+    if (!call_body(c, false, &json))
+        return;
+    const struct fields f = {.object = json, .prefix = "", .errors = &c->api->errors};
+    struct act act = {.reason = field_string(&f, "reason", LIMIT_AUDIT_REASON)};
+    fields_known(&f, names);
+    if (call_actor(c, &act.actor) && call_is_valid(c)) {
+        uint64_t causes;
+        const enum err e = engine_regroup(call_engine(c), c->now, c->queue, &act, &causes);
+        if (e == OK) {
+            struct json_writer w;
+            json_writer_init(&w, c->reply.body);
+            json_begin(&w, '{');
+            view_text(&w, "queue", c->queue);
+            view_number(&w, "causes", causes);
+            json_end(&w, '}');
+        } else {
+            reply_error(&c->reply, e);
+        }
     }
     json_free(json);
 }

@@ -45,6 +45,7 @@
     TASK("Investigate dead letters")                                                               \
     X(groups)                                                                                      \
     X(group)                                                                                       \
+    X(regroup)                                                                                     \
     X(dead)                                                                                        \
     X(attempts)                                                                                    \
     X(diff)                                                                                        \

@@ -5,6 +5,7 @@
 #include "cli/remote.h"
 #include "cli/text.h"
 #include "cli/when.h"
+#include "model/fingerprint/group_by.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -159,6 +160,20 @@ static void print_state(const struct json *group) {
     buf_release(&text);
 }
 
+static void print_rules(const struct json *group) {
+    if (json_get(group, "muted") != NULL)
+        out_fact("alerts", span_str("muted"));
+    print_text("merged into", reply_text(group, "merged_into"));
+    print_text("split by", reply_text(group, "split_by"));
+    print_text("split from", reply_text(group, "split_from"));
+    const struct json *successors = json_get(group, "moved_to");
+    for (size_t i = 0; json_is(successors, JSON_ARRAY) && i < json_count(successors); i++)
+        if (json_is(json_at(successors, i), JSON_STRING))
+            out_fact("moved to", json_string(json_at(successors, i)));
+    if (json_get(group, "regrouping") != NULL)
+        out_fact("regrouping", span_str("its letters are being moved in the background"));
+}
+
 static const struct column version_columns[] = {
     {.title = "DEAD", .member = "count", .is_right = true},
     {.title = "DEATHS", .member = "total", .is_right = true},
@@ -282,6 +297,7 @@ static void print_page(const struct cli *cli, const struct page *p) {
     print_time("first seen", reply_text(group, "first_seen"));
     print_time("last seen", reply_text(group, "last_seen"));
     print_state(group);
+    print_rules(group);
     print_versions(cli, json_get(group, "versions"));
     print_comparison(p->comparison);
     if (p->newest != NULL)
@@ -413,7 +429,8 @@ static int show(struct remote *r, struct page *p) {
 /* -- change ---------------------------------------------------------------------------------- */
 
 struct change {
-    bool acks, resolves, opens;
+    bool acks, resolves, opens, mutes, unmutes, unmerges, unsplits;
+    const char *merge_into, *split_by;
     const char *owner, *note, *reason; /* NULL: stays; empty: none */
 };
 
@@ -439,20 +456,40 @@ static int change(struct remote *r, struct page *p, const struct change *c) {
                                 : NULL);
     put_text_or_null(&w, "owner", c->owner);
     put_text_or_null(&w, "note", c->note);
+    if (c->mutes || c->unmutes) {
+        json_name(&w, "muted");
+        json_put_bool(&w, c->mutes);
+    }
+    put_text_or_null(&w, "merged_into", c->unmerges ? "" : c->merge_into);
+    put_text_or_null(&w, "split_by", c->unsplits ? "" : c->split_by);
     body_put_text(&w, "reason", c->reason);
     json_end(&w, '}');
     int code = remote_take(r, "PATCH", p->key, &p->group);
     return code < 0 ? print(r->cli, p) : code;
 }
 
+static int count_moves(const struct change *c) {
+    return (c->merge_into != NULL) + (c->split_by != NULL) + c->unmerges + c->unsplits;
+}
+
 static bool changes_anything(const struct change *c) {
-    return c->acks || c->resolves || c->opens || c->owner != NULL || c->note != NULL;
+    return c->acks || c->resolves || c->opens || c->owner != NULL || c->note != NULL || c->mutes ||
+           c->unmutes || count_moves(c) > 0;
 }
 
 static int check(const struct cli *cli, const char *key, const struct change *c) {
     int code = check_key(cli, key);
     if (code < 0 && c->acks + c->resolves + c->opens > 1)
         code = cli_usage_error(cli, "--ack, --resolve or --open: only one of them");
+    if (code < 0 && c->mutes && c->unmutes)
+        code = cli_usage_error(cli, "--mute or --unmute: only one of them");
+    if (code < 0 && count_moves(c) > 1)
+        code = cli_usage_error(
+            cli, "--merge-into, --unmerge, --split-by or --unsplit: only one of them");
+    if (code < 0 && c->merge_into != NULL)
+        code = check_key(cli, c->merge_into);
+    if (code < 0 && c->split_by != NULL && c->split_by[0] == '\0')
+        code = cli_usage_error(cli, "--split-by requires a field");
     if (code < 0 && c->reason != NULL && !changes_anything(c))
         code = cli_usage_error(cli, "--reason requires an option that changes the group");
     return code;
@@ -476,6 +513,20 @@ static const struct option_spec options[] = {
      .text = &given.note,
      .max = LIMIT_NOTE,
      .help = "set a note; an empty value clears it"},
+    {.name = "mute", .flag = &given.mutes, .help = "send no alerts for the cause"},
+    {.name = "unmute", .flag = &given.unmutes, .help = "send alerts for the cause again"},
+    {.name = "merge-into",
+     .value = "KEY",
+     .text = &given.merge_into,
+     .max = KEY_BYTES_MAX,
+     .help = "move its current and future letters to the cause KEY"},
+    {.name = "unmerge", .flag = &given.unmerges, .help = "undo --merge-into"},
+    {.name = "split-by",
+     .value = "FIELD",
+     .text = &given.split_by,
+     .max = GROUP_BY_BYTES_MAX,
+     .help = "make one cause for each value of header.NAME or payload.PATH"},
+    {.name = "unsplit", .flag = &given.unsplits, .help = "undo --split-by"},
     OPTION_REASON(&given.reason),
     OPTION_END,
 };
@@ -484,12 +535,17 @@ static int run_group(struct cli *cli, char **args) {
     int code = check(cli, args[0], &given);
     if (code >= 0)
         return code;
-    char key[KEY_BYTES_MAX + 1];
+    char key[KEY_BYTES_MAX + 1], target[KEY_BYTES_MAX + 1];
+    struct change wanted = given;
     struct page page = {.key = key};
     struct remote *r = cli->remote;
     code = find_key(r, args[0], key);
+    if (code < 0 && given.merge_into != NULL) {
+        code = find_key(r, given.merge_into, target);
+        wanted.merge_into = target;
+    }
     if (code < 0)
-        code = changes_anything(&given) ? change(r, &page, &given) : show(r, &page);
+        code = changes_anything(&wanted) ? change(r, &page, &wanted) : show(r, &page);
     json_free(page.group);
     json_free(page.letters);
     json_free(page.newest);
@@ -506,7 +562,8 @@ const struct command group_command = {
         "becomes empty. A resolved cause that recurs is reopened and marked as regressed.\n",
     .examples = "  nixie group v1:0123\n"
                 "  nixie group v1:0123 --ack --owner ann --note 'waiting for the provider'\n"
-                "  nixie group v1:0123 --resolve --reason 'fixed in 1.4.3'\n",
+                "  nixie group v1:0123 --resolve --reason 'fixed in 1.4.3'\n"
+                "  nixie group v1:0123 --split-by payload.country\n",
     .args_min = 1,
     .args_max = 1,
     .options = options,

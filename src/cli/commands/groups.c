@@ -17,6 +17,10 @@ static void add_state(struct out *o, const struct json *group) {
     buf_add_span(&text, reply_text(group, "state"));
     if (reply_text(group, "regressed_at").n > 0)
         buf_add_str(&text, ", regressed");
+    if (json_get(group, "muted") != NULL)
+        buf_add_str(&text, ", muted");
+    if (json_get(group, "regrouping") != NULL)
+        buf_add_str(&text, ", regrouping");
     if (owner.n > 0) {
         buf_add_str(&text, " (");
         buf_add_span(&text, owner);

@@ -90,8 +90,8 @@ static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, 
     r->image.is_unroutable = target.is_unroutable;
     r->image.next_at = target.is_deferred ? now : 0;
     struct group_choice choice;
-    group_choose(e, now, q, facts, r->event.worker_version, target_keeps_letter(e, q, now, &target),
-                 &choice);
+    group_choose_for(e, now, q, facts, (struct group_subject){.slot = s}, r->event.worker_version,
+                     target_keeps_letter(e, q, now, &target), &choice);
     r->image.letter.group = choice.group;
     r->image.letter.version = choice.version;
     log_frame_begin(e->log, choice.bytes + state_bytes(r) + target.bytes);

@@ -1,5 +1,6 @@
 #include "engine/dead_letters/group_search.h"
 
+#include "engine/dead_letters/regroup.h"
 #include "model/policy/policy_extensions.h"
 
 enum { GROUPS_COMPARED_MAX = 1000 };
@@ -12,11 +13,16 @@ void group_read_cause(const struct engine *e, struct failure_facts facts,
     cause_read(&facts, ret);
 }
 
-/* A group of an earlier version keeps receiving its failures while anything refers to it. */
+/* A group of an earlier version keeps receiving its failures while anything refers to it. A regroup
+ * ends that, unless the group is part of a merge or split. */
 static bool is_in_use(const struct engine_state *st, uint64_t key) {
     const struct group *g = cause_primary(st, key);
-    return g != NULL && (!cause_is_empty(st, key) || g->image.owner.n > 0 || g->image.note.n > 0 ||
-                         g->image.state == GROUP_ACKNOWLEDGED);
+    if (g == NULL)
+        return false;
+    const struct record_group *r = &g->image;
+    if (r->rules.is_retired)
+        return r->rules.is_merge_target || r->rules.merged_into != 0 || r->rules.split_by.n > 0;
+    return !cause_is_empty(st, key) || group_must_stay(st, g);
 }
 
 static struct group_search_result search_similar(const struct engine_state *st,

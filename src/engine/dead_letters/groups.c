@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "engine/dead_letters/group_search.h"
+#include "engine/dead_letters/regroup.h"
 #include "engine/records/types.h"
 #include "model/filter/class_name.h"
 
@@ -12,14 +13,14 @@
 /* -- where a death belongs ------------------------------------------------------------------- */
 
 /* The one that has been quiet for longest, of those that say nothing to anybody; 0 = none. */
-static uint32_t find_forgettable(struct engine *e) {
+static uint32_t find_forgettable(struct engine *e, uint64_t kept) {
     if (e->emptied_seen == e->st.emptied_groups)
         return 0; /* none became empty since there was none */
     const struct group *quietest = NULL;
     for (uint32_t i = 1; i <= e->st.group_count; i++) {
         const struct group *g = e->st.groups[i];
-        if (!g || !group_is_empty(g) || g->image.owner.n || g->image.note.n ||
-            g->image.state == GROUP_ACKNOWLEDGED || !cause_is_empty(&e->st, g->image.key))
+        if (!g || !group_is_empty(g) || group_must_stay(&e->st, g) || g->image.key == kept ||
+            !cause_is_empty(&e->st, g->image.key))
             continue;
         if (!quietest || g->image.last_seen < quietest->image.last_seen)
             quietest = g;
@@ -57,6 +58,9 @@ static void begin_group(struct engine *e, int64_t now, const struct queue *q,
     };
     if (!span_equal(facts->queue, span_of(q->name, q->name_bytes)))
         c->image.source = facts->queue;
+    const struct group *primary = cause_primary(&e->st, key);
+    if (primary && c->image.source.n == 0) /* the new group becomes the primary one */
+        c->image.rules = primary->image.rules;
     c->is_written = true;
 }
 
@@ -64,7 +68,7 @@ static void begin_group(struct engine *e, int64_t now, const struct queue *q,
 static bool reopen(const struct engine *e, int64_t now, struct record_group *image) {
     if (image->state != GROUP_RESOLVED && !cause_is_empty(&e->st, image->key))
         return false;
-    if (image->total == 0)
+    if (image->total == 0 && image->moved_in_seq == 0)
         return false;
     image->state = GROUP_OPEN;
     image->state_at = now;
@@ -120,9 +124,63 @@ static bool widen_group(struct engine *e, const struct failure_cause *cause,
     return is_new_title || match.replaces_pattern;
 }
 
-void group_choose(struct engine *e, int64_t now, const struct queue *q,
-                  const struct failure_facts *facts, struct span worker_version, bool stays,
-                  struct group_choice *ret) {
+/* True if a new group fits, if necessary in place of an empty one that is not of the cause `kept`. */
+static bool make_room(struct engine *e, uint64_t kept, struct group_choice *c) {
+    if (!space_allows_diagnostics(e, 0))
+        return false;
+    if (e->st.live_groups >= LIMIT_GROUPS)
+        c->forgotten = find_forgettable(e, kept);
+    return e->st.live_groups < LIMIT_GROUPS || c->forgotten != 0;
+}
+
+/* Begins a group that looks like `model`. */
+static void begin_like(struct engine *e, int64_t now, const struct queue *q,
+                       const struct group *model, uint64_t key, struct group_choice *c) {
+    const struct failure_facts facts = {.queue = group_owner(&e->st, model),
+                                        .reason = model->image.reason,
+                                        .error_class = model->image.error_class};
+    begin_group(e, now, q, &facts, key, c);
+    c->image.title = model->image.title;
+    c->image.culprit = model->image.culprit;
+    c->image.is_explicit = model->image.is_explicit;
+}
+
+static void mark_mixed(bool is_mixed, struct group_choice *c) {
+    c->is_written |= is_mixed && !c->image.is_explicit;
+    c->image.is_explicit |= is_mixed;
+}
+
+bool group_choose_routed(struct engine *e, int64_t now, const struct queue *q,
+                         const struct group_route *route, struct span worker_version, bool stays,
+                         struct group_choice *ret) {
+    const struct record_group *model = &route->model->image;
+    uint64_t key = route->key;
+    const struct group *g = find_group(e, q, group_owner(&e->st, route->model), &key);
+    *ret = (struct group_choice){0};
+    if (g) {
+        ret->image = g->image;
+        ret->image.group = g->number;
+        ret->is_written = stays && reopen(e, now, &ret->image);
+    } else if (make_room(e, model->key, ret)) {
+        begin_like(e, now, q, route->model, key, ret);
+        ret->image.title = route->title;
+    } else {
+        return false;
+    }
+    if (!g && route->key != model->key) { /* the first group of a part */
+        ret->image.owner = model->owner;
+        ret->image.note = model->note;
+        ret->image.rules =
+            (struct group_rules){.split_from = model->key, .is_muted = model->rules.is_muted};
+    }
+    mark_mixed(route->is_mixed, ret);
+    finish_choice(ret, worker_version);
+    return true;
+}
+
+void group_choose_for(struct engine *e, int64_t now, const struct queue *q,
+                      const struct failure_facts *facts, struct group_subject subject,
+                      struct span worker_version, bool stays, struct group_choice *ret) {
     /* Where causes that do not fit any more go. */
     const struct failure_facts other = {.queue = facts->queue,
                                         .reason = facts->reason,
@@ -131,16 +189,16 @@ void group_choose(struct engine *e, int64_t now, const struct queue *q,
     group_read_cause(e, *facts, cause);
     struct group_search_result match = group_search(e, q, facts, cause);
     struct group *g = find_group(e, q, facts->queue, &cause->key);
+    struct group_route route;
+    if (group_route(e, cause->key, subject, &route) &&
+        group_choose_routed(e, now, q, &route, worker_version, stays, ret))
+        return;
     *ret = (struct group_choice){0};
-    bool has_room = space_allows_diagnostics(e, 0);
-    if (!g && (e->st.live_groups >= LIMIT_GROUPS || !has_room)) {
-        ret->forgotten = has_room ? find_forgettable(e) : 0;
-        if (!ret->forgotten) {
-            facts = &other;
-            match = (struct group_search_result){0};
-            group_read_cause(e, *facts, cause);
-            g = find_group(e, q, facts->queue, &cause->key);
-        }
+    if (!g && !make_room(e, 0, ret)) {
+        facts = &other;
+        match = (struct group_search_result){0};
+        group_read_cause(e, *facts, cause);
+        g = find_group(e, q, facts->queue, &cause->key);
     }
     if (g) {
         ret->image = g->image;
@@ -154,6 +212,31 @@ void group_choose(struct engine *e, int64_t now, const struct queue *q,
     finish_choice(ret, worker_version);
 }
 
+void group_choose(struct engine *e, int64_t now, const struct queue *q,
+                  const struct failure_facts *facts, struct span worker_version, bool stays,
+                  struct group_choice *ret) {
+    group_choose_for(e, now, q, facts, (struct group_subject){0}, worker_version, stays, ret);
+}
+
+bool group_choose_like(struct engine *e, int64_t now, const struct queue *to,
+                       const struct group *from, struct span worker_version,
+                       struct group_choice *ret) {
+    uint64_t key = from->image.key;
+    const struct group *g = find_group(e, to, group_owner(&e->st, from), &key);
+    *ret = (struct group_choice){0};
+    if (g) {
+        ret->image = g->image;
+        ret->image.group = g->number;
+        mark_mixed(from->image.is_explicit, ret);
+    } else if (e->st.live_groups < LIMIT_GROUPS || make_room(e, from->image.key, ret)) {
+        begin_like(e, now, to, from, key, ret);
+    } else {
+        return false;
+    }
+    finish_choice(ret, worker_version);
+    return true;
+}
+
 static void group_inherit(struct engine *e, int64_t now, const struct queue *to,
                           const struct letter *l, struct group_choice *ret) {
     const struct group *from = group_at(&e->st, l->group);
@@ -163,22 +246,8 @@ static void group_inherit(struct engine *e, int64_t now, const struct queue *to,
                                         .error_class = cause->error_class};
     struct span version =
         l->version < cause->version_count ? cause->versions[l->version].name : (struct span){0};
-    uint64_t key = cause->key;
-    const struct group *g = find_group(e, to, facts.queue, &key);
-    *ret = (struct group_choice){0};
-    if (g) {
-        ret->image = g->image;
-        ret->image.group = g->number;
-    } else if (e->st.live_groups < LIMIT_GROUPS) {
-        begin_group(e, now, to, &facts, key, ret);
-        ret->image.title = cause->title;
-        ret->image.culprit = cause->culprit;
-        ret->image.is_explicit = cause->is_explicit;
-    } else {
+    if (!group_choose_like(e, now, to, from, version, ret))
         group_choose(e, now, to, &facts, version, false, ret);
-        return;
-    }
-    finish_choice(ret, version);
 }
 
 void group_append(struct engine *e, const struct group_choice *c) {
@@ -255,6 +324,7 @@ static struct group_view brief_of(const struct engine *e, const struct group *g,
         .quiet_ms = r->quiet_ms,
         .owner = r->owner,
         .note = r->note,
+        .rules = &r->rules,
         .version_count = r->version_count,
     };
     for (unsigned i = 0; i < r->version_count; i++) {
@@ -475,6 +545,24 @@ enum err engine_group(struct engine *e, int64_t now, uint64_t key, struct group_
 
 /* -- what people say ------------------------------------------------------------------------- */
 
+static void say_rules(struct buf *out, const struct group_change *c) {
+    if (c->has_muted)
+        buf_printf(out, "%s%s", out->n ? ", " : "", c->is_muted ? "muted" : "unmuted");
+    if (!c->has_merge && !c->has_split)
+        return;
+    buf_add_str(out, out->n ? ", " : "");
+    if (c->merge_into != 0) {
+        char key[GROUP_KEY_SIZE];
+        group_key_write(c->merge_into, key);
+        buf_printf(out, "merged into %s", key);
+    } else if (c->split_by.n > 0) {
+        buf_add_str(out, "split by ");
+        buf_add_span(out, c->split_by);
+    } else {
+        buf_add_str(out, c->has_merge ? "merge undone" : "split undone");
+    }
+}
+
 static void say_change(struct engine *e, const struct group_change *c) {
     buf_clear(&e->result);
     if (c->has_state)
@@ -485,6 +573,7 @@ static void say_change(struct engine *e, const struct group_change *c) {
     }
     if (c->has_note)
         buf_add_str(&e->result, e->result.n ? ", note" : "note");
+    say_rules(&e->result, c);
 }
 
 enum err engine_group_change(struct engine *e, int64_t now, uint64_t key,
@@ -492,6 +581,11 @@ enum err engine_group_change(struct engine *e, int64_t now, uint64_t key,
     const struct group *g = cause_primary(&e->st, key);
     if (!g)
         return ERR_NO_GROUP;
+    if ((change->has_muted || change->has_merge || change->has_split) &&
+        !log_allows_format(e->log, GROUP_RULES_FORMAT))
+        return ERR_OLD_NODE;
+    if (engine_group_refusal(e, key, change) != NULL)
+        return ERR_WRONG_STATE;
     struct record_group image = g->image;
     image.group = g->number;
     if (change->has_state) {
@@ -513,10 +607,14 @@ enum err engine_group_change(struct engine *e, int64_t now, uint64_t key,
                                       .actor = who.actor,
                                       .reason = who.reason,
                                       .result = buf_span(&e->result)};
-    size_t bytes = group_bytes(&image) + audit_bytes(&entry);
+    size_t bytes = group_rules_plan(e, change, &image);
+    bytes += group_bytes(&image) + audit_bytes(&entry);
+    if (bytes > log_frame_bytes_max(e->log))
+        return ERR_TOO_LARGE;
     if (!log_has_room(e->log, LOG_USE_OPTIONAL, bytes))
         return ERR_DISK_FULL;
     log_frame_begin(e->log, bytes);
+    group_rules_append(e, change, key);
     append_group(e, &image);
     append_audit(e, &entry);
     log_frame_end(e->log);

@@ -209,7 +209,8 @@ static void append_cause(struct engine *e, int64_t now, const struct queue *q,
                                    .provenance = l->provenance};
     const struct message_view original = content;
     facts = mask_cause_of_new(e, original, error_group_by_content(e, &content, facts));
-    group_choose(e, now, q, &facts, version, !source, ret);
+    group_choose_for(e, now, q, &facts, (struct group_subject){.view = &original}, version, !source,
+                     ret);
     group_append(e, ret);
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "model/filter/filter.h"
+#include "model/group_rules.h"
 #include "model/source_record.h"
 #include "model/triage.h"
 
@@ -183,7 +184,7 @@ struct group_view {
     struct span title;
     struct span error_class, culprit; /* of its first letter */
     enum reason reason;               /* the same */
-    bool is_explicit;                 /* the fingerprint came from the worker */
+    bool is_explicit;                 /* its letters may differ in class and reason */
     uint64_t count;                   /* dead now */
     uint64_t open;                    /* sent again, outcome unknown */
     uint64_t total;                   /* deaths since ever */
@@ -203,6 +204,7 @@ struct group_view {
     } versions
         [GROUP_VERSIONS];    /* of workers, by first appearance; further ones are not told apart */
     uint64_t newest, oldest; /* ids of letters, 0 = none */
+    const struct group_rules *rules;
 };
 
 enum group_order {
@@ -235,7 +237,19 @@ struct group_change {
     bool has_state, has_owner, has_note;
     enum group_state state;
     struct span owner, note; /* at most LIMIT_OWNER, LIMIT_NOTE */
+    /* At most one of has_merge and has_split. A key of 0 or an empty field undoes the decision. */
+    bool has_muted, has_merge, has_split;
+    bool is_muted;
+    uint64_t merge_into;
+    struct span split_by; /* has passed group_by_check */
 };
+/* Why the merge or split of an existing cause is impossible, or NULL. */
+const char *engine_group_refusal(const struct engine *e, uint64_t key,
+                                 const struct group_change *change);
+/* Has the stored letters of the queue's causes grouped again. ERR_NO_QUEUE, ERR_OLD_NODE, ERR_DISK_FULL. */
+enum err engine_regroup(struct engine *e, int64_t now, struct span queue, const struct act *act,
+                        uint64_t *ret_causes) MUST_CHECK;
+/* ERR_NO_GROUP, ERR_WRONG_STATE (engine_group_refusal), ERR_OLD_NODE, ERR_DISK_FULL. */
 enum err engine_group_change(struct engine *e, int64_t now, uint64_t key,
                              const struct group_change *change, const struct act *act) MUST_CHECK;
 

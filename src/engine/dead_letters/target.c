@@ -241,11 +241,19 @@ struct move {
     bool keeps_cause;
 };
 
+/* True if a split may have chosen the letter's cause, which the facts alone then do not lead to. */
+static bool may_be_routed(const struct engine *e, const struct slot *s) {
+    const struct letter *l = slot_letter(&e->st, s);
+    const struct group *g =
+        l && l->group ? cause_primary(&e->st, group_at(&e->st, l->group)->image.key) : NULL;
+    return g != NULL && (g->image.rules.split_from != 0 || g->image.rules.is_merge_target);
+}
+
 /* Makes `m` a copy of the dead letter, in a group of `to`. */
 static void join_group(struct engine *e, int64_t now, const struct move *move,
                        const struct queue *to, struct message_image *m) {
     m->letter.dead_seq = move->dead_seq;
-    if (move->keeps_cause && move->source.n > 0) {
+    if (move->source.n > 0 && (move->keeps_cause || may_be_routed(e, move->slot))) {
         group_append_inherited(e, now, to, slot_letter(&e->st, move->slot), m);
         return;
     }

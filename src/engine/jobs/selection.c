@@ -84,10 +84,15 @@ struct taking {
     struct job *job;
     uint64_t *ids;
     uint32_t n, looked;
+    bool is_regrouped; /* a cause has received letters since the fence (regroup.h, R4) */
 };
 
 static bool take_letter(void *ctx, const struct slot *s, const struct letter *l) {
     struct taking *t = ctx;
+    const struct filter *filter = job_filter(t->job);
+    t->is_regrouped |= group_at(&t->selection.engine->st, l->group)->image.moved_in_seq >
+                           t->selection.job->fence &&
+                       filter != NULL && filter_has(filter, WORD_GROUP);
     if (selection_add(&t->selection, s, l)) {
         t->ids[t->n++] = s->id;
         job_relate_queues(t->selection.engine, t->job, s);
@@ -140,6 +145,8 @@ uint32_t job_select_some(struct engine *e, struct job *j, int64_t now) {
                  number_grouped(r.counts.remaining).text, number_grouped(j->count_max).text);
         refusal = result;
     }
+    if (t.is_regrouped)
+        refusal = "letters were moved between causes after the job was planned";
     if (refusal) {
         entry.result = r.stop_reason = span_str(refusal);
         r.state = JOB_CANCELLED;

@@ -1,6 +1,7 @@
 /* Stores a batch of a source. A frame's size must be known before it begins, so each item is planned first. */
 #include "engine/dead_letters/envelopes.h"
 #include "engine/dead_letters/error_report.h"
+#include "engine/dead_letters/regroup.h"
 #include "engine/sources/sources_int.h"
 #include "engine/storage/memory.h"
 
@@ -28,6 +29,7 @@ struct frame {
     struct plan *causes[CAUSE_CACHE];
     struct failure_facts last_cause;
     uint64_t last_key;
+    bool has_splits; /* letters with the same failure may differ in their cause */
 };
 
 static uint64_t min_u64(uint64_t a, uint64_t b) {
@@ -129,6 +131,8 @@ static size_t plan_item(struct frame *f, const struct source_item *item, struct 
                                                       item->detail.n + item->fingerprint.n);
     bytes += identity_lost_origin(f->engine, f->queue, item).n;
     p->cause_key = cause_key(f, cause_of(f, item));
+    if (f->has_splits)
+        p->cause_key = hash64(item->payload, hash64(item->envelope, p->cause_key));
     struct plan **cached = &f->causes[p->cause_key % CAUSE_CACHE];
     if (*cached && (*cached)->cause_key == p->cause_key) {
         p->same_cause = *cached;
@@ -150,7 +154,12 @@ static uint32_t append_cause(const struct frame *f, const struct source_item *it
     if (p->same_cause->group == 0) {
         const struct failure_facts cause = cause_of(f, item);
         struct group_choice choice;
-        group_choose(f->engine, f->now, f->queue, &cause, (struct span){0}, true, &choice);
+        const struct message_view content = {.queue = f->name,
+                                             .payload = item->payload,
+                                             .envelope = item->envelope,
+                                             .provenance = item->provenance};
+        group_choose_for(f->engine, f->now, f->queue, &cause,
+                         (struct group_subject){.view = &content}, (struct span){0}, true, &choice);
         group_append(f->engine, &choice);
         p->same_cause->group = choice.group;
     }
@@ -323,6 +332,7 @@ static void append_position(const struct frame *f, struct source_position p) {
 /* Writes as many of the remaining items, and then positions, as fit one frame. */
 static enum err write_frame(struct frame f, struct source_intake *in, struct plan *plans) {
     struct engine *e = f.engine;
+    f.has_splits = queue_has_splits(e, f.queue);
     const struct act actor = in->skipped_by ? act_cut(in->skipped_by) : (struct act){0};
     const struct audit_entry entry = entry_about(f.queue, f.now, AUDIT_SOURCE, 0, &actor,
                                                  "stored skipped records as dead letters");

@@ -108,7 +108,8 @@ static void choose_cause(struct engine *e, const struct slot *s, int64_t now,
     grouped.fingerprint.n = 0; /* as at collection, the queue's group_by takes precedence */
     grouped = error_group_by(e, s, grouped);
     grouped = mask_cause(e, s, grouped.fingerprint.n > 0 ? grouped : own);
-    group_choose(e, now, q, &grouped, (struct span){0}, false, ret);
+    group_choose_for(e, now, q, &grouped, (struct group_subject){.slot = s}, (struct span){0},
+                     false, ret);
     if (ret->image.total == 0) { /* the group is new, and a recall counts no death */
         ret->image.total = 1;
         ret->image.first_seen = ret->image.last_seen = d->at;

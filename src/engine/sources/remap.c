@@ -30,7 +30,8 @@ static void choose_cause(struct engine *e, const struct slot *s, int64_t now,
     if (facts.fingerprint.n == 0)
         facts.fingerprint = item->fingerprint;
     facts = mask_cause(e, s, facts);
-    group_choose(e, now, q, &facts, (struct span){0}, false, ret);
+    group_choose_for(e, now, q, &facts, (struct group_subject){.slot = s}, (struct span){0}, false,
+                     ret);
     if (ret->group == image.letter.group)
         return;
     struct record_group *g = &ret->image;

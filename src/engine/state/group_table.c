@@ -96,6 +96,7 @@ static void keep_texts(struct group *g, const struct record_group *r) {
         g->image.source = spans[4 + r->version_count];
     g->image.pattern = spans[5 + r->version_count];
     g->image.culprit = spans[6 + r->version_count];
+    g->image.rules.split_by = spans[7 + r->version_count];
     free(g->texts); /* r may point into the old ones */
     g->texts = texts;
 }
@@ -106,6 +107,9 @@ void apply_group(struct engine_state *st, const struct record_group *r, uint64_t
     bool is_new_source = !span_equal(g->image.source, r->source);
     if (is_new_source && g->image.source.n > 0)
         hash_index_remove(&st->groups_by_source, g->place);
+    if (r->moved_in_seq >= st->next_dead_seq)
+        st->next_dead_seq = r->moved_in_seq + 1;
+    st->may_regroup |= r->rules.task != REGROUP_NONE;
     keep_texts(g, r);
     if (g->position == 0)
         hash_index_add(&st->groups_by_key, g->place);

@@ -383,6 +383,7 @@ struct engine_state {
     uint32_t group_count, group_cap, live_groups;
     uint64_t letter_arrivals; /* how often a letter entered SET_DEAD; not durable */
     uint64_t emptied_groups;  /* how often one became empty */
+    bool may_regroup;         /* false if no group has a regroup_task */
     uint32_t *free_groups;
     uint32_t free_group_count, free_group_cap;
     struct hash_index groups_by_number, groups_by_key, groups_by_source;

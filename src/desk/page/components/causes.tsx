@@ -42,6 +42,7 @@ export const culpritOf = (group: Group & { culprit?: string | null }) => group.c
 
 export function CauseBadge({ group }: { group: Group }) {
   if (group.state === 'resolved') return <Badge tone="good">Resolved</Badge>;
+  if (group.muted) return <Badge>Muted</Badge>;
   if (group.count === 0) return <Badge tone="info">Redriven</Badge>;
   if (group.state !== 'open') return <Badge>{humanize(group.state)}</Badge>;
   if (group.regressed_at && secondsSince(group.regressed_at) < DAY_SECONDS) return <Badge tone="bad">Regressed</Badge>;

@@ -12,6 +12,7 @@ import { LetterTable, homeQueue, useBulkActions, useSelection } from '../compone
 import { defineScreen, type Loaded } from '../components/screen';
 import { Pager } from '../components/table';
 import { TraceCard } from '../components/trace';
+import { GroupingDialog, GroupingNotice } from '../dialogs/grouping';
 import { NoteDialog } from '../dialogs/note';
 import { EXTERNAL_CONSUMERS, PauseDialog } from '../dialogs/queue';
 import { RedriveDialog } from '../dialogs/redrive';
@@ -176,6 +177,7 @@ function View({ filter, group, queue, page, comparison, jobs }: Loaded<typeof lo
           },
           ...(group.count ? bulkActions : []),
           { name: 'note', label: group.owner ? 'Owner and note' : 'Assign to me', shortcut: 'n', dialog: <NoteDialog group={group} /> },
+          { name: 'grouping', label: 'Mute, merge or split', dialog: <GroupingDialog group={group} /> },
         ]}
       />
       {jobs.map((job) => (
@@ -186,6 +188,7 @@ function View({ filter, group, queue, page, comparison, jobs }: Loaded<typeof lo
           {queue.queue} was paused by {queue.paused.by} <Time at={queue.paused.since} />.
         </Notice>
       )}
+      <GroupingNotice group={group} />
       {group.note && (
         <Notice>
           <b>Note:</b> {group.note}
