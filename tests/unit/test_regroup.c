@@ -8,6 +8,7 @@
 
 #include "engine/dead_letters/letter_leases.h"
 #include "engine/engine_int.h"
+#include "sources/batch.h"
 
 enum { SEEDS = 6, STEPS = 200, CLASSES = 4, COUNTRIES = 3, QUEUES = 3, NOT_MERGED = -1 };
 
@@ -337,6 +338,40 @@ static void causes_with_decisions_are_not_evicted(void) {
     rig_end(&rig);
 }
 
+/* Stores one dead letter for each payload, in one batch. */
+static void collect(struct source_batch *batch) {
+    for (int i = 0; i < COUNTRIES; i++) {
+        struct source_record r = {
+            .value = s(payloads[i]), .origin = SOURCE_ORIGIN_UNKNOWN, .is_dead = true};
+        r.origin.topic = s("orders");
+        source_batch_add(batch, &r);
+    }
+    (void)source_batch_seal(batch);
+    CHECK(engine_source_store(rig.engine, rig.now, s("orders"), &batch->intake) == OK);
+    source_batch_clear(batch);
+}
+
+static void a_split_applies_to_each_letter_of_a_collected_batch(void) {
+    begin();
+    const struct source_put put = {.name = s("orders"), .definition = s("{}")};
+    CHECK(engine_source_put(rig.engine, rig.now, &put, &ann) == OK);
+    static const struct source_config config = {.url = "kafka://broker"};
+    struct source_batch batch;
+    source_batch_init(&batch, &config, engine_source_limits(rig.engine), 1000);
+    collect(&batch);
+    const uint64_t key = key_of(first_id(&rig, "orders", STATE_DEAD));
+    CHECK(cause(key).count == COUNTRIES && split(key, "payload.country") == OK);
+    finish_pass();
+    collect(&batch);
+    regroup("orders");
+    const struct group_view g = cause(key);
+    CHECK(g.count == 2 && g.rules->successor_count == 2);
+    finish_pass();
+    CHECK(cause(cause(key).rules->successors[0]).count == 2 && cause(key).count == 2);
+    source_batch_release(&batch);
+    rig_end(&rig);
+}
+
 int main(void) {
     RUN(rules_hold_through_restarts_and_compaction);
     RUN(each_check_has_a_negative_control);
@@ -344,5 +379,6 @@ int main(void) {
     RUN(a_pass_is_bounded_and_resumes_after_a_restart);
     RUN(a_moved_letter_keeps_its_lease_and_its_job);
     RUN(causes_with_decisions_are_not_evicted);
+    RUN(a_split_applies_to_each_letter_of_a_collected_batch);
     return check_done();
 }
