@@ -78,6 +78,9 @@ static void read_cause(const struct json *v, struct span desk_url, struct cause 
         add_text(c->count, sizeof c->count, "lag %" PRId64, member_integer(v, "lag", 0));
     } else {
         const int64_t count = member_integer(v, "count", 0);
+        const struct span distinction = member_text(v, "distinction");
+        if (distinction.n > 0) /* first, so that no cut removes it */
+            add_text(c->title, sizeof c->title, "[%.*s] ", SPAN_ARGS(distinction));
         add_text(c->title, sizeof c->title, "%.*s", SPAN_ARGS(title));
         add_text(c->count, sizeof c->count, "%" PRId64 " dead letter%s", count,
                  count == 1 ? "" : "s");

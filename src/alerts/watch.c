@@ -5,6 +5,7 @@
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "base/percent.h"
+#include "engine/dead_letters/distinctions.h"
 #include "engine/dead_letters/letters.h"
 #include "model/fingerprint/fingerprint.h"
 #include "model/policy/push_policy.h"
@@ -141,6 +142,7 @@ struct causes {
     struct json_writer w;
     struct buf out; /* a JSON array */
     struct span desk;
+    struct distinctions distinctions;
     enum alert_kind kind;
     int64_t since, until;
     size_t unresolved; /* of the n */
@@ -190,6 +192,11 @@ static void add_cause(void *ctx, const struct group_view *g) {
     member_put_text(w, "key", span_str(c->key));
     put_link(w, c->desk, "cause", span_str(c->key));
     member_put_text(w, "title", span_cut_utf8(g->title, TITLE_SHOWN));
+    if (g->culprit.n > 0)
+        member_put_text(w, "culprit", span_cut_utf8(g->culprit, TITLE_SHOWN));
+    const struct span distinction = distinction_of(&c->distinctions, g);
+    if (distinction.n > 0)
+        member_put_text(w, "distinction", span_cut_utf8(distinction, TITLE_SHOWN));
     member_put_text(w, "error_class", g->error_class);
     member_put_text(w, "reason", span_str(reason_name(g->reason)));
     member_put_number(w, "count", g->count);
@@ -216,7 +223,9 @@ static void add_groups(struct causes *c, const struct watch *w, struct engine *e
         .limit = LIMIT_BATCH,
     };
     uint64_t ignored;
+    c->distinctions = (struct distinctions){.engine = e};
     engine_groups(e, now, &query, add_cause, c, &ignored);
+    distinctions_release(&c->distinctions);
 }
 
 /* -- redrives -------------------------------------------------------------------------------- */

@@ -55,6 +55,7 @@ core_sources += files(
   'dead_letters/copies.c',
   'dead_letters/death.c',
   'dead_letters/deferred_moves.c',
+  'dead_letters/distinctions.c',
   'dead_letters/envelopes.c',
   'dead_letters/error_report.c',
   'dead_letters/group_search.c',

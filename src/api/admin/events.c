@@ -224,7 +224,9 @@ static void on_group(void *ctx, const struct group_view *g) {
     if (g->last_seen < e->looked_at)
         return;
     struct json_writer w = begin(e);
-    view_group(g, &w);
+    struct distinctions d = {.engine = e->api->service->engine};
+    view_group(g, &d, &w);
+    distinctions_release(&d);
     put(e, "deaths", ACTION_MONITOR, g->queue, buf_span(&e->text));
 }
 

@@ -76,7 +76,7 @@ static void put_deaths(struct json_writer *w, const char *name, const uint32_t *
     json_end(w, ']');
 }
 
-void view_group(const struct group_view *g, struct json_writer *w) {
+void view_group(const struct group_view *g, struct distinctions *d, struct json_writer *w) {
     char key[GROUP_KEY_SIZE];
     group_key_write(g->key, key);
     json_begin(w, '{');
@@ -88,6 +88,7 @@ void view_group(const struct group_view *g, struct json_writer *w) {
     }
     view_text(w, "title", g->title);
     view_text_if_any(w, "culprit", g->culprit);
+    view_text_if_any(w, "distinction", distinction_of(d, g));
     view_text_or_null(w, "error_class", g->error_class);
     view_str(w, "reason", reason_name(g->reason));
     view_number(w, "count", g->count);
@@ -130,7 +131,9 @@ static void reply_group(struct call *c, uint64_t key) {
     }
     struct json_writer w;
     json_writer_init(&w, c->reply.body);
-    view_group(&g, &w);
+    struct distinctions d = {.engine = call_engine(c)};
+    view_group(&g, &d, &w);
+    distinctions_release(&d);
 }
 
 void handle_group(struct call *c) {
@@ -264,17 +267,18 @@ void handle_regroup(struct call *c) {
 
 struct page {
     struct json_writer w;
+    struct distinctions distinctions;
     uint64_t count;
 };
 
 static void put_item(void *ctx, const struct group_view *g) {
     struct page *page = ctx;
-    view_group(g, &page->w);
+    view_group(g, &page->distinctions, &page->w);
     page->count++;
 }
 
 static void reply_groups(struct call *c, const struct group_query *query) {
-    struct page page = {0};
+    struct page page = {.distinctions.engine = call_engine(c)};
     struct json_writer *w = &page.w;
     uint64_t total = 0;
     json_writer_init(w, c->reply.body);
@@ -282,6 +286,7 @@ static void reply_groups(struct call *c, const struct group_query *query) {
     json_name(w, "groups");
     json_begin(w, '[');
     engine_groups(call_engine(c), c->now, query, put_item, &page, &total);
+    distinctions_release(&page.distinctions);
     json_end(w, ']');
     view_number(w, "count", page.count);
     view_number(w, "total", total);

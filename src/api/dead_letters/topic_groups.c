@@ -76,6 +76,7 @@ static void write_reply(struct counting *k, struct engine *e) {
                   k, &all);
     if (k->query.order == GROUPS_BY_COUNT)
         qsort(k->listed, k->listed_count, sizeof *k->listed, compare_counts);
+    struct distinctions d = {.engine = e};
     struct json_writer w;
     json_writer_init(&w, k->work.reply.body);
     json_begin(&w, '{');
@@ -86,9 +87,10 @@ static void write_reply(struct counting *k, struct engine *e) {
         if (engine_group(e, k->work.now, k->listed[i].key, &g) != OK)
             continue;
         g.count = k->listed[i].count;
-        view_group(&g, &w);
+        view_group(&g, &d, &w);
         count++;
     }
+    distinctions_release(&d);
     json_end(&w, ']');
     view_number(&w, "count", count);
     view_number(&w, "total", k->listed_count);

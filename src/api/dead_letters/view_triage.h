@@ -2,7 +2,9 @@
 #pragma once
 
 #include "base/json.h"
+#include "engine/dead_letters/distinctions.h"
 #include "engine/dead_letters/letters.h"
 
-void view_group(const struct group_view *g, struct json_writer *w);            /* groups.c */
+/* groups.c */
+void view_group(const struct group_view *g, struct distinctions *d, struct json_writer *w);
 void view_audit_entry(const struct audit_entry *entry, struct json_writer *w); /* audit.c */

@@ -289,6 +289,7 @@ static void print_page(const struct cli *cli, const struct page *p) {
     const struct json *group = p->group;
     out_fact("cause", reply_text(group, "title"));
     print_text("culprit", reply_text(group, "culprit"));
+    print_text("distinction", reply_text(group, "distinction"));
     out_fact("key", reply_text(group, "key"));
     out_fact("queue", reply_text(group, "queue"));
     out_fact("reason", reply_text(group, "reason"));

@@ -74,8 +74,14 @@ static void add_last_seen(struct out *o, const struct json *group) {
 
 static void add_cause(struct out *o, const struct json *group) {
     const struct span culprit = reply_text(group, "culprit");
+    const struct span distinction = reply_text(group, "distinction");
     struct buf text;
     buf_init(&text, TEXT_BYTES_MAX);
+    if (distinction.n > 0) { /* first, so that a narrow column keeps it */
+        buf_add_byte(&text, '[');
+        buf_add_span(&text, distinction);
+        buf_add_str(&text, "] ");
+    }
     buf_add_span(&text, reply_text(group, "title"));
     buf_add_str(&text, culprit.n > 0 ? ", in " : "");
     buf_add_span(&text, culprit);

@@ -33,12 +33,15 @@ const PLACEHOLDERS: Record<string, string> = {
 const PLACEHOLDER = new RegExp(`<(${Object.keys(PLACEHOLDERS).join('|').replace('*', '[*]')})>`);
 
 export function CauseTitle({ group }: { group: Group }) {
-  if (group.title === group.reason) return <>{REASONS[group.reason]}</>;
-  return <>{group.title.split(PLACEHOLDER).map((part, index) => (index % 2 ? <var key={index}>{PLACEHOLDERS[part]}</var> : part))}</>;
+  return (
+    <>
+      {group.title === group.reason
+        ? REASONS[group.reason]
+        : group.title.split(PLACEHOLDER).map((part, index) => (index % 2 ? <var key={index}>{PLACEHOLDERS[part]}</var> : part))}
+      {group.distinction && <small> [{group.distinction}]</small>}
+    </>
+  );
 }
-
-/** The application's function and file, if the server names them. */
-export const culpritOf = (group: Group & { culprit?: string | null }) => group.culprit;
 
 export function CauseBadge({ group }: { group: Group }) {
   if (group.state === 'resolved') return <Badge tone="good">Resolved</Badge>;

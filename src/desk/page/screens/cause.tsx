@@ -3,7 +3,7 @@ import { get, getText, optional, type Task } from '../api/client';
 import { findLetters } from '../api/scans';
 import type { Group, Job, Reply, Schema } from '../api/types';
 import { Card, Empty, Fact, Facts, Notice, PageHeader, QueueLink, Time } from '../components/basics';
-import { CauseBadge, CauseTitle, REASONS, culpritOf } from '../components/causes';
+import { CauseBadge, CauseTitle, REASONS } from '../components/causes';
 import { Bars } from '../components/charts';
 import { Actions } from '../components/dialog';
 import { Differences } from '../components/differences';
@@ -83,12 +83,12 @@ function Summary({ group }: { group: Group }) {
 function RootCause({ group, letter, stack }: { group: Group; letter?: Schema['Message']; stack?: string | null }) {
   const reported = letter && ([letter.error_class, letter.last_error].filter(Boolean).join(': ') || REASONS[group.reason]);
   const root = rootCause(stack ?? '') ?? reported;
-  if (!root && !culpritOf(group)) return null;
+  if (!root && !group.culprit) return null;
   return (
     <Card title="Root cause" aside={root && <small>Of the newest dead letter</small>}>
       {root && <p className="root-cause">{root}</p>}
       <Facts>
-        <Fact label="Culprit">{culpritOf(group) && <code>{culpritOf(group)}</code>}</Fact>
+        <Fact label="Culprit">{group.culprit && <code>{group.culprit}</code>}</Fact>
         <Fact label="Reported">{root !== reported && reported}</Fact>
       </Facts>
     </Card>

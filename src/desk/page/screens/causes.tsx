@@ -1,6 +1,6 @@
 import { get } from '../api/client';
 import { Card, PageHeader, Time } from '../components/basics';
-import { CauseBadge, CauseTitle, culpritOf } from '../components/causes';
+import { CauseBadge, CauseTitle } from '../components/causes';
 import { Bars } from '../components/charts';
 import { Actions } from '../components/dialog';
 import { FilterBox, withFilterError } from '../components/forms';
@@ -53,7 +53,7 @@ function View({ result, error }: Loaded<typeof load>) {
                     </a>
                     <small className="block">
                       {g.queue}
-                      {culpritOf(g) && `, ${culpritOf(g)}`}
+                      {g.culprit && `, ${g.culprit}`}
                       {g.owner && `, assigned to ${g.owner}`}
                     </small>
                   </>

@@ -63,8 +63,9 @@ function CauseItems({ groups, total, state }: { groups: Group[]; total: number; 
     <>
       {groups.map((group) => (
         <Item key={group.key} badge={<CauseBadge group={group} />} link={href('cause', group.key)} title={<CauseTitle group={group} />}>
-          {count(group.count, 'dead letter')} in {group.queue}. First seen <Time at={group.first_seen} />, last seen{' '}
-          <Time at={group.last_seen} />. {group.owner ? `Assigned to ${group.owner}.` : 'Unassigned.'}
+          {count(group.count, 'dead letter')} in {group.queue}
+          {group.culprit && `, ${group.culprit}`}. First seen <Time at={group.first_seen} />, last seen <Time at={group.last_seen} />.{' '}
+          {group.owner ? `Assigned to ${group.owner}.` : 'Unassigned.'}
         </Item>
       ))}
       {total > groups.length && (
