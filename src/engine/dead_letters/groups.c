@@ -446,6 +446,7 @@ static enum verdict ask_group(void *ctx, const struct filter_term *t) {
     case WORD_CONSUMER:
     case WORD_DUPLICATE:
     case WORD_TIMESTAMP:
+    case WORD_ROOT_CLASS:
     case WORD_HEADER:
     case WORD_PAYLOAD:
         break;

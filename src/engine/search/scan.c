@@ -168,7 +168,8 @@ static void set_filter(struct scan *s, const struct filter *filter) {
         if (is_scanned(w) && filter_has(filter, w) && !filter_has_death_id(filter))
             s->filter = filter;
     s->needs_payload = filter_has(filter, WORD_TEXT) || filter_has(filter, WORD_PAYLOAD);
-    s->needs_error = filter_has(filter, WORD_TEXT) || filter_has(filter, WORD_MESSAGE);
+    s->needs_error = filter_has(filter, WORD_TEXT) || filter_has(filter, WORD_MESSAGE) ||
+                     filter_has(filter, WORD_ROOT_CLASS);
     s->needs_headers = filter_has(filter, WORD_HEADER) || filter_has(filter, WORD_TRACE);
 }
 

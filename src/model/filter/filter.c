@@ -46,6 +46,7 @@ static const struct {
     [WORD_CONSUMER] = {"consumer", KIND_TEXT, true, false, true},
     [WORD_DUPLICATE] = {"possible_duplicate", KIND_YES_NO, true, false, false},
     [WORD_TIMESTAMP] = {"timestamp", KIND_TIME, true, false, false},
+    [WORD_ROOT_CLASS] = {"root_class", KIND_TEXT, true, false, false},
     [WORD_HEADER] = {"header", KIND_JSON, true, false, true},
     [WORD_PAYLOAD] = {"payload", KIND_JSON, true, false, true},
     [WORD_STATE] = {"state", KIND_TEXT, false, true, false},
@@ -294,5 +295,6 @@ bool term_matches_json(const struct filter_term *t, const struct json *value) {
 }
 
 bool filter_needs_format_4(const struct filter *f) {
-    return filter_has(f, WORD_DUPLICATE) || filter_has(f, WORD_TIMESTAMP);
+    return filter_has(f, WORD_DUPLICATE) || filter_has(f, WORD_TIMESTAMP) ||
+           filter_has(f, WORD_ROOT_CLASS);
 }

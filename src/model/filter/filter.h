@@ -55,8 +55,9 @@ enum filter_word {
     WORD_CONSUMER,  /* text */
     WORD_DUPLICATE, /* yes or no: `source.possible_duplicate` */
     WORD_TIMESTAMP, /* time: `source.timestamp_ms`, the original record's own */
-    WORD_HEADER,    /* header.NAME: value of a header */
-    WORD_PAYLOAD,   /* payload.PATH: value in a JSON payload */
+    WORD_ROOT_CLASS, /* text: class of the innermost exception */
+    WORD_HEADER,     /* header.NAME: value of a header */
+    WORD_PAYLOAD,    /* payload.PATH: value in a JSON payload */
     /* of cause groups only */
     WORD_STATE, /* text: open, acknowledged, resolved */
     WORD_OWNER, /* text */

@@ -6,11 +6,13 @@
 #include "model/arn.h"
 #include "model/ascii.h"
 #include "model/content/path.h"
+#include "model/filter/class_name.h"
 #include "model/filter/prefilter.h"
 #include "model/metadata/death_attributes.h"
 #include "model/metadata/metadata.h"
 #include "model/metadata/trace.h"
 #include "model/source_record.h"
+#include "model/stacktrace/trace.h"
 
 #include <assert.h>
 #include <sys/param.h>
@@ -72,6 +74,18 @@ static enum verdict ask_string(const struct filter_term *t, const struct message
     if (term_matches_text(t, text))
         return VERDICT_YES;
     return v->is_masked && mask_has_placeholder(text) ? VERDICT_MAYBE : VERDICT_NO;
+}
+
+/* The class that a source reported, or else that of the trace's root cause, or else the error class. */
+static enum verdict ask_root_class(const struct filter_term *t, const struct message_view *v) {
+    struct source_origin origin;
+    struct trace trace;
+    struct span name = v->error_class;
+    if (source_origin_unpack(v->provenance, &origin) && origin.root_class.n > 0)
+        name = origin.root_class;
+    else if (trace_parse(v->detail, &trace) && trace.chain[0].type.n > 0)
+        name = trace.chain[0].type;
+    return term_matches_text(t, class_simple_name(name)) ? VERDICT_YES : ask_string(t, v, name);
 }
 
 /* The characters of base64 would match short words by chance, so encoded content is left to the next layer. */
@@ -236,6 +250,8 @@ enum verdict term_ask_message(const struct filter_term *t, const struct message_
     case WORD_DUPLICATE:
     case WORD_TIMESTAMP:
         return known(origin_matches(t, v));
+    case WORD_ROOT_CLASS:
+        return ask_root_class(t, v);
     case WORD_HEADER:
         return ask_header(t, v, r);
     case WORD_PAYLOAD:
