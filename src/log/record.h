@@ -409,6 +409,7 @@ struct record_job {
     bool without_evidence, is_return; /* format 4: as in struct job_new */
     /* Format 4: as in struct job_new. The job sends nothing while it awaits the deployment. */
     bool when_deployed, awaits_deployment;
+    uint16_t quiet_seconds;
 };
 
 /* Marks them; the job's image in the same frame counts them. */

@@ -125,6 +125,10 @@ static void code_job_additions(struct codec *c, struct record_job *j) {
     static_assert(SKIP_COUNT == 12, "a further count must be stored after these flags");
     if (code_has_more(c, j->when_deployed))
         CODE_FLAGS(c, &j->when_deployed, &j->awaits_deployment);
+    if (code_has_more(c, j->when_deployed && j->quiet_seconds != 0)) {
+        CODE(c, j->quiet_seconds, 2);
+        code_require(c, j->when_deployed && j->quiet_seconds != 0);
+    }
 }
 
 void job_fields(struct codec *c, struct any_record *r) {

@@ -6,7 +6,8 @@
 
 #include <inttypes.h>
 
-#define CHECK_MS 900 /* less than the interval at which an idle loop turns */
+#define CHECK_MS 900  /* less than the interval at which an idle loop turns */
+#define STALL_MS 2000 /* more than that interval */
 
 /* The active workers of a job's destination. */
 struct census {
@@ -27,7 +28,10 @@ static bool has_failed_on(const struct job_view *job, struct span version) {
 
 static bool count_worker(void *ctx, const struct worker *w) {
     struct census *c = ctx;
-    if (!span_equal(w->who.queue, c->queue) || worker_state(w, c->now) == WORKER_SILENT)
+    const enum worker_state state = worker_state(w, c->now);
+    const bool is_active = state == WORKER_WORKING || state == WORKER_WAITING ||
+                           c->now - w->heard_at <= c->job->quiet_ms;
+    if (!is_active || !span_equal(w->who.queue, c->queue))
         return true;
     c->active++;
     c->in_hand += w->in_hand;
@@ -66,6 +70,11 @@ static void add_version(const char *before, struct span version, struct buf *out
     buf_add_span(out, version);
 }
 
+/* A short stall of the server can hide a worker only from a job with a short quiet period. */
+static int64_t observed_since(const struct deployments *d, const struct job_view *job) {
+    return job->quiet_ms < LIMIT_WORKER_SEEN_MS ? d->stalled_at : d->observed_since;
+}
+
 /* Appends the reason for the result. */
 static bool is_deployed(const struct deployments *d, struct engine *e, const struct census *c,
                         struct buf *detail) {
@@ -75,9 +84,11 @@ static bool is_deployed(const struct deployments *d, struct engine *e, const str
         buf_add_str(detail, "an active worker does not report its version");
     } else if (c->active == 0) {
         buf_add_str(detail, "the queue has no active worker");
-    } else if (c->now - d->observed_since <= LIMIT_WORKER_SEEN_MS) {
+    } else if (c->now - observed_since(d, c->job) <= c->job->quiet_ms) {
+        buf_add_str(detail, "the server has just become available, and workers have ");
         buf_add_str(detail,
-                    "the server has just become available, and workers have a minute to reconnect");
+                    c->job->quiet_ms == LIMIT_WORKER_SEEN_MS ? "a minute" : "the quiet period");
+        buf_add_str(detail, " to reconnect");
     } else if (has_unknown_holders(e, c)) {
         buf_add_str(detail, "a worker of an unknown version still holds messages");
     } else {
@@ -91,6 +102,8 @@ static bool is_deployed(const struct deployments *d, struct engine *e, const str
 void deployments_turn(struct deployments *d, struct service *s, int64_t now) {
     if (now <= 0 || (now < d->check_at && !s->test_clock))
         return;
+    if (d->stalled_at == 0 || (!s->test_clock && now - d->check_at > STALL_MS))
+        d->stalled_at = now;
     /* After a freeze, all workers seem to be gone, as after a start. */
     if (d->observed_since == 0 || (!s->test_clock && now - d->check_at > LIMIT_WORKER_SEEN_MS / 2))
         d->observed_since = now;

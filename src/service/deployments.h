@@ -9,6 +9,7 @@ struct service;
 /* Zeros are the initial state. */
 struct deployments {
     int64_t observed_since; /* workers have been able to reach this server since then */
+    int64_t stalled_at;     /* the same without even a short interruption */
     int64_t check_at;
 };
 

@@ -158,6 +158,28 @@ def test_a_released_job_checks_again_after_a_restart_and_a_pause(scene):
     assert scene.job()["sent"] == 2 and scene.queue.counts()["dead"] == 3
 
 
+@pytest.mark.parametrize("quiet", [5, 300])
+def test_the_quiet_period_replaces_the_minute_also_after_a_restart(scene, quiet):
+    scene.fail(1)
+    assert scene.redrive(quiet_seconds=quiet).json["quiet_seconds"] == quiet
+    scene.restart(1000)
+    scene.advance(1000 + quiet)
+    scene.claim(NEW)
+    scene.waits("to reconnect")
+    scene.claim(OLD)
+    scene.advance(1000 + 2 * quiet)
+    scene.claim(NEW)
+    scene.waits(f"still runs version {OLD}")
+    scene.advance(1001 + 2 * quiet)
+    scene.sent(1)
+
+
+def test_a_quiet_period_is_validated(scene):
+    scene.fail(1)
+    for members in ({"quiet_seconds": 0}, {"quiet_seconds": 3601}, {"quiet_seconds": 5, "when_deployed": False}):
+        assert [error["field"] for error in scene.redrive(**members).json["errors"]] == ["quiet_seconds"]
+
+
 def test_the_workers_of_the_destination_count(scene):
     other = scene.client.queue("other")
     other.put()

@@ -67,8 +67,10 @@ static void put_settings(const struct job_view *j, struct json_writer *w) {
         view_flag(w, "without_evidence", true);
     if (j->is_return)
         view_flag(w, "return", true);
-    if (j->when_deployed)
+    if (j->when_deployed) {
         view_flag(w, "when_deployed", true);
+        view_number(w, "quiet_seconds", (uint64_t)j->quiet_ms / 1000);
+    }
     if (j->patch.n > 0) {
         json_name(w, "patch");
         json_put_raw(w, j->patch);

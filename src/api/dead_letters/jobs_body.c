@@ -206,16 +206,40 @@ static void make_return(struct job_new *job, const struct fields *f) {
     job->stop_if_ppm = STOP_NEVER;
 }
 
+static void read_deployment(struct job_new *job, const struct fields *f) {
+    job->when_deployed = field_bool(f, "when_deployed", false);
+    job->quiet_seconds = (uint16_t)field_int(f, "quiet_seconds", 1, LIMIT_WORKER_KEPT_MS / 1000, 0);
+    if (job->quiet_seconds != 0 && !job->when_deployed)
+        field_error_add(f->errors, "", "quiet_seconds", "conflict", "requires when_deployed");
+}
+
 void redrive_body_read(struct job_body *b, const struct json *v, int64_t now,
                        struct field_errors *errors) {
-    static const char *const names[] = {"queue",        "filter",        "all",
-                                        "to",           "rate",          "sample",
-                                        "stop_if",      "patch",         "force",
-                                        "name",         "reason",        "dry_run",
-                                        "clear_deaths", "home",          "hold",
-                                        "bypass_pause", "topic",         "fence",
-                                        "ages_from_ms", "max_count",     "without_evidence",
-                                        "return",       "when_deployed", NULL};
+    static const char *const names[] = {"queue",
+                                        "filter",
+                                        "all",
+                                        "to",
+                                        "rate",
+                                        "sample",
+                                        "stop_if",
+                                        "patch",
+                                        "force",
+                                        "name",
+                                        "reason",
+                                        "dry_run",
+                                        "clear_deaths",
+                                        "home",
+                                        "hold",
+                                        "bypass_pause",
+                                        "topic",
+                                        "fence",
+                                        "ages_from_ms",
+                                        "max_count",
+                                        "without_evidence",
+                                        "return",
+                                        "when_deployed",
+                                        "quiet_seconds",
+                                        NULL};
     if (!check_object(v, false, errors))
         return;
     const struct fields f = fields_of(v, errors);
@@ -242,7 +266,7 @@ void redrive_body_read(struct job_body *b, const struct json *v, int64_t now,
     if (job->bypass_pause && job->sample != SAMPLE_BY_DEFAULT && job->sample > BYPASS_SAMPLE_MAX)
         field_error_add(errors, "", "sample", "out_of_range",
                         "must be at most %d with bypass_pause", BYPASS_SAMPLE_MAX);
-    job->when_deployed = field_bool(&f, "when_deployed", false);
+    read_deployment(job, &f);
     if ((job->bypass_pause || job->when_deployed) && job->sample == SAMPLE_BY_DEFAULT)
         job->sample = LIMIT_SAMPLE;
     const struct json *stop_if = json_get(v, "stop_if");

@@ -13,11 +13,11 @@
 /* What the options say. */
 static struct {
     const char *to, *topic, *rate, *stop_if;
-    int64_t sample;
+    int64_t sample, quiet_seconds;
     bool force, clear_deaths, home, hold, bypass_pause, without_evidence, when_deployed, all_queues;
     struct patch_args patch_args;
     struct buf patch; /* JSON; empty: none */
-} given = {.sample = OPTION_NOT_GIVEN};
+} given = {.sample = OPTION_NOT_GIVEN, .quiet_seconds = OPTION_NOT_GIVEN};
 
 /* For struct bulk. */
 static void write_redrive(struct json_writer *w) {
@@ -33,6 +33,7 @@ static void write_redrive(struct json_writer *w) {
     body_put_flag(w, "bypass_pause", given.bypass_pause);
     body_put_flag(w, "without_evidence", given.without_evidence);
     body_put_flag(w, "when_deployed", given.when_deployed);
+    body_put_number(w, "quiet_seconds", given.quiet_seconds);
     if (given.patch.n > 0) {
         json_name(w, "patch");
         json_put_raw(w, buf_span(&given.patch));
@@ -75,6 +76,13 @@ static const struct option_spec options[] = {
      .flag = &given.when_deployed,
      .is_whole = true,
      .help = "wait until no active worker runs a version on which the letters failed"},
+    {.name = "quiet-seconds",
+     .value = "N",
+     .number = &given.quiet_seconds,
+     .min = 1,
+     .max = LIMIT_WORKER_KEPT_MS / 1000,
+     .is_whole = true,
+     .help = "with --when-deployed: an idle worker counts as stopped after N seconds (default 60)"},
     {.name = "bypass-pause",
      .flag = &given.bypass_pause,
      .help = "deliver the sample even if the destination is paused"},

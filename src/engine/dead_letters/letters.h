@@ -282,7 +282,8 @@ struct job_new {
     bool hold;         /* it stops behind its sample */
     /* It sends only while the destination's workers run none of the versions on which its letters failed. */
     bool when_deployed;
-    bool without_evidence; /* a sample that goes to a broker passes if it does not return */
+    uint16_t quiet_seconds; /* after which an idle worker counts as stopped; 0 = the default */
+    bool without_evidence;  /* a sample that goes to a broker passes if it does not return */
     bool
         is_return; /* each letter goes back to where its source collected it, even while that is paused */
     bool
@@ -343,6 +344,7 @@ struct job_view {
     uint32_t stop_if_ppm;
     bool force, clear_deaths, home, hold, bypass_pause, without_evidence, is_return;
     bool when_deployed;
+    int64_t quiet_ms;          /* as in struct job_new, with the default applied */
     bool is_awaiting_approval; /* stopped only by `hold`, after a good sample */
     struct job_counts counts;
     uint64_t sent;           /* to a broker: only those that it has confirmed */

@@ -59,11 +59,14 @@ const struct filter *job_filter(struct job *j) {
 
 /* -- showing --------------------------------------------------------------------------------- */
 
-static bool is_claiming(const struct queue *q, int64_t now, struct span version) {
+static int64_t quiet_ms_of(const struct record_job *r) {
+    return r->quiet_seconds != 0 ? r->quiet_seconds * INT64_C(1000) : LIMIT_WORKER_SEEN_MS;
+}
+
+static bool is_claiming(const struct queue *q, int64_t since, struct span version) {
     for (int i = 0; q->claimers && i < CLAIMERS; i++) {
         const struct claimer *c = &q->claimers[i];
-        if (c->at && now - c->at <= LIMIT_WORKER_SEEN_MS &&
-            span_equal(span_of(c->version, c->bytes), version))
+        if (c->at && c->at >= since && span_equal(span_of(c->version, c->bytes), version))
             return true;
     }
     return false;
@@ -85,7 +88,7 @@ void view_job_warnings(const struct engine *e, int64_t now, const struct record_
     for (unsigned i = 0; i < r->version_count; i++) {
         v->versions[i] =
             (struct job_version){.name = r->versions[i].name, .count = r->versions[i].total};
-        v->versions[i].is_claiming = q && is_claiming(q, now, r->versions[i].name);
+        v->versions[i].is_claiming = q && is_claiming(q, now - quiet_ms_of(r), r->versions[i].name);
         w->old_version_claims |= v->versions[i].is_claiming;
     }
     if (!q || job_state_is_over(r->state))
@@ -147,6 +150,7 @@ struct job_view view_of_job(const struct engine *e, int64_t now, const struct re
         .without_evidence = r->without_evidence,
         .is_return = r->is_return,
         .when_deployed = r->when_deployed,
+        .quiet_ms = quiet_ms_of(r),
         .is_awaiting_approval = is_awaiting_approval(r),
         .counts = r->counts,
         .sent = r->sent,
@@ -278,6 +282,7 @@ enum err job_image_of_new(const struct engine *e, int64_t now, const struct job_
         .is_return = job->is_return,
         .when_deployed = job->when_deployed,
         .awaits_deployment = job->when_deployed,
+        .quiet_seconds = job->quiet_seconds,
         .only_in_use = job->only_in_use,
         .queue = q ? q->number : 0,
         .to = to && to != q ? to->number : 0,
