@@ -7,7 +7,7 @@
 #   make conformance  all RabbitMQ clients; PEER=rabbitmq runs them against rabbitmq-server
 #   make test-clients  the slow RabbitMQ and Amazon SQS clients
 #   make test-cluster  three nodes on a Kafka cluster for ten minutes, while nodes and brokers are killed and frozen
-#   make demo      real webhooks, failing workers, a killed server
+#   make demo      a bug from the alert to the fix, with real webhooks and a killed server
 #   make demo-outage  an outage, met by fixed retries and by a breaker
 #   make demo-kafka  a Spring Kafka consumer with a bug: causes, redrive, and every record accounted for
 #   make bench     throughput, latency, memory and restart beside Redis

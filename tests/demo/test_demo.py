@@ -51,7 +51,7 @@ def test_the_server_was_killed_half_way_and_forgot_nothing(facts):
 
 def test_exactly_the_expected_letters_died_for_the_expected_reasons(facts):
     dead = {m["id"]: m for m in facts["dead"]}
-    assert set(dead) == {facts["truncated"], facts["poison"], facts["unknown"]}
+    assert set(dead) == {facts["truncated"], facts["poison"], facts["unknown"]} | facts["affected"]
 
     truncated = dead[facts["truncated"]]
     assert truncated["reason"] == "permanent" and truncated["deliveries"] == 1
@@ -64,6 +64,18 @@ def test_exactly_the_expected_letters_died_for_the_expected_reasons(facts):
     poison = dead[facts["poison"]]
     assert (poison["reason"], poison["error_class"]) == ("max_retries", "SIGSEGV")
     assert poison["retry_count"] == poison["max_retries"] == 3
+
+
+def test_the_bug_leads_from_the_alert_to_the_culprit_and_the_field(facts):
+    title = "AttributeError: 'NoneType' object has no attribute 'get'"
+    assert facts["alert"][facts["alert"].index(title) + 1].startswith("sender_of (worker.py), ")
+    assert (facts["cause"]["title"], facts["cause"]["culprit"]) == (title, "sender_of (worker.py)")
+    assert [(d["field"], d["kind"]) for d in facts["differences"]][0] == ("payload.sender", "missing")
+
+
+def test_the_letters_of_the_bug_returned_only_after_the_deployment(facts):
+    assert (facts["waiting"]["state"], facts["waiting"]["sent"]) == ("waiting", 0)
+    assert facts["redrive"]["succeeded"] == len(facts["affected"]) > facts["redrive"]["sample"]
 
 
 def test_what_met_the_outage_succeeded_in_the_end(facts):
@@ -87,12 +99,15 @@ def test_each_success_was_digested_once(facts):
 
 @pytest.fixture
 def small(monkeypatch):
-    """A short scenario: 60 payloads, a short outage."""
+    """A short scenario: 60 payloads, short waits."""
     real = demo.real_deliveries()
     needed = [demo.first_of(real, e) for e in ("pull_request", "issues", "push", demo.UNKNOWN_EVENT)]
-    few = needed + [d for d in real if d not in needed][:56]
+    needed += [d for d in real if demo.triggers_bug(d)][:2]
+    few = needed + [d for d in real if d not in needed][:54]
     monkeypatch.setattr(demo, "real_deliveries", lambda: few)
-    monkeypatch.setattr(demo, "OUTAGE_S", 2)
+    monkeypatch.setattr(demo, "OUTAGE_S", 1)
+    monkeypatch.setattr(demo, "DOWNTIME_S", 0)
+    monkeypatch.setattr(demo, "QUIET_S", 1)
     return monkeypatch
 
 
@@ -115,13 +130,11 @@ def test_control_a_server_that_forgets_is_found_out(small, tmp_path):
 @pytest.mark.parametrize("flaw, complaint", [
     ('WORKER || exit; printf "%s\\tx\\tpush\\t-\\n" "$NIXIE_ID" >>"$WEBHOOKS_DIGEST"', "counted twice"),
     ('[ "$NIXIE_ID" != 9 ] && exec WORKER; cat >/dev/null', "59 were digested, 60 succeeded"),
-    ('NIXIE_HEADER_X_GITHUB_EVENT=push exec WORKER', "expected the dead letters"),
+    ('NIXIE_HEADER_X_GITHUB_EVENT=push exec WORKER', "the unknown event failed with"),
 ], ids=["counts a delivery again", "drops one", "pretends to know an event"])
 def test_control_a_worker_that_lies_is_found_out(small, tmp_path, flaw, complaint):
-    worker = tmp_path / "worker"
-    worker.write_text("#!/bin/sh\n" + flaw.replace("WORKER", str(demo.WORKER)) + "\n")
-    worker.chmod(0o755)
-    small.setattr(demo, "WORKER", worker)
+    release = demo.release
+    small.setattr(demo, "release", lambda *which: ["sh", "-c", flaw.replace("WORKER", '"$@"'), "sh", *release(*which)])
     with pytest.raises(demo.Trouble, match=complaint):
         demo.play(quiet, tmp_path)
 
