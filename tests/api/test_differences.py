@@ -50,6 +50,11 @@ def statements(queue):
     return [f"{d['field']} {d['description']}" for d in compare(queue)["differences"]]
 
 
+def test_an_object_that_only_letters_have_stands_for_its_members(queue):
+    mix(queue, lambda rng: message(order(rng, coupon={"kind": "gift", "code": "X1", "issuer": "shop"})))
+    assert [s for s in statements(queue) if "coupon" in s] == ["payload.coupon is present"]
+
+
 def test_a_value_with_both_shares(queue):
     rng = random.Random(1)
     work(queue, [message(order(rng, country="BR" if i % 6 == 5 or i in (1, 2, 3) else "DE")) for i in range(120)], lambda i: i % 6 == 5)

@@ -277,10 +277,10 @@ static int compare_findings(const void *pa, const void *pb) {
         return a->gap > b->gap ? -1 : 1;
     if (a->field->root != b->field->root)
         return (int)a->field->root - (int)b->field->root;
+    if (a->field->depth != b->field->depth) /* an object's presence stands for all its members */
+        return (int)a->field->depth - (int)b->field->depth;
     if (a->kind != b->kind)
         return (int)a->kind - (int)b->kind;
-    if (a->field->depth != b->field->depth)
-        return (int)a->field->depth - (int)b->field->depth;
     return (a->order > b->order) - (a->order < b->order);
 }
 
