@@ -8,11 +8,8 @@ const order = (country) => ({ payload: JSON.stringify({ price: 19.9, country }) 
 
 export async function rootCauseThenDifferencesThenTrace(ui, api) {
   const { cause } = await api.deadLetters('orders', 20, order('BR'), { error_class: 'Wrapper', detail: trace('spring') });
-  await ui.page.route(`**/groups/${encodeURIComponent(cause)}`, async (route) =>
-    route.fulfill({ json: { ...(await api.get(`/groups/${cause}`)), culprit: 'rateOf (TaxTable.java)' } }),
-  );
   await ui.open(`cause/${cause}`);
-  await ui.sees(/Culprit rateOf \(TaxTable.java\).*orders holds no succeeded messages to compare with/);
+  await ui.sees(/Culprit \S*rateOf \(OrderListener.java\).*orders holds no succeeded messages to compare with/);
   await api.enqueue('orders', 100, (i) => order(i < 3 ? 'BR' : 'DE'));
   await api.work('orders', 100);
   await ui.refresh();
@@ -34,6 +31,18 @@ export async function rootCauseThenDifferencesThenTrace(ui, api) {
   await ui.sees(/^20 matching dead letters/);
 }
 
+export async function furtherDifferencesAreFolded(ui, api) {
+  const message = (value) => ({ payload: JSON.stringify({ a: value, b: value, c: value, d: value }) });
+  const { cause } = await api.deadLetters('orders', 20, message('x'));
+  await api.enqueue('orders', 50, message('y'));
+  await api.work('orders', 50);
+  await ui.open(`cause/${cause}`);
+  await ui.sees(/payload.c is "x".*1 more difference/);
+  await ui.lacks(/payload.d is/);
+  await ui.page.getByText('1 more difference').click();
+  await ui.sees(/payload.d is "x"/);
+}
+
 export async function libraryFramesAreFolded(ui, api) {
   for (const [language, root, application, library] of [
     ['python', /^json.decoder.JSONDecodeError: Expecting/, /in fetch_rate return requests/, /models.py|decoder.py|_base.py|raw_decode/],
@@ -50,6 +59,14 @@ export async function libraryFramesAreFolded(ui, api) {
     await ui.sees(library, '.stack');
     await ui.press('Raw');
     assert.equal(await ui.page.locator('.stack').textContent(), trace(language));
+  }
+}
+
+export async function causesWithOneTitleDiffer(ui, api) {
+  for (const error_class of ['First', 'Second']) await api.deadLetters('orders', 1, {}, { error_class, detail: trace('spring') });
+  for (const screen of ['causes', '']) {
+    await ui.open(screen);
+    for (const name of ['First', 'Second']) await ui.sees(new RegExp(`\\[reported as ${name}\\] [^[]*rateOf \\(OrderListener.java\\)`));
   }
 }
 

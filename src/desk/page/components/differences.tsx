@@ -5,6 +5,9 @@ import { href } from '../state/route';
 import { Card, type Tone } from './basics';
 import { Meter } from './charts';
 
+/** Further differences are folded, so that the stack trace stays in view. */
+const SHOWN = 3;
+
 /** Only all is 100%, and only none is 0%. */
 function shareText({ matching, compared }: Schema['DifferenceShare']) {
   const percent = (100 * matching) / compared;
@@ -45,13 +48,22 @@ export function Differences({ comparison, queue, filter }: { comparison: Schema[
         </p>
       </Card>
     );
+  const list = (items: Schema['Difference'][]) => (
+    <ul className="items differences">
+      {items.map((difference) => (
+        <Difference key={difference.field + difference.description} difference={difference} causeFilter={filter} />
+      ))}
+    </ul>
+  );
   return (
     <Card title="Differences" aside={<small>Between {samples}</small>}>
-      <ul className="items differences">
-        {differences.map((difference) => (
-          <Difference key={difference.field + difference.description} difference={difference} causeFilter={filter} />
-        ))}
-      </ul>
+      {list(differences.slice(0, SHOWN))}
+      {differences.length > SHOWN && (
+        <details>
+          <summary>{count(differences.length - SHOWN, 'more difference')}</summary>
+          {list(differences.slice(SHOWN))}
+        </details>
+      )}
     </Card>
   );
 }

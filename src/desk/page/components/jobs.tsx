@@ -21,7 +21,7 @@ export async function loadWaitingJobs() {
 }
 
 export async function loadRunningJobs() {
-  const pages = await Promise.all(['sampling', 'running'].map((state) => get('/redrives', { state })));
+  const pages = await Promise.all(['waiting', 'sampling', 'running'].map((state) => get('/redrives', { state })));
   return pages.flatMap((page) => page.redrives);
 }
 
@@ -125,7 +125,7 @@ export const TopicsFact = ({ topics = [] }: { topics?: Schema['CheckedTopics'] }
 export const JobNotice = ({ job }: { job: Job }) => (
   <Notice tone={job.awaiting_approval ? 'good' : 'info'}>
     <a href={jobHref(job)}>{jobName(job)}</a>
-    {isActive(job) && ' is running'}: {jobSummary(job)}{' '}
+    {isActive(job) && (job.state === 'waiting' ? ' is waiting' : ' is running')}: {jobSummary(job)}{' '}
     {job.awaiting_approval && <a href={jobHref(job, 'resume')}>Send the remaining {number(job.remaining)}</a>}
   </Notice>
 );
