@@ -49,6 +49,14 @@ def test_only_the_differences_that_are_needed_are_named(queue):
                                    plain: "reason max_retries, reported as KeyError"}
 
 
+def test_two_statements_of_one_function_differ_by_their_lines(queue):
+    error = {"error": "list index out of range", "error_class": "IndexError"}
+    text = trace("charge", error="IndexError: list index out of range")
+    first = fail(queue, detail=text, **error)
+    second = fail(queue, detail=text.replace("line 7", "line 9").replace("call()", "convert()"), **error)
+    assert distinctions(queue) == {first: "at line 7", second: "at line 9"}
+
+
 @pytest.mark.parametrize("count", [2, 18])
 def test_the_key_is_the_last_resort(queue, count):
     keys = [fail(queue, "charge", fingerprint=f"tenant-{i}") for i in range(count)]

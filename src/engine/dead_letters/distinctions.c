@@ -6,6 +6,8 @@
 #include "model/policy/policy_extensions.h"
 #include "model/stacktrace/trace.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 enum {
@@ -16,13 +18,21 @@ enum {
 };
 
 /* The properties that are compared, in the order of preference. */
-enum trait { TRAIT_SOURCE, TRAIT_REASON, TRAIT_CLASS, TRAIT_FRAME };
+enum trait {
+    TRAIT_SOURCE,
+    TRAIT_REASON,
+    TRAIT_CLASS,
+    TRAIT_FRAME,
+    TRAIT_LINE = TRAIT_FRAME + PATH_FRAMES,
+    TRAIT_COUNT
+};
 
 /* The innermost distinct frames of a cause. None means that they are unknown. */
 struct call_path {
     uint64_t key;
     size_t count;
     struct buf frames[PATH_FRAMES];
+    char line[12]; /* of the innermost frame; empty if unknown */
 };
 
 /* -- callers --------------------------------------------------------------------------------- */
@@ -41,6 +51,8 @@ static void add_frame(struct call_path *path, const struct trace_frame *f) {
     bool is_new = span_is_utf8(buf_span(&text));
     for (size_t i = 0; i < path->count; i++)
         is_new &= !span_equal(buf_span(&path->frames[i]), buf_span(&text));
+    if (is_new && path->count == 0 && f->line != 0)
+        snprintf(path->line, sizeof path->line, "%" PRIu32, f->line);
     if (is_new)
         path->frames[path->count++] = text;
     else
@@ -106,9 +118,11 @@ static bool read_trait(struct distinctions *d, const struct group *g, size_t tra
         return true;
     }
     const struct call_path *path = path_of(d, g);
-    if (path != NULL)
-        *ret_value = buf_span(&path->frames[trait - TRAIT_FRAME]);
-    return path != NULL;
+    if (path == NULL || (trait == TRAIT_LINE && path->line[0] == '\0'))
+        return false;
+    *ret_value =
+        trait == TRAIT_LINE ? span_str(path->line) : buf_span(&path->frames[trait - TRAIT_FRAME]);
+    return true;
 }
 
 static void add_part(struct buf *out, const char *label, struct span value) {
@@ -127,6 +141,8 @@ static const char *label_of(size_t trait, struct span value) {
         return value.n > 0 ? "reported as " : "no error class";
     case TRAIT_FRAME:
         return "raised in ";
+    case TRAIT_LINE:
+        return "at line ";
     default:
         return value.n > 0 ? "called from " : "no further caller";
     }
@@ -158,7 +174,7 @@ struct span distinction_of(struct distinctions *d, const struct group_view *g) {
     d->text.max = SIZE_MAX;
     buf_clear(&d->text);
     struct span value, other;
-    for (size_t trait = 0; trait < TRAIT_FRAME + PATH_FRAMES && count > 0 && count <= TWINS_MAX &&
+    for (size_t trait = 0; trait < TRAIT_COUNT && count > 0 && count <= TWINS_MAX &&
                            read_trait(d, own, trait, &value);
          trait++) {
         size_t alike = 0;
