@@ -237,6 +237,8 @@ def test_the_command_line(scene):
     assert started.returncode == 0 and f"none runs version {OLD}" in started.stderr, started
     assert f"Waiting for the deployment: a worker still runs version {OLD}" in nixie("jobs", "1", "-o", "table").stdout
     assert "waiting" in nixie("jobs", "-o", "table").stdout
+    repeated = nixie("redrive", "--all-queues", "queue:orders", "--when-deployed", "--yes")
+    assert "taken by another job" in repeated.stderr and "none runs version" not in repeated.stderr, repeated
     scene.fail(1, None)
     refused = nixie("redrive", "orders", "--all", "--when-deployed", "--yes")
     assert refused.returncode != 0 and "worker_version" in refused.stderr

@@ -112,7 +112,7 @@ static void add_evidence_row(const struct json *plan, struct buf *out) {
 
 static void add_deployment_row(const struct json *plan, struct buf *out) {
     const struct json *versions = json_get(plan, "versions");
-    if (!member_is_true(plan, "when_deployed"))
+    if (!member_is_true(plan, "when_deployed") || json_count(versions) == 0)
         return;
     begin_row("starts", out);
     buf_add_str(out, "when there are active workers, and none runs version ");
