@@ -109,3 +109,41 @@ def test_impossible_decisions_are_refused(client, queue):
     for fields in ({"merged_into": "x"}, {"merged_into": ""}, {"split_by": "country"}, {"split_by": ""}, {"split_by": 1}, {"muted": "yes"},
                    {"split_by": "header.x", "merged_into": None}):
         client.change_group(b, expect=422, **fields)
+
+
+def test_a_split_by_a_header_reveals_no_copy_of_a_masked_payload_value(client, queue):
+    def die_with(card):
+        return die(queue, payload={"card": card}, headers={"card": card})
+
+    queue.put(mask=["payload.card"])
+    client.change_group(die_with("secret-one"), split_by="header.card")
+    die_with("secret-two")
+    assert causes(queue) == {"[header.card=[masked]] Timeout: failed": 2}
+
+
+def test_muting_a_split_cause_covers_its_parts(client, queue):
+    key, other = die(queue, payload={"country": "BR", "plan": "free"}), die(queue, "Other")
+    client.change_group(key, split_by="payload.country")
+    causes(queue)
+    client.change_group(client.group(key)["moved_to"][0], split_by="payload.plan")
+    causes(queue)
+    client.change_group(key, muted=True)
+    groups = queue.groups(all="yes")
+    assert len(groups) == 4 and [g["key"] for g in groups if not g.get("muted")] == [other]
+    client.change_group(key, muted=False)
+    assert not any(g.get("muted") for g in queue.groups(all="yes"))
+
+
+def test_a_mute_that_would_silence_nothing_is_refused(client, queue):
+    merged, target = die(queue, "A"), die(queue, "B")
+    client.change_group(merged, merged_into=target)
+    client.change_group(merged, muted=True, expect=409)
+    assert client.change_group(merged, muted=True, merged_into=None)["muted"]
+
+
+def test_a_refused_undo_names_the_undo(client, queue):
+    key, other = die(queue, payload={"country": "BR"}), die(queue, "Other")
+    client.change_group(key, split_by="payload.country")
+    causes(queue)
+    client.change_group(client.group(key)["moved_to"][0], merged_into=other)
+    assert client.change_group(key, split_by=None, expect=409)["title"] == "cannot undo the split"

@@ -268,6 +268,8 @@ static void regroup_separates_what_an_earlier_version_merged(void) {
     CHECK(before.rules->successors[0] == key_of(missing) &&
           before.rules->successors[1] == after.key);
     CHECK(after.count == 1 && span_equal_str(after.owner, "bob"));
+    CHECK(change(old, (struct group_change){.has_muted = true, .is_muted = true}) ==
+          ERR_WRONG_STATE);
     rig_die(&rig, &d, 1, &later);
     CHECK_EQ(key_of(later), key_of(unavailable));
     rig_end(&rig);

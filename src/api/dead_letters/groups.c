@@ -212,6 +212,14 @@ static bool is_as_expected(struct call *c, uint64_t key, const struct json *expe
            ((!has_owner || span_equal(owner, g.owner)) && (!has_note || span_equal(note, g.note)));
 }
 
+static const char *refusal_title(const struct group_change *change) {
+    if (change->has_merge)
+        return "cannot merge";
+    if (change->has_split)
+        return change->split_by.n > 0 ? "cannot split" : "cannot undo the split";
+    return "cannot mute";
+}
+
 void handle_group_change(struct call *c) {
     uint64_t key;
     struct json *json;
@@ -226,8 +234,7 @@ void handle_group_change(struct call *c) {
         reply_problem(&c->reply, 412, "the group has changed",
                       "its owner or note was changed after it was read; read it again and retry");
     } else if (refusal != NULL) {
-        reply_problem(&c->reply, 409, change.has_merge ? "cannot merge" : "cannot split", "%s",
-                      refusal);
+        reply_problem(&c->reply, 409, refusal_title(&change), "%s", refusal);
     } else if (is_valid) {
         enum err e = engine_group_change(call_engine(c), c->now, key, &change, &act);
         if (e == OK)

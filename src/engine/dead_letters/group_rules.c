@@ -53,6 +53,13 @@ static const struct group *part_next(const struct engine_state *st, const struct
 
 /* -- routing ----------------------------------------------------------------------------------- */
 
+static bool has_payload_mask(const struct engine *e, const struct message_view *m) {
+    struct mask mask = mask_compile(e, m);
+    const bool has_entries = mask.payload.count > 0;
+    mask_release(&mask);
+    return has_entries;
+}
+
 /* Writes "FIELD=VALUE" from the masked message. False if it has no such value. The buffers are private because the caller
  * may hold a message that it is about to write. */
 static bool read_label(struct engine *e, struct group_subject subject, struct span field,
@@ -64,17 +71,18 @@ static bool read_label(struct engine *e, struct group_subject subject, struct sp
     struct message_view m;
     if (subject.slot != NULL) {
         struct record_message stored;
-        read_message_but(e, subject.slot, needs_payload ? LIMIT_PAYLOAD_AT_ONCE : 0, &storage,
+        const bool reads_payload = needs_payload || e->st.topology.has_had_masks;
+        read_message_but(e, subject.slot, reads_payload ? LIMIT_PAYLOAD_AT_ONCE : 0, &storage,
                          &stored);
         m = mask_view_of(e, subject.slot, &stored);
     } else {
         m = *subject.view;
     }
     m.headers = view_headers(&m, &headers);
-    if (!needs_payload || m.payload.n > LIMIT_PAYLOAD_AT_ONCE)
-        m.payload = span_str("{}");
-    else
+    if (needs_payload && m.payload.n <= LIMIT_PAYLOAD_AT_ONCE)
         engine_decode(e, &m);
+    else if (needs_payload || !has_payload_mask(e, &m)) /* a header may repeat a masked value */
+        m.payload = span_str("{}");
     engine_mask(e, &m);
     const bool has_value = group_by_fingerprint(field, &e->reader, out);
     reader_close(&e->reader);
@@ -181,11 +189,26 @@ static const char *refuse_split_change(const struct engine_state *st, const stru
     return NULL;
 }
 
+/* Alerts name the cause that receives the letters, so a mute on one that receives none would have no effect. */
+static const char *refuse_mute(const struct engine_state *st, const struct group *g,
+                               const struct group_change *change) {
+    const struct group_rules *r = &g->image.rules;
+    if (!change->has_muted || !change->is_muted || r->is_muted || r->split_by.n > 0)
+        return NULL;
+    const bool is_superseded = r->is_retired && r->successor_count > 0 && !r->is_merge_target &&
+                               !g->image.is_explicit && cause_is_empty(st, g->image.key);
+    if (is_superseded || replacement_of(st, g) != NULL)
+        return "its letters go to other causes; mute those instead";
+    return NULL;
+}
+
 const char *engine_group_refusal(const struct engine *e, uint64_t key,
                                  const struct group_change *change) {
     const struct group *g = cause_primary(&e->st, key);
-    if (g == NULL || (!change->has_merge && !change->has_split))
+    if (g == NULL)
         return NULL;
+    if (!change->has_merge && !change->has_split)
+        return refuse_mute(&e->st, g, change);
     const struct group_rules *r = &g->image.rules;
     const bool is_undo = change->has_merge ? change->merge_into == 0 : change->split_by.n == 0;
     const bool is_repeated = change->has_merge ? change->merge_into == r->merged_into
@@ -258,15 +281,32 @@ static bool adjust_sibling(const struct engine_state *st, const struct group *g,
     return true;
 }
 
+/* Passes a mute or unmute of `g` on to `other` if that is a part of it, at any depth. False if nothing changes. */
+static bool inherit_mute(const struct engine_state *st, const struct group *g,
+                         const struct group_change *c, const struct group *other,
+                         struct record_group *image) {
+    if (!c->has_muted || image->rules.is_muted == c->is_muted)
+        return false;
+    for (unsigned hops = 0; other != NULL && other != g && hops < HOPS_MAX; hops++)
+        other = cause_primary(st, other->image.rules.split_from);
+    if (other == g)
+        image->rules.is_muted = c->is_muted;
+    return other == g;
+}
+
 /* Returns the size of the records, and appends them if `writes`. */
 static size_t adjust_siblings(struct engine *e, const struct group *g,
                               const struct group_change *change, bool writes) {
-    if (!change->has_merge && !change->has_split)
+    const bool moves_letters = change->has_merge || change->has_split;
+    if (!moves_letters && !change->has_muted)
         return 0;
     size_t bytes = 0;
     for (const struct group *other = NULL; (other = sibling_next(&e->st, g, other));) {
         struct record_group image = other->image;
-        if (other == g || !adjust_sibling(&e->st, g, change, other, &image))
+        if (other == g)
+            continue;
+        const bool is_adjusted = moves_letters && adjust_sibling(&e->st, g, change, other, &image);
+        if (!inherit_mute(&e->st, g, change, other, &image) && !is_adjusted)
             continue;
         bytes += group_bytes(&image);
         if (writes)
