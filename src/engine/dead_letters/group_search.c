@@ -49,7 +49,7 @@ struct group_search_result group_search(const struct engine *e, const struct que
         return (struct group_search_result){0};
     const uint64_t v1 = fingerprint_v1(facts);
     const uint64_t old = cause_primary(&e->st, v1) != NULL ? v1 : fingerprint_v2(facts);
-    if (!is_supported || is_in_use(&e->st, old)) {
+    if (!is_supported || facts->is_counted || is_in_use(&e->st, old)) {
         cause->key = old;
         cause->signature = (struct cause_signature){0};
         return (struct group_search_result){0};

@@ -65,7 +65,8 @@ static void assign_letter(struct engine *e, const struct letter *l) {
                                         .fingerprint = failure.fingerprint,
                                         .error_class = failure.error_class,
                                         .error = failure.error,
-                                        .detail = failure.detail};
+                                        .detail = failure.detail,
+                                        .is_counted = true};
     struct group_choice choice;
     group_choose(e, l->died_at, queue_at(&e->st, s->queue), &facts, failure.worker_version, false,
                  &choice);

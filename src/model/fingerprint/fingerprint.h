@@ -35,6 +35,7 @@ struct failure_facts {
     struct span error_class, error, detail;
     struct span masked_detail;      /* set if a mask hides part of the detail */
     const struct json *frame_rules; /* the queue's `application_frames`, or NULL */
+    bool is_counted;                /* by an earlier release, in a group of its version */
 };
 
 /* The 64 bits of the key. Never 0. */
