@@ -125,14 +125,17 @@ def test_the_history_file(old):
 
 
 def test_the_release_reads_the_records_of_newer_sqs_operations(program, tmp_path):
-    """Its nodes replicate them during a rolling upgrade. Moves and backlog updates are left out: a single server writes them in format 3."""
+    """Its nodes replicate them during a rolling upgrade.
+
+    Moves, backlog updates and causes without a fingerprint are left out: a single server writes them in newer formats.
+    """
     with Server(tmp_path / "data") as server:
         client, sqs = Plain(server, now=at(0)), Raw(server, "json")
         client.ask("PUT", "/queues/orders", {"max_retries": 1})
         for _ in range(2):
             sqs("SendMessage", QueueUrl="orders", MessageBody="x")
         late = receive(sqs, "orders", VisibilityTimeout=1)[0]["ReceiptHandle"]
-        client.ask("POST", "/queues/orders/errors", {"receipt": late, "error": "slow"})
+        client.ask("POST", "/queues/orders/errors", {"receipt": late, "error": "slow", "fingerprint": "slow"})
         client.now = at(120)
         assert client.ask("GET", "/queues/orders")["counts"]["dead"] == 1
         sqs("DeleteMessage", QueueUrl="orders", ReceiptHandle=late)
