@@ -46,7 +46,9 @@ int backup_manifest_write(int dir, const char *name, const struct backup *b) {
 int file_create(int dir, const char *name) {
     (void)unlinkat(dir, name, 0);
     int fd = openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    return fd < 0 ? -errno : fd;
+    if (fd < 0)
+        return -errno;
+    return fd;
 }
 
 int file_write(void *fd, struct span bytes) {

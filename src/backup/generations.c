@@ -16,7 +16,9 @@
 
 static int open_directory(int dir, const char *name) {
     int fd = openat(dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    return fd < 0 ? -errno : fd;
+    if (fd < 0)
+        return -errno;
+    return fd;
 }
 
 /* -- names, such as 000042-20261224T095823Z ---------------------------------------------------- */
