@@ -167,6 +167,14 @@ static void a_timeout_is_not_titled_as_a_cancellation(void) {
         NULL, "TimeoutError"));
 }
 
+static void a_wrapper_does_not_replace_a_type_that_ends_with_its_name(void) {
+    CHECK(has_title(FACTS(.error_class = TEXT("Error"), .error = TEXT("cannot ship"),
+                          .detail = TEXT("Error: cannot ship\n    at ship (/app/a.js:3:7) {\n"
+                                         "  [cause]: TypeError: no zip\n"
+                                         "      at zip (/app/a.js:2:5)\n}\n")),
+                    NULL, "TypeError: no zip"));
+}
+
 static void titles_hide_sensitive_values(void) {
     CHECK(has_title(FACTS(.error = TEXT("interface {} is nil")), NULL, "interface {} is nil"));
     CHECK(has_title(FACTS(.error = TEXT("ann@example.com at https://a.example/?token=x, card "
@@ -208,6 +216,7 @@ int main(void) {
     RUN(keys_never_change);
     RUN(titles_keep_shared_values);
     RUN(a_timeout_is_not_titled_as_a_cancellation);
+    RUN(a_wrapper_does_not_replace_a_type_that_ends_with_its_name);
     RUN(titles_hide_sensitive_values);
     RUN(titles_without_a_message);
     RUN(titles_are_cut_at_a_character);

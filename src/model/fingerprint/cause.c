@@ -125,6 +125,11 @@ static void set_culprit(struct failure_cause *c, const struct trace_frame *f) {
 
 /* -- the cause --------------------------------------------------------------------------------- */
 
+/* True if `type` is `name`, or `name` with a package. */
+static bool is_named(struct span type, struct span name) {
+    return has_suffix(type, name) && (type.n == name.n || !is_word(type.p[type.n - name.n - 1]));
+}
+
 /* The reported class and message take precedence if they are those of the root cause. An asyncio timeout
  * cancels its task, so the cancellation is an effect although it comes first. */
 static void set_root(struct failure_cause *c, const struct trace *t) {
@@ -133,7 +138,7 @@ static void set_root(struct failure_cause *c, const struct trace *t) {
     if (root->type.n == 0)
         return;
     const bool is_reported =
-        c->type.n > 0 && (has_suffix(root->type, c->type) || has_suffix(c->type, root->type));
+        c->type.n > 0 && (is_named(root->type, c->type) || is_named(c->type, root->type));
     if (!is_reported || t->count > 1 || c->message.n == 0 ||
         span_equal_str(c->message, "unknown error"))
         c->message = root->message;
