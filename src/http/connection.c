@@ -11,8 +11,8 @@
  *           +---- peer or socket gone, from any phase ------> closed()
  *
  * Invariants:
- * H1 A reply that is held back is not in conn_out, unless nothing else is: what is pending there is sent
- *    as the socket drains, whatever was appended behind it. It waits in `held` then.
+ * H1 A reply that is held back waits in `held`, never in conn_out: the connection flushes that on its own, when the
+ *    socket drains and when a TLS handshake ends.
  * H2 A request is consumed before its reply waits; nothing of it is kept, unless the handler does.
  * H3 `inflight` counts the connections that are HELD, WAITING or STREAMING; only WAITING ones have a `later`.
  * H4 After conn_close the connection is gone (closed() was called inside): every path from there
@@ -211,8 +211,6 @@ static void take_stream(struct connection *k, struct stream *s) {
 
 static void reply(struct connection *k, const struct reply *r) {
     struct http_server *h = k->server;
-    bool is_apart = r->is_held && conn_out_pending(k->conn) > 0; /* H1 */
-
     k->has_replied = true;
     if (r->closes || h->is_draining)
         k->options.keeps_alive = false;
@@ -222,7 +220,7 @@ static void reply(struct connection *k, const struct reply *r) {
         take_stream(k, r->stream);
     }
     k->options.body_follows = r->body->n > COPIED_MAX && !k->options.is_head && r->stream == NULL;
-    reply_write(r, &k->options, &h->date, is_apart ? &k->held : conn_out(k->conn));
+    reply_write(r, &k->options, &h->date, r->is_held ? &k->held : conn_out(k->conn)); /* H1 */
     if (k->options.body_follows) {
         k->body = *r->body;
         buf_init(r->body, k->body.max);

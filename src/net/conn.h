@@ -90,7 +90,7 @@ bool conn_is_ended(const struct conn *c); /* ended() was called */
 /* -- output ---------------------------------------------------------------------------------- */
 /* The buffer to append to (only append: the front may be bytes that are on their way); conn_flush
  * sends it: at once with one write call when the socket takes it, the rest as it drains. A broken
- * socket shows later, as closed(). */
+ * socket shows later, as closed(). The connection may also flush on its own, so append only bytes that may be sent now. */
 struct buf *conn_out(struct conn *c);
 void conn_flush(struct conn *c);
 /* Sends b behind what is in conn_out, without copying what is large; b is empty then. */
