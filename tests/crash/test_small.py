@@ -1,4 +1,5 @@
 """What a server takes on the disk that holds next to nothing; and that it keeps an eye on the disk while nobody asks it for anything."""
+import errno
 import os
 import subprocess
 
@@ -37,9 +38,14 @@ def disk(tmp_path):
 
 def fill_up(path, leave=0):
     """A file that takes all the room but `leave` bytes."""
-    room = os.statvfs(path.parent)
     with open(path, "wb") as f:
-        os.posix_fallocate(f.fileno(), 0, room.f_bavail * room.f_frsize - leave)
+        while True:
+            room = os.statvfs(path.parent)
+            try:
+                return os.posix_fallocate(f.fileno(), 0, room.f_bavail * room.f_frsize - leave)
+            except OSError as error:  # ENOSPC: the server allocated a block after the measurement
+                if error.errno != errno.ENOSPC:
+                    raise
 
 
 def test_an_empty_server_takes_little(tmp_path):
