@@ -465,7 +465,7 @@ static bool check_all(struct config *c, struct fronts *fronts, struct trouble *t
 
 /* -- all of them ----------------------------------------------------------------------------- */
 
-enum { OWN = FRONTS_MAX, CLUSTER }; /* who adds a row; else the front end of that number */
+enum { OWN = FRONTS_MAX, PROXY, CLUSTER }; /* who adds a row; else the front end of that number */
 
 struct taker {
     struct config *config;
@@ -476,6 +476,8 @@ static bool set(void *ctx, const struct settings_row *row, const char *text, str
     const struct taker *k = ctx;
     if (row->owner == OWN)
         return set_own(k->config, row->setting->id, text, t);
+    if (row->owner == PROXY)
+        return proxy_settings_set(&k->config->proxy, row->setting->id, text, t);
     if (row->owner == CLUSTER)
         return cluster_set(&k->config->cluster, row->setting->id, text, t);
     const struct front_at_work *f = &k->fronts->all[row->owner];
@@ -522,6 +524,7 @@ static struct config *config_new(struct fronts *fronts) {
     for (unsigned i = 0; i < fronts->count; i++)
         settings_add(c->settings, fronts->all[i].front->rows, i);
     settings_add(c->settings, own_rows, OWN);
+    settings_add(c->settings, proxy_rows, PROXY);
     settings_add(c->settings, cluster_rows, CLUSTER);
     return c;
 }

@@ -5,6 +5,7 @@
 #include "alerts/alerts.h"
 #include "app/cluster_settings.h"
 #include "app/fronts.h"
+#include "app/proxy_settings.h"
 #include "base/limits.h"
 #include "base/logging.h"
 #include "service/identity.h"
@@ -21,6 +22,7 @@ struct config {
     const char *tls_cert, *tls_key;
     const char *secrets_dir;
     struct alerts_settings alerts;
+    struct proxy proxy;
     bool insecure, outbound, test_clock, is_check;
     enum log_level log_level;
     enum log_format log_format;

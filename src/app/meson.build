@@ -12,6 +12,7 @@ core_sources += files(
   'fronts.c',
   'leadership.c',
   'preflight.c',
+  'proxy_settings.c',
   'recover.c',
   'reload.c',
   'repair_files.c',

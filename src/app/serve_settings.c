@@ -17,6 +17,7 @@ void serve_apply_settings(struct serve *v) {
     log_format_set(c->log_format);
     preflight_warn(c);
     secrets_set_directory(c->secrets_dir);
+    proxy_settings_apply(&c->proxy);
     v->service.is_outbound_off = !c->outbound;
     v->service.certificate_expires_at = tls_context_validity(v->tls).not_after;
     v->service.data = c->data;

@@ -58,7 +58,7 @@ static bool is_v4(const struct ip_address *a) {
     return memcmp(a->bytes, all_v4.address.bytes, V4_OFFSET) == 0;
 }
 
-static bool is_in(const struct ip_network *n, const struct ip_address *a) {
+bool ip_network_contains(const struct ip_network *n, const struct ip_address *a) {
     unsigned whole = n->bits / 8U, rest = n->bits % 8U;
     return is_v4(&n->address) == is_v4(a) && memcmp(n->address.bytes, a->bytes, whole) == 0 &&
            (rest == 0 || (n->address.bytes[whole] ^ a->bytes[whole]) >> (8 - rest) == 0) &&
@@ -67,7 +67,7 @@ static bool is_in(const struct ip_network *n, const struct ip_address *a) {
 
 static bool is_in_any(const struct ip_network *networks, size_t count, const struct ip_address *a) {
     for (size_t i = 0; i < count; i++) {
-        if (is_in(&networks[i], a))
+        if (ip_network_contains(&networks[i], a))
             return true;
     }
     return false;
@@ -168,9 +168,9 @@ static bool is_this_machine(struct ip_address a) {
 
 /* NAT64 and 6to4 addresses lead to the IPv4 address that they contain. */
 static struct ip_address final_address(const struct ip_address *a) {
-    if (is_in(&nat64, a))
+    if (ip_network_contains(&nat64, a))
         return from_v4(a->bytes + V4_OFFSET);
-    return is_in(&six_to_four, a) ? from_v4(a->bytes + 2) : *a;
+    return ip_network_contains(&six_to_four, a) ? from_v4(a->bytes + 2) : *a;
 }
 
 enum address_result address_check(const struct address_rules *rules, const struct ip_address *a,

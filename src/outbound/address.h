@@ -26,6 +26,7 @@ struct ip_network {
 };
 /* Parses ADDRESS[/BITS][:PORT]. An IPv6 address needs brackets if a port follows it directly. */
 bool ip_network_parse(const char *text, struct ip_network *ret);
+bool ip_network_contains(const struct ip_network *n, const struct ip_address *a);
 
 enum address_level {
     ADDRESSES_ANY,

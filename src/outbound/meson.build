@@ -1,6 +1,7 @@
 core_sources += files(
   'address.c',
   'pool.c',
+  'proxy.c',
   'resolver.c',
   'response.c',
   'socket.c',

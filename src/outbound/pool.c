@@ -1,5 +1,6 @@
-/*     connecting (each allowed address in turn) -> handshaking -> exchanging <-> idle
+/*     connecting (each allowed address in turn) -> tunneling -> handshaking -> exchanging <-> idle
  *
+ * Only TLS through a proxy needs a tunnel. Plain HTTP is sent to the proxy with an absolute URL.
  * Sockets are edge-triggered, so a call on an idle connection costs one send and one receive. */
 #include "outbound/pool.h"
 
@@ -7,6 +8,7 @@
 #include "base/mem.h"
 #include "outbound/response.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/param.h>
@@ -23,13 +25,13 @@ struct pooled_connection {
     struct hash_link by_origin; /* first */
     LIST_ENTRY(pooled_connection) link;
     struct connection_pool *pool;
-    enum { CONNECTING, HANDSHAKING, EXCHANGING, IDLE } state;
+    enum { CONNECTING, TUNNELING, HANDSHAKING, EXCHANGING, IDLE } state;
     int64_t deadline;
     struct url_origin origin;
-    struct address_list addresses; /* the allowed ones */
+    struct address_list addresses; /* the allowed ones, or the proxy's */
     unsigned addresses_tried;
     struct client_socket socket;
-    bool is_reused;
+    bool is_reused, is_proxied;
 
     struct webhook_call *call;
     struct buf head;
@@ -59,21 +61,60 @@ static void fail(struct pooled_connection *c, const char *error_class, const cha
     connection_free(c);
 }
 
+static void clear_result(struct webhook_result *r) {
+    buf_clear(&r->body);
+    *r = (struct webhook_result){.body = r->body};
+}
+
+/* -- the proxy -------------------------------------------------------------------------------- */
+
+/* Discards a response of the proxy, which must not pass for the endpoint's and may quote the proxy's credentials. `reason`
+ * applies if there is no error status. */
+static void fail_at_proxy(struct pooled_connection *c, const char *reason) {
+    const struct proxy *proxy = c->pool->proxy;
+    struct webhook_result *r = &c->call->result;
+    const int status = r->status;
+    clear_result(r);
+    r->is_denied_by_proxy = proxy_status_is_denial(status);
+    snprintf(r->error_class, sizeof r->error_class, "Proxy");
+    if (status >= 300)
+        proxy_describe_status(proxy, &c->origin, status, r->error, sizeof r->error);
+    else
+        snprintf(r->error, sizeof r->error, "cannot connect through the proxy %.80s: %s",
+                 proxy->name, reason);
+    TAILQ_INSERT_TAIL(&c->pool->ended, c->call, link);
+    connection_free(c);
+}
+
+static bool is_forwarded(const struct pooled_connection *c) {
+    return c->is_proxied && !c->origin.is_tls;
+}
+
+static bool is_answer_of_proxy(const struct pooled_connection *c) {
+    return is_forwarded(c) && proxy_is_author(&c->response.evidence, c->call->result.status);
+}
+
+static void add_proxy_authorization(const struct proxy *proxy, struct buf *out) {
+    if (proxy->authorization[0] != '\0')
+        buf_printf(out, "\r\nProxy-Authorization: %s", proxy->authorization);
+}
+
 /* -- the exchange ----------------------------------------------------------------------------- */
 
-static void write_head(const struct webhook_call *call, struct buf *out) {
+static void write_head(const struct pooled_connection *c, struct buf *out) {
+    const struct webhook_call *call = c->call;
     struct span target = url_target(call->url);
-    const struct url_origin *o = &call->origin;
-    bool is_v6 = strchr(o->host, ':') != NULL;
-    buf_add_str(out, target.n > 0 && target.p[0] == '/' ? "POST " : "POST /");
-    buf_add_span(out, target);
-    buf_add_str(out, is_v6 ? " HTTP/1.1\r\nHost: [" : " HTTP/1.1\r\nHost: ");
-    buf_add_str(out, o->host);
-    buf_add_str(out, is_v6 ? "]" : "");
-    if (o->address.port != (o->is_tls ? 443 : 80)) {
-        buf_add_byte(out, ':');
-        buf_add_u64(out, o->address.port);
+    buf_add_str(out, "POST ");
+    if (is_forwarded(c)) {
+        buf_add_str(out, "http://");
+        url_add_authority(&call->origin, false, out);
     }
+    buf_add_str(out, target.n > 0 && target.p[0] == '/' ? "" : "/");
+    buf_add_span(out, target);
+    buf_add_str(out, " HTTP/1.1\r\nHost: ");
+    url_add_authority(&call->origin, false, out);
+    if (is_forwarded(c))
+        add_proxy_authorization(c->pool->proxy, out);
     if (!webhook_call_has_header(call, "User-Agent"))
         buf_add_str(out, "\r\nUser-Agent: nixie/" NIXIE_VERSION);
     if (!webhook_call_has_header(call, "Accept"))
@@ -90,9 +131,7 @@ static void write_head(const struct webhook_call *call, struct buf *out) {
 
 /* The peer may close an idle connection just as a request is sent, with or without a 408. That is no failure of the endpoint. */
 static void retry_on_new_connection(struct pooled_connection *c) {
-    struct webhook_result *r = &c->call->result;
-    buf_clear(&r->body);
-    *r = (struct webhook_result){.body = r->body};
+    clear_result(&c->call->result);
     c->call->needs_new_connection = true;
     TAILQ_INSERT_TAIL(&c->pool->waiting, c->call, link);
     connection_free(c);
@@ -105,6 +144,8 @@ static bool is_idle_timeout(const struct pooled_connection *c) {
 static void on_disconnect(struct pooled_connection *c) {
     if ((c->is_reused && c->response.bytes == 0) || is_idle_timeout(c))
         retry_on_new_connection(c);
+    else if (is_answer_of_proxy(c) || (is_forwarded(c) && c->call->result.status == 0))
+        fail_at_proxy(c, c->socket.error);
     else
         fail(c, "Transfer", c->socket.error);
 }
@@ -113,6 +154,10 @@ static void on_response(struct pooled_connection *c, bool is_reusable) {
     struct connection_pool *p = c->pool;
     if (!is_reusable && is_idle_timeout(c)) {
         retry_on_new_connection(c);
+        return;
+    }
+    if (is_answer_of_proxy(c)) {
+        fail_at_proxy(c, "");
         return;
     }
     if (c->call->result.status == 0)
@@ -154,7 +199,7 @@ static void begin_exchange(struct pooled_connection *c, uint32_t events) {
     c->state = EXCHANGING;
     c->deadline = c->call->deadline;
     buf_clear(&c->head);
-    write_head(c->call, &c->head);
+    write_head(c, &c->head);
     c->unsent_body = buf_span(&c->call->body);
     if (c->unsent_body.n <= COPIED_BODY_BYTES_MAX) {
         buf_add_span(&c->head, c->unsent_body);
@@ -174,7 +219,7 @@ static void connect_next(struct pooled_connection *c) {
     while (c->addresses_tried < c->addresses.count) {
         client_socket_close(&c->socket);
         if (!client_socket_connect(&c->socket, &c->addresses.items[c->addresses_tried++],
-                                   c->origin.zone))
+                                   c->is_proxied ? p->proxy->origin.zone : c->origin.zone))
             continue;
         int64_t left_ms = c->call->deadline - p->now;
         c->deadline =
@@ -184,11 +229,14 @@ static void connect_next(struct pooled_connection *c) {
             return;
         c->socket.error = "too many open connections";
     }
-    fail(c, "Connect", c->socket.error);
+    if (c->is_proxied)
+        fail_at_proxy(c, c->socket.error);
+    else
+        fail(c, "Connect", c->socket.error);
 }
 
-static void open_connection(struct connection_pool *p, struct webhook_call *call,
-                            const struct address_list *addresses) {
+static struct pooled_connection *connection_new(struct connection_pool *p,
+                                                struct webhook_call *call) {
     struct pooled_connection *c = mem_alloc(sizeof *c);
     c->pool = p;
     c->call = call;
@@ -196,6 +244,12 @@ static void open_connection(struct connection_pool *p, struct webhook_call *call
     c->socket.fd = -1;
     buf_init(&c->head, SIZE_MAX);
     LIST_INSERT_HEAD(&p->connections, c, link);
+    return c;
+}
+
+void connection_pool_open(struct connection_pool *p, struct webhook_call *call,
+                          const struct address_list *addresses) {
+    struct pooled_connection *c = connection_new(p, call);
     enum address_result refusal = ADDRESS_ALLOWED;
     for (unsigned i = 0; i < addresses->count; i++) {
         struct ip_address a = addresses->items[i];
@@ -214,6 +268,42 @@ static void open_connection(struct connection_pool *p, struct webhook_call *call
     }
 }
 
+bool connection_pool_may_delegate(const struct connection_pool *p, const struct url_origin *o) {
+    static const char *const internal[] = {"localhost", "localdomain", "local",
+                                           "internal",  "svc",         "home.arpa"};
+    const char *dot = strchr(o->host, '.');
+    bool is_public = dot != NULL && dot[1] != '\0';
+    for (size_t i = 0; i < sizeof internal / sizeof *internal; i++)
+        is_public &= !url_host_is_in(o, internal[i]);
+    return p->rules->level == ADDRESSES_ANY ||
+           (is_public && (o->is_tls || p->rules->level != ADDRESSES_STRICT));
+}
+
+/* The proxy may choose any address of the target, so all of them must be allowed. */
+void connection_pool_open_proxied(struct connection_pool *p, struct webhook_call *call,
+                                  const struct address_list *proxies,
+                                  const struct address_list *targets) {
+    struct pooled_connection *c = connection_new(p, call);
+    c->is_proxied = true;
+    c->addresses = *proxies;
+    for (unsigned i = 0; i < proxies->count; i++)
+        c->addresses.items[i].port = p->proxy->origin.address.port;
+    for (unsigned i = 0; i < targets->count && call->result.refusal == ADDRESS_ALLOWED; i++) {
+        struct ip_address a = targets->items[i];
+        a.port = c->origin.address.port;
+        call->result.refusal = address_check(p->rules, &a, c->origin.is_tls);
+    }
+    if (call->result.refusal != ADDRESS_ALLOWED)
+        fail(c, "AddressRefused", "the address is not allowed");
+    else if (targets->count == 0 && !connection_pool_may_delegate(p, &c->origin))
+        fail(c, "Resolve",
+             "the host name could not be resolved, so the address rules cannot be checked");
+    else if (proxies->count == 0)
+        fail_at_proxy(c, "its host name could not be resolved");
+    else
+        connect_next(c);
+}
+
 static void handshake(struct pooled_connection *c, uint32_t events) {
     c->state = HANDSHAKING;
     c->deadline = c->call->deadline;
@@ -226,6 +316,40 @@ static void handshake(struct pooled_connection *c, uint32_t events) {
         fail(c, "Tls", c->socket.error);
 }
 
+static void tunnel(struct pooled_connection *c, uint32_t events) {
+    uint8_t bytes[RECEIVE_BYTES];
+    enum socket_result result = client_socket_send(&c->socket, &c->unsent_head);
+    for (size_t n;
+         result == SOCKET_OK && c->progress == RESPONSE_INCOMPLETE &&
+         (result = client_socket_receive(&c->socket, bytes, sizeof bytes, &n)) == SOCKET_OK;)
+        c->progress = response_reader_feed(&c->response, span_of(bytes, n));
+    if (result == SOCKET_WAIT)
+        return;
+    if (!c->response.is_complete || c->call->result.status / 100 != 2) {
+        fail_at_proxy(c,
+                      result == SOCKET_FAILED ? c->socket.error : "its response is not valid HTTP");
+        return;
+    }
+    clear_result(&c->call->result);
+    handshake(c, events);
+}
+
+static void begin_tunnel(struct pooled_connection *c, uint32_t events) {
+    c->state = TUNNELING;
+    c->deadline = c->call->deadline;
+    buf_add_str(&c->head, "CONNECT ");
+    url_add_authority(&c->origin, true, &c->head);
+    buf_add_str(&c->head, " HTTP/1.1\r\nHost: ");
+    url_add_authority(&c->origin, true, &c->head);
+    add_proxy_authorization(c->pool->proxy, &c->head);
+    buf_add_str(&c->head, "\r\nUser-Agent: nixie/" NIXIE_VERSION "\r\n\r\n");
+    c->unsent_head = buf_span(&c->head);
+    c->progress = RESPONSE_INCOMPLETE;
+    response_reader_init(&c->response, &c->call->result);
+    c->response.answers_connect = true;
+    tunnel(c, events);
+}
+
 /* -- the pool --------------------------------------------------------------------------------- */
 
 /* Comparing the address lets a busy queue follow a change in DNS. */
@@ -235,25 +359,25 @@ static bool can_carry(const struct pooled_connection *c, const struct url_origin
     bool is_listed = false;
     for (unsigned i = 0; i < addresses->count; i++)
         is_listed |= memcmp(peer->bytes, addresses->items[i].bytes, sizeof peer->bytes) == 0;
-    return is_listed && peer->port == o->address.port && c->origin.is_tls == o->is_tls &&
-           c->origin.zone == o->zone && strcmp(c->origin.host, o->host) == 0;
+    return is_listed && c->origin.address.port == o->address.port &&
+           c->origin.is_tls == o->is_tls && c->origin.zone == o->zone &&
+           strcmp(c->origin.host, o->host) == 0;
 }
 
-void connection_pool_start(struct connection_pool *p, struct webhook_call *call,
+bool connection_pool_reuse(struct connection_pool *p, struct webhook_call *call,
                            const struct address_list *addresses) {
     struct hash_link *l =
         call->needs_new_connection ? NULL : hash_table_first(&p->idle, hash_origin(&call->origin));
     while (l != NULL && !can_carry((struct pooled_connection *)l, &call->origin, addresses))
         l = hash_table_next(l);
-    if (l == NULL) {
-        open_connection(p, call, addresses);
-        return;
-    }
+    if (l == NULL)
+        return false;
     hash_table_remove(&p->idle, l);
     struct pooled_connection *c = (struct pooled_connection *)l;
     c->call = call;
     c->is_reused = true;
     begin_exchange(c, 0);
+    return true;
 }
 
 void connection_pool_handle(struct pooled_connection *c, uint32_t epoll_events) {
@@ -263,6 +387,10 @@ void connection_pool_handle(struct pooled_connection *c, uint32_t epoll_events) 
         exchange(c, epoll_events);
     else if (c->state == CONNECTING && !client_socket_is_connected(&c->socket))
         connect_next(c);
+    else if (c->state == CONNECTING && c->is_proxied && c->origin.is_tls)
+        begin_tunnel(c, epoll_events);
+    else if (c->state == TUNNELING)
+        tunnel(c, epoll_events);
     else if (c->state != IDLE)
         handshake(c, epoll_events);
     else if (client_socket_receive(&c->socket, &byte, 1, &n) != SOCKET_WAIT)
@@ -278,6 +406,8 @@ void connection_pool_expire(struct connection_pool *p) {
             connection_free(c);
         else if (p->now < c->call->deadline)
             connect_next(c);
+        else if (c->is_proxied && (c->state < HANDSHAKING || is_answer_of_proxy(c)))
+            fail_at_proxy(c, "no connection within the timeout");
         else
             fail(c, "Timeout",
                  c->state == EXCHANGING ? "no response within the timeout"
@@ -289,6 +419,8 @@ void connection_pool_release(struct connection_pool *p) {
     for (struct pooled_connection *c = LIST_FIRST(&p->connections), *next; c != NULL; c = next) {
         next = LIST_NEXT(c, link);
         if (c->call != NULL) {
+            if (c->state == TUNNELING || is_answer_of_proxy(c))
+                clear_result(&c->call->result);
             c->call->result.is_cancelled = c->call->result.status == 0;
             TAILQ_INSERT_TAIL(&p->ended, c->call, link);
         }

@@ -59,13 +59,15 @@ static int on_header(llhttp_t *parser) {
         snprintf(result->error, sizeof result->error,
                  "the receiver answered %d; redirects are not followed (Location: %.*s)",
                  result->status, (int)strcspn(r->value, "?#"), r->value);
+    proxy_evidence_add_header(&r->evidence, r->name, r->value);
     r->name[0] = r->value[0] = '\0';
     return 0;
 }
 
 /* Returning 1 tells the parser that no body follows, whatever the headers say. */
 static int on_head(llhttp_t *parser) {
-    return parser->status_code < 200 || parser->status_code == 204 || parser->status_code == 304;
+    return ((struct response_reader *)parser)->answers_connect || parser->status_code < 200 ||
+           parser->status_code == 204 || parser->status_code == 304;
 }
 
 static int on_body(llhttp_t *parser, const char *bytes, size_t count) {

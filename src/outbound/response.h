@@ -1,6 +1,7 @@
 /* Reads an HTTP response into a webhook result. It performs no I/O. Any thread. */
 #pragma once
 
+#include "outbound/proxy.h"
 #include "outbound/webhook_client.h"
 
 #include <llhttp.h>
@@ -10,6 +11,8 @@ struct response_reader {
     struct webhook_result *result;
     size_t bytes;
     char name[16], value[160]; /* of the current header; truncated */
+    struct proxy_evidence evidence;
+    bool answers_connect; /* set by the owner; the response then ends with its head */
     bool is_complete;
 };
 

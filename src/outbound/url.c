@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 bool url_origin_parse(const char *url, struct url_origin *ret) {
     CURLU *parsed = curl_url();
@@ -32,6 +33,24 @@ bool url_origin_parse(const char *url, struct url_origin *ret) {
     curl_free(zone);
     curl_url_cleanup(parsed);
     return ok;
+}
+
+bool url_host_is_in(const struct url_origin *o, const char *domain) {
+    size_t n = strlen(o->host), suffix = strlen(domain);
+    n -= n > 0 && o->host[n - 1] == '.';
+    return n >= suffix && strncasecmp(o->host + n - suffix, domain, suffix) == 0 &&
+           (n == suffix || o->host[n - suffix - 1] == '.');
+}
+
+void url_add_authority(const struct url_origin *o, bool needs_port, struct buf *out) {
+    bool is_v6 = strchr(o->host, ':') != NULL;
+    buf_add_str(out, is_v6 ? "[" : "");
+    buf_add_str(out, o->host);
+    buf_add_str(out, is_v6 ? "]" : "");
+    if (needs_port || o->address.port != (o->is_tls ? 443 : 80)) {
+        buf_add_byte(out, ':');
+        buf_add_u64(out, o->address.port);
+    }
 }
 
 struct span url_target(const char *url) {

@@ -15,6 +15,10 @@ struct url_origin {
 
 /* Returns false unless the URL is a valid http or https URL. */
 bool url_origin_parse(const char *url, struct url_origin *ret);
+/* True if the host is the domain or one of its subdomains, ignoring case and a final dot. */
+bool url_host_is_in(const struct url_origin *o, const char *domain);
+/* Appends HOST:PORT. The scheme's default port is omitted unless `needs_port` is set. */
+void url_add_authority(const struct url_origin *o, bool needs_port, struct buf *out);
 /* The path and query of a valid URL. The path may be empty. */
 struct span url_target(const char *url);
 /* Appends the value of an Authorization header if the URL has a user. */

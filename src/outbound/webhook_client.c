@@ -17,13 +17,15 @@
 #include <strings.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <sys/param.h>
 #include <unistd.h>
 
-enum { EVENTS_MAX = 64, EXPIRE_MS = 100, SECRET_BYTES_MIN = 6 };
+enum { EVENTS_MAX = 64, EXPIRE_MS = 100, SECRET_BYTES_MIN = 6, PROXIED_LOOKUP_MS = 2000 };
 
 struct webhook_client {
     struct loop *loop;
-    struct address_rules rules; /* this and ca_file are constant while the thread runs */
+    struct address_rules rules; /* this, proxy and ca_file are constant while the thread runs */
+    struct proxy proxy;
     char *ca_file;
     struct call_list added;
     bool is_running;
@@ -86,20 +88,45 @@ static void cancel_all(struct call_list *from, struct call_list *to) {
 
 /* -- the client's thread ---------------------------------------------------------------------- */
 
+/* Returns false while the lookup is in progress. After the deadline, the list is empty. */
+static bool resolve(struct resolver *resolver, const struct url_origin *o, int64_t now,
+                    int64_t deadline, struct address_list *ret) {
+    const struct address_list *found = o->is_literal ? NULL : resolver_get(resolver, o->host, now);
+    *ret = found != NULL ? *found
+                         : (struct address_list){.items = {o->address}, .count = o->is_literal};
+    return found != NULL || o->is_literal || now >= deadline;
+}
+
+/* Behind a proxy, the target is looked up only for the address rules. Such networks may drop DNS queries for external
+ * names, so the wait for those is short. */
+static bool try_start(struct connection_pool *pool, struct resolver *resolver,
+                      struct webhook_call *call) {
+    const bool is_proxied = proxy_is_used_for(pool->proxy, &call->origin);
+    struct address_list peers, targets;
+    if (!resolve(resolver, is_proxied ? &pool->proxy->origin : &call->origin, pool->now,
+                 call->deadline, &peers))
+        return false;
+    if (connection_pool_reuse(pool, call, &peers))
+        return true;
+    if (!is_proxied) {
+        connection_pool_open(pool, call, &peers);
+        return true;
+    }
+    int64_t deadline = call->deadline;
+    if (connection_pool_may_delegate(pool, &call->origin))
+        deadline -= call->timeout_ms - MIN(call->timeout_ms / 2, PROXIED_LOOKUP_MS);
+    if (!resolve(resolver, &call->origin, pool->now, deadline, &targets))
+        return false;
+    connection_pool_open_proxied(pool, call, &peers, &targets);
+    return true;
+}
+
 /* A call waits until its host is resolved. */
 static void start_waiting(struct connection_pool *pool, struct resolver *resolver) {
     struct call_list unresolved = TAILQ_HEAD_INITIALIZER(unresolved);
     for (struct webhook_call *call; (call = TAILQ_FIRST(&pool->waiting)) != NULL;) {
         TAILQ_REMOVE(&pool->waiting, call, link);
-        const struct url_origin *o = &call->origin;
-        const struct address_list literal = {.items = {o->address}, .count = o->is_literal};
-        const struct address_list *resolved =
-            o->is_literal ? NULL : resolver_get(resolver, o->host, pool->now);
-        if (resolved != NULL)
-            connection_pool_start(pool, call, resolved);
-        else if (o->is_literal || pool->now >= call->deadline)
-            connection_pool_start(pool, call, &literal);
-        else
+        if (!try_start(pool, resolver, call))
             TAILQ_INSERT_TAIL(&unresolved, call, link);
     }
     TAILQ_CONCAT(&pool->waiting, &unresolved, link);
@@ -135,6 +162,7 @@ static void *run(void *arg) {
     struct resolver resolver = {.lookup = resolver_system_lookup, .event_fd = c->event_fd};
     struct connection_pool pool = {
         .rules = &c->rules,
+        .proxy = &c->proxy,
         .trust.ca_file = c->ca_file,
         .epoll_fd = c->epoll_fd,
         .now = monotonic_ms(),
@@ -179,11 +207,15 @@ void webhook_client_free(struct webhook_client *c) {
 
 void webhook_client_configure(struct webhook_client *c, const struct address_rules *rules,
                               const char *ca_file) {
-    if (memcmp(&c->rules, rules, sizeof *rules) == 0 &&
+    struct proxy proxy;
+    proxy_get_current(&proxy);
+    if (memcmp(&c->rules, rules, sizeof *rules) == 0 && strcmp(c->proxy.url, proxy.url) == 0 &&
+        strcmp(c->proxy.exceptions, proxy.exceptions) == 0 &&
         span_equal(span_str(c->ca_file), span_str(ca_file)))
         return;
     webhook_client_stop(c);
     c->rules = *rules;
+    c->proxy = proxy;
     free(c->ca_file);
     c->ca_file = ca_file != NULL ? mem_strdup(ca_file) : NULL;
 }
@@ -238,7 +270,7 @@ static void add_words(struct redactor *secrets, const char *text, const char *se
     }
 }
 
-static void hide_secrets(struct webhook_call *call) {
+static void hide_secrets(const struct webhook_client *c, struct webhook_call *call) {
     struct webhook_result *result = &call->result;
     if (result->error_class[0] == '\0' && result->status <= 202) /* a success in every format */
         return;
@@ -246,6 +278,7 @@ static void hide_secrets(struct webhook_call *call) {
     const char *target = (const char *)url_target(call->url).p;
     add_words(&secrets, target, "?#");
     add_words(&secrets, target, "/?&=#%");
+    add_words(&secrets, c->proxy.authorization, " ");
     const char *lines = (const char *)call->headers.p;
     for (size_t i = 0; i < call->secret_header_bytes; i += strlen(lines + i) + 1)
         if (strncasecmp(lines + i, "Content-Type:", strlen("Content-Type:")) != 0)
@@ -265,7 +298,7 @@ static void report_finished(struct webhook_client *c) {
     pthread_mutex_unlock(&c->mutex);
     for (struct webhook_call *call = TAILQ_FIRST(&finished), *next; call != NULL; call = next) {
         next = TAILQ_NEXT(call, link);
-        hide_secrets(call);
+        hide_secrets(c, call);
         call->done(call);
     }
 }

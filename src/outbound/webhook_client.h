@@ -1,6 +1,6 @@
 /* Makes concurrent HTTP POST requests on a thread of its own, which starts with the first call. It reuses connections,
- * verifies certificates, follows no redirects, uses no proxy and decompresses nothing. The caller limits the number of
- * calls. The client's functions and callbacks run on the loop thread. */
+ * verifies certificates, follows no redirects, decompresses nothing, and uses the proxy of outbound/proxy.h. The caller
+ * limits the number of calls. The client's functions and callbacks run on the loop thread. */
 #pragma once
 
 #include "base/bytes.h"
@@ -17,9 +17,10 @@ struct webhook_result {
     bool is_cancelled;           /* by webhook_client_stop; nothing else is set */
     int status;                  /* 0 if there was no response */
     enum address_result refusal; /* set if the rules refused all addresses of the host */
+    bool is_denied_by_proxy;
     int64_t retry_after_seconds;
     char error_class
-        [16]; /* empty for 2xx; else Http404, Resolve, Connect, Tls, Timeout, Transfer or AddressRefused */
+        [16]; /* empty for 2xx; else Http404, Resolve, Connect, Tls, Timeout, Transfer, Proxy or AddressRefused */
     /* Echoes of the URL's path and query, and of the secret headers, are overwritten in these two. */
     char error[256];
     struct buf body; /* the first bytes of the response */
@@ -51,8 +52,8 @@ void webhook_call_fail(struct webhook_call *call, const char *error_class, const
 
 struct webhook_client *webhook_client_new(struct loop *loop);
 void webhook_client_free(struct webhook_client *c); /* stops it first */
-/* Required before the first call. `ca_file` adds trusted certificates, or is NULL. A change stops the client, because
- * open connections were checked against the old settings. */
+/* Required before the first call. `ca_file` adds trusted certificates, or is NULL. Also adopts the current proxy. A change
+ * stops the client, because open connections were checked against the old settings. */
 void webhook_client_configure(struct webhook_client *c, const struct address_rules *rules,
                               const char *ca_file);
 

@@ -36,7 +36,7 @@ struct endpoint {
     struct json *document;     /* parsed from them; NULL once the queue no longer pushes */
     struct push_policy policy; /* borrows from the document */
     struct push_template template;
-    bool is_template_current, has_timed_out, has_dead_letter_policy;
+    bool is_template_current, has_timed_out, is_denied_by_proxy, has_dead_letter_policy;
     uint32_t calls_max;
     struct push_stats stats;
 };
@@ -112,9 +112,12 @@ static void apply_pubsub_statuses(struct webhook_result *r) {
     }
 }
 
-/* To a Pub/Sub receiver, 410 and 429 are ordinary nacks, and every nack slows the subscription. */
+/* To a Pub/Sub receiver, 410 and 429 are ordinary nacks, and every nack slows the subscription. A proxy's denial says
+ * nothing about the message, so it costs no attempt in any format. */
 static enum pushback pushback_of(const struct push_request *request) {
     const struct webhook_result *r = &request->call.result;
+    if (r->is_denied_by_proxy)
+        return PUSHBACK_THROTTLED;
     if (request->format != PUSH_RAW)
         return PUSHBACK_BACK_OFF;
     if (r->status == 429 || (r->status == 503 && r->retry_after_seconds > 0))
@@ -175,6 +178,10 @@ static void on_response(struct webhook_call *call) {
             log_warn(
                 "queue %.*s waits %d seconds for its endpoint's Retry-After; nixie resume ends the wait",
                 (int)e->queue.n, (const char *)e->queue.p, (int)(outcome.delay_ms / 1000));
+        if (call->result.is_denied_by_proxy && !e->is_denied_by_proxy)
+            log_warn("queue %.*s cannot push: %s", (int)e->queue.n, (const char *)e->queue.p,
+                     call->result.error);
+        e->is_denied_by_proxy = call->result.is_denied_by_proxy;
         e->has_timed_out = span_equal_str(outcome.error_class, "Timeout");
         update_window(e);
     } else { /* the response of a former URL says nothing about the present one */

@@ -8,7 +8,7 @@
 #include <stddef.h>
 #include <sys/stat.h>
 
-#define SETTINGS_MAX 64
+#define SETTINGS_MAX 96
 
 /* In the order in which one goes before the other. */
 enum setting_source { SOURCE_FILE, SOURCE_ENVIRONMENT, SOURCE_OPTION, SOURCES };

@@ -47,14 +47,15 @@ static struct json *get(struct fetch *f, const char *path) {
     char url[2 * PATH_SIZE];
     snprintf(url, sizeof url, "%s%s%s", base, base[strlen(base) - 1] == '/' ? "" : "/", path);
     buf_clear(&f->reply);
-    curl_easy_setopt(f->curl, CURLOPT_URL, url);
-    CURLcode code = curl_easy_perform(f->curl);
-    curl_easy_getinfo(f->curl, CURLINFO_RESPONSE_CODE, &f->status);
+    CURLcode code = transport_perform(f->curl, url, f->error, &f->status);
     struct json_error ignored;
     struct json *reply =
         code == CURLE_OK ? json_parse_foreign(buf_span(&f->reply), &ignored) : NULL;
     if (code == CURLE_WRITE_ERROR)
         source_fail(f->context, "the schema is too large");
+    else if (code == CURLE_PROXY)
+        source_fail(f->context,
+                    "cannot reach the schema registry: the proxy is down or refused the request");
     else if (code != CURLE_OK) /* readers see this text, so it names no address */
         source_fail(f->context, "cannot reach the schema registry: %s", curl_easy_strerror(code));
     else if (f->status != 200)

@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "outbound/proxy.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -49,6 +50,8 @@ static void finish(const CURLMsg *message) {
     r->is_paused = false;
     r->reply_bytes = r->received.n;
     r->code = message->data.result;
+    if (proxy_has_failed(r->curl, r->code, r->error, sizeof r->error))
+        r->code = CURLE_PROXY;
     if (r->code == CURLE_OK) {
         /* One damaged text must not make the other messages unreadable. */
         struct json_error error;
@@ -137,6 +140,7 @@ void rest_request_start(struct rest_request *r, const char *url, long silence_se
     r->curl = curl_easy_duphandle(r->client->prototype);
     assert(r->curl != NULL);
     curl_easy_setopt(r->curl, CURLOPT_URL, url);
+    proxy_apply(r->curl, url);
     curl_easy_setopt(r->curl, CURLOPT_CUSTOMREQUEST, r->method);
     curl_easy_setopt(r->curl, CURLOPT_LOW_SPEED_TIME, silence_seconds);
     curl_easy_setopt(r->curl, CURLOPT_PRIVATE, r);

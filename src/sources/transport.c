@@ -1,5 +1,7 @@
 #include "sources/transport.h"
 
+#include "outbound/proxy.h"
+
 #include <assert.h>
 
 #define CONNECT_TIMEOUT_MS 20000L
@@ -72,6 +74,19 @@ void transport_free(CURL *curl) {
         return;
     curl_easy_cleanup(curl);
     curl_global_cleanup();
+}
+
+CURLcode transport_perform(CURL *curl, const char *url, char error[static CURL_ERROR_SIZE],
+                           long *ret_status) {
+    curl_easy_setopt(curl, CURLOPT_URL, url);
+    proxy_apply(curl, url);
+    const CURLcode code = curl_easy_perform(curl);
+    *ret_status = 0;
+    if (proxy_has_failed(curl, code, error, CURL_ERROR_SIZE))
+        return CURLE_PROXY;
+    if (code == CURLE_OK)
+        curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, ret_status);
+    return code;
 }
 
 static size_t receive_bytes(char *bytes, size_t size, size_t count, void *ctx) {

@@ -1,5 +1,5 @@
-/* libcurl handles for connectors: verified TLS, no proxy, no redirects, and cancellation when the source
- * stops. One thread at a time. */
+/* libcurl handles for connectors: verified TLS, no redirects, and cancellation when the source stops. A new
+ * handle connects directly; HTTP requests use the proxy through transport_perform() or sources/rest.h. One thread at a time. */
 #pragma once
 
 #include "sources/connector.h"
@@ -25,6 +25,10 @@ CURL *transport_new_with_ca(struct source_context *context, const char *url, con
                             char error[static CURL_ERROR_SIZE]);
 void transport_free(CURL *curl); /* accepts NULL */
 
+/* Makes an HTTP request, through the proxy if one applies. `error` is the handle's. Returns CURLE_PROXY if the proxy
+ * caused a failure. The status is 0 unless the result is CURLE_OK. */
+CURLcode transport_perform(CURL *curl, const char *url, char error[static CURL_ERROR_SIZE],
+                           long *ret_status);
 /* Appends the reply to `out`. A reply over its maximum fails with CURLE_WRITE_ERROR. */
 void transport_set_output(CURL *curl, struct buf *out);
 /* Calls source_fail() with libcurl's message. */

@@ -1,4 +1,4 @@
-/* Responses, the networks of push-allow, and push policies, whose masking must be reversible. */
+/* Responses, the networks of push-allow, the proxy's settings, and push policies, whose masking must be reversible. */
 #include "model/policy/push_policy.h"
 #include "outbound/response.h"
 
@@ -10,6 +10,18 @@ static void check_network(const char *text) {
     struct address_rules rules = {.level = ADDRESSES_STRICT, .allowed_count = 1};
     if (ip_network_parse(text, &rules.allowed[0]))
         assert(address_check(&rules, &rules.allowed[0].address, false) == ADDRESS_ALLOWED);
+}
+
+static void check_proxy(const char *text) {
+    struct proxy p = {0};
+    if (proxy_parse_url(&p, text) == NULL)
+        assert(strchr(p.name, '@') == NULL && strpbrk(p.authorization, "\r\n") == NULL);
+    struct url_origin target;
+    bool is_valid =
+        proxy_parse_url(&p, "proxy:1") == NULL && url_origin_parse("https://a.b", &target);
+    assert(is_valid);
+    if (proxy_parse_exceptions(&p, text) == NULL && !proxy_is_used_for(&p, &target))
+        assert(strpbrk(text, "*bB") != NULL);
 }
 
 static void check_response(const uint8_t *data, size_t size, size_t step) {
@@ -35,6 +47,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     buf_add(&storage[0], data, size);
     buf_add_byte(&storage[0], '\0');
     check_network((const char *)storage[0].p);
+    check_proxy((const char *)storage[0].p);
 
     struct json *document = json_parse(span_of(data, size), &(struct json_error){0});
     struct field_errors errors = {0};

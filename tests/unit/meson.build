@@ -110,6 +110,7 @@ unit_tests = [
   'rng',
   'route',
   'rules',
+  'proxy',
   'push_signature',
   'resolver',
   'runs',

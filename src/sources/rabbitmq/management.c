@@ -21,15 +21,15 @@ bool rabbit_management_check(struct source_context *context) {
     return true;
 }
 
-static struct json *read_listing(struct source_context *context, CURL *curl, const char *kind,
-                                 bool is_single, size_t bytes_max, const char *error) {
+static struct json *read_listing(struct source_context *context, CURL *curl, const char *url,
+                                 const char *kind, bool is_single, size_t bytes_max,
+                                 char error[static CURL_ERROR_SIZE]) {
     struct buf body;
     struct json_error ignored;
     long status = 0;
     buf_init(&body, bytes_max);
     transport_set_output(curl, &body);
-    CURLcode code = curl_easy_perform(curl);
-    curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+    CURLcode code = transport_perform(curl, url, error, &status);
     struct json *listing =
         code == CURLE_OK && status == 200 ? json_parse_lossy(buf_span(&body), &ignored) : NULL;
     buf_release(&body);
@@ -70,7 +70,7 @@ static struct json *request(const struct rabbit_client *c, const char *kind, str
         curl_easy_setopt(curl, CURLOPT_PASSWORD, (const char *)password.p);
         curl_easy_setopt(curl, CURLOPT_TIMEOUT, LISTING_SECONDS_MAX);
         listing =
-            read_listing(c->context, curl, kind, name.n > 0,
+            read_listing(c->context, curl, (const char *)url.p, kind, name.n > 0,
                          strcmp(columns, "name") == 0 ? NAMES_BYTES_MAX : DETAILS_BYTES_MAX, error);
     }
     transport_free(curl);

@@ -10,6 +10,7 @@ import uuid
 
 import pytest
 
+from lib.http_proxy import RecordingProxy
 from lib.pulsar import make_certificate
 from lib.pulsar_wire import encode as protobuf
 from lib.pulsar_wire import varint
@@ -306,6 +307,17 @@ def test_tls_and_credentials(source, tmp_path, secret, authorization):
         source.collect([registry.add("int") + b"\2"], options=options)
         assert "certificate" in source.results()[0] and registry.requests == []
         source.add("?probe=false", options={**options, "schema-registry-ca": "cert.pem"})
+        wait_for(lambda: source.results() == [1])
+
+
+def test_a_refusal_of_the_http_proxy_is_retried(start, kafka, registry):
+    with RecordingProxy() as proxy:
+        proxy.refuse(403)
+        source = Source(start("--proxy", proxy.address, test_clock=False), kafka, registry)
+        source.collect([registry.add("int") + b"\2"])
+        wait_for(lambda: "the proxy is down or refused" in str(source.results()))
+        registry.paths.update({registry.url + path: reply for path, reply in registry.paths.items()})  # the proxy keeps absolute URLs
+        proxy.answer = None
         wait_for(lambda: source.results() == [1])
 
 
