@@ -1,5 +1,6 @@
 #include "api/access.h"
 
+#include "api/sign_on.h"
 #include "http/origin.h"
 #include "service/session.h"
 
@@ -25,20 +26,33 @@ void reply_invalid_token(struct reply *reply, bool is_named) {
     reply->is_challenge = true;
 }
 
-bool request_authenticate(const struct api *api, const struct request *r, struct reply *reply,
-                          struct principal *ret) {
+bool request_authenticate(const struct api *api, const struct connection *k,
+                          const struct request *r, struct reply *reply, struct principal *ret) {
     struct service *s = api->service;
     if (!check_origin(s, r, reply))
         return false;
     struct span token = bearer_token(r);
     *ret = authenticate_token(s, token, service_system_time(s));
-    if (ret->kind == PRINCIPAL_NONE && token.n == 0)
-        *ret = session_principal(api, r);
+    if (ret->kind != PRINCIPAL_NONE)
+        return true;
+    struct sign_on sign_on = {0};
+    if (token.n == 0) {
+        sign_on_authenticate(s, k, r, &sign_on);
+        *ret = sign_on.principal;
+        if (ret->kind == PRINCIPAL_NONE && sign_on.status == 0)
+            *ret = session_principal(api, r);
+    }
     if (ret->kind != PRINCIPAL_NONE)
         return true;
     const struct route *route = route_find(r->method, r->path).route;
     if (route != NULL && route->access == ACCESS_OPEN)
         return true;
+    if (sign_on.status != 0) {
+        reply_problem(reply, sign_on.status,
+                      sign_on.status == 400 ? "malformed request" : "forbidden", "%s",
+                      sign_on.error);
+        return false;
+    }
     if (token.n > 0)
         reply_invalid_token(reply, token_text_is_named(token));
     else if (s->identities->token != NULL &&
@@ -50,7 +64,8 @@ bool request_authenticate(const struct api *api, const struct request *r, struct
             "must pass Host with its port (nginx: $http_host)");
     else
         reply_problem(reply, 401, "unauthorized",
-                      "this needs the header Authorization: Bearer TOKEN");
+                      "this needs the header Authorization: Bearer TOKEN%s%s",
+                      sign_on.error[0] != '\0' ? "; " : "", sign_on.error);
     reply->is_challenge = true;
     return false;
 }
@@ -68,10 +83,15 @@ struct span call_queues(const struct call *c) {
 bool call_sees_job(struct call *c, uint32_t number) {
     struct job_view j;
     return call_queues(c).n == 0 || (engine_job(call_engine(c), c->now, number, &j) == OK &&
-                                     call_permits(c, ACTION_MONITOR, j.queue));
+                                     call_permits(c, c->principal.action, j.queue));
+}
+
+static const char *caller_kind(const struct call *c) {
+    return c->principal.kind == PRINCIPAL_PERSON ? "user" : "token";
 }
 
 bool call_require_role(struct call *c, enum action action) {
+    c->principal.action = action;
     if (principal_has_role_for(c->service, &c->principal, action))
         return true;
     char text[80];
@@ -83,8 +103,8 @@ bool call_require_role(struct call *c, enum action action) {
         }
     }
     struct span name = principal_name(c->service, &c->principal);
-    reply_problem(&c->reply, 403, "forbidden", "token %.*s needs the role %.*s for this request",
-                  (int)name.n, (const char *)name.p, (int)roles.n, text);
+    reply_problem(&c->reply, 403, "forbidden", "%s %.*s needs the role %.*s for this request",
+                  caller_kind(c), (int)name.n, (const char *)name.p, (int)roles.n, text);
     return false;
 }
 
@@ -96,16 +116,19 @@ bool call_require(struct call *c, enum action action, struct span queue) {
     struct span name = principal_name(c->service, &c->principal);
     if (queue.n == 0)
         reply_problem(&c->reply, 403, "forbidden",
-                      "token %.*s is limited to some queues, but this request covers all of them",
-                      (int)name.n, (const char *)name.p);
+                      "%s %.*s is limited to some queues, but this request covers all of them",
+                      caller_kind(c), (int)name.n, (const char *)name.p);
     else
-        reply_problem(&c->reply, 403, "forbidden", "token %.*s has no access to %.*s", (int)name.n,
-                      (const char *)name.p, span_is_utf8(queue) ? (int)queue.n : 0,
-                      (const char *)queue.p);
+        reply_problem(&c->reply, 403, "forbidden", "%s %.*s has no %s %.*s", caller_kind(c),
+                      (int)name.n, (const char *)name.p,
+                      call_permits(c, ACTION_INSPECT, queue) ? "role for this request on"
+                                                             : "access to",
+                      span_is_utf8(queue) ? (int)queue.n : 0, (const char *)queue.p);
     return false;
 }
 
 bool call_require_route(struct call *c, const struct route *route) {
+    c->principal.action = route->action;
     if (route->access == ACCESS_OPEN)
         return true;
     if (route->resource == ON_RESOLVED)

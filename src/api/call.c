@@ -83,7 +83,7 @@ bool call_enqueue_body(struct call *c, struct json **ret_json, struct enqueue_bo
 
 bool call_actor(struct call *c, struct span *ret_actor) {
     struct span actor = c->request->headers[HEADER_ACTOR];
-    if (actor.p == NULL || c->principal.kind == PRINCIPAL_NAMED_TOKEN ||
+    if (actor.p == NULL || principal_is_role_based(&c->principal) ||
         c->principal.kind == PRINCIPAL_USER) {
         *ret_actor = principal_name(c->service, &c->principal);
         return true;
@@ -228,7 +228,7 @@ static const struct route *find_route(struct call *c) {
     struct match m = route_find(r->method, r->path);
     c->is_management = m.allowed == 0 && management_owns(r);
     if (c->is_management || !is_path_good(c) ||
-        !request_authenticate(c->api, r, &c->reply, &c->principal))
+        !request_authenticate(c->api, c->connection, r, &c->reply, &c->principal))
         return NULL;
     if (m.allowed == 0) {
         reply_problem(&c->reply, 404, "no such route", "there is nothing at this path");
@@ -279,7 +279,8 @@ static bool must_come_again(struct call *c, const struct route *route) {
 }
 
 static void dispatch_management(struct call *c) {
-    if (management_authenticate(c->api, c->request, c->credentials, &c->reply, &c->principal) &&
+    if (management_authenticate(c->api, c->connection, c->request, c->credentials, &c->reply,
+                                &c->principal) &&
         is_at_work(c, c->request->method != METHOD_GET) && set_clock(c))
         management_dispatch(c);
 }

@@ -19,7 +19,7 @@ void asked_keep(struct asked *a, const struct api *api, const struct principal *
                 const struct request *r) {
     const struct identities *who = api->service->identities;
     struct span user = r->headers[HEADER_ACTOR];
-    if (p->kind == PRINCIPAL_NAMED_TOKEN || p->kind == PRINCIPAL_USER)
+    if (principal_is_role_based(p) || p->kind == PRINCIPAL_USER)
         user = principal_name(api->service, p);
     else if (user.p == NULL)
         user = span_str(who->token != NULL ? who->token_name : "anonymous");

@@ -7,6 +7,7 @@
 #include "api/work.h"
 
 #include "base/mem.h"
+#include "service/sso.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -79,7 +80,7 @@ void api_free(struct api *api) {
 
 /* -- what `nixie serve` is told of it --------------------------------------------------------- */
 
-enum { SET_HTTP, SET_HTTP_NAMES };
+enum { SET_HTTP, SET_HTTP_NAMES, SET_SSO /* plus an enum sso_setting */ };
 
 static const struct setting rows[] = {
     {.name = "http",
@@ -93,11 +94,43 @@ static const struct setting rows[] = {
      .traits = SETTING_LIVE,
      .otherwise = "any with --token or --insecure, otherwise none",
      .help = "host names accepted in requests, in addition to localhost"},
+    {.name = "sso-proxy",
+     .value = "CIDR",
+     .id = SET_SSO + SSO_SET_PROXY,
+     .traits = SETTING_LIVE | SETTING_REPEATED,
+     .help = "address of an authenticating proxy for single sign-on; repeatable"},
+    {.name = "sso-secret-file",
+     .value = "FILE",
+     .id = SET_SSO + SSO_SET_SECRET_FILE,
+     .traits = SETTING_LIVE,
+     .help = "file with the secret that the proxy sends in Nixie-Proxy-Secret"},
+    {.name = "sso-grant",
+     .value = "GRANT",
+     .id = SET_SSO + SSO_SET_GRANT,
+     .traits = SETTING_LIVE | SETTING_REPEATED,
+     .help = "ROLES QUEUES GROUP: gives a group roles on queue patterns; repeatable"},
+    {.name = "sso-user-header",
+     .value = "NAME",
+     .id = SET_SSO + SSO_SET_USER_HEADER,
+     .traits = SETTING_LIVE,
+     .otherwise = "X-Forwarded-Email",
+     .help = "header in which the proxy names the user"},
+    {.name = "sso-groups-header",
+     .value = "NAME",
+     .id = SET_SSO + SSO_SET_GROUPS_HEADER,
+     .traits = SETTING_LIVE,
+     .otherwise = "X-Forwarded-Groups",
+     .help = "header in which the proxy lists the user's groups"},
+    {.name = "sso-sign-out-url",
+     .value = "URL",
+     .id = SET_SSO + SSO_SET_SIGN_OUT_URL,
+     .traits = SETTING_LIVE,
+     .help = "target of the web console's link for signing out"},
     {0},
 };
 
 struct api_settings {
-    const struct identities *who;
+    struct identities *who;
     char *host, *port;
     const char *names; /* as in struct service */
     bool is_open;
@@ -128,6 +161,11 @@ static bool set_names(struct api_settings *t, const char *text, struct trouble *
 
 static bool set(void *settings, int id, const char *text, struct trouble *trouble) {
     struct api_settings *t = settings;
+    if (id >= SET_SSO) {
+        if (t->who->sso == NULL)
+            t->who->sso = sso_new();
+        return sso_set(t->who->sso, (enum sso_setting)(id - SET_SSO), text, trouble);
+    }
     return id == SET_HTTP ? value_address(text, &t->host, &t->port, trouble)
                           : set_names(t, text, trouble);
 }
@@ -139,6 +177,8 @@ static bool is_loopback(const char *host) {
 
 static bool check(void *settings, const struct common_settings *common, struct trouble *trouble) {
     struct api_settings *t = settings;
+    if (t->who->sso != NULL && !sso_check(t->who->sso, t->who->token, trouble))
+        return false;
     t->is_open = !is_loopback(t->host) && t->who->token == NULL;
     if (t->names == NULL && t->who->token == NULL && !common->is_insecure)
         t->names = ""; /* no page of the web gets here by a name of its own */

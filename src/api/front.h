@@ -86,7 +86,7 @@ struct call {
 /* The engine, which is only reached through here. */
 struct engine *call_engine(struct call *c);
 
-/* The name for the audit log: a named token's, else the header Nixie-Actor, else the principal's.
+/* The name for the audit log: a named token's or a person's, else the header Nixie-Actor, else the principal's.
  * False when the reply is set (422): the header is ill-formed or longer than LIMIT_ACTOR. */
 bool call_actor(struct call *c, struct span *ret_actor);
 

@@ -60,10 +60,11 @@ static void tell_failed(const struct caller *caller, const struct request *r,
 static bool admits(void *user, const struct request *r, struct reply *reply) {
     struct caller *caller = user;
     caller->principal = (struct principal){0};
+    const struct connection *k = caller->http.connection;
     bool is_management = management_owns(r);
-    if (is_management ? management_authenticate(caller->api, r, &caller->credentials, reply,
+    if (is_management ? management_authenticate(caller->api, k, r, &caller->credentials, reply,
                                                 &caller->principal)
-                      : request_authenticate(caller->api, r, reply, &caller->principal))
+                      : request_authenticate(caller->api, k, r, reply, &caller->principal))
         return true;
     tell_failed(caller, r, reply);
     if (is_management)
@@ -77,7 +78,11 @@ static bool is_still_authorized(void *user, struct reply *reply) {
     if (caller->principal.kind == PRINCIPAL_NONE ||
         principal_is_valid(s, &caller->principal, service_system_time(s)))
         return true;
-    reply_invalid_token(reply, caller->principal.kind == PRINCIPAL_NAMED_TOKEN);
+    if (caller->principal.kind == PRINCIPAL_PERSON)
+        reply_problem(reply, 401, "unauthorized",
+                      "single sign-on must be verified again; repeat the request");
+    else
+        reply_invalid_token(reply, caller->principal.kind == PRINCIPAL_NAMED_TOKEN);
     return false;
 }
 

@@ -17,6 +17,7 @@ core_sources += files(
   'sources/remap.c',
   'sources/send_check.c',
   'sources/sources.c',
+  'sign_on.c',
   'view.c',
   'work.c',
   'admin/audit.c',

@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/le.h"
 #include "net/tls.h"
+#include "service/sso.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -62,6 +63,10 @@ static uint64_t hash_outbound(const struct config *c) {
     return c->outbound;
 }
 
+static uint64_t hash_sso_secret(const struct config *c) {
+    return c->identities.sso != NULL ? hash64(buf_span(&c->identities.sso->secret), 0) : 0;
+}
+
 /* Tags are matched by position, also between versions: only append. */
 static const struct {
     const char *name;
@@ -86,6 +91,8 @@ static const struct {
     {"push-allow", NULL},
     {"pubsub-project", NULL},
     {"alerts-default", NULL},
+    {"sso-grant", NULL},
+    {"sso-secret-file", hash_sso_secret},
 };
 #define SHARED_COUNT (sizeof shared / sizeof shared[0])
 static_assert(SHARED_COUNT <= SHARED_SETTINGS_MAX &&

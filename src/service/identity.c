@@ -3,6 +3,7 @@
 #include "base/json.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "service/sso.h"
 
 #include <assert.h>
 #include <openssl/crypto.h>
@@ -209,6 +210,7 @@ void identities_release(struct identities *i) {
             expression_free(i->rights[k].expressions[n]);
     }
     free(i->rights);
+    sso_free(i->sso);
     free(i->users);
     free(i->permissions);
     expression_memory_release(&i->memory);

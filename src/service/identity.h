@@ -24,10 +24,12 @@ struct permission {
 };
 
 struct rights;
+struct sso;
 
 struct identities {
     const char *token;      /* NULL: everybody is welcome where it would be asked for */
     const char *token_name; /* who its holders are, unless they say so themselves */
+    struct sso *sso;        /* service/sso.h; owned. NULL: single sign-on is off */
     struct user *users;     /* none: guest:guest, from this machine only */
     unsigned user_count;
     /* A user that none is of may do everything, unless it is bounded; else what they say, in the vhosts

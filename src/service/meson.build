@@ -19,6 +19,7 @@ core_sources += files(
   'setting.c',
   'settings.c',
   'topic_access.c',
+  'sso.c',
   'success_tally.c',
   'workers.c',
 )

@@ -6,6 +6,7 @@
 #include "net/crypto.h"
 #include "service/identity.h"
 #include "service/service.h"
+#include "service/sso.h"
 
 #include <assert.h>
 #include <openssl/crypto.h>
@@ -45,6 +46,12 @@ void token_generate(struct token *t, char ret_text[static TOKEN_TEXT_SIZE]) {
 
 static const struct token *token_of(const struct service *s, const struct principal *p) {
     return p->kind == PRINCIPAL_NAMED_TOKEN ? engine_token(s->engine, p->credential) : NULL;
+}
+
+/* NULL once the settings have changed. */
+static struct sso *sso_of(const struct service *s, const struct principal *p) {
+    struct sso *sso = p->kind == PRINCIPAL_PERSON ? s->identities->sso : NULL;
+    return sso != NULL && sso->version == p->credential ? sso : NULL;
 }
 
 static struct principal authenticate_named_token(struct service *s, struct span text, int64_t now) {
@@ -96,12 +103,16 @@ bool principal_is_valid(struct service *s, const struct principal *p, int64_t no
         return token_of(s, p) != NULL;
     case PRINCIPAL_USER:
         return identity_exists(s->identities, p->user);
+    case PRINCIPAL_PERSON:
+        return sso_of(s, p) != NULL;
     }
     return false;
 }
 
 bool principal_equal(const struct principal *a, const struct principal *b) {
-    return a->kind == b->kind && a->credential == b->credential && span_equal(a->user, b->user);
+    return a->kind == b->kind && a->credential == b->credential && span_equal(a->user, b->user) &&
+           strcmp(a->person.name, b->person.name) == 0 &&
+           memcmp(&a->person.grants, &b->person.grants, sizeof a->person.grants) == 0;
 }
 
 struct span principal_name(const struct service *s, const struct principal *p) {
@@ -110,6 +121,8 @@ struct span principal_name(const struct service *s, const struct principal *p) {
         return t->name;
     if (p->kind == PRINCIPAL_USER)
         return p->user;
+    if (p->kind == PRINCIPAL_PERSON)
+        return span_str(p->person.name);
     return span_str(p->kind == PRINCIPAL_SERVER_TOKEN ? s->identities->token_name : "anonymous");
 }
 
@@ -119,14 +132,22 @@ static bool is_unlimited(const struct principal *p) {
     return p->kind == PRINCIPAL_ANONYMOUS || p->kind == PRINCIPAL_SERVER_TOKEN;
 }
 
+bool principal_is_role_based(const struct principal *p) {
+    return p->kind == PRINCIPAL_NAMED_TOKEN || p->kind == PRINCIPAL_PERSON;
+}
+
 bool principal_has_role_for(const struct service *s, const struct principal *p,
                             enum action action) {
+    if (sso_of(s, p) != NULL)
+        return (sso_roles(sso_of(s, p), &p->person.grants) & action_roles(action)) != 0;
     const struct token *t = token_of(s, p);
     unsigned roles = t != NULL ? t->roles : is_unlimited(p) ? ROLES_ALL : 0;
     return (roles & action_roles(action)) != 0;
 }
 
 struct span principal_queues(const struct service *s, const struct principal *p) {
+    if (sso_of(s, p) != NULL)
+        return sso_queues(sso_of(s, p), &p->person.grants, p->action);
     const struct span all = {0}, none = span_of("", 1);
     const struct token *t = token_of(s, p);
     return t != NULL ? t->queues : is_unlimited(p) ? all : none;
@@ -149,6 +170,8 @@ bool authorize(const struct service *s, const struct principal *p, enum action a
                struct span resource) {
     if (p->kind == PRINCIPAL_USER)
         return authorize_user(s->identities, p->user, action, resource);
+    if (sso_of(s, p) != NULL)
+        return sso_permits(sso_of(s, p), &p->person.grants, action, resource);
     return principal_has_role_for(s, p, action) &&
            queue_patterns_match(principal_queues(s, p), resource);
 }

@@ -6,6 +6,7 @@
  * a stream, poll or connection tests principal_is_valid() in its `reauthorize` hook. Loop thread. */
 #pragma once
 
+#include "base/limits.h"
 #include "model/access.h"
 
 struct service;
@@ -16,14 +17,26 @@ enum principal_kind {
     PRINCIPAL_SERVER_TOKEN, /* the `token` setting: may do everything */
     PRINCIPAL_NAMED_TOKEN,  /* limited by roles and queue patterns */
     PRINCIPAL_USER,         /* by password or access key: limited by its permissions */
+    PRINCIPAL_PERSON,       /* by single sign-on: limited by the grants of its groups */
+};
+
+/* Indexes of the grants in service/sso.h. */
+#define SSO_GRANTS_MAX 256
+struct sso_grant_set {
+    uint64_t bits[SSO_GRANTS_MAX / 64];
 };
 
 struct principal {
     enum principal_kind kind;
-    uint64_t credential; /* a named token's id, or a fingerprint of the server token */
+    uint64_t credential; /* a named token's id, or a fingerprint of the settings that admit it */
     int64_t expires_at;  /* 0: never */
     uint64_t session;    /* the id of its console session, or 0 */
     struct span user;    /* of PRINCIPAL_USER; borrowed */
+    enum action action;  /* of the current request; a person's queues depend on it */
+    struct {
+        char name[LIMIT_ACTOR + 1];
+        struct sso_grant_set grants;
+    } person;
 };
 
 /* -- authentication: a failure returns PRINCIPAL_NONE ----------------------------------------- */
@@ -50,7 +63,9 @@ bool authorize(const struct service *s, const struct principal *p, enum action a
                struct span resource) MUST_CHECK;
 /* True if a token's roles permit the action on at least some queues. */
 bool principal_has_role_for(const struct service *s, const struct principal *p, enum action action);
-/* A token's queue patterns, for filtering lists. */
+/* True for named tokens and people, who are limited by roles and queue patterns. */
+bool principal_is_role_based(const struct principal *p);
+/* The patterns of the queues on which `p->action` is permitted, for filtering lists. */
 struct span principal_queues(const struct service *s, const struct principal *p);
 bool principal_may_enter(const struct service *s, const struct principal *p, struct span vhost);
 

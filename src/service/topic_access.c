@@ -27,7 +27,7 @@ static bool check_binding(void *ctx, uint64_t number, const struct binding_new *
 bool authorize_unsubscribing_all(const struct service *s, const struct principal *p,
                                  struct span topic) {
     struct check c = {s, p, .is_permitted = true};
-    if (p->kind == PRINCIPAL_NAMED_TOKEN)
+    if (principal_is_role_based(p))
         engine_topic_bindings(s->engine, topic, 0, check_binding, &c);
     return c.is_permitted;
 }

@@ -14,6 +14,7 @@ import time
 import pika
 import pytest
 
+from lib import sign_on
 from lib.access import SERVER_TOKEN, grant, revoke
 from lib.client import Client
 from lib.cluster import LOST, Cluster, wait_until
@@ -41,13 +42,13 @@ def join(broker, tmp_path):
     cluster.stop()
 
 
-def request(node, path, body=None, port=None, token=None, source="127.0.0.1"):
+def request(node, path, body=None, port=None, token=None, source="127.0.0.1", headers=None):
     """Returns the status (0 without a reply) and the body."""
     options = {"host": "127.0.0.1", "port": port or node.port, "timeout": 30, "source_address": (source, 0)}
     connection = http.client.HTTPSConnection(context=node.tls, **options) if node.tls else http.client.HTTPConnection(**options)
     with contextlib.closing(connection), contextlib.suppress(*LOST):
         connection.request("GET" if body is None else "POST", path, None if body is None else json.dumps(body),
-                           {"Authorization": f"Bearer {token}"} if token else {})
+                           {"Authorization": f"Bearer {token}"} if token else headers or {})
         reply = connection.getresponse()
         text = reply.read().decode()
         return reply.status, json.loads(text) if text.startswith("{") else text
@@ -94,6 +95,12 @@ def test_the_leader_sees_client_addresses(join, tmp_path):
         with socket.create_connection(("127.0.0.1", node.amqp_port), 30) as s, contextlib.suppress(ConnectionResetError):
             s.sendall(without_key + b"AMQP\0\0\x09\x01")
             assert s.recv(1) == b""
+
+
+def test_single_sign_on_is_judged_by_the_clients_address(join, tmp_path):
+    config = sign_on.settings(tmp_path, "read * team", proxy="127.0.0.7")
+    for node in join("--config", config), join("--config", config):
+        assert [request(node, "/queues", source=f"127.0.0.{n}", headers=sign_on.identity("team"))[0] for n in (7, 8)] == [200, 403]
 
 
 def test_different_settings_are_reported_until_they_are_equal(join, broker, tmp_path):

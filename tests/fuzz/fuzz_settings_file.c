@@ -1,6 +1,7 @@
 /* Settings files: what is read lies in the text, and says the same when it is written down again, in quotes. */
 #include "base/mem.h"
 #include "base/settings_file.h"
+#include "service/sso.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -25,7 +26,27 @@ static void check_again(const struct settings_line *l) {
     buf_release(&text);
 }
 
+/* The text is a list of proxies, of grants and of groups. */
+static void check_sign_on(const uint8_t *data, size_t size) {
+    char *text = mem_alloc(size + 1);
+    memcpy(text, data, size);
+    struct sso *sso = sso_new();
+    struct trouble t;
+    struct sso_grant_set set;
+    (void)sso_set(sso, SSO_SET_PROXY, text, &t);
+    if (sso_set(sso, SSO_SET_GRANT, text, &t) && sso->grant_count > 0) {
+        const struct span queue = span_str("q");
+        (void)sso_find_grants(sso, span_of(data, size), &set);
+        (void)sso_find_grants(sso, sso->grants[0].group, &set);
+        assert(sso_permits(sso, &set, ACTION_READ, queue) ==
+               queue_patterns_match(sso_queues(sso, &set, ACTION_READ), queue));
+    }
+    sso_free(sso);
+    free(text);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    check_sign_on(data, size);
     struct settings_file f;
     struct settings_line l;
     unsigned before = 0;

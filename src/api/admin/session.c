@@ -5,6 +5,7 @@
 #include "api/view.h"
 #include "engine/tokens.h"
 #include "http/origin.h"
+#include "service/sso.h"
 
 #include <strings.h>
 
@@ -42,9 +43,8 @@ void handle_session(struct call *c) {
     json_writer_init(&w, c->reply.body);
     json_begin(&w, '{');
     view_flag(&w, "authenticated", p->kind != PRINCIPAL_ANONYMOUS);
-    view_text_or_null(&w, "name",
-                      p->kind == PRINCIPAL_NAMED_TOKEN ? principal_name(c->service, p)
-                                                       : (struct span){0});
+    view_text_or_null(
+        &w, "name", principal_is_role_based(p) ? principal_name(c->service, p) : (struct span){0});
     json_name(&w, "roles");
     json_begin(&w, '[');
     for (enum role role = 0; role < ROLE_COUNT; role++)
@@ -52,6 +52,10 @@ void handle_session(struct call *c) {
             json_put_str(&w, role_name(role));
     json_end(&w, ']');
     view_flag(&w, "all_queues", call_queues(c).n == 0);
+    if (p->kind == PRINCIPAL_PERSON) {
+        view_flag(&w, "sso", true);
+        view_text_or_null(&w, "sign_out_url", span_str(c->service->identities->sso->sign_out_url));
+    }
     json_end(&w, '}');
 }
 

@@ -115,8 +115,8 @@ static bool read_key(struct call *c, uint64_t *ret_key) {
     struct group_view g;
     if (group_key_parse(c->key, ret_key) &&
         (engine_group(call_engine(c), c->now, *ret_key, &g) != OK ||
-         call_permits(c, ACTION_MONITOR, g.queue) ||
-         (g.stored_in.n > 0 && call_permits(c, ACTION_MONITOR, g.stored_in))))
+         call_permits(c, c->principal.action, g.queue) ||
+         (g.stored_in.n > 0 && call_permits(c, c->principal.action, g.stored_in))))
         return true;
     reply_error(&c->reply, ERR_NO_GROUP);
     return false;

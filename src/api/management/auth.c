@@ -48,10 +48,11 @@ static bool check_basic(struct service *s, const struct request *r, struct buf *
     return ret->kind != PRINCIPAL_NONE;
 }
 
-bool management_authenticate(const struct api *api, const struct request *r, struct buf *storage,
-                             struct reply *reply, struct principal *ret) {
+bool management_authenticate(const struct api *api, const struct connection *k,
+                             const struct request *r, struct buf *storage, struct reply *reply,
+                             struct principal *ret) {
     if (is_basic(r) ? check_basic(api->service, r, storage, reply, ret)
-                    : request_authenticate(api, r, reply, ret))
+                    : request_authenticate(api, k, r, reply, ret))
         return true;
     /* The web console sends Nixie-Progress. A Basic challenge would open the browser's login dialog over it. */
     if (reply->status == 401 && r->headers[HEADER_PROGRESS].p == NULL) {

@@ -8,8 +8,9 @@ bool management_owns(const struct request *r);
 
 /* Accepts Basic credentials besides those of the JSON API. The principal borrows from `storage`. Returns false if the
  * reply is set. */
-bool management_authenticate(const struct api *api, const struct request *r, struct buf *storage,
-                             struct reply *reply, struct principal *ret) MUST_CHECK;
+bool management_authenticate(const struct api *api, const struct connection *k,
+                             const struct request *r, struct buf *storage, struct reply *reply,
+                             struct principal *ret) MUST_CHECK;
 /* Answers an authenticated call. */
 void management_dispatch(struct call *c);
 /* Rewrites a problem as RabbitMQ's {"error", "reason"}. Other replies are left alone. */

@@ -16,7 +16,7 @@ static bool may_publish(struct management_call *m, const struct published_messag
     struct call *c = m->call;
     if (p->user_id.p != NULL && !span_equal(p->user_id, principal_name(c->service, &c->principal)))
         return management_deny(m, "user_id", p->user_id);
-    if (c->principal.kind != PRINCIPAL_NAMED_TOKEN || local_name(m->exchange).n > 0)
+    if (!principal_is_role_based(&c->principal) || local_name(m->exchange).n > 0)
         return management_require(m, ACTION_PRODUCE, m->exchange);
     for (unsigned i = 0; i < p->envelope.key_count; i++) {
         if (!management_require_local(m, ACTION_PRODUCE, p->envelope.keys[i]))

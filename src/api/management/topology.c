@@ -58,8 +58,7 @@ static void apply_default_type(struct management_call *m, struct queue_declare *
 
 /* A token uses the default exchange through its access to the queue that the routing key names. */
 static bool may_dead_letter(struct management_call *m, const struct queue_settings *s) {
-    bool is_direct =
-        m->call->principal.kind == PRINCIPAL_NAMED_TOKEN && s->dlx.n == 0 && s->has_dlrk;
+    bool is_direct = principal_is_role_based(&m->call->principal) && s->dlx.n == 0 && s->has_dlrk;
     return !s->has_dlx ||
            (management_require(m, ACTION_DIVERT, m->queue) &&
             management_require_local(m, ACTION_DIVERT_TO, is_direct ? s->dlrk : s->dlx));

@@ -1,6 +1,7 @@
 // The frame around the screens: navigation, search and the session.
 import { useEffect, useLayoutEffect, useRef, useState, type ComponentType } from 'react';
 import { get, request } from './api/client';
+import type { Reply } from './api/types';
 import { SearchForm } from './components/forms';
 import { ErrorBoundary, ErrorPage, Loading, NotFound } from './components/screen';
 import { Activity } from './screens/activity';
@@ -17,7 +18,7 @@ import { QueueScreen } from './screens/queue';
 import { Queues } from './screens/queues';
 import { Search } from './screens/search';
 import { Server } from './screens/server';
-import { SignIn } from './screens/sign_in';
+import { SignIn, SignOnAgain } from './screens/sign_in';
 import { Sources } from './screens/sources';
 import { Tokens } from './screens/tokens';
 import { Topic, Topics } from './screens/topics';
@@ -73,8 +74,15 @@ function PreferenceSelect({ name, label, options }: { name: Preference; label: s
   );
 }
 
-function SignOut({ name }: { name: string | null }) {
+function SignOut({ session: { name, sso, sign_out_url: url } }: { session: Reply<'/session'> }) {
   const [error, setError] = useState<Error>();
+  if (sso)
+    return (
+      <p>
+        <span>{name}</span>
+        {url && <a href={url}>Sign out</a>}
+      </p>
+    );
   return (
     <p>
       <span>{name ?? localStorage.getItem('actor')}</span>
@@ -122,6 +130,8 @@ export function App() {
   const path = href(route.screen, route.id);
   const Screen = SCREENS.get(route.screen) ?? NotFound;
   const isSignedOut = session.status === 'signed-out';
+  const [usesSso, setUsesSso] = useState(false);
+  if (session.data?.sso && !usesSso) setUsesSso(true);
 
   useLayoutEffect(() => document.documentElement.setAttribute('data-theme', theme), [theme]);
   useEffect(() => {
@@ -160,12 +170,12 @@ export function App() {
           <div className="preferences">
             <PreferenceSelect name="theme" label="Theme" options={{ '': 'System', light: 'Light', dark: 'Dark' }} />
             <PreferenceSelect name="times" label="Times" options={{ '': 'Relative', exact: 'Exact' }} />
-            {session.data?.authenticated && <SignOut name={session.data.name} />}
+            {session.data?.authenticated && <SignOut session={session.data} />}
           </div>
         </nav>
       )}
       <main id="main" ref={main} tabIndex={-1}>
-        {isSignedOut && <SignIn />}
+        {isSignedOut && (usesSso ? <SignOnAgain /> : <SignIn />)}
         {session.status === 'loading' && <Loading />}
         {session.status === 'error' && <ErrorPage error={session.error} />}
         {session.data && (

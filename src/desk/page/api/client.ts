@@ -79,12 +79,15 @@ async function send(method: Method, url: string, { body, idempotencyKey, etag, t
       headers,
       body: typeof body === 'object' ? JSON.stringify(body) : body,
       cache: 'no-store',
+      redirect: 'manual',
       signal: AbortSignal.timeout(TIMEOUT_MS),
     });
     text = await response.text();
   } catch {
     throw new ApiError(0, UNREACHABLE);
   }
+  // Nixie never redirects, but an authenticating proxy does when its session ends.
+  if (response.type === 'opaqueredirect') throw new ApiError(401, 'Your session has ended.');
   if (!response.ok) throw errorOf(response.status, text);
   syncClock(Date.parse(response.headers.get('Date') ?? ''));
   return text;

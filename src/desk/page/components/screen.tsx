@@ -50,7 +50,8 @@ const ApplicationToken = ({ roles }: { roles: string[] }) => (
 
 export function ErrorPage({ error }: { error: Error }) {
   const session = useContext(SessionContext);
-  if (hasStatus(error, 403) && session && !session.roles.includes('monitor')) return <ApplicationToken roles={session.roles} />;
+  if (hasStatus(error, 403) && session && !session.sso && !session.roles.includes('monitor'))
+    return <ApplicationToken roles={session.roles} />;
   if (hasStatus(error, 404)) return <NotFound detail={error.message} />;
   return (
     <>

@@ -3,6 +3,16 @@ import { Notice, PageHeader } from '../components/basics';
 import { Input, useSubmit } from '../components/forms';
 import { refresh } from '../state/resource';
 
+/** Only loading the page lets the proxy send the browser to the identity provider. */
+export const SignOnAgain = () => (
+  <div className="card sign-in">
+    <PageHeader title="Sign in">Your single sign-on session has ended.</PageHeader>
+    <button className="primary" onClick={() => location.reload()}>
+      Sign in again
+    </button>
+  </div>
+);
+
 /** Exchanges the token for a cookie that scripts cannot read. */
 export function SignIn() {
   const { error, isPending, onSubmit } = useSubmit(async ({ token }) => {
