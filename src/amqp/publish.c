@@ -352,6 +352,8 @@ static enum published_how publish(struct channel *c, const struct publication *p
     const struct publish request = {.topic = buf_span(&a->name),
                                     .messages = &m,
                                     .count = 1,
+                                    .publisher =
+                                        principal_publisher(a->service, &c->session->principal),
                                     .envelope = a->envelope,
                                     .is_partial = is_partial,
                                     .consumers_first = is_first,

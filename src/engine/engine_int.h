@@ -34,6 +34,7 @@ struct engine {
     struct buf scoped;                 /* a name */
     struct buf grouping;               /* the fingerprint of a death, by group_by */
     struct buf headers;                /* of message_headers */
+    struct buf restored;               /* headers and payload of error_queue_restore */
     struct buf provenance;             /* of a letter from a source */
     struct decoding *decoding;         /* engine/sources/schemas.c; NULL until it is needed */
     struct source_lanes *lanes;        /* engine/sources/lanes.c */

@@ -57,6 +57,7 @@ core_sources += files(
   'dead_letters/deferred_moves.c',
   'dead_letters/distinctions.c',
   'dead_letters/envelopes.c',
+  'dead_letters/error_queue.c',
   'dead_letters/error_report.c',
   'dead_letters/group_search.c',
   'dead_letters/group_rules.c',

@@ -19,6 +19,7 @@ core_sources += files(
   'dialect/php.c',
   'dialect/prepare.c',
   'dialect/read.c',
+  'dialect/republished.c',
   'dialect/symfony.c',
   'dialect/table.c',
   'dialect/view.c',

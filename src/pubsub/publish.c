@@ -58,6 +58,7 @@ static enum err publish_part(struct rpc *c, struct span topic, struct progress *
     const Ps__PublishRequest *r = c->request;
     size_t remaining = r->n_messages - p->published;
     struct publish batch = {.topic = topic,
+                            .publisher = principal_publisher(c->service, &c->principal),
                             .messages = p->messages,
                             .count = remaining < p->part_size ? remaining : p->part_size};
     struct buf storage;

@@ -1,6 +1,7 @@
 #include "service/principal.h"
 
 #include "base/hash.h"
+#include "engine/messages.h"
 #include "engine/tokens.h"
 #include "model/scope.h"
 #include "net/crypto.h"
@@ -174,6 +175,16 @@ bool authorize(const struct service *s, const struct principal *p, enum action a
         return sso_permits(sso_of(s, p), &p->person.grants, action, resource);
     return principal_has_role_for(s, p, action) &&
            queue_patterns_match(principal_queues(s, p), resource);
+}
+
+/* A consumer of a queue may also subscribe it to a topic, and so write to it. */
+static bool may_write(const struct publisher *p, struct span queue) {
+    return authorize(p->context, p->credentials, ACTION_PRODUCE, queue) ||
+           authorize(p->context, p->credentials, ACTION_ROUTE_TO, queue);
+}
+
+struct publisher principal_publisher(const struct service *s, const struct principal *p) {
+    return (struct publisher){may_write, s, p};
 }
 
 bool principal_may_enter(const struct service *s, const struct principal *p, struct span vhost) {

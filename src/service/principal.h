@@ -9,6 +9,7 @@
 #include "base/limits.h"
 #include "model/access.h"
 
+struct publisher;
 struct service;
 
 enum principal_kind {
@@ -61,6 +62,8 @@ struct span principal_name(const struct service *s, const struct principal *p);
 /* `resource` is the scoped name (model/scope.h) of a queue or topic, which need not exist. */
 bool authorize(const struct service *s, const struct principal *p, enum action action,
                struct span resource) MUST_CHECK;
+/* For struct publish. It borrows `p`. */
+struct publisher principal_publisher(const struct service *s, const struct principal *p);
 /* True if a token's roles permit the action on at least some queues. */
 bool principal_has_role_for(const struct service *s, const struct principal *p, enum action action);
 /* True for named tokens and people, who are limited by roles and queue patterns. */

@@ -240,9 +240,8 @@ static uint64_t sequence_of(const struct enqueued *result) {
 bool sb_schedule(const struct sb_request *r, struct sb_reply *reply) {
     struct sb_batch b = {0};
     struct enqueued results[LIMIT_BATCH];
-    bool is_sent =
-        read_scheduled(r, &b, &reply->error) &&
-        sb_publish(r->link->sb, &r->link->entity, b.messages, b.count, results, &reply->error);
+    bool is_sent = read_scheduled(r, &b, &reply->error) &&
+                   sb_publish(r->link, b.messages, b.count, results, &reply->error);
     if (is_sent) {
         size_t map = sb_reply_begin(reply, "sequence-numbers");
         size_t array = amqp1_begin_array(reply->body, AMQP1_CODE_LONG);

@@ -142,19 +142,29 @@ void sb_batch_release(struct sb_batch *b) {
 
 /* -- publishing ------------------------------------------------------------------------------ */
 
-struct publish sb_publish_of(const struct sb_entity *to, const struct message_new *messages,
+/* The same rule as in principal_publisher, for each grant that covers the queue's path. */
+static bool may_write(const struct publisher *p, struct span queue) {
+    const struct sb_entity entity = {.kind = SB_QUEUE, .path = queue, .name = queue};
+    return sb_access_find(p->context, p->credentials, ACTION_PRODUCE, &entity) != NULL ||
+           sb_access_find(p->context, p->credentials, ACTION_ROUTE_TO, &entity) != NULL;
+}
+
+struct publish sb_publish_of(const struct sb_link *l, const struct message_new *messages,
                              size_t count) {
-    struct publish p = {.messages = messages, .count = count};
+    const struct sb_entity *to = &l->entity;
+    struct publish p = {.messages = messages,
+                        .count = count,
+                        .publisher = {may_write, l->sb, &l->connection->access}};
     *(to->kind == SB_TOPIC ? &p.topic : &p.queue) = to->name;
     return p;
 }
 
 /* Conversion has checked that the queue exists. */
-bool sb_publish(struct servicebus *sb, const struct sb_entity *to,
-                const struct message_new *messages, size_t count, struct enqueued *ret,
-                struct sb_error *error) {
-    const struct publish p = sb_publish_of(to, messages, count);
-    enum err e = engine_publish(sb->service->engine, service_now(sb->service), &p, ret);
+bool sb_publish(const struct sb_link *l, const struct message_new *messages, size_t count,
+                struct enqueued *ret, struct sb_error *error) {
+    const struct sb_entity *to = &l->entity;
+    const struct publish p = sb_publish_of(l, messages, count);
+    enum err e = engine_publish(l->sb->service->engine, service_now(l->sb->service), &p, ret);
     if (e == ERR_TOO_LARGE && to->kind == SB_TOPIC)
         return sb_fail(
             error, SB_MESSAGE_TOO_LARGE,
@@ -165,19 +175,19 @@ bool sb_publish(struct servicebus *sb, const struct sb_entity *to,
 }
 
 /* A batch may exceed the size of one publish, and is still atomic. */
-static bool publish_batch(struct servicebus *sb, const struct sb_entity *to,
-                          const struct sb_batch *b, struct sb_error *error) {
+static bool publish_batch(const struct sb_link *l, const struct sb_batch *b,
+                          struct sb_error *error) {
     if (b->count <= LIMIT_BATCH) {
         struct enqueued results[LIMIT_BATCH];
-        return b->count == 0 || sb_publish(sb, to, b->messages, b->count, results, error);
+        return b->count == 0 || sb_publish(l, b->messages, b->count, results, error);
     }
     struct publish parts[SB_BATCH_MESSAGES_MAX / LIMIT_BATCH];
     struct transaction t = {.publishes = parts};
     for (size_t at = 0; at < b->count; at += LIMIT_BATCH)
         parts[t.publish_count++] = sb_publish_of(
-            to, b->messages + at, b->count - at < LIMIT_BATCH ? b->count - at : LIMIT_BATCH);
-    return sb_check(error, engine_commit(sb->service->engine, service_now(sb->service), &t),
-                    to->path);
+            l, b->messages + at, b->count - at < LIMIT_BATCH ? b->count - at : LIMIT_BATCH);
+    return sb_check(error, engine_commit(l->sb->service->engine, service_now(l->sb->service), &t),
+                    l->entity.path);
 }
 
 static bool on_message(struct sb_link *l, const struct amqp1_delivery *d, struct amqp1_state *state,
@@ -188,15 +198,15 @@ static bool on_message(struct sb_link *l, const struct amqp1_delivery *d, struct
         struct message_new m;
         struct enqueued result;
         if (!convert(l->sb, &l->entity, d->message, &m, error) ||
-            !sb_publish(l->sb, &l->entity, &m, 1, &result, error))
+            !sb_publish(l, &m, 1, &result, error))
             return false;
         if (l->entity.is_rabbitmq && result.queues == 0 && !result.duplicate)
             state->outcome = AMQP1_RELEASED; /* how RabbitMQ reports an unroutable message */
         return true;
     }
     struct sb_batch b = {0};
-    bool is_sent = sb_batch_add_delivery(l->sb, &l->entity, &b, d, error) &&
-                   publish_batch(l->sb, &l->entity, &b, error);
+    bool is_sent =
+        sb_batch_add_delivery(l->sb, &l->entity, &b, d, error) && publish_batch(l, &b, error);
     sb_batch_release(&b);
     return is_sent;
 }

@@ -23,9 +23,8 @@ bool sb_batch_add_delivery(struct servicebus *sb, const struct sb_entity *to, st
 void sb_batch_release(struct sb_batch *b);
 
 /* The engine's request for 1 to LIMIT_BATCH messages. */
-struct publish sb_publish_of(const struct sb_entity *to, const struct message_new *messages,
+struct publish sb_publish_of(const struct sb_link *l, const struct message_new *messages,
                              size_t count);
 /* Calls engine_publish, but never creates a queue. */
-bool sb_publish(struct servicebus *sb, const struct sb_entity *to,
-                const struct message_new *messages, size_t count, struct enqueued *ret,
-                struct sb_error *error) MUST_CHECK;
+bool sb_publish(const struct sb_link *l, const struct message_new *messages, size_t count,
+                struct enqueued *ret, struct sb_error *error) MUST_CHECK;

@@ -142,7 +142,7 @@ bool sb_transaction_send(struct sb_link *l, const struct amqp1_delivery *d,
         operation_free(o);
         return is_valid;
     }
-    o->publish = sb_publish_of(&l->entity, o->batch.messages, o->batch.count);
+    o->publish = sb_publish_of(l, o->batch.messages, o->batch.count);
     o->memory = spans_keep(o->publish.queue.n > 0 ? &o->publish.queue : &o->publish.topic, 1);
     size_t bytes = 0;
     for (const struct message_new *m = o->batch.messages; m < o->batch.messages + o->batch.count;

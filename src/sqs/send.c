@@ -136,6 +136,15 @@ static void answer(struct call *c, const struct outgoing *m) {
     }
 }
 
+static bool publish(struct call *c, const struct message_new *items, size_t count,
+                    struct enqueued *ret) {
+    const struct publish p = {.queue = c->queue_name,
+                              .messages = items,
+                              .count = count,
+                              .publisher = principal_publisher(c->service, &c->principal)};
+    return call_check(c, engine_publish(c->service->engine, c->now, &p, ret));
+}
+
 void send_message(struct call *c) {
     struct profile p = {0}; /* only a FIFO queue's is wanted */
     struct outgoing m;
@@ -144,8 +153,7 @@ void send_message(struct call *c) {
     if (read(c, &p, c->in, &m)) {
         const struct message_new item = message_of(&m);
         struct enqueued done;
-        if (call_check(
-                c, engine_enqueue(c->service->engine, c->now, c->queue_name, &item, 1, &done))) {
+        if (publish(c, &item, 1, &done)) {
             accepted(c, &m, &done);
             answer(c, &m);
         }
@@ -176,7 +184,7 @@ static bool enqueue(struct call *c, const struct batch *b, struct outgoing *all)
                          SQS_MESSAGE_MAX, bytes);
     if (n == 0)
         return true;
-    if (!call_check(c, engine_enqueue(c->service->engine, c->now, c->queue_name, items, n, done)))
+    if (!publish(c, items, n, done))
         return false;
     for (size_t i = 0, k = 0; i < b->n; i++) {
         if (b->entries[i].fault == FAULT_NONE)

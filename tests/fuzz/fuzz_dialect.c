@@ -1,5 +1,6 @@
 /* A dead letter of any broker. The first line holds the headers as a JSON object, and the rest is the value. */
 #include "model/dialect/dialect.h"
+#include "model/dialect/republished.h"
 #include "model/dialect/text.h"
 #include "model/metadata/header_table.h"
 #include "model/metadata/told.h"
@@ -25,6 +26,21 @@ static void try_letter(const struct dialect_letter *letter) {
     buf_release(&copy);
 }
 
+static void try_republished(struct span headers, struct span payload) {
+    struct republished r;
+    republished_init(&r, span_str("orders_error"),
+                     &(struct message_new){.headers = headers, .payload = payload});
+    if (r.is_failure) {
+        republished_fit_error(&r, 300);
+        assert(r.error_class.n + r.error.n + r.detail.n <= 300 && span_is_utf8(r.detail));
+        struct json_error error;
+        struct json *restored = json_parse(republished_restore(&r, r.mark).headers, &error);
+        assert(json_is(restored, JSON_OBJECT));
+        json_free(restored);
+    }
+    republished_release(&r);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const struct span input = span_of(data, size);
     struct json_error error;
@@ -33,6 +49,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (json_is(headers, JSON_OBJECT)) {
         table_wire_from_json(headers, &table);
         (void)told_read(headers);
+        try_republished(text_before(input, "\n"), text_after(input, "\n"));
     }
     struct dialect_mapping mapping = {.unwrap = span_str("u"), .reset = span_str("r*, t.m")};
     for (size_t i = 0; i < DIALECT_MAPPED_COUNT; i++)

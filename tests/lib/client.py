@@ -130,6 +130,7 @@ def check_message(m, is_letter=False):
         assert m.get(name) != 0, m
     has_died = m["status"] in ("dead", "discarded")
     has_moved = m["status"] in ("pending", "parked") and "origin_queue" in m  # and may be a letter there
+    has_moved |= m["status"] == "pending" and m.get("reason") == "rejected"  # in an error queue, where the origin may be unknown
     assert ("reason" in m) == ("died_at" in m) == ("death" in m) and (has_died <= ("death" in m) <= (has_died or has_moved)), m
     if "death" in m:
         assert m["reason"] in REASONS, m

@@ -105,12 +105,14 @@ static void reply_batch(struct call *c, const struct enqueued *enqueued, size_t 
 
 enum err call_publish(struct call *c, const struct publish *p) {
     struct engine *engine = call_engine(c);
-    enum err e = engine_publish(engine, c->now, p, c->api->enqueued);
+    struct publish request = *p;
+    request.publisher = principal_publisher(c->service, &c->principal);
+    enum err e = engine_publish(engine, c->now, &request, c->api->enqueued);
     if (e != ERR_QUEUE_FULL || engine_watched(engine, engine_full_queue(engine)) == NULL)
         return e;
     service_serve(c->service);
     reply_init(&c->reply, c->reply.body);
-    return engine_publish(engine, c->now, p, c->api->enqueued);
+    return engine_publish(engine, c->now, &request, c->api->enqueued);
 }
 
 /* What is new in it finds no room. */

@@ -99,6 +99,7 @@ bool policy_key_is_known(const char *name) {
                                         "overflow",
                                         "delivery-limit",
                                         "consumer-timeout",
+                                        "error-queue",
                                         "alternate-exchange"};
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
         if (strcmp(known[i], name) == 0)

@@ -14,9 +14,9 @@
 /* -- types of values ------------------------------------------------------------------------- */
 
 static enum yaml_type type_by_name(struct span name) {
-    static const char *const switches[] = {"fair",        "rewind",   "expire_moved",
-                                           "incomplete",  "copy",     "durable",
-                                           "auto_delete", "internal", NULL};
+    static const char *const switches[] = {
+        "fair", "rewind",  "expire_moved", "error_queue", "error-queue", "incomplete",
+        "copy", "durable", "auto_delete",  "internal",    NULL};
     if (glob_match(span_str("*_seconds"), name))
         return YAML_SECONDS;
     if (glob_match(span_str("*_bytes"), name))

@@ -6,7 +6,7 @@
 #include <assert.h>
 #include <string.h>
 
-static void pack_anew(struct engine *e, const struct envelope *v, struct record_message *m) {
+void change_envelope(struct engine *e, struct record_message *m, const struct envelope *v) {
     /* One may have been packed there before, and v point into it. */
     struct buf packed;
     buf_init(&packed, SIZE_MAX);
@@ -51,7 +51,7 @@ static void pack_changed(struct engine *e, struct envelope *v, struct span chang
     properties_write(&after, &properties);
     v->properties = buf_span(&properties);
     v->native = buf_span(&native);
-    pack_anew(e, v, m);
+    change_envelope(e, m, v);
     buf_release(&properties);
     buf_release(&native);
     buf_release(&list);
@@ -78,7 +78,7 @@ void change_payload(struct engine *e, struct record_message *m, struct span payl
     assert(err == OK);
     if (v.flags & ENVELOPE_NULL_PAYLOAD) {
         v.flags ^= ENVELOPE_NULL_PAYLOAD;
-        pack_anew(e, &v, m);
+        change_envelope(e, m, &v);
     }
     m->payload = payload;
     m->shared_payload = 0;
@@ -91,7 +91,7 @@ bool forget_deaths(struct engine *e, struct record_message *m) {
     if (v.death_count == 0)
         return false;
     v.death_count = 0;
-    pack_anew(e, &v, m);
+    change_envelope(e, m, &v);
     return true;
 }
 
@@ -110,5 +110,5 @@ void restore_publishing(struct engine *e, struct record_message *m) {
     v.bcc_count = 0;
     v.expiration = first->expiration;
     memcpy(v.keys, first->keys, sizeof v.keys);
-    pack_anew(e, &v, m);
+    change_envelope(e, m, &v);
 }

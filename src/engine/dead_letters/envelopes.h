@@ -12,6 +12,8 @@ struct span view_headers(const struct message_view *m, struct buf *storage);
  * stays as the client wrote it. A changed header keeps its type if the value fits it, and its old value is dropped from the
  * native part. */
 void change_headers(struct engine *e, struct record_message *m, struct span headers);
+/* Replaces the envelope, which is then valid until the next change. `v` may point into the former one. */
+void change_envelope(struct engine *e, struct record_message *m, const struct envelope *v);
 /* Replaces the payload of a copy, which is then no longer null. */
 void change_payload(struct engine *e, struct record_message *m, struct span payload);
 /* What is sent again to a queue has the exchange and keys of its own publishing, not those that it was

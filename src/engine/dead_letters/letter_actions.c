@@ -1,6 +1,7 @@
 /* What people do with one dead letter. Each is one frame: the change, and who did it and why. */
 #include "engine/dead_letters/copies.h"
 #include "engine/dead_letters/envelopes.h"
+#include "engine/dead_letters/error_queue.h"
 #include "engine/dead_letters/letter_source.h"
 #include "engine/dead_letters/vacate.h"
 #include "engine/guard.h"
@@ -65,6 +66,7 @@ static void enter_destination(const struct engine *e, const struct slot *s, cons
 void copy_to(struct engine *e, const struct slot *s, struct record_message *copy,
              const struct queue *to, int64_t now) {
     restore_publishing(e, copy);
+    error_queue_restore(e, s, to, copy->image.letter.redrive_count, copy);
     enter_destination(e, s, to, now, copy);
 }
 
@@ -213,10 +215,14 @@ void renewal_plan(struct engine *e, const struct slot *s, const struct queue *to
                   size_t beside, struct record_state *r, struct renewal *ret) {
     *ret = (struct renewal){0};
     struct record_message *m = &ret->message;
-    if (to || clear_deaths)
+    if (to && error_queue_holds(e, s))
+        read_message(e, s, &e->message, m);
+    else if (to || clear_deaths)
         read_message_to_rewrite(e, s, &e->message, m);
-    if (to)
+    if (to) {
         restore_publishing(e, m);
+        error_queue_restore(e, s, to, r->image.letter.redrive_count, m);
+    }
     bool has_forgotten = clear_deaths && forget_deaths(e, m);
     ret->is_needed = to || has_forgotten;
     if (!ret->is_needed) {

@@ -1,6 +1,7 @@
 /* A publish has three phases. Planning lists the copies: one for each message and destination queue.
  * Admission checks them against the limits of queues, memory and disk. Writing cannot fail. */
 #include "engine/dead_letters/copies.h"
+#include "engine/dead_letters/error_queue.h"
 #include "engine/routing/forward.h"
 #include "engine/routing/rule_message.h"
 #include "engine/routing/topic_keys.h"
@@ -21,6 +22,7 @@ struct copy {
     uint32_t message; /* index in the batch */
     enum intake intake;
     bool is_shared;                     /* its record refers to the payload */
+    bool may_be_letter;                 /* in an error queue; `bytes` allows for that */
     size_t bytes;                       /* upper bound of its record */
     size_t move_bytes;                  /* reserved for moving it to a dead-letter queue */
     size_t envelope_at, envelope_bytes; /* in e->envelope; 0 bytes: the message's own */
@@ -44,6 +46,8 @@ struct batch {
     bool needs_ids; /* for messages that match no binding */
     /* Of the message that is being written: the number of its shared payload, 0 before its first copy. */
     uint64_t shared_payload;
+    /* The dead letter that the message became in an error queue, or 0. */
+    uint64_t letter_id;
     uint64_t rule_steps_end; /* as in struct message_keys */
 };
 
@@ -89,6 +93,11 @@ static void add_copy(struct batch *b, const struct copy *c) {
     added->bytes += b->request->trail.n + (added->error ? UNROUTABLE_ROOM : 0);
     if (b->request->death)
         added->bytes += COPY_ROOM;
+    if (b->request->publisher.may_write && !added->error) {
+        size_t room = error_queue_room(e, c->queue, message_of(b, c), added->bytes);
+        added->may_be_letter = room > 0;
+        added->bytes += room;
+    }
     b->bytes += added->bytes;
 }
 
@@ -450,12 +459,25 @@ static void write_payload(const struct batch *b, const struct copy *c) {
         append_payload(b->engine, b->shared_payload, b->request->messages[c->message].payload);
 }
 
-static void append_forwarded_letter(const struct batch *b, struct record_message *r) {
+static void append_letter_copy(const struct batch *b, uint64_t letter_id,
+                               struct record_message *r) {
     struct engine *e = b->engine;
-    const struct slot *letter = slot_at(&e->st, slot_find(&e->st, b->request->letter_id));
+    const struct slot *letter = slot_at(&e->st, slot_find(&e->st, letter_id));
     const struct carried_death death = carried_death_begin(e, letter, b->now, r);
     append_message(e, r);
     carried_death_end(e, &death, r->id);
+}
+
+/* One failure is one dead letter, even if it reaches several error queues. */
+static void append_to_error_queue(struct batch *b, const struct copy *c, struct record_message *r) {
+    if (b->letter_id) {
+        append_letter_copy(b, b->letter_id, r);
+    } else if (error_queue_append(b->engine, b->now, &b->request->publisher, message_of(b, c), r)) {
+        b->letter_id = r->id;
+        write_payload(b, c); /* a further copy reads the letter */
+    } else {
+        append_message(b->engine, r);
+    }
 }
 
 /* Appends to the open frame. Of a batch that overflows a queue, only the excess dies. */
@@ -468,7 +490,9 @@ static void write_copy(struct batch *b, const struct copy *c) {
     if (c->intake == INTAKE_TAKES ||
         (c->intake == INTAKE_KILLS && queue_fits(c->queue, 1, r.payload.n))) {
         if (b->request->death && !c->error)
-            append_forwarded_letter(b, &r);
+            append_letter_copy(b, b->request->letter_id, &r);
+        else if (c->may_be_letter)
+            append_to_error_queue(b, c, &r);
         else
             append_message(b->engine, &r);
         if (c->error) {
@@ -494,7 +518,7 @@ static void write_atomic(struct batch *b) {
         if (c + 1 < end && c[1].message == c->message)
             continue;
         write_payload(b, c);
-        b->shared_payload = 0;
+        b->shared_payload = b->letter_id = 0;
         struct span key = b->request->messages[c->message].idempotency_key;
         if (b->topic && key.n > 0 && !is_duplicate)
             append_topic_key(e, b->now, b->topic, key, b->results[c->message].id);

@@ -36,11 +36,19 @@ struct publish_rest {
 /* Abandons an incomplete fan-out. */
 void publish_rest_release(struct publish_rest *r);
 
+/* The client that publishes. A message in an error queue can name another queue as its origin, which counts only if
+ * `may_write` accepts that queue (engine/dead_letters/error_queue.h). All zeros if the server itself publishes. */
+struct publisher {
+    bool (*may_write)(const struct publisher *p, struct span queue);
+    const void *context, *credentials; /* for `may_write` */
+};
+
 struct publish {
     struct span queue; /* created if missing; empty selects the topic */
     struct span topic; /* scoped (model/scope.h) */
     const struct message_new *messages;
     size_t count; /* 1..LIMIT_BATCH */
+    struct publisher publisher;
     /* Optional: the envelope of a single message with routing keys, which saves unpacking it. */
     const struct envelope *envelope;
     struct span trail; /* of a forwarded message, as in struct message_view */

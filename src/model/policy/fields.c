@@ -164,6 +164,8 @@ const struct policy_field policy_fields[] = {
      .help = "Corrects which [frames of a stack trace](../stack-traces.md#application-frames) are the application's"},
     {"expire_moved", POLICY_BOOL, EXTENSION,
      .help = "Applies `retention.dead_seconds` to dead letters that moved to a DLQ"},
+    {"error_queue", POLICY_BOOL, EXTENSION,
+     .help = "A message that a framework publishes here with its error becomes a [dead letter of its origin](../error-queues.md)"},
     {"push", POLICY_OBJECT, EXTENSION, .check = push_policy_check, .expected = "an object with `url`",
      .help = "[Delivers messages to a webhook](../webhooks.md#policy); claims then return 409"},
     {"dead_letter_topic", POLICY_TEXT, EXTENSION, 1, LIMIT_QUEUE_NAME, .expected = "a topic name",

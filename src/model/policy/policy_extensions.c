@@ -30,6 +30,10 @@ void policy_extensions_compile(const struct json *members, struct effective_poli
     }
     p->keep_sent_ms = member_integer(members, "keep_sent_seconds", p->keep_sent_ms / 1000) * 1000;
     p->rewinds = member_is_true(members, "rewind") && p->base.order == ORDER_BATCH;
+    if (policy_extension(members, "error_queue") != NULL) {
+        p->is_error_queue = member_is_true(members, "error_queue");
+        p->origins[COMPILED_ERROR_QUEUE] = POLICY_FROM_QUEUE;
+    }
     p->forward_to = policy_forward_to(members);
     struct span topic = policy_dead_letter_topic(members);
     if (topic.n == 0)

@@ -147,6 +147,8 @@ static void report_all_compiled(struct report *r) {
     report_flag(r, "discard_evicted", COMPILED_DISCARDS, e->discards_evicted);
     report_number(r, "idle_expiry_seconds", COMPILED_IDLE_EXPIRY, e->idle_expiry_ms, 1000);
     report_flag(r, "transient", COMPILED_TRANSIENT, e->is_transient);
+    if (e->origins[COMPILED_ERROR_QUEUE] == POLICY_FROM_PATTERN)
+        report_flag(r, "error_queue", COMPILED_ERROR_QUEUE, e->is_error_queue);
 }
 
 void policy_report(const struct policy_sources *from,

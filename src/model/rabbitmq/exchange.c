@@ -209,10 +209,12 @@ bool queue_settings_read(const struct json *object, bool with_x, struct queue_se
     static_assert(NO_LIMIT_GIVEN < -INT64_MAX, "no number that can be given");
     ret->delivery_limit = get_number(&r, "delivery-limit", -INT64_MAX, INT64_MAX, NO_LIMIT_GIVEN);
     check_ignored(&r, *ret_type);
-    if (with_x)
+    if (with_x) {
         read_arguments_only(&r, ret);
-    else
+    } else {
         ret->has_alternate = get_string(&r, "alternate-exchange", &ret->alternate);
+        (void)get(&r, "error-queue", JSON_BOOL);
+    }
     return !r.is_bad;
 }
 

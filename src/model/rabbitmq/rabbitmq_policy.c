@@ -76,6 +76,7 @@ static void note_origins(const struct queue_settings *merged, const struct queue
         origin_of(p->dead_topic.waits_for_route, is_at_least_once(arguments, NULL), false);
     p->origins[COMPILED_DISCARDS] = origin_of(p->discards_evicted, true, false);
     p->origins[COMPILED_TRANSIENT] = origin_of(p->is_transient, true, false);
+    p->origins[COMPILED_ERROR_QUEUE] = origin_of(p->is_error_queue, false, false);
 }
 
 struct queue_settings rabbitmq_policy_compile(const struct rabbitmq_sources *from,
@@ -107,6 +108,7 @@ struct queue_settings rabbitmq_policy_compile(const struct rabbitmq_sources *fro
     const struct json *keep = json_get(arguments, "x-nixie-keep");
     p->discards_evicted = d && !s.has_dlx && !(json_is(keep, JSON_BOOL) && json_bool(keep));
     p->is_transient = d && (!d->durable || d->exclusive);
+    p->is_error_queue = member_is_true(from->definition, "error-queue");
     p->dead_topic = (struct dead_topic){
         .is_set = s.has_dlx,
         .name = s.dlx,

@@ -45,8 +45,8 @@ public class Shop {
         var container = new SimpleMessageListenerContainer(connections);
         container.setQueues(work);
         container.setMessageListener(new MessageListenerAdapter(new Shop()));
-        container.setAdviceChain(RetryInterceptorBuilder.stateless().maxRetries(1).backOffOptions(1, 1, 2)
-                                     .recoverer(new RepublishMessageRecoverer(template, errors.getName())).build());
+        var recoverer = new RepublishMessageRecoverer(template, errors.getName()).includeStackTrace(Boolean.getBoolean("traces"));
+        container.setAdviceChain(RetryInterceptorBuilder.stateless().maxRetries(1).backOffOptions(1, 1, 2).recoverer(recoverer).build());
         container.start();
     }
 }

@@ -1,0 +1,23 @@
+/* Error queues (docs/error-queues.md): a framework publishes a failed message again, with its error in the headers, and acknowledges
+ * the original. The new message is recorded as a failure in its origin, which moves to the error queue like any dead letter
+ * (docs/decisions/0140-error-queues.md). Internal to src/engine/. */
+#pragma once
+
+#include "engine/engine_int.h"
+
+/* The log space that error_queue_append needs in addition to the `message_bytes` of an ordinary message. 0 if the message must
+ * stay ordinary: `q` is no error queue, or the records would not fit into a frame. */
+size_t error_queue_room(const struct engine *e, const struct queue *q, const struct message_new *m,
+                        size_t message_bytes);
+
+/* Appends `record`, which was made from `m` for an error queue, to the open frame as a dead letter. Returns false and writes nothing
+ * if the message shows no failure. */
+bool error_queue_append(struct engine *e, int64_t now, const struct publisher *publisher,
+                        const struct message_new *m, const struct record_message *record);
+
+/* If the letter `s` is leaving an error queue for `to`, turns `m` back into the message that its framework expects. `m` is the
+ * letter's record or an edited copy, and `redrive_count` includes this redrive. The new texts are valid until the next call. */
+void error_queue_restore(struct engine *e, const struct slot *s, const struct queue *to,
+                         uint16_t redrive_count, struct record_message *m);
+/* True if that function may change the letter, and therefore needs its payload. */
+bool error_queue_holds(const struct engine *e, const struct slot *s);

@@ -1,0 +1,30 @@
+/* A message that a client of this server published to an error queue, read with the dialect table (docs/error-queues.md). The message
+ * is untrusted. Pure functions; any thread. */
+#pragma once
+
+#include "model/dialect/dialect.h"
+
+/* Texts are empty if they are unknown. They borrow from the struct, which must not be moved, and from the message. */
+struct republished {
+    bool is_failure;                   /* otherwise, the following members are not set */
+    struct span queue;                 /* where it failed, within the vhost */
+    bool is_queue_inferred;            /* from a naming convention, so it needs further evidence */
+    struct span exchange, routing_key; /* of the original */
+    struct span error_class, error, detail;
+    struct redrive_mark mark; /* all zeros unless the original was redriven */
+
+    struct message_new message;
+    struct source_origin origin;
+    struct dialect_view view;
+    struct buf header_list;
+};
+
+/* `error_queue` is the queue's name within its vhost. */
+void republished_init(struct republished *r, struct span error_queue, const struct message_new *m);
+void republished_release(struct republished *r);
+
+/* Makes the error's texts valid UTF-8, and shortens them to their limits and to `bytes_max` together. */
+void republished_fit_error(struct republished *r, size_t bytes_max);
+
+/* The message without its failure and retry state, and with the header nixie-redrive. Its `headers` are a JSON object. */
+struct dialect_message republished_restore(struct republished *r, struct redrive_mark mark);

@@ -1,0 +1,272 @@
+"""Messages that a framework publishes to an error queue become dead letters of their origin (docs/error-queues.md)."""
+import json
+
+import pika
+import pytest
+
+from lib import runbook, servicebus, sqs
+from lib.access import SERVER_TOKEN, grant
+from lib.client import Client
+from lib.jobs import Jobs, counts
+from lib.observe import eventually, metric
+from lib.server import Server, run
+from lib.storage import SMALL, compact_past, fill, server_env
+
+JAVA = """org.springframework.amqp.rabbit.support.ListenerExecutionFailedException: Listener method 'handle' threw exception
+\tat org.springframework.amqp.rabbit.listener.adapter.InvocableHandler.invoke(InvocableHandler.java:200)
+Caused by: java.lang.IllegalStateException: %s
+\tat com.acme.Orders.charge(Orders.java:41)
+\t... 12 more
+"""
+NET = "   at Acme.Orders.Charge(Order order) in /src/Orders.cs:line 41"
+
+
+def spring(exchange, key, error="no stock"):
+    return {"x-exception-message": error, "x-exception-stacktrace": JAVA % error, "x-original-exchange": exchange,
+            "x-original-routingKey": key}
+
+
+def nservicebus(origin):
+    return {"NServiceBus.FailedQ": origin, "NServiceBus.TimeOfFailure": "2026-06-01 09:00:00:000000 Z",
+            "NServiceBus.ExceptionInfo.ExceptionType": "System.TimeoutException", "NServiceBus.ExceptionInfo.Message": "no answer",
+            "NServiceBus.ExceptionInfo.StackTrace": f"System.TimeoutException: no answer\n{NET}"}
+
+
+MASSTRANSIT = {"MT-Reason": "fault", "MT-Fault-ExceptionType": "System.TimeoutException", "MT-Fault-Message": "no answer",
+               "MT-Fault-StackTrace": NET, "MT-Fault-RetryCount": 3}
+
+
+class Shop:
+    """The queues orders and audit, both bound to the fan-out exchange events, and the error queue errors."""
+
+    def __init__(self, server):
+        self.server, self.api = server, Client(server, token=SERVER_TOKEN)
+        self.env, self.connections = {**server_env(server), "NIXIE_TOKEN": SERVER_TOKEN}, []
+        self.channel = self.connect("guest", "guest")
+        self.channel.exchange_declare("events", "fanout", durable=True)
+        for name in "orders", "audit":
+            self.channel.queue_declare(name, durable=True)
+            self.channel.queue_bind(name, "events")
+        self.orders, self.audit, self.errors = map(self.api.queue, ("orders", "audit", "errors"))
+        self.errors.put(error_queue=True)
+
+    def connect(self, user, password, vhost="/"):
+        self.connections.append(pika.BlockingConnection(pika.ConnectionParameters(
+            self.server.host, self.server.amqp_port, vhost, pika.PlainCredentials(user, password), heartbeat=0)))
+        channel = self.connections[-1].channel()
+        channel.confirm_delivery()
+        return channel
+
+    def publish(self, headers, queue="errors", body=b"order", exchange=""):
+        self.channel.basic_publish(exchange, queue, body, pika.BasicProperties(headers=headers))
+
+    def redrive(self, queue="orders", **fields):
+        jobs = Jobs(self.api)
+        job = jobs.read_sent(jobs.redrive(queue=queue, **fields))
+        return lambda: jobs.read(job)
+
+    def receive(self, queue="orders"):
+        method, properties, body = self.channel.basic_get(queue)
+        return method, properties.headers, body
+
+
+@pytest.fixture
+def shop(tmp_path):
+    flags = "--token", SERVER_TOKEN, "--segment-bytes", "2M", "--payload-max", "900K"
+    with Server(tmp_path / "data", *flags, test_clock=False, amqp="127.0.0.1:0") as server:
+        shop = Shop(server)
+        yield shop
+        shop.api.check_conservation()
+        for connection in shop.connections:
+            connection.close()
+        verified = run("backup", tmp_path / "backup", env=shop.env)  # replays the log, and checks the invariants of the state
+        assert verified.returncode == 0, verified
+
+
+def test_the_setting_is_off_by_default_and_other_messages_stay_ordinary(shop):
+    shop.publish(nservicebus("orders"), "audit")
+    for headers in None, {"x-error": "from the producer"}, {"NServiceBus.MessageId": "17"}:
+        shop.publish(headers)
+    assert shop.api.letters() == []
+    assert (shop.audit.counts()["pending"], shop.errors.counts()["pending"]) == (1, 3)
+
+
+def test_a_pattern_policy_covers_masstransit_and_a_queue_overrides_it(shop):
+    runbook.run("Many error queues", shop.env, page="docs/error-queues.md")
+    shop.api.queue("audit_error").put(error_queue=False)
+    shop.channel.queue_declare("orders_error", durable=True)
+    for queue in "orders_error", "audit_error":
+        shop.publish(MASSTRANSIT, queue)
+    [cause] = shop.api.groups()
+    assert (cause["queue"], cause["title"], cause["count"]) == ("orders", "System.TimeoutException: no answer", 1)
+    assert "Orders.Charge" in cause["culprit"]
+    assert metric(shop.api, 'nixie_dead_lettered_total{queue="orders",reason="rejected"}') == 1
+    assert run("policy", "put", "wrong", "x", '{"error-queue": "yes"}', env=shop.env).returncode != 0
+
+
+def test_retry_state_in_the_body_is_reset(shop):
+    envelope = '{"messageType":["urn:message:Order"],"message":{"total":1.10},"headers":{%s}}'
+    shop.errors.enqueue(envelope % '"MT-Redelivery-Count":2', headers={"MT-Fault-InputAddress": "rabbitmq://host/orders", "n": 2**70})
+    shop.redrive()
+    message = shop.orders.claim()
+    assert message["payload"] == envelope % ""
+    assert message["headers"] == {"n": 2**70, "nixie-redrive": message["headers"]["nixie-redrive"]}
+
+
+def test_a_wrapped_message_is_unwrapped(shop):
+    wrapped = {"Queue": "orders", "Exchange": "events", "RoutingKey": "paid", "Message": "order",
+               "Exception": "System.TimeoutException: no answer", "BasicProperties": {"Type": "Order", "Headers": {"tenant": "a"}}}
+    shop.publish(None, body=json.dumps(wrapped).encode())
+    shop.redrive()
+    method, properties, body = shop.channel.basic_get("orders")
+    assert (method.exchange, properties.type, properties.headers["tenant"], body) == ("events", "Order", "a", b"order")
+
+
+def test_an_ambiguous_origin_is_not_guessed(shop):
+    shop.channel.exchange_declare("random", "x-local-random")
+    for queue in "orders", "audit":
+        shop.channel.queue_bind(queue, "random")
+    for headers in spring("random", ""), spring("missing", "x"), spring("", "missing"), nservicebus("errors"), nservicebus("\0"):
+        shop.publish(headers)
+    shop.publish(spring("events", "paid"))
+    assert shop.orders.letters() == shop.audit.letters() == []
+    assert sorted(letter["last_error"] for letter in shop.errors.letters()) == ["no answer"] * 2 + ["no stock"] * 4
+    assert shop.redrive("errors")()["skipped_by"] == {"no_origin": 6}
+    assert shop.errors.counts()["pending"] == 6
+
+
+@pytest.mark.parametrize("exchange, address", [("events", ("events", "paid")), ("missing", ("", "orders"))])
+def test_after_a_redrive_to_a_named_queue_the_origin_is_known(shop, exchange, address):
+    shop.publish(spring(exchange, "paid"))
+    job = shop.redrive("errors", to="orders")
+    method, headers, body = shop.receive()
+    assert (method.exchange, method.routing_key) == address
+    shop.publish({**headers, **spring(*address)}, body=body)
+    assert len(shop.orders.letters()) == job()["died_again"] == 1
+
+
+@pytest.mark.parametrize("queue, policy", [("orders.dlq", {}), ("errors", {"allow_from": ["orders"]})])
+def test_a_redrive_does_not_pass_the_fan_out_again(shop, queue, policy):
+    shop.api.queue(queue).put(error_queue=True, **policy)
+    shop.publish({"tenant": "a", **spring("events", "paid")}, queue)
+    job = shop.redrive()
+    method, headers, body = shop.receive()
+    assert (method.exchange, method.routing_key, set(headers), body) == ("events", "paid", {"tenant", "nixie-redrive"}, b"order")
+    assert shop.audit.counts()["pending"] == 0
+    shop.channel.basic_ack(method.delivery_tag)
+    eventually(lambda: job()["succeeded"] == 1)
+
+
+def test_a_failing_sample_stops_the_job_and_the_redrive_limit_applies(shop):
+    shop.orders.put(redrive_limit=1)
+    for _ in range(3):
+        shop.publish(nservicebus("orders"))
+    jobs = Jobs(shop.api)
+    job = jobs.redrive(queue="orders", sample=1)
+    eventually(lambda: jobs.read(job)["open"] == 1)
+    method, headers, _ = shop.receive()
+    shop.publish({**headers, **nservicebus("orders")})
+    shop.channel.basic_ack(method.delivery_tag)
+    eventually(lambda: jobs.read(job)["state"] == "stopped")
+    assert counts(jobs.read(job), "succeeded", "died_again", "remaining") == (0, 1, 2)
+    [again] = shop.orders.letters("redrives:1")
+    shop.orders.replay(again, expect=409)
+    assert shop.orders.groups()[0]["total"] == 4
+
+
+def test_an_edited_copy_loses_the_failure_headers(shop):
+    shop.publish(nservicebus("orders"))
+    shop.orders.edit(shop.orders.letters()[0], payload="fixed")
+    _, headers, body = shop.receive()
+    assert (set(headers), body) == ({"nixie-redrive"}, b"fixed")
+
+
+@pytest.mark.parametrize("size", [10, 100_000])
+def test_copies_in_several_error_queues_are_one_letter(shop, size):
+    shop.api.queue("errors-2").put(error_queue=True)
+    shop.channel.exchange_declare("failures", "fanout")
+    for queue in "errors", "errors-2":
+        shop.channel.queue_bind(queue, "failures")
+    shop.publish(nservicebus("orders"), body=b"x" * size, exchange="failures")
+    assert len(shop.api.letters()) == 1
+    shop.errors.succeed(shop.errors.claim())
+    assert shop.redrive()()["sent"] == 1
+    assert shop.receive()[2] == b"x" * size
+
+
+def test_transactions_batches_and_extreme_sizes(shop):
+    channel = shop.channel.connection.channel()
+    channel.tx_select()
+    for _ in range(3):
+        channel.basic_publish("", "errors", b"order", pika.BasicProperties(headers=nservicebus("orders")))
+    channel.tx_commit()
+    shop.errors.batch([{"payload": "order", "headers": nservicebus(origin)} for origin in ("orders", "audit")])
+    shop.publish({**spring("", "orders", "long " * 8000), "x-exception-message": b"\xff" * 9000})
+    shop.publish(nservicebus("orders"), body=b"x" * 900_000)  # too large to be written twice
+    assert (len(shop.orders.letters()), len(shop.audit.letters()), shop.errors.counts()["pending"]) == (5, 1, 7)
+
+
+def test_names_belong_to_the_vhost_of_the_error_queue(shop):
+    assert shop.api.put("/vhosts/eu", {}).status in (200, 201, 204)
+    channel = shop.connect("guest", "guest", "eu")
+    channel.queue_declare("orders", durable=True)
+    shop.api.queue("//eu/errors").put(error_queue=True)
+    channel.basic_publish("", "errors", b"order", pika.BasicProperties(headers=nservicebus("orders")))
+    shop.publish(nservicebus("//eu/orders"))
+    assert (len(shop.api.queue("//eu/orders").letters()), shop.orders.letters(), len(shop.errors.letters())) == (1, [], 1)
+
+
+def test_a_publisher_cannot_name_a_queue_that_it_may_not_write_to(shop):
+    worker = grant(shop.api, "produce", "consume", queues=["errors", "orders"])
+    channel = shop.connect(worker.name, worker.token)
+    raw = sqs.Raw(shop.server, "json", **{"X-Amz-Security-Token": worker.token})
+    with servicebus.Connection(shop.server, worker.name, worker.token) as connection:
+        sender = connection.sender("errors")
+        for origin in "orders", "audit":
+            headers = nservicebus(origin)
+            worker.queue("errors").enqueue("order", headers=headers)
+            channel.basic_publish("", "errors", b"order", pika.BasicProperties(headers=headers))
+            sender.send(servicebus.message(b"order", properties=headers))
+            raw("SendMessage", QueueUrl="errors", MessageBody="order",
+                MessageAttributes={name: {"DataType": "String", "StringValue": value} for name, value in headers.items()})
+    raw.close()
+    assert (len(shop.orders.letters()), shop.audit.letters()) == (4, [])
+    assert counts(shop.redrive("errors")(), "sent", "skipped") == (4, 4)
+    assert shop.audit.counts()["pending"] == 0
+
+
+@pytest.mark.parametrize("masked, exchange", [("orders", ""), ("errors", ""), ("orders", "events")])
+def test_masks_apply_to_the_letter_and_its_cause(shop, masked, exchange):
+    shop.api.queue(masked).put(mask=["payload.name"], error_queue=masked == "errors")
+    shop.publish(spring(exchange, "orders", "unknown customer Wilhelmina"), body=b'{"name": "Wilhelmina"}')
+    reader = grant(shop.api, "read")
+    [letter] = reader.letters()
+    shown = json.dumps([letter, reader.groups(), reader.queue("errors").attempts(letter), reader.queue("errors").read(letter)])
+    assert "unknown customer" in shown and "Wilhelmina" not in shown
+
+
+def test_letters_survive_a_kill_a_checkpoint_and_compaction(tmp_path):
+    def state():
+        client = Client(server)
+        return client.letters(), client.groups(), [client.queue(name).counts() for name in ("orders", "errors")]
+
+    with Server(tmp_path / "data", *SMALL, test_clock=False) as server:
+        client = Client(server)
+        client.queue("orders").put()
+        client.queue("errors").put(error_queue=True)
+        for origin in "orders", "missing":
+            client.queue("errors").enqueue("order", headers=nservicebus(origin), idempotency_key=origin)
+        before = state()
+        assert len(before[0]) == 2
+        server.restart(kill=True)
+        assert state() == before
+        compact_past(server, Client(server).get("/backup").json["first_segment"])
+        server.restart(kill=True)
+        assert state() == before
+        fill(server, "filler", 2000)
+        eventually((server.data / "checkpoint").exists)
+        server.restart(kill=True)
+        assert state() == before
+        orders = Client(server).queue("orders")
+        orders.replay(orders.letters()[0])
+        assert set(orders.claim()["headers"]) == {"nixie-redrive"}
