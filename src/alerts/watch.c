@@ -7,6 +7,7 @@
 #include "base/percent.h"
 #include "engine/dead_letters/distinctions.h"
 #include "engine/dead_letters/letters.h"
+#include "engine/reports.h"
 #include "model/fingerprint/fingerprint.h"
 #include "model/policy/push_policy.h"
 
@@ -175,6 +176,10 @@ static bool is_listed(const struct causes *c, const struct group_view *g) {
     int64_t at = c->kind == ALERT_NEW_GROUP ? g->first_seen : g->regressed_at;
     if (is_silenced(c, g))
         return false;
+    if ((c->kind == ALERT_NEW_GROUP) == (g->regressed_at == 0) && at > 0)
+        at = MAX(at, g->announce_at);
+    if (g->announce_at != 0 && g->total == 0) /* late errors moved all its deaths */
+        at = 0;
     return !alert_is_about_causes(c->kind) || (at >= c->since && at < c->until && at > 0);
 }
 
@@ -308,7 +313,7 @@ static bool may_hold(const struct watch *w, const struct alert *a, struct alert_
         return deaths_a_minute(w, q, now) >= a->per_minute;
     case ALERT_NEW_GROUP:
     case ALERT_REGRESSED_GROUP:
-        return w->died_at >= t->since;
+        return w->died_at >= t->since || w->announce_at >= t->since;
     case ALERT_OLDEST_AGE:
         return kept_from != 0 && (double)(now - kept_from) * MILLION >=
                                      (double)q->policy->keep_dead_ms * a->share_ppm;
@@ -437,6 +442,7 @@ bool watch_ask(struct watch *w, struct engine *e, size_t i, const struct queue_v
                struct stopped_jobs *stopped, int64_t now, struct buf *body) {
     const struct alert *a = &w->alerts->items[i];
     struct alert_told *t = &w->told[i];
+    w->announce_at = engine_last_announcement(e);
     if (!may_hold(w, a, t, q, now) || now < w->state.snoozed_until ||
         (t->at != 0 && t->at <= now && now < t->at + a->repeat_ms))
         return false;

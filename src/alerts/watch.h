@@ -62,6 +62,7 @@ struct watch {
     size_t sample_count, sample_next;
     uint64_t deaths_seen; /* by the newest look; only deaths make or reopen a group */
     int64_t died_at;      /* the look that saw the newest */
+    int64_t announce_at;  /* engine_last_announcement */
 };
 
 /* Redrives that stopped by themselves, found once a look when somebody asks. */

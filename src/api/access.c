@@ -97,8 +97,9 @@ bool call_require_role(struct call *c, enum action action) {
     char text[80];
     struct buf roles = {.p = (uint8_t *)text, .cap = sizeof text, .max = sizeof text};
     for (enum role role = 0; role < ROLE_COUNT; role++) {
-        if (action_roles(action) & 1U << role) {
-            buf_add_str(&roles, roles.n == 0 ? "" : role == ROLE_ADMIN ? " or " : ", ");
+        const unsigned rest = action_roles(action) >> role;
+        if (rest & 1) {
+            buf_add_str(&roles, roles.n == 0 ? "" : rest == 1 ? " or " : ", ");
             buf_add_str(&roles, role_name(role));
         }
     }

@@ -29,6 +29,7 @@ core_sources += files(
   'admin/cluster_metrics.c',
   'admin/config.c',
   'admin/doctor.c',
+  'admin/error_reports.c',
   'admin/events.c',
   'admin/info.c',
   'admin/mask_findings.c',

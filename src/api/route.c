@@ -16,7 +16,7 @@ static const struct route routes[] = {
     {METHOD_POST, "/queues/{queue}/messages/{id}/succeed", handle_succeed, ACCESS_WORK,
      ACTION_CONSUME, ON_QUEUE},
     {METHOD_POST, "/queues/{queue}/settle", handle_settle, ACCESS_WORK, ACTION_CONSUME, ON_QUEUE},
-    {METHOD_POST, "/queues/{queue}/errors", handle_error_report, ACCESS_WORK, ACTION_CONSUME,
+    {METHOD_POST, "/queues/{queue}/errors", handle_error_report, ACCESS_WORK, ACTION_REPORT,
      ON_QUEUE},
     {METHOD_POST, "/queues/{queue}/messages/{id}/fail", handle_fail, ACCESS_WORK, ACTION_CONSUME,
      ON_QUEUE},

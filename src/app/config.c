@@ -38,6 +38,8 @@ enum {
     SET_REQUEST_TIMEOUT,
     SET_IDLE_TIMEOUT,
     SET_CLOCK_GRACE,
+    SET_REPORTS_MAX_AGE,
+    SET_REPORTS_MAX_BYTES,
     SET_MEMORY_MAX,
     SET_DATA_MAX_BYTES,
     SET_DISK_TIMEOUT,
@@ -173,6 +175,18 @@ static const struct setting own_rows[] = {
      .traits = SETTING_LIVE,
      .otherwise = "1h",
      .help = "time for which retention waits after a clock jump or a long downtime; 0: never"},
+    {.name = "error-reports-max-age",
+     .value = "SECONDS",
+     .id = SET_REPORTS_MAX_AGE,
+     .traits = SETTING_LIVE,
+     .otherwise = "24h",
+     .help = "time for which a reported error waits for its message, and a failure for its error"},
+    {.name = "error-reports-max-bytes",
+     .value = "BYTES",
+     .id = SET_REPORTS_MAX_BYTES,
+     .traits = SETTING_LIVE,
+     .otherwise = "32M",
+     .help = "size of all reported errors that wait; beyond it, the oldest are dropped"},
     {.name = "memory-max",
      .value = "BYTES",
      .id = SET_MEMORY_MAX,
@@ -406,6 +420,10 @@ static bool set_own(struct config *c, int id, const char *text, struct trouble *
         return value_seconds(text, 86400, &c->disk_timeout_ms, t);
     case SET_IDLE_TIMEOUT:
         return value_seconds(text, 86400, &c->limits.idle_timeout_ms, t);
+    case SET_REPORTS_MAX_AGE:
+        return value_seconds(text, 30 * 86400, &c->reports.age_max_ms, t);
+    case SET_REPORTS_MAX_BYTES:
+        return value_number(text, true, 64 * 1024, INT64_C(4) << 30, &c->reports.bytes_max, t);
     case SET_CLOCK_GRACE:
         c->clock_grace_ms = 0;
         return strcmp(text, "0") == 0 || value_seconds(text, 30 * 86400, &c->clock_grace_ms, t);
@@ -501,6 +519,7 @@ static bool fill(struct config *c, struct fronts *fronts, struct trouble *t) {
         .disk_timeout_ms = LOG_DISK_TIMEOUT_MS,
         .succeeded_percent = 10,
         .clock_grace_ms = 3600 * 1000,
+        .reports = REPORT_LIMITS_DEFAULT,
         .scrub_rate = SCRUB_RATE_DEFAULT,
         .scrub_interval_ms = SCRUB_INTERVAL_DEFAULT_S * 1000,
         .memory_bytes_max = (int64_t)(system_memory_limit() / 100 * LIMIT_MEMORY_PERCENT),

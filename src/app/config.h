@@ -8,6 +8,7 @@
 #include "app/proxy_settings.h"
 #include "base/limits.h"
 #include "base/logging.h"
+#include "engine/reports.h"
 #include "service/identity.h"
 #include "service/service.h"
 #include "service/settings.h"
@@ -29,6 +30,7 @@ struct config {
     struct service_limits limits;
     int64_t segment_bytes, data_bytes_max, disk_timeout_ms;
     int64_t clock_grace_ms;
+    struct report_limits reports;
     int64_t memory_bytes_max;   /* 0: no limit */
     unsigned succeeded_percent; /* of the log's room, for succeeded messages */
     int64_t scrub_rate;         /* bytes per second; 0: off */

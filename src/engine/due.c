@@ -5,6 +5,7 @@
 #include "engine/dead_letters/vacate.h"
 #include "engine/guard.h"
 #include "engine/park.h"
+#include "engine/reports/reports_int.h"
 #include "engine/rewind.h"
 #include "engine/routing/forward.h"
 #include "engine/routing/topic_keys.h"
@@ -405,5 +406,6 @@ static int64_t run_timers(struct engine *e, int64_t now) {
 
 int64_t engine_tick(struct engine *e, int64_t now) {
     const int64_t guard_at = clock_guard_tick(e, now), timers_at = run_timers(e, now);
-    return MIN(guard_at, timers_at);
+    const int64_t reports_at = reports_step(e, now);
+    return MIN(MIN(guard_at, timers_at), reports_at);
 }

@@ -38,6 +38,7 @@ struct engine *engine_new(uint64_t seed) {
     e->shared_payload_bytes_min = SHARED_PAYLOAD_BYTES_MIN;
     e->emptied_seen = e->clean_frames_seen = UINT64_MAX;
     e->succeeded_percent = 100;
+    e->reports.limits = REPORT_LIMITS_DEFAULT;
     e->ids = mem_alloc(RECORD_GONE_IDS * sizeof *e->ids);
     return e;
 }
@@ -63,6 +64,7 @@ void engine_free(struct engine *e) {
     buf_release(&e->provenance);
     decoding_free(e->decoding);
     lanes_free(e);
+    index_close(e);
     damage_release(e);
     evacuation_release(e);
     free(e->copies);

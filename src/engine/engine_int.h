@@ -4,6 +4,7 @@
 #include "engine/checkpoint/checkpoint.h"
 #include "engine/dead_letters/letter_upgrade.h"
 #include "engine/engine.h"
+#include "engine/reports/index.h"
 #include "engine/routing/route.h"
 #include "engine/routing/topology.h"
 #include "engine/time/review.h"
@@ -48,6 +49,7 @@ struct engine {
         uint64_t key; /* of the cause in progress, or 0 */
         struct letter_place after;
     } regroup;
+    struct report_work reports;
     struct damage_state *damage;   /* engine/storage/damage.c; NULL until damage is found */
     struct evacuation *evacuation; /* engine/storage/evacuation.c, or NULL */
     struct checkpoint_use checkpoint;
@@ -218,6 +220,7 @@ struct failure {
     int64_t delay_min_ms;
     enum pushback pushback;
     struct span error_class, error, detail, fingerprint;
+    struct span worker, worker_version; /* if a report names them; else those of the claim apply */
 };
 void fail_message(struct engine *e, struct slot *s, int64_t now, const struct failure *reported);
 
@@ -322,6 +325,16 @@ bool read_key_state(struct engine *e, const struct key_entry *k, struct record_k
 void story_note(struct engine *e, const struct slot *s);
 /* Shortens long stories, a bounded amount; true when there are more. */
 bool stories_shorten(struct engine *e);
+
+/* A replacement for the line at `position`, or with position 0 a new line. */
+struct story_amendment {
+    uint64_t position;
+    struct record_event line;
+    bool is_error; /* it becomes the message's error */
+};
+/* Begins a frame with `then_bytes` to spare, and writes the amended history into it. False if the log has no room. */
+bool story_amend(struct engine *e, const struct slot *s, const struct story_amendment *a,
+                 size_t then_bytes);
 
 /* Appends a message anew with its story, `*m` being its image as it will be (how: carried or
  * moved), in an open frame of at least carry_bytes. */

@@ -123,12 +123,6 @@ struct settle {
 enum err engine_settle(struct engine *e, int64_t now, struct span queue, const struct settle *items,
                        size_t n, enum err *ret_results) MUST_CHECK;
 
-/* Stores the report's texts as the error of a delivery in progress, without settling it. They apply if
- * it then fails without an error of its own. ERR_NO_QUEUE, ERR_NO_MESSAGE, ERR_STALE_LEASE,
- * ERR_WRONG_STATE (it is a dead letter), ERR_DISK_FULL. */
-enum err engine_attach_error(struct engine *e, int64_t now, struct span queue,
-                             const struct settle *report) MUST_CHECK;
-
 /* -- messages that wait (cancel.c) ------------------------------------------------------------ */
 
 /* A pending message is taken back: discarded as a letter is, and undiscard makes it a dead letter

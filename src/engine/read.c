@@ -68,7 +68,8 @@ static void view_holder(struct engine *e, const struct extra *x, struct message_
     if (claim.event != EVENT_CLAIMED || claim.attempt != end.attempt)
         return;
     v->worker = claim.worker;
-    v->worker_version = claim.worker_version;
+    if (v->worker_version.n == 0)
+        v->worker_version = claim.worker_version;
 }
 
 /* The newest line of a discarded letter's story says why. */

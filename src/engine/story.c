@@ -54,7 +54,7 @@ static size_t choose_lines(struct story_line *lines, size_t n, uint64_t error, u
 }
 
 static void append_lines(struct engine *e, uint64_t id, const struct story_line *lines, size_t n,
-                         uint64_t error) {
+                         uint64_t error, const struct story_amendment *amendment) {
     uint64_t previous = 0;
     for (size_t i = n; i > 0; i--) {
         if (!lines[i - 1].keep)
@@ -62,6 +62,8 @@ static void append_lines(struct engine *e, uint64_t id, const struct story_line 
         struct record_history r = {.id = id, .is_error = lines[i - 1].position == error};
         size_t bytes;
         read_event(e, lines[i - 1].position, &e->story, &r.event, &bytes);
+        if (amendment != NULL && lines[i - 1].position == amendment->position)
+            r.event = amendment->line;
         r.event.previous = previous;
         append_history(e, &r, &previous);
     }
@@ -83,7 +85,8 @@ void carry_plan(struct engine *e, const struct slot *s, const struct record_mess
 
 void carry_append(struct engine *e, const struct record_message *m, const struct carry *c) {
     append_message(e, m);
-    append_lines(e, m->id, (const struct story_line *)(const void *)c->lines.p, c->count, c->error);
+    append_lines(e, m->id, (const struct story_line *)(const void *)c->lines.p, c->count, c->error,
+                 NULL);
 }
 
 void carry_release(struct carry *c) {
@@ -91,6 +94,31 @@ void carry_release(struct carry *c) {
 }
 
 /* -- by itself --------------------------------------------------------------------------------- */
+
+bool story_amend(struct engine *e, const struct slot *s, const struct story_amendment *a,
+                 size_t then_bytes) {
+    const struct extra *x = slot_extra(&e->st, s);
+    const uint64_t error = a->is_error ? a->position : x->error;
+    const size_t frame_bytes = log_frame_bytes_max(e->log);
+    size_t bytes = then_bytes + state_bytes(&(struct record_state){.event = a->line});
+    struct buf kept = {.max = SIZE_MAX};
+    const size_t n = a->position != 0 && bytes <= frame_bytes ? read_lines(e, s, &kept) : 0;
+    struct story_line *lines = (struct story_line *)(void *)kept.p;
+    bytes += choose_lines(lines, n, error, s->deliveries, frame_bytes - bytes);
+    const bool has_room = bytes <= frame_bytes && log_has_room(e->log, LOG_USE_OPTIONAL, bytes);
+    if (has_room)
+        log_frame_begin(e->log, bytes);
+    if (has_room && a->position != 0) {
+        append_lines(e, s->id, lines, n, error, a);
+    } else if (has_room) {
+        struct record_history r = {.id = s->id, .is_error = a->is_error, .event = a->line};
+        r.event.previous = x->history;
+        uint64_t position;
+        append_history(e, &r, &position);
+    }
+    buf_release(&kept);
+    return has_room;
+}
 
 void story_note(struct engine *e, const struct slot *s) {
     if (s->deliveries % LONG_ATTEMPTS != 0 && slot_extra(&e->st, s)->history_bytes < LONG_BYTES)
@@ -114,7 +142,7 @@ static size_t shorten(struct engine *e, const struct slot *s) {
     bool has_room = log_has_room(e->log, LOG_USE_OPTIONAL, bytes);
     if (has_room) {
         log_frame_begin(e->log, bytes);
-        append_lines(e, s->id, lines, n, error);
+        append_lines(e, s->id, lines, n, error, NULL);
         log_frame_end(e->log);
     }
     buf_release(&kept);

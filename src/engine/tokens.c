@@ -56,7 +56,7 @@ static void describe_grant(const struct token *t, struct buf *out) {
 
 enum err engine_token_create(struct engine *e, int64_t now, const struct token *token,
                              const struct act *act) {
-    if (!record_type_is_allowed(e, RECORD_TOKEN))
+    if (!record_type_is_allowed(e, token->roles & 1U << ROLE_REPORT ? RECORD_REPORT : RECORD_TOKEN))
         return ERR_OLD_NODE;
     if (engine_token_named(e, token->name) || engine_token(e, token->id))
         return ERR_IN_USE;

@@ -46,6 +46,8 @@ enum record_type {
     RECORD_TOPIC_KEY = 29,          /* format 3: an idempotency key of a topic */
     RECORD_TOPIC_KEYS_EXPIRED = 30, /* format 3: removes the keys that expire by a given time */
     RECORD_SOURCE = 33,             /* format 3: the definition or a position of a source */
+    RECORD_REPORT = 36,             /* format 4: an error report that waits for its message */
+    RECORD_REPORT_GONE = 37,        /* format 4: its removal, by identity */
     RECORD_KEY_STATE = 40,          /* format 3: the state of a key */
     RECORD_PAYLOAD = 44,            /* format 3: a payload that several messages share */
     RECORD_PAYLOAD_GONE = 45,       /* format 3: compaction found it without references */
@@ -365,6 +367,7 @@ struct record_group {
     /* From GROUP_RULES_FORMAT. */
     struct group_rules rules;
     uint64_t moved_in_seq; /* a dead_seq that was allocated when a letter was last moved here */
+    int64_t announce_at;   /* as in struct group_view */
 };
 
 /* -- jobs ------------------------------------------------------------------------------------ */
@@ -500,6 +503,17 @@ struct record_source {
     struct span source, name, value;
 };
 #define RECORD_SOURCE_META_BYTES 8 /* without the source's name */
+
+#define REPORT_KEYS 2
+
+/* The texts are its data. */
+struct record_report {
+    uint64_t keys[REPORT_KEYS]; /* model/metadata/report_keys.h; the second is a fallback, or 0 */
+    int64_t received_at;
+    struct span queue, permitted; /* as in struct error_report */
+    struct record_event
+        failure; /* its texts, and in `at` the latest time when it can have occurred */
+};
 
 /* Its data is the state. */
 struct record_key_state {

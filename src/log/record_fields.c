@@ -110,6 +110,23 @@ void token_fields(struct codec *c, struct any_record *r) {
     code_require(c, token_name_is_valid(t->name) && t->queues.n <= LIMIT_TOKEN_PATTERNS);
 }
 
+void report_fields(struct codec *c, struct any_record *r) {
+    struct record_report *x = &r->report;
+    for (size_t i = 0; i < REPORT_KEYS; i++)
+        CODE(c, x->keys[i], 8);
+    CODE(c, x->received_at, 8);
+    CODE(c, x->failure.at, 8);
+    code_data(c, &x->queue, 1);
+    code_data(c, &x->permitted, 2);
+    code_data(c, &x->failure.worker, 1);
+    code_data(c, &x->failure.worker_version, 1);
+    code_data(c, &x->failure.error_class, 1);
+    code_data(c, &x->failure.error, 2);
+    code_data(c, &x->failure.detail, 2);
+    code_data(c, &x->failure.fingerprint, 1);
+    code_require(c, x->keys[0] != 0 && x->received_at >= 0 && x->received_at <= LIMIT_TIME_MS);
+}
+
 void source_fields(struct codec *c, struct any_record *r) {
     code_text(c, &r->source.source, 1);
     CODE_BYTE(c, r->source.kind, SOURCE_ENTRY_REMOVED);

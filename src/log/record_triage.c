@@ -17,7 +17,7 @@ static bool has_rules(const struct record_group *g) {
     const struct group_rules *r = &g->rules;
     return r->is_muted || r->is_merge_target || r->is_retired || r->task != REGROUP_NONE ||
            r->merged_into != 0 || r->split_from != 0 || r->split_by.n > 0 ||
-           r->successor_count > 0 || g->moved_in_seq != 0;
+           r->successor_count > 0 || g->moved_in_seq != 0 || g->announce_at != 0;
 }
 
 static void code_rules(struct codec *c, struct record_group *g) {
@@ -31,6 +31,10 @@ static void code_rules(struct codec *c, struct record_group *g) {
     for (unsigned i = 0; i < r->successor_count; i++)
         CODE(c, r->successors[i], 8);
     CODE(c, g->moved_in_seq, 8);
+    if (code_has_more(c, g->announce_at != 0)) {
+        CODE(c, g->announce_at, 8);
+        code_require(c, g->announce_at > 0);
+    }
     code_require(c, has_rules(g));
 }
 

@@ -6,6 +6,7 @@
 static const char *const role_names[ROLE_COUNT] = {
     [ROLE_MONITOR] = "monitor", [ROLE_READ] = "read",       [ROLE_PRODUCE] = "produce",
     [ROLE_CONSUME] = "consume", [ROLE_OPERATE] = "operate", [ROLE_ADMIN] = "admin",
+    [ROLE_REPORT] = "report",
 };
 
 const char *role_name(enum role role) {
@@ -27,13 +28,15 @@ unsigned action_roles(enum action action) {
         CONSUME = 1 << ROLE_CONSUME,
         OPERATE = 1 << ROLE_OPERATE,
         ADMIN = 1 << ROLE_ADMIN,
+        REPORT = 1 << ROLE_REPORT,
     };
     static const unsigned roles[] = {
-        [ACTION_INSPECT] = ROLES_ALL,
+        [ACTION_INSPECT] = ROLES_ALL & ~(unsigned)REPORT,
         [ACTION_MONITOR] = MONITOR | READ | OPERATE | ADMIN,
         [ACTION_READ] = READ | OPERATE | ADMIN,
         [ACTION_PRODUCE] = PRODUCE | ADMIN,
         [ACTION_CONSUME] = CONSUME | ADMIN,
+        [ACTION_REPORT] = REPORT | CONSUME | ADMIN,
         [ACTION_DECLARE] = PRODUCE | CONSUME | ADMIN,
         [ACTION_DIVERT] = PRODUCE | CONSUME | ADMIN,
         [ACTION_DIVERT_TO] = PRODUCE | CONSUME | ADMIN,

@@ -11,6 +11,7 @@ enum action {
     ACTION_READ,       /* see messages, jobs and the audit log */
     ACTION_PRODUCE,    /* publish */
     ACTION_CONSUME,    /* receive and settle */
+    ACTION_REPORT,     /* report the error of a delivery */
     ACTION_DECLARE,    /* create a queue or topic without changing an existing one */
     ACTION_DIVERT,     /* declare a dead-letter route for a queue, or an alternate for a topic */
     ACTION_DIVERT_TO,  /* be the destination of such a route */
@@ -21,8 +22,16 @@ enum action {
 };
 
 /* A set of roles has the bit 1 << role for each. Stored in the log: append only. */
-enum role { ROLE_MONITOR, ROLE_READ, ROLE_PRODUCE, ROLE_CONSUME, ROLE_OPERATE, ROLE_ADMIN };
-#define ROLE_COUNT 6
+enum role {
+    ROLE_MONITOR,
+    ROLE_READ,
+    ROLE_PRODUCE,
+    ROLE_CONSUME,
+    ROLE_OPERATE,
+    ROLE_ADMIN,
+    ROLE_REPORT
+};
+#define ROLE_COUNT 7
 #define ROLES_ALL ((1U << ROLE_COUNT) - 1)
 
 const char *role_name(enum role role);

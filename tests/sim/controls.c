@@ -97,7 +97,7 @@ static void count_no_death(struct world *w) {
     struct engine_state *st = &w->engine->st;
     struct group *g = st->group_count ? st->groups[1 + rng_below(&w->rng, st->group_count)] : NULL;
     if (g)
-        group_count_death(g, w->now, VERSION_NONE);
+        group_count_death(&g->image, w->now, VERSION_NONE);
 }
 
 static void change_letter(struct world *w) {

@@ -223,7 +223,7 @@ static uint64_t naive(int64_t now, int64_t unit, int64_t size) {
 }
 
 static void die(struct group *g, int64_t at, uint8_t version) {
-    group_count_death(g, at, version);
+    group_count_death(&g->image, at, version);
     list.at[list.count++] = at < 0 ? 0 : at;
 }
 
@@ -264,7 +264,7 @@ static void edges(void) {
     struct group g = {0};
     uint64_t hour, day;
     int64_t at = START / HOUR * HOUR; /* the begin of an hour, and of a minute */
-    group_count_death(&g, at, VERSION_NONE);
+    group_count_death(&g.image, at, VERSION_NONE);
     group_window(&g, at + 60 * MINUTE - 1, &hour, &day);
     CHECK(hour == 1 && day == 1);
     group_window(&g, at + 60 * MINUTE, &hour, &day);
@@ -321,10 +321,10 @@ static void times_before_the_epoch(void) {
 static void versions_count_each_their_own(void) {
     begin();
     struct group g = {.image = {.version_count = 2}};
-    group_count_death(&g, START, 0);
-    group_count_death(&g, START, 1);
-    group_count_death(&g, START, 1);
-    group_count_death(&g, START, VERSION_NONE);
+    group_count_death(&g.image, START, 0);
+    group_count_death(&g.image, START, 1);
+    group_count_death(&g.image, START, 1);
+    group_count_death(&g.image, START, VERSION_NONE);
     CHECK_EQ(g.image.versions[0].total, 1);
     CHECK_EQ(g.image.versions[1].total, 2);
     CHECK_EQ(g.image.total, 4);

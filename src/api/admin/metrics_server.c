@@ -1,6 +1,7 @@
 /* The server-wide series of GET /metrics. */
 #include "api/admin/clock.h"
 #include "api/admin/cluster_metrics.h"
+#include "api/admin/error_reports.h"
 #include "api/admin/metrics.h"
 #include "api/admin/scrub_report.h"
 #include "api/front.h"
@@ -214,6 +215,7 @@ void metrics_put_server(const struct call *c, const struct engine_stats *stats, 
             "When the TLS certificate expires, since the epoch; 0 without TLS.",
             (uint64_t)(c->service->certificate_expires_at / 1000));
     put_memory(out, c->service);
+    error_reports_put_metrics(c->service->engine, out);
     put_http(out, c->api);
     put_fronts(out, c->service);
     put_log(out, c->service, stats);

@@ -50,7 +50,7 @@ static unsigned read_roles(const struct json *v, struct field_errors *errors) {
             roles |= 1U << role;
         else
             field_error_add(errors, "", "roles", "out_of_range",
-                            "must be monitor, read, produce, consume, operate or admin");
+                            "must be monitor, read, produce, consume, report, operate or admin");
     }
     return roles;
 }

@@ -18,7 +18,7 @@ static const struct option_spec options[] = {
     {.name = "role",
      .value = "ROLE,...",
      .list = &given.roles,
-     .help = "monitor, read, produce, consume, operate or admin; repeatable"},
+     .help = "monitor, read, produce, consume, report, operate or admin; repeatable"},
     {.name = "queues",
      .value = "PATTERN,...",
      .list = &given.queues,
@@ -154,6 +154,7 @@ const struct command token_command = {
         "  read     monitor, plus messages and the audit log (read-only)\n"
         "  produce  enqueue and publish\n"
         "  consume  claim and settle\n"
+        "  report   report errors, and nothing else\n"
         "  operate  read, plus redrive, edit, discard, purge, pause and park\n"
         "  admin    everything\n",
     .examples =

@@ -180,6 +180,8 @@ static bool use_specific_error(struct engine *e, const struct slot *s, bool is_f
     ev->error = known.error;
     ev->detail = known.detail;
     ev->fingerprint = known.fingerprint;
+    ev->worker = known.worker;
+    ev->worker_version = known.worker_version;
     return true;
 }
 
@@ -187,8 +189,10 @@ static void die_of_failure(struct engine *e, struct record_state *r, uint32_t sl
                            enum reason reason, bool is_generic) {
     struct record_event claim =
         read_claim(e, slot_extra(&e->st, slot_at(&e->st, slot))->history, &e->cause);
-    r->event.worker = claim.worker;
-    r->event.worker_version = claim.worker_version;
+    if (r->event.worker.n == 0)
+        r->event.worker = claim.worker;
+    if (r->event.worker_version.n == 0)
+        r->event.worker_version = claim.worker_version;
     struct failure_facts facts = facts_of(e, slot_at(&e->st, slot), &r->event, reason);
     emit_death(e, r, slot, now, &facts, is_generic && reason != REASON_PERMANENT);
 }
@@ -270,6 +274,8 @@ static void count_failure(struct engine *e, struct slot *s, int64_t now, const s
     r.event.error = f->error;
     r.event.detail = f->detail;
     r.event.fingerprint = f->fingerprint;
+    r.event.worker = f->worker;
+    r.event.worker_version = f->worker_version;
     if (!r.image.first_failed_at)
         r.image.first_failed_at = now;
     const struct attempt attempt = {.outcome = outcome_of(e, s, now, f),
@@ -303,6 +309,8 @@ void fail_message(struct engine *e, struct slot *s, int64_t now, const struct fa
         f.error = attached.error;
         f.detail = attached.detail;
         f.fingerprint = attached.fingerprint;
+        f.worker = attached.worker;
+        f.worker_version = attached.worker_version;
         f.is_generic = false;
     }
     count_failure(e, s, now, &f);

@@ -26,34 +26,23 @@ bool error_find_specific(struct engine *e, const struct slot *s, bool is_fatal,
     return keeps_error || error_is_attached(ret);
 }
 
-static enum err check_receipt(struct engine *e, const struct slot *s, const struct settle *report) {
-    if (s->state != STATE_PROCESSING || s->deliveries != report->lease ||
-        (report->generation != e->st.identity.generation && !delivery_predates_fork(e, s)))
-        return ERR_STALE_LEASE;
-    return is_letter_in_flight(e, s) ? ERR_WRONG_STATE : OK;
+struct record_event error_of_report(struct engine *e, const struct error_report *r) {
+    return (struct record_event){
+        .worker = span_cut_utf8(r->worker, LIMIT_WORKER),
+        .worker_version = span_cut_utf8(r->worker_version, LIMIT_WORKER),
+        .error_class = span_cut_utf8(r->error_class, LIMIT_ERROR_CLASS),
+        .error = span_cut_utf8(r->error.n > 0 ? r->error : r->error_class, LIMIT_ERROR),
+        .detail = trace_fit(r->detail, LIMIT_DETAIL, &e->detail),
+        .fingerprint = span_cut_utf8(r->fingerprint, LIMIT_FINGERPRINT)};
 }
 
-enum err engine_attach_error(struct engine *e, int64_t now, struct span queue,
-                             const struct settle *report) {
-    uint32_t i;
-    enum err err = find_message(e, queue, report->id, &i);
-    if (err != OK)
-        return err;
-    const struct slot *s = slot_at(&e->st, i);
-    if ((err = check_receipt(e, s, report)) != OK)
-        return err;
-    struct record_history line = {
-        .id = s->id,
-        .is_error = true,
-        .event = {.event = EVENT_FAILED,
-                  .attempt = report->lease,
-                  .at = now,
-                  .previous = slot_extra(&e->st, s)->history,
-                  .error_class = span_cut_utf8(report->error_class, LIMIT_ERROR_CLASS),
-                  .error = span_cut_utf8(report->error, LIMIT_ERROR),
-                  .detail = trace_fit(report->detail, LIMIT_DETAIL, &e->detail),
-                  .fingerprint = span_cut_utf8(report->fingerprint, LIMIT_FINGERPRINT)},
-    };
+enum err error_attach(struct engine *e, int64_t now, const struct slot *s,
+                      const struct record_event *error) {
+    struct record_history line = {.id = s->id, .is_error = true, .event = *error};
+    line.event.event = EVENT_FAILED;
+    line.event.attempt = (uint32_t)s->deliveries;
+    line.event.at = now;
+    line.event.previous = slot_extra(&e->st, s)->history;
     struct record_event replaced;
     if (error_find_specific(e, s, false, &replaced))
         line.event.previous = replaced.previous;
@@ -66,6 +55,22 @@ enum err engine_attach_error(struct engine *e, int64_t now, struct span queue,
     log_frame_end(e->log);
     story_note(e, s);
     return OK;
+}
+
+enum err engine_attach_error(struct engine *e, int64_t now, struct delivery_ref delivery,
+                             const struct error_report *report) {
+    uint32_t i;
+    const enum err err = find_message(e, report->queue, delivery.id, &i);
+    if (err != OK)
+        return err;
+    const struct slot *s = slot_at(&e->st, i);
+    if (s->state != STATE_PROCESSING || s->deliveries != delivery.lease ||
+        (delivery.generation != e->st.identity.generation && !delivery_predates_fork(e, s)))
+        return ERR_STALE_LEASE;
+    if (is_letter_in_flight(e, s))
+        return ERR_WRONG_STATE;
+    const struct record_event error = error_of_report(e, report);
+    return error_attach(e, now, s, &error);
 }
 
 /* Returns the owner's `group_by` field, or an empty span if none applies to this failure. */

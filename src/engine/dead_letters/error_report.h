@@ -4,7 +4,12 @@
 
 #include "engine/engine_int.h"
 
-/* True for a history line that engine_attach_error may have written. */
+/* The report's texts, cut to their limits. The detail may be in e->detail. */
+struct record_event error_of_report(struct engine *e, const struct error_report *r);
+/* Stores these texts as the error of the delivery in progress. ERR_DISK_FULL. */
+enum err error_attach(struct engine *e, int64_t now, const struct slot *s,
+                      const struct record_event *error) MUST_CHECK;
+/* True for a history line that error_attach may have written. */
 bool error_is_attached(const struct record_event *line);
 /* Finds the error to use instead of a generic one: the one attached to the current delivery, or, if
  * `is_fatal`, the one that a letter in a dead-letter queue died of. The texts are in e->facts. */

@@ -5,6 +5,7 @@
 #include "engine/dead_letters/group_search.h"
 #include "engine/dead_letters/regroup.h"
 #include "engine/records/types.h"
+#include "engine/reports/late_error.h"
 #include "model/filter/class_name.h"
 
 #include <assert.h>
@@ -204,10 +205,13 @@ void group_choose_for(struct engine *e, int64_t now, const struct queue *q,
         ret->image = g->image;
         ret->image.group = g->number;
         ret->is_written = stays && reopen(e, now, &ret->image);
+        if (ret->is_written)
+            placeholder_delay_alerts(e, now, facts, &ret->image);
         ret->is_written |= widen_group(e, cause, match, &ret->image);
     } else {
         begin_group(e, now, q, facts, cause->key, ret);
         describe_group(e, cause, &ret->image);
+        placeholder_delay_alerts(e, now, facts, &ret->image);
     }
     finish_choice(ret, worker_version);
 }
@@ -322,6 +326,7 @@ static struct group_view brief_of(const struct engine *e, const struct group *g,
         .state_at = r->state_at,
         .regressed_at = r->regressed_at,
         .quiet_ms = r->quiet_ms,
+        .announce_at = r->announce_at,
         .owner = r->owner,
         .note = r->note,
         .rules = &r->rules,

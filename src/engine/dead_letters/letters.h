@@ -194,6 +194,7 @@ struct group_view {
     int64_t first_seen, last_seen;
     enum group_state state; /* resolved also when no letter is dead or open any more */
     int64_t state_at;
+    int64_t announce_at;  /* alerts treat its first or regressing death as no earlier than this */
     int64_t regressed_at; /* 0 = never: it was resolved, and then another letter came */
     int64_t quiet_ms;     /* how long it had been quiet then */
     struct span owner, note;

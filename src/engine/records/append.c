@@ -132,6 +132,8 @@ void append_message(struct engine *e, const struct record_message *r) {
     apply_message(&e->st, r, position, log_record_bytes(n, spans_bytes(data, MESSAGE_SPANS)));
     if (r->damaged_at)
         damage_suspect(e, slot_at(&e->st, slot_find(&e->st, r->id)));
+    if (r->image.has_letter && r->how != MESSAGE_CARRIED)
+        index_note_change(e, r->id);
     engine_report_demand(e, e->log);
 }
 
@@ -162,6 +164,10 @@ void append_state(struct engine *e, const struct record_state *r) {
     apply_state(&e->st, r, position, log_record_bytes(n, spans_bytes(data, EVENT_SPANS)));
     engine_report_demand(e, e->log);
     assert(e->st.orphans == 0);
+    if (r->event.event == EVENT_CLAIMED)
+        index_note_claim(e, r->id);
+    else if (r->event.event != EVENT_NONE && r->event.event != EVENT_SUCCEEDED)
+        index_note_change(e, r->id);
     if (e->st.parked_keys && r->image.state == STATE_PENDING)
         (void)park_if_parked(e, slot_find(&e->st, r->id));
 }
@@ -204,6 +210,8 @@ void emit_run(struct engine *e, uint64_t id, struct record_run *r) {
         log_frame_end(e->log);
     }
     apply_run(&e->st, r, e->run);
+    if (r->event == EVENT_CLAIMED)
+        index_note_claim(e, id);
     engine_report_demand(e, e->log);
     assert(e->st.orphans == 0);
 }

@@ -54,6 +54,8 @@ APPLY(token_gone, r->number)
 APPLY(topic_key, &r->topic_key, r->position)
 APPLY(topic_keys_expired, (int64_t)r->number)
 APPLY(source, &r->source, r->position, r->bytes)
+APPLY(report, &r->report, r->position, r->bytes)
+APPLY(report_gone, r->number)
 APPLY(key_state, &r->key_state, r->position, r->bytes)
 APPLY(payload, r->number, r->position, r->bytes)
 APPLY(payload_gone, r->number)
@@ -130,6 +132,11 @@ static uint64_t topic_key_position(const struct engine_state *st, const struct a
 
 static uint64_t source_position(const struct engine_state *st, const struct any_record *r) {
     const struct source_entry *x = source_entry_find(&st->sources, &r->source);
+    return x ? x->position : 0;
+}
+
+static uint64_t report_position(const struct engine_state *st, const struct any_record *r) {
+    const struct waiting_report *x = report_find(&st->reports, report_identity(&r->report));
     return x ? x->position : 0;
 }
 
@@ -260,6 +267,17 @@ static void source_images(const struct engine_state *st, uint64_t index,
     }
 }
 
+static struct index_range report_range(const struct engine_state *st) {
+    return (struct index_range){1, st->reports.used};
+}
+
+static void report_images(const struct engine_state *st, uint64_t index,
+                          const struct image_visitor *v) {
+    const struct waiting_report *x = &st->reports.items[index];
+    if (x->texts)
+        VISIT(v, x->position, x->record_bytes, .report = x->image);
+}
+
 /* -- the table ------------------------------------------------------------------------------- */
 
 // clang-format off
@@ -316,6 +334,10 @@ static const struct record_kind KINDS[RECORD_TYPE_END] = {
     [RECORD_SOURCE] = {RECORD_ROLE_IMAGE, 3, .fields = source_fields, .apply = on_source,
         .live_position = source_position, .relocate = relocate_source,
         .images = source_images},
+    [RECORD_REPORT] = {RECORD_ROLE_IMAGE, 4, .fields = report_fields, .apply = on_report,
+        .live_position = report_position,
+        .range = report_range, .images = report_images},
+    [RECORD_REPORT_GONE] = {RECORD_ROLE_CHANGE, 4, .fields = number_fields, .apply = on_report_gone},
     [RECORD_KEY_STATE] = {RECORD_ROLE_INDEXED, 3, .fields = key_state_fields, .apply = on_key_state,
         .live_position = key_state_position, .relocate = relocate_key_state, .is_repaired = true},
     [RECORD_PAYLOAD] = {RECORD_ROLE_INDEXED, 3, .fields = payload_fields, .apply = on_payload,

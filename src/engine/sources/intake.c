@@ -6,6 +6,7 @@
 #include "engine/storage/memory.h"
 
 #include "base/mem.h"
+#include "base/number.h"
 #include "engine/mask_scope.h"
 
 #include <stdlib.h>
@@ -281,6 +282,11 @@ static uint64_t append_second_death(const struct frame *f, const struct source_i
     r.image.retry_count = item->attempts;
     r.image.letter.group = append_cause(f, item, p);
     append_state(e, &r);
+    struct source_origin returned; /* it may have a new id, but the letter keeps its first */
+    uint64_t number;
+    if (source_origin_unpack(item->provenance, &returned) &&
+        !number_parse(returned.message_id, UINT64_MAX, &number))
+        index_add_alias(e, r.id, returned.message_id);
     return r.id;
 }
 

@@ -109,6 +109,8 @@ void apply_group(struct engine_state *st, const struct record_group *r, uint64_t
         hash_index_remove(&st->groups_by_source, g->place);
     if (r->moved_in_seq >= st->next_dead_seq)
         st->next_dead_seq = r->moved_in_seq + 1;
+    if (r->announce_at > st->last_announcement)
+        st->last_announcement = r->announce_at;
     st->may_regroup |= r->rules.task != REGROUP_NONE;
     keep_texts(g, r);
     if (g->position == 0)
@@ -167,8 +169,7 @@ static bool ring_move(uint32_t *ring, int64_t size, int64_t *newest, int64_t num
     return true;
 }
 
-void group_count_death(struct group *g, int64_t at, uint8_t version) {
-    struct record_group *r = &g->image;
+void group_count_death(struct record_group *r, int64_t at, uint8_t version) {
     if (at < 0)
         at = 0;
     r->total++;
@@ -183,6 +184,21 @@ void group_count_death(struct group *g, int64_t at, uint8_t version) {
         r->minutes[minute % GROUP_MINUTES]++;
     if (ring_move(r->hours, GROUP_HOURS, &r->hour_at, hour))
         r->hours[hour % GROUP_HOURS]++;
+}
+
+static void ring_subtract(uint32_t *ring, int64_t size, int64_t newest, int64_t number) {
+    if (number >= 0 && number <= newest && number > newest - size && ring[number % size] > 0)
+        ring[number % size]--;
+}
+
+void group_uncount_death(struct record_group *r, int64_t at, uint8_t version) {
+    if (r->total == 0) /* a merge or split moves letters without their totals */
+        return;
+    r->total--;
+    if (version < r->version_count && r->versions[version].total > 0)
+        r->versions[version].total--;
+    ring_subtract(r->minutes, GROUP_MINUTES, r->minute_at, at / MINUTE_MS);
+    ring_subtract(r->hours, GROUP_HOURS, r->hour_at, at / HOUR_MS);
 }
 
 static uint64_t ring_sum(const uint32_t *ring, int64_t size, int64_t newest, int64_t now) {

@@ -7,6 +7,7 @@ struct engine_state;
 struct group;
 struct letter_set;
 struct queue;
+struct record_group;
 
 /* -- letters of a cause group (group_letters.c), by (died_at, dead_seq) ---------------------------------- */
 
@@ -28,8 +29,9 @@ struct group *group_by_number(const struct engine_state *st, uint32_t number); /
 struct group *group_by_key(const struct engine_state *st, uint64_t key, uint32_t queue);
 /* The group a record of that queue speaks of; made without an image when it is not there yet. */
 struct group *group_of_record(struct engine_state *st, uint32_t number, struct queue *q);
-/* One more death at that time. */
-void group_count_death(struct group *g, int64_t at, uint8_t version);
+/* One more death at that time, and one less. */
+void group_count_death(struct record_group *r, int64_t at, uint8_t version);
+void group_uncount_death(struct record_group *r, int64_t at, uint8_t version);
 void group_window(const struct group *g, int64_t now, uint64_t *ret_hour, uint64_t *ret_day);
 bool group_is_empty(const struct group *g);                  /* no letter names it */
 void group_remove(struct engine_state *st, struct group *g); /* it is empty */

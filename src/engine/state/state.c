@@ -118,6 +118,7 @@ void state_init(struct engine_state *st, uint64_t seed) {
     st->timers.rank = timer_rank;
     renumbered_init(&st->renumbered, seed);
     payload_table_init(&st->payloads);
+    report_table_init(&st->reports);
     causes_init(st);
     topology_init(st);
 }
@@ -135,6 +136,7 @@ void state_release(struct engine_state *st) {
     token_table_release(&st->tokens);
     token_table_release(&st->ended_sessions);
     source_table_release(&st->sources);
+    report_table_release(&st->reports);
     destination_cache_release(&st->destinations);
     renumbered_release(&st->renumbered);
     free(st->keys);
@@ -422,7 +424,7 @@ static void forget_story(struct engine_state *st, struct extra *x) {
 
 /* It came as a letter, or died on its way in. */
 static void count_letter(struct engine_state *st, struct queue *q, const struct letter_image *m) {
-    group_count_death(group_of_record(st, m->group, q), m->died_at, m->version);
+    group_count_death(&group_of_record(st, m->group, q)->image, m->died_at, m->version);
 }
 
 /* What a message's image counts in ledgers. */
@@ -523,8 +525,8 @@ void apply_state(struct engine_state *st, const struct record_state *r, uint64_t
     job_count_event(st, r);
     note_dead_seq(st, &r->image.letter);
     if (is_death(r))
-        group_count_death(group_of_record(st, r->image.letter.group, q), r->image.letter.died_at,
-                          r->image.letter.version);
+        group_count_death(&group_of_record(st, r->image.letter.group, q)->image,
+                          r->image.letter.died_at, r->image.letter.version);
     uint32_t i = slot_find(st, r->id);
     if (!i) {
         st->orphans++;

@@ -47,6 +47,7 @@
 #include "engine/state/parked_keys.h"
 #include "engine/state/payload_table.h"
 #include "engine/state/renumbered.h"
+#include "engine/state/report_table.h"
 #include "engine/state/seen.h"
 #include "engine/state/send_order.h"
 #include "engine/state/source_table.h"
@@ -364,6 +365,7 @@ struct engine_state {
     struct token_table ended_sessions; /* stored as tokens without roles */
     struct token_table tokens;
     struct source_table sources;
+    struct report_table reports;
     struct payload_table payloads;
     struct destination_cache destinations;
 
@@ -381,9 +383,10 @@ struct engine_state {
 
     struct group **groups; /* by place; 0 is unused */
     uint32_t group_count, group_cap, live_groups;
-    uint64_t letter_arrivals; /* how often a letter entered SET_DEAD; not durable */
-    uint64_t emptied_groups;  /* how often one became empty */
-    bool may_regroup;         /* false if no group has a regroup_task */
+    uint64_t letter_arrivals;  /* how often a letter entered SET_DEAD; not durable */
+    uint64_t emptied_groups;   /* how often one became empty */
+    bool may_regroup;          /* false if no group has a regroup_task */
+    int64_t last_announcement; /* the highest announce_at */
     uint32_t *free_groups;
     uint32_t free_group_count, free_group_cap;
     struct hash_index groups_by_number, groups_by_key, groups_by_source;

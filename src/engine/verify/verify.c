@@ -100,6 +100,12 @@ uint64_t engine_checksum(const struct engine *e) {
         const struct record_source *r = &e->st.sources.items[i].image;
         sum = sum_spans((struct span[]){r->source, r->name, r->value}, 3, sum + r->kind);
     }
+    uint64_t reports = 0; /* in any order */
+    for (uint32_t i = 1; i <= e->st.reports.used; i++)
+        if (e->st.reports.items[i].texts)
+            reports += sum_record(report_fields,
+                                  &(struct any_record){.report = e->st.reports.items[i].image}, 0);
+    sum += reports;
     uint64_t more[5] = {sum_groups(e), sum_jobs(e), e->st.audit.first, e->st.audit.count,
                         sum_topology(e)};
     return hash64(span_of(more, sizeof more), sum);
@@ -247,6 +253,8 @@ bool engine_verify(const struct engine *e, char *text, size_t text_bytes) {
     if (!verify_topology(e, &c) || !verify_payloads(e, &all, &c) || !verify_footprint(e, &all, &c))
         return false;
     all.live_bytes += triage_live_bytes(e) + topology_live_bytes(e);
+    for (uint32_t i = 1; i <= e->st.reports.used; i++)
+        all.live_bytes += e->st.reports.items[i].record_bytes;
     for (size_t i = 0; i < e->st.tokens.count; i++)
         all.live_bytes += e->st.tokens.items[i].record_bytes;
     for (size_t i = 0; i < e->st.ended_sessions.count; i++)

@@ -1,0 +1,9 @@
+/* The metrics and the doctor's findings about errors that workers report by id. Loop thread. */
+#pragma once
+
+#include "model/doctor/doctor.h"
+
+struct engine;
+
+void error_reports_put_metrics(const struct engine *e, struct buf *out);
+void error_reports_findings(const struct engine *e, doctor_found *found, void *ctx);

@@ -1,0 +1,60 @@
+/* Finds the messages that a report can be about by their keys (model/metadata/report_keys.h). Internal to src/engine/.
+ *
+ * X1 The index holds messages that are in flight or have failed recently. It is a cache: it is built in bounded steps after the
+ *    first report, and released when reports have stopped. Without it, operations do nothing for reports.
+ * X2 A delivered or failed message is only noted, and read later. A message in flight is read only to match a report.
+ * X3 An entry may be stale. A key has at most INDEX_SHARERS_MAX entries. */
+#pragma once
+
+#include "base/bytes.h"
+#include "base/hash_index.h"
+#include "engine/reports.h"
+
+struct slot;
+
+#define INDEX_SHARERS_MAX 128
+
+struct index_entry {
+    uint64_t key; /* 0 for a free entry */
+    uint64_t id : 63;
+    uint64_t is_task : 1;
+    uint32_t next; /* in its chain, or in the free list */
+};
+
+struct report_index {
+    struct index_entry *entries; /* from 1 */
+    uint32_t used, cap, first_free, hand;
+    struct hash_index by_key;
+    uint32_t scanned, scan_end; /* the slots that existed before the index */
+    struct buf claimed, failed; /* ids (X2) */
+    size_t claimed_kept;        /* after the finished ones were last removed */
+    uint32_t credit;            /* reads that a step may add, so that it keeps up with the notes */
+    struct buf due;             /* identities of the waiting reports that may match now */
+};
+
+/* What an engine keeps for reports, besides the durable table. */
+struct report_work {
+    struct report_index *index; /* or NULL */
+    struct report_limits limits;
+    int64_t reported_at;
+    uint64_t outcomes[REPORT_OUTCOME_COUNT];
+};
+
+void index_open(struct engine *e); /* unless it is open */
+void index_close(struct engine *e);
+
+/* These two do nothing without an index. */
+void index_note_claim(struct engine *e, uint64_t id);
+void index_note_change(struct engine *e, uint64_t id);
+/* Adds an id that the message does not store. */
+void index_add_alias(struct engine *e, uint64_t id, struct span alias);
+
+/* Reads about `reads` noted messages, and lists the reports with their keys as due. True when all are indexed. */
+bool index_update(struct engine *e, int64_t now, bool with_claims, uint32_t reads);
+void index_list_due(struct engine *e, uint64_t identity);
+
+/* Iterates over the entries with a key. Pass NULL to get the first; returns NULL after the last. */
+const struct index_entry *index_next(const struct report_index *x, uint64_t key,
+                                     const struct index_entry *previous);
+/* X1, for a report that was received at `at`. */
+bool index_covers(const struct engine *e, const struct slot *s, int64_t at);

@@ -1,0 +1,220 @@
+/* The life of an error report: it is attached, waits in the log, or is dropped (docs/decisions/0136-errors-by-id.md). */
+#include "engine/reports/reports_int.h"
+
+#include "base/clock.h"
+#include "engine/dead_letters/error_report.h"
+#include "engine/records/types.h"
+#include "engine/reports/late_error.h"
+#include "engine/reports/match.h"
+#include "engine/storage/damage.h"
+#include "engine/storage/damage_int.h"
+
+#include <string.h>
+#include <sys/param.h>
+
+enum {
+    CLOCK_SKEW_MS = 2000, /* by which a worker's clock may be behind */
+    INDEX_IDLE_MS = 3600 * 1000,
+    FULL_DISK_PAUSE_MS = 500,
+    BEHIND_PAUSE_MS = 5,
+    REQUEST_READS = 64,
+    STEP_READS = 256,
+    STEP_REPORTS = 64,
+    STEP_REMOVALS = 1000,
+};
+
+void engine_limit_reports(struct engine *e, struct report_limits limits) {
+    e->reports.limits = limits;
+}
+
+struct report_stats engine_report_stats(const struct engine *e) {
+    struct report_stats stats = {.waiting = e->st.reports.by_age.count,
+                                 .waiting_bytes = e->st.reports.bytes};
+    memcpy(stats.outcomes, e->reports.outcomes, sizeof stats.outcomes);
+    return stats;
+}
+
+int64_t engine_last_announcement(const struct engine *e) {
+    return e->st.last_announcement;
+}
+
+/* -- attaching --------------------------------------------------------------------------------- */
+
+/* REPORT_WAITING if the report has to wait, with *ret_is_full set if that is for room in the log. */
+static enum report_outcome try_attach(struct engine *e, int64_t now, const struct record_report *r,
+                                      bool *ret_is_full) {
+    *ret_is_full = false;
+    const struct report_match m = report_match(e, r);
+    if (m.count != 1)
+        return m.count == 0 ? REPORT_WAITING : REPORT_AMBIGUOUS;
+    const struct slot *s = m.slot;
+    if (s->state == STATE_SUCCEEDED || s->state == STATE_DISCARDED || message_is_set_aside(e, s))
+        return REPORT_OBSOLETE;
+    const bool is_in_flight = s->state == STATE_PROCESSING;
+    if (is_in_flight && slot_is_letter_copy(s, slot_letter(&e->st, s)))
+        return REPORT_WAITING; /* until the consumer of the dead-letter queue returns it */
+    enum report_outcome outcome;
+    if (is_in_flight && m.attempt == s->deliveries)
+        outcome = error_attach(e, now, s, &r->failure) == OK ? REPORT_ATTACHED : REPORT_WAITING;
+    else
+        outcome = late_error_attach(e, now, s, m.attempt, &r->failure);
+    *ret_is_full = outcome == REPORT_WAITING;
+    return outcome;
+}
+
+/* -- waiting ----------------------------------------------------------------------------------- */
+
+/* False if the log has no room. */
+static bool remove_report(struct engine *e, uint64_t identity, enum report_outcome outcome) {
+    struct any_record r = {RECORD_REPORT_GONE, .number = identity};
+    if (!log_has_room(e->log, LOG_USE_REMOVE, record_bytes(&r)))
+        return false;
+    emit_record(e, &r);
+    e->reports.outcomes[outcome]++;
+    return true;
+}
+
+static const struct waiting_report *oldest_report(const struct engine *e) {
+    const struct timer_entry *first = timers_first(&e->st.reports.by_age);
+    return first != NULL ? &e->st.reports.items[first->owner] : NULL;
+}
+
+/* Removes the oldest reports while they are over a limit. Returns when to call it again. */
+static int64_t trim_reports(struct engine *e, int64_t now) {
+    const struct report_limits *limits = &e->reports.limits;
+    for (unsigned n = 0; n < STEP_REMOVALS; n++) {
+        const struct waiting_report *w = oldest_report(e);
+        if (w == NULL)
+            return TIME_NEVER;
+        const int64_t expires_at = w->image.received_at + limits->age_max_ms;
+        if (expires_at > now && e->st.reports.bytes <= (uint64_t)limits->bytes_max)
+            return expires_at;
+        if (!remove_report(e, w->identity, expires_at > now ? REPORT_OVERFLOW : REPORT_EXPIRED))
+            return now + FULL_DISK_PAUSE_MS;
+    }
+    return now;
+}
+
+static bool is_key_crowded(const struct engine *e, uint64_t key) {
+    uint32_t cursor = 0, count = 0;
+    while (key != 0 && count < INDEX_SHARERS_MAX && report_next(&e->st.reports, key, &cursor))
+        count++;
+    return count == INDEX_SHARERS_MAX;
+}
+
+static enum err store(struct engine *e, int64_t now, struct record_report report, bool is_due,
+                      enum report_outcome *ret) {
+    if (is_key_crowded(e, report.keys[1]))
+        report.keys[1] = 0;
+    struct any_record r = {RECORD_REPORT, .report = report};
+    const size_t bytes = record_bytes(&r);
+    const uint64_t identity = report_identity(&report);
+    const struct waiting_report *old = report_find(&e->st.reports, identity);
+    if (old != NULL && old->image.failure.at > report.failure.at) {
+        *ret = REPORT_DUPLICATE;
+        return OK;
+    }
+    if (bytes > (uint64_t)e->reports.limits.bytes_max ||
+        (old == NULL && is_key_crowded(e, report.keys[0]))) {
+        *ret = REPORT_OVERFLOW;
+        return OK;
+    }
+    if (!log_has_room(e->log, LOG_USE_OPTIONAL, bytes))
+        return ERR_DISK_FULL;
+    e->reports.outcomes[REPORT_DUPLICATE] += old != NULL;
+    emit_record(e, &r);
+    if (is_due)
+        index_list_due(e, identity);
+    (void)trim_reports(e, now);
+    *ret = REPORT_WAITING;
+    return OK;
+}
+
+/* Returns when to call it again. */
+static int64_t match_due(struct engine *e, int64_t now) {
+    struct buf *due = &e->reports.index->due;
+    for (unsigned n = 0; due->n > 0; n++) {
+        if (n == STEP_REPORTS)
+            return now;
+        uint64_t identity;
+        memcpy(&identity, due->p + due->n - sizeof identity, sizeof identity);
+        struct waiting_report *w = report_find(&e->st.reports, identity);
+        bool is_full = false;
+        const enum report_outcome outcome =
+            w != NULL ? try_attach(e, now, &w->image, &is_full) : REPORT_WAITING;
+        if (is_full || (outcome != REPORT_WAITING && !remove_report(e, identity, outcome)))
+            return now + FULL_DISK_PAUSE_MS;
+        if (w != NULL)
+            w->is_due = false;
+        due->n -= sizeof identity;
+    }
+    return TIME_NEVER;
+}
+
+int64_t reports_step(struct engine *e, int64_t now) {
+    if (e->reports.index == NULL && oldest_report(e) == NULL)
+        return TIME_NEVER;
+    const int64_t trim_at = trim_reports(e, now);
+    if (oldest_report(e) != NULL) {
+        e->reports.reported_at = now;
+    } else if (now - e->reports.reported_at >= INDEX_IDLE_MS) {
+        index_close(e);
+        return TIME_NEVER;
+    }
+    index_open(e);
+    struct report_index *x = e->reports.index;
+    const uint32_t reads = STEP_READS + x->credit;
+    x->credit = 0;
+    if (!index_update(e, now, false, reads) || (x->due.n > 0 && !index_update(e, now, true, reads)))
+        return now;
+    const int64_t match_at =
+        is_disk_behind(e) && x->due.n > 0 ? now + BEHIND_PAUSE_MS : match_due(e, now);
+    return MIN(MIN(trim_at, match_at), e->reports.reported_at + INDEX_IDLE_MS);
+}
+
+/* -- a new report ------------------------------------------------------------------------------ */
+
+static struct record_report record_of(struct engine *e, int64_t now, const struct error_report *r) {
+    struct record_report record = {.received_at = now,
+                                   .queue = span_cut_utf8(r->queue, LIMIT_QUEUE_NAME),
+                                   .permitted = r->permitted,
+                                   .failure = error_of_report(e, r)};
+    const bool is_past = r->failed_at > 0 && r->failed_at < now - CLOCK_SKEW_MS;
+    record.failure.at = is_past ? r->failed_at + CLOCK_SKEW_MS : now;
+    const bool has_id = r->message_id.n > 0;
+    if (has_id)
+        record.keys[0] = report_key_of_id(r->message_id);
+    if (r->trace_id.n == TRACE_ID_BYTES && r->parent_span_id.n == SPAN_ID_BYTES) {
+        struct trace_context context;
+        memcpy(context.trace_id, r->trace_id.p, TRACE_ID_BYTES);
+        memcpy(context.parent_id, r->parent_span_id.p, SPAN_ID_BYTES);
+        record.keys[has_id] = report_key_of_trace(&context, has_id);
+    }
+    return record;
+}
+
+enum err engine_report_error(struct engine *e, int64_t now, const struct error_report *report,
+                             enum report_outcome *ret) {
+    const struct record_report r = record_of(e, now, report);
+    if (r.keys[0] == 0 || r.failure.error.n + r.failure.detail.n == 0)
+        return ERR_INVALID;
+    if (!record_type_is_allowed(e, RECORD_REPORT))
+        return ERR_OLD_NODE;
+    e->reports.reported_at = now;
+    index_open(e);
+    const bool is_indexed = index_update(e, now, true, REQUEST_READS);
+    bool is_full = false;
+    enum report_outcome outcome = is_indexed ? try_attach(e, now, &r, &is_full) : REPORT_WAITING;
+    if (is_full)
+        return ERR_DISK_FULL;
+    if (outcome == REPORT_WAITING) {
+        const enum err err = store(e, now, r, !is_indexed, &outcome);
+        if (err != OK)
+            return err;
+    } else if (report_find(&e->st.reports, report_identity(&r)) != NULL) {
+        (void)remove_report(e, report_identity(&r), REPORT_DUPLICATE);
+    }
+    e->reports.outcomes[outcome] += outcome != REPORT_WAITING;
+    *ret = outcome;
+    return OK;
+}
