@@ -348,14 +348,25 @@ static bool set_secrets_dir(struct config *c, const char *path, struct trouble *
     return S_ISDIR(st.st_mode) || trouble_say(t, "must be a directory");
 }
 
+static bool set_reports(struct config *c, int id, const char *text, struct trouble *t) {
+    switch (id) {
+    case SET_REPORTS_MAX_AGE:
+        return value_seconds(text, 30 * 86400, &c->reports.age_max_ms, t);
+    case SET_REPORTS_MAX_BYTES:
+        return value_number(text, true, 64 * 1024, INT64_C(4) << 30, &c->reports.bytes_max, t);
+    default: /* SET_CONFIG, SET_HELP: read before */
+        return true;
+    }
+}
+
 static bool set_scrub(struct config *c, int id, const char *text, struct trouble *t) {
     switch (id) {
     case SET_SCRUB_RATE:
         return set_scrub_rate(c, text, t);
     case SET_SCRUB_INTERVAL:
         return value_seconds(text, SCRUB_INTERVAL_MAX_S, &c->scrub_interval_ms, t);
-    default: /* SET_CONFIG, SET_HELP: read before */
-        return true;
+    default:
+        return set_reports(c, id, text, t);
     }
 }
 
@@ -420,10 +431,6 @@ static bool set_own(struct config *c, int id, const char *text, struct trouble *
         return value_seconds(text, 86400, &c->disk_timeout_ms, t);
     case SET_IDLE_TIMEOUT:
         return value_seconds(text, 86400, &c->limits.idle_timeout_ms, t);
-    case SET_REPORTS_MAX_AGE:
-        return value_seconds(text, 30 * 86400, &c->reports.age_max_ms, t);
-    case SET_REPORTS_MAX_BYTES:
-        return value_number(text, true, 64 * 1024, INT64_C(4) << 30, &c->reports.bytes_max, t);
     case SET_CLOCK_GRACE:
         c->clock_grace_ms = 0;
         return strcmp(text, "0") == 0 || value_seconds(text, 30 * 86400, &c->clock_grace_ms, t);

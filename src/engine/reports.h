@@ -53,7 +53,8 @@ void engine_limit_reports(struct engine *e, struct report_limits limits);
 
 struct report_stats {
     uint64_t waiting, waiting_bytes;
-    uint64_t outcomes[REPORT_OUTCOME_COUNT]; /* since the start; 0 for REPORT_WAITING */
+    uint64_t outcomes[REPORT_OUTCOME_COUNT]; /* since the start */
+    int64_t last_at[REPORT_OUTCOME_COUNT];
 };
 struct report_stats engine_report_stats(const struct engine *e);
 

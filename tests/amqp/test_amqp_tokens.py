@@ -74,6 +74,11 @@ def test_every_method_that_the_server_accepts_is_classified():
     assert {name for name in accepted if not re.fullmatch(local, name)} == {name.split()[0] for name in METHODS}
 
 
+def test_a_reporter_cannot_connect(admin):
+    with pytest.raises(pika.exceptions.ProbableAccessDeniedError):
+        connect(grant(admin, "report"))
+
+
 def test_the_user_must_be_the_name_of_the_token(admin):
     client = grant(admin, "admin")
     client.name = "guest"

@@ -180,6 +180,7 @@ def provoke(client, queue):
         yield one("post", m + "/{id}/" + verb, {}, mid=999999999)
     for receipt in (f"{ids[0]}-1", f"{ids[0]}-9", "999999999-1", "malformed"):
         yield one("post", q + "/errors", {"receipt": receipt, "error": "x"})
+    yield one("post", q + "/errors", {"message_id": "not-collected-yet", "error": "x"})
     yield one("post", m + "/{id}/succeed", {}, mid=ids[0])
     yield one("post", m + "/{id}/succeed", {}, mid=ids[0])
     yield one("post", m + "/{id}/fail", {}, mid=ids[1])

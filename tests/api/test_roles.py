@@ -19,7 +19,8 @@ HANDLERS = {
     "read": "message any_message payload attempts list export parked dead group_differences scan audit",
     "produce": "enqueue publish",
     "declare": "topic_put",
-    "consume": "claim succeed settle fail extend release error_report subscription_put subscription_delete",
+    "consume": "claim succeed settle fail extend release subscription_put subscription_delete",
+    "report": "error_report",
     "operate": """replay cancel hurry queue_pause queue_resume key_park key_unpark alerts_snooze purge cancels edit discard undiscard
                   dead_import group_change regroup redrive redrive_change discards_post discards_change discards_undo seek recall""",
     "admin": """alerts_test push_test queue_put queue_patch queue_delete vhost_put vhost_delete policy_put policy_delete definitions definitions_post
@@ -44,6 +45,11 @@ def clients(admin):
 
 
 @pytest.fixture(scope="module")
+def reporter(admin):
+    return grant(admin, "report")
+
+
+@pytest.fixture(scope="module")
 def limited(admin):
     return grant(admin, "admin", queues=["own*", "exact"])
 
@@ -64,10 +70,11 @@ def send(client, method, path):
 
 
 @pytest.mark.parametrize("method, path, handler", ROUTES)
-def test_a_route_admits_exactly_its_roles(admin, clients, limited, method, path, handler):
+def test_a_route_admits_exactly_its_roles(admin, clients, reporter, limited, method, path, handler):
     access = REQUIRED[handler]
     statuses = {role: send(client, method, path).status for role, client in clients.items()}
     assert {role for role in ROLES if statuses[role] != 403} == ALLOWED.get(access, set(ROLES))
+    assert (send(reporter, method, path).status != 403) == (access in ("report", "public"))
     if access != "public":
         assert 401 not in statuses.values()
         assert send(Client(admin.server), method, path).status == 401

@@ -1,9 +1,22 @@
 /* Packed envelopes: what is accepted is what packing it again gives, byte for byte; it stays within
  * its bounds through any deaths, and comes back. */
 #include "model/metadata/envelope.h"
+#include "model/metadata/report_keys.h"
 
 #include <assert.h>
 #include <string.h>
+
+/* The input as each part of a message that has keys, and as a reported id and trace header. */
+static void check_report_keys(struct span input) {
+    struct report_keys keys;
+    report_keys_read(
+        &(struct message_view){
+            .envelope = input, .provenance = input, .headers = input, .payload = input},
+        &keys);
+    assert(keys.count <= REPORT_KEYS_PER_MESSAGE && report_key_of_id(input) != 0);
+    struct trace_context context;
+    assert(!trace_context_parse(input, &context) || input.n >= 2 * sizeof context);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -45,5 +58,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         check_deaths(input, &out);
     }
     buf_release(&out);
+    check_report_keys(input);
     return 0;
 }

@@ -11,6 +11,7 @@ ALLOWED = {
     "read": {"read", "operate", "admin"},
     "produce": {"produce", "admin"},
     "consume": {"consume", "admin"},
+    "report": {"consume", "admin"},
     "declare": {"produce", "consume", "admin"},
     "operate": {"operate", "admin"},
     "admin": {"admin"},

@@ -43,7 +43,7 @@ def test_an_error_reaches_its_attempt_and_its_cause(node, spare, protocol, place
     for letter in letters:
         attempts = node.call("GET", f"/queues/{c.queue}/messages/{letter['id']}/attempts")["attempts"]
         assert [a["error"] for a in attempts if a.get("error_class")] == ["first card", "second card"]
-    [cause] = node.call("GET", f"/groups?queue={c.queue}&all=yes")["groups"]
+    [cause] = node.call("GET", f"/groups?q=queue:{c.queue}&all=yes")["groups"]
     check_group(cause)
     assert (cause["title"], cause["count"], cause["total"], cause["last_hour"]) == ("Declined: second card", 2, 2, 2)
     assert cause["versions"] == [{"version": "1.2", "count": 2, "total": 2}]

@@ -101,7 +101,7 @@ def test_roles_and_queue_patterns(admin, project, method):
             assert stranger.call(method, **request)[PROJECT_LISTS[method]] == []
         else:
             assert status(stranger, method, **request) == "PERMISSION_DENIED"
-    for role in ROLES:
+    for role in [*ROLES, "report"]:
         is_allowed = role in ALLOWED[ACTION_OF[method]]
         own = f"{project}-{role}" if is_allowed else project
         with connect(admin, role, queues=[f"//{own.removeprefix('projects/')}/*"]) as user:

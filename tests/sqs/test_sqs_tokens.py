@@ -39,7 +39,7 @@ def sqs(client, binding="json"):
 def test_an_operation_admits_exactly_its_roles(admin, name, operation):
     (access,) = (access for access, pattern in REQUIRED.items() if re.fullmatch(pattern, operation))
     owner, stranger = sqs(grant(admin, "admin")), sqs(grant(admin, "admin", queues=["own"]))
-    for role in ROLES:
+    for role in [*ROLES, "report"]:
         members = prepare(admin.server, owner, f"{name}-{role}", OPERATIONS[operation][1])
         client = sqs(grant(admin, role, queues=["own", f"{name}-*"]))
         if members:
@@ -48,8 +48,10 @@ def test_an_operation_admits_exactly_its_roles(admin, name, operation):
             assert name not in json.dumps(stranger(operation))
         if role in ALLOWED[access]:
             assert "Failed" not in client(operation, **members)
-        else:
+        elif members or role != "report":
             assert_denied(client, operation, **members)
+        else:
+            assert name not in json.dumps(client(operation))
 
 
 @pytest.mark.parametrize("binding", ["json", "query"])

@@ -143,6 +143,8 @@ unit_tests = [
   'trace',
   'tries',
   'scrub',
+  'report_model',
+  'reports',
   'settlement',
   'settlement_model',
   'unsettled',

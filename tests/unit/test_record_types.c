@@ -37,6 +37,8 @@ static bool is_type(unsigned number) {
     case RECORD_TOPIC_KEY:
     case RECORD_TOPIC_KEYS_EXPIRED:
     case RECORD_SOURCE:
+    case RECORD_REPORT:
+    case RECORD_REPORT_GONE:
     case RECORD_KEY_STATE:
     case RECORD_PAYLOAD:
     case RECORD_PAYLOAD_GONE:

@@ -425,7 +425,7 @@ static void check_server(struct round *d) {
     doctor_check_damage(engine_damaged_count(d->engine),
                         s->log ? log_damage_list(s->log, NULL, 0) : 0, put_finding, d);
     scrub_findings(&s->scrub, put_finding, d);
-    error_reports_findings(d->engine, put_finding, d);
+    error_reports_findings(d->engine, s->now, put_finding, d);
     doctor_check_certificate(s->certificate_expires_at, clock_now_ms(), put_finding, d);
     struct doctor_topics topics = {0};
     engine_exchanges(d->engine, add_topic, &topics);

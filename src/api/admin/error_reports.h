@@ -6,4 +6,4 @@
 struct engine;
 
 void error_reports_put_metrics(const struct engine *e, struct buf *out);
-void error_reports_findings(const struct engine *e, doctor_found *found, void *ctx);
+void error_reports_findings(const struct engine *e, int64_t now, doctor_found *found, void *ctx);

@@ -85,6 +85,11 @@ static void reply_conflict(struct call *c, const char *detail) {
     reply_problem(&c->reply, p.status, p.title, "%s", detail);
 }
 
+static void reply_waiting(struct call *c) {
+    c->reply.status = 202;
+    buf_add_str(c->reply.body, "{\"waiting\":true}");
+}
+
 static void report_by_receipt(struct call *c, const struct request_body *b) {
     enum err err = engine_attach_error(call_engine(c), c->now, b->delivery, &b->report);
     if (!call_permits(c, ACTION_INSPECT, c->queue)) /* the status is all that a reporter learns */
@@ -107,8 +112,10 @@ static void report_by_key(struct call *c, const struct request_body *b) {
     else if (outcome == REPORT_OVERFLOW)
         reply_problem(&c->reply, 413, problem_of(ERR_TOO_LARGE).title,
                       "the error cannot wait for its message: see error-reports-max-bytes");
+    else if (outcome == REPORT_WAITING)
+        reply_waiting(c);
     else
-        c->reply.status = outcome == REPORT_WAITING ? 202 : 204;
+        c->reply.status = 204;
 }
 
 void handle_error_report(struct call *c) {

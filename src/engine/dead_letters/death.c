@@ -180,8 +180,10 @@ static bool use_specific_error(struct engine *e, const struct slot *s, bool is_f
     ev->error = known.error;
     ev->detail = known.detail;
     ev->fingerprint = known.fingerprint;
-    ev->worker = known.worker;
-    ev->worker_version = known.worker_version;
+    if (slot_extra(&e->st, s)->error == slot_extra(&e->st, s)->history) { /* of this delivery */
+        ev->worker = known.worker;
+        ev->worker_version = known.worker_version;
+    }
     return true;
 }
 
@@ -369,6 +371,8 @@ static void die_unclaimed(struct engine *e, struct slot *s, int64_t now, enum ev
     struct record_state r = change_of(e, s, now, event);
     struct record_event failure = read_failure(e, s);
     struct failure_facts facts = facts_of(e, s, &failure, reason);
+    if (reason == REASON_DELIVERY_LIMIT && slot_extra(&e->st, s)->reason == REASON_NONE)
+        r.event.worker_version = failure.worker_version; /* if it was reported with the error */
     emit_death(e, &r, i, now, &facts, reason == REASON_DELIVERY_LIMIT);
 }
 

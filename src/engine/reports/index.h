@@ -37,7 +37,7 @@ struct report_work {
     struct report_index *index; /* or NULL */
     struct report_limits limits;
     int64_t reported_at;
-    uint64_t outcomes[REPORT_OUTCOME_COUNT];
+    struct report_stats stats; /* without the waiting reports */
 };
 
 void index_open(struct engine *e); /* unless it is open */

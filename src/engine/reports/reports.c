@@ -19,7 +19,7 @@ enum {
     BEHIND_PAUSE_MS = 5,
     REQUEST_READS = 64,
     STEP_READS = 256,
-    STEP_REPORTS = 64,
+    STEP_REPORTS = 128,
     STEP_REMOVALS = 1000,
 };
 
@@ -28,14 +28,19 @@ void engine_limit_reports(struct engine *e, struct report_limits limits) {
 }
 
 struct report_stats engine_report_stats(const struct engine *e) {
-    struct report_stats stats = {.waiting = e->st.reports.by_age.count,
-                                 .waiting_bytes = e->st.reports.bytes};
-    memcpy(stats.outcomes, e->reports.outcomes, sizeof stats.outcomes);
+    struct report_stats stats = e->reports.stats;
+    stats.waiting = e->st.reports.by_age.count;
+    stats.waiting_bytes = e->st.reports.bytes;
     return stats;
 }
 
 int64_t engine_last_announcement(const struct engine *e) {
     return e->st.last_announcement;
+}
+
+static void count_outcome(struct engine *e, int64_t now, enum report_outcome outcome) {
+    e->reports.stats.outcomes[outcome]++;
+    e->reports.stats.last_at[outcome] = now;
 }
 
 /* -- attaching --------------------------------------------------------------------------------- */
@@ -53,8 +58,12 @@ static enum report_outcome try_attach(struct engine *e, int64_t now, const struc
     const bool is_in_flight = s->state == STATE_PROCESSING;
     if (is_in_flight && slot_is_letter_copy(s, slot_letter(&e->st, s)))
         return REPORT_WAITING; /* until the consumer of the dead-letter queue returns it */
+    const bool is_current = is_in_flight && m.attempt == s->deliveries;
+    struct record_event attached;
+    if (is_current && error_find_specific(e, s, false, &attached) && attached.at > r->received_at)
+        return REPORT_DUPLICATE;
     enum report_outcome outcome;
-    if (is_in_flight && m.attempt == s->deliveries)
+    if (is_current)
         outcome = error_attach(e, now, s, &r->failure) == OK ? REPORT_ATTACHED : REPORT_WAITING;
     else
         outcome = late_error_attach(e, now, s, m.attempt, &r->failure);
@@ -65,12 +74,13 @@ static enum report_outcome try_attach(struct engine *e, int64_t now, const struc
 /* -- waiting ----------------------------------------------------------------------------------- */
 
 /* False if the log has no room. */
-static bool remove_report(struct engine *e, uint64_t identity, enum report_outcome outcome) {
+static bool remove_report(struct engine *e, int64_t now, uint64_t identity,
+                          enum report_outcome outcome) {
     struct any_record r = {RECORD_REPORT_GONE, .number = identity};
     if (!log_has_room(e->log, LOG_USE_REMOVE, record_bytes(&r)))
         return false;
     emit_record(e, &r);
-    e->reports.outcomes[outcome]++;
+    count_outcome(e, now, outcome);
     return true;
 }
 
@@ -89,7 +99,8 @@ static int64_t trim_reports(struct engine *e, int64_t now) {
         const int64_t expires_at = w->image.received_at + limits->age_max_ms;
         if (expires_at > now && e->st.reports.bytes <= (uint64_t)limits->bytes_max)
             return expires_at;
-        if (!remove_report(e, w->identity, expires_at > now ? REPORT_OVERFLOW : REPORT_EXPIRED))
+        if (!remove_report(e, now, w->identity,
+                           expires_at > now ? REPORT_OVERFLOW : REPORT_EXPIRED))
             return now + FULL_DISK_PAUSE_MS;
     }
     return now;
@@ -121,13 +132,24 @@ static enum err store(struct engine *e, int64_t now, struct record_report report
     }
     if (!log_has_room(e->log, LOG_USE_OPTIONAL, bytes))
         return ERR_DISK_FULL;
-    e->reports.outcomes[REPORT_DUPLICATE] += old != NULL;
+    if (old != NULL)
+        count_outcome(e, now, REPORT_DUPLICATE);
     emit_record(e, &r);
     if (is_due)
         index_list_due(e, identity);
     (void)trim_reports(e, now);
     *ret = REPORT_WAITING;
     return OK;
+}
+
+/* The first error that reaches an attempt stays, so the newest report about a message goes first. */
+static struct waiting_report *newest_due(const struct engine *e, struct waiting_report *newest) {
+    const uint64_t key = newest->image.keys[0];
+    uint32_t cursor = 0;
+    for (struct waiting_report *w; (w = report_next(&e->st.reports, key, &cursor));)
+        if (w->is_due && w->image.failure.at > newest->image.failure.at)
+            newest = w;
+    return newest;
 }
 
 /* Returns when to call it again. */
@@ -139,14 +161,16 @@ static int64_t match_due(struct engine *e, int64_t now) {
         uint64_t identity;
         memcpy(&identity, due->p + due->n - sizeof identity, sizeof identity);
         struct waiting_report *w = report_find(&e->st.reports, identity);
-        bool is_full = false;
-        const enum report_outcome outcome =
-            w != NULL ? try_attach(e, now, &w->image, &is_full) : REPORT_WAITING;
-        if (is_full || (outcome != REPORT_WAITING && !remove_report(e, identity, outcome)))
+        if (w == NULL || !w->is_due) {
+            due->n -= sizeof identity;
+            continue;
+        }
+        w = newest_due(e, w);
+        bool is_full;
+        const enum report_outcome outcome = try_attach(e, now, &w->image, &is_full);
+        if (is_full || (outcome != REPORT_WAITING && !remove_report(e, now, w->identity, outcome)))
             return now + FULL_DISK_PAUSE_MS;
-        if (w != NULL)
-            w->is_due = false;
-        due->n -= sizeof identity;
+        w->is_due = false;
     }
     return TIME_NEVER;
 }
@@ -212,9 +236,9 @@ enum err engine_report_error(struct engine *e, int64_t now, const struct error_r
         if (err != OK)
             return err;
     } else if (report_find(&e->st.reports, report_identity(&r)) != NULL) {
-        (void)remove_report(e, report_identity(&r), REPORT_DUPLICATE);
+        (void)remove_report(e, now, report_identity(&r), REPORT_DUPLICATE);
     }
-    e->reports.outcomes[outcome] += outcome != REPORT_WAITING;
+    count_outcome(e, now, outcome);
     *ret = outcome;
     return OK;
 }

@@ -91,6 +91,8 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D113: ['Data on the disk is damaged'],
   D114: ['Log is not being verified'],
   D115: ['Log of a node is damaged'],
+  D117: ['Too many reported errors wait'],
+  D118: ['Reported errors are ambiguous'],
 };
 
 async function load({ query: { queue } }: Route, task: LoadTask<Data>): Promise<Data> {

@@ -15,6 +15,7 @@ const ROLES: Record<Role, string> = {
   read: 'Also messages',
   produce: 'Send messages',
   consume: 'Receive messages',
+  report: 'Report errors',
   operate: 'Redrive, discard, pause',
   admin: 'Everything',
 };
