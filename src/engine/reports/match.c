@@ -80,7 +80,10 @@ static uint32_t candidate_attempt(struct engine *e, const struct slot *s,
     struct source_origin origin;
     const bool is_collected = read_origin(e, s, &origin);
     const struct span queue = failed_in(e, s);
-    if (!is_in_scope(r, queue) && !(is_collected && is_origin_in_scope(r, &origin, queue)))
+    /* A worker knows its queue without the virtual host, project or topic. */
+    const bool is_named = is_in_scope(r, queue) || (queue_patterns_match(r->permitted, queue) &&
+                                                    is_remote_in_scope(r, queue));
+    if (!is_named && !(is_collected && is_origin_in_scope(r, &origin, queue)))
         return 0;
     return attempt_at(e, s, is_collected, r->failure.at);
 }

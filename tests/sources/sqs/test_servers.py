@@ -1,4 +1,5 @@
 """The SQS connector against Nixie with signatures, and against ElasticMQ."""
+import contextlib
 import pathlib
 import re
 import subprocess
@@ -7,6 +8,8 @@ import types
 
 import pytest
 
+from lib import python_library
+from lib.client import Client
 from lib.collector import QueueBrokerTests, numbered
 from lib.observe import eventually
 from lib.rabbitmq import CACHE
@@ -113,3 +116,13 @@ class TestElasticMq(SqsTests):
                 yield server, SqsBroker.connect(server)
             finally:
                 process.kill()
+
+    def test_boto3_hook_gives_a_collected_letter_its_cause(self, nixie, broker, tmp_path):
+        url = broker.urls[broker.work]
+        broker.client.set_queue_attributes(QueueUrl=url, Attributes={"VisibilityTimeout": "1"})
+        broker.put(broker.work, ["bad"])
+        nixie.add()
+        with (python_library.running(*python_library.samples("boto3.md"), tmp_path / "app", [python_library.install(tmp_path)], nixie.server,
+                                     SQS_ENDPOINT=f"http://127.0.0.1:{broker.server.port}", QUEUE_URL=url, **python_library.AWS) as worker,
+              contextlib.closing(Client(nixie.server, timeout=120)) as client):
+            worker.until(lambda: python_library.causes(client.queue("orders")) == [python_library.SHOP_CAUSE], nixie.letters)

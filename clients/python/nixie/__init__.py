@@ -1,0 +1,9 @@
+"""Producer, worker and error-reporting hooks for the Nixie message queue."""
+from . import hooks
+from ._client import Client
+from ._errors import ApiError, NixieError, PermanentError, UnavailableError
+from ._message import Message
+from ._reporter import Reporter
+from ._worker import Worker
+
+__all__ = ["ApiError", "Client", "Message", "NixieError", "PermanentError", "Reporter", "UnavailableError", "Worker", "hooks"]

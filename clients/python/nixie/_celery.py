@@ -1,0 +1,84 @@
+"""The Celery hook.
+
+A task's exception is reported where the task ran, from `task_postrun`. A killed pool process and a hard time limit are known only to the
+parent. Its `task_failure` signal lacks the request and comes after the settlement, so the hook wraps each request's `on_failure` instead.
+
+Retries are not reported: Celery acknowledges the message and publishes a new one with the same task ID.
+"""
+import logging
+from collections.abc import Mapping
+from typing import Any
+
+from celery import signals, states  # type: ignore[import]
+from celery.exceptions import Reject, TimeLimitExceeded, WorkerLostError  # type: ignore[import]
+
+from ._reporter import Reporter
+
+log = logging.getLogger("nixie")
+
+
+def install(app: Any, dead_letters: bool, reporter: Reporter) -> None:
+    if dead_letters:
+        if app.finalized:
+            raise RuntimeError("call nixie.hooks.celery before the app's tasks are used: they have already read their settings")
+        app.conf.update(task_acks_late=True, task_acks_on_failure_or_timeout=False)
+
+    def report(task_id: str, request: Mapping[str, Any], error: BaseException) -> None:
+        for queue in possible_queues(app, request):
+            reporter.report(queue, task_id, error)
+
+    def on_postrun(task_id: str, task: Any, state: str | None, retval: Any, **_: Any) -> None:
+        if task.app is app and not task.request.is_eager and state in (states.FAILURE, states.REJECTED):
+            error = unwrap(retval)
+            if isinstance(error, BaseException):
+                report(task_id, vars(task.request), error)
+
+    def on_pool_failure(request: Any, error: Any) -> None:
+        if isinstance(error, WorkerLostError | TimeLimitExceeded):
+            report(request.id, request.request_dict, error)
+        if dead_letters and isinstance(error, TimeLimitExceeded) and not acks_on_timeout(request.task):
+            request.reject(requeue=False)  # recent versions would requeue it without a limit
+
+    def on_received(request: Any, **_: Any) -> None:
+        original = request.on_failure
+
+        def on_failure(info: Any, *args: Any, **kwargs: Any) -> Any:
+            try:
+                if not kwargs.get("return_ok"):  # otherwise the task raised the exception itself
+                    on_pool_failure(request, unwrap(info.exception))
+            except Exception:
+                log.exception("cannot report the failure of task %s", request.id)
+            return original(info, *args, **kwargs)
+
+        if request.app is app:
+            request.on_failure = on_failure
+
+    # Celery logs and ignores the exceptions of receivers.
+    signals.task_postrun.connect(on_postrun, weak=False, dispatch_uid=f"nixie-{id(app)}")
+    signals.task_received.connect(on_received, weak=False, dispatch_uid=f"nixie-{id(app)}")
+
+
+def acks_on_timeout(task: Any) -> bool:
+    return bool(getattr(task, "acks_on_timeout", task.acks_on_failure_or_timeout))
+
+
+def unwrap(error: Any) -> Any:
+    if type(error).__name__ == "ExceptionWithTraceback":  # billiard's wrapper, in some versions
+        return error.exc
+    if isinstance(error, Reject):
+        return error.reason if isinstance(error.reason, BaseException) else error.__cause__ or error.__context__ or error
+    return error
+
+
+def possible_queues(app: Any, request: Mapping[str, Any]) -> list[str]:
+    """An AMQP delivery names its exchange and routing key, but not its queue. A report to a queue without the task matches nothing."""
+    sqs_url = ((request.get("properties") or {}).get("delivery_info") or {}).get("sqs_queue")
+    if sqs_url:
+        return [sqs_url.rpartition("/")[2]]
+    delivery = request.get("delivery_info") or {}
+    exchange, key = delivery.get("exchange"), delivery.get("routing_key")
+    if not exchange and key:
+        return [key]
+    queues = app.amqp.queues.consume_from.values()
+    bound = [queue for queue in queues if queue.exchange is not None and queue.exchange.name == exchange]
+    return [queue.name for queue in [queue for queue in bound if queue.routing_key == key] or bound or queues]

@@ -1,0 +1,59 @@
+"""A claimed message and its lease."""
+import base64
+import json
+import time
+from datetime import datetime
+from typing import Any
+
+
+class Lease:
+    """Deadlines are on the monotonic clock, so the worker's wall clock need not agree with the server's."""
+
+    def __init__(self, raw: dict[str, Any], now: float) -> None:
+        self.reference = {"id": raw["id"], "lease": raw["lease"]}
+        length = datetime.fromisoformat(raw["lease_expires_at"]) - datetime.fromisoformat(raw["updated_at"])
+        self.seconds = max(1, int(length.total_seconds()))
+        self.has_ended = False
+        self.renew(now)
+
+    def renew(self, now: float) -> None:
+        self.extend_at = now + self.seconds / 3
+        self.expires_at = now + self.seconds
+
+
+class Message:
+    """One delivery of a message. `raw` is the message object of the HTTP API."""
+
+    def __init__(self, raw: dict[str, Any]) -> None:
+        self.raw = raw
+        self.id: int = raw["id"]
+        self.queue: str = raw["queue"]
+        self.attempt: int = raw["attempt"]
+        self.key: str | None = raw.get("key")
+        self.headers: dict[str, Any] = raw.get("headers") or {}
+        self._lease = Lease(raw, time.monotonic())
+
+    @property
+    def payload(self) -> bytes:
+        """A null payload is empty."""
+        if "payload_base64" in self.raw:
+            return base64.b64decode(self.raw["payload_base64"])
+        text: str = self.raw["payload"] or ""
+        return text.encode()
+
+    @property
+    def text(self) -> str:
+        """The payload as UTF-8. Raises UnicodeDecodeError, which is a ValueError."""
+        return self.payload.decode()
+
+    def json(self) -> Any:
+        """The payload as JSON. Raises a ValueError if it is not."""
+        return json.loads(self.payload)
+
+    @property
+    def lease_lost(self) -> bool:
+        """True if the lease has ended or could not be extended in time. Another worker may then be processing the message."""
+        return self._lease.has_ended or time.monotonic() > self._lease.expires_at
+
+    def __repr__(self) -> str:
+        return f"<nixie.Message {self.id} of {self.queue!r}, attempt {self.attempt}>"

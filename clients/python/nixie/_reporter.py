@@ -1,0 +1,96 @@
+"""Reports the exceptions of workers that receive their messages over another protocol."""
+import logging
+import os
+import threading
+import time
+from collections.abc import Callable, Mapping
+from queue import Full, Queue
+from typing import NamedTuple
+
+from ._client import Client
+from ._errors import describe
+from ._identity import worker_name, worker_version
+from ._transport import encode, queue_path
+
+log = logging.getLogger("nixie")
+
+BACKLOG_MAX = 256
+
+# Returns a message's queue, and the members of a report that identify it. It is a function so that its errors are caught too.
+Locator = Callable[[], tuple[str, Mapping[str, object]]]
+
+
+class Report(NamedTuple):
+    path: str
+    body: bytes
+    done: threading.Event
+
+
+class Sender:
+    """One process's background thread. All network calls, name resolution included, happen there, so callers can stop waiting."""
+
+    def __init__(self, client: Client | None, timeout: float) -> None:
+        self.pid = os.getpid()
+        self._client, self._timeout = client, timeout
+        self._backlog: Queue[Report] = Queue(BACKLOG_MAX)
+        self._is_prompt = True
+        threading.Thread(target=self._run, name="nixie-reporter", daemon=True).start()
+
+    def send(self, path: str, body: dict[str, object]) -> None:
+        if not self._is_prompt:  # selects the attempt; a prompt report omits it, so that clock skew cannot mislead it
+            body["timestamp_ms"] = time.time_ns() // 1_000_000
+        report = Report(path, encode(body), threading.Event())
+        should_wait = self._is_prompt and self._timeout > 0
+        try:
+            self._backlog.put_nowait(report)
+        except Full:
+            log.warning("dropped an error report: %d are already waiting for Nixie", BACKLOG_MAX)
+            return
+        if should_wait and not report.done.wait(self._timeout):
+            self._is_prompt = False
+            log.warning("Nixie did not answer within %g s; error reports continue in the background", self._timeout)
+
+    def _run(self) -> None:
+        while True:
+            report = self._backlog.get()
+            started_at = time.monotonic()
+            try:
+                self._client = self._client or Client()
+                self._client._transport.post(report.path, report.body)
+                if self._backlog.empty() and time.monotonic() - started_at < self._timeout:
+                    self._is_prompt = True
+            except Exception as error:
+                log.warning("cannot report an error to Nixie: %s", error)
+            report.done.set()
+
+
+class Reporter:
+    """Sends exceptions to Nixie. It never raises, is safe to share between threads, and works after a fork.
+
+    A call waits at most `timeout` seconds. Once such a wait has run out, calls do not wait until Nixie answers promptly again.
+    """
+
+    def __init__(self, client: Client | None = None, *, worker: str | None = None, version: str | None = None, timeout: float = 1) -> None:
+        self._client, self._worker, self._version, self._timeout = client, worker, version, timeout
+        self._sender: Sender | None = None
+
+    def report(self, queue: str, message_id: str | int, error: BaseException) -> None:
+        """Attaches the exception to the message with this protocol ID or task ID, before or after it is dead-lettered."""
+        self._report(error, lambda: (queue, {"message_id": message_id}))
+
+    def _report(self, error: BaseException, locate: Locator) -> None:
+        try:
+            queue, keys = locate()
+            body: dict[str, object] = {name: value.decode() if isinstance(value, bytes) else str(value)
+                                       for name, value in keys.items() if value}
+            if not body:
+                raise ValueError(f"a message of {queue} has no message ID")
+            body |= {"worker": worker_name(self._worker), **describe(error)}
+            if version := worker_version(self._version):
+                body["version"] = version
+            sender = self._sender
+            if sender is None or sender.pid != os.getpid():  # threads do not survive a fork
+                sender = self._sender = Sender(self._client, self._timeout)
+            sender.send(queue_path(queue, "errors"), body)
+        except Exception as problem:
+            log.warning("cannot report %s to Nixie: %r", type(error).__name__, problem)

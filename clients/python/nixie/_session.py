@@ -1,0 +1,241 @@
+"""The network side of a running worker: claims, lease extensions and settlements.
+
+1. Each of the `concurrency` slots is free, reserved for a claim in flight, or holds one message from its claim until its handler has
+   returned and its outcome is sent. A claimed message can therefore start at once.
+2. The poller thread long-polls for the free slots. The settler thread sends outcomes and extensions in batches, and claims for the slots
+   that they free in the same request. It never long-polls, so an idle slot delays no outcome.
+3. A claim in flight is never aborted: its messages would stay leased and then count as failed.
+4. One lock guards all state. It is reentrant, because `stop` runs in signal handlers.
+"""
+import itertools
+import logging
+import math
+import threading
+import time
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+from ._errors import ApiError, NixieError, UnavailableError
+from ._message import Message
+from ._transport import Backoff, Transport, encode, queue_path
+
+log = logging.getLogger("nixie")
+
+POLL_SECONDS = 2  # also the time that an idle worker needs to stop
+LINGER_SECONDS = 0.001  # lets short jobs that were claimed together be settled together
+BATCH_MAX = 1000
+BATCH_BYTES = 1024 * 1024
+
+
+class Item(NamedTuple):
+    message: Message
+    body: bytes
+
+
+def make_item(message: Message, fields: dict[str, Any]) -> Item:
+    return Item(message, encode(message._lease.reference | fields))
+
+
+class Session:
+    def __init__(self, transport: Transport, queue: str, concurrency: int, claim: dict[str, Any], grace_seconds: float | None) -> None:
+        self._transport, self._claim = transport, claim
+        self._claim_path, self._settle_path = queue_path(queue, "claim"), queue_path(queue, "settle")
+        self._grace_seconds = math.inf if grace_seconds is None else grace_seconds
+        self._lock = threading.RLock()
+        self._wake_poller, self._wake_settler = threading.Condition(self._lock), threading.Condition(self._lock)
+        self._free = concurrency
+        self._running: set[Message] = set()
+        self._outcomes: list[Item] = []
+        self._is_polling = True
+        self._is_stop_announced = False
+        self._abandon_at = math.inf
+        self.is_stopping = False
+        self.error: BaseException | None = None
+
+    def run(self, dispatch: Callable[[Message], object]) -> None:
+        """Returns after the shutdown. `dispatch` must not block, and must lead to one call of `finish`."""
+        self._dispatch = dispatch
+        threading.Thread(target=self._run_poller, name="nixie-poller", daemon=True).start()
+        try:
+            self._settle_until_done()
+        except BaseException as error:
+            self._fail(error)
+
+    def finish(self, message: Message, outcome: dict[str, Any]) -> None:
+        item = make_item(message, outcome)
+        with self._lock:
+            if message not in self._running:  # abandoned
+                return
+            self._running.remove(message)
+            if message._lease.has_ended:
+                self._add_free(1)
+            else:
+                self._outcomes.append(item)
+            if len(self._outcomes) <= 1 or not self._running:
+                self._wake_settler.notify()
+
+    def stop(self, *, abandon: bool = False) -> None:
+        with self._lock:
+            if not self.is_stopping:
+                self.is_stopping = True
+                self._abandon_at = time.monotonic() + self._grace_seconds
+            if abandon:
+                self._abandon_at = 0
+            self._wake_poller.notify()
+            self._wake_settler.notify()
+
+    def _fail(self, error: BaseException) -> None:
+        self.error = self.error or error
+        self.stop()
+
+    def _add_free(self, count: int) -> None:
+        self._free += count
+        if self._free:
+            self._wake_poller.notify()
+
+    def _accept(self, claimed: list[dict[str, Any]], slots: int) -> None:
+        messages = [Message(raw) for raw in claimed]
+        with self._lock:
+            self._running.update(messages)
+            self._add_free(slots - len(messages))
+            if messages:
+                self._wake_settler.notify()
+        for message in messages:
+            self._dispatch(message)
+
+    @staticmethod
+    def _retry_delay(backoff: Backoff, action: str, error: UnavailableError) -> float:
+        log.log(logging.DEBUG if backoff.failures else logging.WARNING, "cannot %s messages, retrying: %s", action, error)
+        return backoff.next_delay(error)
+
+    # The poller
+
+    def _run_poller(self) -> None:
+        try:
+            self._poll_until_stopped()
+        except BaseException as error:
+            self._fail(error)
+        with self._lock:
+            self._is_polling = False
+            self._wake_settler.notify()
+
+    def _poll_until_stopped(self) -> None:
+        backoff = Backoff(self._transport)
+        while True:
+            with self._lock:
+                self._wake_poller.wait_for(lambda: self._free or self.is_stopping)
+                if self.is_stopping:
+                    return
+                slots = min(self._free, BATCH_MAX)
+                self._free -= slots
+            try:
+                self._accept(self._poll(slots), slots)
+                backoff.failures = 0
+            except UnavailableError as error:
+                delay = self._retry_delay(backoff, "claim", error)
+                with self._lock:
+                    self._free += slots
+                    self._wake_poller.wait_for(lambda: self.is_stopping, delay)
+
+    def _poll(self, slots: int) -> Any:
+        body = encode(self._claim | {"count": slots, "wait_seconds": POLL_SECONDS})
+        try:
+            return self._transport.attempt(self._claim_path, body, POLL_SECONDS)["messages"]
+        except ApiError as error:
+            if error.status == 409:  # for example, another consumer has exclusive access for now
+                raise UnavailableError(str(error)) from error
+            raise
+
+    # The settler
+
+    def _settle_until_done(self) -> None:
+        backoff = Backoff(self._transport)
+        while True:
+            with self._lock:
+                if not self._wait_for_work():
+                    return
+                outcomes, extensions = self._take_outcomes(), self._due_extensions()
+                count = 0 if self.is_stopping else len(outcomes)
+            try:
+                claimed = self._settle(outcomes, extensions[:BATCH_MAX - len(outcomes)], count)
+                backoff.failures = 0
+            except UnavailableError as error:
+                delay = self._retry_delay(backoff, "settle", error)
+                with self._lock:
+                    self._outcomes[:0] = outcomes
+                    is_late = backoff.is_exhausted() or (time.monotonic() >= self._abandon_at and backoff.has_tried_all_nodes())
+                    if self.is_stopping and not self._running and is_late:
+                        raise
+                time.sleep(delay)
+                continue
+            except NixieError as error:
+                claimed = []
+                for item in extensions:
+                    item.message._lease.has_ended = True
+                self._fail(error)
+            self._accept(claimed, len(outcomes))
+
+    def _wait_for_work(self) -> bool:
+        """Waits until there is an outcome to send or a lease to extend. Returns False once the shutdown is complete."""
+        while True:
+            now = time.monotonic()
+            if self.is_stopping and not self._is_stop_announced:
+                self._is_stop_announced = True
+                for message in self._running:
+                    message._lease.extend_at = now  # if the process is killed, these leases then expire without a failure
+            if now >= self._abandon_at:
+                for message in list(self._running):
+                    self.finish(message, {"action": "release"})
+                    message._lease.has_ended = True
+            if self._outcomes:
+                self._wake_settler.wait_for(lambda: not self._running, LINGER_SECONDS)
+                return True
+            if not self._running and not self._is_polling:
+                return False
+            due = min((message._lease.extend_at for message in self._running if not message._lease.has_ended), default=math.inf)
+            if due <= now:
+                return True
+            due = min(due, self._abandon_at) if self._running else math.inf
+            self._wake_settler.wait(None if due == math.inf else due - now)
+
+    def _take_outcomes(self) -> list[Item]:
+        """Takes at most half a batch, so that outcomes cannot crowd out extensions."""
+        sizes = itertools.accumulate(len(item.body) for item in self._outcomes[:BATCH_MAX // 2])
+        count = max(1, sum(size <= BATCH_BYTES for size in sizes))
+        taken, self._outcomes = self._outcomes[:count], self._outcomes[count:]
+        return taken
+
+    def _due_extensions(self) -> list[Item]:
+        now = time.monotonic()
+        return [make_item(message, {"action": "extend", "lease_seconds": message._lease.seconds, "stopping": self.is_stopping})
+                for message in self._running if message._lease.extend_at <= now and not message._lease.has_ended]
+
+    def _settle(self, outcomes: list[Item], extensions: list[Item], count: int) -> Any:
+        """Returns the newly claimed messages. A refused claim is left to the poller, which meets the same error."""
+        items = outcomes + extensions
+        if not items:
+            return []
+        claim = b',"claim":' + encode(self._claim | {"count": count}) if count else b""
+        sent_at = time.monotonic()
+        try:
+            reply = self._transport.attempt(self._settle_path, b'{"items":[%b]%b}' % (b",".join(item.body for item in items), claim))
+        except ApiError as error:
+            if error.status != 404:
+                raise
+            reply = {"results": [{"error": {"status": 404, "title": error.title}}] * len(items)}  # the queue was deleted
+        for item, result in zip(outcomes, reply["results"], strict=False):
+            if "error" in result:
+                log.warning("the outcome of %r was a repetition, or was refused: %s", item.message, result["error"]["title"])
+        for item, result in zip(extensions, reply["results"][len(outcomes):], strict=True):
+            self._apply_extension(item.message, result.get("error"), sent_at)
+        return reply.get("messages", [])
+
+    @staticmethod
+    def _apply_extension(message: Message, problem: dict[str, Any] | None, sent_at: float) -> None:
+        if problem is None:
+            message._lease.renew(sent_at)
+        elif problem["status"] >= 500:
+            message._lease.extend_at = sent_at + min(1, message._lease.seconds / 3)
+        else:
+            message._lease.has_ended = True
+            log.warning("%r has lost its lease, so its outcome will be dropped: %s", message, problem["title"])

@@ -1,0 +1,208 @@
+"""HTTP requests to the nodes of one server or cluster: connection reuse, failover and backoff."""
+import contextlib
+import http.client
+import json
+import os
+import random
+import ssl
+import time
+import weakref
+from typing import Any, NamedTuple
+from urllib.parse import quote, urlsplit
+
+from ._errors import ApiError, NixieError, UnavailableError
+
+DEFAULT_SERVER = "http://127.0.0.1:8072"
+CONNECT_SECONDS_MAX = 5.0
+BACKOFF_SECONDS_MIN = 0.1
+BACKOFF_SECONDS_MAX = 2.0
+TRANSIENT_STATUSES = {408, 429, 500, 502, 503, 504, 507}
+
+
+def encode(value: object) -> bytes:
+    return json.dumps(value).encode()
+
+
+def queue_path(queue: str, action: str) -> str:
+    if not queue:
+        raise ValueError("the queue name is empty")
+    if "/" in queue or queue in (".", "..", "-"):  # proxies rewrite such paths
+        return f"/queues/-/{action}?path_name={quote(queue, safe='')}"
+    return f"/queues/{quote(queue, safe='')}/{action}"
+
+
+class Node(NamedTuple):
+    is_tls: bool
+    host: str
+    port: int
+    prefix: str
+
+
+def parse_node(address: str) -> Node:
+    url = urlsplit(address if "://" in address else f"http://{address}")
+    if url.username is not None:
+        raise ValueError("a server address cannot contain credentials; use a token")
+    if url.scheme not in ("http", "https") or not url.hostname or ("://" not in address and url.port is None):
+        raise ValueError(f"the server address {address!r} is neither an HTTP(S) URL nor HOST:PORT")
+    is_tls = url.scheme == "https"
+    return Node(is_tls, url.hostname, url.port or (443 if is_tls else 80), url.path.rstrip("/"))
+
+
+def check_token(token: str) -> str:
+    token = token.strip()
+    if not (token.isascii() and token.isprintable()):
+        raise ValueError("the token must be one line of ASCII text")
+    return token
+
+
+def read_token(path: str) -> str:
+    with open(path, encoding="utf-8-sig") as file:
+        return check_token(file.read())
+
+
+def api_error(response: http.client.HTTPResponse, body: bytes) -> ApiError:
+    try:
+        problem = json.loads(body)
+        fields = "; ".join(f"{error['field']}: {error['message']}" for error in problem.get("errors", ()))
+        return ApiError(response.status, problem["title"], fields or problem.get("detail", ""))
+    except (ValueError, LookupError, TypeError, AttributeError):  # from a proxy
+        return ApiError(response.status, response.reason, "")
+
+
+def close_all(pools: list[list[http.client.HTTPConnection]]) -> None:
+    for pool in pools:
+        with contextlib.suppress(IndexError):
+            while True:
+                pool.pop().close()
+
+
+class Transport:
+    """Safe to share between threads, and to use after a fork."""
+
+    def __init__(self, server: str | None, token: str | None, cacert: str | None, timeout: float, retry_seconds: float) -> None:
+        server = server or os.environ.get("NIXIE_SERVER") or DEFAULT_SERVER
+        self.nodes = [parse_node(address.strip()) for address in server.split(",")]
+        self.retry_seconds = retry_seconds
+        self._timeout = timeout
+        token = os.environ.get("NIXIE_TOKEN") or None if token is None else token
+        self._token_file = os.environ.get("NIXIE_TOKEN_FILE") if token is None else None
+        self._token = read_token(self._token_file) if self._token_file else check_token(token or "")
+        self._tls = None
+        if any(node.is_tls for node in self.nodes):
+            cacert = cacert or os.environ.get("NIXIE_CACERT") or None
+            try:
+                self._tls = ssl.create_default_context(cafile=cacert)
+            except OSError as error:
+                raise ValueError(f"cannot load the CA file {cacert}: {error}") from error
+        self._current = 0
+        self._idle: list[list[http.client.HTTPConnection]] = [[] for _ in self.nodes]
+        self._pid = os.getpid()
+        weakref.finalize(self, close_all, self._idle)
+
+    def close(self) -> None:
+        close_all(self._idle)
+
+    def post(self, path: str, body: bytes) -> Any:
+        """Repeats `attempt` for `retry_seconds`, so the request must be idempotent."""
+        backoff = Backoff(self)
+        while True:
+            try:
+                return self.attempt(path, body)
+            except UnavailableError as error:
+                delay = backoff.next_delay(error)
+                if backoff.is_exhausted():
+                    raise
+            time.sleep(delay)
+
+    def attempt(self, path: str, body: bytes, wait_seconds: float = 0) -> Any:
+        """Posts to the current node and returns the decoded reply. If that node is unavailable, the next becomes current."""
+        index, token = self._current, self._token
+        node = self.nodes[index]
+        try:
+            response, reply = self._exchange(index, path, body, self._timeout + wait_seconds)
+        except ssl.SSLCertVerificationError as error:
+            raise NixieError(f"{node.host}:{node.port}: {error.verify_message}; check the certificate and NIXIE_CACERT") from error
+        except (OSError, http.client.HTTPException) as error:
+            self._current = (index + 1) % len(self.nodes)
+            raise UnavailableError(f"{node.host}:{node.port}: {error}") from error
+
+        if response.status // 100 == 2:
+            try:
+                return json.loads(reply) if reply else None
+            except ValueError:
+                raise NixieError(f"{node.host}:{node.port} is not a Nixie server: its reply is not JSON") from None
+        if response.status == 401 and self._reload_token() != token:
+            return self.attempt(path, body, wait_seconds)
+        refusal = api_error(response, reply)
+        if response.status not in TRANSIENT_STATUSES:
+            raise refusal
+        if response.status != 429:  # a full queue is full on every node
+            self._current = (index + 1) % len(self.nodes)
+        unavailable = UnavailableError(f"{node.host}:{node.port}: {refusal}")
+        with contextlib.suppress(ValueError):
+            unavailable.retry_after = int(response.getheader("Retry-After", "0"))
+        raise unavailable from refusal
+
+    def _reload_token(self) -> str:
+        if self._token_file:
+            with contextlib.suppress(OSError, ValueError):
+                self._token = read_token(self._token_file)
+        return self._token
+
+    def _exchange(self, index: int, path: str, body: bytes, timeout: float) -> tuple[http.client.HTTPResponse, bytes]:
+        if self._pid != os.getpid():  # the parent process still uses these connections
+            self.close()
+            self._pid = os.getpid()
+        # The server may have closed an idle connection, which does not mean that it is unavailable.
+        with contextlib.suppress(IndexError, ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError):
+            return self._send(index, self._idle[index].pop(), path, body, timeout)
+        node, connect_timeout = self.nodes[index], min(self._timeout, CONNECT_SECONDS_MAX)
+        connection = (http.client.HTTPSConnection(node.host, node.port, timeout=connect_timeout, context=self._tls) if node.is_tls
+                      else http.client.HTTPConnection(node.host, node.port, timeout=connect_timeout))
+        return self._send(index, connection, path, body, timeout)
+
+    def _send(self, index: int, connection: http.client.HTTPConnection, path: str, body: bytes,
+              timeout: float) -> tuple[http.client.HTTPResponse, bytes]:
+        headers = {"Content-Type": "application/json"}
+        if self._token:
+            headers["Authorization"] = f"Bearer {self._token}"
+        try:
+            if connection.sock is None:
+                connection.connect()
+            assert connection.sock is not None
+            connection.sock.settimeout(timeout)
+            with contextlib.suppress(ConnectionError, ssl.SSLEOFError):  # a 413 can arrive before the whole body is sent
+                connection.request("POST", self.nodes[index].prefix + path, body, headers)
+            response = connection.getresponse()
+            reply = response.read()
+        except BaseException:
+            connection.close()
+            raise
+        if not response.will_close:
+            self._idle[index].append(connection)
+        return response, reply
+
+
+class Backoff:
+    """The delays in one series of failed attempts. There is none until every node has been tried."""
+
+    def __init__(self, transport: Transport) -> None:
+        self._nodes, self._retry_seconds = len(transport.nodes), transport.retry_seconds
+        self._deadline = 0.0
+        self.failures = 0
+
+    def next_delay(self, error: UnavailableError) -> float:
+        if self.failures == 0:
+            self._deadline = time.monotonic() + self._retry_seconds
+        self.failures += 1
+        rounds, rest = divmod(self.failures, self._nodes)
+        if rest:
+            return 0
+        ceiling = min(BACKOFF_SECONDS_MIN * 2.0 ** min(rounds - 1, 16), BACKOFF_SECONDS_MAX)
+        return max(random.uniform(ceiling / 2, ceiling), min(error.retry_after, self._deadline - time.monotonic()))
+
+    def has_tried_all_nodes(self) -> bool:
+        return self.failures >= self._nodes
+
+    def is_exhausted(self) -> bool:
+        return self.has_tried_all_nodes() and time.monotonic() >= self._deadline

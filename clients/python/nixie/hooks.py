@@ -1,0 +1,103 @@
+"""Hooks that report the exceptions of existing workers, so that their dead letters get a cause.
+
+`sqs`, `pika`, `pubsub` and `servicebus` are context managers. They report an exception that leaves the block and let it continue; the
+worker settles the message as before. Without `reporter`, a hook uses a shared Reporter that is configured by the environment.
+"""
+import functools
+import inspect
+import logging
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from ._reporter import Locator, Reporter
+
+__all__ = ["Reporting", "celery", "lambda_batch", "pika", "pubsub", "servicebus", "sqs"]
+
+_log = logging.getLogger("nixie")
+_shared = Reporter()
+
+
+class Reporting:
+    """The context manager that the hooks return."""
+
+    def __init__(self, reporter: Reporter | None, locate: Locator) -> None:
+        self._reporter, self._locate = reporter or _shared, locate
+
+    def __enter__(self) -> None:
+        return None
+
+    def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
+        if isinstance(error, Exception):  # an interrupt or a cancellation is not the message's fault
+            self._reporter._report(error, self._locate)
+
+
+def _last_segment(name: str) -> str:
+    return name.rstrip("/").rpartition("/")[2]
+
+
+def sqs(queue_url: str, message: Any, *, reporter: Reporter | None = None) -> Reporting:
+    """For boto3. `message` is an element of `receive_message(...)["Messages"]`, or a Message resource."""
+    return Reporting(reporter, lambda: (
+        _last_segment(queue_url), {"message_id": message["MessageId"] if isinstance(message, Mapping) else message.message_id}))
+
+
+def pika(queue: str, properties: Any, *, reporter: Reporter | None = None) -> Reporting:
+    """For pika. The message needs a `message_id`, or the consumer the argument `x-nixie-ids`."""
+    def locate() -> tuple[str, dict[str, object]]:
+        lease = (properties.headers or {}).get("x-nixie-lease")
+        return queue, {"message_id": properties.message_id} if properties.message_id else {"receipt": lease}
+
+    return Reporting(reporter, locate)
+
+
+def pubsub(subscription: str, message: Any, *, reporter: Reporter | None = None) -> Reporting:
+    """For google-cloud-pubsub. `message` is the callback's argument, or the `message` of a pulled ReceivedMessage."""
+    # In Google's dead-letter topic a message has a new ID, but keeps its trace context.
+    return Reporting(reporter, lambda: (_last_segment(subscription), {
+        "message_id": message.message_id,
+        "traceparent": message.attributes.get("googclient_traceparent") or message.attributes.get("traceparent")}))
+
+
+def servicebus(receiver: Any, message: Any, *, reporter: Reporter | None = None) -> Reporting:
+    """For azure-servicebus. `receiver` is the ServiceBusReceiver of a queue or subscription."""
+    return Reporting(reporter, lambda: (receiver.entity_path.rpartition("/Subscriptions/")[2], {"message_id": message.message_id}))
+
+
+def lambda_batch(handler: Callable[[Any], object], *,
+                 reporter: Reporter | None = None) -> Callable[[Mapping[str, Any], object], dict[str, list[dict[str, str]]]]:
+    """Turns a function of one SQS record into a Lambda handler that returns a partial batch response.
+
+    The event source mapping must have ReportBatchItemFailures, or Lambda deletes the failed messages.
+    """
+    if inspect.iscoroutinefunction(handler):
+        raise TypeError("Lambda does not await handlers; call asyncio.run in an ordinary function")
+
+    def handle_batch(event: Mapping[str, Any], _context: object = None) -> dict[str, list[dict[str, str]]]:
+        records = event["Records"]
+        if not all(record.get("eventSource") == "aws:sqs" for record in records):
+            raise ValueError("lambda_batch handles only SQS events")
+        failures: list[dict[str, str]] = []
+        for record in records:
+            queue, message_id = record["eventSourceARN"].rpartition(":")[2], record["messageId"]
+            if failures and queue.endswith(".fifo"):  # a later message must not overtake the failed one
+                failures.append({"itemIdentifier": message_id})
+                continue
+            try:
+                handler(record)
+            except Exception as error:
+                failures.append({"itemIdentifier": message_id})
+                _log.error("message %s of %s failed", message_id, queue, exc_info=error)
+                (reporter or _shared).report(queue, message_id, error)
+        return {"batchItemFailures": failures}
+
+    return functools.update_wrapper(handle_batch, handler)
+
+
+def celery(app: Any, *, dead_letters: bool = True, reporter: Reporter | None = None) -> None:
+    """Reports the failed and rejected tasks of a Celery app. Call it before the tasks are defined.
+
+    With `dead_letters`, it also changes the app's settings so that a task is acknowledged only when it succeeds. A task may then run twice.
+    """
+    from ._celery import install
+
+    install(app, dead_letters, reporter or _shared)

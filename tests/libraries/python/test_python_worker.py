@@ -1,0 +1,378 @@
+"""The worker. Leases run on the server's test clock, so they end only when a test says so."""
+import asyncio
+import collections
+import concurrent.futures
+import contextlib
+import functools
+import os
+import signal
+import subprocess
+import threading
+
+import pytest
+
+from lib import python_library
+from lib.client import T0, Client, at
+from lib.observe import eventually
+from lib.server import ROOT
+
+EPOCH = "1970-01-01 00:00:00"  # the test clock after each start
+
+
+def as_coroutine(handler):
+    async def run(message):
+        await asyncio.to_thread(handler, message)
+    return run
+
+
+both_kinds = pytest.mark.parametrize("kind", [lambda handler: handler, as_coroutine], ids=["threads", "asyncio"])
+
+
+@pytest.fixture
+def gate():
+    """Holds handlers until it is set."""
+    event = threading.Event()
+    yield event
+    event.set()
+
+
+@pytest.fixture
+def work(nixie, server, queue, monkeypatch):
+    """Runs a worker of `queue` in a thread. `worker.done` is the future of its `run`."""
+    monkeypatch.setattr(nixie._session, "POLL_SECONDS", 1)
+    workers = []
+
+    def start(handler, address=f"127.0.0.1:{server.port}", **options):
+        worker = nixie.Worker(queue.name, handler, **{"client": nixie.Client(address, timeout=120), **options})
+        worker.done = concurrent.futures.ThreadPoolExecutor(1).submit(worker.run)
+        workers.append(worker)
+        return worker
+
+    yield start
+    for worker in workers:
+        worker.stop()
+
+
+def wait_for_counts(queue, **counts):
+    eventually(lambda: counts.items() <= queue.counts().items())
+
+
+class Unprintable(Exception):
+    def __str__(self):
+        raise RuntimeError
+
+
+@pytest.mark.parametrize("style", ["function", "coroutine", "wrapped coroutine"])
+def test_outcomes(nixie, work, queue, caplog, style):
+    caplog.set_level("ERROR", "nixie")  # pytest-xdist cannot transfer a log with an unpaired surrogate
+
+    def lookup():
+        return {}["price"]
+
+    def handle(message):
+        if message.text in ("chain", "permanent cause"):
+            try:
+                lookup()
+            except KeyError as error:
+                raise (RuntimeError("no invoice") if message.text == "chain" else nixie.PermanentError()) from error
+        if message.text in errors:
+            raise errors[message.text]
+
+    async def handle_async(message):
+        handle(message)
+
+    errors = {"permanent": nixie.PermanentError("no"), "listed": ZeroDivisionError("zero"), "exit": SystemExit(3),
+              "interrupt": KeyboardInterrupt(), "cancelled": asyncio.CancelledError(), "unprintable": Unprintable(),
+              "huge": RuntimeError("\udc80\0" + "é" * 9_000_000)}
+    queue.put(max_retries=1)
+    ids = {text: queue.enqueue(text)["id"] for text in ["chain", "permanent cause", *errors, "good"]}
+    handler = {"function": handle, "coroutine": handle_async, "wrapped coroutine": lambda message: handle_async(message)}[style]
+    work(handler, concurrency=2, name="mailer", version="1.4", permanent=ZeroDivisionError)
+    wait_for_counts(queue, succeeded=1, dead=len(ids) - 1)
+
+    found = {text: queue.read(id) for text, id in ids.items() if text != "good"}
+    assert {text: (m["reason"], m["error_class"], m["last_error"][:12]) for text, m in found.items()} == {
+        "chain": ("max_retries", "RuntimeError", "no invoice"),
+        "permanent cause": ("permanent", "KeyError", "'price'"),
+        "permanent": ("permanent", "PermanentError", "no"),
+        "listed": ("permanent", "ZeroDivisionError", "zero"),
+        "exit": ("max_retries", "SystemExit", "3"),
+        "interrupt": ("max_retries", "KeyboardInterrupt", "KeyboardInte"),
+        "cancelled": ("max_retries", "CancelledError", "CancelledErr"),
+        "unprintable": ("max_retries", "Unprintable", "Unprintable"),
+        "huge": ("max_retries", "RuntimeError", "?\0" + "é" * 10)}
+    assert "KeyError: 'price'" in found["chain"]["detail"] and "in handle" in found["huge"]["detail"]
+    death = found["chain"]["death"]
+    assert (death["worker"], death["worker_version"]) == ("mailer", "1.4")
+    assert queue.client.group(death["group"])["culprit"].startswith("lookup ")
+
+
+def test_message_attributes(work, queue):
+    seen = []
+    queue.batch([{"payload_base64": "/wA=", "key": "k", "headers": {"a": [1]}}, {"payload_null": True}, {"payload": "é"}])
+    work(seen.append)
+    wait_for_counts(queue, succeeded=3)
+    assert [(m.payload, m.key, m.headers, m.attempt, m.queue) for m in seen] == [
+        (b"\xff\0", "k", {"a": [1]}, 1, queue.name), (b"", None, {}, 1, queue.name), ("é".encode(), None, {}, 1, queue.name)]
+
+
+@both_kinds
+def test_only_startable_messages_are_claimed(work, queue, kind):
+    permits, started = threading.Semaphore(0), []
+    queue.batch([{"payload": "x"}] * 10)
+    work(kind(lambda message: (started.append(message), permits.acquire(timeout=120))), concurrency=3)
+    for finished in range(11):
+        running = min(3, 10 - finished)
+        eventually(lambda expected=finished + running: len(started) == expected)
+        wait_for_counts(queue, succeeded=finished, processing=running)
+        permits.release()
+
+
+def test_more_slots_than_a_batch(work, queue):
+    everyone = asyncio.Barrier(1100)
+
+    async def handle(_message):
+        await everyone.wait()
+
+    for _ in range(2):
+        queue.batch([{"payload": "x"}] * 550)
+    work(handle, concurrency=1100)
+    wait_for_counts(queue, succeeded=1100)
+
+
+def outlast_lease(queue, id, base=T0):
+    """Moves the clock past the end of the first lease, which is 3 seconds, in steps that each wait for an extension."""
+    for second in 2, 4:
+        eventually(lambda now=second: queue.read(id, now=at(now, base)).get("lease_expires_at") == at(now + 3, base))
+
+
+def test_a_job_outlasts_its_lease_even_if_it_blocks_the_event_loop(work, queue, gate):
+    async def handle(_message):
+        gate.wait()
+
+    queue.put(lease_seconds=3)
+    id = queue.enqueue()["id"]
+    work(handle)
+    wait_for_counts(queue, processing=1)
+    outlast_lease(queue, id)
+    gate.set()
+    eventually(lambda: queue.read(id, now=at(4))["status"] == "succeeded")
+    assert queue.read(id)["deliveries"] == 1
+
+
+@pytest.mark.parametrize("name", ["worker.py", "worker.sh"])
+def test_example_finishes_a_long_job_once(name, server, queue):
+    """The job lasts until its output is read."""
+    queue.put(lease_seconds=3)
+    id = queue.enqueue('{"to": "Ada", "text": "%s"}' % ("x" * 200_000))["id"]
+    command = [ROOT / "examples/workers" / name, f"http://127.0.0.1:{server.port}", queue.name]
+    with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, start_new_session=True) as worker:
+        try:
+            assert worker.stdout.read(1) == b"t"
+            outlast_lease(queue, id)
+            worker.stdout.readline()
+            eventually(lambda: queue.read(id, now=at(4))["status"] == "succeeded")
+        finally:
+            os.killpg(worker.pid, signal.SIGKILL)
+    assert queue.read(id)["deliveries"] == 1
+
+
+def test_a_lost_lease_keeps_its_slot_and_drops_its_outcome(work, queue, gate, caplog):
+    seen = []
+    queue.put(max_retries=1)
+    lost, following = queue.enqueue()["id"], queue.enqueue()["id"]
+    work(lambda message: (seen.append(message), gate.wait()), lease_seconds=1)
+    eventually(lambda: seen)
+    queue.client.now = at(10)
+    wait_for_counts(queue, dead=1)
+    eventually(lambda: "lost its lease" in caplog.text)
+    assert seen[0].lease_lost and queue.read(following)["status"] == "pending"
+    gate.set()
+    wait_for_counts(queue, succeeded=1)
+    assert queue.read(lost)["reason"] == "lease_expired"
+
+
+def test_the_worker_survives_the_deletion_of_its_queue(work, queue, gate):
+    queue.enqueue()
+    work(lambda _message: gate.wait())
+    wait_for_counts(queue, processing=1)
+    queue.delete(discard=True)
+    gate.set()
+    eventually(lambda: queue.client.get(queue.path).status == 200)  # the next poll creates it
+    queue.enqueue()
+    wait_for_counts(queue, succeeded=1)
+
+
+@both_kinds
+def test_a_message_that_arrives_during_the_shutdown_is_released(work, queue, proxy, gate, kind):
+    def delay_claims(path, forward):
+        reply = forward()
+        if path.endswith("/claim"):
+            gate.wait()
+        return reply
+
+    seen, proxy.intercept = [], delay_claims
+    id = queue.enqueue()["id"]
+    worker = work(kind(seen.append), proxy.address)
+    wait_for_counts(queue, processing=1)
+    worker.stop()
+    gate.set()
+    worker.done.result(120)
+    assert (seen, queue.read(id)["status"], queue.read(id)["retry_count"]) == ([], "pending", 0)
+
+
+def test_the_end_of_the_grace_period_cancels_and_releases(work, queue):
+    events = []
+
+    async def handle(_message):
+        try:
+            events.append("started")
+            await asyncio.Event().wait()
+        finally:
+            events.append("cancelled")
+
+    id = queue.enqueue()["id"]
+    worker = work(handle, grace_seconds=0.1)
+    eventually(lambda: events)
+    worker.stop()
+    worker.done.result(120)
+    assert (events, queue.read(id)["status"], queue.read(id)["retry_count"]) == (["started", "cancelled"], "pending", 0)
+
+
+def test_cancelling_run_async_lets_handlers_finish(nixie, server, queue):
+    async def main():
+        async def handle(_message):
+            task.cancel()
+            await asyncio.sleep(0.01)
+
+        task = asyncio.create_task(nixie.Worker(queue.name, handle, client=nixie.Client(f"127.0.0.1:{server.port}")).run_async())
+        with pytest.raises(asyncio.CancelledError):
+            await task
+
+    id, handler = queue.enqueue()["id"], signal.getsignal(signal.SIGTERM)
+    asyncio.run(main())
+    assert queue.read(id)["status"] == "succeeded" and signal.getsignal(signal.SIGTERM) == handler
+
+
+def test_errors_that_end_the_worker(nixie, work, queue, proxy):
+    with pytest.raises(nixie.ApiError, match="lease_seconds"):
+        work(print, lease_seconds=10**6).done.result(120)
+
+    queue.enqueue()
+    proxy.intercept = lambda path, forward: (403, b"") if path.endswith("/settle") else forward()
+    with pytest.raises(nixie.ApiError, match="403"):
+        work(lambda _message: None, proxy.address).done.result(120)
+
+    queue.enqueue()
+    proxy.intercept = lambda path, forward: None if path.endswith("/settle") else forward()
+    proxy.requests.clear()
+    worker = work(lambda _message: None, client=nixie.Client(proxy.address, timeout=120, retry_seconds=0))
+    eventually(lambda: sum(path.endswith("/settle") for _, path, _ in proxy.requests) > 3)  # a running worker never gives up
+    worker.stop()
+    with pytest.raises(nixie.UnavailableError):
+        worker.done.result(120)
+
+
+WAITING_WORKER = """
+import os, time, nixie
+
+{prefix}def handle(message):
+    open("started", "w").close()
+    while not os.path.exists("finish"):
+        {sleep}(0.02)
+
+nixie.Worker(os.environ["QUEUE"], handle).run()
+"""
+
+
+@pytest.mark.parametrize("ending, status", [("finish", "succeeded"), ("SIGINT", "pending"), ("SIGKILL", "pending")])
+@pytest.mark.parametrize("prefix, sleep", [("", "time.sleep"), ("import asyncio\nasync ", "await asyncio.sleep")], ids=["threads", "asyncio"])
+def test_sigterm_costs_no_attempt(program, server, queue, prefix, sleep, ending, status):
+    queue.put(lease_seconds=30000)
+    id, unstarted = queue.enqueue()["id"], queue.enqueue()["id"]
+    worker = program(WAITING_WORKER.format(prefix=prefix, sleep=sleep), server, QUEUE=queue.name)
+    worker.until((worker.output.parent / "started").exists, lambda: "not started")
+    queue.read(id, now=at(1))
+    worker.process.terminate()
+    eventually(lambda: queue.read(id, now=at(1))["lease_expires_at"] == at(30001))  # the worker has announced its shutdown
+
+    if ending == "finish":
+        (worker.output.parent / "finish").touch()
+    else:
+        worker.process.send_signal(signal.Signals[ending])
+    assert worker.process.wait(120) == (-signal.SIGKILL if ending == "SIGKILL" else 0), worker.output.read_text()
+    message = queue.read(id, now=at(40000 if ending == "SIGKILL" else 1))
+    assert (message["status"], message["retry_count"], queue.read(unstarted).get("deliveries", 0)) == (status, 0, 0)
+
+
+LEDGER_WORKER = """
+import os, time, nixie
+
+ledger = os.open("ledger", os.O_WRONLY | os.O_APPEND | os.O_CREAT)
+
+def handle(message):
+    os.write(ledger, f"{message.text} {message.attempt}\\n".encode())
+    while message.text == "slow" and not os.path.exists("finish"):
+        time.sleep(0.02)
+
+nixie.Worker("jobs", handle, concurrency=4, lease_seconds=3).run()
+"""
+
+
+def test_no_job_is_lost_through_a_kill_and_a_failover(nixie, program, start):
+    """The server is killed under load. It returns first at its own address, and then at the second one."""
+    token = "a-token-for-this-test"
+    server = start(env={"NIXIE_TOKEN": token})
+    first, second = f"127.0.0.1:{server.port}", f"127.0.0.2:{server.port}"
+    producer = nixie.Client(f"{first},{second}", token=token, retry_seconds=600)
+    connect = functools.partial(Client, server, token=token)
+    with contextlib.closing(connect()) as client:
+        client.queue("jobs").put(backoff={"kind": "fixed", "base_seconds": 0})
+    slow = producer.enqueue("jobs", "slow")
+    worker = program(LEDGER_WORKER, server, NIXIE_SERVER=f"{first},{second}", NIXIE_TOKEN=token)
+    ledger, sent, is_done = worker.output.parent / "ledger", ["slow"], threading.Event()
+
+    def produce():
+        while not is_done.is_set():
+            batch = [str(len(sent) + i) for i in range(5)]
+            producer.enqueue_batch("jobs", batch)
+            sent.extend(batch)
+            is_done.wait(0.01)
+
+    def wait_for_progress():
+        target = len(sent) + 20
+        worker.until(lambda: ledger.exists() and f"\n{target} " in ledger.read_text() or producing.done(), lambda: "no progress")
+
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        producing = pool.submit(produce)
+        try:
+            for server.http in first, second:
+                wait_for_progress()
+                server.restart(kill=True)
+            wait_for_progress()
+        finally:
+            is_done.set()
+        producing.result()
+
+    with contextlib.closing(connect()) as client:
+        queue = client.queue("jobs")
+        outlast_lease(queue, slow, EPOCH)  # this also ends the leases of claims whose replies the kills destroyed
+        (worker.output.parent / "finish").touch()
+        worker.until(lambda: queue.counts()["succeeded"] == len(sent), queue.counts)
+        assert queue.counts()["pending"] + queue.counts()["processing"] + queue.counts()["dead"] == 0
+    runs = ledger.read_text().splitlines()
+    assert {line.split()[0] for line in runs} == set(sent)
+    assert max(collections.Counter(runs).values()) == 1 and "slow 2" not in runs
+
+
+def test_guides(program, live):
+    produce, threads, coroutines = python_library.samples("python.md")
+    for sample in threads, coroutines:
+        assert len(sample.splitlines()) <= 10
+        assert program(produce, live).process.wait(120) == 0
+        worker = program(sample, live)
+        worker.until(lambda worker=worker: worker.output.read_text().count("sending to") == 3, lambda: "no output")
+        worker.process.terminate()
+        assert worker.process.wait(120) == 0
+    with contextlib.closing(Client(live)) as client:
+        assert client.queue("emails").counts()["succeeded"] == 6
