@@ -1,0 +1,98 @@
+"""Empty jobs per second: the Python library on Nixie beside Celery on RabbitMQ. bench/README.md describes the method."""
+import contextlib
+import os
+import pathlib
+import re
+import signal
+import statistics
+import subprocess
+import sys
+import tempfile
+import threading
+from collections.abc import Callable
+from typing import Any
+
+from amqp import Rabbit
+from harness import Nixie, Table, Trouble, count, note, pairs, spread
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent
+# The concurrency, and RabbitMQ's type of queue. Only a quorum queue syncs acknowledgements to disk, as Nixie does.
+ROWS = [(4, "quorum"), (16, "quorum"), (4, "classic")]
+RUN_SECONDS_MAX = 240
+
+# Each program enqueues its jobs and then runs the worker. The first fifth of the jobs is the warm-up. All jobs are empty, except that two
+# print the time: the first after the warm-up, and the last.
+COMMON = """
+import os, sys, time
+address, concurrency, jobs = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
+MARKS = (jobs // 5, jobs - 1)
+
+def job(number):
+    if number in MARKS:
+        os.write(1, f"mark {time.monotonic()}\\n".encode())
+"""
+NIXIE = """
+import nixie
+client, queue = nixie.Client(address), f"jobs-{os.getpid()}"
+for start in range(0, jobs, 1000):
+    client.enqueue_batch(queue, [str(number) for number in range(start, min(start + 1000, jobs))])
+nixie.Worker(queue, lambda message: job(message.json()), concurrency=concurrency, client=client).run()
+"""
+CELERY = """
+import celery
+app = celery.Celery(broker=address)
+app.conf.update(task_acks_late=True, task_ignore_result=True, task_default_queue=f"jobs-{os.getpid()}", worker_redirect_stdouts=False,
+                task_default_queue_type="QUEUE_TYPE", broker_native_delayed_delivery_queue_type="classic")
+task = app.task(name="job")(job)
+with app.producer_or_acquire() as producer:
+    for number in range(jobs):
+        task.apply_async([number], producer=producer)
+app.worker_main(["--quiet", "worker", f"--concurrency={concurrency}", "--without-gossip", "--without-mingle", "--without-heartbeat"])
+"""
+
+
+def measure(settings: Any, source: str, packages: pathlib.Path, address: str, concurrency: int, jobs: int) -> float:
+    command = [sys.executable, "-c", COMMON + source, address, str(concurrency), str(jobs)]
+    env = {"PATH": os.environ["PATH"], "PYTHONPATH": str(packages), "C_FORCE_ROOT": "1"}
+    with tempfile.TemporaryFile("w+") as errors, subprocess.Popen(
+            command, cwd=settings.dir, env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=errors, text=True,
+            start_new_session=True) as process:
+        def kill() -> None:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+
+        watchdog = threading.Timer(RUN_SECONDS_MAX, kill)
+        watchdog.start()
+        marks = []
+        try:
+            for line in process.stdout or ():
+                if line.startswith("mark "):
+                    marks.append(float(line.split()[1]))
+                if len(marks) == 2:
+                    return (jobs - 1 - jobs // 5) / abs(marks[1] - marks[0])
+        finally:
+            watchdog.cancel()
+            kill()
+        errors.seek(0)
+        raise Trouble(f"the worker ended early\n{errors.read()[-2000:]}")
+
+
+def point_python(settings: Any, table: Table) -> None:
+    from lib import sdk  # needs pytest, unlike the other points
+
+    pinned = ROOT / "tests/libraries/python/celery"
+    sdk.python(pinned)
+    version = re.findall(r"^celery==(.*)", (pinned / "requirements.txt").read_text(), re.MULTILINE)[0]
+    with Nixie(settings) as nixie, Rabbit(settings) as rabbit:
+        def runner(source: str, packages: pathlib.Path, address: str, concurrency: int, jobs: int) -> Callable[[], float]:
+            return lambda: measure(settings, source, packages, address, concurrency, settings.scaled(jobs))
+
+        for concurrency, kind in ROWS:
+            ours, peers = pairs(settings, runner(NIXIE, ROOT / "clients/python", nixie.address, concurrency, 15000),
+                                runner(CELERY.replace("QUEUE_TYPE", kind), pinned / "build",
+                                       f"amqp://127.0.0.1:{rabbit.server.amqp_port}", concurrency, 5000))
+            note(f"concurrency {concurrency}, {kind}: Nixie {spread(ours, '{:,.0f}')}, Celery {spread(peers, '{:,.0f}')}")
+            ratios = [a / b for a, b in zip(ours, peers, strict=True)]
+            target = (f">= 2 x Celery {version}", statistics.median(ratios) >= 2) if kind == "quorum" else ("", None)
+            table.add("python", f"empty jobs, concurrency {concurrency}, {kind} queue", f"{count(statistics.median(ours))}/s",
+                      f"{count(statistics.median(peers))}/s", spread(ratios), *target)
