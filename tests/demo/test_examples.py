@@ -10,7 +10,7 @@ import pytest
 from lib.client import Client
 from lib.server import ROOT
 
-WORKERS = {"worker.sh": ["sh", "curl", "jq"], "worker.py": [], "worker.mjs": ["node"]}
+WORKERS = {"worker.sh": ["sh", "curl", "jq"], "worker.py": []}
 
 
 def wait_settled(q):

@@ -4,7 +4,7 @@ import globals from 'globals';
 import typescript from 'typescript-eslint';
 
 export default [
-  { ignores: ['**/schema.d.ts'] },
+  { ignores: ['**/schema.d.ts', 'clients/typescript/build'] },
   js.configs.recommended,
   ...typescript.configs.recommended,
   hooks.configs['recommended-latest'],
@@ -12,5 +12,7 @@ export default [
     languageOptions: { globals: globals.browser },
     rules: { eqeqeq: ['error', 'always', { null: 'ignore' }], 'no-var': 'error', 'prefer-const': 'error' },
   },
-  { files: ['tests/**'], languageOptions: { globals: globals.node } },
+  ...typescript.configs.strictTypeChecked.map((config) => ({ ...config, files: ['clients/typescript/src/**'] })),
+  { files: ['clients/typescript/src/**'], languageOptions: { parserOptions: { projectService: true } } },
+  { files: ['tests/**', 'examples/**'], languageOptions: { globals: globals.node } },
 ];

@@ -1,0 +1,212 @@
+// Requests to a server, or to the nodes of a cluster.
+import { readFileSync } from 'node:fs';
+import * as http from 'node:http';
+import * as https from 'node:https';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { TLSSocket } from 'node:tls';
+import { NixieError } from './errors.js';
+import type { ConnectionOptions } from './options.js';
+import { milliseconds } from './process.js';
+
+const IDLE_TIMEOUT_MS = 60_000; // below the server's default
+const CANCEL_TIMEOUT_MS = 2_000;
+const BACKOFF_MIN_MS = 100;
+const BACKOFF_MAX_MS = 2_000;
+
+interface Node {
+  url: URL;
+  agent: http.Agent;
+}
+
+export interface Limits {
+  /** The time for one node to respond. */
+  timeoutMs: number;
+  /** The time, on the clock of `performance.now()`, after which no retry starts. */
+  readonly deadline?: number;
+  /** Ends the retries. A response that the server is already sending is still returned. */
+  signal?: AbortSignal;
+  /** The request and its retries do not keep the process alive. */
+  background?: boolean;
+}
+
+/** Whether repeating the request could give another result. */
+export function isTransient(error: unknown): error is NixieError {
+  return error instanceof NixieError && error.transient;
+}
+
+function parseAddress(address: string): URL {
+  const text = address.includes('://') ? address : `http://${address}`;
+  if (!/^https?:/i.test(text) || !URL.canParse(text)) throw new TypeError(`"${address}" is not the HTTP address of a Nixie server`);
+  return new URL(text);
+}
+
+function readText(file: string | undefined): string | undefined {
+  return file ? readFileSync(file, 'utf8').trim() : undefined;
+}
+
+/** Proxies rewrite `%2F` and `..` in a path, so such names go into the query. */
+function pathOf(queue: string, route: string): string {
+  const name = encodeURIComponent(queue);
+  return /\/|^[.-]*$/.test(queue) ? `/queues/-/${route}?path_name=${name}` : `/queues/${name}/${route}`;
+}
+
+/** The `application/problem+json` form of an error. */
+export interface Problem {
+  status: number;
+  title?: string;
+  detail?: string;
+  errors?: { field: string; message: string }[];
+}
+
+export function errorOf({ status, title, detail, errors }: Problem): NixieError {
+  const reason = errors?.map(({ field, message }) => `${field} ${message}`).join('; ') ?? detail ?? title;
+  const transient = status === 408 || status === 429 || status >= 500;
+  return new NixieError(`HTTP ${String(status)}${reason ? `: ${reason}` : ''}`, { status, transient });
+}
+
+function parseResponse(status: number, text: string): unknown {
+  const ok = status >= 200 && status < 300;
+  let body: unknown;
+  try {
+    body = text ? JSON.parse(text) : {};
+  } catch {
+    // The error page of a proxy, or another service.
+    throw errorOf({ status, title: 'the response is not from Nixie' });
+  }
+  if (!ok) throw errorOf({ ...(body as object), status });
+  return body;
+}
+
+export class Connection {
+  readonly timeoutMs: number;
+  readonly retryMs: number;
+  readonly #nodes: Node[];
+  readonly #readToken: () => string | undefined;
+  #authorization: Record<string, string>;
+  #current = 0;
+
+  constructor(options: ConnectionOptions) {
+    const { env } = process;
+    this.timeoutMs = milliseconds('timeoutSeconds', options.timeoutSeconds ?? 15);
+    this.retryMs = milliseconds('retrySeconds', options.retrySeconds ?? 30);
+    const server = options.server ?? (env.NIXIE_SERVER || '127.0.0.1:8072');
+    const ca = readText(options.cacert ?? env.NIXIE_CACERT);
+    const agent = { keepAlive: true, timeout: IDLE_TIMEOUT_MS };
+    this.#nodes = (typeof server === 'string' ? server.split(',') : server).map((address) => {
+      const url = parseAddress(address.trim());
+      return { url, agent: url.protocol === 'https:' ? new https.Agent({ ...agent, ca }) : new http.Agent(agent) };
+    });
+    if (this.#nodes.length === 0) throw new TypeError('the list of Nixie servers is empty');
+    const token = options.token ?? (options.tokenFile ? undefined : env.NIXIE_TOKEN || undefined);
+    const tokenFile = options.tokenFile ?? env.NIXIE_TOKEN_FILE;
+    this.#readToken = () => token ?? readText(tokenFile);
+    this.#authorization = this.#readAuthorization();
+  }
+
+  #readAuthorization(): Record<string, string> {
+    const token = this.#readToken();
+    if (token && /[^ -~]/.test(token)) throw new TypeError('the Nixie token must be one line of ASCII');
+    return token ? { authorization: `Bearer ${token}` } : {};
+  }
+
+  /** Posts to a route of the queue, trying each node at most once. The node that responds also gets the next request. */
+  async post(queue: string, route: string, body: unknown, limits: Limits): Promise<unknown> {
+    const path = pathOf(queue, route);
+    const data = JSON.stringify(body);
+    const first = this.#current;
+    let failure: NixieError | undefined;
+    for (const offset of this.#nodes.keys()) {
+      const index = (first + offset) % this.#nodes.length;
+      try {
+        return await this.#authorized(this.#nodes[index] as Node, path, data, limits);
+      } catch (error) {
+        if (!(error instanceof NixieError) || (error.status !== undefined && error.status < 500)) throw error;
+        if (!failure?.transient) failure = error;
+        if (limits.signal?.aborted) break;
+        if (this.#current === index) this.#current = (index + 1) % this.#nodes.length;
+      }
+    }
+    throw failure as NixieError;
+  }
+
+  /** After a 401, tries again if the token file has changed. */
+  async #authorized(node: Node, path: string, data: string, limits: Limits): Promise<unknown> {
+    const used = this.#authorization.authorization;
+    let response = await this.#send(node, path, data, limits);
+    if (response.status === 401) {
+      this.#authorization = this.#readAuthorization();
+      if (this.#authorization.authorization !== used) response = await this.#send(node, path, data, limits);
+    }
+    return parseResponse(response.status, response.text);
+  }
+
+  #send(node: Node, path: string, data: string, limits: Limits): Promise<{ status: number; text: string }> {
+    const { url, agent } = node;
+    const { signal } = limits;
+    return new Promise((resolve, reject) => {
+      const request = (url.protocol === 'https:' ? https : http).request(url, {
+        method: 'POST',
+        path: url.pathname.replace(/\/$/, '') + path,
+        headers: { 'content-type': 'application/json', ...this.#authorization },
+        agent,
+      });
+      let finished = false;
+      const finish = (): void => {
+        finished = true;
+        clearTimeout(timer);
+        signal?.removeEventListener('abort', cancel);
+      };
+      const fail = (cause: NodeJS.ErrnoException): void => {
+        if (finished) return;
+        finish();
+        const untrusted = Boolean((request.socket as TLSSocket | null)?.authorizationError);
+        request.destroy();
+        if (request.reusedSocket && (cause.code === 'ECONNRESET' || cause.code === 'EPIPE') && !signal?.aborted) {
+          resolve(this.#send(node, path, data, limits)); // the server had closed the idle connection
+        } else {
+          reject(new NixieError(`${url.origin}: ${cause.message || String(cause.code)}`, { cause, transient: !untrusted }));
+        }
+      };
+      const expire = (): void => {
+        fail(new Error('no response in time'));
+      };
+      // Closing only the sending side ends a long poll, but still delivers messages that the server has just claimed for it.
+      const cancel = (): void => {
+        request.socket?.end();
+        clearTimeout(timer);
+        timer = setTimeout(expire, CANCEL_TIMEOUT_MS);
+      };
+      let timer = setTimeout(expire, limits.timeoutMs);
+      if (limits.background) {
+        timer.unref();
+        request.on('socket', (socket) => socket.unref());
+      }
+      signal?.addEventListener('abort', cancel);
+      request.on('error', fail).on('response', (response) => {
+        const chunks: Buffer[] = [];
+        response.on('error', fail).on('data', (chunk: Buffer) => chunks.push(chunk));
+        response.on('end', () => {
+          finish();
+          resolve({ status: response.statusCode ?? 0, text: Buffer.concat(chunks).toString() });
+        });
+      });
+      request.end(data);
+    });
+  }
+}
+
+/** Repeats `attempt` after transient errors, with backoff, until the deadline or the signal. Then throws the last error. */
+export async function retry<T>(attempt: () => Promise<T>, limits: Limits, onError?: (error: NixieError) => void): Promise<T> {
+  for (let backoffMs = BACKOFF_MIN_MS; ; backoffMs = Math.min(2 * backoffMs, BACKOFF_MAX_MS)) {
+    try {
+      return await attempt();
+    } catch (error) {
+      const delayMs = backoffMs * (0.5 + Math.random() / 2);
+      if (!isTransient(error) || limits.signal?.aborted || performance.now() + delayMs >= (limits.deadline ?? Infinity)) throw error;
+      onError?.(error);
+      await sleep(delayMs, undefined, { signal: limits.signal, ref: !limits.background }).catch(() => {
+        throw error;
+      });
+    }
+  }
+}

@@ -1,0 +1,35 @@
+// A registered symbol, unlike `instanceof`, also works if a program loads both the ES module and the CommonJS build.
+const PERMANENT = Symbol.for('nixie.permanent');
+
+/** Thrown by a handler, this error or a subclass dead-letters the message without retries. */
+export class PermanentError extends Error {
+  static {
+    Object.defineProperty(this.prototype, PERMANENT, { value: true });
+  }
+}
+
+/** A request that Nixie refused or did not answer. */
+export class NixieError extends Error {
+  override readonly name = 'NixieError';
+  /** The HTTP status, or undefined if there was no response. */
+  readonly status: number | undefined;
+  /** Whether the same request could succeed later. */
+  readonly transient: boolean;
+
+  constructor(message: string, options: { status?: number; transient: boolean; cause?: unknown }) {
+    super(message, options);
+    this.status = options.status;
+    this.transient = options.transient;
+  }
+}
+
+export type ErrorClass = abstract new (...args: never[]) => unknown;
+
+/** Never throws. */
+export function isPermanent(thrown: unknown, classes: readonly ErrorClass[]): boolean {
+  try {
+    return PERMANENT in Object(thrown) || classes.some((type) => thrown instanceof type);
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,103 @@
+// Hooks for consumers of other protocols. The parameter types name only the members that a hook reads, so no framework is imported.
+import { Reporter } from './reporter.js';
+
+const shared = new Reporter();
+
+export interface SqsMessage {
+  MessageId?: string | undefined;
+  Body?: string | undefined;
+}
+
+export interface LambdaRecord {
+  messageId: string;
+  eventSourceARN: string;
+  body: string;
+}
+
+export interface AmqpMessage {
+  properties: { messageId?: unknown; headers?: Record<string, unknown> | undefined };
+}
+
+/** Reports the error of a message with the given ID. Never rejects. */
+export function reportError(queue: string, messageId: string | number | undefined, error: unknown, reporter = shared): Promise<void> {
+  return reporter.report(queue, messageId, error);
+}
+
+/** Returns the name in a queue URL, or the argument if it is a name. */
+function sqsQueueName(queue: string): string {
+  const name = /^https?:\/\/.*\/([^/]+)\/?$/.exec(queue)?.[1];
+  try {
+    return name === undefined ? queue : decodeURIComponent(name);
+  } catch {
+    return queue;
+  }
+}
+
+/** Wraps `handleMessage` of sqs-consumer. An error is reported and then rethrown. `queue` is the queue's URL or name. */
+export function sqsHandler<M extends SqsMessage, R>(
+  queue: string,
+  handler: (message: M) => R | Promise<R>,
+  reporter = shared,
+): (message: M) => Promise<R> {
+  return async function (this: unknown, message) {
+    try {
+      return await handler.call(this, message);
+    } catch (error) {
+      await reporter.report(sqsQueueName(queue), message.MessageId, error);
+      throw error;
+    }
+  };
+}
+
+/** Wraps `handleMessageBatch` of sqs-consumer. An error fails the whole batch, so it is reported for each message and then rethrown. */
+export function sqsBatchHandler<M extends SqsMessage, R>(
+  queue: string,
+  handler: (messages: M[]) => R | Promise<R>,
+  reporter = shared,
+): (messages: M[]) => Promise<R> {
+  return async function (this: unknown, messages) {
+    const ids = messages.map((message) => message.MessageId); // the handler may consume the array
+    try {
+      return await handler.call(this, messages);
+    } catch (error) {
+      await Promise.all(ids.map((id) => reporter.report(sqsQueueName(queue), id, error)));
+      throw error;
+    }
+  };
+}
+
+/** Reports the error of an amqplib message. Call it before `nack` or `reject`. Never rejects. */
+export function reportAmqp(queue: string, message: AmqpMessage | null, error: unknown, reporter = shared): Promise<void> {
+  const id = message?.properties.messageId || message?.properties.headers?.['x-nixie-id'];
+  return reporter.report(queue, typeof id === 'string' || typeof id === 'number' ? id : undefined, error);
+}
+
+/**
+ * Returns a Lambda handler for an SQS event source, which must have `ReportBatchItemFailures` enabled. It calls `handler` for one
+ * record after the other, and logs, reports and returns those that throw. In a FIFO queue, the records after a failure are returned
+ * unprocessed.
+ */
+export function lambdaBatch<R extends LambdaRecord, C>(
+  handler: (record: R, context: C) => unknown,
+  reporter = shared,
+): (event: { Records: R[] }, context: C) => Promise<{ batchItemFailures: { itemIdentifier: string }[] }> {
+  return async ({ Records }, context) => {
+    const batchItemFailures: { itemIdentifier: string }[] = [];
+    for (const record of Records) {
+      const { messageId, eventSourceARN: arn } = record;
+      const queue = arn.slice(arn.lastIndexOf(':') + 1);
+      if (batchItemFailures.length > 0 && queue.endsWith('.fifo')) {
+        batchItemFailures.push({ itemIdentifier: messageId });
+        continue;
+      }
+      try {
+        await handler(record, context);
+      } catch (error) {
+        console.error(`message ${messageId} failed:`, error);
+        batchItemFailures.push({ itemIdentifier: messageId });
+        await reporter.report(queue, messageId, error);
+      }
+    }
+    return { batchItemFailures };
+  };
+}

@@ -1,0 +1,303 @@
+// 1. The worker claims at most as many messages as it has free slots. A slot is free once its message is settled.
+// 2. A lease is extended from the claim until the server has the outcome.
+// 3. Every request about a message carries its lease token, so it is safe to repeat.
+import { setMaxListeners } from 'node:events';
+import { Connection, errorOf, isTransient, type Limits, type Problem, retry } from './connection.js';
+import { type ErrorClass, isPermanent, type NixieError } from './errors.js';
+import { describe } from './failure.js';
+import type { ProcessOptions } from './options.js';
+import { identityOf, loggerOf, milliseconds } from './process.js';
+
+const CLAIM_MAX = 1000;
+const WAIT_SECONDS = 20;
+const RELEASE_TIMEOUT_MS = 2_000;
+const WARNING_INTERVAL_MS = 30_000;
+const DUPLICATE_SIGNAL_MS = 500; // under `npm start`, one Ctrl-C arrives twice
+const STOP_SIGNALS = ['SIGTERM', 'SIGINT'] as const;
+
+export interface Message {
+  /** The same in every attempt. */
+  readonly id: number;
+  readonly queue: string;
+  /** 1 for the first delivery. */
+  readonly attempt: number;
+  readonly key: string | undefined;
+  readonly headers: Readonly<Record<string, unknown>>;
+  /** The message object of the HTTP API. */
+  readonly raw: Readonly<Record<string, unknown>>;
+  /** Aborted when the lease is lost or the shutdown's grace period ends. Another worker may then get the message. */
+  readonly signal: AbortSignal;
+  bytes(): Uint8Array;
+  /** Throws if the payload is not UTF-8. */
+  text(): string;
+  /** Throws if the payload is not JSON. */
+  json(): unknown;
+}
+
+/** The message succeeds when the handler returns, and the attempt fails when it throws. */
+export type Handler = (message: Message) => unknown;
+
+export interface WorkerOptions extends ProcessOptions {
+  /** The number of handlers that run at once. Default: 1. */
+  concurrency?: number | undefined;
+  /** The time after a crash until a message is delivered again. It does not limit a handler. Default: the queue's policy. */
+  leaseSeconds?: number | undefined;
+  /** How long a shutdown waits for running handlers before it returns their messages to the queue. Default: no limit. */
+  graceSeconds?: number | undefined;
+  /** Error classes that count as a PermanentError. */
+  permanent?: readonly ErrorClass[] | undefined;
+  /** Starts the shutdown, instead of SIGTERM and SIGINT. */
+  signal?: AbortSignal | undefined;
+}
+
+interface Claimed extends Record<string, unknown> {
+  id: number;
+  lease: string;
+  attempt: number;
+  payload: string | null;
+  payload_base64?: string;
+  key?: string;
+  headers?: Record<string, unknown>;
+  updated_at: string;
+  lease_expires_at: string;
+}
+
+interface Action {
+  action: 'succeed' | 'fail' | 'release' | 'extend';
+  [field: string]: unknown;
+}
+
+function messageOf(queue: string, claimed: Claimed, signal: AbortSignal): Message {
+  const { id, attempt, key, headers = {}, payload, payload_base64: base64 = '' } = claimed;
+  const bytes = (): Uint8Array => (payload === null ? Buffer.from(base64, 'base64') : Buffer.from(payload));
+  const text = (): string => payload ?? new TextDecoder('utf-8', { fatal: true }).decode(bytes());
+  const json = (): unknown => JSON.parse(text().replace(/^\uFEFF/, ''));
+  return { id, queue, attempt, key, headers, raw: claimed, signal, bytes, text, json };
+}
+
+/** Both times are from the server's clock, so the worker's clock does not matter. */
+function leaseSecondsOf(claimed: Claimed): number {
+  const parse = (time: string): number => Date.parse(`${time.replace(' ', 'T')}Z`);
+  return Math.max(1, (parse(claimed.lease_expires_at) - parse(claimed.updated_at)) / 1000);
+}
+
+class Worker {
+  readonly #connection: Connection;
+  readonly #warn: (message: string) => void;
+  readonly #concurrency: number;
+  readonly #graceMs: number;
+  readonly #claimFields: object;
+  readonly #permanent: readonly ErrorClass[];
+  readonly #stopping = new AbortController();
+  readonly #graceEnded = new AbortController();
+  readonly #running = new Set<Promise<void>>();
+  #wake: (() => void) | undefined;
+  #graceTimer: NodeJS.Timeout | undefined;
+  #stoppedAt = Infinity;
+  #nextWarning = 0;
+
+  constructor(
+    readonly queue: string,
+    readonly handler: Handler,
+    options: WorkerOptions,
+  ) {
+    const { concurrency = 1, leaseSeconds, graceSeconds = Infinity, permanent = [] } = options;
+    if (typeof handler !== 'function') throw new TypeError('the handler must be a function');
+    if (!permanent.every((type) => typeof type === 'function')) throw new TypeError('permanent must be a list of classes');
+    if (!Number.isInteger(concurrency) || concurrency < 1) throw new RangeError('concurrency must be a positive integer');
+    const { name, version } = identityOf(options);
+    this.#connection = new Connection(options);
+    this.#warn = loggerOf(options);
+    this.#concurrency = concurrency;
+    this.#graceMs = milliseconds('graceSeconds', graceSeconds);
+    this.#claimFields = { wait_seconds: WAIT_SECONDS, lease_seconds: leaseSeconds, worker: name, worker_version: version };
+    this.#permanent = permanent;
+    setMaxListeners(0, this.#stopping.signal, this.#graceEnded.signal);
+  }
+
+  /** The first signal starts the shutdown, and a later one ends its grace period. */
+  readonly onSignal = (): void => {
+    if (performance.now() - this.#stoppedAt > DUPLICATE_SIGNAL_MS) this.#graceEnded.abort();
+    this.stop();
+  };
+
+  readonly stop = (): void => {
+    this.#stoppedAt = Math.min(this.#stoppedAt, performance.now());
+    this.#graceTimer ??= setTimeout(() => {
+      this.#graceEnded.abort();
+    }, this.#graceMs);
+    this.#stopping.abort();
+    this.#wake?.();
+  };
+
+  async run(): Promise<void> {
+    try {
+      while (!this.#stopping.signal.aborted) {
+        const free = this.#concurrency - this.#running.size;
+        if (free === 0) await new Promise<void>((resolve) => (this.#wake = resolve));
+        else for (const claimed of await this.#claim(Math.min(free, CLAIM_MAX))) this.#start(claimed);
+      }
+    } finally {
+      this.stop();
+      await Promise.all(this.#running);
+      clearTimeout(this.#graceTimer);
+    }
+  }
+
+  readonly #warnOfRetry = (error: NixieError): void => {
+    if (performance.now() < this.#nextWarning) return;
+    this.#nextWarning = performance.now() + WARNING_INTERVAL_MS;
+    this.#warn(`${error.message}; retrying`);
+  };
+
+  async #claim(count: number): Promise<Claimed[]> {
+    const limits = { timeoutMs: WAIT_SECONDS * 1000 + this.#connection.timeoutMs, signal: this.#stopping.signal };
+    const attempt = () => this.#connection.post(this.queue, 'claim', { ...this.#claimFields, count }, limits);
+    try {
+      return ((await retry(attempt, limits, this.#warnOfRetry)) as { messages: Claimed[] }).messages;
+    } catch (error) {
+      if (isTransient(error)) return []; // the worker is stopping
+      throw error;
+    }
+  }
+
+  #start(claimed: Claimed): void {
+    const task = this.#process(claimed).finally(() => {
+      this.#running.delete(task);
+      this.#wake?.();
+    });
+    this.#running.add(task);
+  }
+
+  /** Never rejects. */
+  async #process(claimed: Claimed): Promise<void> {
+    const cancelled = new AbortController();
+    const settled = new AbortController();
+    let handled = false;
+    const extending = this.#keepLease(claimed, settled.signal, () => {
+      if (!handled) cancelled.abort(new Error('the lease was lost'));
+    });
+    const action = this.#stopping.signal.aborted ? { action: 'release' as const } : await this.#handle(claimed, cancelled);
+    handled = true;
+    try {
+      const limits = this.#outcomeLimits(claimed);
+      await retry(() => this.#settle(claimed, action, limits), limits, this.#warnOfRetry);
+    } catch (error) {
+      this.#warn(`message ${String(claimed.id)}: "${action.action}" was not confirmed: ${describe(error).error}`);
+    }
+    settled.abort();
+    await extending;
+  }
+
+  /** Runs the handler until it ends or the grace period does. */
+  async #handle(claimed: Claimed, cancelled: AbortController): Promise<Action> {
+    const graceEnded = this.#graceEnded.signal;
+    let abandon = (): void => undefined;
+    try {
+      return await new Promise<Action>((resolve, reject) => {
+        abandon = () => {
+          cancelled.abort(new Error('the worker is shutting down'));
+          resolve({ action: 'release' });
+        };
+        graceEnded.addEventListener('abort', abandon);
+        Promise.resolve(this.handler(messageOf(this.queue, claimed, cancelled.signal))).then(() => {
+          resolve({ action: 'succeed' });
+        }, reject);
+      });
+    } catch (error) {
+      // An error that follows the cancellation is not the message's fault.
+      if (cancelled.signal.aborted) return { action: 'release' };
+      const failure = describe(error);
+      this.#warn(`message ${String(claimed.id)} failed: ${failure.error_class}: ${failure.error}`);
+      return { action: 'fail', ...failure, permanent: isPermanent(error, this.#permanent) };
+    } finally {
+      graceEnded.removeEventListener('abort', abandon);
+    }
+  }
+
+  /**
+   * Extends the lease after each third of it, and at once when the shutdown begins, until `settled`. Calls `onLost` if the server
+   * refuses, or has not confirmed an extension for the length of the lease. Never rejects.
+   */
+  async #keepLease(claimed: Claimed, settled: AbortSignal, onLost: () => void): Promise<void> {
+    const seconds = leaseSecondsOf(claimed);
+    const limits = { timeoutMs: this.#timeoutMs(claimed), signal: settled };
+    const stopping = this.#stopping.signal;
+    let expiry = setTimeout(onLost, seconds * 1000);
+    let announced = stopping.aborted;
+    const extend = async (): Promise<void> => {
+      const sentAt = performance.now();
+      announced = stopping.aborted;
+      await this.#settle(claimed, { action: 'extend', lease_seconds: seconds, stopping: announced }, limits);
+      clearTimeout(expiry);
+      expiry = setTimeout(onLost, Math.max(0, sentAt + seconds * 1000 - performance.now()));
+    };
+    try {
+      for (;;) {
+        if (announced || !stopping.aborted) await pauseUntilAny((seconds * 1000) / 3, [settled, stopping]);
+        if (settled.aborted) return;
+        await retry(extend, limits, this.#warnOfRetry);
+      }
+    } catch {
+      onLost();
+    } finally {
+      clearTimeout(expiry);
+    }
+  }
+
+  /** An outcome is retried without a limit while the worker runs, for `retrySeconds` in a shutdown, and briefly after the grace period. */
+  #outcomeLimits(claimed: Claimed): Limits {
+    const now = performance.now();
+    if (this.#graceEnded.signal.aborted) return { timeoutMs: RELEASE_TIMEOUT_MS, deadline: now + RELEASE_TIMEOUT_MS };
+    const deadline = (): number => Math.max(now, this.#stoppedAt) + this.#connection.retryMs;
+    return {
+      timeoutMs: this.#timeoutMs(claimed),
+      signal: this.#graceEnded.signal,
+      get deadline() {
+        return deadline();
+      },
+    };
+  }
+
+  /** Leaves time to try another node within the lease. */
+  #timeoutMs(claimed: Claimed): number {
+    return Math.min(this.#connection.timeoutMs, Math.max(1000, (leaseSecondsOf(claimed) * 1000) / 3));
+  }
+
+  async #settle({ id, lease }: Claimed, action: Action, limits: Limits): Promise<void> {
+    const response = await this.#connection.post(this.queue, 'settle', { items: [{ id, lease, ...action }] }, limits);
+    const problem = (response as { results: { error?: Problem }[] }).results[0]?.error;
+    if (problem) throw errorOf(problem);
+  }
+}
+
+/** Waits for the time to pass, or for one of the signals that is not aborted yet. */
+function pauseUntilAny(ms: number, signals: AbortSignal[]): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      clearTimeout(timer);
+      for (const signal of signals) signal.removeEventListener('abort', end);
+      resolve();
+    };
+    const timer = setTimeout(end, ms);
+    for (const signal of signals) signal.addEventListener('abort', end);
+  });
+}
+
+/**
+ * Calls the handler for each message of the queue. Resolves after a graceful shutdown. Rejects, also after one, if the server refuses
+ * a claim for a reason that retrying cannot fix, such as a wrong token.
+ */
+export async function work(queue: string, handler: Handler, options: WorkerOptions = {}): Promise<void> {
+  const { signal } = options;
+  const worker = new Worker(queue, handler, options);
+  if (signal?.aborted) return;
+  if (signal) signal.addEventListener('abort', worker.stop);
+  else for (const name of STOP_SIGNALS) process.on(name, worker.onSignal);
+  try {
+    await worker.run();
+  } finally {
+    signal?.removeEventListener('abort', worker.stop);
+    for (const name of STOP_SIGNALS) process.off(name, worker.onSignal);
+  }
+}
