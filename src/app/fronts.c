@@ -10,6 +10,7 @@
 #include "desk/desk.h"
 #include "net/conn.h"
 #include "net/relay.h"
+#include "otlp/otlp.h"
 #include "pubsub/pubsub.h"
 #include "push/push.h"
 #include "servicebus/servicebus.h"
@@ -23,8 +24,8 @@
 
 /* A protocol is a folder, and a line here; whoever shares a port stands behind whose it is. */
 static const struct front *const fronts[] = {
-    &api_front,    &amqp_front, &servicebus_front, &sqs_front,
-    &pubsub_front, &desk_front, &push_front,       &sources_front,
+    &api_front,  &amqp_front, &servicebus_front, &sqs_front,     &pubsub_front,
+    &otlp_front, &desk_front, &push_front,       &sources_front,
 };
 #define FRONTS (sizeof fronts / sizeof fronts[0])
 static_assert(FRONTS <= FRONTS_MAX, "there is room for all of them");

@@ -3,7 +3,7 @@
 
 #include "service/front.h"
 
-#define FRONTS_MAX 8
+#define FRONTS_MAX 9
 
 struct buf;
 struct listener;

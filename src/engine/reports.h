@@ -11,6 +11,7 @@ struct error_report {
     struct span queue; /* as the worker knows it; it need not exist. Empty: any permitted queue */
     struct span permitted;  /* the caller's queue patterns (model/access.h) */
     struct span message_id; /* any id of the message, or a task id; may be empty */
+    bool is_sender_id;      /* it is certainly not an id that this server assigned */
     /* The trace context that the message carries, in binary; both may be empty. */
     struct span trace_id, parent_span_id;
     int64_t failed_at; /* by the worker's clock; 0 = now */

@@ -70,6 +70,8 @@ static const char *phrase_of(unsigned status) {
         return "413 Content Too Large";
     case 414:
         return "414 URI Too Long";
+    case 415:
+        return "415 Unsupported Media Type";
     case 422:
         return "422 Unprocessable Content";
     case 424:

@@ -49,7 +49,7 @@ struct http_guest {
     bool (*is_its)(
         const struct request *r); /* asked for each request, also when only its head is here */
 };
-#define HTTP_GUESTS 4
+#define HTTP_GUESTS 5
 
 /* Takes over a connection whose unread input begins with the HTTP/2 preface, and adds it to connection_count. */
 struct http2_server {

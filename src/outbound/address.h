@@ -35,7 +35,7 @@ enum address_level {
 };
 
 #define ADDRESS_NETWORKS_MAX 64
-#define ADDRESS_OWN_PORTS_MAX 16
+#define ADDRESS_OWN_PORTS_MAX 18
 
 struct address_rules {
     enum address_level level;

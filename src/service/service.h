@@ -41,20 +41,20 @@ struct service_limits {
     int64_t request_timeout_ms, idle_timeout_ms;
 };
 
-/* A number of a front end, for metrics. */
+/* A number of a front end, for metrics. It is a counter if its name ends in "_total". */
 struct gauge {
     const char *name, *help; /* "nixie_amqp_channels" */
     uint64_t value;
 };
-#define FRONT_GAUGES 4
-#define SERVICE_GAUGES 32
+#define FRONT_GAUGES 12
+#define SERVICE_GAUGES 108
 
 struct service_listener {
     const char *protocol; /* "http", "amqp" or "amqps" */
     uint16_t port;
     bool is_tls;
 };
-#define SERVICE_LISTENERS 16
+#define SERVICE_LISTENERS 18
 
 /* A second protocol on the AMQP listeners, chosen by the first eight bytes of a connection. */
 struct amqp_guest {

@@ -33,6 +33,7 @@ fuzz_targets = [
   'management_publish',
   'mask',
   'node_state',
+  'otlp',
   'patch',
   'php',
   'policy',

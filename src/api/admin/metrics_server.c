@@ -174,8 +174,9 @@ void metrics_put_descriptors(struct buf *out) {
 static void put_fronts(struct buf *out, const struct service *s) {
     struct gauge gauges[SERVICE_GAUGES];
     unsigned n = s->gauges(s, gauges);
-    for (unsigned i = 0; i < n; i++)
-        put_one(out, gauges[i].name, "gauge", gauges[i].help, gauges[i].value);
+    for (const struct gauge *g = gauges; g < gauges + n; g++)
+        put_one(out, g->name, strstr(g->name, "_total") != NULL ? "counter" : "gauge", g->help,
+                g->value);
 }
 
 static void put_http(struct buf *out, const struct api *api) {

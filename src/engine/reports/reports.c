@@ -207,7 +207,8 @@ static struct record_report record_of(struct engine *e, int64_t now, const struc
     record.failure.at = is_past ? r->failed_at + CLOCK_SKEW_MS : now;
     const bool has_id = r->message_id.n > 0;
     if (has_id)
-        record.keys[0] = report_key_of_id(r->message_id);
+        record.keys[0] = r->is_sender_id ? report_key_of_sender_id(r->message_id)
+                                         : report_key_of_id(r->message_id);
     if (r->trace_id.n == TRACE_ID_BYTES && r->parent_span_id.n == SPAN_ID_BYTES) {
         struct trace_context context;
         memcpy(context.trace_id, r->trace_id.p, TRACE_ID_BYTES);

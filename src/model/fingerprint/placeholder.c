@@ -4,8 +4,8 @@
 static const char *const classes[] = {
     "lease_expired",       "returned", "nacked", "connection_lost", "MaxDeliveryCountExceeded",
     "TTLExpiredException", NULL};
-static const char *const errors_without_class[] = {"rejected", "abandoned", "unknown error",
-                                                   "the transaction was rolled back", NULL};
+static const char *const errors[] = {"rejected", "abandoned", "unknown error",
+                                     "the transaction was rolled back", NULL};
 
 static bool is_listed(struct span text, const char *const *list) {
     while (*list != NULL && !span_equal_str(text, *list))
@@ -15,6 +15,6 @@ static bool is_listed(struct span text, const char *const *list) {
 
 /* A class without a message is no error either: a source uses the name of a task as one. */
 bool error_is_placeholder(struct span error_class, struct span error, struct span detail) {
-    return detail.n == 0 && (error.n == 0 || is_listed(error_class, classes) ||
-                             (error_class.n == 0 && is_listed(error, errors_without_class)));
+    return detail.n == 0 &&
+           (error.n == 0 || is_listed(error_class, classes) || is_listed(error, errors));
 }

@@ -13,7 +13,7 @@
 #include <string.h>
 #include <strings.h>
 
-enum { SEED_ID = 1, SEED_TRACE, SEED_FALLBACK };
+enum { SEED_ID = 1, SEED_TRACE, SEED_FALLBACK, SEED_SENDER };
 enum { HEX_ID_DIGITS = 32, UUID_BYTES = 36, TRACE_HEADERS_MAX = 4 };
 
 /* -- trace headers ----------------------------------------------------------------------------- */
@@ -110,6 +110,11 @@ uint64_t report_key_of_id(struct span id) {
     return key_of(id, SEED_ID);
 }
 
+uint64_t report_key_of_sender_id(struct span id) {
+    uint64_t number;
+    return number_parse(id, UINT64_MAX, &number) ? key_of(id, SEED_SENDER) : report_key_of_id(id);
+}
+
 uint64_t report_key_of_number(uint64_t id) {
     char text[24];
     snprintf(text, sizeof text, "%" PRIu64, id);
@@ -197,6 +202,8 @@ void report_keys_read(const struct message_view *m, struct report_keys *ret) {
     *ret = (struct report_keys){0};
     const struct span sender_id = metadata_unpack(m->envelope).properties[STANDARD_MESSAGE_ID];
     add_id(ret, sender_id);
+    if (sender_id.n > 0)
+        add_key(ret, report_key_of_sender_id(sender_id));
     struct source_origin origin;
     const bool is_collected = source_origin_unpack(m->provenance, &origin) && !origin.is_live;
     const bool has_lost_id = is_collected && add_origin(ret, &origin) && sender_id.n == 0;

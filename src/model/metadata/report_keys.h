@@ -16,11 +16,13 @@ bool trace_context_parse(struct span text, struct trace_context *ret);
 
 /* Keys are never 0. */
 uint64_t report_key_of_id(struct span id);
+/* The same, except that a number does not match the message to which this server gave it. */
+uint64_t report_key_of_sender_id(struct span id);
 uint64_t report_key_of_number(uint64_t id);
 /* A fallback key is for a report that also has an id. Only a letter whose broker replaced that id has one. */
 uint64_t report_key_of_trace(const struct trace_context *context, bool is_fallback);
 
-#define REPORT_KEYS_PER_MESSAGE 24
+#define REPORT_KEYS_PER_MESSAGE 25
 
 struct report_keys {
     uint64_t items[REPORT_KEYS_PER_MESSAGE]; /* distinct */

@@ -1,6 +1,7 @@
 #include "wire/pubsub/json.h"
 
 #include "base/encoding.h"
+#include "base/json_count.h"
 #include "wire/pubsub/fields.h"
 
 #include <ctype.h>
@@ -307,22 +308,6 @@ static bool read_object(struct reader *r, const struct json *v, ProtobufCMessage
     return true;
 }
 
-/* An upper bound, found before the tree is built. */
-static size_t count_values(struct span text) {
-    size_t count = 1;
-    bool is_in_string = false;
-    for (size_t i = 0; i < text.n; i++) {
-        uint8_t c = text.p[i];
-        if (c == '"')
-            is_in_string = !is_in_string;
-        else if (is_in_string)
-            i += c == '\\';
-        else
-            count += c == ',' || c == '[' || c == '{';
-    }
-    return count;
-}
-
 void *pb_from_json(const ProtobufCMessageDescriptor *type, struct span text, unsigned flags,
                    struct arena *arena, struct pb_error *ret_error) {
     struct reader r = {.arena = arena, .flags = flags, .error = ret_error};
@@ -335,7 +320,7 @@ void *pb_from_json(const ProtobufCMessageDescriptor *type, struct span text, uns
         pb_fail(ret_error, "the JSON is in %s: send UTF-8", wide);
         return NULL;
     }
-    if (text.n > PB_JSON_VALUES_MAX && count_values(text) > PB_JSON_VALUES_MAX) {
+    if (text.n > PB_JSON_VALUES_MAX && json_count_values(text) > PB_JSON_VALUES_MAX) {
         pb_fail(ret_error, "the JSON has more than %d values", PB_JSON_VALUES_MAX);
         return NULL;
     }

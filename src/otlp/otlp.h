@@ -1,0 +1,8 @@
+/* An OTLP/HTTP receiver that shares the HTTP port, and keeps only the errors of workers (docs/opentelemetry.md).
+ *
+ *     http.c -> receiver.c -> export.c (fields.c) -> matcher.c -> report.c -> the engine */
+#pragma once
+
+#include "service/front.h"
+
+extern const struct front otlp_front;
