@@ -89,7 +89,7 @@ endif
 #       'clock.c',
 #     )
 core_sources = []
-foreach folder : ['base', 'model', 'wire', 'log', 'engine', 'net', 'service', 'replica', 'backup', 'outbound', 'sources', 'alerts', 'push', 'history', 'http', 'api', 'amqp', 'amqp1', 'servicebus', 'sqs', 'grpc', 'pubsub', 'otlp', 'desk', 'app', 'cli']
+foreach folder : ['base', 'model', 'wire', 'log', 'engine', 'net', 'service', 'credentials', 'replica', 'backup', 'outbound', 'sources', 'alerts', 'push', 'history', 'http', 'api', 'amqp', 'amqp1', 'servicebus', 'sqs', 'grpc', 'pubsub', 'otlp', 'desk', 'app', 'cli']
   subdir('src' / folder)
 endforeach
 

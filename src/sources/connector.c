@@ -2,6 +2,7 @@
 #include "sources/connector.h"
 
 #include "base/secrets.h"
+#include "credentials/provider.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -40,6 +41,10 @@ bool source_fail(struct source_context *context, const char *format, ...) {
     va_start(args, format);
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
+    if (context->config != NULL) {
+        credential_redact(context->config->credentials, text);
+        credential_redact(context->config->registry_credentials, text);
+    }
     memcpy(context->error, text, sizeof text);
     return false;
 }

@@ -21,6 +21,8 @@
 
 /* -- configuration --------------------------------------------------------------------------- */
 
+struct credential_provider;
+
 struct source_names {
     const char **items;
     size_t count;
@@ -39,6 +41,7 @@ struct source_config {
     uint64_t collect_max; /* dead letters; 0: no limit. The runner enforces it through the demand */
     int64_t observe_ms;   /* 0: derived from the broker's retry settings */
     const struct json *options; /* an object of strings, or NULL */
+    struct credential_provider *credentials, *registry_credentials; /* sources/auth.h; or NULL */
 };
 
 /* Set with `--option NAME=VALUE`. */
@@ -61,7 +64,7 @@ const char *source_option(const struct source_config *config, const char *name);
 /* Appends the current value of the secret that an option names; nothing if the option is not set. The
  * runner also reopens the handles when the value changes. */
 bool source_secret(struct source_context *context, const char *option, struct buf *out);
-/* Sets the error text, and returns false. */
+/* Sets the error text, without the source's tokens, and returns false. */
 bool source_fail(struct source_context *context, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
@@ -227,6 +230,9 @@ struct connector {
     const char *name;       /* "kafka" */
     const char *schemes[4]; /* of its URLs, without "://" */
     const struct source_option *options;
+    const char *auth_methods[5]; /* the values of the option `auth` (credentials/method.h) */
+    /* Optional: the method of a source without that option, or NULL. */
+    const char *(*default_auth)(const struct source_config *config);
     bool removes_records; /* collecting removes them from the broker */
     bool writes_back;     /* supports `dlt` */
     bool

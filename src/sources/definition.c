@@ -4,6 +4,8 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/secrets.h"
+#include "credentials/method.h"
+#include "sources/auth.h"
 #include "sources/dialects.h"
 
 #include <assert.h>
@@ -45,14 +47,16 @@ static struct source_names read_names(const struct fields *f, const char *field)
     return names;
 }
 
-static const struct source_option *find_option(const struct connector *connector,
-                                               struct span name) {
+enum option_kind { OPTION_UNKNOWN, OPTION_PLAIN, OPTION_SECRET };
+
+static enum option_kind option_kind(const struct connector *connector, struct span name) {
     const struct source_option *const tables[] = {connector->options, source_dialect_options};
     for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++)
         for (const struct source_option *o = tables[i]; o && o->name; o++)
             if (glob_match(span_str(o->name), name))
-                return o;
-    return NULL;
+                return o->is_secret ? OPTION_SECRET : OPTION_PLAIN;
+    const struct credential_option *o = source_auth_option(connector, name);
+    return o == NULL ? OPTION_UNKNOWN : o->is_secret ? OPTION_SECRET : OPTION_PLAIN;
 }
 
 static void check_options(const struct source_definition *d, struct field_errors *errors) {
@@ -63,12 +67,12 @@ static void check_options(const struct source_definition *d, struct field_errors
     }
     for (size_t i = 0; i < json_count(f.object); i++) {
         const char *name = (const char *)json_name_at(f.object, i).p;
-        const struct source_option *option = find_option(d->connector, span_str(name));
+        const enum option_kind kind = option_kind(d->connector, span_str(name));
         const char *value = read_text(&f, name, json_member_at(f.object, i), VALUE_BYTES_MAX);
-        if (option == NULL)
+        if (kind == OPTION_UNKNOWN)
             field_error_add(errors, f.prefix, name, "unknown_field",
                             "is not an option of %s sources", d->connector->name);
-        else if (value && option->is_secret && !secret_name_is_valid(span_str(value)))
+        else if (value && kind == OPTION_SECRET && !secret_name_is_valid(span_str(value)))
             field_error_add(errors, f.prefix, name, "out_of_range",
                             "must be the name of a file in secrets-dir");
     }
@@ -131,6 +135,8 @@ static void read_members(struct source_definition *d, struct field_errors *error
         return;
     check_options(d, errors);
     check_purpose(d, errors);
+    if (errors->count == 0)
+        source_auth_init(c, d->connector);
 }
 
 struct source_definition *source_definition_new(struct span name, const struct json *object,
@@ -165,6 +171,7 @@ struct source_definition *source_definition_new(struct span name, const struct j
 void source_definition_free(struct source_definition *d) {
     if (d == NULL)
         return;
+    source_auth_release(&d->config);
     free(d->config.dead.items);
     free(d->config.allow.items);
     free(d->config.live.items);
@@ -184,8 +191,7 @@ uint64_t source_secrets_version(const struct source_definition *d) {
     const struct json *options = d->config.options;
     uint64_t version = 0;
     for (size_t i = 0; i < json_count(options); i++) {
-        const struct source_option *option = find_option(d->connector, json_name_at(options, i));
-        if (option && option->is_secret)
+        if (option_kind(d->connector, json_name_at(options, i)) == OPTION_SECRET)
             version = 31 * version + secret_version(json_string(json_member_at(options, i)));
     }
     return version;

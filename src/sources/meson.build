@@ -1,5 +1,6 @@
 sources_deps = []
 sources_files = files(
+  'auth.c',
   'batch.c',
   'budget.c',
   'connector.c',

@@ -6,6 +6,7 @@
 #include "sources/inspection.h"
 #include "sources/session.h"
 #include "sources/skip_request.h"
+#include "sources/sources.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -226,6 +227,7 @@ struct source_request *source_request_plan(struct service *s, struct source_defi
                                            const struct send_targets *targets) {
     struct source_request *r =
         request_new(s, d, PLAN_MS + (int64_t)targets->by_name.count * PLAN_TARGET_MS);
+    sources_share_credentials(s->sources, d);
     inspection_init(&r->inspection, s->engine, d, targets);
     return start(r, run_plan);
 }
@@ -234,6 +236,7 @@ struct source_request *source_request_skip(struct service *s, struct source_defi
                                            struct json *body, const struct skip_request *skip,
                                            const struct act *act) {
     struct source_request *r = request_new(s, d, SKIP_MS);
+    sources_share_credentials(s->sources, d);
     struct span texts[] = {act->actor, act->reason};
     r->texts = spans_keep(texts, 2);
     r->act = (struct act){texts[0], texts[1]};

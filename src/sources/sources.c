@@ -5,9 +5,11 @@
 
 #include "base/logging.h"
 #include "base/mem.h"
+#include "credentials/ambient.h"
 #include "engine/sources/sources.h"
 #include "net/loop.h"
 #include "service/front.h"
+#include "sources/auth.h"
 #include "sources/budget.h"
 #include "sources/request.h"
 
@@ -188,6 +190,8 @@ static struct source_status status_of(const struct sources *all, const struct so
         .failing_since = s->waiting_since,
         .warning = r->progress.warning[0] != '\0' ? r->progress.warning : r->registry_warning,
         .totals = r->totals,
+        .credentials = r->definition->config.credentials,
+        .registry_credentials = r->definition->config.registry_credentials,
         .stalls = r->stalls.n > 0 ? buf_span(&r->stalls) : span_str("[]")};
     for (size_t i = 0; i < PART_COUNT; i++) {
         status.totals.errors += r->sessions[i]->errors;
@@ -227,8 +231,52 @@ bool sources_status_at(const struct sources *all, size_t index, struct source_st
     return false;
 }
 
+void sources_share_credentials(const struct sources *all, struct source_definition *d) {
+    const struct source *s = find(all, span_str(d->name));
+    if (s != NULL && span_equal(buf_span(&d->text), buf_span(&s->runner.definition->text)))
+        source_auth_share(&d->config, &s->runner.definition->config);
+}
+
 struct source_requests *sources_requests(struct sources *all) {
     return &all->requests;
+}
+
+/* -- settings -------------------------------------------------------------------------------- */
+
+enum { SET_AMBIENT_CLOUDS, SET_AMBIENT_HOSTS, SETTING_COUNT };
+
+struct sources_settings {
+    const char *values[SETTING_COUNT];
+};
+
+static const struct setting rows[] = {
+    {.name = "ambient-credentials",
+     .value = "LIST",
+     .id = SET_AMBIENT_CLOUDS,
+     .traits = SETTING_LIVE,
+     .otherwise = "none",
+     .help = "clouds whose machine identity sources may use: aws, google, azure"},
+    {.name = AMBIENT_HOSTS_SETTING,
+     .value = "LIST",
+     .id = SET_AMBIENT_HOSTS,
+     .traits = SETTING_LIVE,
+     .help = "hosts that may receive that identity, besides the cloud's own services"},
+    {0},
+};
+
+static void *settings_new(struct identities *unused) {
+    (void)unused;
+    return mem_alloc(sizeof(struct sources_settings));
+}
+
+static bool set(void *settings, int id, const char *text, struct trouble *t) {
+    ((struct sources_settings *)settings)->values[id] = text;
+    return (id == SET_AMBIENT_CLOUDS ? ambient_check_clouds : ambient_check_hosts)(text, t->text);
+}
+
+/* Returns true if they have changed. */
+static bool apply_settings(const struct sources_settings *s) {
+    return ambient_configure(s->values[SET_AMBIENT_CLOUDS], s->values[SET_AMBIENT_HOSTS]);
 }
 
 /* -- the server's hooks ------------------------------------------------------------------------ */
@@ -243,7 +291,7 @@ static void on_commit(struct barrier_waiter *w) {
 }
 
 static void *on_start(struct service *service, const void *settings) {
-    (void)settings;
+    (void)apply_settings(settings);
     struct sources *all = mem_alloc(sizeof *all);
     all->service = service;
     all->commit.done = on_commit;
@@ -277,8 +325,15 @@ static void on_work(void *self) {
 }
 
 static void on_reload(void *self, const void *settings) {
-    (void)settings;
-    sources_refresh(self);
+    struct sources *all = self;
+    const bool has_changed = apply_settings(settings);
+    /* Open connections must not outlive their permission. */
+    for (struct source *s = all->first; has_changed && s != NULL; s = s->next) {
+        const struct credential_provider *p = s->runner.definition->config.credentials;
+        if (p && ambient_is_used(credential_provider_method(p), credential_provider_config(p)))
+            source_close(s);
+    }
+    sources_refresh(all);
 }
 
 static void on_drain(void *self) {
@@ -308,11 +363,12 @@ static void on_free(void *self) {
     free(all);
 }
 
-static const struct setting no_settings[] = {{0}};
-
 const struct front sources_front = {
     .name = "sources",
-    .rows = no_settings,
+    .rows = rows,
+    .settings_new = settings_new,
+    .set = set,
+    .settings_free = free,
     .start = on_start,
     .reload = on_reload,
     .work = on_work,

@@ -4,7 +4,9 @@
 #include "base/bytes.h"
 
 struct connector;
+struct credential_provider;
 struct front;
+struct source_definition;
 struct sources; /* service->sources */
 
 extern const struct front sources_front;
@@ -35,6 +37,7 @@ struct source_status {
     const char *error, *warning; /* UTF-8; empty if there is none */
     int64_t failing_since;       /* 0: not failing */
     struct source_totals totals;
+    struct credential_provider *credentials, *registry_credentials; /* or NULL */
     struct span stalls; /* a JSON array, as the connector's watch() wrote it */
 };
 
@@ -44,5 +47,7 @@ bool sources_status(const struct sources *all, struct span name, struct source_s
 /* True if the server can afford another source. Otherwise it fills `ret_reason`, which has SOURCE_TEXT_MAX bytes. */
 bool sources_have_room(const struct sources *all, const struct connector *connector,
                        char *ret_reason);
+/* Makes a definition use the credential providers of the running source, if that has the same definition. */
+void sources_share_credentials(const struct sources *all, struct source_definition *d);
 /* Call after a source was stored or removed. */
 void sources_refresh(struct sources *all);

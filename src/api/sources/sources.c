@@ -8,6 +8,7 @@
 #include "api/work.h"
 #include "base/mem.h"
 #include "engine/sources/sources.h"
+#include "sources/auth.h"
 #include "sources/dialects.h"
 #include "sources/request.h"
 #include "sources/session.h"
@@ -36,6 +37,26 @@ static void put_definition(struct json_writer *w, const struct source_view *v) {
     view_flag(w, "removes_records", connector && connector->removes_records && !copies);
 }
 
+static void put_credentials(struct json_writer *w, const char *name,
+                            struct credential_provider *provider) {
+    if (provider == NULL)
+        return;
+    struct credential_state s;
+    credential_provider_state(provider, &s);
+    json_name(w, name);
+    json_begin(w, '{');
+    view_str(w, "method", s.method);
+    view_text_or_null(w, "origin", span_str(s.origin));
+    view_flag(w, "valid", s.is_valid);
+    view_time_or_null(w, "expires_at", s.expires_at != TIME_NEVER ? s.expires_at : 0);
+    view_time_or_null(w, "renewed_at", s.renewed_at);
+    view_text_or_null(w, "error", span_str(s.error));
+    view_time_or_null(w, "failing_since", s.failing_since);
+    view_number(w, "renewals", s.renewals);
+    view_number(w, "failures", s.failures);
+    json_end(w, '}');
+}
+
 static void put_source(struct json_writer *w, const struct service *service,
                        const struct source_view *v) {
     struct source_status s = {.state = SOURCE_FAILING,
@@ -62,6 +83,8 @@ static void put_source(struct json_writer *w, const struct service *service,
     view_number(w, "unsent", s.unsent);
     view_number(w, "lost", s.totals.lost);
     view_number(w, "errors", s.totals.errors);
+    put_credentials(w, "credentials", s.credentials);
+    put_credentials(w, "registry_credentials", s.registry_credentials);
     json_name(w, "stalls");
     previews_write(w, service->engine, v->name, s.stalls);
     json_end(w, '}');
@@ -333,7 +356,8 @@ static struct source_definition *read_definition(struct call *c) {
     }
     struct source_session session;
     source_session_init(&session, c->service, d);
-    if (d->connector->check(&session.context) && source_dialect_check(&session.context))
+    if (source_auth_check(&session.context, d->connector) &&
+        d->connector->check(&session.context) && source_dialect_check(&session.context))
         return d;
     source_text_copy(session.context.error, session.error);
     field_error_add(&c->api->errors, "", "source", "out_of_range", "cannot be used: %s",

@@ -3,13 +3,13 @@
 #include "base/clock.h"
 #include "base/glob.h"
 #include "base/mem.h"
+#include "credentials/aws_signature.h"
+#include "sources/auth.h"
 #include "sources/sqs/endpoint.h"
 #include "sources/sqs/members.h"
-#include "wire/sqs/sign.h"
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #define CONTENT_TYPE "application/x-amz-json-1.0"
 #define SILENCE_SECONDS_MAX (SQS_POLL_SECONDS + 20L)
@@ -22,6 +22,7 @@ struct sqs_client {
     struct rest_client rest; /* first */
     struct sqs_endpoint endpoint;
     int64_t clock_offset_ms; /* the server's time minus ours */
+    uint64_t generation;     /* of the credential that signed the last request */
 };
 
 static struct sqs_client *client_of(const struct rest_request *r) {
@@ -30,76 +31,47 @@ static struct sqs_client *client_of(const struct rest_request *r) {
 
 /* -- Signature Version 4 --------------------------------------------------------------------- */
 
-struct credentials {
-    struct span key, secret, token;
-};
-
-/* Adds a header to the request and to the canonical request. */
-static void add_header(struct rest_request *r, const char *prefix, struct span value,
-                       struct buf *canonical) {
-    rest_request_add_header(r, prefix, value);
-    buf_printf(canonical, "%s%.*s\n", prefix, (int)value.n, value.p);
-}
-
-static void sign(struct rest_request *r, const struct credentials *credentials) {
-    const struct sqs_endpoint *e = &client_of(r)->endpoint;
-    const time_t now = (clock_now_ms() + client_of(r)->clock_offset_ms) / 1000;
-    char stamp[20], scope[128], names[80];
-    struct tm tm;
-    strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &tm));
-    snprintf(scope, sizeof scope, "%.8s/%s/sqs/aws4_request", stamp, e->region);
-    snprintf(names, sizeof names, "content-type;host;x-amz-date;%sx-amz-target",
-             credentials->token.n > 0 ? "x-amz-security-token;" : "");
-
-    struct buf text;
-    buf_init(&text, SIZE_MAX);
-    buf_add_str(&text, "POST\n/\n\n");
-    add_header(r, "content-type:", span_str(CONTENT_TYPE), &text);
-    add_header(r, "host:", span_str(e->host), &text);
-    add_header(r, "x-amz-date:", span_str(stamp), &text);
-    if (credentials->token.n > 0)
-        add_header(r, "x-amz-security-token:", credentials->token, &text);
-    add_header(r, "x-amz-target:AmazonSQS.", span_str(r->action), &text);
-    const struct hex_digest body = sign_hash(buf_span(&r->body));
-    buf_printf(&text, "\n%s\n%s", names, body.text);
-
-    uint8_t key[SIGN_KEY_BYTES];
-    sign_key(credentials->secret, span_str(scope), key);
-    const struct hex_digest signature = sign_request(key, stamp, span_str(scope), buf_span(&text));
-    buf_clear(&text);
-    buf_add_span(&text, credentials->key);
-    buf_printf(&text, "/%s, SignedHeaders=%s, Signature=%s", scope, names, signature.text);
-    rest_request_add_header(r, "authorization: AWS4-HMAC-SHA256 Credential=", buf_span(&text));
-    buf_release(&text);
-}
-
-/* Reads the secret for every request, because temporary credentials expire. */
-static bool authenticate(struct rest_request *r) {
-    struct source_context *context = r->client->context;
-    struct buf text;
-    struct json_error error;
-    buf_init(&text, SIZE_MAX);
-    bool ok = source_secret(context, "credentials", &text);
-    struct json *json = ok ? json_parse(buf_span(&text), &error) : NULL;
-    const struct credentials c = {member_text(json, "AccessKeyId"),
-                                  member_text(json, "SecretAccessKey"),
-                                  member_text(json, "SessionToken")};
-    if (c.key.n > 0 && c.secret.n > 0 && rest_is_visible_ascii(c.key) &&
-        rest_is_visible_ascii(c.token))
-        sign(r, &c);
-    else if (ok)
-        ok = source_fail(
-            context,
-            "the secret %s must be a JSON object with AccessKeyId, SecretAccessKey and optionally SessionToken",
-            source_option(context->config, "credentials"));
-    json_free(json);
-    buf_release(&text);
-    return ok;
+/* Fetches the credential for every request, because temporary ones expire. */
+static bool authenticate(struct rest_request *r, const char *url) {
+    struct sqs_client *c = client_of(r);
+    struct source_context *context = c->rest.context;
+    struct credential key;
+    if (!source_credential(context, context->config->credentials, url, &key))
+        return false;
+    c->generation = key.generation;
+    char target[80];
+    snprintf(target, sizeof target, "AmazonSQS.%s", r->action);
+    const struct aws_signer signer = {.key_id = span_str(key.key_id),
+                                      .secret = span_str(key.secret),
+                                      .token = span_str(key.token),
+                                      .region = c->endpoint.region,
+                                      .service = "sqs",
+                                      .now = clock_now_ms() + c->clock_offset_ms};
+    const struct aws_post post = {.host = span_str(c->endpoint.host),
+                                  .path = span_str("/"),
+                                  .body = buf_span(&r->body),
+                                  .content_type = CONTENT_TYPE,
+                                  .target = target};
+    struct buf lines = {.max = SIZE_MAX};
+    aws_sign_post(&signer, &post, &lines);
+    for (size_t at = 0; at < lines.n; at += strlen((const char *)lines.p + at) + 1)
+        rest_request_add_header(r, (const char *)lines.p + at, span_str(""));
+    buf_release(&lines);
+    credential_release(&key);
+    return true;
 }
 
 /* -- the client ------------------------------------------------------------------------------ */
 
+bool sqs_check_credentials(struct source_context *context) {
+    return context->config->credentials != NULL ||
+           source_fail(context, "the option credentials must name a secret, or set auth=aws to use "
+                                "the machine's identity");
+}
+
 struct sqs_client *sqs_client_new(struct source_context *context) {
+    if (!sqs_check_credentials(context))
+        return NULL;
     struct sqs_client *c = mem_alloc(sizeof *c);
     if (sqs_endpoint_read(context, &c->endpoint) && rest_client_init(&c->rest, context))
         return c;
@@ -110,6 +82,10 @@ struct sqs_client *sqs_client_new(struct source_context *context) {
 void sqs_client_free(struct sqs_client *c) {
     rest_client_release(&c->rest);
     free(c);
+}
+
+const char *sqs_client_account(const struct sqs_client *c) {
+    return source_option(c->rest.context->config, "account");
 }
 
 void sqs_client_run(struct sqs_client *c, int wait_ms) {
@@ -131,7 +107,7 @@ static void transmit(struct rest_request *r) {
     const struct sqs_endpoint *e = &client_of(r)->endpoint;
     char url[sizeof e->host + 16];
     snprintf(url, sizeof url, "%s://%s/", e->uses_tls ? "https" : "http", e->host);
-    if (authenticate(r))
+    if (authenticate(r, url))
         rest_request_start(r, url, SILENCE_SECONDS_MAX);
     else
         rest_request_fail(r);
@@ -166,6 +142,18 @@ static struct span error_message(const struct rest_request *r) {
     return span_cut_utf8(end != NULL ? span_of(text.p, (size_t)(end - text.p)) : text, 350);
 }
 
+static bool matches_any(struct span code, const char *const *patterns) {
+    while (*patterns != NULL && !glob_match(span_str(*patterns), code))
+        patterns++;
+    return *patterns != NULL;
+}
+
+static bool is_credential_error(struct span code) {
+    return matches_any(code,
+                       (const char *const[]){"ExpiredToken*", "InvalidClientTokenId",
+                                             "UnrecognizedClient*", "InvalidAccessKey*", NULL});
+}
+
 bool sqs_request_check(const struct rest_request *r) {
     struct source_context *context = r->client->context;
     if (r->status == 200 && json_is(r->reply, JSON_OBJECT))
@@ -174,6 +162,8 @@ bool sqs_request_check(const struct rest_request *r) {
         return transport_fail(context, r->code, r->error);
     correct_clock(r);
     struct span code = span_cut_utf8(error_code(r), 100), message = error_message(r);
+    if (is_credential_error(code))
+        credential_refused(context->config->credentials, client_of(r)->generation);
     if (code.n == 0)
         return source_fail(context, "%s: HTTP status %ld without an SQS reply", r->action,
                            r->status);
@@ -231,12 +221,6 @@ bool sqs_request_run(struct rest_request *r) {
 }
 
 /* -- errors ---------------------------------------------------------------------------------- */
-
-static bool matches_any(struct span code, const char *const *patterns) {
-    while (*patterns != NULL && !glob_match(span_str(*patterns), code))
-        patterns++;
-    return *patterns != NULL;
-}
 
 /* Limits that pass, and credentials that may be renewed. */
 static bool is_transient(struct span code) {

@@ -1,5 +1,5 @@
 /* Signed, concurrent requests in the JSON protocol of SQS. All requests go to the source's URL: a queue
- * URL is only a parameter, and credentials come only from the named secret. One thread at a time. */
+ * URL is only a parameter, so its host receives no signature. One thread at a time. */
 #pragma once
 
 #include "sources/rest.h"
@@ -10,8 +10,11 @@
 
 struct sqs_client;
 
+bool sqs_check_credentials(struct source_context *context); /* that the options select some */
 struct sqs_client *sqs_client_new(struct source_context *context); /* NULL after source_fail() */
 void sqs_client_free(struct sqs_client *c);                        /* after its requests */
+/* The account that owns the queues, or NULL for that of the credentials. */
+const char *sqs_client_account(const struct sqs_client *c);
 /* Advances all requests, until one of them is done or wait_ms have passed. */
 void sqs_client_run(struct sqs_client *c, int wait_ms);
 

@@ -8,9 +8,8 @@
 #define HOST_CHARACTERS REGION_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZ._:[]"
 
 static bool is_aws(const char *name) {
-    static const char *const domains[] = {
-        "*.amazonaws.*", "*.aws",      "*.amazonwebservices.com.cn",
-        "*.ic.gov",      "*.sgov.gov", "*.adc-e.uk"};
+    static const char *const domains[] = {"*.amazonaws.*", "*.aws",      "*.amazonwebservices.*",
+                                          "*.ic.gov",      "*.sgov.gov", "*.adc-e.uk"};
     for (size_t i = 0; i < sizeof domains / sizeof domains[0]; i++)
         if (glob_match(span_str(domains[i]), span_str(name)))
             return true;

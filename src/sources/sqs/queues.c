@@ -67,9 +67,12 @@ bool sqs_queue_check(struct sqs_queue *q, const struct rest_request *r) {
 void sqs_queues_find(struct sqs_client *c, struct sqs_queue *queues, size_t count) {
     struct rest_request *requests[SQS_CONCURRENT_REQUESTS] = {0};
     assert(count <= SQS_CONCURRENT_REQUESTS);
+    const char *account = sqs_client_account(c);
     for (size_t i = 0; i < count; i++) {
         requests[i] = sqs_request_new(c, "GetQueueUrl", NULL);
         member_put_text(&requests[i]->parameters, "QueueName", span_str(queues[i].name));
+        if (account != NULL)
+            member_put_text(&requests[i]->parameters, "QueueOwnerAWSAccountId", span_str(account));
     }
     sqs_requests_run(requests, count);
     for (size_t i = 0; i < count; i++) {
@@ -196,6 +199,8 @@ static bool add_pattern(struct discovery *d, const char *pattern) {
         return q.error[0] == '\0' ? add_if_matching(d, pattern, &q)
                                   : tolerate(d, pattern, q.failure);
     }
+    if (sqs_client_account(d->client) != NULL) /* ListQueues shows only the caller's own queues */
+        return true;
     struct buf token;
     buf_init(&token, SIZE_MAX);
     bool ok = add_page(d, pattern, &token);

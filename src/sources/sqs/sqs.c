@@ -7,9 +7,12 @@
 #include "sources/sqs/reader.h"
 #include "sources/sqs/writer.h"
 
+#define ACCOUNT_DIGITS 12
+
 static const struct source_option options[] = {
     {"credentials", "JSON with AccessKeyId, SecretAccessKey and optionally SessionToken", true},
     {"region", "region for signatures, if the host name does not contain it", false},
+    {"account", "AWS account that owns the queues, if it is not that of the credentials", false},
     {"visibility-timeout", "seconds until SQS offers an unstored message again (default 60)",
      false},
     TRANSPORT_OPTIONS,
@@ -17,10 +20,27 @@ static const struct source_option options[] = {
 };
 
 static bool check_names(struct source_context *context, struct source_names names) {
-    for (size_t i = 0; i < names.count; i++)
+    for (size_t i = 0; i < names.count; i++) {
+        if (source_option(context->config, "account") && strchr(names.items[i], '*'))
+            return source_fail(
+                context,
+                "SQS cannot list the queues of another account; name each queue instead of %s, or use aws-role",
+                names.items[i]);
         if (!sqs_check_fifo_fits(context, names.items[i]))
             return false;
+    }
     return true;
+}
+
+static bool check_account(struct source_context *context) {
+    const char *account = source_option(context->config, "account");
+    return account == NULL ||
+           (strlen(account) == ACCOUNT_DIGITS && strspn(account, "0123456789") == ACCOUNT_DIGITS) ||
+           source_fail(context, "the option account must have %d digits", ACCOUNT_DIGITS);
+}
+
+static const char *default_auth(const struct source_config *config) {
+    return source_option(config, "credentials") != NULL ? "aws" : NULL;
 }
 
 static bool check(struct source_context *context) {
@@ -36,9 +56,8 @@ static bool check(struct source_context *context) {
             "SQS cannot select messages by time, so since would have to receive and hide the older ones; use max for a trial");
     if (context->config->group != NULL)
         return source_fail(context, "SQS has no consumer groups");
-    if (source_option(context->config, "credentials") == NULL)
-        return source_fail(context, "the option credentials must name a secret");
-    return sqs_endpoint_read(context, &endpoint) && transport_check(context, endpoint.uses_tls) &&
+    return sqs_check_credentials(context) && check_account(context) &&
+           sqs_endpoint_read(context, &endpoint) && transport_check(context, endpoint.uses_tls) &&
            sqs_visibility_timeout(context, &seconds) &&
            check_names(context, context->config->dead) &&
            check_names(context, context->config->live);
@@ -48,6 +67,8 @@ const struct connector sqs_connector = {
     .name = "sqs",
     .schemes = {"sqs", "sqs+http"},
     .options = options,
+    .auth_methods = {"aws"},
+    .default_auth = default_auth,
     .removes_records = true,
     .check = check,
     .probe = sqs_probe,
