@@ -300,6 +300,14 @@ groups:
         annotations:
           summary: 'source {{ $labels.source }} has a warning'
           runbook_url: 'docs/runbook.md#nixiesourcewarning'
+      - alert: NixieCredentialsFailing
+        expr: 'nixie_credentials_failing == 1'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the {{ $labels.method }} credentials for the {{ $labels.use }} cannot be renewed'
+          runbook_url: 'docs/runbook.md#nixiecredentialsfailing'
       - alert: NixieSourceLag
         expr: 'nixie_source_lag > 0 and delta(nixie_source_lag[10m]) >= 0 and (nixie_source_lag >= 10000 or nixie_source_paused + nixie_source_full > 0)'
         for: 15m

@@ -28,6 +28,7 @@ core_sources += files(
   'admin/cluster_findings.c',
   'admin/cluster_metrics.c',
   'admin/config.c',
+  'admin/credential_report.c',
   'admin/doctor.c',
   'admin/error_reports.c',
   'admin/events.c',

@@ -93,6 +93,8 @@ static const struct {
     {"alerts-default", NULL},
     {"sso-grant", NULL},
     {"sso-secret-file", hash_sso_secret},
+    {"ambient-credentials", NULL},
+    {"ambient-credentials-hosts", NULL},
 };
 #define SHARED_COUNT (sizeof shared / sizeof shared[0])
 static_assert(SHARED_COUNT <= SHARED_SETTINGS_MAX &&

@@ -1,6 +1,5 @@
 #include "credentials/aws_signature.h"
 
-#include "base/json.h"
 #include "base/percent.h"
 #include "wire/sqs/sign.h"
 
@@ -66,37 +65,25 @@ void aws_sign_post(const struct aws_signer *signer, const struct aws_post *post,
     buf_release(&names);
 }
 
-static void add_base64url(struct span bytes, struct buf *out) {
-    const size_t start = out->n;
-    base64_encode(bytes, out);
-    while (out->p[out->n - 1] == '=')
-        out->n--;
-    for (uint8_t *c = out->p + start; c < out->p + out->n; c++)
-        *c = *c == '+' ? '-' : *c == '/' ? '_' : *c;
-}
-
-void aws_msk_token(const struct aws_signer *signer, struct buf *out) {
+void aws_msk_url(const struct aws_signer *signer, struct buf *url) {
     const struct scope scope = scope_of(signer);
-    struct buf url = {.max = SIZE_MAX}, canonical = {.max = SIZE_MAX};
-    buf_printf(&url, "https://kafka.%s.amazonaws.com/?", signer->region);
-    const size_t query = url.n; /* its parameters are in canonical order */
+    struct buf canonical = {.max = SIZE_MAX};
+    buf_printf(url, "https://kafka.%s.amazonaws.com/?", signer->region);
+    const size_t query = url->n; /* its parameters are in canonical order */
     buf_add_str(
-        &url, "Action=kafka-cluster%3AConnect&X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=");
-    percent_encode(signer->key_id, &url);
-    buf_add_str(&url, "%2F");
-    percent_encode(span_str(scope.text), &url);
-    buf_printf(&url, "&X-Amz-Date=%s&X-Amz-Expires=%d", scope.stamp, MSK_TOKEN_LIFETIME_MS / 1000);
+        url, "Action=kafka-cluster%3AConnect&X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=");
+    percent_encode(signer->key_id, url);
+    buf_add_str(url, "%2F");
+    percent_encode(span_str(scope.text), url);
+    buf_printf(url, "&X-Amz-Date=%s&X-Amz-Expires=%d", scope.stamp, MSK_TOKEN_LIFETIME_MS / 1000);
     if (signer->token.n > 0) {
-        buf_add_str(&url, "&X-Amz-Security-Token=");
-        percent_encode(signer->token, &url);
+        buf_add_str(url, "&X-Amz-Security-Token=");
+        percent_encode(signer->token, url);
     }
-    buf_add_str(&url, "&X-Amz-SignedHeaders=host");
+    buf_add_str(url, "&X-Amz-SignedHeaders=host");
     const struct hex_digest empty = sign_hash(span_str(""));
     buf_printf(&canonical, "GET\n/\n%.*s\nhost:kafka.%s.amazonaws.com\n\nhost\n%s",
-               (int)(url.n - query), url.p + query, signer->region, empty.text);
+               (int)(url->n - query), url->p + query, signer->region, empty.text);
     const struct hex_digest signature = sign(signer, &scope, &canonical);
-    buf_printf(&url, "&X-Amz-Signature=%s&User-Agent=nixie%%2F" NIXIE_VERSION, signature.text);
-    add_base64url(buf_span(&url), out);
-    explicit_bzero(url.p, url.n);
-    buf_release(&url);
+    buf_printf(url, "&X-Amz-Signature=%s&User-Agent=nixie%%2F" NIXIE_VERSION, signature.text);
 }

@@ -19,5 +19,5 @@ struct aws_post {
 
 /* Appends the signed headers and the Authorization header of a POST, each as "name:value" and a NUL. */
 void aws_sign_post(const struct aws_signer *signer, const struct aws_post *post, struct buf *out);
-/* Appends the OAUTHBEARER token of Amazon MSK: a presigned URL in base64url. The service must be kafka-cluster. */
-void aws_msk_token(const struct aws_signer *signer, struct buf *out);
+/* Appends the presigned URL that logs in to Amazon MSK. The service must be kafka-cluster. */
+void aws_msk_url(const struct aws_signer *signer, struct buf *url);

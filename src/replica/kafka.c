@@ -310,11 +310,11 @@ static void free_kafka(void *self) {
     close_queue(k->producer_events);
     close_queue(k->consumer_events);
     if (k->consumer != NULL)
-        rd_kafka_destroy(k->consumer);
+        kafka_client_free(k->consumer);
     if (k->producer != NULL) {
         (void)rd_kafka_flush(k->producer, QUIT_MS);
         (void)rd_kafka_purge(k->producer, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT);
-        rd_kafka_destroy(k->producer);
+        kafka_client_free(k->producer);
     }
     kafka_monitor_free(k->monitor);
     kafka_health_release(&k->health);

@@ -1,9 +1,12 @@
 #include "replica/kafka_conf.h"
 
-#include "base/logging.h"
+#include "base/mem.h"
+#include "base/secrets.h"
+#include "credentials/cluster.h"
+#include "credentials/kafka.h"
+#include "credentials/kafka_properties.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 #define SCRAM_FIXED_VERSION 0x02060100
 
@@ -56,11 +59,11 @@ static const struct property both[] = {
     {NULL, NULL},
 };
 
-static void on_log(const rd_kafka_t *rk, int level, const char *facility, const char *text) {
-    (void)rk;
-    (void)level;
-    log_debug("kafka: %s: %s", facility, text);
-}
+static const struct property with_provider[] = {
+    {"security.protocol", "sasl_ssl"},
+    {"sasl.mechanisms", "OAUTHBEARER"},
+    {NULL, NULL},
+};
 
 static bool set(rd_kafka_conf_t *conf, const char *name, const char *value,
                 char trouble[static KAFKA_TROUBLE]) {
@@ -74,36 +77,25 @@ static bool set_all(rd_kafka_conf_t *conf, const struct property *p,
     return p->name == NULL;
 }
 
-static char *trim(char *text) {
-    text += strspn(text, " \t\r");
-    size_t n = strlen(text);
-    while (n > 0 && strchr(" \t\r", text[n - 1]) != NULL)
-        text[--n] = '\0';
-    return text;
-}
-
-/* Lines as in other clients' files: name=value; # and ! begin a comment. */
-static bool set_lines(rd_kafka_conf_t *conf, const char *properties,
-                      char trouble[static KAFKA_TROUBLE]) {
-    char *text = strdup(properties != NULL ? properties : ""), *rest = text;
+/* The `nixie.` lines are for credentials/cluster.h. */
+static bool set_lines(rd_kafka_conf_t *conf, const char *properties, bool has_provider,
+                      char error[static KAFKA_TROUBLE]) {
+    char *text = mem_strdup(properties != NULL ? properties : "");
     bool ok = true;
-    for (char *line; ok && (line = strsep(&rest, "\r\n")) != NULL;) {
-        line = trim(line);
-        char *equals = strchr(line, '=');
-        if (line[0] == '\0' || line[0] == '#' || line[0] == '!')
-            continue;
-        if (equals == NULL) {
-            /* The rest of the line may be a password. */
-            snprintf(trouble, KAFKA_TROUBLE,
+    for (struct kafka_properties p = {.rest = text}; ok && kafka_properties_next(&p);) {
+        ok = false;
+        if (p.value == NULL) /* the rest of the line may be a password */
+            snprintf(error, KAFKA_TROUBLE,
                      "expected name=value in the line that starts with \"%.*s\"",
-                     (int)strcspn(line, ": \t"), line);
-            ok = false;
-            break;
-        }
-        *equals = '\0';
-        ok = set(conf, trim(line), trim(equals + 1), trouble);
+                     (int)strcspn(p.name, ": \t"), p.name);
+        else if (has_provider && span_starts_with(span_str(p.name), "sasl.") &&
+                 strcmp(p.value, "OAUTHBEARER") != 0)
+            snprintf(error, KAFKA_TROUBLE, "%s cannot be combined with nixie.auth", p.name);
+        else
+            ok = span_starts_with(span_str(p.name), CLUSTER_OPTION_PREFIX) ||
+                 set(conf, p.name, p.value, error);
     }
-    free(text);
+    secret_free(text);
     return ok;
 }
 
@@ -111,19 +103,40 @@ rd_kafka_t *kafka_client_new(const struct kafka_place *place, enum kafka_role ro
                              char error[static KAFKA_TROUBLE]) {
     static const struct property *const by_role[] = {
         [KAFKA_PRODUCER] = producer, [KAFKA_CONSUMER] = consumer, [KAFKA_ADMIN] = admin};
+    struct credential_provider *provider;
+    if (!cluster_credentials_read(place->properties, place->brokers, &provider, error))
+        return NULL;
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
-    rd_kafka_conf_set_log_cb(conf, on_log);
     rd_kafka_conf_set_events(conf, RD_KAFKA_EVENT_ERROR | RD_KAFKA_EVENT_DR);
-    rd_kafka_t *client = NULL;
-    if (set(conf, "bootstrap.servers", place->brokers, error) && set_all(conf, both, error) &&
-        set_all(conf, by_role[role], error) && set_lines(conf, place->properties, error) &&
-        set_all(conf, fixed, error) &&
-        (place->brokers != NULL || set(conf, "bootstrap.servers", NULL, error)))
-        client = rd_kafka_new(role == KAFKA_CONSUMER ? RD_KAFKA_CONSUMER : RD_KAFKA_PRODUCER, conf,
-                              error, KAFKA_TROUBLE);
-    if (client == NULL)
+    const bool ok = set(conf, "bootstrap.servers", place->brokers, error) &&
+                    set_all(conf, both, error) && set_all(conf, by_role[role], error) &&
+                    (provider == NULL || set_all(conf, with_provider, error)) &&
+                    set_lines(conf, place->properties, provider != NULL, error) &&
+                    set_all(conf, fixed, error) &&
+                    (place->brokers != NULL || set(conf, "bootstrap.servers", NULL, error));
+    if (!ok || place->brokers == NULL) { /* a client that connects nowhere needs no token */
+        credential_provider_free(provider);
+        provider = NULL;
+    }
+    if (!ok) {
         rd_kafka_conf_destroy(conf);
+        return NULL;
+    }
+    if (provider != NULL)
+        provider = cluster_credentials_join(provider);
+    rd_kafka_t *client =
+        kafka_auth_new(role == KAFKA_CONSUMER ? RD_KAFKA_CONSUMER : RD_KAFKA_PRODUCER, conf,
+                       provider, NULL, error);
+    if (client == NULL && provider != NULL)
+        cluster_credentials_leave();
     return client;
+}
+
+void kafka_client_free(rd_kafka_t *client) {
+    const bool has_provider = kafka_auth_provider(client) != NULL;
+    kafka_auth_destroy(client, 0);
+    if (has_provider)
+        cluster_credentials_leave();
 }
 
 bool kafka_properties_check(char *properties, char error[static KAFKA_TROUBLE]) {
@@ -132,7 +145,7 @@ bool kafka_properties_check(char *properties, char error[static KAFKA_TROUBLE]) 
         rd_kafka_t *client = kafka_client_new(&place, role, error);
         if (client == NULL)
             return false;
-        rd_kafka_destroy(client);
+        kafka_client_free(client);
     }
     return true;
 }
@@ -156,22 +169,23 @@ static bool has_broken_scram(rd_kafka_t *client) {
 
 enum kafka_error_kind kafka_describe_error(rd_kafka_t *client, rd_kafka_event_t *event,
                                            char ret_text[static KAFKA_TROUBLE]) {
-    rd_kafka_resp_err_t e = rd_kafka_event_error(event);
-    const char *reason = rd_kafka_event_error_string(event);
+    char reason[KAFKA_TROUBLE];
+    const rd_kafka_resp_err_t e = kafka_auth_explain(client, rd_kafka_event_error(event),
+                                                     rd_kafka_event_error_string(event), reason);
     if (rd_kafka_event_error_is_fatal(event)) {
-        snprintf(ret_text, KAFKA_TROUBLE, "the producer failed: %s", reason);
+        snprintf(ret_text, KAFKA_TROUBLE, "the producer failed: %.480s", reason);
         return KAFKA_ERROR_PRODUCE;
     }
     if (e != RD_KAFKA_RESP_ERR__AUTHENTICATION && e != RD_KAFKA_RESP_ERR__SSL) {
-        snprintf(ret_text, KAFKA_TROUBLE, "Kafka does not answer: %s", reason);
+        snprintf(ret_text, KAFKA_TROUBLE, "Kafka does not answer: %.480s", reason);
         return KAFKA_ERROR_CONNECTION;
     }
     if (e == RD_KAFKA_RESP_ERR__AUTHENTICATION && has_broken_scram(client))
         snprintf(ret_text, KAFKA_TROUBLE,
                  "librdkafka %s cannot do SCRAM with Kafka 4, even with the right password. Use "
-                 "librdkafka 2.6.1 or newer (Debian 13, not Debian 12), or PLAIN over TLS: %s",
+                 "librdkafka 2.6.1 or newer (Debian 13, not Debian 12), or PLAIN over TLS: %.300s",
                  rd_kafka_version_str(), reason);
     else
-        snprintf(ret_text, KAFKA_TROUBLE, "Kafka denied access: %s", reason);
+        snprintf(ret_text, KAFKA_TROUBLE, "Kafka denied access: %.480s", reason);
     return KAFKA_ERROR_AUTHENTICATION;
 }

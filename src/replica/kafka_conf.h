@@ -11,6 +11,7 @@ enum kafka_role { KAFKA_PRODUCER, KAFKA_CONSUMER, KAFKA_ADMIN };
  * reports of refused records. Returns NULL and sets `error` on failure. */
 rd_kafka_t *kafka_client_new(const struct kafka_place *place, enum kafka_role role,
                              char error[static KAFKA_TROUBLE]);
+void kafka_client_free(rd_kafka_t *client);
 
 /* Options for one admin request; the caller destroys them. */
 rd_kafka_AdminOptions_t *kafka_admin_options(rd_kafka_t *client, int timeout_ms);

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/logging.h"
 #include "base/mem.h"
+#include "credentials/kafka.h"
 #include "replica/kafka_conf.h"
 
 #include <stdarg.h>
@@ -47,7 +48,7 @@ struct kafka_admin *kafka_admin_new(const struct kafka_place *place,
     if (topic == NULL) {
         snprintf(error, KAFKA_TROUBLE, "invalid topic: %s",
                  rd_kafka_err2str(rd_kafka_last_error()));
-        rd_kafka_destroy(client);
+        kafka_client_free(client);
         return NULL;
     }
     struct kafka_admin *a = mem_alloc(sizeof *a);
@@ -62,7 +63,7 @@ void kafka_admin_free(struct kafka_admin *a) {
     rd_kafka_queue_destroy(a->results);
     rd_kafka_queue_destroy(a->events);
     rd_kafka_topic_destroy(a->topic);
-    rd_kafka_destroy(a->client);
+    kafka_client_free(a->client);
     free(a);
 }
 
@@ -165,6 +166,12 @@ static void inspect_config(struct kafka_admin *a, const rd_kafka_metadata_partit
 
 static void inspect_metadata(struct kafka_admin *a, const rd_kafka_metadata_t *metadata,
                              struct kafka_inspection *found) {
+    const struct credential_provider *provider = kafka_auth_provider(a->client);
+    if (!kafka_auth_allows_brokers(provider, metadata, found->error)) {
+        found->state = KAFKA_TOPIC_UNREACHABLE;
+        found->error_kind = KAFKA_ERROR_AUTHENTICATION;
+        return;
+    }
     if (metadata->topic_cnt == 0) {
         set_request_error(found, RD_KAFKA_RESP_ERR__PARTIAL);
         return;

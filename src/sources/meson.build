@@ -24,6 +24,7 @@ sources_files = files(
   'kafka/outgoing.c',
   'kafka/partition.c',
   'kafka/probe.c',
+  'kafka/properties.c',
   'kafka/reader.c',
   'kafka/skip.c',
   'kafka/subscription.c',

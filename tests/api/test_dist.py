@@ -252,6 +252,8 @@ VALUES = {
                            {"nixie_source_failing{}": "0+0x4 1+0x30"}, 20),
     "NixieSourceWarning": ({"nixie_source_warning{}": "0+0x9 1+0x30"}, 20,
                            {"nixie_source_warning{}": "1+0x30"}, 20),
+    "NixieCredentialsFailing": ({"nixie_credentials_failing{}": "0+0x17 1+0x3"}, 20,
+                                {"nixie_credentials_failing{}": "0+0x4 1+0x30"}, 20),
     "NixieSourceLag": ({"nixie_source_lag{}": "90000-100x30"}, 20,
                        {"nixie_source_lag{}": "10000+100x30"}, 20),
     "NixieSourceLostRecords": ({"nixie_source_lost_total{}": "7+0x30"}, 20,

@@ -11,6 +11,7 @@ fuzz_targets = [
   'avro',
   'body',
   'checkpoint',
+  'credentials',
   'damaged_log',
   'dialect',
   'envelope',

@@ -19,7 +19,7 @@ INHERITED = ("AWS_", "AZURE_", "CLOUDSDK_", "GCE_", "GOOGLE_", "IDENTITY_")
 def environment(**overrides):
     """Variables to pass as a server's `env`. The inherited ones of any cloud become empty, which Nixie reads as unset."""
     env = {name: "" for name in os.environ if name.startswith(INHERITED)}
-    env |= {**ADDRESSES, "CLOUDSDK_CONFIG": "/nonexistent", **{name: str(value) for name, value in overrides.items()}}
+    env |= {**ADDRESSES, "CLOUDSDK_CONFIG": "/proc/self/absent", **{name: str(value) for name, value in overrides.items()}}
     assert not env.get("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"), "that variable selects a fixed link-local address"
     for name in (*ADDRESSES, *filter(env.get, OPTIONAL_ADDRESSES)):
         url = env[name] if "://" in env[name] else f"http://{env[name]}"

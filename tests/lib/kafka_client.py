@@ -44,13 +44,17 @@ def single_broker(directory, settings=None):
 
 
 @contextlib.contextmanager
-def shared_broker():
-    """Yields a client of the broker that TEST_KAFKA names, or of a temporary one."""
+def shared_broker(prepare=None):
+    """Yields a client of the broker that TEST_KAFKA names, or of a temporary one, which prepare(broker) may configure."""
     if address := os.environ.get("TEST_KAFKA"):
         yield KafkaClient(address)
         return
-    with tempfile.TemporaryDirectory(prefix="nixie-kafka-") as directory, single_broker(directory) as cluster:
-        yield KafkaClient(cluster.bootstrap)
+    with tempfile.TemporaryDirectory(prefix="nixie-kafka-") as directory:
+        cluster = single_broker(directory)
+        if prepare:
+            prepare(cluster.brokers[1])
+        with cluster:
+            yield KafkaClient(cluster.bootstrap)
 
 
 def unique(prefix="t"):

@@ -24,6 +24,7 @@ unit_tests = [
   'clock',
   'clock_guard',
   'commits',
+  'credentials',
   'dialects',
   'differences',
   'deployment',

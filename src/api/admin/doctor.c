@@ -2,6 +2,7 @@
 #include "api/access.h"
 #include "api/admin/clock.h"
 #include "api/admin/cluster_findings.h"
+#include "api/admin/credential_report.h"
 #include "api/admin/source_findings.h"
 #include "api/kept.h"
 #include "api/parameters.h"
@@ -437,6 +438,7 @@ static void check_cluster(struct round *d) {
     struct cluster_view view;
     s->cluster->look(s, &view);
     cluster_findings(&view, put_finding, d);
+    cluster_credential_finding(put_finding, d);
 }
 
 static void begin_findings(struct round *d) {

@@ -1,5 +1,6 @@
 #include "api/admin/source_findings.h"
 
+#include "api/admin/credential_report.h"
 #include "base/number.h"
 #include "model/policy/alert.h"
 
@@ -35,6 +36,7 @@ void source_findings(const struct source_status *s, doctor_found *found, void *c
         add(&sink, "D60", SEVERITY_WARN,
             "correct the source's definition or the broker's configuration",
             "the source has a warning: %s", s->warning);
+    source_credential_findings(s, found, ctx);
     if (s->state == SOURCE_PAUSED || s->state == SOURCE_DISABLED)
         add(&sink, "D61", SEVERITY_WARN,
             s->state == SOURCE_PAUSED ? "run nixie source resume" : "set outbound = on and reload",

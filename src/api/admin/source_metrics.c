@@ -1,5 +1,6 @@
 #include "api/admin/source_metrics.h"
 
+#include "api/admin/credential_report.h"
 #include "api/admin/metrics.h"
 #include "base/json.h"
 #include "model/access.h"
@@ -93,4 +94,5 @@ void source_metrics_put(const struct sources *all, struct span permitted, struct
     for (size_t i = 0; samples.n > 0 && i < SERIES_COUNT; i++)
         put_series(i, (const void *)samples.p, samples.n / sizeof(struct sample), out);
     buf_release(&samples);
+    credential_metrics_put(all, permitted, out);
 }

@@ -4,6 +4,9 @@
 #include "base/logging.h"
 #include "base/mem.h"
 #include "base/number.h"
+#include "credentials/kafka.h"
+#include "sources/auth.h"
+#include "sources/kafka/properties.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -33,6 +36,7 @@ static const struct kafka_property defaults[] = {
     {"receive.message.max.bytes",
      "268435456"}, /* a smaller limit would stop a partition at a large record */
     {"log.connection.close", "false"},
+    {"sasl.mechanisms", "PLAIN"}, /* librdkafka's default, GSSAPI, runs a shell command */
     {"ssl.endpoint.identification.algorithm", "https"},
     {NULL, NULL},
 };
@@ -79,7 +83,14 @@ bool kafka_source_check_connection(struct source_context *context) {
         return source_fail(context, "the options tls-cert and tls-key must be set together");
     if (has_user != (source_option(config, "password") != NULL) || (mechanism != NULL && !has_user))
         return source_fail(context, "SASL needs the options user and password");
-    return true;
+    if (config->credentials == NULL)
+        return (source_option(config, KAFKA_EXTENSIONS_OPTION) == NULL &&
+                source_option(config, KAFKA_PRINCIPAL_OPTION) == NULL) ||
+               source_fail(context, "the options %s and %s need the option auth",
+                           KAFKA_EXTENSIONS_OPTION, KAFKA_PRINCIPAL_OPTION);
+    if (has_user)
+        return source_fail(context, "the option auth replaces user and password");
+    return kafka_auth_check(config->credentials, context->error);
 }
 
 /* Does nothing if `value` is NULL. librdkafka's error text is not used, because it quotes the value. */
@@ -114,30 +125,24 @@ static bool set_secret(struct source_context *context, rd_kafka_conf_t *conf, co
     return ok;
 }
 
-static void on_log(const rd_kafka_t *rk, int level, const char *facility, const char *text) {
-    (void)level;
-    log_debug("kafka: %s: %s: %s", rd_kafka_name(rk), facility, text);
-}
-
 rd_kafka_conf_t *kafka_source_conf(struct source_context *context,
                                    const struct kafka_property *properties) {
     static const char *const protocols[2][2] = {{"plaintext", "ssl"},
                                                 {"sasl_plaintext", "sasl_ssl"}};
     const struct source_config *config = context->config;
     const char *user = source_option(config, "user");
+    const bool uses_sasl = user != NULL || config->credentials != NULL;
     const struct kafka_property connection[] = {
         {"bootstrap.servers", brokers_of(config)},
-        {"security.protocol", protocols[user != NULL][kafka_source_uses_tls(config)]},
+        {"security.protocol", protocols[uses_sasl][kafka_source_uses_tls(config)]},
         {"sasl.username", user},
-        {"sasl.mechanisms", user != NULL ? "PLAIN" : NULL},
         {"sasl.mechanisms", source_option(config, "sasl-mechanism")},
         {"fetch.queue.backoff.ms", rd_kafka_version() >= QUEUE_BACKOFF_VERSION ? "2" : NULL},
         {NULL, NULL},
     };
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
-    rd_kafka_conf_set_log_cb(conf, on_log);
     if (set_all(context, conf, defaults) && set_all(context, conf, connection) &&
-        set_all(context, conf, properties) &&
+        kafka_source_apply_properties(context, conf) && set_all(context, conf, properties) &&
         set_secret(context, conf, "sasl.password", "password") &&
         set_secret(context, conf, "ssl.ca.pem", "tls-ca") &&
         set_secret(context, conf, "ssl.key.pem", "tls-key"))
@@ -148,9 +153,11 @@ rd_kafka_conf_t *kafka_source_conf(struct source_context *context,
 
 /* -- the handle ------------------------------------------------------------------------------ */
 
-static void on_error(rd_kafka_t *rk, int error, const char *reason, void *opaque) {
-    (void)rk;
-    struct kafka_client *client = opaque;
+static void on_error(rd_kafka_t *rk, int code, const char *text, void *opaque) {
+    (void)opaque;
+    struct kafka_client *client = kafka_auth_owner(rk);
+    char reason[SOURCE_TEXT_MAX];
+    const rd_kafka_resp_err_t error = kafka_auth_explain(rk, code, text, reason);
     if (error == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) {
         client->is_down = true;
     } else if (!client->is_denied) {
@@ -161,7 +168,7 @@ static void on_error(rd_kafka_t *rk, int error, const char *reason, void *opaque
         client->is_denied =
             error == RD_KAFKA_RESP_ERR__AUTHENTICATION || error == RD_KAFKA_RESP_ERR__SSL;
         snprintf(
-            client->connection_error, sizeof client->connection_error, "%s%s",
+            client->connection_error, sizeof client->connection_error, "%s%.400s",
             is_old_scram
                 ? "SCRAM with Kafka 4 needs librdkafka 2.6.1 or newer, even if the password is correct: "
                 : "",
@@ -190,29 +197,38 @@ static bool set_certificate_chain(struct source_context *context, rd_kafka_conf_
     return ok && set(context, conf, "ssl.certificate.location", path);
 }
 
+/* Without a token, librdkafka would only time out. */
+static bool await_credential(struct source_context *context) {
+    const struct source_config *config = context->config;
+    struct credential credential = {0};
+    const bool ok = config->credentials == NULL ||
+                    source_credential(context, config->credentials, config->url, &credential);
+    credential_release(&credential);
+    return ok;
+}
+
 bool kafka_client_open(struct kafka_client *client, struct source_context *context,
                        rd_kafka_type_t type, rd_kafka_conf_t *conf) {
     *client = (struct kafka_client){.context = context};
     if (conf == NULL)
         return false;
-    rd_kafka_conf_set_opaque(conf, client);
     rd_kafka_conf_set_error_cb(conf, on_error);
     int fd = -1;
-    if (set_certificate_chain(context, conf, &fd)) {
+    if (await_credential(context) && set_certificate_chain(context, conf, &fd)) {
         char error[SOURCE_TEXT_MAX];
-        client->rk = rd_kafka_new(type, conf, error, sizeof error);
+        client->rk = kafka_auth_new(type, conf, context->config->credentials, client, error);
         if (client->rk == NULL)
             source_fail(context, "cannot create a Kafka client: %s", error);
+    } else {
+        rd_kafka_conf_destroy(conf);
     }
     if (fd >= 0)
         close(fd);
-    if (client->rk == NULL)
-        rd_kafka_conf_destroy(conf);
     return client->rk != NULL;
 }
 
 static void *destroy_handle(void *rk) {
-    rd_kafka_destroy_flags(rk, RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE);
+    kafka_auth_destroy(rk, RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE);
     return NULL;
 }
 
@@ -266,7 +282,8 @@ static bool should_retry(struct kafka_client *client, rd_kafka_resp_err_t error,
 static void report_no_metadata(struct kafka_client *client, rd_kafka_resp_err_t error) {
     const struct source_config *config = client->context->config;
     kafka_client_fail(client, "connect to Kafka", error);
-    if (error < 0 && client->connection_error[0] == '\0' && source_option(config, "user") == NULL)
+    if (error < 0 && client->connection_error[0] == '\0' && source_option(config, "user") == NULL &&
+        config->credentials == NULL)
         source_fail(client->context,
                     "%s. If the broker requires SASL, set the options user and password%s",
                     client->context->error,
@@ -285,9 +302,13 @@ static const rd_kafka_metadata_t *request_metadata(struct kafka_client *client, 
         rd_kafka_metadata_destroy(metadata);
         error = RD_KAFKA_RESP_ERR__BAD_MSG;
     }
-    if (!error)
+    if (error)
+        report_no_metadata(client, error);
+    else if (kafka_auth_allows_brokers(kafka_auth_provider(client->rk), metadata,
+                                       client->context->error))
         return metadata;
-    report_no_metadata(client, error);
+    else
+        rd_kafka_metadata_destroy(metadata);
     return NULL;
 }
 

@@ -28,7 +28,7 @@ struct kafka_client {
     unsigned consumed; /* since the broker threads were last woken */
 };
 
-/* Takes ownership of `conf`, and fails if it is NULL. The configuration's opaque becomes the client. */
+/* Takes ownership of `conf`, and fails if it is NULL. */
 bool kafka_client_open(struct kafka_client *client, struct source_context *context,
                        rd_kafka_type_t type, rd_kafka_conf_t *conf);
 /* Discards unsent records, and has a time limit. Accepts a zeroed client. */

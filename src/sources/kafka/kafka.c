@@ -21,6 +21,7 @@ const struct connector kafka_connector = {
     .name = "kafka",
     .schemes = {"kafka", "kafka+ssl"},
     .options = kafka_options,
+    .auth_methods = {"aws", "google", "azure", "oauth2"},
     .writes_back = true,
     .is_log = true,
     .return_refusal =

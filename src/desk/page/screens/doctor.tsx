@@ -71,6 +71,8 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D63: ['Source has missed records'],
   D64: ['Consumer group is stuck'],
   D65: ['Parked keys have stopped the source'],
+  D119: ['Credentials of a source cannot be renewed'],
+  D120: ['Credentials for Kafka cannot be renewed'],
   D70: ['Short webhook retry period'],
   D71: ['No alert for a failing webhook'],
   D72: ['Webhook endpoint is gone'],

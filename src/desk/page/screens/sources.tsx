@@ -19,16 +19,30 @@ const TONES = { starting: 'info', running: 'good', paused: 'warn', full: 'bad', 
 export const SourceBadge = ({ status }: Source) => <Badge tone={TONES[status.state]}>{capitalize(status.state)}</Badge>;
 
 /** The reasons why a source needs attention. */
-export function sourceProblems({ paused, status: { state, error, stalls } }: Source) {
+export function sourceProblems({ paused, status: { state, error, stalls, credentials, registry_credentials } }: Source) {
   return [
     ...(paused ? ['Reading is paused.'] : []),
     ...(state === 'full' ? ['Reading has stopped until there is room for more messages.'] : []),
     ...(error ? [sentence(error)] : []),
+    ...[credentials, registry_credentials].flatMap((of) =>
+      of?.error && of.error !== error ? [`Credentials cannot be renewed: ${sentence(of.error)}`] : [],
+    ),
     ...stalls.map(
       ({ group, topic, partition, offset }) => `Group ${group} is stuck at offset ${offset} of ${topic}, partition ${partition}.`,
     ),
   ];
 }
+
+const Credentials = ({ method, origin, valid, expires_at }: Schema['CredentialState']) => (
+  <>
+    {origin ? `${method} (${origin})` : method}
+    {expires_at && (
+      <>
+        , {valid ? 'valid until' : 'expired at'} <Time at={expires_at} exact />
+      </>
+    )}
+  </>
+);
 
 function SourceCard(source: Source) {
   const { name, status, paused } = source;
@@ -61,6 +75,8 @@ function SourceCard(source: Source) {
         <Fact label="Broker">
           <code>{source.url}</code>
         </Fact>
+        <Fact label="Credentials">{status.credentials && <Credentials {...status.credentials} />}</Fact>
+        <Fact label="Registry credentials">{status.registry_credentials && <Credentials {...status.registry_credentials} />}</Fact>
         <Fact label="Queue">
           <QueueLink name={name} />
         </Fact>

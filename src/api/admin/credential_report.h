@@ -1,0 +1,10 @@
+/* The state of credential providers in /metrics and the doctor (docs/credentials.md#state). Loop thread. */
+#pragma once
+
+#include "model/doctor/doctor.h"
+#include "sources/sources.h"
+
+/* `permitted` holds a token's queue patterns. If there are none, the cluster's connection is included. */
+void credential_metrics_put(const struct sources *all, struct span permitted, struct buf *out);
+void source_credential_findings(const struct source_status *s, doctor_found *found, void *ctx);
+void cluster_credential_finding(doctor_found *found, void *ctx);
