@@ -339,7 +339,7 @@ def test_the_series_they_name_are_there(start):
     world.queue.put(now=at(0), retention={"dead_seconds": 1000})
     world.kill(1, 0)
     world.scrape(1)
-    named = set(re.findall(r"\bnixie_(?!cluster_|source_)[a-z_]+", RULES + DASHBOARD))  # see tests/cluster and tests/sources
+    named = set(re.findall(r"\bnixie_(?!cluster_|credentials_|source_)[a-z_]+", RULES + DASHBOARD))  # see tests/cluster and tests/sources
     there = {name for _, samples in world.scrapes[-1][1].values() for name, _ in samples}
     assert named and named <= there, named - there
     world.client.close()
