@@ -132,7 +132,7 @@ class Broker:
         self.home = home
         self.host = host
         self.java = [*JAVA, *java]
-        self.classpath = classpath(home)
+        self.class_folders = []  # after the jars
         self.number = number
         self.port, controller_port = ports[number]
         self.address = f"{host}:{self.port}"
@@ -163,7 +163,8 @@ class Broker:
         assert self.process is None, "already running"
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(
-                [*self.java, f"-XX:{archive}={self.home / 'classes.jsa'}", "-cp", self.classpath, "kafka.Kafka", self.properties],
+                [*self.java, f"-XX:{archive}={self.home / 'classes.jsa'}", "-cp", ":".join([classpath(self.home), *self.class_folders]),
+                 "kafka.Kafka", self.properties],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
     def wait_ready(self, numbers, timeout=180):

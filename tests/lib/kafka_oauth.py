@@ -33,7 +33,7 @@ class OAuthListener:
         subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-Xlint:all,-path", "-Werror", "-d", classes,
                         "-cp", next(broker.home.glob("jars/kafka-clients-*.jar")), pathlib.Path(__file__).with_name("TokenRecorder.java")],
                        check=True)
-        broker.classpath += f":{classes}"
+        broker.class_folders.append(str(classes))
         broker.java.append(f"-Drecorder.folder={self.folder}")
         text = broker.properties.read_text()
         port = next(port for port in free_ports(3) if f":{port}" not in text)
