@@ -98,6 +98,8 @@ bool ambient_host_matches(struct span pattern, struct span host) {
         const struct span rule = take_until(&pattern, '.'), label = take_until(&host, '.');
         if (span_equal_str(rule, "REGION"))
             matches = ambient_is_aws_region(label);
+        else if (span_starts_with(rule, "*-"))
+            matches = glob_match(rule, label);
         else
             matches = span_starts_with(rule, "*") ? label.n > 0 : equal_nocase(rule, label);
     }

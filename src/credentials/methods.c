@@ -1,10 +1,12 @@
 #include "credentials/method.h"
 
 #include "credentials/aws.h"
+#include "credentials/azure.h"
+#include "credentials/google.h"
+#include "credentials/oauth2.h"
 
 const struct credential_method *const credential_methods[] = {
-    &aws_method,
-    NULL,
+    &aws_method, &azure_method, &google_method, &oauth2_method, NULL,
 };
 
 const struct credential_method *credential_method_find(struct span name) {

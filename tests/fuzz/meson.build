@@ -65,6 +65,7 @@ fuzz_targets = [
   'sqs_signature',
   'sqs_source',
   'time',
+  'token_exchange',
   'topology_body',
 ]
 # Further sources and libraries of a target, for those that have some.

@@ -1,0 +1,6 @@
+/* The method `azure`: Entra ID tokens for Service Bus and Event Hubs (docs/credentials-azure.md). */
+#pragma once
+
+#include "credentials/method.h"
+
+extern const struct credential_method azure_method;
