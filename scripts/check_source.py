@@ -71,10 +71,10 @@ MAY_INCLUDE = {
 # Headers of other projects, by their beginning, and the files of src/ that may know them.
 FOREIGN = {
     "uv.h": "net/",
-    "openssl/evp.h": ("base/hmac.c", "sources/pubsub/credentials.c", "net/crypto.c", "service/identity.c", "service/principal.c",
+    "openssl/evp.h": ("base/hmac.c", "credentials/google_file.c", "net/crypto.c", "service/identity.c", "service/principal.c",
                       "wire/sqs/sign.c"),
-    "openssl/pem.h": ("net/tls.c", "sources/pubsub/credentials.c"),
-    "openssl/err.h": ("outbound/socket.c", "net/crypto.c", "net/tls.c", "sources/pubsub/credentials.c"),
+    "openssl/pem.h": ("net/tls.c", "credentials/google_file.c"),
+    "openssl/err.h": ("outbound/socket.c", "net/crypto.c", "net/tls.c", "credentials/google_file.c"),
     "openssl/md5.h": "wire/sqs/md5.c",
     "openssl/crypto.h": ("net/crypto.c", "service/identity.c", "service/principal.c", "service/session.c", "wire/amqp1/sas.c",
                          "service/sso.c", "wire/sqs/sign.c"),

@@ -134,7 +134,8 @@ bool source_auth_check(struct source_context *context, const struct connector *c
         if (!credential_provider_check(config->registry_credentials, context->error))
             return false;
     }
-    return chosen == NULL ||
-           (credential_provider_check(config->credentials, context->error) &&
-            credential_provider_allows(config->credentials, config->url, context->error));
+    const bool has_host = strcmp(connector->name, "pubsub") != 0; /* its URL names a project */
+    return chosen == NULL || (credential_provider_check(config->credentials, context->error) &&
+                              (!has_host || credential_provider_allows(
+                                                config->credentials, config->url, context->error)));
 }

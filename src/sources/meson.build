@@ -2,6 +2,7 @@ sources_deps = []
 sources_files = files(
   'auth.c',
   'batch.c',
+  'bearer.c',
   'budget.c',
   'connector.c',
   'connectors.c',
@@ -36,7 +37,6 @@ sources_files = files(
   'pubsub/audience.c',
   'pubsub/client.c',
   'pubsub/copy.c',
-  'pubsub/credentials.c',
   'pubsub/destinations.c',
   'pubsub/evidence.c',
   'pubsub/message.c',

@@ -2,8 +2,10 @@
 
 #include "base/hash.h"
 #include "model/schema/payload.h"
-#include "sources/transport.h"
+#include "sources/auth.h"
+#include "sources/rest.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -18,6 +20,9 @@ enum {
 struct fetch {
     struct source_context *context;
     CURL *curl;
+    struct curl_slist *headers;
+    uint64_t generation; /* of the provider's token, or 0 */
+    bool lacks_token;
     char error[CURL_ERROR_SIZE];
     struct buf reply;
     long status;                      /* of the reply; 0 if there was none */
@@ -25,6 +30,42 @@ struct fetch {
     size_t visited_count;
     bool has_names; /* a JSON Schema refers to others by the name of the reference */
 };
+
+/* Confluent Cloud needs these headers with an OAuth2 token. */
+static const struct {
+    const char *option, *header;
+} cloud_headers[] = {{"schema-registry-cluster", "target-sr-cluster"},
+                     {"schema-registry-identity-pool", "Confluent-Identity-Pool-Id"}};
+
+/* NULL if the registry gets no OAuth2 token. */
+static struct credential_provider *provider_of(const struct source_config *config) {
+    return source_option(config, "schema-registry-login") != NULL ? config->credentials
+                                                                  : config->registry_credentials;
+}
+
+static bool check_login(struct source_context *context, const char *url, bool uses_tls) {
+    const struct source_config *config = context->config;
+    const char *login = source_option(config, "schema-registry-login");
+    const int count = (login != NULL) + (config->registry_credentials != NULL) +
+                      (source_option(config, "schema-registry-auth") != NULL);
+    if (count > 1)
+        return source_fail(context, "set only one of the options schema-registry-auth, "
+                                    "schema-registry-login and schema-registry-oauth2-*");
+    if (login != NULL && (strcmp(login, "source") != 0 ||
+                          !span_equal_str(span_str(source_option(config, "auth")), "oauth2")))
+        return source_fail(
+            context, "the option schema-registry-login must be source, and requires auth=oauth2");
+    if (login != NULL && url == NULL)
+        return source_fail(context, "the option schema-registry-login requires schema-registry");
+    if (login != NULL && !uses_tls && strstr(config->url, "+ssl://") != NULL)
+        return source_fail(context,
+                           "the source uses TLS, so its token is sent only to an https registry");
+    for (size_t i = 0; i < sizeof cloud_headers / sizeof cloud_headers[0]; i++)
+        if (!rest_is_visible_ascii(span_str(source_option(config, cloud_headers[i].option))))
+            return source_fail(context, "the option %s must be an id without spaces",
+                               cloud_headers[i].option);
+    return true;
+}
 
 bool registry_check(struct source_context *context) {
     const char *url = source_option(context->config, "schema-registry");
@@ -39,7 +80,7 @@ bool registry_check(struct source_context *context) {
         return source_fail(
             context,
             "the option schema-registry must be an http or https URL without credentials or a query");
-    return true;
+    return check_login(context, url, uses_tls);
 }
 
 static struct json *get(struct fetch *f, const char *path) {
@@ -48,6 +89,8 @@ static struct json *get(struct fetch *f, const char *path) {
     snprintf(url, sizeof url, "%s%s%s", base, base[strlen(base) - 1] == '/' ? "" : "/", path);
     buf_clear(&f->reply);
     CURLcode code = transport_perform(f->curl, url, f->error, &f->status);
+    if (f->status == 401 && f->generation != 0)
+        credential_refused(provider_of(f->context->config), f->generation);
     struct json_error ignored;
     struct json *reply =
         code == CURLE_OK ? json_parse_foreign(buf_span(&f->reply), &ignored) : NULL;
@@ -113,7 +156,33 @@ static bool add_schema(struct fetch *f, const struct json *reply, const struct j
     return out->n < SCHEMA_BYTES_MAX || source_fail(f->context, "the schema is too large");
 }
 
-static bool set_credentials(struct fetch *f) {
+static void set_headers(struct fetch *f) {
+    for (size_t i = 0; i < sizeof cloud_headers / sizeof cloud_headers[0]; i++) {
+        const char *value = source_option(f->context->config, cloud_headers[i].option);
+        if (value == NULL)
+            continue;
+        char line[PATH_SIZE];
+        snprintf(line, sizeof line, "%s: %s", cloud_headers[i].header, value);
+        f->headers = curl_slist_append(f->headers, line);
+        assert(f->headers != NULL);
+    }
+    curl_easy_setopt(f->curl, CURLOPT_HTTPHEADER, f->headers);
+}
+
+static bool set_token(struct fetch *f, struct credential_provider *provider) {
+    struct credential credential;
+    f->lacks_token = !source_credential(
+        f->context, provider, source_option(f->context->config, "schema-registry"), &credential);
+    if (f->lacks_token)
+        return false;
+    curl_easy_setopt(f->curl, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
+    curl_easy_setopt(f->curl, CURLOPT_XOAUTH2_BEARER, credential.token);
+    f->generation = credential.generation;
+    credential_release(&credential);
+    return true;
+}
+
+static bool set_secret(struct fetch *f) {
     struct buf secret;
     buf_init(&secret, SIZE_MAX);
     bool ok = source_secret(f->context, "schema-registry-auth", &secret);
@@ -158,11 +227,14 @@ static bool fetch_open(struct fetch *f, struct source_context *context, long tim
         return false;
     curl_easy_setopt(f->curl, CURLOPT_TIMEOUT_MS, timeout_ms);
     transport_set_output(f->curl, &f->reply);
-    return set_credentials(f);
+    set_headers(f);
+    struct credential_provider *provider = provider_of(context->config);
+    return provider != NULL ? set_token(f, provider) : set_secret(f);
 }
 
 static void fetch_close(struct fetch *f) {
     transport_free(f->curl);
+    curl_slist_free_all(f->headers);
     buf_release(&f->reply);
 }
 
@@ -175,6 +247,8 @@ bool registry_fetch(struct source_context *context, const char *id, struct buf *
                     bool *ret_is_available) {
     struct fetch f;
     bool ok = fetch_open(&f, context, TIMEOUT_MS) && fetch_root(&f, id, out);
+    if (f.lacks_token) /* readers see this text, and the provider's may name an address */
+        source_fail(context, "cannot get a token for the schema registry");
     *ret_is_available = is_available(&f);
     fetch_close(&f);
     return ok;

@@ -8,6 +8,9 @@
 #define REGISTRY_OPTIONS                                                                   \
     {"schema-registry", "URL of the schema registry", false},                              \
     {"schema-registry-auth", "USER:PASSWORD or a bearer token for the registry", true},    \
+    {"schema-registry-login", "source, to send the source's OAuth2 token", false},         \
+    {"schema-registry-cluster", "id of the registry in Confluent Cloud", false},           \
+    {"schema-registry-identity-pool", "id of an identity pool in Confluent Cloud", false}, \
     {"schema-registry-ca", "CA certificates of the registry in PEM format", true},         \
     {"payload-format", "protobuf, to decode payloads without a registry", false}
 /* clang-format on */

@@ -45,7 +45,7 @@ SETTINGS = {
     # Clients without a token have full access, and the role of a token has none until a test grants it.
     "authenticationEnabled": "true", "authorizationEnabled": "true", "anonymousUserRole": "anonymous", "superUserRoles": "anonymous",
     "authenticationProviders": "org.apache.pulsar.broker.authentication.AuthenticationProviderToken",
-    "tokenSecretKey": "data:;base64," + base64.b64encode(TOKEN_KEY).decode(),
+    "authenticationRefreshCheckSeconds": 1, "tokenSecretKey": "data:;base64," + base64.b64encode(TOKEN_KEY).decode(),
 }
 
 

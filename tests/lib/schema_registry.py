@@ -29,6 +29,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         registry = self.server
         registry.requests.append(self.path)
+        registry.last_headers = self.headers
         registry.responds.wait()
         reply = registry.paths.get(self.path.partition("?")[0])
         self.send_response(401 if self.headers["Authorization"] != registry.authorization else 404 if reply is None else registry.status)

@@ -78,8 +78,7 @@ static bool list_members(struct pubsub_client *c, struct audience *audiences, si
 
 bool pubsub_audiences_load(struct pubsub_client *c, struct audience *audiences, size_t count) {
     assert(count <= PUBSUB_CONCURRENT_REQUESTS);
-    if (!pubsub_client_authenticate(c) || !find_addressees(c, audiences, count) ||
-        !list_members(c, audiences, count))
+    if (!find_addressees(c, audiences, count) || !list_members(c, audiences, count))
         return false;
     struct remote_subscription *others[PUBSUB_CONCURRENT_REQUESTS * MEMBERS_MAX];
     size_t n = 0;

@@ -2,6 +2,7 @@
 
 #include "base/json_member.h"
 #include "base/percent.h"
+#include "sources/bearer.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -51,7 +52,7 @@ static bool read_endpoint(struct pubsub_client *c, struct source_context *contex
     if (url == NULL && !has_credentials)
         return source_fail(
             context,
-            "the option credentials or token must name a secret; for an emulator, set the option endpoint");
+            "the option credentials or token must name a secret, or auth must be google; for an emulator, set the option endpoint");
     url = url != NULL ? url : DEFAULT_ENDPOINT;
     c->uses_tls = is_https(url);
     return set_url(c->endpoint, context, "endpoint", url);
@@ -66,8 +67,13 @@ static bool read_monitoring_endpoint(struct pubsub_client *c, struct source_cont
     if (c->uses_tls && !is_https(url))
         return source_fail(
             context, "the option monitoring-endpoint must use HTTPS, because the endpoint does");
-    c->token.includes_monitoring = true;
     return set_url(c->monitoring_endpoint, context, "monitoring-endpoint", url);
+}
+
+static bool check_host(struct source_context *context, const char *endpoint) {
+    const struct credential_provider *provider = context->config->credentials;
+    return provider == NULL || endpoint[0] == '\0' ||
+           credential_provider_allows(provider, endpoint, context->error);
 }
 
 static bool configure(struct pubsub_client *c, struct source_context *context) {
@@ -80,13 +86,17 @@ static bool configure(struct pubsub_client *c, struct source_context *context) {
                            "the URL must be pubsub://PROJECT, without a topic or subscription");
     if (has_key && has_token)
         return source_fail(context, "set only one of the options credentials and token");
-    return read_endpoint(c, context, has_key || has_token) &&
+    if (source_option(config, "auth") != NULL && (has_key || has_token))
+        return source_fail(context, "set only one of the options auth, credentials and token");
+    return read_endpoint(c, context, config->credentials != NULL || has_token) &&
            read_monitoring_endpoint(c, context) && transport_check(context, c->uses_tls);
 }
 
 bool pubsub_client_check(struct source_context *context) {
     struct pubsub_client c;
-    return configure(&c, context);
+    return configure(&c, context) &&
+           (c.uses_emulator_host ||
+            (check_host(context, c.endpoint) && check_host(context, c.monitoring_endpoint)));
 }
 
 bool pubsub_client_init(struct pubsub_client *c, struct source_context *context) {
@@ -95,11 +105,6 @@ bool pubsub_client_init(struct pubsub_client *c, struct source_context *context)
 
 void pubsub_client_release(struct pubsub_client *c) {
     rest_client_release(&c->rest);
-    access_token_release(&c->token);
-}
-
-bool pubsub_client_authenticate(struct pubsub_client *c) {
-    return c->uses_emulator_host || access_token_refresh(&c->token, &c->rest, c->uses_tls);
 }
 
 /* -- requests -------------------------------------------------------------------------------- */
@@ -110,12 +115,10 @@ struct rest_request *pubsub_request_new(struct pubsub_client *c, const char *act
 
 static void start(struct pubsub_client *c, struct rest_request *r, const char *url,
                   long silence_seconds) {
-    if (!pubsub_client_authenticate(c)) {
+    if (!c->uses_emulator_host && !source_bearer_authorize(r, url, &c->generation)) {
         rest_request_fail(r);
         return;
     }
-    if (c->token.text.n > 0)
-        rest_request_add_header(r, "Authorization: Bearer ", buf_span(&c->token.text));
     if (r->body.n > 0)
         rest_request_add_header(r, "Content-Type: ", span_str("application/json"));
     rest_request_start(r, url, silence_seconds);
@@ -150,6 +153,9 @@ bool pubsub_request_finish(struct rest_request *r) {
         return true;
     if (r->status == 0)
         return transport_fail(context, r->code, r->error);
+    if (r->status == 401)
+        source_bearer_refused(context->config->credentials,
+                              ((const struct pubsub_client *)r->client)->generation);
     const struct json *error = json_get(r->reply, "error");
     struct span code = member_text(error, "status"), message = member_text(error, "message");
     if (code.n == 0)

@@ -2,29 +2,27 @@
  * false has called source_fail(). */
 #pragma once
 
-#include "sources/pubsub/credentials.h"
 #include "sources/pubsub/names.h"
+#include "sources/rest.h"
 
 #define PUBSUB_BATCH_MESSAGES 1000
 #define PUBSUB_CONCURRENT_REQUESTS 32
 #define PUBSUB_ENDPOINT_SIZE 300
 
 struct pubsub_client {
-    struct rest_client rest;
+    struct rest_client rest; /* first */
     const char *project;
     char endpoint[PUBSUB_ENDPOINT_SIZE];            /* without a final slash */
     char monitoring_endpoint[PUBSUB_ENDPOINT_SIZE]; /* of Cloud Monitoring, or empty */
     bool uses_tls;
     bool uses_emulator_host; /* of the environment; it gets no credentials */
-    struct access_token token;
+    uint64_t generation;     /* of the credential in the latest request */
 };
 
 /* Validates the URL, the endpoint and the choice of credentials, without I/O. */
 bool pubsub_client_check(struct source_context *context);
 bool pubsub_client_init(struct pubsub_client *c, struct source_context *context);
 void pubsub_client_release(struct pubsub_client *c); /* after its requests */
-/* Every request does this. Call it before starting many, so that a failure is not repeated for each. */
-bool pubsub_client_authenticate(struct pubsub_client *c);
 
 /* The caller writes the body, if there is one. */
 struct rest_request *pubsub_request_new(struct pubsub_client *c, const char *action);

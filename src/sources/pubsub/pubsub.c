@@ -15,6 +15,10 @@ static const struct source_option options[] = {
     {0},
 };
 
+static const char *default_auth(const struct source_config *config) {
+    return source_option(config, "credentials") != NULL ? "google" : NULL;
+}
+
 static bool check(struct source_context *context) {
     if (context->config->group != NULL)
         return source_fail(context,
@@ -30,6 +34,8 @@ const struct connector pubsub_connector = {
     .name = "pubsub",
     .schemes = {"pubsub"},
     .options = options,
+    .auth_methods = {"google"},
+    .default_auth = default_auth,
     .removes_records = true,
     .check = check,
     .probe = pubsub_probe,

@@ -143,8 +143,6 @@ static bool finish_request(struct writer *w, const struct publication *p) {
         source_fail(context, "the topic does not exist");
     if (is_rejected && r->status == 403)
         source_fail(context, "the permission pubsub.topics.publish is missing: %s", context->error);
-    if (r->status == 401)
-        w->client.token.renew_at = 0;
     for (size_t i = 0; i < p->count && !(is_invalid && p->count > 1); i++)
         source_delivery_settle(&w->deliveries[p->indexes[i]],
                                is_sent       ? SOURCE_SENT
@@ -177,10 +175,8 @@ bool pubsub_writer_send(void *writer, struct source_delivery *deliveries, size_t
     struct writer *w = writer;
     const int64_t now = clock_awake_ms();
     const struct route *route = find_route(w, deliveries, now);
-    if (!pubsub_client_authenticate(&w->client) ||
-        (route == NULL && (route = load_route(w, deliveries)) == NULL)) {
+    if (route == NULL && (route = load_route(w, deliveries)) == NULL) {
         source_delivery_settle(deliveries, SOURCE_RETRY, span_str(w->client.rest.context->error));
-        w->client.token.renew_at = 0;
         return true;
     }
     w->deliveries = deliveries;

@@ -1,7 +1,7 @@
 #include "sources/pulsar/admin.h"
 
-#include "base/encoding.h"
 #include "base/percent.h"
+#include "sources/bearer.h"
 
 #include <stdio.h>
 
@@ -23,14 +23,9 @@ bool pulsar_admin_check(struct source_context *context, bool uses_tls) {
 }
 
 bool pulsar_admin_init(struct pulsar_admin *a, struct source_context *context) {
-    *a = (struct pulsar_admin){.url = source_option(context->config, "admin-url"),
-                               .token.max = SIZE_MAX};
+    *a = (struct pulsar_admin){.url = source_option(context->config, "admin-url")};
     if (a->url == NULL)
         return true;
-    if (!source_secret(context, "token", &a->token))
-        return false;
-    if (!rest_is_visible_ascii(encoding_trim(buf_span(&a->token))))
-        return source_fail(context, "the secret must contain only the token, on one line");
     if (!rest_client_init(&a->rest, context))
         return false;
     /* A broker redirects to the topic's owner, which needs the token just as it does after a lookup. */
@@ -45,9 +40,6 @@ bool pulsar_admin_init(struct pulsar_admin *a, struct source_context *context) {
 void pulsar_admin_release(struct pulsar_admin *a) {
     if (a->rest.prototype != NULL)
         rest_client_release(&a->rest);
-    if (a->token.n > 0)
-        explicit_bzero(a->token.p, a->token.n);
-    buf_release(&a->token);
 }
 
 struct rest_request *pulsar_admin_start(struct pulsar_admin *a, const char *topic,
@@ -65,9 +57,11 @@ struct rest_request *pulsar_admin_start(struct pulsar_admin *a, const char *topi
     buf_printf(&url, "/%s", resource);
     buf_add_byte(&url, '\0');
     struct rest_request *r = rest_request_new(&a->rest, resource, REPLY_BYTES_MAX);
-    if (a->token.n > 0)
-        rest_request_add_header(r, "Authorization: Bearer ", encoding_trim(buf_span(&a->token)));
-    rest_request_start(r, (const char *)url.p, SILENCE_SECONDS);
+    uint64_t generation;
+    if (source_bearer_authorize(r, a->url, &generation))
+        rest_request_start(r, (const char *)url.p, SILENCE_SECONDS);
+    else
+        rest_request_fail(r);
     buf_release(&url);
     return r;
 }

@@ -6,7 +6,6 @@
 struct pulsar_admin {
     struct rest_client rest;
     const char *url; /* NULL: not available */
-    struct buf token;
 };
 
 bool pulsar_admin_check(struct source_context *context, bool uses_tls);

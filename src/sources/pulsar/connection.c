@@ -2,8 +2,8 @@
 
 #include "base/be.h"
 #include "base/clock.h"
-#include "base/encoding.h"
 #include "base/mem.h"
+#include "sources/bearer.h"
 #include "sources/pulsar/names.h"
 
 #include <stdlib.h>
@@ -31,15 +31,15 @@ bool pulsar_flush(struct pulsar_connection *c) {
 
 /* Sends the current token in `connect`, or if that is NULL in response to a challenge. */
 static bool authenticate(struct pulsar_connection *c, Pw__Connect *connect) {
-    struct buf token;
-    buf_init(&token, SIZE_MAX);
-    bool ok = source_secret(c->context, "token", &token);
+    struct credential bearer;
+    if (!source_bearer_token(c->context, c->url, &bearer))
+        return false;
     bool has_certificate = source_option(c->context->config, "tls-cert") != NULL;
     Pw__Credentials credentials =
         PW(credentials, .method = has_certificate ? "tls" : "none", .data = pw_bytes(span_str("")));
-    if (token.n > 0) {
+    if (bearer.token != NULL) {
         credentials.method = "token";
-        credentials.data = pw_bytes(encoding_trim(buf_span(&token)));
+        credentials.data = pw_bytes(span_str(bearer.token));
     }
     if (connect != NULL) {
         connect->auth_method = credentials.method;
@@ -51,8 +51,9 @@ static bool authenticate(struct pulsar_connection *c, Pw__Connect *connect) {
                                        .credentials = &credentials, .version = PROTOCOL_VERSION);
         pulsar_write(c, PW_COMMAND(.auth_response = &response));
     }
-    buf_release(&token);
-    return ok && pulsar_flush(c);
+    c->generation = bearer.generation;
+    credential_release(&bearer);
+    return pulsar_flush(c);
 }
 
 static void discard_consumed(struct pulsar_connection *c) {
@@ -135,6 +136,8 @@ static bool handshake(struct pulsar_connection *c, const char *proxy_to) {
     if (!authenticate(c, &connect) || !pulsar_await(c))
         return false;
     const Pw__Command *reply = c->command;
+    if (reply->error != NULL && reply->error->error == PULSAR_NOT_AUTHENTICATED)
+        source_bearer_refused(c->context->config->credentials, c->generation);
     if (reply->connected == NULL)
         return source_fail(c->context, "the broker refused the connection: %s",
                            reply->error ? reply->error->text : "unexpected reply");
@@ -153,6 +156,7 @@ struct pulsar_connection *pulsar_connect(struct source_context *context, const c
     for (char address[PULSAR_NAME_SIZE]; pulsar_url_next_address(&parsed, address);) {
         struct pulsar_connection *c = mem_alloc(sizeof *c);
         c->context = context;
+        c->url = mem_strdup(url);
         buf_init(&c->in, PULSAR_BYTES_MAX + SPARE_BYTES);
         buf_init(&c->out, SIZE_MAX);
         c->stream = source_stream_open(context, address, parsed.uses_tls);
@@ -170,6 +174,7 @@ void pulsar_disconnect(struct pulsar_connection *c) {
         pw_free(c->command);
         buf_release(&c->in);
         buf_release(&c->out);
+        free(c->url);
         free(c->broker);
         free(c);
     }

@@ -10,6 +10,8 @@
 struct pulsar_connection {
     struct source_context *context;
     struct source_stream *stream;
+    char *url;                   /* that it was opened with */
+    uint64_t generation;         /* of the token that it sent last */
     size_t message_bytes_max;    /* the broker's limit */
     bool creates_unknown_topics; /* an older broker cannot be asked about one without that risk */
     int64_t read_at, written_at;

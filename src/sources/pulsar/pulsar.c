@@ -31,6 +31,8 @@ static bool check(struct source_context *context) {
     if (!pulsar_url_parse(config->url, &url))
         return source_fail(context,
                            "the URL must be pulsar[+ssl]://HOST[:PORT][,...][/TENANT/NAMESPACE]");
+    if (config->credentials != NULL && source_option(config, "token") != NULL)
+        return source_fail(context, "set only one of the options auth and token");
     if (pulsar_chunk_timeout_ms(config) < 0)
         return source_fail(context, "the option chunk-timeout must be from 1 to 86400 seconds");
     if (config->since != 0 && !config->copies)
@@ -45,6 +47,7 @@ const struct connector pulsar_connector = {
     .name = "pulsar",
     .schemes = {"pulsar", "pulsar+ssl"},
     .options = options,
+    .auth_methods = {"oauth2"},
     .removes_records = true,
     .is_log = true,
     .check = check,

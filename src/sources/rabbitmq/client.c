@@ -1,12 +1,16 @@
 #include "sources/rabbitmq/client.h"
 
+#include "base/be.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "sources/bearer.h"
 #include "sources/stream.h"
 
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+#define UPDATE_REASON "renewal"
 
 enum {
     HEARTBEAT_SECONDS = 60,
@@ -21,6 +25,8 @@ enum {
 
 bool rabbit_url_parse(struct source_context *context, struct rabbit_url *ret) {
     char *copy = mem_strdup(context->config->url);
+    /* A token names its own user. */
+    const bool has_user = context->config->credentials == NULL || strchr(copy, '@') != NULL;
     struct amqp_connection_info info;
     amqp_default_connection_info(&info);
     bool ok = amqp_parse_url(copy, &info) == AMQP_STATUS_OK &&
@@ -29,7 +35,7 @@ bool rabbit_url_parse(struct source_context *context, struct rabbit_url *ret) {
     if (ok) {
         snprintf(ret->address, sizeof ret->address,
                  strchr(info.host, ':') != NULL ? "[%s]:%d" : "%s:%d", info.host, info.port);
-        snprintf(ret->user, sizeof ret->user, "%s", info.user);
+        snprintf(ret->user, sizeof ret->user, "%s", has_user ? info.user : "");
         snprintf(ret->vhost, sizeof ret->vhost, "%s", info.vhost[0] != '\0' ? info.vhost : "/");
         ret->uses_tls = info.ssl;
     } else {
@@ -47,8 +53,45 @@ bool rabbit_password(struct source_context *context, struct buf *out) {
 
 /* -- frames ---------------------------------------------------------------------------------- */
 
+/* Writes a token that the broker does not have yet, and releases it. */
+static void update_secret(struct rabbit_client *c, struct credential *credential) {
+    if (credential->generation != c->generation) {
+        const size_t mark = frame_begin(&c->out, FRAME_METHOD, 0);
+        be_add32(&c->out, METHOD_UPDATE_SECRET);
+        be_add32(&c->out, (uint32_t)strlen(credential->token));
+        buf_add_str(&c->out, credential->token);
+        buf_add_byte(&c->out, (uint8_t)strlen(UPDATE_REASON));
+        buf_add_str(&c->out, UPDATE_REASON);
+        frame_end(&c->out, mark);
+    }
+    c->generation = credential->generation;
+    credential_release(credential);
+}
+
+bool rabbit_require_token(struct rabbit_client *c) {
+    struct credential credential;
+    if (c->context->config->credentials == NULL)
+        return true;
+    if (!source_bearer_token(c->context, c->context->config->url, &credential))
+        return false;
+    update_secret(c, &credential);
+    return true;
+}
+
+/* An outage of the issuer must not delay acknowledgements, so this neither waits nor fails. */
+static void offer_token(struct rabbit_client *c) {
+    struct credential_provider *provider = c->context->config->credentials;
+    struct credential credential;
+    char ignored[CREDENTIAL_ERROR_MAX];
+    if (provider != NULL && credential_generation(provider) != c->generation &&
+        credential_latest(provider, c->context->config->url, &credential, ignored))
+        update_secret(c, &credential);
+}
+
 bool rabbit_flush(struct rabbit_client *c) {
     const int64_t now = clock_awake_ms();
+    if (c->is_open)
+        offer_token(c);
     if (c->has_heartbeats && c->is_open && now - c->written_at >= HEARTBEAT_INTERVAL_MS)
         frame_end(&c->out, frame_begin(&c->out, FRAME_HEARTBEAT, 0));
     if (c->out.n == 0)
@@ -106,6 +149,8 @@ bool rabbit_read(struct rabbit_client *c, int wait_ms, struct rabbit_event *ret)
     if (ret->method.id == AMQP_CONNECTION_CLOSE_METHOD) {
         const amqp_connection_close_t *close = ret->method.decoded;
         c->is_open = false;
+        if (close->reply_code == CODE_ACCESS_REFUSED)
+            source_bearer_refused(c->context->config->credentials, c->generation);
         return fail_with_reason(c, close->reply_code, close->reply_text);
     }
     if (ret->method.id == AMQP_CONNECTION_BLOCKED_METHOD ||
@@ -113,6 +158,8 @@ bool rabbit_read(struct rabbit_client *c, int wait_ms, struct rabbit_event *ret)
         c->is_blocked = ret->method.id == AMQP_CONNECTION_BLOCKED_METHOD;
         *ret = (struct rabbit_event){.frame.type = FRAME_HEARTBEAT};
     }
+    if (ret->method.id == METHOD_UPDATE_SECRET_OK)
+        *ret = (struct rabbit_event){.frame.type = FRAME_HEARTBEAT};
     if (ret->method.id == AMQP_CHANNEL_CLOSE_METHOD) {
         const amqp_channel_close_t *close = ret->method.decoded;
         fail_with_reason(c, close->reply_code, close->reply_text);
@@ -185,12 +232,23 @@ static amqp_table_t client_properties(struct rabbit_client *c) {
     return table;
 }
 
+static bool add_token(struct rabbit_client *c, struct buf *out) {
+    struct credential credential;
+    if (!source_bearer_token(c->context, c->context->config->url, &credential))
+        return false;
+    buf_add_str(out, credential.token);
+    c->generation = credential.generation;
+    credential_release(&credential);
+    return true;
+}
+
 static bool authenticate(struct rabbit_client *c) {
     struct buf response;
     buf_init(&response, SIZE_MAX);
     buf_add_byte(&response, '\0');
     buf_add(&response, c->url.user, strlen(c->url.user) + 1);
-    bool ok = rabbit_password(c->context, &response);
+    bool ok = c->context->config->credentials != NULL ? add_token(c, &response)
+                                                      : rabbit_password(c->context, &response);
     if (ok)
         method_write(&c->out, 0, AMQP_CONNECTION_START_OK_METHOD,
                      &(amqp_connection_start_ok_t){.client_properties = client_properties(c),
@@ -240,6 +298,7 @@ static void close_gracefully(struct rabbit_client *c) {
     const struct source_context saved = *c->context;
     const int64_t deadline = clock_awake_ms() + CLOSE_WAIT_MS;
     struct rabbit_event e = {0};
+    c->is_open = false; /* no other method may follow */
     method_write(&c->out, 0, AMQP_CONNECTION_CLOSE_METHOD,
                  &(amqp_connection_close_t){.reply_code = CODE_OK});
     bool ok = rabbit_flush(c);

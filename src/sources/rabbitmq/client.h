@@ -34,10 +34,11 @@ struct rabbit_client {
     struct buf in;
     size_t in_used;
     int64_t written_at, silent_since; /* silent_since is 0 unless the last read timed out */
+    uint64_t generation;              /* of the token that the broker has; 0 with a password */
     bool has_heartbeats, is_open;
 };
 
-/* With heartbeats, the caller must flush at least every few seconds. */
+/* With heartbeats or a token, the caller must flush at least every few seconds. */
 struct rabbit_client *rabbit_connect(struct source_context *context, bool has_heartbeats);
 void rabbit_close(struct rabbit_client *c); /* accepts NULL */
 
@@ -47,7 +48,10 @@ struct rabbit_event {
     struct method method; /* id 0 unless it is a method frame */
 };
 
-/* Writes `out`, or a heartbeat if one is due. */
+/* Fails if the source's token has expired, because the broker would report that as a missing permission. Otherwise the
+ * frames that follow use the current token. */
+bool rabbit_require_token(struct rabbit_client *c);
+/* Writes `out`, or a heartbeat if one is due, and passes a renewed token to the broker. */
 bool rabbit_flush(struct rabbit_client *c);
 /* Waits up to about wait_ms for a frame. A channel.close is answered, and its reason is left in the
  * context's error text. */

@@ -2,6 +2,7 @@
 
 #include "base/json_member.h"
 #include "base/percent.h"
+#include "sources/bearer.h"
 #include "sources/transport.h"
 
 #define NAMES_BYTES_MAX (4 * 1024 * 1024)
@@ -46,12 +47,30 @@ static struct json *read_listing(struct source_context *context, CURL *curl, con
     return NULL;
 }
 
+static bool set_credentials(const struct rabbit_client *c, CURL *curl, const char *url) {
+    if (c->context->config->credentials != NULL) {
+        struct credential credential;
+        if (!source_bearer_token(c->context, url, &credential))
+            return false;
+        curl_easy_setopt(curl, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
+        curl_easy_setopt(curl, CURLOPT_XOAUTH2_BEARER, credential.token);
+        credential_release(&credential);
+        return true;
+    }
+    struct buf password = {.max = SIZE_MAX};
+    const bool ok = rabbit_password(c->context, &password);
+    buf_add_byte(&password, '\0');
+    curl_easy_setopt(curl, CURLOPT_USERNAME, c->url.user);
+    curl_easy_setopt(curl, CURLOPT_PASSWORD, (const char *)password.p);
+    buf_release(&password);
+    return ok;
+}
+
 /* Without a name, it lists all objects of the kind, and leaves out their statistics. */
 static struct json *request(const struct rabbit_client *c, const char *kind, struct span name,
                             const char *columns) {
-    struct buf url, password;
+    struct buf url;
     buf_init(&url, SIZE_MAX);
-    buf_init(&password, SIZE_MAX);
     buf_add_str(&url, source_option(c->context->config, "management-url"));
     buf_printf(&url, "%sapi/%s/", url.p[url.n - 1] == '/' ? "" : "/", kind);
     percent_encode(span_str(c->url.vhost), &url);
@@ -64,17 +83,13 @@ static struct json *request(const struct rabbit_client *c, const char *kind, str
     char error[CURL_ERROR_SIZE];
     struct json *listing = NULL;
     CURL *curl = transport_new(c->context, (const char *)url.p, error);
-    if (curl != NULL && rabbit_password(c->context, &password)) {
-        buf_add_byte(&password, '\0');
-        curl_easy_setopt(curl, CURLOPT_USERNAME, c->url.user);
-        curl_easy_setopt(curl, CURLOPT_PASSWORD, (const char *)password.p);
+    if (curl != NULL && set_credentials(c, curl, (const char *)url.p)) {
         curl_easy_setopt(curl, CURLOPT_TIMEOUT, LISTING_SECONDS_MAX);
         listing =
             read_listing(c->context, curl, (const char *)url.p, kind, name.n > 0,
                          strcmp(columns, "name") == 0 ? NAMES_BYTES_MAX : DETAILS_BYTES_MAX, error);
     }
     transport_free(curl);
-    buf_release(&password);
     buf_release(&url);
     return listing;
 }

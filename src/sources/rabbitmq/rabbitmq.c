@@ -19,6 +19,8 @@ static bool check(struct source_context *context) {
     struct rabbit_url url;
     if (context->config->group != NULL)
         return source_fail(context, "RabbitMQ has no consumer groups");
+    if (context->config->credentials != NULL && source_option(context->config, "password") != NULL)
+        return source_fail(context, "set only one of the options auth and password");
     if (context->config->since != 0)
         return source_fail(
             context,
@@ -35,6 +37,7 @@ const struct connector rabbitmq_connector = {
     .name = "rabbitmq",
     .schemes = {"amqp", "amqps"},
     .options = options,
+    .auth_methods = {"oauth2"},
     .removes_records = true,
     .check = check,
     .probe = rabbit_probe,

@@ -101,7 +101,7 @@ static bool count_queues(struct reader *r) {
         requests[count++] =
             rabbit_count_request(span_str(rabbit_queue_consumed_name(&e->subscription.queue)));
     }
-    if (!rabbit_requests_run(r->inspector, requests, count))
+    if (!rabbit_flush(r->inspector) || !rabbit_requests_run(r->inspector, requests, count))
         return false;
     for (size_t i = 0; i < count; i++) {
         const bool is_missing = rabbit_queue_is_missing(&requests[i]);

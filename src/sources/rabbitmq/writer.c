@@ -171,7 +171,8 @@ bool rabbit_writer_send(void *writer, struct source_delivery *deliveries, size_t
         w->routes[n] = (struct rabbit_route){
             .record = r, .key = rabbit_message_routing_key(r, queue, deliveries[n].is_return)};
     }
-    if (!rabbit_router_choose(&w->router, queue, w->routes, n) ||
+    if (!rabbit_require_token(w->client) ||
+        !rabbit_router_choose(&w->router, queue, w->routes, n) ||
         !publish(w, deliveries, w->routes, n))
         return false;
     if (w->close_code == 0 || w->close_code == CODE_NOT_FOUND)
@@ -191,12 +192,13 @@ bool rabbit_writer_send(void *writer, struct source_delivery *deliveries, size_t
 bool rabbit_writer_inspect(void *writer, struct source_destination *destinations, size_t count) {
     struct writer *w = writer;
     rabbit_router_reset(&w->router);
-    return rabbit_destinations_inspect(&w->router, destinations, count);
+    return rabbit_require_token(w->client) &&
+           rabbit_destinations_inspect(&w->router, destinations, count);
 }
 
 bool rabbit_writer_observe(void *writer, struct source_sample *sample) {
     const struct writer *w = writer;
-    return rabbit_sample_observe(w->client, sample);
+    return rabbit_require_token(w->client) && rabbit_sample_observe(w->client, sample);
 }
 
 void *rabbit_writer_open(struct source_context *context) {

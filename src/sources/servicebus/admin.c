@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/percent.h"
+#include "sources/auth.h"
 #include "sources/servicebus/client.h"
 #include "wire/amqp1/sas.h"
 #include "wire/atom/description.h"
@@ -27,6 +28,9 @@ bool bus_admin_check(struct source_context *context) {
     if ((!has_prefix(url, "https://") && !has_prefix(url, "http://")) ||
         strpbrk(url, "@?#") != NULL || !rest_is_visible_ascii(span_str(url)))
         return source_fail(context, "the option admin-url must be http[s]://HOST[:PORT] or off");
+    const struct credential_provider *provider = context->config->credentials;
+    if (provider != NULL && !credential_provider_allows(provider, url, context->error))
+        return false;
     return has_prefix(url, "https://") ||
            span_equal_str(span_str(source_option(context->config, "tls")), "off") ||
            source_fail(context, "the option admin-url must use https, unless tls is off");
@@ -77,10 +81,15 @@ struct rest_request *bus_query_start(struct bus_admin *a, struct span path) {
             percent_put(path.p[i], &url);
     }
     struct rest_request *r = rest_request_new(&a->rest, "a request for settings", XML_BYTES_MAX);
-    add_authorization(a, r, buf_span(&url));
+    const size_t audience_bytes = url.n;
     buf_add_str(&url, "?api-version=2021-05");
     buf_add_byte(&url, '\0');
-    rest_request_start(r, (const char *)url.p, TIMEOUT_MS / 1000);
+    if (bus_credentials_update(a->rest.context, (const char *)url.p, &a->credentials)) {
+        add_authorization(a, r, span_of(url.p, audience_bytes));
+        rest_request_start(r, (const char *)url.p, TIMEOUT_MS / 1000);
+    } else {
+        rest_request_fail(r);
+    }
     buf_release(&url);
     return r;
 }
@@ -93,7 +102,8 @@ struct bus_settings bus_query_finish(struct bus_admin *a, struct rest_request *r
     if (r->status == 200)
         settings = bus_settings_read(buf_span(&r->received));
     if (r->status == 0) {
-        a->resumes_at = clock_awake_ms() + SUSPENSION_MS;
+        if (r->code != CURLE_OK) /* otherwise it was not sent, for lack of a token */
+            a->resumes_at = clock_awake_ms() + SUSPENSION_MS;
         snprintf(a->error, sizeof a->error, "%.400s", r->error);
     } else if (r->status == 401 || r->status == 403) {
         snprintf(a->error, sizeof a->error, "the credentials lack the right Manage");

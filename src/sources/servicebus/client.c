@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/number.h"
+#include "sources/bearer.h"
 #include "wire/amqp1/message.h"
 #include "wire/amqp1/sas.h"
 #include "wire/amqp1/writer.h"
@@ -31,6 +32,7 @@ struct endpoint {
     char host[HOST_SIZE];
     unsigned port;
     bool uses_tls;
+    char url[HOST_SIZE + 16]; /* amqp[s]://HOST:PORT */
 };
 
 struct bus_client {
@@ -75,6 +77,8 @@ static bool read_endpoint(const struct source_config *config, struct endpoint *r
         rest == end || (rest[0] == ':' && number_parse(span_of(rest + 1, (size_t)(end - rest - 1)),
                                                        UINT16_MAX, &port));
     ret->port = (unsigned)port;
+    snprintf(ret->url, sizeof ret->url, "%s://%.*s:%u", ret->uses_tls ? "amqps" : "amqp", (int)n,
+             host, (uint16_t)port);
     return is_port_valid && port > 0 && strlen(end) <= 1;
 }
 
@@ -82,7 +86,9 @@ bool bus_client_check(struct source_context *context) {
     struct endpoint endpoint;
     if (!read_endpoint(context->config, &endpoint))
         return source_fail(context, "the URL must be servicebus://HOST[:PORT], without an entity");
-    return transport_check(context, endpoint.uses_tls);
+    const struct credential_provider *provider = context->config->credentials;
+    return transport_check(context, endpoint.uses_tls) &&
+           (provider == NULL || credential_provider_allows(provider, endpoint.url, context->error));
 }
 
 struct span bus_service_host(const struct source_config *config) {
@@ -177,6 +183,8 @@ static void read_token_reply(struct bus_client *c, uint64_t request,
     struct bus_error error;
     int64_t status = read_status(m, (const char *const[]){"status-code", "status-description"},
                                  "the token was refused", &error);
+    if (status == 401)
+        source_bearer_refused(c->context->config->credentials, c->credentials.generation);
     if (status != 200 && status != 202) {
         bus_detach(l);
         l->error = error;
@@ -334,6 +342,8 @@ static bool can_request(const void *node) {
 }
 
 static bool put_token(struct bus_client *c, struct bus_link *l) {
+    if (!bus_credentials_update(c->context, c->endpoint.url, &c->credentials))
+        return false;
     l->renew_at = clock_awake_ms() + MIN(c->credentials.lifetime_ms / 4, RENEWAL_MS_MAX);
     if (c->credentials.secret.n == 0)
         return !l->is_opening || start_link(c, l);

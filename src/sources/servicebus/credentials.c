@@ -1,12 +1,15 @@
 #include "sources/servicebus/credentials.h"
 
+#include "base/clock.h"
 #include "base/number.h"
 #include "base/percent.h"
+#include "sources/auth.h"
 #include "wire/amqp1/sas.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <strings.h>
+#include <sys/param.h>
 
 enum {
     SECRET_BYTES_MAX = 15 * 1024,
@@ -31,6 +34,9 @@ bool bus_credentials_check(struct source_context *context) {
          has_token = source_option(config, "token") != NULL;
     if (has_string + has_key + has_token > 1)
         return source_fail(context, "set only one of the options connection-string, key and token");
+    if (config->credentials != NULL && (has_string || has_key || has_token))
+        return source_fail(context,
+                           "set only one of the options auth, connection-string, key and token");
     if (has_key != (source_option(config, "key-name") != NULL))
         return source_fail(context, "the options key-name and key must be set together");
     return lifetime_ms(config) > 0 ||
@@ -93,6 +99,23 @@ bool bus_credentials_read(struct source_context *context, struct bus_credentials
     *(has_token ? &ret->token : &ret->key) = text;
     return is_one_line(text) ||
            source_fail(context, "the secret must contain only the %s, on one line", option);
+}
+
+bool bus_credentials_update(struct source_context *context, const char *url,
+                            struct bus_credentials *c) {
+    struct credential credential;
+    if (context->config->credentials == NULL)
+        return true;
+    if (!source_credential(context, context->config->credentials, url, &credential))
+        return false;
+    bus_credentials_release(c);
+    buf_init(&c->secret, SIZE_MAX);
+    buf_add_str(&c->secret, credential.token);
+    c->token = buf_span(&c->secret);
+    c->lifetime_ms = MAX(credential.expires_at - clock_now_ms(), LIFETIME_SECONDS_MIN * 1000);
+    c->generation = credential.generation;
+    credential_release(&credential);
+    return true;
 }
 
 void bus_credentials_release(struct bus_credentials *c) {

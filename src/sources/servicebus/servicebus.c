@@ -50,6 +50,7 @@ const struct connector servicebus_connector = {
     .name = "servicebus",
     .schemes = {"servicebus"},
     .options = options,
+    .auth_methods = {"azure"},
     .removes_records = true,
     .check = check,
     .probe = bus_probe,

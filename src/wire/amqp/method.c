@@ -113,19 +113,33 @@ static const struct layout {
 
 /* The methods that the RabbitMQ connector expects from a server. */
 static const struct layout server_layouts[] = {
-    {AMQP_BASIC_DELIVER_METHOD, "k81kk"},    {AMQP_BASIC_ACK_METHOD, "81"},
-    {AMQP_BASIC_NACK_METHOD, "81"},          {AMQP_BASIC_RETURN_METHOD, "2kkk"},
-    {AMQP_BASIC_QOS_OK_METHOD, ""},          {AMQP_BASIC_CONSUME_OK_METHOD, "k"},
-    {AMQP_BASIC_CANCEL_METHOD, "k1"},        {AMQP_BASIC_CANCEL_OK_METHOD, "k"},
-    {AMQP_QUEUE_DECLARE_OK_METHOD, "k44"},   {AMQP_CONFIRM_SELECT_OK_METHOD, ""},
-    {AMQP_CHANNEL_OPEN_OK_METHOD, "S"},      {AMQP_CHANNEL_CLOSE_METHOD, "2k22"},
-    {AMQP_CONNECTION_START_METHOD, "11TSS"}, {AMQP_CONNECTION_TUNE_METHOD, "242"},
-    {AMQP_CONNECTION_OPEN_OK_METHOD, "k"},   {AMQP_CONNECTION_CLOSE_METHOD, "2k22"},
-    {AMQP_CONNECTION_CLOSE_OK_METHOD, ""},   {AMQP_EXCHANGE_DECLARE_OK_METHOD, ""},
-    {AMQP_EXCHANGE_UNBIND_OK_METHOD, ""},    {AMQP_QUEUE_BIND_OK_METHOD, ""},
-    {AMQP_QUEUE_UNBIND_OK_METHOD, ""},       {AMQP_QUEUE_DELETE_OK_METHOD, "4"},
-    {AMQP_EXCHANGE_DELETE_OK_METHOD, ""},    {AMQP_CONNECTION_BLOCKED_METHOD, "k"},
-    {AMQP_CONNECTION_UNBLOCKED_METHOD, ""},  {0},
+    {AMQP_BASIC_DELIVER_METHOD, "k81kk"},
+    {AMQP_BASIC_ACK_METHOD, "81"},
+    {AMQP_BASIC_NACK_METHOD, "81"},
+    {AMQP_BASIC_RETURN_METHOD, "2kkk"},
+    {AMQP_BASIC_QOS_OK_METHOD, ""},
+    {AMQP_BASIC_CONSUME_OK_METHOD, "k"},
+    {AMQP_BASIC_CANCEL_METHOD, "k1"},
+    {AMQP_BASIC_CANCEL_OK_METHOD, "k"},
+    {AMQP_QUEUE_DECLARE_OK_METHOD, "k44"},
+    {AMQP_CONFIRM_SELECT_OK_METHOD, ""},
+    {AMQP_CHANNEL_OPEN_OK_METHOD, "S"},
+    {AMQP_CHANNEL_CLOSE_METHOD, "2k22"},
+    {AMQP_CONNECTION_START_METHOD, "11TSS"},
+    {AMQP_CONNECTION_TUNE_METHOD, "242"},
+    {AMQP_CONNECTION_OPEN_OK_METHOD, "k"},
+    {AMQP_CONNECTION_CLOSE_METHOD, "2k22"},
+    {AMQP_CONNECTION_CLOSE_OK_METHOD, ""},
+    {AMQP_EXCHANGE_DECLARE_OK_METHOD, ""},
+    {AMQP_EXCHANGE_UNBIND_OK_METHOD, ""},
+    {AMQP_QUEUE_BIND_OK_METHOD, ""},
+    {AMQP_QUEUE_UNBIND_OK_METHOD, ""},
+    {AMQP_QUEUE_DELETE_OK_METHOD, "4"},
+    {AMQP_EXCHANGE_DELETE_OK_METHOD, ""},
+    {AMQP_CONNECTION_BLOCKED_METHOD, "k"},
+    {AMQP_CONNECTION_UNBLOCKED_METHOD, ""},
+    {METHOD_UPDATE_SECRET_OK, ""},
+    {0},
 };
 
 static const struct layout *layout_of(const struct layout *table, uint32_t id) {
@@ -193,7 +207,7 @@ static enum err decode(const struct layout *known, struct method_pool *p, struct
         table_normalise(copy + (table.p - in.p), table.n);
         in.p = copy;
     }
-    if (ret->id == METHOD_UPDATE_SECRET)
+    if (ret->id == METHOD_UPDATE_SECRET || ret->id == METHOD_UPDATE_SECRET_OK)
         return OK;
     return amqp_decode_method(ret->id, &p->pool, method_bytes(in), &ret->decoded) == 0
                ? OK

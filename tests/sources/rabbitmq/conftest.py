@@ -6,6 +6,7 @@ import urllib.request
 import pika
 import pytest
 
+from lib import token_servers
 from lib.collector import Collector, certificate
 from lib.observe import eventually
 from lib.rabbitmq import RabbitMQ, free_port
@@ -19,6 +20,12 @@ management_agent.disable_metrics_collector = {is_quiet}
 listeners.ssl.1 = 127.0.0.1:{server.tls_port}
 ssl_options.certfile = {server.dir}/server.crt
 ssl_options.keyfile = {server.dir}/server.key
+auth_backends.1 = internal
+auth_backends.2 = rabbit_auth_backend_oauth2
+"""
+OAUTH2_CONFIG = """
+[{rabbitmq_auth_backend_oauth2, [{resource_server_id, <<"rabbitmq">>}, {key_config, [{signing_keys, #{<<"test">> =>
+    {map, #{<<"kty">> => <<"oct">>, <<"alg">> => <<"HS256">>, <<"k">> => <<"KEY">>}}}}]}]}].
 """
 
 
@@ -27,6 +34,7 @@ class QuietRabbitMQ(RabbitMQ):
         """Idle schedulers sleep instead of spinning."""
         variables = super().environment()
         variables["RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS"] += " +S 2 +sbwt none +sbwtdcpu none +sbwtdio none"
+        variables["RABBITMQ_ADVANCED_CONFIG_FILE"] = f"{self.dir}/advanced.config"
         return variables
 
     def await_port(self, process, port, seconds):
@@ -111,7 +119,8 @@ def running_server(folder, has_statistics):
     server = QuietRabbitMQ(folder)
     server.management_port, server.tls_port = free_port(), free_port()
     certificate(server.dir, "server")
-    (server.dir / "enabled_plugins").write_text("[rabbitmq_management].\n")
+    (server.dir / "enabled_plugins").write_text("[rabbitmq_management, rabbitmq_auth_backend_oauth2].\n")
+    (server.dir / "advanced.config").write_text(OAUTH2_CONFIG.replace("KEY", token_servers.encode(token_servers.KEY)))
     with (server.dir / "rabbitmq.conf").open("a") as config:
         config.write(CONFIG.format(server=server, is_quiet=json.dumps(not has_statistics)))
     with server:

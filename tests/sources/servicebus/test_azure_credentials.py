@@ -1,0 +1,109 @@
+"""auth=azure against a local Entra ID and identity service. They issue access tokens of the Nixie that acts as the namespace."""
+import contextlib
+import functools
+import itertools
+
+import pytest
+
+from lib.client import Client
+from lib.credentials import environment
+from lib.observe import eventually
+from lib.server import Server
+from lib.servicebus_broker import FLAGS, Relay, ServiceBusCollector
+from lib.token_servers import CLIENT_SECRET, AzureServer, assert_not_revealed, rewrite
+
+AMBIENT = ("--ambient-credentials", "azure", "--ambient-credentials-hosts", "127.0.0.1")
+numbers = itertools.count()
+
+
+@pytest.fixture(scope="module")
+def namespace(tmp_path_factory):
+    with Server(tmp_path_factory.mktemp("namespace") / "data", *FLAGS, test_clock=False, amqp="127.0.0.1:0") as server:
+        yield server
+
+
+@pytest.fixture
+def azure(namespace):
+    def mint():
+        with contextlib.closing(Client(namespace, timeout=120)) as client:
+            return client.post("/tokens", {"name": f"entra-{next(numbers)}", "roles": ["admin"]}).json["token"]
+    with AzureServer() as server:
+        server.mint = mint
+        yield server
+
+
+@pytest.fixture
+def collector(start, tmp_path, broker, azure):
+    def make(kind, flags=AMBIENT, **variables):
+        broker.options = {"tls": "off", "auth": "azure"}
+        env = environment(**{**azure.environment(kind, tmp_path), **variables})
+        return ServiceBusCollector(functools.partial(start, env=env), tmp_path, broker, *flags)
+    return make
+
+
+@pytest.mark.parametrize("kind", ["secret", "workload", "vm", "app"])
+def test_tokens_are_renewed_on_the_open_connection(collector, azure, broker, relay, kind):
+    azure.lifetime = 2
+    nixie = collector(kind)
+    broker.put(broker.dlq, ["a"])
+    nixie.collect(1)
+    eventually(lambda: any(sum(token.encode() in stream for token in azure.issued) > 1 for stream in relay.streams))
+
+    azure.override = 503, {}
+    eventually(lambda: "503" in str(nixie.status()["credentials"]["error"]))
+    azure.assertion = "second.federated.token"
+    rewrite(azure.token_file, f"\ufeff{azure.assertion}\r\n")
+    count, azure.override = len(azure.issued), None
+    eventually(lambda: any(token.encode() in stream for token in azure.issued[count:] for stream in relay.streams))
+    broker.put(broker.dlq, ["b"])
+    nixie.wait(collected=2)
+    nixie.redrive()
+    assert sorted(broker.take(broker.work, 2)) == ["a", "b"]
+    assert_not_revealed(nixie, CLIENT_SECRET, azure.HEADER, "first.federated.token", azure.assertion, *azure.issued)
+
+
+def test_a_chosen_identity_reads_the_settings(collector, azure, broker):
+    azure.identity = "user-assigned"
+    nixie = collector("vm")
+    assert "Identity not found" in nixie.refusal()
+    with Relay(broker.server.port) as admin:
+        options = {"azure-client-id": "user-assigned", "admin-url": admin.url.replace("servicebus", "http")}
+        assert "unknown" not in nixie.notes(options=options)
+        assert admin.streams and all(f"Authorization: Bearer {azure.issued[-1]}\r\n".encode() in stream for stream in admin.streams)
+
+
+def test_a_refused_token_is_replaced(collector, azure, broker):
+    nixie, mint = collector("secret", AZURE_CLIENT_SECRET=CLIENT_SECRET + "\r\n"), azure.mint
+    azure.mint = lambda: mint() if azure.issued else "revoked"
+    broker.put(broker.dlq, ["a"])
+    nixie.call("PUT", "/sources/orders?probe=false", nixie.definition())
+    nixie.wait(collected=1)
+
+
+def test_event_hubs_gets_a_token_for_its_namespace(collector, azure, relay):
+    azure.resource = "https://127.0.0.1"
+    nixie = collector("workload")
+    nixie.call("PUT", "/sources/orders?probe=false", {"url": relay.url.replace("servicebus", "kafka+ssl"), "dead": ["dlq"],
+                                                      "options": {"auth": "azure"}})
+    eventually(lambda: azure.issued)
+
+
+def test_wrong_variables_name_the_cause(collector, azure, tmp_path):
+    for kind, variables, text in [
+            ("secret", {"AZURE_CLIENT_SECRET": "outdated"}, "AADSTS7000215"),
+            ("secret", {"AZURE_TENANT_ID": ""}, "AZURE_CLIENT_SECRET is set, but AZURE_TENANT_ID is not"),
+            ("secret", {"AZURE_TENANT_ID": "a/b"}, "AZURE_TENANT_ID must be"),
+            ("workload", {"AZURE_FEDERATED_TOKEN_FILE": str(tmp_path / "absent")}, "AZURE_FEDERATED_TOKEN_FILE"),
+            ("vm", {"AZURE_CLIENT_CERTIFICATE_PATH": "app.pem"}, "not supported"),
+            ("app", {"IDENTITY_HEADER": ""}, "IDENTITY_HEADER is not")]:
+        assert text in collector(kind, **variables).refusal()
+    assert azure.issued == []
+
+
+def test_the_identity_needs_the_permission_of_the_server(collector, azure, broker):
+    assert "ambient-credentials" in collector("vm", flags=()).refusal()
+    nixie = collector("vm")
+    assert "ambient-credentials-hosts" in nixie.refusal(url=broker.url.replace("127.0.0.1", "127.1"))
+    assert "ambient-credentials-hosts" in nixie.refusal(options={"admin-url": f"http://127.1:{broker.server.port}"})
+    assert "only one of" in nixie.refusal(options={"connection-string": "bus"})
+    assert azure.requests == []
