@@ -2,6 +2,7 @@
 #include "credentials/fetch.h"
 
 #include "base/clock.h"
+#include "outbound/proxy.h"
 
 #include <assert.h>
 #include <curl/curl.h>
@@ -56,6 +57,8 @@ static void configure(CURL *curl, const struct credential_request *request) {
         curl_easy_setopt(curl, CURLOPT_POSTFIELDS, request->body);
     curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(curl, CURLOPT_PROXY, "");
+    if (!request->is_metadata)
+        proxy_apply(curl, request->url);
     curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(curl, CURLOPT_QUICK_EXIT, 1L); /* do not wait for a cancelled name lookup */
     curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS,
@@ -103,6 +106,8 @@ static bool exchange(struct credential_fetch *f, const struct credential_request
     curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, NULL);
     const size_t size = body.n;
     const struct span text = span_of(credential_keep_buffer(f, &body), size);
+    if (!request->is_metadata && proxy_has_failed(curl, code, error, sizeof error))
+        return credential_fail(f, "cannot reach %s: %s", request->server, error);
     if (code == CURLE_WRITE_ERROR)
         return credential_fail(f, "the reply of %s is larger than %d KiB", request->server,
                                CREDENTIAL_REPLY_BYTES_MAX / 1024);
