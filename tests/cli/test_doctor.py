@@ -40,6 +40,9 @@ def test_exit_status(cli):
     done = cli.run("doctor", cli.queue)
     assert done.returncode == 0 and [json.loads(line)["code"] for line in done.stdout.splitlines()] == ["D21"]
     cli.policy(breaker={})
+    assert cli.run("doctor", cli.queue).returncode == 0
+    assert cli.run("doctor", cli.queue, "--strict").returncode == 10
+    cli.policy(max_retries=1)
     assert cli.run("doctor", cli.queue).returncode == 10
     cli.policy(owner="ann", breaker={}, retention={"dead_seconds": 3600}, max_retries=2)
     id = cli.put("x")[0]
@@ -54,7 +57,7 @@ def test_forms(cli):
     cli.policy(breaker={})
     done = cli.run("doctor", cli.queue, "-o", "table")
     fact, fix = done.stdout.splitlines()
-    assert fact == f"warn      D11  {cli.queue}: the queue has no alert and no owner"
+    assert fact == f"info      D11  {cli.queue}: the queue has no alert and no owner"
     assert fix == "               fix: set owner: NAME and alerts: [{kind: dead_letter, url: ...}]"
     [finding] = json.loads(cli.run("doctor", cli.queue, "-o", "json").stdout)
     assert set(finding) == {"code", "severity", "queue", "fact", "fix"}
@@ -67,7 +70,7 @@ def test_all_queues_page_by_page(own_server):
         cli.queue = f"q{i}"
         cli.policy(breaker={})
     done = cli.run("doctor")
-    assert done.returncode == 10
+    assert done.returncode == 0
     assert codes(json.loads(line) for line in done.stdout.splitlines()) == [("D11", f"q{i}") for i in range(205)]
 
 

@@ -3,18 +3,38 @@ import json
 
 from clitools import Cli
 
+from lib.client import Client
 
-def test_the_table_counts_repeated_findings(own_server):
-    cli = own_server.cli
-    for i in range(10):
-        cli.queue = f"q{i}"
-        cli.policy()
-    done = cli.run("doctor", "-o", "table")
-    assert done.returncode == 10
-    for code in "D04", "D11":
-        lines = [line for line in done.stdout.splitlines() if code in line]
-        assert len(lines) == 4 and "7 more queues" in lines[-1]
-    assert cli.run("doctor", "-o", "ndjson").stdout.count('"D11"') == 10
+
+def table(cli, *args):
+    """The first line of each entry."""
+    return cli.run("doctor", "-o", "table", *args).stdout.splitlines()[::2]
+
+
+def test_the_table_has_one_entry_for_a_shared_finding(start, tmp_path):
+    server = start()
+    cli = Cli(f"http://{server.host}:{server.port}", tmp_path)
+    queues = [{"name": f"q{i}", "vhost": "/", "durable": True} for i in range(1000)]
+    assert Client(server).post("/definitions", {"queues": queues}).status == 200
+    retries, owner = table(cli)
+    assert retries.startswith("info      D04  1,000 queues (q0, q1, q2, ...): ")
+    assert owner == "info      D11  1,000 queues (q0, q1, q2, ...): the queue has no alert and no owner"
+    assert "--all" in cli.run("doctor", "-o", "table").stderr
+    assert len(table(cli, "--all")) == len(json.loads(cli.run("doctor", "--json").stdout)) == 2000
+
+
+def test_entries_keep_severities_and_details_apart(fake):
+    rows = [("D03", "info", "a", "x"), ("D03", "warn", "b", "y"), ("D03", "info", "c", "x"),
+            *(("D06", "critical", queue, f"fact of {queue}") for queue in "abcd"),
+            *(("D29", "info", queue, fact) for queue in "ab" for fact in "xy"),
+            *(("D25", "warn", None, f"node {node}") for node in "abcd")]
+    findings = [dict(zip(("code", "severity", "queue", "fact"), row, strict=True), fix="fix") for row in rows]
+    assert table(fake(lambda *_: (200, {"findings": findings, "count": len(findings), "next": None})).cli) == [
+        "critical  D06  4 queues (a, b, c, ...), for example a: fact of a",
+        "warn      D03  b: y",
+        *(f"warn      D25  (server): node {node}" for node in "abcd"),
+        "info      D03  2 queues (a, c): x",
+        *(f"info      D29  {queue}: {fact}" for queue in "ab" for fact in "xy")]
 
 
 def test_default_alerts_resolve_the_findings_of_a_webhook(start, tmp_path):

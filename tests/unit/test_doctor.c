@@ -117,6 +117,9 @@ static void number_of_retries(void) {
     policy.max_retries = 101;
     look();
     FOUND("D03", SEVERITY_WARN, "101 times");
+    policy.max_retries = LIMIT_POLICY_RETRIES;
+    look();
+    FOUND("D03", SEVERITY_INFO, "250 times");
     policy.max_retries = 1;
     look();
     FOUND("D03", SEVERITY_WARN, "failed messages are never retried");
@@ -173,7 +176,7 @@ static void the_horizon(void) {
     policy.max_retries = 5;
     CHECK_EQ(doctor_horizon_ms(&policy), 4 * MINUTE);
     look();
-    FOUND("D04", SEVERITY_WARN, "5 attempts take 4 min");
+    FOUND("D04", SEVERITY_INFO, "5 attempts take 4 min");
     policy.max_retries = 16;
     CHECK_EQ(doctor_horizon_ms(&policy), 15 * MINUTE);
     look();
@@ -181,7 +184,7 @@ static void the_horizon(void) {
     policy.backoff.jitter = JITTER_FULL;
     CHECK_EQ(doctor_horizon_ms(&policy), 15 * MINUTE / 2);
     look();
-    FOUND("D04", SEVERITY_WARN, "take 7 min 30 s");
+    FOUND("D04", SEVERITY_INFO, "take 7 min 30 s");
     policy.backoff.jitter = JITTER_EQUAL;
     CHECK_EQ(doctor_horizon_ms(&policy), 15 * MINUTE * 3 / 4);
     policy.breaker.is_on = true;
@@ -455,7 +458,7 @@ static void owner_and_alerts(void) {
     begin();
     texts.owner = span_str("");
     look();
-    FOUND("D11", SEVERITY_WARN, "no alert and no owner");
+    FOUND("D11", SEVERITY_INFO, "no alert and no owner");
     texts.alerts = span_str("[{}]");
     look();
     CHECK(place("D11") < 0);

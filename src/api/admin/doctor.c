@@ -280,6 +280,12 @@ static int64_t newest_of(const struct queue_view *q) {
     return later(at, later(q->oldest_ready_at, q->oldest_death_at));
 }
 
+/* Far fewer than if the slowest 1% of attempts lost their leases. */
+static bool are_redeliveries_rare(const struct queue_view *q) {
+    return q->tally != NULL &&
+           q->tally->redeliveries + q->dead_by[REASON_LEASE_EXPIRED] <= q->tally->claims / 200;
+}
+
 struct policy_search {
     struct span vhost, name, definition;
 };
@@ -329,6 +335,13 @@ static void check_override(void *ctx, const struct reported_setting *s) {
     buf_release(&fact);
 }
 
+static void look_at_lifetime(struct round *d, struct span name, struct doctor_state *s) {
+    struct queue_amqp_view amqp;
+    s->is_temporary =
+        engine_queue_amqp(d->engine, name, &amqp) == OK && (amqp.exclusive || amqp.auto_delete);
+    s->holds_replies = s->is_temporary && amqp.effective.expires_ms > 0;
+}
+
 static void check_patient(struct round *d, const struct patient *p) {
     struct queue_view q;
     struct doctor_state s = {.now = d->now};
@@ -347,9 +360,7 @@ static void check_patient(struct round *d, const struct patient *p) {
                                             .is_missing = p->redrive->is_missing,
                                             .to = kept(&p->redrive->to)};
     enum doctor_target target = look_at_target(d, p);
-    struct queue_amqp_view amqp;
-    s.is_temporary =
-        engine_queue_amqp(d->engine, name, &amqp) == OK && (amqp.exclusive || amqp.auto_delete);
+    look_at_lifetime(d, name, &s);
     s.use = engine_queue_use(d->engine, name);
     if (s.use == USE_WORK && q.ready > 0 && q.ledger.succeeded + q.failures == 0 &&
         keeps_failures(d, name))
@@ -373,6 +384,7 @@ static void check_patient(struct round *d, const struct patient *p) {
     s.expired = q.dead_by[REASON_EXPIRED];
     s.soonest_expiry = clock_soonest_expiry(d->engine, &q);
     s.durations = q.durations;
+    s.are_redeliveries_rare = are_redeliveries_rare(&q);
     s.newest_at = newest_of(&q);
     const struct policy_sources sources = {q.policy, q.texts, q.effective, q.protocols};
     struct policy_texts texts = *q.texts;

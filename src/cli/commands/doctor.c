@@ -1,6 +1,8 @@
 /* nixie doctor: what is likely to hurt, of a running server or of policies in a file. */
 #include "model/doctor/doctor.h"
+#include "base/hash.h"
 #include "base/json_member.h"
+#include "base/mem.h"
 #include "base/number.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"
@@ -10,26 +12,30 @@
 #include "cli/text.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
-/* These findings apply to default settings, so an import can produce one for each of its queues. A
- * table shows only the first REPEATS_SHOWN of each. */
-#define REPEATS_SHOWN 3
-static const struct {
-    const char *code, *advice;
-} repeated[] = {
-    {"D04", ""},
-    {"D11", "; the server setting alerts-default gives all of them alerts"},
-    {"D71", "; the server setting alerts-default covers those without their own alerts"},
+enum { EXAMPLE_QUEUES = 3, GROUPS_MAX = 256 };
+
+/* The findings with one code and severity. The server counts as a queue without a name. */
+struct group {
+    struct json **examples; /* the findings of the first EXAMPLE_QUEUES queues */
+    size_t example_count;
+    uint64_t queues;
+    uint64_t last_queue_hash; /* a queue's findings arrive together */
+    bool is_uniform;          /* all have the same fact and fix */
 };
-#define REPEATED_COUNT (sizeof repeated / sizeof *repeated)
 
 struct report {
     const struct cli *cli;
     struct out out; /* unless it is a page */
     enum severity worst;
-    uint64_t count, repeats[REPEATED_COUNT];
+    uint64_t count;
+    size_t group_count;
+    struct group groups[GROUPS_MAX];
 };
+
+static bool lists_all, is_strict;
 
 static void report_begin(struct report *p, const struct cli *cli) {
     *p = (struct report){.cli = cli};
@@ -46,15 +52,18 @@ static void print_severity(int severity) {
                  colour != COLOUR_NONE ? COLOUR_END : "");
 }
 
-/* Two lines for people: what is so, and what to do. */
-static void print_page(const struct json *finding) {
+static int severity_of(const struct json *finding) {
+    return severity_parse(reply_text(finding, "severity"));
+}
+
+/* Two lines: the subject with the fact, and the fix. */
+static void print_entry(const struct json *finding, struct span subject) {
     struct buf line;
     buf_init(&line, TEXT_BYTES_MAX);
-    print_severity(severity_parse(reply_text(finding, "severity")));
+    print_severity(severity_of(finding));
     buf_add_span(&line, reply_text(finding, "code"));
     buf_add_str(&line, "  ");
-    struct span queue = reply_text(finding, "queue");
-    buf_add_span(&line, queue.n > 0 ? queue : span_str("(server)"));
+    buf_add_span(&line, subject);
     buf_add_str(&line, ": ");
     buf_add_span(&line, reply_text(finding, "fact"));
     out_line(buf_span(&line));
@@ -65,44 +74,117 @@ static void print_page(const struct json *finding) {
     buf_release(&line);
 }
 
-/* Counts the finding, and returns true if the table omits it. */
-static bool fold(struct report *p, const struct json *finding) {
-    for (size_t i = 0; i < REPEATED_COUNT; i++)
-        if (span_equal_str(reply_text(finding, "code"), repeated[i].code))
-            return ++p->repeats[i] > REPEATS_SHOWN;
-    return false;
+static void print_finding(const struct json *finding) {
+    struct span queue = reply_text(finding, "queue");
+    print_entry(finding, queue.n > 0 ? queue : span_str("(server)"));
 }
 
-static void print_folded(const struct report *p) {
-    for (size_t i = 0; i < REPEATED_COUNT; i++) {
-        if (p->repeats[i] <= REPEATS_SHOWN)
-            continue;
-        uint64_t more = p->repeats[i] - REPEATS_SHOWN;
-        print_severity(SEVERITY_WARN);
-        (void)printf("%s  %s more queue%s, listed by -o ndjson%s\n", repeated[i].code,
-                     number_grouped(more).text, more == 1 ? "" : "s", repeated[i].advice);
+static bool have_same(const struct json *a, const struct json *b, const char *member) {
+    return span_equal(reply_text(a, member), reply_text(b, member));
+}
+
+/* NULL if there are too many groups. */
+static struct group *group_of(struct report *p, const struct json *finding) {
+    for (struct group *g = p->groups; g < p->groups + p->group_count; g++) {
+        const struct json *first = g->examples[0];
+        if (have_same(first, finding, "code") && have_same(first, finding, "severity") &&
+            (reply_text(first, "queue").n > 0) == (reply_text(finding, "queue").n > 0))
+            return g;
     }
+    if (p->group_count == GROUPS_MAX)
+        return NULL;
+    p->groups[p->group_count] = (struct group){.is_uniform = true};
+    return &p->groups[p->group_count++];
+}
+
+static struct json *copy_of(const struct json *finding) {
+    struct buf text = {.max = SIZE_MAX};
+    json_dump(finding, &text);
+    struct json *copy = json_parse(buf_span(&text), &(struct json_error){0});
+    buf_release(&text);
+    return copy;
+}
+
+static void group_add(struct group *g, const struct json *finding) {
+    uint64_t queue_hash = hash64(reply_text(finding, "queue"), 0);
+    g->queues += g->queues == 0 || queue_hash != g->last_queue_hash;
+    g->last_queue_hash = queue_hash;
+    if (g->queues <= EXAMPLE_QUEUES) {
+        g->examples = mem_grow(g->examples, (g->example_count + 1) * sizeof(struct json *));
+        g->examples[g->example_count++] = copy_of(finding);
+    }
+    g->is_uniform &=
+        have_same(g->examples[0], finding, "fact") && have_same(g->examples[0], finding, "fix");
+}
+
+/* One entry for all of its queues, unless they are few and their findings differ. */
+static void print_group(const struct group *g) {
+    if (g->queues == 1 || (g->queues <= EXAMPLE_QUEUES && !g->is_uniform)) {
+        for (size_t i = 0; i < g->example_count; i++)
+            print_finding(g->examples[i]);
+        return;
+    }
+    struct buf subject;
+    buf_init(&subject, TEXT_BYTES_MAX);
+    buf_printf(&subject, "%s queues (", number_grouped(g->queues).text);
+    for (size_t i = 0; i < g->example_count; i++) {
+        if (i > 0 && have_same(g->examples[i - 1], g->examples[i], "queue"))
+            continue;
+        buf_add_str(&subject, i > 0 ? ", " : "");
+        buf_add_span(&subject, reply_text(g->examples[i], "queue"));
+    }
+    buf_add_str(&subject, g->queues > EXAMPLE_QUEUES ? ", ...)" : ")");
+    if (!g->is_uniform) {
+        buf_add_str(&subject, ", for example ");
+        buf_add_span(&subject, reply_text(g->examples[0], "queue"));
+    }
+    print_entry(g->examples[0], buf_span(&subject));
+    buf_release(&subject);
+}
+
+/* Prints the most severe first, and frees them. */
+static void flush_groups(struct report *p) {
+    for (int severity = SEVERITY_CRITICAL; severity >= -1; severity--) { /* -1: unknown */
+        for (size_t i = 0; i < p->group_count; i++) {
+            if (severity_of(p->groups[i].examples[0]) == severity)
+                print_group(&p->groups[i]);
+        }
+    }
+    bool has_omitted = false;
+    for (struct group *g = p->groups; g < p->groups + p->group_count; g++) {
+        has_omitted |= g->queues > EXAMPLE_QUEUES;
+        for (size_t i = 0; i < g->example_count; i++)
+            json_free(g->examples[i]);
+        free(g->examples);
+    }
+    if (has_omitted)
+        cli_note(p->cli, "--all lists every queue");
 }
 
 static void report_add(struct report *p, const struct json *finding) {
-    int severity = severity_parse(reply_text(finding, "severity"));
+    int severity = severity_of(finding);
     if (severity > (int)p->worst)
         p->worst = (enum severity)severity;
     p->count++;
-    if (p->cli->format != FORMAT_TABLE)
+    if (p->cli->format != FORMAT_TABLE) {
         out_item(&p->out, finding);
-    else if (!fold(p, finding))
-        print_page(finding);
+        return;
+    }
+    struct group *group = lists_all ? NULL : group_of(p, finding);
+    if (group != NULL)
+        group_add(group, finding);
+    else
+        print_finding(finding);
 }
 
 static int report_end(struct report *p, int code) {
-    print_folded(p);
+    flush_groups(p);
     if (code < 0 && p->count == 0)
         cli_note(p->cli, "nothing found");
     if (code < 0)
-        code = p->worst == SEVERITY_CRITICAL ? CLI_CRITICAL
-               : p->worst == SEVERITY_WARN   ? CLI_WARN
-                                             : CLI_DONE;
+        code = p->worst == SEVERITY_CRITICAL                              ? CLI_CRITICAL
+               : p->worst == SEVERITY_WARN || (is_strict && p->count > 0) ? CLI_WARN
+                                                                          : CLI_DONE;
     return out_finish(&p->out, code);
 }
 
@@ -225,6 +307,14 @@ static const struct option_spec options[] = {
      .value = "FILE",
      .text = &file,
      .help = "check a policy file for nixie apply offline (-: standard input)"},
+    {.name = "all",
+     .flag = &lists_all,
+     .is_whole = true,
+     .help = "in a table, list each queue instead of one entry for a shared finding"},
+    {.name = "strict",
+     .flag = &is_strict,
+     .is_whole = true,
+     .help = "also exit with status 10 for advice (severity info)"},
     OPTION_END,
 };
 

@@ -232,7 +232,8 @@ static void check_retries(struct check *c) {
             "set max_retries: 20 with a longer backoff, and use a circuit breaker for outages");
     }
     put_origin(c, limit.name);
-    tell(c, "D03", SEVERITY_WARN);
+    /* The highest limit stands for none, which is the default of SQS. */
+    tell(c, "D03", limit.count == LIMIT_POLICY_RETRIES ? SEVERITY_INFO : SEVERITY_WARN);
 }
 
 static void check_horizon(struct check *c) {
@@ -249,7 +250,7 @@ static void check_horizon(struct check *c) {
     buf_add_str(
         &c->fix,
         "set breaker: {}, or a backoff and max_retries that span at least 15m (nixie plan shows how long)");
-    tell(c, "D04", SEVERITY_WARN);
+    tell(c, "D04", SEVERITY_INFO);
 }
 
 /* What the engine says of a lease that ran out, and a failure that nobody wrote a rule for. */
@@ -319,13 +320,12 @@ static void check_target(struct check *c) {
 }
 
 static void check_care(struct check *c) {
-    bool has_owner = c->q->texts->owner.n > 0, has_alert = c->q->texts->alerts.n > 0;
-    if (has_owner)
+    if (c->q->texts->owner.n > 0)
         return;
-    if (!has_alert) {
+    if (c->q->texts->alerts.n == 0) {
         buf_add_str(&c->fact, "the queue has no alert and no owner");
         buf_add_str(&c->fix, "set owner: NAME and alerts: [{kind: dead_letter, url: ...}]");
-        tell(c, "D11", SEVERITY_WARN);
+        tell(c, "D11", SEVERITY_INFO);
     } else {
         buf_add_str(&c->fact, "the queue has alerts but no owner");
         buf_add_str(&c->fix, "set owner: NAME");
@@ -376,13 +376,13 @@ static void check_lease(struct check *c, const struct doctor_state *s) {
     int64_t fit_s = (2 * p99_ms + SECOND_MS - 1) / SECOND_MS;
     buf_printf(&c->fix, "set lease_seconds: %" PRId64 ", or extend leases in the workers",
                fit_s < LIMIT_LEASE_SECONDS ? fit_s : LIMIT_LEASE_SECONDS);
-    tell(c, "D05", SEVERITY_WARN);
+    tell(c, "D05", s->are_redeliveries_rare ? SEVERITY_INFO : SEVERITY_WARN);
 }
 
 static void check_workers(struct check *c, const struct doctor_state *s) {
     int64_t unasked_ms = s->now - s->asked_at;
     if (s->ready == 0 || s->is_paused || s->is_asked || unasked_ms <= UNASKED_MOST_MS ||
-        s->use == USE_DELAY || s->use == USE_LETTERS)
+        s->use == USE_DELAY || s->use == USE_LETTERS || s->holds_replies)
         return;
     put_count(&c->fact, s->ready, "message");
     if (s->use == USE_UNREAD) {

@@ -9,6 +9,7 @@
 #define DOCTOR_VERSIONS 16
 #define DOCTOR_ATTEMPT_BUCKETS 32
 
+/* Advice is SEVERITY_INFO: default settings alone never cause a warning. */
 enum severity { SEVERITY_INFO, SEVERITY_WARN, SEVERITY_CRITICAL };
 #define SEVERITY_COUNT 3
 const char *severity_name(enum severity s);
@@ -100,10 +101,12 @@ struct doctor_state {
     int64_t throttled_until, throttled_since; /* as in struct throttle_view */
     bool is_dead_topic_unbound; /* its dead_letter_topic is missing or has no binding */
     bool is_temporary;          /* exclusive or auto-delete: it ends with its consumer */
+    bool holds_replies;         /* temporary with x-expires: reading it is optional */
     uint64_t expired;           /* dead letters with that reason */
     int64_t soonest_expiry;     /* 0 = never */
     /* of attempts: [n] took up to 2^n ms; DOCTOR_ATTEMPT_BUCKETS, or NULL */
     const uint64_t *durations;
+    bool are_redeliveries_rare; /* so workers extend the leases of slow attempts */
     uint64_t at_limit;    /* letters sent again as often as redrive_limit allows; as counted */
     bool at_limit_is_all; /* else there may be more */
     struct doctor_letters letters;

@@ -42,7 +42,7 @@ void doctor_check_push(const struct doctor_queue *q, doctor_found *found, void *
          "webhooks are retried for less than an hour, which an outage of the endpoint can exceed",
          "remove max_retries and backoff from the policy to use the push defaults"},
         {(is_webhook || q->policy->breaker.is_on) && !has_alert(q, ALERT_BREAKER_OPENED), "D71",
-         SEVERITY_WARN,
+         SEVERITY_INFO,
          "if the push endpoint disappears, delivery can stop without a dead letter or an alert",
          "add an alert of kind breaker_opened"},
         {q->state != NULL && q->state->is_endpoint_gone, "D72", SEVERITY_CRITICAL,

@@ -27,7 +27,7 @@ bool doctor_check_abandon(const struct doctor_queue *q, doctor_found *found, voi
                    attempt_limit_of(q->policy).count);
     const struct finding f = {
         .code = "D04",
-        .severity = SEVERITY_WARN,
+        .severity = SEVERITY_INFO,
         .queue = q->name,
         .fact = span_str(fact),
         .fix = span_str("set breaker: {}, or a backoff, which also delays abandoned messages")};

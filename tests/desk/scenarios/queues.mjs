@@ -97,7 +97,8 @@ export async function closeTheBreaker(ui, api) {
 export async function longListsAreComplete(ui, api) {
   await api.post('/definitions', { queues: Array.from({ length: 105 }, (_, i) => ({ name: `q${i}`, vhost: '/', durable: true })) });
   await ui.open('doctor');
-  await ui.sees(/Doctor: \d+ findings/);
+  await ui.sees(/Doctor: 2 findings/);
+  await ui.sees(/105 queues \(q0, q1, q2, …\): the queue has no alert and no owner/);
   const check = ui.page.locator('section', { hasText: 'No owner and no alerts' });
   await check.getByText('Show all 105').click();
   await check.getByText('Open the setting').last().click();

@@ -1,5 +1,5 @@
 // The diagnostic findings of all queues, grouped by check.
-import { useState } from 'react';
+import { Fragment, useState } from 'react';
 import { get } from '../api/client';
 import type { Schema } from '../api/types';
 import { Badge, Card, PageHeader, QueueLink } from '../components/basics';
@@ -14,7 +14,7 @@ interface Data {
   isComplete: boolean;
 }
 
-const ROWS = 3;
+const EXAMPLE_QUEUES = 3;
 const SEVERITIES = {
   critical: { label: 'Critical', tone: 'bad', rank: 0 },
   warn: { label: 'Warning', tone: 'warn', rank: 1 },
@@ -105,7 +105,7 @@ async function load({ query: { queue } }: Route, task: LoadTask<Data>): Promise<
     if (!page.next) return { findings, isComplete: true };
     after = page.next;
     task.partial({ findings, isComplete: false });
-    task.progress(`Checking queues: ${count(findings.length, 'finding')} so far.`);
+    task.progress('Checking more queues.');
   }
 }
 
@@ -129,10 +129,45 @@ export function FindingItem({ finding: { code, queue, fact, fix } }: { finding: 
   );
 }
 
+/** The findings of each check and severity, the most severe first. Those of the server stay apart from those of queues. */
+function groupsOf(findings: Finding[]): [string, Finding[]][] {
+  const groups = new Map<string, Finding[]>();
+  for (const finding of [...findings].sort((a, b) => SEVERITIES[a.severity].rank - SEVERITIES[b.severity].rank)) {
+    const key = `${finding.code} ${finding.severity} ${finding.queue ? 'queue' : 'server'}`;
+    const group = groups.get(key) ?? [];
+    group.push(finding);
+    groups.set(key, group);
+  }
+  return [...groups];
+}
+
+function Summary({ findings, queues }: { findings: Finding[]; queues: string[] }) {
+  const [{ fact, fix }] = findings;
+  const isUniform = findings.every((finding) => finding.fact === fact && finding.fix === fix);
+  return (
+    <li>
+      <div>
+        <b>{count(queues.length, 'queue')}</b> (
+        {queues.slice(0, EXAMPLE_QUEUES).map((name) => (
+          <Fragment key={name}>
+            <QueueLink name={name} />,{' '}
+          </Fragment>
+        ))}
+        …){isUniform ? '' : `, for example ${queues[0]}`}: {fact}.
+        <p>
+          Suggestion: <code>{fix}</code>
+        </p>
+      </div>
+    </li>
+  );
+}
+
 function Check({ findings }: { findings: Finding[] }) {
   const [showsAll, setShowsAll] = useState(false);
   const [{ code, severity }] = findings;
   const { label, tone } = SEVERITIES[severity];
+  const queues = [...new Set(findings.flatMap(({ queue }) => queue ?? []))];
+  const isSummarized = !showsAll && queues.length > EXAMPLE_QUEUES;
   return (
     <Card
       title={CHECKS[code]?.[0] ?? `Check ${code}`}
@@ -144,13 +179,15 @@ function Check({ findings }: { findings: Finding[] }) {
       }
     >
       <ul className="items">
-        {(showsAll ? findings : findings.slice(0, ROWS)).map((finding, index) => (
-          <FindingItem key={index} finding={finding} />
-        ))}
+        {isSummarized ? (
+          <Summary findings={findings} queues={queues} />
+        ) : (
+          findings.map((finding, index) => <FindingItem key={index} finding={finding} />)
+        )}
       </ul>
-      {!showsAll && findings.length > ROWS && (
+      {isSummarized && (
         <button className="link" onClick={() => setShowsAll(true)}>
-          Show all {number(findings.length)}
+          Show all {number(queues.length)}
         </button>
       )}
     </Card>
@@ -159,19 +196,19 @@ function Check({ findings }: { findings: Finding[] }) {
 
 function View({ findings, isComplete }: Data) {
   const { queue } = useQuery();
-  const sorted = [...findings].sort((a, b) => SEVERITIES[a.severity].rank - SEVERITIES[b.severity].rank);
+  const groups = groupsOf(findings);
   return (
     <>
-      <PageHeader title={isComplete ? `Doctor: ${count(findings.length, 'finding')}` : 'Doctor'}>
-        Settings and conditions that can delay or lose messages.{' '}
+      <PageHeader title={isComplete ? `Doctor: ${count(groups.length, 'finding')}` : 'Doctor'}>
+        Settings and conditions that can delay or lose messages. Findings marked Info are advice.{' '}
         {queue && (
           <>
             Showing {queue} only. <a href={href('doctor')}>Show all</a>
           </>
         )}
       </PageHeader>
-      {Array.from(new Set(sorted.map(({ code }) => code)), (code) => (
-        <Check key={code} findings={sorted.filter((finding) => finding.code === code)} />
+      {groups.map(([key, group]) => (
+        <Check key={key} findings={group} />
       ))}
     </>
   );
