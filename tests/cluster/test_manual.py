@@ -234,6 +234,7 @@ def test_rolling_upgrade_from_5a42c74(site):
     b.follow("Planned hand-over")  # stands for a failover in the middle of the upgrade
     site.check(b, c)  # an old standby relays to a new leader
     assert not differing(b)
+    wait_until(lambda: "standby c runs version 0.1.0" in str(b.ask("/doctor")), "the doctor reports the old standby")
     wait_until(lambda: c.ask("/cluster/lead", {"node": "c"}), "an old node leads again")
     wait_until(lambda: c.ask("/cluster").get("leader") == "c", "the hand-over")
     for machine in a, c:

@@ -367,10 +367,11 @@ static const struct option_spec options[] = {
      .is_whole = true,
      .help = "with --from, export this state instead, such as succeeded (repeatable)"},
     {.name = "release",
-     .value = "COMMIT",
+     .value = "VERSION",
      .text = &given.release,
      .choices = release_names,
-     .help = "write a file for an earlier release: 0d395d0, 5a42c74 or d9e4408e"},
+     .resolve_alias = release_name_of_commit,
+     .help = "write a file for an earlier release: 0.1, 0.2 or 0.3"},
     OPTION_END,
 };
 

@@ -4,9 +4,19 @@
 #include "base/json_member.h"
 #include "model/metadata/envelope.h"
 
+#include <string.h>
 #include <sys/param.h>
 
-const char *const release_names[] = {"0d395d0", "5a42c74", "d9e4408e", NULL};
+const char *const release_names[] = {"0.1", "0.2", "0.3", NULL};
+static const char *const release_commits[] = {"0d395d0", "5a42c74", "d9e4408e"};
+
+const char *release_name_of_commit(const char *text) {
+    for (size_t i = 0; release_names[i] != NULL; i++) {
+        if (strcmp(text, release_commits[i]) == 0)
+            return release_names[i];
+    }
+    return text;
+}
 
 /* Members that are copied unchanged. */
 static const char *const first_members[] = {
@@ -27,9 +37,9 @@ static const struct limits {
     size_t key_bytes, headers_bytes, properties_bytes;
     int64_t priority;
 } limits[] = {
-    [RELEASE_0D395D0] = {first_members, 255, 64 * 1024, 32 * 1024, 9},
-    [RELEASE_5A42C74] = {second_members, 255, 1024 * 1024, 128 * 1024, 255},
-    [RELEASE_D9E4408E] = {third_members, SIZE_MAX, SIZE_MAX, SIZE_MAX, 255},
+    [RELEASE_0_1] = {first_members, 255, 64 * 1024, 32 * 1024, 9},
+    [RELEASE_0_2] = {second_members, 255, 1024 * 1024, 128 * 1024, 255},
+    [RELEASE_0_3] = {third_members, SIZE_MAX, SIZE_MAX, SIZE_MAX, 255},
 };
 
 struct rewrite {
@@ -66,7 +76,7 @@ static void put_key(struct rewrite *r) {
         r->is_lossy = true;
     else if (key.n > 0)
         member_put_text(&r->writer, "key", key);
-    r->is_lossy |= r->release < RELEASE_D9E4408E && json_get(r->letter, "key_base64") != NULL;
+    r->is_lossy |= r->release < RELEASE_0_3 && json_get(r->letter, "key_base64") != NULL;
 }
 
 static void put_priority(struct rewrite *r) {
@@ -109,7 +119,7 @@ static void put_envelope(struct rewrite *r) {
     struct span encoded = text_of(r->letter, "envelope_base64");
     struct buf packed = {.max = SIZE_MAX}, old = {.max = SIZE_MAX};
     struct envelope v;
-    if (r->release < RELEASE_D9E4408E && encoded.n > 0 && base64_decode(encoded, &packed) == OK &&
+    if (r->release < RELEASE_0_3 && encoded.n > 0 && base64_decode(encoded, &packed) == OK &&
         envelope_unpack(buf_span(&packed), &v) == OK) {
         pack_old_envelope(r, &v, &old);
         json_name(&r->writer, "envelope_base64");

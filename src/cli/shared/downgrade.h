@@ -4,8 +4,10 @@
 
 #include "base/json.h"
 
-enum release { RELEASE_0D395D0, RELEASE_5A42C74, RELEASE_D9E4408E };
+enum release { RELEASE_0_1, RELEASE_0_2, RELEASE_0_3 };
 extern const char *const release_names[]; /* by enum release; ends with NULL */
+/* Returns `text` unless it is the commit of a release. */
+const char *release_name_of_commit(const char *text);
 
 /* Appends the JSON object. Returns true if a key, header or property that consumers can see had to be changed. */
 bool downgrade_letter(const struct json *letter, enum release release, struct buf *out);

@@ -1,4 +1,4 @@
-/* Assigns a source to letters that were moved in a record format without one: by release 5a42c74, or
+/* Assigns a source to letters that were moved in a record format without one: by release 0.2, or
  * while a node of that release was in the cluster.
  *
  * Each group without a source is surveyed. If all its letters came from one queue, the group gets that
