@@ -5,6 +5,7 @@
 #include "base/json.h"
 #include "net/loop.h"
 #include "service/failures.h"
+#include "service/sso.h"
 
 enum { WHY_BYTES = 400 };
 
@@ -21,6 +22,9 @@ void asked_keep(struct asked *a, const struct api *api, const struct principal *
     struct span user = r->headers[HEADER_ACTOR];
     if (principal_is_role_based(p) || p->kind == PRINCIPAL_USER)
         user = principal_name(api->service, p);
+    else if (p->kind == PRINCIPAL_NONE && who->sso != NULL && bearer_token(r).n == 0 &&
+             request_header(r, who->sso->user_header).n > 0)
+        user = request_header(r, who->sso->user_header);
     else if (user.p == NULL)
         user = span_str(who->token != NULL ? who->token_name : "anonymous");
     a->user_bytes = add(a->user, 0, sizeof a->user, user);

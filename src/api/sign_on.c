@@ -72,10 +72,10 @@ void sign_on_authenticate(struct service *s, const struct connection *k, const s
         refuse(ret, 403, "the header %.80s must be at most %d bytes of UTF-8", sso->user_header,
                LIMIT_ACTOR);
     } else if (groups.n == 0) {
-        refuse(ret, 403, "%.*s has no access: the proxy sent no groups in %.80s", (int)name.n,
+        refuse(ret, 403, "user %.*s has no access: the proxy sent no groups in %.80s", (int)name.n,
                (const char *)name.p, sso->groups_header);
     } else if (!sso_find_grants(sso, groups, &p.person.grants)) {
-        refuse(ret, 403, "%.*s has no access: none of the user's groups has an sso-grant",
+        refuse(ret, 403, "user %.*s has no access: none of the user's groups has an sso-grant",
                (int)name.n, (const char *)name.p);
     } else if (principal_is_valid(s, &p, service_system_time(s))) { /* schedules the expiry */
         memcpy(p.person.name, name.p, name.n);

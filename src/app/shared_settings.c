@@ -67,6 +67,11 @@ static uint64_t hash_sso_secret(const struct config *c) {
     return c->identities.sso != NULL ? hash64(buf_span(&c->identities.sso->secret), 0) : 0;
 }
 
+/* Nodes in different zones may use different proxies. */
+static uint64_t hash_proxy(const struct config *c) {
+    return c->proxy.name[0] != '\0';
+}
+
 /* Tags are matched by position, also between versions: only append. */
 static const struct {
     const char *name;
@@ -95,6 +100,10 @@ static const struct {
     {"sso-secret-file", hash_sso_secret},
     {"ambient-credentials", NULL},
     {"ambient-credentials-hosts", NULL},
+    {"sso-proxy", NULL},
+    {"sso-user-header", NULL},
+    {"sso-groups-header", NULL},
+    {"proxy", hash_proxy},
 };
 #define SHARED_COUNT (sizeof shared / sizeof shared[0])
 static_assert(SHARED_COUNT <= SHARED_SETTINGS_MAX &&

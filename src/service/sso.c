@@ -13,6 +13,7 @@
 
 #define SECRET_BYTES_MIN 16
 #define BLANKS " \t\r\n"
+#define QUOTES "\"'"
 #define HEADER_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
 
 struct sso *sso_new(void) {
@@ -105,6 +106,10 @@ static bool add_grant(struct sso *s, struct span text, struct trouble *t) {
                               "as: read,produce orders*,billing* payments-team");
     if (memchr(text.p, ',', text.n) != NULL)
         return trouble_say(t, "a group name cannot contain a comma; add one grant for each group");
+    if (is_one_of(queues.p[0], QUOTES) || is_one_of(trim(text).p[0], QUOTES))
+        return trouble_say(t, "put quotes around the whole grant, not around a part of it");
+    if (!span_is_utf8(queues))
+        return trouble_say(t, "the queue patterns must be UTF-8");
     if (s->grant_count == SSO_GRANTS_MAX)
         return trouble_say(t, "at most %d grants are allowed", SSO_GRANTS_MAX);
     struct sso_grant *g = &s->grants[s->grant_count++];

@@ -99,7 +99,10 @@ def test_the_leader_sees_client_addresses(join, tmp_path):
 
 def test_single_sign_on_is_judged_by_the_clients_address(join, tmp_path):
     config = sign_on.settings(tmp_path, "read * team", proxy="127.0.0.7")
-    for node in join("--config", config), join("--config", config):
+    nodes = join("--config", config), join("--config", config, "--sso-user-header", "Remote-User", "--proxy", "127.0.0.1:1")
+    expected = "settings of node b differ from the leader's: sso-user-header, proxy"
+    wait_until(lambda: facts(nodes[0], "D54", token=SERVER_TOKEN) == [expected], "the doctor reports the difference")
+    for node in nodes:
         assert [request(node, "/queues", source=f"127.0.0.{n}", headers=sign_on.identity("team"))[0] for n in (7, 8)] == [200, 403]
 
 

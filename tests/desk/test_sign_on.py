@@ -1,5 +1,6 @@
 """The setup of docs/single-sign-on.md, with real nginx and oauth2-proxy. Only paths, addresses and TLS differ."""
 import contextlib
+import hashlib
 import re
 import types
 
@@ -75,7 +76,8 @@ def test_tokens_pass_through_the_proxy(site, http):
 
 
 def test_many_groups(site, http):
-    site.provider.user = {"email": "ada@example.com", "groups": [*(f"{i:036}" for i in range(200)), "platform"]}
+    ids = [hashlib.sha256(b"%d" % i).hexdigest()[:36] for i in range(800)]  # the cookie is compressed
+    site.provider.user = {"email": "ada@example.com", "groups": [*ids, "platform"]}
     http.get(site.url)
     assert "admin" in http.get(f"{site.url}/session").json()["roles"]
 
