@@ -45,7 +45,8 @@ def refusal(server, headers, **options):
 def test_one_connection_carries_several_people_and_tokens(admin):
     client, reader = Client(admin.server), grant(admin, "read")
     assert client.get("/session", headers=identity("x, Zespół:a=b ,", "Łucja Ż")).json == {
-        "authenticated": True, "name": "Łucja Ż", "roles": ["monitor", "read"], "all_queues": False, "sso": True, "sign_out_url": None}
+        "authenticated": True, "name": "Łucja Ż", "roles": ["monitor", "read"], "all_queues": False, "sso": True, "sign_out_url": None,
+        "readable_queues": ["logs", "own"]}
     socket = client.connection.sock
     assert client.get("/tokens", headers=identity("root")).status == 200
     assert client.get("/tokens", headers=identity("team")).status == 403
@@ -71,6 +72,17 @@ def test_invalid_headers_are_explained(admin, change, status, text):
     got, detail = refusal(admin.server, {**identity("root"), **change}.items())
     assert got == status and text in detail
     assert SECRET[:-1] not in detail + admin.server.stderr() + admin.get("/config").body.decode()
+
+
+@pytest.mark.parametrize(("groups", "patterns"), [("All Engineers", []), ("All Engineers,team", ["own*"]), ("team,root", ["*"])])
+def test_the_session_lists_the_readable_queues(admin, groups, patterns):
+    assert Person(admin.server, groups).get("/session").json["readable_queues"] == patterns
+
+
+def test_the_log_names_a_refused_person(start, tmp_path):
+    server = start("--config", settings(tmp_path, '"read * Team #1"'))
+    assert [Person(server, group).get("/queues").status for group in ("Team #1", "Team")] == [200, 403]
+    eventually(lambda: 'user=ada@example.com request="GET /queues" status=403' in server.stderr())
 
 
 def test_only_the_proxys_address_is_trusted(admin):
@@ -189,6 +201,8 @@ def test_other_header_names_and_grants_in_a_variable(start, tmp_path):
     ("read * team", "read team", "ROLES QUEUES GROUP"),
     ("read * team", "read a, b team", "without spaces"),
     ("read * team", "team read *", "team is not a role"),
+    ("read * team", 'read * "All Engineers"', "quotes around the whole grant"),
+    ("read * team", "read '*' team", "quotes around the whole grant"),
     ("read * team", "read * a,b", "cannot contain a comma"),
 ])
 def test_invalid_settings_are_explained(tmp_path, old, new, text):

@@ -33,6 +33,20 @@ struct principal session_principal(const struct api *api, const struct request *
     return session_authenticate(api->service, cookies, service_system_time(api->service));
 }
 
+/* A person's roles differ by queue, so lists can contain queues whose messages they may not read. */
+static void put_readable_queues(struct json_writer *w, const struct call *c) {
+    struct span patterns =
+        sso_queues(c->service->identities->sso, &c->principal.person.grants, ACTION_READ);
+    json_name(w, "readable_queues");
+    json_begin(w, '[');
+    if (patterns.n == 0)
+        json_put_str(w, "*");
+    for (struct span pattern; queue_patterns_next(&patterns, &pattern);)
+        if (pattern.n > 0)
+            json_put_string(w, pattern);
+    json_end(w, ']');
+}
+
 void handle_session(struct call *c) {
     static const enum action typical[ROLE_COUNT] = {
         [ROLE_MONITOR] = ACTION_MONITOR, [ROLE_READ] = ACTION_READ,
@@ -56,6 +70,7 @@ void handle_session(struct call *c) {
     if (p->kind == PRINCIPAL_PERSON) {
         view_flag(&w, "sso", true);
         view_text_or_null(&w, "sign_out_url", span_str(c->service->identities->sso->sign_out_url));
+        put_readable_queues(&w, c);
     }
     json_end(&w, '}');
 }

@@ -15,6 +15,20 @@ export async function session(ui, api, { signInAs, otherSite }) {
   await ui.submit('Pause');
   await ui.sees(/no role for this request on shipping/, '[role=alert]');
 
+  // She can monitor shipping, but not read it.
+  await api.post('/queues/shipping/messages', { payload: 'parcel' });
+  await api.post('/queues/shipping/messages', { payload: 'parcel' });
+  const { message } = await api.post('/queues/shipping/claim', {});
+  await api.post(`/queues/shipping/messages/${message.id}/fail`, { lease: message.lease, error: 'lost', permanent: true });
+  await ui.open('search?q=parcel');
+  await ui.sees(/No message matches.* in 1 queue\./);
+  const { groups } = await api.get('/groups');
+  await ui.open(`cause/${groups[0].key}`);
+  await ui.sees(/1 dead letter in shipping.*requires the read role on this queue/);
+  const job = await api.post('/redrives', { queue: 'shipping', filter: `id:${message.id}` });
+  await ui.open(`redrive/${job.id}`);
+  await ui.sees(/Filter Requires the read role/);
+
   // Another port is the same site, so the browser sends the proxy's cookie.
   const other = await ui.page.context().newPage();
   await other.goto(otherSite);
@@ -36,5 +50,6 @@ export async function session(ui, api, { signInAs, otherSite }) {
 
   await signInAs('eve@example.com', 'sales');
   await ui.follow('Sign out');
-  await ui.sees(/Access denied.*eve@example.com has no access/i);
+  await ui.press('Sign in with OpenID Connect');
+  await ui.sees(/Access denied.*User eve@example.com has no access/);
 }

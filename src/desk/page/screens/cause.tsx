@@ -21,6 +21,7 @@ import { term } from '../lib/filter';
 import { count, duration, number, percent, secondsSince } from '../lib/format';
 import { rootCause } from '../lib/trace';
 import { href, type Route } from '../state/route';
+import { readableBy } from '../state/session';
 
 const PAGE = 25;
 const FACET_LETTERS = 100;
@@ -53,10 +54,11 @@ async function loadJobs(group: Group, filter: string) {
 
 async function load({ id: key, query }: Route, task: Task) {
   const filter = term('group', key);
-  const group = await get('/groups/{key}', { key });
+  const [group, session] = await Promise.all([get('/groups/{key}', { key }), get('/session')]);
+  const isReadable = [group.queue, group.stored_in ?? group.queue].some(readableBy(session));
   const [queue, page, comparison, jobs] = await Promise.all([
     optional(get('/queues/{queue}', { queue: group.queue })),
-    optional(loadLetters(filter, query.after, task)),
+    isReadable ? optional(loadLetters(filter, query.after, task)) : null,
     optional(get('/groups/{key}/differences', { key })),
     loadJobs(group, filter),
   ]);
@@ -206,7 +208,7 @@ function View({ filter, group, queue, page, comparison, jobs }: Loaded<typeof lo
         {page ? (
           <LetterTable letters={page.letters} filter={filter} selection={selection} isOneCause />
         ) : (
-          <Empty>Viewing messages requires the read role.</Empty>
+          <Empty>Viewing messages requires the read role on this queue.</Empty>
         )}
         <Pager next={page?.next} />
       </Card>

@@ -27,6 +27,7 @@ import { term } from '../lib/filter';
 import { count, number, percent, sum, withPeriod } from '../lib/format';
 import { REFRESH_MS } from '../state/resource';
 import { href, type Route } from '../state/route';
+import { readableBy, useSession } from '../state/session';
 
 const FAILURES_MAX = 100;
 
@@ -184,6 +185,13 @@ function actionsOf(data: Data): (Action | false)[] {
   ];
 }
 
+/** The server omits the filter unless the user may read the job's queue. */
+function FilterFact({ job }: { job: Job }) {
+  const session = useSession();
+  const isKnown = session.roles.includes('read') && readableBy(session)(job.queue ?? '');
+  return <Fact label="Filter">{job.filter ? <code>{job.filter}</code> : isKnown ? 'All messages' : 'Requires the read role'}</Fact>;
+}
+
 const Details = ({ job, causes }: Data) => (
   <Card title="Details">
     <Facts>
@@ -200,7 +208,7 @@ const Details = ({ job, causes }: Data) => (
             </a>
           ))}
       </Fact>
-      <Fact label="Filter">{job.filter ? <code>{job.filter}</code> : 'All messages'}</Fact>
+      <FilterFact job={job} />
       <Fact label="Destination">{job.to ? <QueueLink name={job.to} /> : job.return ? 'Where the messages were collected' : job.topic}</Fact>
       {job.kind === 'redrive' && (
         <>

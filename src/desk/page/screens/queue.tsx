@@ -132,7 +132,7 @@ function Messages({ queue, tab, page }: Data) {
   if (!page)
     return (
       <Card title="Messages">
-        <Empty>Viewing messages requires the read role.</Empty>
+        <Empty>Viewing messages requires the read role on this queue.</Empty>
       </Card>
     );
   const { params, timeLabel = 'Enqueued', time = (m) => m.created_at } = TABS[tab];

@@ -13,6 +13,7 @@ import { isId, term, toFilter } from '../lib/filter';
 import { count, sum } from '../lib/format';
 import type { LoadTask } from '../state/resource';
 import { href, withQuery, type Route } from '../state/route';
+import { readableBy } from '../state/session';
 
 const ROWS = 20;
 const ROWS_MAX = 500;
@@ -40,12 +41,12 @@ interface Data {
   error?: string;
 }
 
-async function listQueues(task: Task) {
+async function listQueues(isReadable: (queue: string) => boolean, task: Task) {
   const all: ListedQueue[] = [];
   for (;;) {
     const { queues } = await get('/queues', { sort: 'name', after: all.at(-1)?.queue, limit: QUEUE_PAGE, policy: 'no' }, task);
     all.push(...queues);
-    if (queues.length < QUEUE_PAGE) return all;
+    if (queues.length < QUEUE_PAGE) return all.filter(({ queue }) => isReadable(queue));
   }
 }
 
@@ -106,11 +107,14 @@ async function load({ query: { q = '', more } }: Route, task: LoadTask<Data>): P
   const { result: dead, error } = await withFilterError(findLetters({ q: filter }, rows, task));
   if (!dead) return { ...data, error };
   publish({ dead: { messages: dead.letters, unjudged: dead.unjudged, hasMore: dead.next != null } });
-  const queues = await listQueues(task);
+  const isReadable = readableBy(await get('/session'));
+  const queues = await listQueues(isReadable, task);
   // A filter on fields that only dead letters have is rejected here, which omits the other sections.
   publish({ waiting: (await withFilterError(findIn(queues, waitingCounts, liveFilter, rows, task))).result });
   if (data.waiting)
-    publish({ finished: (await withFilterError(findIn(await listQueues(task), finishedCounts, liveFilter, rows, task))).result });
+    publish({
+      finished: (await withFilterError(findIn(await listQueues(isReadable, task), finishedCounts, liveFilter, rows, task))).result,
+    });
   return { ...data, searched: queues.length };
 }
 
