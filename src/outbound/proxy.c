@@ -31,7 +31,7 @@ void proxy_get_current(struct proxy *ret) {
 
 const char *proxy_parse_url(struct proxy *p, const char *text) {
     memset(p, 0, offsetof(struct proxy, exceptions));
-    if (text[0] == '\0' || setting_switch(span_str(text)) == 0)
+    if (text[0] == '\0' || strcasecmp(text, "none") == 0 || setting_switch(span_str(text)) == 0)
         return NULL;
     if (strlen(text) > PROXY_URL_MAX)
         return "must be at most 1024 bytes";

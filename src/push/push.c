@@ -446,6 +446,10 @@ static void reload(void *self, const void *settings) {
     p->settings = settings;
     p->is_configured = false;
     configure(p);
+    /* The reload may have corrected the proxy's address or credentials. */
+    for (struct endpoint *e = LIST_FIRST(&p->endpoints); e != NULL; e = LIST_NEXT(e, link))
+        if (e->is_denied_by_proxy)
+            engine_queue_unthrottle(p->service->engine, buf_span(&e->queue));
     sweep(p);
 }
 

@@ -5,7 +5,7 @@ import ssl
 
 import pytest
 
-from lib.client import Client
+from lib.client import T0, Client
 from lib.collector import certificate
 from lib.http_proxy import UNRESOLVABLE, RecordingProxy, reserved_port
 from lib.server import ROOT, Server, refused, run
@@ -120,6 +120,22 @@ def test_a_denial_costs_no_attempt(client, proxy, endpoint):
     proxy.answer = None
     eventually(lambda: q.read(m)["status"] == "succeeded")
     assert client.server.stderr().count(f"queue {q.name} cannot push: the proxy") == 1
+
+
+def test_the_doctor_names_a_denial_and_a_reload_ends_its_wait(start, tmp_path, proxy):
+    config = tmp_path / "nixie.conf"
+    config.write_text(f"proxy = {proxy.address}")
+    client = Client(start("--config", config, "--push-allow", "127.0.0.1"), now=T0)
+    proxy.refuse(407)
+    with Endpoint(200) as endpoint:
+        q = client.queue("orders")
+        q.put(push={"url": endpoint.url, "timeout_seconds": 60})
+        m = q.enqueue()
+        eventually(lambda: "throttled" in q.info())
+        finding, = (f for f in client.get("/doctor").json["findings"] if f["code"] == "D99")
+        assert finding["severity"] == "warn" and "HTTP proxy" in finding["fact"]
+        reload(client.server, config, "proxy = none")
+        eventually(lambda: q.read(m)["status"] == "succeeded")
 
 
 def test_reload_exceptions_and_the_environment(start, tmp_path, proxy):

@@ -61,6 +61,7 @@ def test_a_source_outlasts_a_refusing_proxy(nixie, broker, tls):
         proxy.refuse(403)
         nixie.redrive(topic=broker.work)
         eventually(lambda: "answered 403" in str(nixie.status()))
+        eventually(lambda: any("HTTP proxy" in f["fix"] for f in nixie.call("GET", "/doctor")["findings"] if f["code"] == "D60"))
         proxy.answer = None
         assert broker.take(broker.work, 1) == ["a"]
         assert "pass%40word" not in nixie.server.stderr()

@@ -30,6 +30,7 @@ static void exceptions_match_domains_networks_and_ports(void) {
     }
     CHECK(!is_proxied("proxy:3128", "a.test,*", "https://b.test"));
     CHECK(!is_proxied("", "", "https://b.test") && !is_proxied("off", "", "https://b.test"));
+    CHECK(!is_proxied("none", "", "https://b.test"));
 }
 
 static void local_addresses_are_not_sent_to_another_machine(void) {

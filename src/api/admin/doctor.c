@@ -342,6 +342,12 @@ static void look_at_lifetime(struct round *d, struct span name, struct doctor_st
     s->holds_replies = s->is_temporary && amqp.effective.expires_ms > 0;
 }
 
+static void set_throttle(struct doctor_state *s, const struct throttle_view *t) {
+    s->throttled_until = t->until;
+    s->throttled_since = t->since;
+    s->is_throttled_by_proxy = span_equal_str(t->cause, "Proxy");
+}
+
 static void check_patient(struct round *d, const struct patient *p) {
     struct queue_view q;
     struct doctor_state s = {.now = d->now};
@@ -378,8 +384,7 @@ static void check_patient(struct round *d, const struct patient *p) {
     s.is_asked = q.waiting > 0 || q.count[STATE_PROCESSING] > 0; /* or asks when it is done */
     s.is_paused = q.paused_at != 0;
     s.is_endpoint_gone = span_equal_str(q.pause_reason, PUSH_GONE_REASON);
-    s.throttled_until = q.throttle.until;
-    s.throttled_since = q.throttle.since;
+    set_throttle(&s, &q.throttle);
     s.is_dead_topic_unbound = is_unbound(d->engine, &q.effective->dead_topic);
     s.expired = q.dead_by[REASON_EXPIRED];
     s.soonest_expiry = clock_soonest_expiry(d->engine, &q);

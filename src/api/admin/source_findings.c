@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 struct sink {
     const char *source;
@@ -26,15 +27,22 @@ add(const struct sink *s, const char *code, enum severity severity, const char *
              &(struct finding){code, severity, span_str(s->source), span_str(fact), span_str(fix)});
 }
 
+/* Connectors report errors as text, in which every failure at the HTTP proxy names it. */
+static const char *fix_for(const char *error, const char *broker_fix) {
+    return strstr(error, "the proxy ") != NULL
+               ? "check the HTTP proxy, and the server settings proxy and no-proxy"
+               : broker_fix;
+}
+
 void source_findings(const struct source_status *s, doctor_found *found, void *ctx) {
     const struct sink sink = {s->name, found, ctx};
     if (s->state == SOURCE_FAILING)
         add(&sink, "D60", SEVERITY_CRITICAL,
-            "check the broker and the source's secrets; Nixie keeps retrying",
+            fix_for(s->error, "check the broker and the source's secrets; Nixie keeps retrying"),
             "the source is failing: %s", s->error);
     else if (s->warning[0] != '\0')
         add(&sink, "D60", SEVERITY_WARN,
-            "correct the source's definition or the broker's configuration",
+            fix_for(s->warning, "correct the source's definition or the broker's configuration"),
             "the source has a warning: %s", s->warning);
     source_credential_findings(s, found, ctx);
     if (s->state == SOURCE_PAUSED || s->state == SOURCE_DISABLED)

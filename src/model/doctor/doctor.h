@@ -99,6 +99,7 @@ struct doctor_state {
     bool is_asked;    /* a worker waits for work right now, or has some */
     bool is_paused, is_endpoint_gone;
     int64_t throttled_until, throttled_since; /* as in struct throttle_view */
+    bool is_throttled_by_proxy;
     bool is_dead_topic_unbound; /* its dead_letter_topic is missing or has no binding */
     bool is_temporary;          /* exclusive or auto-delete: it ends with its consumer */
     bool holds_replies;         /* temporary with x-expires: reading it is optional */

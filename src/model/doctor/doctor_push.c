@@ -29,7 +29,8 @@ void doctor_check_push(const struct doctor_queue *q, doctor_found *found, void *
         PUSH_RAW;
     json_free(extensions);
     const struct doctor_state *s = q->state;
-    bool is_throttled = s != NULL && s->throttled_until != 0;
+    bool is_waiting = s != NULL && s->throttled_until != 0;
+    bool is_throttled = is_waiting && !s->is_throttled_by_proxy;
     bool is_stalled = is_throttled && s->throttled_since != 0 &&
                       s->throttled_until - s->throttled_since >= STALL_MS;
     const struct {
@@ -54,6 +55,10 @@ void doctor_check_push(const struct doctor_queue *q, doctor_found *found, void *
         {is_stalled, "D99", SEVERITY_WARN,
          "the endpoint's responses throttle the queue for at least 10 minutes without a success",
          "check the endpoint with nixie push --test; nixie resume ends the wait"},
+        {is_waiting && s->is_throttled_by_proxy, "D99", SEVERITY_WARN,
+         "the queue is throttled because its calls fail at the HTTP proxy",
+         "nixie push --test shows the error; check the proxy, and the server settings proxy and "
+         "no-proxy"},
     };
     for (size_t i = 0; i < sizeof checks / sizeof *checks; i++) {
         if (checks[i].applies)

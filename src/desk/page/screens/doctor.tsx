@@ -86,7 +86,7 @@ const CHECKS: Partial<Record<string, [string, (keyof Schema['Policy'])?]>> = {
   D96: ['Messages are not encrypted'],
   D97: ['Push credentials are withheld'],
   D98: ['Push format is not in effect'],
-  D99: ['Webhook endpoint is throttling'],
+  D99: ['Webhook delivery is throttled'],
   D110: ['Retention waits after a clock jump'],
   D111: ['Retention waits after a restore'],
   D112: ['Clocks differ between nodes'],
