@@ -12,7 +12,7 @@ enum { MEMBERS_MAX = 100 }; /* each takes a request */
 
 /* The listing has only one page, so the addressee is looked up by its name. */
 static bool find_addressees(struct pubsub_client *c, struct audience *audiences, size_t count) {
-    struct remote_subscription *named[PUBSUB_CONCURRENT_REQUESTS];
+    struct remote_subscription *named[PUBSUB_CONCURRENT_REQUESTS] = {0};
     size_t n = 0;
     for (struct audience *a = audiences; a < audiences + count; a++) {
         a->members = mem_alloc(sizeof *a->members);
