@@ -97,12 +97,13 @@ class Pod(Server):
     def passes(self, kind):
         """Runs a probe once. Like the kubelet, it does not verify the certificate. It waits only briefly, so callers repeat it."""
         request = self.container[f"{kind}Probe"]["httpGet"]
+        headers = {"Host": "10.0.0.7", **{h["name"]: h["value"] for h in request.get("httpHeaders", [])}}  # the pod's address
         context = ssl.create_default_context()
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
         try:
             url = f"{request['scheme'].lower()}://127.0.0.1:{self.ports[request['port']]}{request['path']}"
-            with opener.open(url, timeout=1):
+            with opener.open(urllib.request.Request(url, headers=headers), timeout=1):
                 return True
         except OSError:
             return False

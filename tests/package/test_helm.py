@@ -1,5 +1,6 @@
 """The Helm chart and docs/kubernetes.md. The three-node form runs in tests/cluster/test_helm_nodes.py."""
 import json
+import re
 import ssl
 
 import pika
@@ -49,7 +50,7 @@ def test_the_installation_of_the_guide_serves_and_keeps_its_data(tmp_path):
 def test_settings_secrets_and_tls(tmp_path):
     cert, key = certificate(tmp_path, "server")
     settings = {"connections-max": 1000000, "outbound": False, "sqs-ignore-kms": True, "alerts-private": False, "memory-max": "800M",
-                "amqp-permission": ["shop / ^$(POD_NAME)$ .* .*"], "segment-bytes": "16M"}
+                "amqp-permission": ["shop / ^$(POD_NAME)$ .* .*"], "segment-bytes": "16M", "http-names": ["nixie", "nixie.shop"]}
     objects = render(guide_values("Settings and secrets"), {"settings": settings, "secrets": {"sources": {"files": {"db": "hunter2"}}}},
                      required=IMAGE)
     public = json.dumps([o for (kind, _), o in objects.items() if kind != "Secret"])
@@ -61,11 +62,33 @@ def test_settings_secrets_and_tls(tmp_path):
         given = {line.split("  #")[0] for line in checked.splitlines()}
         assert {"connections-max = 1000000", "outbound = off", "push-allow = 10.0.0.0/8", "push-allow = 192.168.0.0/16",
                 "amqp-permission = shop / ^$(POD_NAME)$ .* .*", "amqp = off", f"secrets-dir = {tmp_path}/nixie-0/secret-sources"} <= given
+        assert "http-names = nixie,nixie.shop" in given
         assert "--sqs-ignore-kms" in checked and "--alerts-private" not in checked
         Client(pod, token=TOKEN, tls=tls_context(cert)).queue("orders").enqueue()
         pika.BlockingConnection(pika.ConnectionParameters(
             "127.0.0.1", pod.ports["amqps"], credentials=pika.PlainCredentials("shop", "s3cret"),
             ssl_options=pika.SSLOptions(ssl.create_default_context(cafile=cert), "127.0.0.1"))).close()
+
+
+def test_a_list_repeats_exactly_the_repeatable_settings():
+    usage = run("serve", "--help").stdout
+    names = set(re.findall(r"^  --([a-z-]+) .*; repeatable", usage, re.MULTILINE)) - {"amqp-user", "servicebus-key", "sqs-key"}
+    grant = "admin * oidc:ops@example.com"  # not a password
+    template = pod_template({"settings": {name: [grant, "b"] for name in [*names, "no-proxy"]}})
+    expected = {f"--{name}={value}" for name in names for value in (grant, "b")} | {f"--no-proxy={grant},b"}
+    assert "sso-grant" in names and expected <= set(template["spec"]["containers"][0]["args"])
+
+
+def test_optional_values_may_be_null():
+    values = [*map(guide_values, ("Three nodes", "Prometheus")), {"secrets": {"tls": {"existing": "nixie-tls"}}}]
+    nulls = {"settings": None, "podLabels": None, "podAnnotations": None, "prometheusRule": {"labels": None},
+             "serviceMonitor": {"labels": None, "tlsConfig": None}}
+    assert render(*values, nulls)[SERVER] == render(*values)[SERVER]
+
+
+def test_a_release_name_that_no_service_can_have_is_refused():
+    for name in "1st", "shop.eu":
+        assert "must start with a letter and contain no dots" in helm("template", name, CHART, values=[REQUIRED]).stderr
 
 
 def test_a_pod_with_a_full_disk_stays_reachable_for_consumers(tmp_path):
@@ -114,6 +137,8 @@ def test_a_packaged_chart_has_the_alerting_rules(tmp_path):
     ({"secrets": {"token": None}}, "secrets.token is required"),
     ({"secrets": {"token": {"existing": "both"}}}, "secrets/token"),
     ({"secrets": {"tls": {"files": {"tls.crt": "x"}}}}, "tls.key"),
+    ({"resources": None}, "missing property 'resources'"),
+    ({"settings": {"alerts-private": "enabled"}}, "settings.alerts-private must be true or false"),
     ({"replicas": 3}, "replicas"),
     ({"cluster": {"url": "b1:9092"}}, "cluster/url"),
     ({"settings": {"amqp-user": "shop:s3cret"}}, "put it into secrets.settings"),

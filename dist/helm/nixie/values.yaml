@@ -6,7 +6,7 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []  # names
 
-# Server settings by name (docs/settings.md), such as `ambient-credentials: aws`. A list repeats a setting.
+# Server settings by name (docs/settings.md), such as `ambient-credentials: aws`. A list gives several values.
 settings: {}
 
 # For each, name an `existing` Secret, or let the chart create one from `files`, a map of file names to contents.

@@ -6,14 +6,20 @@
 {{/* The free-form settings as arguments. Kubernetes reads $$ as $. */}}
 {{- define "nixie.settings" -}}
 {{- $switches := list "alerts-private" "preferred-leader" "sqs-ignore-kms" -}}
+{{- $repeatable := list "amqp-permission" "push-allow" "sso-grant" "sso-proxy" -}}
 {{- range $name, $setting := .Values.settings }}
+{{- $values := list }}
+{{- range kindIs "slice" $setting | ternary $setting (list $setting) }}{{ $values = append $values (include "nixie.value" .) }}{{ end }}
+{{- $joined := join "," $values }}
 {{- if has $name $switches }}
-{{- if has (include "nixie.value" $setting) (list "on" "true" "yes" "1") }}
+{{- if has $joined (list "on" "true" "yes" "1") }}
 - --{{ $name }}
+{{- else if not (has $joined (list "off" "false" "no" "0")) }}
+{{- fail (printf "settings.%s must be true or false" $name) }}
 {{- end }}
-{{- else }}
-{{- range kindIs "slice" $setting | ternary $setting (list $setting) }}
-- {{ printf "--%s=%s" $name (include "nixie.value" .) | replace "$" "$$" | quote }}
+{{- else if $values }}
+{{- range has $name $repeatable | ternary $values (list $joined) }}
+- {{ printf "--%s=%s" $name . | replace "$" "$$" | quote }}
 {{- end }}
 {{- end }}
 {{- end }}
@@ -30,7 +36,10 @@
 
 {{/* The rules that values.schema.json cannot explain. */}}
 {{- define "nixie.validate" -}}
-{{- $settings := .Values.settings -}}
+{{- $settings := .Values.settings | default dict -}}
+{{- if not (regexMatch "^[a-z][a-z0-9-]*$" .Release.Name) -}}
+{{- fail "the release name becomes the name of a service, so it must start with a letter and contain no dots" -}}
+{{- end -}}
 {{- if not .Values.secrets.token -}}
 {{- $_ := required "secrets.token is required: set secrets.token.existing or secrets.token.files.token" "" -}}
 {{- end -}}
@@ -38,7 +47,7 @@
 {{- if hasKey $settings . }}{{ fail (printf "settings.%s would be visible in the command line: put it into secrets.settings" .) }}{{ end -}}
 {{- end -}}
 {{- range $name, $value := $settings -}}
-{{- if regexMatch "^[^/@]*(//)?[^/@]*:[^/@]*@" (toString $value) -}}
+{{- if regexMatch "^[^/@ ]*(//)?[^/@ ]*:[^/@]*@" (toString $value) -}}
 {{- fail (printf "settings.%s has a password, which would be visible in the command line: put it into secrets.settings" $name) -}}
 {{- end -}}
 {{- end -}}

@@ -20,7 +20,7 @@ metadata:
 spec:
   template:
     metadata:
-      labels: {{- merge (include "nixie.labels" . | fromYaml) (dict "app.kubernetes.io/component" "init") .Values.podLabels | toYaml | nindent 8 }}
+      labels: {{- merge (include "nixie.labels" . | fromYaml) (dict "app.kubernetes.io/component" "init") (.Values.podLabels | default dict) | toYaml | nindent 8 }}
       annotations: {{ toJson .Values.podAnnotations }}
     spec:
       {{- include "nixie.pod" . | nindent 6 }}
@@ -31,7 +31,7 @@ spec:
           command: [nixie, cluster, init]
           args:
             - {{ quote .Values.cluster.url }}
-            {{- with get .Values.settings "segment-bytes" }}
+            {{- with get (.Values.settings | default dict) "segment-bytes" }}
             - --segment-bytes
             - {{ include "nixie.value" . | quote }}
             {{- end }}

@@ -6,7 +6,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: {{ $name }}
-  labels: {{- merge (include "nixie.labels" $ | fromYaml) .labels | toYaml | nindent 4 }}
+  labels: {{- merge (include "nixie.labels" $ | fromYaml) (.labels | default dict) | toYaml | nindent 4 }}
 spec:
   {{- $rules := $.Files.Get "files/alerts.yml" | replace "'docs/runbook.md#" (printf "'%s#" (.runbookUrl | default "docs/runbook.md")) }}
   groups: {{- (fromYaml $rules).groups | required "files/alerts.yml must be a link to dist/alerts.yml" | toYaml | nindent 4 }}
@@ -22,7 +22,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
   name: {{ $name }}
-  labels: {{- merge (include "nixie.labels" $ | fromYaml) .labels | toYaml | nindent 4 }}
+  labels: {{- merge (include "nixie.labels" $ | fromYaml) (.labels | default dict) | toYaml | nindent 4 }}
 spec:
   selector:
     matchLabels: {{- include "nixie.serverLabels" $ | nindent 6 }}
@@ -34,7 +34,7 @@ spec:
         credentials: {name: {{ quote $token }}, key: token}
       {{- if $.Values.secrets.tls }}
       scheme: https
-      tlsConfig: {{ merge (deepCopy $monitor.tlsConfig) (dict "serverName" $host) | toJson }}
+      tlsConfig: {{ merge ($monitor.tlsConfig | default dict | deepCopy) (dict "serverName" $host) | toJson }}
       {{- end }}
       {{- if eq $port "http" }}
       # Every node answers with the leader's metrics. These rules make the targets identical, so Prometheus scrapes only one,

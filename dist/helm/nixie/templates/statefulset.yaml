@@ -4,6 +4,8 @@
 {{- $ports := include "nixie.nodePorts" . | fromYaml }}
 {{- $secrets := .Values.secrets }}
 {{- $scheme := empty $secrets.tls | ternary "HTTP" "HTTPS" }}
+{{- /* The kubelet would send the pod's address, which the setting http-names does not allow. */}}
+{{- $headers := "[{name: Host, value: localhost}]" }}
 {{- $ownPort := $isCluster | ternary "status" "http" }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -19,8 +21,8 @@ spec:
     matchLabels: {{- include "nixie.serverLabels" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- merge (include "nixie.serverLabels" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
-      annotations: {{- merge (dict "checksum/secrets" (toJson $secrets | sha256sum)) .Values.podAnnotations | toYaml | nindent 8 }}
+      labels: {{- merge (include "nixie.serverLabels" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
+      annotations: {{- merge (dict "checksum/secrets" (toJson $secrets | sha256sum)) (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
     spec:
       {{- include "nixie.pod" . | nindent 6 }}
       # Requests in progress get 25 s.
@@ -82,18 +84,18 @@ spec:
             {{- end }}
           # In a cluster, the client port describes the leader, so only the status port shows whether this process is alive.
           startupProbe:
-            httpGet: {path: /healthz, port: {{ $ownPort }}, scheme: {{ $scheme }}}
+            httpGet: {path: /healthz, port: {{ $ownPort }}, scheme: {{ $scheme }}, httpHeaders: {{ $headers }}}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: {{ div .Values.probes.startupSeconds 2 }}
           livenessProbe:
-            httpGet: {path: /healthz, port: {{ $ownPort }}, scheme: {{ $scheme }}}
+            httpGet: {path: /healthz, port: {{ $ownPort }}, scheme: {{ $scheme }}, httpHeaders: {{ $headers }}}
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: {{ div .Values.probes.livenessSeconds 10 }}
           # Not /readyz: it fails on a full disk, which only consumers that reach the server can empty.
           readinessProbe:
-            httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
+            httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}, httpHeaders: {{ $headers }}}
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 3
