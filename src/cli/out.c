@@ -463,7 +463,8 @@ void out_lines(struct span text, unsigned indent) {
         size_t n = newline != NULL ? (size_t)(newline - text.p) : text.n;
         struct buf escaped;
         buf_init(&escaped, TEXT_BYTES_MAX);
-        text_escape(span_of(text.p, n), TEXT_KEEP_LINES, &escaped);
+        const bool is_crlf = newline != NULL && n > 0 && text.p[n - 1] == '\r';
+        text_escape(span_of(text.p, n - is_crlf), TEXT_KEEP_LINES, &escaped);
         (void)printf("%*s", (int)indent, "");
         buf_add_byte(&escaped, '\n');
         write_span(buf_span(&escaped));

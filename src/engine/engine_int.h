@@ -262,7 +262,7 @@ void send_again(struct engine *e, const struct slot *s, int64_t now, struct reco
 
 /* Makes of a dead letter's message, as read, the copy to be enqueued in its place. */
 void copy_of(struct engine *e, const struct slot *s, int64_t now, struct record_message *m);
-/* The copy goes to another queue. */
+/* Prepares the copy for its destination; NULL if it stays in the queue of the letter. */
 void copy_to(struct engine *e, const struct slot *s, struct record_message *copy,
              const struct queue *to, int64_t now);
 /* The queue that a letter came to first: NULL = its own. False when that is gone. */

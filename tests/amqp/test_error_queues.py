@@ -133,6 +133,7 @@ def test_an_ambiguous_origin_is_not_guessed(shop):
     assert sorted(letter["last_error"] for letter in shop.errors.letters()) == ["no answer"] * 2 + ["no stock"] * 4
     assert shop.redrive("errors")()["skipped_by"] == {"no_origin": 6}
     assert shop.errors.counts()["pending"] == 6
+    assert "deleted or unknown" in shop.errors.replay(shop.errors.letters()[0], expect=409)["detail"]
 
 
 @pytest.mark.parametrize("exchange, address", [("events", ("events", "paid")), ("missing", ("", "orders"))])
@@ -172,6 +173,61 @@ def test_a_failing_sample_stops_the_job_and_the_redrive_limit_applies(shop):
     [again] = shop.orders.letters("redrives:1")
     shop.orders.replay(again, expect=409)
     assert shop.orders.groups()[0]["total"] == 4
+
+
+def test_the_redrive_count_includes_redrives_after_a_rejection_and_is_not_inherited(shop):
+    shop.publish(nservicebus("orders"))
+    shop.redrive()
+    shop.channel.basic_reject(shop.receive()[0].delivery_tag, requeue=False)
+    eventually(shop.orders.letters)
+    shop.redrive()
+    _, headers, _ = shop.receive()
+    for origin in "audit", "orders":  # in audit, a message fails that the handler sent with the same headers
+        shop.publish({**headers, **nservicebus(origin)})
+    assert [queue.letters()[0]["death"]["redrive_count"] for queue in (shop.audit, shop.orders)] == [0, 2]
+
+
+def test_imported_letters_lose_their_failure_state_however_they_are_resent(shop, tmp_path):
+    envelope = '{"messageType":["urn:message:Order"],"headers":{%s}}'
+    shop.orders.enqueue("ordinary")
+    shop.orders.fail(shop.orders.claim(), permanent=True)
+    for _ in range(4):
+        shop.publish({**MASSTRANSIT, "MT-Fault-InputAddress": "rabbitmq://host/orders"}, body=envelope % '"MT-Redelivery-Count":2')
+    file = tmp_path / "letters.ndjson"
+    for command in ("export", "orders", "--to", file), ("purge", "orders", "--reason", "test", "--confirm", "orders"), ("import", file, "-y"):
+        assert run(*command, env=shop.env).returncode == 0
+    first, second, third = sorted(letter["id"] for letter in shop.orders.letters() if letter["payload"] != "ordinary")[1:]
+    shop.orders.replay(first)
+    shop.orders.edit(second, headers={**MASSTRANSIT, "MT-Fault-InputAddress": "rabbitmq://host/orders"})
+    shop.redrive(filter=f"id:{third}", patch=[{"op": "set", "path": "header.MT-Fault-Note", "value": "x"}])
+    job = shop.redrive()
+    received = [shop.receive() for _ in range(5)]
+    restored = [(method.routing_key, set(headers), body.decode()) for method, headers, body in received if body != b"ordinary"]
+    assert restored == [("orders", {"nixie-redrive"}, envelope % "")] * 4
+    for _, headers, _ in received:
+        shop.publish({**(headers or {}), **nservicebus("orders")})
+    assert job()["died_again"] == 1
+
+
+def test_a_letter_that_expired_into_another_queue_loses_its_failure_state(shop):
+    shop.channel.queue_declare("brief", durable=True,
+                               arguments={"x-message-ttl": 1, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "audit"})
+    assert run("queues", "brief", "--set", "error_queue=true", env=shop.env).returncode == 0
+    shop.publish(spring("", "orders"), "brief")
+    eventually(lambda: shop.audit.counts()["pending"] == 1)
+    shop.redrive()
+    method, headers, _ = shop.receive()
+    assert method.routing_key == "orders" and "nixie-redrive" in headers and "x-exception-message" not in headers
+
+
+def test_the_page_of_a_cause_shows_only_real_differences_and_a_readable_trace(shop):
+    failure = {**nservicebus("orders"), "NServiceBus.ProcessingMachine": "a", "NServiceBus.ExceptionInfo.StackTrace": f"{NET}\r\n{NET}"}
+    shop.errors.batch([{"payload": "order", "headers": {"tenant": "a", **failure}}] * 10)
+    shop.orders.batch([{"payload": "order", "headers": {"tenant": "b"}}] * 30)
+    shop.orders.settle([{"id": m["id"], "action": "succeed"} for m in shop.orders.claim_many(30)])
+    page = run("group", shop.orders.groups()[0]["key"], "-o", "table", env=shop.env).stdout
+    assert [line.split()[0] for line in page.splitlines() if "of these letters" in line] == ["header.tenant"]
+    assert f"  {NET}\n  {NET}\n" in page and "0 attempts" not in page
 
 
 def test_an_edited_copy_loses_the_failure_headers(shop):

@@ -249,8 +249,10 @@ static void print_newest(const struct json *letter) {
     buf_init(&text, TEXT_BYTES_MAX);
     buf_printf(&text, "Newest dead letter %lld, from ", (long long)reply_number(letter, "id", 0));
     when_add(reply_text(letter, "died_at"), &text);
-    buf_add_str(&text, " after ");
-    text_add_counted(count_of(letter, "deliveries"), "attempt", "attempts", &text);
+    if (count_of(letter, "deliveries") > 0) {
+        buf_add_str(&text, " after ");
+        text_add_counted(count_of(letter, "deliveries"), "attempt", "attempts", &text);
+    }
     if (worker.n > 0)
         buf_printf(&text, ", worker %.*s", (int)worker.n, (const char *)worker.p);
     if (version.n > 0)

@@ -91,6 +91,7 @@ struct arriving {
     const struct queue *queue; /* the error queue */
     struct republished failure;
     const struct slot *redriven; /* or NULL */
+    uint16_t redrive_count;
     struct record_message record;
 };
 
@@ -152,6 +153,18 @@ size_t error_queue_room(const struct engine *e, const struct queue *q, const str
     return room + others <= log_frame_bytes_max(e->log) ? room : 0;
 }
 
+/* The mark is only written when a letter leaves an error queue, so it misses later redrives. Frameworks also copy it to the
+ * messages that a handler sends, which fail in other queues and were never redriven. */
+static uint16_t count_redrives(const struct arriving *a, const struct queue *origin) {
+    const uint16_t marked = a->failure.mark.redrive_count;
+    if (a->redriven == NULL)
+        return marked;
+    if (origin != NULL && a->redriven->queue != origin->place)
+        return 0;
+    const uint16_t current = slot_letter(&a->engine->st, a->redriven)->redrive_count;
+    return current > marked ? current : marked;
+}
+
 /* Makes `image` that of a letter that `stored_in` holds and owns, and appends its cause group. Returns the masked facts. */
 static struct failure_facts append_cause(const struct arriving *a, const struct queue *stored_in,
                                          bool stays, struct message_image *image) {
@@ -174,7 +187,7 @@ static struct failure_facts append_cause(const struct arriving *a, const struct 
     image->has_letter = true;
     image->letter.died_at = a->now;
     image->letter.dead_seq = e->st.next_dead_seq;
-    image->letter.redrive_count = a->failure.mark.redrive_count;
+    image->letter.redrive_count = a->redrive_count;
     image->letter.group = choice.group;
     image->letter.version = choice.version;
     return facts;
@@ -275,6 +288,7 @@ bool error_queue_append(struct engine *e, int64_t now, const struct publisher *p
         republished_fit_error(&a.failure, report_bytes_max(m));
         a.redriven = find_redriven(e, a.failure.mark);
         const struct queue *origin = find_origin(&a);
+        a.redrive_count = count_redrives(&a, origin);
         if (origin != NULL && publisher->may_write(publisher, name_of(origin)))
             append_moved_letter(&a, origin, m);
         else
@@ -286,8 +300,19 @@ bool error_queue_append(struct engine *e, int64_t now, const struct publisher *p
 
 /* -- redrive ----------------------------------------------------------------------------------- */
 
-bool error_queue_holds(const struct engine *e, const struct slot *s) {
-    return queue_at(&e->st, s->queue)->effective.is_error_queue;
+/* A rejection without a delivery took place in a framework. This identifies the letter after an import or a further move. */
+static bool was_republished(const struct engine *e, const struct slot *s) {
+    const struct extra *x = slot_extra(&e->st, s);
+    const bool was_collected = x->destination != 0;
+    return x->reason == REASON_REJECTED && s->deliveries == 0 && !was_collected;
+}
+
+bool error_queue_may_restore(const struct engine *e, const struct slot *s, const struct queue *to) {
+    const bool is_in_error_queue = queue_at(&e->st, s->queue)->effective.is_error_queue;
+    if (to != NULL)
+        return is_in_error_queue || was_republished(e, s);
+    /* The consumers of an error queue or another dead-letter queue expect the failure headers. */
+    return !is_in_error_queue && was_republished(e, s) && slot_source(&e->st, s).n == 0;
 }
 
 /* The consumer sees the original exchange and routing key if they lead to `to`. Otherwise the message is addressed to the queue by
@@ -326,14 +351,15 @@ static void restore_envelope(struct engine *e, const struct queue *from, const s
     buf_release(&list);
 }
 
-void error_queue_restore(struct engine *e, const struct slot *s, const struct queue *to,
+bool error_queue_restore(struct engine *e, const struct slot *s, const struct queue *to,
                          uint16_t redrive_count, struct record_message *m) {
-    if (!error_queue_holds(e, s) || m->damaged_at != 0 || m->provenance.n > 0)
-        return;
+    if (!error_queue_may_restore(e, s, to) || m->damaged_at != 0 || m->provenance.n > 0)
+        return false;
     const struct queue *from = queue_at(&e->st, s->queue);
     struct republished r;
     read_republished(from, m, &r);
-    if (r.is_failure) {
+    const bool is_failure = r.is_failure;
+    if (is_failure) {
         const struct redrive_mark mark = {m->id, redrive_count, m->created_at};
         const struct dialect_message original = republished_restore(&r, mark);
         const bool has_new_payload = !span_equal(original.value, m->payload);
@@ -341,10 +367,11 @@ void error_queue_restore(struct engine *e, const struct slot *s, const struct qu
         buf_add_span(&e->restored, original.headers);
         if (has_new_payload)
             buf_add_span(&e->restored, original.value);
-        restore_envelope(e, from, to, &r, original.properties, m);
+        restore_envelope(e, from, to != NULL ? to : from, &r, original.properties, m);
         change_headers(e, m, span_of(e->restored.p, original.headers.n));
         if (has_new_payload)
             change_payload(e, m, span_of(e->restored.p + original.headers.n, original.value.n));
     }
     republished_release(&r);
+    return is_failure;
 }

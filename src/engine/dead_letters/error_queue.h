@@ -15,9 +15,10 @@ size_t error_queue_room(const struct engine *e, const struct queue *q, const str
 bool error_queue_append(struct engine *e, int64_t now, const struct publisher *publisher,
                         const struct message_new *m, const struct record_message *record);
 
-/* If the letter `s` is leaving an error queue for `to`, turns `m` back into the message that its framework expects. `m` is the
- * letter's record or an edited copy, and `redrive_count` includes this redrive. The new texts are valid until the next call. */
-void error_queue_restore(struct engine *e, const struct slot *s, const struct queue *to,
+/* If the letter `s` came through an error queue, turns `m` back into the message that its framework expects in `to`, and returns
+ * true. `to` is NULL if the letter is resent where it is stored. `m` is the letter's record or an edited copy, and `redrive_count`
+ * includes this redrive. The new texts are valid until the next call. */
+bool error_queue_restore(struct engine *e, const struct slot *s, const struct queue *to,
                          uint16_t redrive_count, struct record_message *m);
 /* True if that function may change the letter, and therefore needs its payload. */
-bool error_queue_holds(const struct engine *e, const struct slot *s);
+bool error_queue_may_restore(const struct engine *e, const struct slot *s, const struct queue *to);

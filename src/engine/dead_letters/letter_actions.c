@@ -65,9 +65,13 @@ static void enter_destination(const struct engine *e, const struct slot *s, cons
 
 void copy_to(struct engine *e, const struct slot *s, struct record_message *copy,
              const struct queue *to, int64_t now) {
-    restore_publishing(e, copy);
-    error_queue_restore(e, s, to, copy->image.letter.redrive_count, copy);
-    enter_destination(e, s, to, now, copy);
+    if (to)
+        restore_publishing(e, copy);
+    (void)error_queue_restore(e, s, to, copy->image.letter.redrive_count, copy);
+    if (to)
+        enter_destination(e, s, to, now, copy);
+    else
+        copy->source = (struct source_image){0};
 }
 
 /* -- sending again --------------------------------------------------------------------------- */
@@ -215,16 +219,15 @@ void renewal_plan(struct engine *e, const struct slot *s, const struct queue *to
                   size_t beside, struct record_state *r, struct renewal *ret) {
     *ret = (struct renewal){0};
     struct record_message *m = &ret->message;
-    if (to && error_queue_holds(e, s))
+    if (error_queue_may_restore(e, s, to))
         read_message(e, s, &e->message, m);
     else if (to || clear_deaths)
         read_message_to_rewrite(e, s, &e->message, m);
-    if (to) {
+    if (to)
         restore_publishing(e, m);
-        error_queue_restore(e, s, to, r->image.letter.redrive_count, m);
-    }
+    bool was_restored = error_queue_restore(e, s, to, r->image.letter.redrive_count, m);
     bool has_forgotten = clear_deaths && forget_deaths(e, m);
-    ret->is_needed = to || has_forgotten;
+    ret->is_needed = to || was_restored || has_forgotten;
     if (!ret->is_needed) {
         ret->bytes = state_bytes(r) + beside;
         return;
@@ -341,10 +344,7 @@ enum err engine_edit(struct engine *e, int64_t now, struct span queue, uint64_t 
         copy.headers = message_headers(e, &copy);
         change_headers(e, &copy, edit->headers);
     }
-    if (to)
-        copy_to(e, s, &copy, to, now);
-    else
-        copy.source = (struct source_image){0};
+    copy_to(e, s, &copy, to, now);
 
     const struct queue *q = queue_at(&e->st, s->queue);
     struct act who = act_cut(act);

@@ -9,6 +9,7 @@
 #include "base/number.h"
 #include "engine/dead_letters/copies.h"
 #include "engine/dead_letters/envelopes.h"
+#include "engine/dead_letters/error_queue.h"
 #include "engine/dead_letters/letter_source.h"
 #include "engine/dead_letters/vacate.h"
 #include "engine/jobs/job_audit.h"
@@ -133,14 +134,15 @@ static bool release_copies(struct engine *e, const struct job *j, uint32_t slot,
     return copies_release(e, s, now, job_log_use(&j->image), bytes + LOG_DEATH_ROOM) == OK;
 }
 
-/* The next letter goes to another queue, its own has to come back first, or it has copies to release. */
+/* The next letter goes to another queue, its own has to come back first, it may be rewritten, or it has copies to release. */
 static bool goes_alone(const struct engine *e, const struct job *j, uint32_t slot) {
     const struct slot *s = slot_at(&e->st, slot);
     const struct queue *q = queue_at(&e->st, s->queue);
     if (copy_next(&e->st, s))
         return true;
-    return j->image.kind == JOB_REDRIVE && (letter_is_moved(e, s) || q->number != j->image.queue ||
-                                            (q->deleted_at && !q->dropping));
+    return j->image.kind == JOB_REDRIVE &&
+           (letter_is_moved(e, s) || q->number != j->image.queue ||
+            (q->deleted_at && !q->dropping) || error_queue_may_restore(e, s, NULL));
 }
 
 /* Letters that change where they are, many in one frame. */
@@ -233,15 +235,11 @@ static bool send_copy(struct engine *e, struct job *j, const struct slot *s, con
     copy.payload = buf_span(&content->payload);
     copy.image.letter.job = j->number;
     copy.image.letter.job_part = JOB_PART_OPEN;
-    if (to)
-        copy_to(e, s, &copy, to, now);
+    copy_to(e, s, &copy, to, now);
     if (j->image.clear_deaths)
         (void)forget_deaths(e, &copy);
-    if (!to) {
-        const struct queue *own = queue_at(&e->st, s->queue);
-        copy.source = (struct source_image){0};
-        copy.image.expires_at = expiry_of_sent(own, now, copy.ttl_ms);
-    }
+    if (!to)
+        copy.image.expires_at = expiry_of_sent(receiver, now, copy.ttl_ms);
     char actor[24], number[24];
     struct record_state r = change_of(e, s, now, EVENT_PATCHED);
     sign(j, actor, &r.event);
@@ -331,7 +329,8 @@ static uint32_t redrive_some(struct engine *e, struct job *j, struct queue *to, 
     uint64_t room = find_room(e, j, s->id, receiver, is_patched ? 0 : s->payload_bytes);
     if (room == 0 || (!is_patched && (!is_in_use(e, receiver) || !release_copies(e, j, i, now))))
         return 0;
-    if (sends_one_by_one(j, to) || receiver->number != j->image.queue)
+    if (sends_one_by_one(j, to) || receiver->number != j->image.queue ||
+        error_queue_may_restore(e, s, NULL))
         return send_one(e, j, i, receiver->place == s->queue ? NULL : to, now, extra_work);
     if (j->image.home || room < most)
         most = j->image.home ? 1 : (uint32_t)room; /* the next may have another home */

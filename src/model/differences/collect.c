@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "model/content/path.h"
+#include "model/dialect/dialect.h"
 #include "model/metadata/metadata.h"
 #include "model/source_record.h"
 
@@ -259,13 +260,16 @@ static void add_payload(const struct visit *v, const struct message_view *m,
 /* Brokers and frameworks add these because the message failed. */
 static bool is_failure_header(struct span name) {
     static const char *const patterns[] = {
-        "x-death",      "x-*-death-*", "x-delivery-count", "x-error*",
-        "x-exception*", "x-original*", "*DeadLetter*",     "kafka_dlt-*",
+        "x-death",         "x-*-death-*",          "x-delivery-count", "x-error*",
+        "x-exception*",    "x-original*",          "*DeadLetter*",     "kafka_dlt-*",
+        "nixie-redrive",   "spring_*_correlation", "MT-Host-*",        "NServiceBus.Processing*",
+        "$.diagnostics.*",
     };
     for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
         if (glob_match(span_str(patterns[i]), name))
             return true;
-    return false;
+    return dialect_is_failure_header(DIALECT_RABBITMQ, &(struct dialect_mapping){0},
+                                     (struct span){0}, name);
 }
 
 static void add_headers(const struct visit *v, const struct json *headers) {
