@@ -178,7 +178,7 @@ static bool is_listed(const struct causes *c, const struct group_view *g) {
         return false;
     if ((c->kind == ALERT_NEW_GROUP) == (g->regressed_at == 0) && at > 0)
         at = MAX(at, g->announce_at);
-    if (g->announce_at != 0 && g->total == 0) /* late errors moved all its deaths */
+    if (g->announce_at != 0 && g->total + g->count == 0) /* late errors moved all its deaths */
         at = 0;
     return !alert_is_about_causes(c->kind) || (at >= c->since && at < c->until && at > 0);
 }

@@ -511,8 +511,7 @@ struct record_report {
     uint64_t keys[REPORT_KEYS]; /* model/metadata/report_keys.h; the second is a fallback, or 0 */
     int64_t received_at;
     struct span queue, permitted; /* as in struct error_report */
-    struct record_event
-        failure; /* its texts, and in `at` the latest time when it can have occurred */
+    struct record_event failure;  /* its texts, and in `at` the time by the worker's clock */
 };
 
 /* Its data is the state. */

@@ -50,6 +50,10 @@ def dropped(client, reason):
     return metric(client, f'nixie_error_reports_dropped_total{{reason="{reason}"}}')
 
 
+def time_ms(world):
+    return 1000 * calendar.timegm(time.strptime(world.time(), "%Y-%m-%d %H:%M:%S"))
+
+
 def test_a_late_error_moves_its_letter_once(world):
     q = world.queue()
     first, second = fail(q), fail(q)
@@ -88,14 +92,54 @@ def test_an_error_in_flight_selects_a_retry_rule(world):
 
 def test_a_timestamp_selects_the_attempt(world):
     q = world.queue(max_retries=2, backoff=AT_ONCE)
-    m = q.enqueue()
+    m, first_ms = q.enqueue(), time_ms(world)
     q.fail(q.claim())
     world.wait(10)
     q.fail(q.claim())
-    first_ms = 1000 * calendar.timegm(time.strptime(world.time(-10), "%Y-%m-%d %H:%M:%S"))
     assert post(q, m["id"], "first", timestamp_ms=first_ms) == post(q, m["id"], "second") == 204
     assert attempt_errors(q, m) == ["first", "second"]
     assert causes(q) == {"second": (1, 1, 1)}
+
+
+def test_a_timestamp_tells_rapid_attempts_apart(world):
+    q = world.queue(max_retries=3, backoff=AT_ONCE)
+    m, times = q.enqueue(), {}
+    for error in ("first", "second", "third"):
+        held = q.claim()
+        times[error] = time_ms(world) + 500
+        world.wait(1)
+        q.fail(held)
+    assert [post(q, m["id"], error, timestamp_ms=ms) for error, ms in times.items()] == [204] * 3
+    assert attempt_errors(q, m) == list(times)
+
+
+def test_a_slow_clock_does_not_lose_the_error_of_a_retry(world):
+    q = world.queue(max_retries=2, backoff=AT_ONCE)
+    m = q.enqueue()
+    for error in ("first", "second"):
+        held = q.claim()
+        world.wait(1)
+        assert post(q, m["id"], error, timestamp_ms=time_ms(world) - 1500) == 204
+        q.fail(held)
+    assert attempt_errors(q, m) == ["first", "second"]
+
+
+def test_a_delayed_error_does_not_cross_a_redrive(world):
+    q = world.queue()
+    letter, failed_ms = fail(q), time_ms(world)
+    world.wait(1)
+    q.replay(letter)
+    q.fail(q.claim())
+    assert post(q, letter, timestamp_ms=failed_ms) == 202
+    assert errors(q) == [PLACEHOLDER]
+
+
+def test_an_edited_copy_takes_the_place_of_its_original(world):
+    q = world.queue()
+    q.edit(fail(q, **named("a")), payload="fixed")
+    q.fail(q.claim())
+    assert post(q, "a") == 204
+    assert errors(q) == [PLACEHOLDER, "card declined"]
 
 
 def test_a_redriven_message_does_not_inherit_an_error(world):
@@ -157,7 +201,8 @@ def test_the_retries_of_a_task_share_its_id(world, is_wrapped):
     assert errors(q) == ["card declined"]
 
 
-@pytest.mark.parametrize("header, value", [("traceparent", W3C), ("googclient_traceparent", W3C), ("AWS.TraceHeader", XRAY)])
+@pytest.mark.parametrize("header, value", [("traceparent", W3C), ("googclient_traceparent", W3C), ("AWS.TraceHeader", XRAY),
+                                           ("AWSTraceHeader", XRAY)])
 def test_a_trace_context_names_a_message(world, header, value):
     q = world.queue()
     fail(q, headers={header: value})
@@ -198,6 +243,46 @@ def test_all_copies_of_a_letter_move(start):
     assert [m["last_error"] for name in ("audit", "triage") for m in world.queue(name).all()] == ["card declined"] * 2
 
 
+def test_an_amqp_worker_means_the_number_of_the_publisher(start):
+    pika = pytest.importorskip("pika")
+    world = World(start(amqp="127.0.0.1:0"))
+    world.client.get("/queues")  # sets the clock
+    with pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", world.server.amqp_port)) as connection:
+        channel = connection.channel()
+        channel.queue_declare("orders", durable=True)
+        for number in "234":  # the server's ids are 1, 2 and 3
+            channel.basic_publish("", "orders", b"x", pika.BasicProperties(message_id=number))
+            channel.basic_reject(channel.basic_get("orders")[0].delivery_tag, requeue=False)
+    q = world.queue("orders")
+    assert [post(q, number, "of " + number) for number in "1234"] == [202, 204, 204, 204]
+    assert errors(q) == ["of 2", "of 3", "of 4"]
+
+
+def test_a_late_error_after_a_merge_leaves_the_totals(world):
+    q = world.queue()
+    q.dead(error="boom")
+    letter = fail(q)
+    keys = {g["title"]: g["key"] for g in q.groups()}
+    assert world.client.call("PATCH", f"/groups/{keys[PLACEHOLDER]}", {"merged_into": keys["boom"]}).status == 200
+    eventually(lambda: causes(q)["boom"] == (2, 1, 1))
+    assert post(q, letter) == 204
+    assert causes(q) == {"boom": (1, 1, 1), PLACEHOLDER: (0, 1, 1), "card declined": (1, 0, 0)}
+
+
+@pytest.mark.parametrize("dies_again", [False, True])
+def test_only_a_death_after_the_resolution_is_a_regression(world, dies_again):
+    q = world.queue()
+    assert post(q, fail(q)) == 204
+    path = "/groups/" + q.groups()[0]["key"]
+    letter = fail(q)
+    world.wait(1)
+    assert world.client.call("PATCH", path, {"state": "resolved"}).status == 200
+    world.wait(1)
+    assert post(q, fail(q) if dies_again else letter) == 204
+    cause = world.client.get(path).json
+    assert (cause["count"], cause["regressed_at"] is not None) == (2, dies_again)
+
+
 def test_masks_apply_to_a_late_error(world):
     q = world.queue(mask=["payload.card"])
     letter = fail(q, payload='{"card": "secret-number"}')
@@ -213,6 +298,19 @@ def test_a_plan_does_not_gain_a_letter_by_a_late_error(world):
     request = {"queue": q.name, "filter": "group:" + q.groups("message:card*")[0]["key"], "why": "other"}
     plan = world.client.post("/discards", request | {"dry_run": True}).json
     post(q, second)
+    assert world.client.post("/discards", request | {"fence": plan["fence"]}).json["selected"] == 1
+    eventually(lambda: [m["id"] for m in q.letters()] == [second])
+
+
+def test_a_plan_does_not_gain_a_letter_that_stays_in_its_cause(world):
+    q = world.queue(group_by="header.tenant")
+    first, second = (fail(q, headers={"tenant": "a"}) for _ in range(2))
+    post(q, first)
+    request = {"queue": q.name, "filter": "message:card*", "why": "other"}
+    plan = world.client.post("/discards", request | {"dry_run": True}).json
+    post(q, second, version="2.0")
+    [cause] = q.groups()
+    assert (cause["total"], cause["versions"]) == (2, [{"version": "2.0", "count": 1, "total": 1}])
     assert world.client.post("/discards", request | {"fence": plan["fence"]}).json["selected"] == 1
     eventually(lambda: [m["id"] for m in q.letters()] == [second])
 
@@ -249,6 +347,16 @@ def test_waiting_errors_are_bounded_in_bytes_and_age(start):
     assert metric(world.client, "nixie_error_reports_waiting_bytes") == 0
     world.server.stop()
     assert run("log", "check", world.server.data).returncode == 0
+
+
+def test_waiting_errors_count_their_memory_and_leave_room_for_messages(start):
+    client = Client(start("--segment-bytes", "256K", "--payload-max", "64K", "--data-max-bytes", "4M"), now=at(0))
+    q = client.queue("remote")
+    assert post(q, "short") == 202
+    assert metric(client, "nixie_error_reports_waiting_bytes") > 250
+    for i in range(50):
+        assert post(q, f"m{i}", detail="x" * 30000) == 202
+    assert metric(client, "nixie_error_reports_waiting_bytes") <= 1 << 20 and dropped(client, "overflow") > 0
 
 
 def test_only_the_real_cause_raises_an_alert(start):

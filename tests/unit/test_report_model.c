@@ -22,7 +22,8 @@ struct model_message {
     int queue;
     enum state state;
     int attempts, error;
-    int reported; /* for the delivery in progress, or on the remote broker */
+    int reported;   /* for the delivery in progress, or on the remote broker */
+    bool is_recent; /* a collected letter that got its error since the last restart */
 };
 
 struct model {
@@ -142,6 +143,7 @@ static void step_collect(struct world *w, struct model_message *m) {
     m->id = r->engine->st.next_id - 1;
     m->attempts = 1;
     m->error = w->control == CONTROL_WAITING_IS_LOST ? 0 : m->reported;
+    m->is_recent = m->error != 0;
     model_die(w, m);
 }
 
@@ -194,19 +196,25 @@ static void step_report(struct world *w, struct model_message *m) {
     if (m->queue != REMOTE && pick(w, 2) == 0)
         snprintf(id.text, sizeof id.text, "%" PRIu64, m->id);
     const char *queue = m->queue == REMOTE ? "remote" : queues[m->queue];
+    /* An earlier error never replaces that of a collected letter. */
+    const bool is_earlier =
+        m->queue == REMOTE && m->error != 0 && (!m->is_recent || pick(w, 2) == 0);
+    const bool replaces = m->is_recent && !is_earlier;
     const struct error_report report = {.queue = span_str(pick(w, 3) == 0 ? "" : queue),
                                         .message_id = span_str(id.text),
+                                        .failed_at = is_earlier ? 1 : 0,
                                         .error_class = span_str(classes[error]),
                                         .detail = span_of(detail, sizeof detail)};
     enum report_outcome outcome;
     CHECK(engine_report_error(w->rig.engine, w->rig.now, &report, &outcome) == OK);
     if (m->id == 0 || m->state == STATE_PROCESSING) {
         m->reported = error;
-    } else if (m->attempts > 0 && (m->error == 0 || w->control == CONTROL_LAST_WINS)) {
+    } else if (m->attempts > 0 && (m->error == 0 || replaces || w->control == CONTROL_LAST_WINS)) {
         const bool moves = m->state == STATE_DEAD && w->control != CONTROL_TOTALS_STAY;
         w->model.totals[m->queue][m->error] -= moves;
         w->model.totals[m->queue][error] += moves;
         m->error = error;
+        m->is_recent = m->queue == REMOTE;
     }
 }
 
@@ -227,6 +235,9 @@ static void step_power_loss(struct world *w, struct model_message *m) {
     seen_before += !is_done;
     if (!is_done)
         w->model = before;
+    EACH(other, w) {
+        other->is_recent = false;
+    }
 }
 
 static void step(struct world *w) {

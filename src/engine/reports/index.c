@@ -107,13 +107,13 @@ static bool has_entry(const struct report_index *x, uint64_t key, uint64_t id, s
     return false;
 }
 
-static void add_entry(struct engine *e, int64_t now, uint64_t key, uint64_t id, bool is_task) {
+static void add_entry(struct engine *e, int64_t now, struct index_entry entry) {
     struct report_index *x = e->reports.index;
     size_t count;
-    if (has_entry(x, key, id, &count) || count >= INDEX_SHARERS_MAX)
+    if (has_entry(x, entry.key, entry.id, &count) || count >= INDEX_SHARERS_MAX)
         return;
     const uint32_t i = allocate(e, now);
-    x->entries[i] = (struct index_entry){.key = key, .id = id & LIMIT_ID, .is_task = is_task};
+    x->entries[i] = entry;
     hash_index_add(&x->by_key, i);
 }
 
@@ -166,10 +166,10 @@ void index_list_due(struct engine *e, uint64_t identity) {
     w->is_due = true;
 }
 
-static void add_key(struct engine *e, int64_t now, uint64_t key, uint64_t id, bool is_task) {
-    add_entry(e, now, key, id, is_task);
+static void add_key(struct engine *e, int64_t now, struct index_entry entry) {
+    add_entry(e, now, entry);
     uint32_t cursor = 0;
-    for (const struct waiting_report *w; (w = report_next(&e->st.reports, key, &cursor));)
+    for (const struct waiting_report *w; (w = report_next(&e->st.reports, entry.key, &cursor));)
         index_list_due(e, w->identity);
 }
 
@@ -177,7 +177,8 @@ void index_add_alias(struct engine *e, uint64_t id, struct span alias) {
     if (alias.n == 0 || (e->reports.index == NULL && e->st.reports.by_age.count == 0))
         return;
     index_open(e);
-    add_key(e, (int64_t)slot_of(e, id)->updated_at, report_key_of_id(alias), id, false);
+    add_key(e, (int64_t)slot_of(e, id)->updated_at,
+            (struct index_entry){.key = report_key_of_id(alias), .id = id & LIMIT_ID});
 }
 
 /* -- reading ----------------------------------------------------------------------------------- */
@@ -192,7 +193,11 @@ static uint32_t add_message(struct engine *e, int64_t now, const struct slot *s)
     struct report_keys keys;
     report_keys_read(&m, &keys);
     for (size_t i = 0; i < keys.count; i++)
-        add_key(e, now, keys.items[i], s->id, keys.items[i] == keys.task);
+        add_key(e, now,
+                (struct index_entry){.key = keys.items[i],
+                                     .id = s->id & LIMIT_ID,
+                                     .is_task = keys.items[i] == keys.task,
+                                     .is_shadowed = (keys.shadowed >> i & 1) != 0});
     return 1 + (uint32_t)(e->message.n / BYTES_PER_READ);
 }
 

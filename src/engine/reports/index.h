@@ -13,12 +13,20 @@
 struct slot;
 
 #define INDEX_SHARERS_MAX 128
+#define INDEX_RECENT_ERRORS 4096
 
 struct index_entry {
     uint64_t key; /* 0 for a free entry */
-    uint64_t id : 63;
-    uint64_t is_task : 1;
-    uint32_t next; /* in its chain, or in the free list */
+    uint64_t id : 62;
+    uint64_t is_task : 1, is_shadowed : 1; /* as in struct report_keys */
+    uint32_t next;                         /* in its chain, or in the free list */
+};
+
+/* The report that gave a collected letter its error. */
+struct recent_error {
+    uint64_t id, text_hash;
+    int64_t failed_at;
+    uint32_t attempt;
 };
 
 struct report_index {
@@ -30,6 +38,7 @@ struct report_index {
     size_t claimed_kept;        /* after the finished ones were last removed */
     uint32_t credit;            /* reads that a step may add, so that it keeps up with the notes */
     struct buf due;             /* identities of the waiting reports that may match now */
+    struct recent_error recent[INDEX_RECENT_ERRORS]; /* at the letter's id, modulo the size */
 };
 
 /* What an engine keeps for reports, besides the durable table. */

@@ -37,16 +37,10 @@ struct attempt_end {
     bool becomes_error; /* no later error stands for the message */
 };
 
-static bool is_failure(const struct record_event *line) {
-    return line->event == EVENT_FAILED || line->event == EVENT_LEASE_EXPIRED;
-}
-
-static bool has_own_error(const struct record_event *line) {
-    return is_failure(line) && !error_is_placeholder(line->error_class, line->error, line->detail);
-}
-
 static int rank_as_end(const struct record_event *line) {
-    return is_failure(line) ? 3 : line->event == EVENT_RELEASED ? 2 : line->event == EVENT_EXPIRED;
+    return event_is_failure(line)          ? 3
+           : line->event == EVENT_RELEASED ? 2
+                                           : line->event == EVENT_EXPIRED;
 }
 
 static struct attempt_end find_end(struct engine *e, const struct slot *s, uint32_t attempt) {
@@ -60,15 +54,15 @@ static struct attempt_end find_end(struct engine *e, const struct slot *s, uint3
         read_event(e, position, &e->story, &line, &bytes);
         const uint64_t texts = hash64(line.error, hash64(line.error_class, 0));
         if (line.attempt > attempt && position == x->error)
-            end.becomes_error = attempt == last_attempt(e, s) && !has_own_error(&line);
-        if (line.attempt < attempt && is_failure(&line)) {
+            end.becomes_error = attempt == last_attempt(e, s) && !event_has_error(&line);
+        if (line.attempt < attempt && event_is_failure(&line)) {
             end.has_error &= texts != rejection;
             break;
         }
         if (line.attempt != attempt || rank_as_end(&line) <= rank)
             continue;
         rank = rank_as_end(&line);
-        end = (struct attempt_end){position, line.at, line.next_at, has_own_error(&line),
+        end = (struct attempt_end){position, line.at, line.next_at, event_has_error(&line),
                                    end.becomes_error};
         const bool may_be_copy = x->reason == REASON_REJECTED && line.detail.n == 0;
         rejection = may_be_copy ? texts : 0;
@@ -82,7 +76,8 @@ struct move {
     int64_t now, died_at;
     uint64_t old_key;
     const struct queue *home; /* the owner, whose group has the totals of the cause */
-    uint32_t home_group;      /* the number of the new one; 0 if the cause stays */
+    uint32_t home_group;      /* the number of the new one */
+    bool is_counted;          /* the death is in the totals of the old cause */
     struct span old_version, version;
     uint8_t storage[LIMIT_WORKER];
 };
@@ -106,14 +101,14 @@ static int64_t oldest_death(const struct engine_state *st, uint64_t key) {
     return oldest;
 }
 
-/* Takes the letter's death (1) or nothing (0) back from the old group in `q`, and removes a group that is left without deaths. */
+/* Takes the letter's death back from the old group in `q` if it `is_counted` there, and removes a group that is left without deaths. */
 static void leave_cause(struct engine *e, const struct move *m, const struct queue *q,
-                        unsigned deaths) {
+                        bool is_counted) {
     const struct group *g = group_by_key(&e->st, m->old_key, q->place);
     if (g == NULL)
         return;
     struct record_group image = g->image;
-    if (deaths > 0)
+    if (is_counted)
         group_uncount_death(&image, m->died_at, version_index(&image, m->old_version));
     const bool is_empty = cause_is_empty(&e->st, m->old_key);
     if (image.total == 0 && (q == m->home ? is_empty : group_is_empty(g)) &&
@@ -130,12 +125,22 @@ static void leave_cause(struct engine *e, const struct move *m, const struct que
 }
 
 static void join_cause(struct engine *e, const struct move *m, struct group_choice *c) {
-    group_count_death(&c->image, m->died_at, c->version);
+    struct record_group *r = &c->image;
+    if (m->is_counted)
+        group_count_death(r, m->died_at, c->version);
+    r->first_seen = r->first_seen != 0 ? MIN(r->first_seen, m->died_at) : m->died_at;
+    r->last_seen = MAX(r->last_seen, m->died_at);
     c->is_written = true;
     group_append(e, c);
 }
 
-/* Sets m->home_group, unless the letter is in the error's cause already. */
+/* A death is no regression if the cause has seen a later one, or a person resolved it afterwards. */
+static bool is_old_death(const struct move *m, const struct record_group *r) {
+    return r->key == m->old_key || m->died_at < r->last_seen ||
+           (r->state == GROUP_RESOLVED && m->died_at < r->state_at);
+}
+
+/* Sets m->home_group. With `group_by`, that may be the old cause: its versions and the letter's dead_seq still change. */
 static void join_home(struct engine *e, const struct slot *s, const struct record_event *error,
                       struct move *m) {
     struct failure_facts facts = {
@@ -149,10 +154,17 @@ static void join_home(struct engine *e, const struct slot *s, const struct recor
     struct group_choice c;
     group_choose_for(e, m->now, m->home, &facts, (struct group_subject){.slot = s}, m->version,
                      true, &c);
-    if (c.image.key == m->old_key)
-        return;
-    if (group_by_number(&e->st, c.group) == NULL || c.image.regressed_at == m->now)
+    m->is_counted |= c.image.key == m->old_key; /* no total changes, except those of versions */
+    const struct group *g = group_by_number(&e->st, c.group);
+    if (g != NULL && is_old_death(m, &g->image)) {
+        c.image.state = g->image.state;
+        c.image.state_at = g->image.state_at;
+        c.image.regressed_at = g->image.regressed_at;
+        c.image.quiet_ms = g->image.quiet_ms;
+        c.image.announce_at = g->image.announce_at;
+    } else if (g == NULL || c.image.regressed_at == m->now) {
         c.image.announce_at = m->now; /* alerts have already looked at the time of the death */
+    }
     join_cause(e, m, &c);
     m->home_group = c.group;
 }
@@ -192,7 +204,7 @@ static void move_copy(struct engine *e, const struct slot *s, const struct move 
     if (lease.token != 0)
         letter_lease_set(&e->st, slot_find(&e->st, s->id), lease);
     if (q != m->home)
-        leave_cause(e, m, q, 1);
+        leave_cause(e, m, q, m->is_counted);
 }
 
 static void move_begin(const struct engine *e, int64_t now, const struct slot *s,
@@ -202,6 +214,8 @@ static void move_begin(const struct engine *e, int64_t now, const struct slot *s
     *m = (struct move){.now = now,
                        .died_at = l->died_at,
                        .old_key = g->image.key,
+                       /* A merge or split may have brought it here without its death (R2). */
+                       .is_counted = l->dead_seq > g->image.moved_in_seq,
                        .home = queue_by_name(&e->st, group_owner(&e->st, g))};
     if (m->home == NULL)
         m->home = queue_at(&e->st, s->queue);
@@ -233,19 +247,19 @@ static void amend_further_copies(struct engine *e, const struct slot *s, uint32_
         const struct attempt_end end = find_end(e, s, attempt);
         if (!amend(e, s, attempt, &end, copy_report(*error), m->version))
             return;
-        if (m->home_group != 0 &&
-            group_at(&e->st, slot_letter(&e->st, s)->group)->image.key == m->old_key) {
+        if (group_at(&e->st, slot_letter(&e->st, s)->group)->image.key == m->old_key) {
             move_copy(e, s, m);
-            leave_cause(e, m, m->home, 0); /* this copy may have been all that kept it */
+            leave_cause(e, m, m->home, false); /* this copy may have been all that kept it */
         }
         log_frame_end(e->log);
     }
 }
 
 enum report_outcome late_error_attach(struct engine *e, int64_t now, const struct slot *s,
-                                      uint32_t attempt, const struct record_event *error) {
+                                      uint32_t attempt, const struct record_event *error,
+                                      bool replaces) {
     const struct attempt_end end = find_end(e, s, attempt);
-    if (end.has_error || (end.position == 0 && attempt != last_attempt(e, s)))
+    if ((end.has_error && !replaces) || (end.position == 0 && attempt != last_attempt(e, s)))
         return REPORT_DUPLICATE;
     const bool moves = end.becomes_error && slot_is_letter(s, slot_letter(&e->st, s));
     struct move m = {.version = error->worker_version};
@@ -253,11 +267,10 @@ enum report_outcome late_error_attach(struct engine *e, int64_t now, const struc
         move_begin(e, now, s, error, &m);
     if (!amend(e, s, attempt, &end, *error, m.version))
         return REPORT_WAITING;
-    if (moves)
+    if (moves) {
         join_home(e, s, error, &m);
-    if (m.home_group != 0) {
         move_copy(e, s, &m);
-        leave_cause(e, &m, m.home, 1);
+        leave_cause(e, &m, m.home, m.is_counted);
     }
     log_frame_end(e->log);
     if (moves)

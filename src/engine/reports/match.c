@@ -1,6 +1,10 @@
 #include "engine/reports/match.h"
 
+#include "model/fingerprint/placeholder.h"
 #include "model/source_record.h"
+
+#include <stdio.h>
+#include <sys/param.h>
 
 /* -- scope ------------------------------------------------------------------------------------- */
 
@@ -33,11 +37,22 @@ static bool read_origin(struct engine *e, const struct slot *s, struct source_or
     return source_origin_unpack(m.provenance, ret) && !ret->is_live;
 }
 
+/* The full name in Service Bus, where two topics may have subscriptions of one name. */
+static bool is_subscription_in_scope(const struct record_report *r, const struct source_origin *o) {
+    if (o->topic.n == 0 || o->consumer.n == 0)
+        return false;
+    char path[2 * SOURCE_ORIGIN_TEXT_MAX + sizeof "/Subscriptions/"];
+    snprintf(path, sizeof path, "%.*s/Subscriptions/%.*s", (int)o->topic.n,
+             (const char *)o->topic.p, (int)o->consumer.n, (const char *)o->consumer.p);
+    return is_in_scope(r, span_str(path));
+}
+
 static bool is_origin_in_scope(const struct record_report *r, const struct source_origin *o,
                                struct span source) {
     if (o->topic.n + o->consumer.n == 0) /* the broker does not say where it failed */
         return queue_patterns_match(r->permitted, source);
-    return is_remote_in_scope(r, o->topic) || is_remote_in_scope(r, o->consumer);
+    return is_remote_in_scope(r, o->topic) || is_remote_in_scope(r, o->consumer) ||
+           is_subscription_in_scope(r, o);
 }
 
 /* -- attempts ---------------------------------------------------------------------------------- */
@@ -48,35 +63,72 @@ uint32_t last_attempt(const struct engine *e, const struct slot *s) {
     return is_moved ? l->deliveries_before : (uint32_t)s->deliveries;
 }
 
-/* The latest attempt that had begun at that time, since the last redrive; 0 if there is none. */
-static uint32_t attempt_at(struct engine *e, const struct slot *s, bool is_collected, int64_t at) {
+bool event_is_failure(const struct record_event *line) {
+    return line->event == EVENT_FAILED || line->event == EVENT_LEASE_EXPIRED;
+}
+
+bool event_has_error(const struct record_event *line) {
+    return event_is_failure(line) &&
+           !error_is_placeholder(line->error_class, line->error, line->detail);
+}
+
+struct delivery {
+    uint32_t attempt; /* 0 = none */
+    bool is_amqp;     /* it had no lease */
+};
+
+/* The attempt that was running at the report's time, if it lacks an error. Otherwise the latest that had begun by then, allowing for
+ * the worker's clock. None if that attempt precedes the last redrive. */
+static struct delivery delivery_of(struct engine *e, const struct slot *s, bool is_collected,
+                                   const struct record_report *r) {
+    const int64_t at = r->failure.at, latest_at = MIN(r->received_at, at + REPORT_CLOCK_SKEW_MS);
     const uint32_t last = last_attempt(e, s);
     const struct letter *l = slot_letter(&e->st, s);
     /* Without claims: it was delivered by another broker, is a further copy of a letter, or has lost its history. */
-    bool is_unrecorded = l != NULL && l->group != 0 && l->dead_seq != 0;
-    struct record_event line;
+    bool is_unrecorded = l != NULL && l->group != 0 && l->dead_seq != 0, is_redriven = false;
+    struct delivery latest = {0};
+    struct record_event line, end = {0}; /* the texts of `end` are not valid */
+    bool end_has_error = false;
     size_t bytes;
     for (uint64_t position = slot_extra(&e->st, s)->history; position != 0;
          position = line.previous) {
         read_event(e, position, &e->story, &line, &bytes);
-        if (line.event == EVENT_REDRIVEN || line.event == EVENT_REPLAYED)
-            return is_unrecorded && is_collected && line.at <= at ? last : 0;
-        if (line.event != EVENT_CLAIMED || line.attempt > last)
-            continue;
-        if (line.at <= at)
-            return line.attempt;
-        is_unrecorded = false;
+        if (line.event == EVENT_REDRIVEN || line.event == EVENT_REPLAYED) {
+            if (latest.attempt == 0)
+                return (struct delivery){
+                    .attempt = is_unrecorded && is_collected && line.at <= latest_at ? last : 0};
+            is_redriven = true;
+        } else if (event_is_failure(&line) || line.event == EVENT_RELEASED) {
+            end = line;
+            end_has_error = event_has_error(&line);
+        } else if (line.event == EVENT_CLAIMED && line.attempt <= last) {
+            const struct delivery found = {line.attempt, line.next_at == 0};
+            is_unrecorded = false;
+            if (latest.attempt == 0 && line.at <= latest_at)
+                latest = found;
+            if (line.at > at)
+                continue;
+            if (end.attempt != line.attempt || end.at < at)
+                return latest;
+            return is_redriven ? (struct delivery){0} : end_has_error ? latest : found;
+        }
     }
-    return is_unrecorded ? last : 0;
+    return is_unrecorded ? (struct delivery){.attempt = last} : latest;
 }
 
-/* 0 if the message is no candidate. */
-static uint32_t candidate_attempt(struct engine *e, const struct slot *s,
-                                  const struct record_report *r) {
+/* Its count is 0 if the entry's message is no candidate. */
+static struct report_match candidate_of(struct engine *e, const struct index_entry *entry,
+                                        const struct record_report *r) {
+    const struct report_match none = {0};
+    const uint32_t i = slot_find(&e->st, entry->id);
+    if (i == 0)
+        return none;
+    const struct slot *s = slot_at(&e->st, i);
     const struct letter *l = slot_letter(&e->st, s);
     if (!index_covers(e, s, r->received_at) || queue_at(&e->st, s->queue)->dropping ||
-        (l != NULL && (l->is_spare || slot_extra(&e->st, s)->is_outbound)))
-        return 0;
+        (entry->is_task && s->state == STATE_SUCCEEDED) ||
+        (l != NULL && (l->is_spare || l->edited_to != 0 || slot_extra(&e->st, s)->is_outbound)))
+        return none;
     struct source_origin origin;
     const bool is_collected = read_origin(e, s, &origin);
     const struct span queue = failed_in(e, s);
@@ -84,8 +136,11 @@ static uint32_t candidate_attempt(struct engine *e, const struct slot *s,
     const bool is_named = is_in_scope(r, queue) || (queue_patterns_match(r->permitted, queue) &&
                                                     is_remote_in_scope(r, queue));
     if (!is_named && !(is_collected && is_origin_in_scope(r, &origin, queue)))
-        return 0;
-    return attempt_at(e, s, is_collected, r->failure.at);
+        return none;
+    const struct delivery d = delivery_of(e, s, is_collected, r);
+    if (d.attempt == 0 || (d.is_amqp && entry->is_shadowed))
+        return none;
+    return (struct report_match){1, s, d.attempt, is_collected};
 }
 
 /* -- matching ---------------------------------------------------------------------------------- */
@@ -105,10 +160,8 @@ static struct report_match match_key(struct engine *e, const struct record_repor
     for (const struct index_entry *it = NULL; (it = index_next(e->reports.index, key, it));) {
         if (++entries == INDEX_SHARERS_MAX) /* the index may have left out others */
             return (struct report_match){.count = entries};
-        const uint32_t i = slot_find(&e->st, it->id);
-        struct report_match m = {.count = 1, .slot = i != 0 ? slot_at(&e->st, i) : NULL};
-        if (i == 0 || (it->is_task && m.slot->state == STATE_SUCCEEDED) ||
-            (m.attempt = candidate_attempt(e, m.slot, r)) == 0)
+        const struct report_match m = candidate_of(e, it, r);
+        if (m.count == 0)
             continue;
         is_task = is_task && it->is_task;
         if (best.count == 0 || (is_task && was_retried(e, &best, &m)))

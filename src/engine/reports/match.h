@@ -1,19 +1,26 @@
 /* Decides which attempt of which message a report is about. Internal to src/engine/.
  *
  * M1 A candidate has one of the report's keys, failed in a queue of the report's scope, and was delivered before the error occurred
- *    and since it was last redriven. Time only excludes messages; it never chooses among them.
+ *    and since it was last redriven. Time only excludes messages; it never chooses among them. An edit counts as
+ *    a redrive of the original.
  * M2 Exactly one candidate is a match. The copies of a dead letter are one candidate, and so are the retries of a task. */
 #pragma once
 
 #include "engine/engine_int.h"
 
+#define REPORT_CLOCK_SKEW_MS 2000 /* by which a worker's clock may be behind */
+
 struct report_match {
     size_t count; /* of candidates; if it is 1: */
     const struct slot *slot;
     uint32_t attempt;
+    bool is_collected; /* by a source, so that `attempt` stands for all on the other broker */
 };
 
 /* The index must be up to date. */
 struct report_match report_match(struct engine *e, const struct record_report *r);
+bool event_is_failure(const struct record_event *line);
+/* True for a failure whose texts are no placeholder. */
+bool event_has_error(const struct record_event *line);
 /* The number of the message's latest attempt, not counting deliveries in a dead-letter queue. */
 uint32_t last_attempt(const struct engine *e, const struct slot *s);

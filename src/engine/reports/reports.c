@@ -13,7 +13,7 @@
 #include <sys/param.h>
 
 enum {
-    CLOCK_SKEW_MS = 2000, /* by which a worker's clock may be behind */
+    LOG_SHARE_DIVISOR = 4, /* waiting reports leave the rest of the log to messages */
     INDEX_IDLE_MS = 3600 * 1000,
     FULL_DISK_PAUSE_MS = 500,
     BEHIND_PAUSE_MS = 5,
@@ -27,10 +27,20 @@ void engine_limit_reports(struct engine *e, struct report_limits limits) {
     e->reports.limits = limits;
 }
 
+/* In memory, a short report consists mostly of its entry in the table. */
+static uint64_t waiting_bytes(const struct engine *e) {
+    return e->st.reports.bytes + e->st.reports.by_age.count * sizeof(struct waiting_report);
+}
+
+static uint64_t waiting_bytes_max(const struct engine *e) {
+    return MIN((uint64_t)e->reports.limits.bytes_max,
+               (log_bytes(e->log) + log_room(e->log)) / LOG_SHARE_DIVISOR);
+}
+
 struct report_stats engine_report_stats(const struct engine *e) {
     struct report_stats stats = e->reports.stats;
     stats.waiting = e->st.reports.by_age.count;
-    stats.waiting_bytes = e->st.reports.bytes;
+    stats.waiting_bytes = waiting_bytes(e);
     return stats;
 }
 
@@ -44,6 +54,27 @@ static void count_outcome(struct engine *e, int64_t now, enum report_outcome out
 }
 
 /* -- attaching --------------------------------------------------------------------------------- */
+
+/* A source may collect a letter while only the error of an earlier retry has arrived. So another error replaces a reported one if it
+ * occurred later, but not after the letter was collected. */
+static enum report_outcome attach_to_collected(struct engine *e, int64_t now,
+                                               const struct report_match *m,
+                                               const struct record_event *error) {
+    const struct recent_error next = {
+        .id = m->slot->id,
+        .text_hash = hash64(error->detail, hash64(error->error, hash64(error->error_class, 0))),
+        .failed_at = error->at,
+        .attempt = m->attempt};
+    struct recent_error *last = &e->reports.index->recent[next.id % INDEX_RECENT_ERRORS];
+    const bool replaces = last->id == next.id && last->attempt == next.attempt &&
+                          last->text_hash != next.text_hash && last->failed_at < next.failed_at &&
+                          next.failed_at <= (int64_t)m->slot->updated_at + REPORT_CLOCK_SKEW_MS;
+    const enum report_outcome outcome =
+        late_error_attach(e, now, m->slot, m->attempt, error, replaces);
+    if (outcome == REPORT_ATTACHED)
+        *last = next;
+    return outcome;
+}
 
 /* REPORT_WAITING if the report has to wait, with *ret_is_full set if that is for room in the log. */
 static enum report_outcome try_attach(struct engine *e, int64_t now, const struct record_report *r,
@@ -65,8 +96,10 @@ static enum report_outcome try_attach(struct engine *e, int64_t now, const struc
     enum report_outcome outcome;
     if (is_current)
         outcome = error_attach(e, now, s, &r->failure) == OK ? REPORT_ATTACHED : REPORT_WAITING;
+    else if (m.is_collected)
+        outcome = attach_to_collected(e, now, &m, &r->failure);
     else
-        outcome = late_error_attach(e, now, s, m.attempt, &r->failure);
+        outcome = late_error_attach(e, now, s, m.attempt, &r->failure, false);
     *ret_is_full = outcome == REPORT_WAITING;
     return outcome;
 }
@@ -97,7 +130,7 @@ static int64_t trim_reports(struct engine *e, int64_t now) {
         if (w == NULL)
             return TIME_NEVER;
         const int64_t expires_at = w->image.received_at + limits->age_max_ms;
-        if (expires_at > now && e->st.reports.bytes <= (uint64_t)limits->bytes_max)
+        if (expires_at > now && waiting_bytes(e) <= waiting_bytes_max(e))
             return expires_at;
         if (!remove_report(e, now, w->identity,
                            expires_at > now ? REPORT_OVERFLOW : REPORT_EXPIRED))
@@ -125,7 +158,7 @@ static enum err store(struct engine *e, int64_t now, struct record_report report
         *ret = REPORT_DUPLICATE;
         return OK;
     }
-    if (bytes > (uint64_t)e->reports.limits.bytes_max ||
+    if (bytes + sizeof *old > waiting_bytes_max(e) ||
         (old == NULL && is_key_crowded(e, report.keys[0]))) {
         *ret = REPORT_OVERFLOW;
         return OK;
@@ -203,8 +236,7 @@ static struct record_report record_of(struct engine *e, int64_t now, const struc
                                    .queue = span_cut_utf8(r->queue, LIMIT_QUEUE_NAME),
                                    .permitted = r->permitted,
                                    .failure = error_of_report(e, r)};
-    const bool is_past = r->failed_at > 0 && r->failed_at < now - CLOCK_SKEW_MS;
-    record.failure.at = is_past ? r->failed_at + CLOCK_SKEW_MS : now;
+    record.failure.at = r->failed_at > 0 ? MIN(r->failed_at, now) : now;
     const bool has_id = r->message_id.n > 0;
     if (has_id)
         record.keys[0] = r->is_sender_id ? report_key_of_sender_id(r->message_id)

@@ -143,7 +143,8 @@ static void add_id(struct report_keys *keys, struct span id) {
 static bool is_trace_header(struct span name) {
     const char *text = (const char *)name.p;
     return strcasecmp(text, "traceparent") == 0 || strcmp(text, "googclient_traceparent") == 0 ||
-           strcmp(text, "AWS.TraceHeader") == 0 || strcmp(text, "Diagnostic-Id") == 0;
+           strcmp(text, "AWS.TraceHeader") == 0 || strcmp(text, "AWSTraceHeader") == 0 ||
+           strcmp(text, "Diagnostic-Id") == 0;
 }
 
 static void add_headers(struct report_keys *keys, const struct json *headers, bool has_lost_id) {
@@ -209,10 +210,14 @@ void report_keys_read(const struct message_view *m, struct report_keys *ret) {
     const bool has_lost_id = is_collected && add_origin(ret, &origin) && sender_id.n == 0;
     /* A collected letter has had a worker of this server only if it was sent to a queue here. */
     if (!is_collected || m->origin.n > 0) {
+        const size_t first = ret->count;
         add_key(ret, report_key_of_number(m->id));
         add_key(ret,
                 report_key_of_number(m->publish_id != 0 ? m->publish_id : message_first_id(m)));
         add_key(ret, key_of_assigned_id((uint64_t)m->created_at, message_first_id(m)));
+        uint64_t number;
+        if (number_parse(sender_id, UINT64_MAX, &number))
+            ret->shadowed = (1U << ret->count) - (1U << first);
     }
     struct json *headers = json_parse_container(m->headers);
     add_headers(ret, headers, has_lost_id);

@@ -28,6 +28,8 @@ struct report_keys {
     uint64_t items[REPORT_KEYS_PER_MESSAGE]; /* distinct */
     size_t count;
     uint64_t task; /* the item that the retries of a task share, or 0 */
+    /* A bit for each item that is this server's id of a message whose sender gave it another number. An AMQP worker means the latter. */
+    uint32_t shadowed;
 };
 
 /* `m` needs the members of its stored record, and its headers as JSON. The payload may be left unread. */
