@@ -14,7 +14,7 @@
 
 #define FIELD(number, name) ((struct otlp_field){number, name})
 
-enum { SPAN_KIND_CONSUMER = 5, NANOSECONDS_PER_MS = 1000000 };
+enum { SPAN_KIND_CONSUMER = 5, SEVERITY_ERROR = 17, NANOSECONDS_PER_MS = 1000000 };
 
 struct extractor {
     struct otlp_export *export;
@@ -33,6 +33,10 @@ bool span_context_is_valid(const struct span_context *c) {
 
 bool otlp_target_is_known(const struct otlp_target *t) {
     return t->message_id.n > 0 || span_context_is_valid(&t->parent);
+}
+
+uint64_t otlp_exception_rank(const struct otlp_exception *e) {
+    return (uint64_t)e->is_outcome << 63 | (uint64_t)e->time;
 }
 
 /* -- attributes ------------------------------------------------------------------------------ */
@@ -160,6 +164,12 @@ static void read_broker(struct extractor *x, struct otlp_list attributes, struct
     t->destination = keep_name(x, t->is_queue ? last_segment(name) : name);
 }
 
+static bool has_several_links(struct otlp_message span) {
+    struct otlp_list links = otlp_list_of(span, FIELD(13, "links"));
+    struct otlp_message first, second;
+    return otlp_list_next(&links, &first) && otlp_list_next(&links, &second);
+}
+
 static void read_target(struct extractor *x, struct otlp_message span, struct otlp_record *r) {
     const struct otlp_list attributes = otlp_list_of(span, FIELD(9, "attributes"));
     if (!processes_one_message(attributes))
@@ -168,6 +178,8 @@ static void read_target(struct extractor *x, struct otlp_message span, struct ot
     t->message_id =
         keep_name(x, either_attribute(attributes, "messaging.message.id", "messaging.message_id"));
     read_broker(x, attributes, t);
+    if (has_several_links(span)) /* a batch, whose parent is at best that of its first message */
+        return;
     t->parent = r->context;
     otlp_get_id(span, FIELD(4, "parentSpanId"), sizeof t->parent.span_id, t->parent.span_id);
 }
@@ -220,11 +232,22 @@ static struct span logged_message_id(const struct extractor *x, struct otlp_mess
     return span_of(NULL, 0);
 }
 
+/* An application that logs an exception at a lower severity has usually recovered from it. */
+static bool is_logged_as_error(struct otlp_message log) {
+    int64_t severity = 0;
+    (void)otlp_get_integer(log, FIELD(2, "severityNumber"), &severity);
+    return severity == 0 || severity >= SEVERITY_ERROR;
+}
+
 static void read_log(struct extractor *x, struct otlp_message log) {
     const struct otlp_list attributes = otlp_list_of(log, FIELD(6, "attributes"));
-    const bool is_outcome =
+    const bool is_event =
         span_equal_str(otlp_get_string(log, FIELD(12, "eventName")), "messaging.process.exception");
-    if (!is_outcome && string_attribute(attributes, "exception.stacktrace").n == 0)
+    if (!is_event && string_attribute(attributes, "exception.stacktrace").n == 0)
+        return;
+    const struct span message_id = logged_message_id(x, log, attributes);
+    const bool is_outcome = is_event || message_id.n > 0;
+    if (!is_outcome && !is_logged_as_error(log))
         return;
     int64_t time = time_of(log, FIELD(1, "timeUnixNano"));
     if (time == 0)
@@ -236,7 +259,35 @@ static void read_log(struct extractor *x, struct otlp_message log) {
     r->exception = exception;
     otlp_get_id(log, FIELD(9, "traceId"), sizeof r->context.trace_id, r->context.trace_id);
     otlp_get_id(log, FIELD(10, "spanId"), sizeof r->context.span_id, r->context.span_id);
-    r->target.message_id = keep_name(x, logged_message_id(x, log, attributes));
+    r->target.message_id = keep_name(x, message_id);
+}
+
+/* By span, then by descending rank, and then by descending position. */
+static int compare_logs(const void *left, const void *right, void *records) {
+    const struct otlp_record *a = (struct otlp_record *)records + *(const size_t *)left;
+    const struct otlp_record *b = (struct otlp_record *)records + *(const size_t *)right;
+    const int order = memcmp(&a->context, &b->context, sizeof a->context);
+    if (order != 0)
+        return order;
+    const uint64_t x = otlp_exception_rank(a->exception), y = otlp_exception_rank(b->exception);
+    return x != y ? (x < y) - (x > y) : (a < b) - (a > b);
+}
+
+/* A dead letter keeps the first error that it gets, so only the best of a span's logs may be reported. */
+static void mark_outranked_logs(struct otlp_export *e) {
+    if (e->count < 2)
+        return;
+    size_t *order = mem_alloc(e->count * sizeof *order);
+    for (size_t i = 0; i < e->count; i++)
+        order[i] = i;
+    qsort_r(order, e->count, sizeof *order, compare_logs, e->records);
+    for (size_t i = 1; i < e->count; i++) {
+        struct otlp_record *r = &e->records[order[i]];
+        r->is_outranked =
+            r->target.message_id.n == 0 && span_context_is_valid(&r->context) &&
+            memcmp(&r->context, &e->records[order[i - 1]].context, sizeof r->context) == 0;
+    }
+    free(order);
 }
 
 /* -- the request ----------------------------------------------------------------------------- */
@@ -292,6 +343,8 @@ static enum err extract(enum otlp_signal signal, struct otlp_message request,
                     OTLP_RECORDS_MAX);
     if (invalid != NULL)
         return fail(e, ERR_INVALID, "the request is not valid OTLP: cannot read %s", invalid);
+    if (signal == OTLP_LOGS)
+        mark_outranked_logs(e);
     return OK;
 }
 

@@ -1,5 +1,5 @@
 /* Extracts the consumer spans and the exceptions from an OTLP export request, and discards everything else. Time is
- * linear in the inflated body. Pure functions; any thread. */
+ * linear in the inflated body, apart from sorting the exceptions. Pure functions; any thread. */
 #pragma once
 
 #include "base/arena.h"
@@ -40,12 +40,16 @@ struct otlp_exception {
     struct span type, message; /* of the root cause */
     struct span stacktrace, worker, worker_version;
     int64_t time;    /* by the worker's clock; 0 if unknown */
-    bool is_outcome; /* recorded by the instrumentation, as opposed to logged by the application */
+    bool is_outcome; /* recorded by the instrumentation or the framework, not the application */
 };
+
+/* Ranks the exceptions of one span; higher is better. An outcome is above all others, and then a later one above an earlier. */
+uint64_t otlp_exception_rank(const struct otlp_exception *e);
 
 /* A consumer span, or a log record with an exception. */
 struct otlp_record {
     bool is_span;
+    bool is_outranked; /* by another log record of its span in this request */
     struct span_context context;
     struct otlp_target target;
     const struct otlp_exception *exception; /* NULL for a span without one */

@@ -10,12 +10,11 @@
 
 /* Enough of an exception to compare it with a later one of the same span. */
 struct summary {
-    bool is_present, is_outcome;
-    uint64_t root_cause;
-    int64_t time;
+    bool is_present;
+    uint64_t root_cause, rank;
 };
 
-/* A span that has arrived, or the best logged exception of a span that has not. */
+/* A span that has arrived or whose message a log has named, or the best logged exception of any other span. */
 struct otlp_entry {
     struct hash_link link; /* first */
     TAILQ_ENTRY(otlp_entry) order;
@@ -33,14 +32,12 @@ static struct summary summarize(const struct otlp_exception *e) {
     if (e == NULL)
         return (struct summary){0};
     return (struct summary){.is_present = true,
-                            .is_outcome = e->is_outcome,
                             .root_cause = hash64(e->message, hash64(e->type, 0)),
-                            .time = e->time};
+                            .rank = otlp_exception_rank(e)};
 }
 
-/* An exception that ended the span ranks above one that was only logged. Otherwise the later one wins. */
 static bool outranks(struct summary a, struct summary b) {
-    return !b.is_present || (a.is_outcome != b.is_outcome ? a.is_outcome : a.time >= b.time);
+    return !b.is_present || a.rank >= b.rank;
 }
 
 /* -- the stores ------------------------------------------------------------------------------ */
@@ -105,11 +102,12 @@ static struct otlp_entry *new_log_entry(const struct otlp_exception *e) {
 
 static void remember(struct otlp_matcher *m, struct otlp_entry *entry, const struct otlp_record *r,
                      uint64_t credential, struct summary best, int64_t now) {
-    struct otlp_store *store = r->is_span ? &m->spans : &m->logs;
+    const bool is_span = entry->exception == NULL;
+    struct otlp_store *store = is_span ? &m->spans : &m->logs;
     entry->context = r->context;
     entry->credential = credential;
     entry->best = best;
-    entry->expires_at = now + (r->is_span ? OTLP_SPAN_KEPT_MS : OTLP_LOG_KEPT_MS);
+    entry->expires_at = now + (is_span ? OTLP_SPAN_KEPT_MS : OTLP_LOG_KEPT_MS);
     for (; store->bytes + entry->bytes > OTLP_STORE_BYTES_MAX; store->dropped++)
         forget(m, store, TAILQ_FIRST(&store->entries));
     TAILQ_INSERT_TAIL(&store->entries, entry, order);
@@ -156,7 +154,7 @@ static enum err add_to_span(struct otlp_matcher *m, const struct otlp_sender *se
     return result;
 }
 
-/* `log` is the span's waiting exception, or NULL. */
+/* `r` is the span, or a log that names its message and stands in for it. `log` is the span's waiting exception, or NULL. */
 static enum err add_span(struct otlp_matcher *m, const struct otlp_sender *sender,
                          struct otlp_entry *log, const struct otlp_record *r, int64_t now) {
     const struct otlp_exception *e =
@@ -189,15 +187,22 @@ static void add_waiting_log(struct otlp_matcher *m, uint64_t credential, struct 
 
 enum err otlp_matcher_add(struct otlp_matcher *m, const struct otlp_record *r,
                           const struct otlp_sender *sender, int64_t now) {
+    if (r->is_outranked) {
+        m->duplicates++;
+        return OK;
+    }
     struct otlp_entry *entry = find(m, &r->context, sender->credential);
-    const bool names_message = !r->is_span && otlp_target_is_known(&r->target);
-    if (entry != NULL && entry->exception == NULL &&
-        (!names_message || otlp_target_is_known(&entry->target)))
-        return add_to_span(m, sender, entry, r);
-    if (r->is_span)
+    const bool has_target = r->is_span || r->target.message_id.n > 0;
+    if (entry != NULL && entry->exception == NULL) {
+        if (!has_target || span_equal(r->target.message_id, entry->target.message_id))
+            return add_to_span(m, sender, entry, r);
+        if (!r->is_span)
+            return report(m, sender, &r->target, r->exception);
+        forget(m, &m->spans, entry); /* a log within this span named another message */
+        entry = NULL;
+    }
+    if (has_target) /* a log's span never arrives if it was not sampled */
         return add_span(m, sender, entry, r, now);
-    if (names_message) /* its span may never come, because it was not sampled */
-        return report(m, sender, &r->target, r->exception);
     if (span_context_is_valid(&r->context))
         add_waiting_log(m, sender->credential, entry, r, now);
     else

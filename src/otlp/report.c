@@ -26,7 +26,10 @@ static enum err submit(struct otlp_reporter *r, const struct error_report *repor
 
 enum err otlp_report(void *ctx, const struct otlp_target *t, const struct otlp_exception *e) {
     struct otlp_reporter *r = ctx;
-    struct error_report report = {.queue = t->is_queue ? t->destination : span_of(NULL, 0),
+    /* A delivery that only logged an error may have succeeded, and have forwarded a copy that failed elsewhere. */
+    const bool is_queue =
+        t->is_queue || (!e->is_outcome && is_unbound_queue(r->service->engine, t->destination));
+    struct error_report report = {.queue = is_queue ? t->destination : span_of(NULL, 0),
                                   .permitted = principal_queues(r->service, r->principal),
                                   .message_id = t->message_id,
                                   .is_sender_id = t->is_sender_id,
@@ -43,7 +46,7 @@ enum err otlp_report(void *ctx, const struct otlp_target *t, const struct otlp_e
     r->calls++;
     enum report_outcome outcome = REPORT_WAITING;
     const enum err result = submit(r, &report, &outcome);
-    if (result != OK || outcome != REPORT_AMBIGUOUS || t->is_queue ||
+    if (result != OK || outcome != REPORT_AMBIGUOUS || is_queue ||
         !is_unbound_queue(r->service->engine, t->destination))
         return result;
     report.queue = t->destination;

@@ -226,6 +226,65 @@ def test_the_exception_that_ended_the_span_outranks_logged_ones(export, dead):
     assert by_event.error() == by_log_event.error() == by_time.error() == CARD_ERROR
 
 
+def test_the_best_log_of_a_request_wins_after_its_span(export, dead):
+    by_log_event, by_time, by_position = letters = dead(), dead(), dead()
+    first, second, third = spans = [span(letter.key) for letter in letters]
+    handled = plain_error("handled")
+    export(traces(*spans),
+           logs(log(handled, first), log(handled, second, timeUnixNano=str(2**61)), log(handled, third),
+                log(PYTHON_ERROR, first, eventName="messaging.process.exception"), log(PYTHON_ERROR, second, timeUnixNano=str(2**62)),
+                log(PYTHON_ERROR, third), log(handled, second, timeUnixNano=str(2**60))))
+    assert by_log_event.error() == by_time.error() == by_position.error() == CARD_ERROR
+
+
+def test_a_logged_warning_is_not_a_failure(export, dead):
+    letter = dead()
+    consumer = span(letter.key)
+    export(logs(log(plain_error("handled"), consumer, severityNumber=otlp.WARN)), traces(consumer),
+           logs(log(PYTHON_ERROR, consumer, severityNumber=otlp.ERROR)))
+    assert letter.error() == CARD_ERROR
+
+
+def celery_log(error, task_id, within):
+    """Celery logs a rejection as a warning, and adds no event to the span."""
+    return logs(log({**error, "data": {"id": task_id}}, within, severityNumber=otlp.WARN), logger="celery.app.trace")
+
+
+@pytest.mark.parametrize("order", [(0, 1, 2), (1, 0, 2), (1, 2, 0), (2, 1, 0)], ids=str)
+def test_a_frameworks_log_outranks_the_applications(admin, dead, order):
+    letter, risen = dead(), counters(admin)
+    consumer = span(letter.key)
+    requests = [logs(log(plain_error("handled"), consumer)), celery_log(PYTHON_ERROR, letter.message_id, consumer), traces(consumer)]
+    Exporter(admin, PROTOBUF)(*(requests[i] for i in order))
+    assert letter.error() == CARD_ERROR and risen() == {"reported": 1, "duplicate": 1}
+
+
+@pytest.mark.parametrize("order", [1, -1], ids=["log_first", "span_first"])
+def test_a_frameworks_log_keeps_its_id_within_another_messages_span(admin, dead, order):
+    outer, inner = dead(), dead()
+    consumer = span(outer.key)
+    Exporter(admin, PROTOBUF)(*[celery_log(PYTHON_ERROR, inner.message_id, consumer), traces(consumer)][::order],
+                              logs(log(plain_error("outer"), consumer)))
+    assert inner.error() == CARD_ERROR and outer.error() == ("Oops", "outer")
+
+
+def test_a_logged_error_does_not_follow_a_forwarded_message(admin, channel, dead):
+    forwarded, origin = dead(), next(names)
+    channel.queue_declare(origin, durable=True)
+    succeeded, failed = (span({**forwarded.key, "messaging.destination.name": name}) for name in (origin, forwarded.queue.name))
+    Exporter(admin, PROTOBUF)(logs(log(plain_error("handled"), succeeded), log(PYTHON_ERROR, failed)), traces(succeeded, failed))
+    assert forwarded.error() == CARD_ERROR
+
+
+def test_a_span_with_several_links_is_a_batch(export, dead):
+    trace, parent = os.urandom(16).hex(), os.urandom(8).hex()
+    letter = dead(message_id="", headers={"traceparent": f"00-{trace}-{parent}-01"})
+    links = [{"traceId": trace, "spanId": os.urandom(8).hex()} for _ in range(2)]
+    export(traces(span({}, plain_error("batch"), traceId=trace, parentSpanId=parent, links=links),
+                  span({}, PYTHON_ERROR, traceId=trace, parentSpanId=parent, links=links[:1])))
+    assert letter.error() == CARD_ERROR
+
+
 def test_the_destination_decides_between_equal_ids(export, dead):
     other = dead()
     letter = dead(message_id=other.message_id)

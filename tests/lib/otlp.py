@@ -5,11 +5,14 @@ import struct
 NUMBERS = {"resourceSpans": 1, "resourceLogs": 1, "resource": 1, "scopeSpans": 2, "scopeLogs": 2, "scope": 1, "spans": 2, "logRecords": 2,
            "key": 1, "value": 2, "stringValue": 1, "intValue": 3, "kvlistValue": 6, "values": 1, "name": 1, "attributes": 1}
 NUMBERS_WITHIN = {
-    "spans": {"traceId": 1, "spanId": 2, "parentSpanId": 4, "name": 5, "kind": 6, "attributes": 9, "events": 11},
+    "spans": {"traceId": 1, "spanId": 2, "parentSpanId": 4, "name": 5, "kind": 6, "attributes": 9, "events": 11, "links": 13},
     "events": {"timeUnixNano": 1, "name": 2, "attributes": 3},
-    "logRecords": {"timeUnixNano": 1, "body": 5, "attributes": 6, "traceId": 9, "spanId": 10, "observedTimeUnixNano": 11, "eventName": 12},
+    "links": {"traceId": 1, "spanId": 2},
+    "logRecords": {"timeUnixNano": 1, "severityNumber": 2, "body": 5, "attributes": 6, "traceId": 9, "spanId": 10,
+                   "observedTimeUnixNano": 11, "eventName": 12},
 }
 CLIENT, CONSUMER = 3, 5
+WARN, ERROR = 13, 17
 
 
 def varint(n):
@@ -19,7 +22,7 @@ def varint(n):
 def protobuf_field(number, name, value):
     if name.endswith("UnixNano"):
         return varint(number << 3 | 1) + struct.pack("<Q", int(value))
-    if name in ("kind", "intValue"):
+    if name in ("kind", "intValue", "severityNumber"):
         return varint(number << 3) + varint(int(value))
     if isinstance(value, dict):
         data = protobuf(value, name)
