@@ -1,7 +1,8 @@
 """The Celery hook.
 
 A task's exception is reported where the task ran, from `task_postrun`. A killed pool process and a hard time limit are known only to the
-parent. Its `task_failure` signal lacks the request and comes after the settlement, so the hook wraps each request's `on_failure` instead.
+parent. Its `task_failure` signal lacks the request and comes after the settlement, so the hook wraps each request's `on_failure` instead,
+and its `on_timeout`, which is all that the gevent and eventlet pools call.
 
 Retries are not reported: Celery acknowledges the message and publishes a new one with the same task ID.
 """
@@ -34,24 +35,30 @@ def install(app: Any, dead_letters: bool, reporter: Reporter) -> None:
                 report(task_id, vars(task.request), error)
 
     def on_pool_failure(request: Any, error: Any) -> None:
-        if isinstance(error, WorkerLostError | TimeLimitExceeded):
+        if request.acknowledged or not isinstance(error, WorkerLostError | TimeLimitExceeded | SystemExit):
+            return
+        try:
             report(request.id, request.request_dict, error)
-        if dead_letters and isinstance(error, TimeLimitExceeded) and not acks_on_timeout(request.task):
-            request.reject(requeue=False)  # recent versions would requeue it without a limit
+            if dead_letters and isinstance(error, TimeLimitExceeded) and not acks_on_timeout(request.task):
+                request.reject(requeue=False)  # recent versions would requeue it without a limit
+        except Exception:
+            log.exception("cannot report the failure of task %s", request.id)
 
     def on_received(request: Any, **_: Any) -> None:
-        original = request.on_failure
+        original_on_failure, original_on_timeout = request.on_failure, request.on_timeout
 
         def on_failure(info: Any, *args: Any, **kwargs: Any) -> Any:
-            try:
-                if not kwargs.get("return_ok"):  # otherwise the task raised the exception itself
-                    on_pool_failure(request, unwrap(info.exception))
-            except Exception:
-                log.exception("cannot report the failure of task %s", request.id)
-            return original(info, *args, **kwargs)
+            if not kwargs.get("return_ok"):  # otherwise the task raised the exception itself
+                on_pool_failure(request, unwrap(info.exception))
+            return original_on_failure(info, *args, **kwargs)
+
+        def on_timeout(soft: bool, timeout: float) -> Any:
+            if not soft:
+                on_pool_failure(request, TimeLimitExceeded(timeout))
+            return original_on_timeout(soft, timeout)
 
         if request.app is app:
-            request.on_failure = on_failure
+            request.on_failure, request.on_timeout = on_failure, on_timeout
 
     # Celery logs and ignores the exceptions of receivers.
     signals.task_postrun.connect(on_postrun, weak=False, dispatch_uid=f"nixie-{id(app)}")

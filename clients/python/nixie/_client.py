@@ -1,7 +1,7 @@
 """The producer."""
 import base64
 import uuid
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from ._transport import Transport, encode, queue_path
@@ -26,12 +26,12 @@ def enqueue_item(payload: Payload, fields: Mapping[str, Any]) -> dict[str, Any]:
 class Client:
     """A connection to a server or cluster. It is safe to share between threads, and to use after a fork.
 
-    `server` (comma-separated addresses), `token` and `cacert` default to NIXIE_SERVER, NIXIE_TOKEN or NIXIE_TOKEN_FILE, and
+    `server` (a list, or comma-separated addresses), `token` and `cacert` default to NIXIE_SERVER, NIXIE_TOKEN or NIXIE_TOKEN_FILE, and
     NIXIE_CACERT. A node that is silent for `timeout` seconds counts as unavailable. Requests are retried for `retry_seconds`.
     """
 
-    def __init__(self, server: str | None = None, *, token: str | None = None, cacert: str | None = None, timeout: float = 15,
-                 retry_seconds: float = 30) -> None:
+    def __init__(self, server: str | Sequence[str] | None = None, *, token: str | None = None, cacert: str | None = None,
+                 timeout: float = 15, retry_seconds: float = 30) -> None:
         self._transport = Transport(server, token, cacert, timeout, retry_seconds)
 
     def enqueue(self, queue: str, payload: Payload, **fields: Any) -> int:

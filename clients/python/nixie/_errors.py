@@ -51,11 +51,11 @@ def describe(error: BaseException) -> dict[str, str]:
     name = type(subject).__name__
     try:
         text = str(subject)
-    except Exception:
+    except BaseException:
         text = ""
     try:
         parts = traceback.format_exception(error)
-    except Exception:
+    except BaseException:
         parts = []
     return {
         "error_class": truncate(name, CLASS_BYTES_MAX),

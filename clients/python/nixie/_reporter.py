@@ -1,4 +1,5 @@
 """Reports the exceptions of workers that receive their messages over another protocol."""
+import contextlib
 import logging
 import os
 import threading
@@ -8,13 +9,14 @@ from queue import Full, Queue
 from typing import NamedTuple
 
 from ._client import Client
-from ._errors import describe
+from ._errors import ApiError, describe
 from ._identity import worker_name, worker_version
 from ._transport import encode, queue_path
 
 log = logging.getLogger("nixie")
 
 BACKLOG_MAX = 256
+LATE_SECONDS = 1
 
 # Returns a message's queue, and the members of a report that identify it. It is a function so that its errors are caught too.
 Locator = Callable[[], tuple[str, Mapping[str, object]]]
@@ -22,8 +24,24 @@ Locator = Callable[[], tuple[str, Mapping[str, object]]]
 
 class Report(NamedTuple):
     path: str
-    body: bytes
+    receipt: object
+    keys: dict[str, object]
+    fields: dict[str, object]
+    failed_at: float
     done: threading.Event
+
+    def body(self) -> bytes:
+        """A timestamp selects the attempt. A prompt report needs none, so clock skew cannot mislead it."""
+        is_late = time.time() - self.failed_at >= LATE_SECONDS
+        return encode(self.keys | self.fields | ({"timestamp_ms": int(self.failed_at * 1000)} if is_late else {}))
+
+    def post(self, client: Client) -> None:
+        """A receipt is never ambiguous, but is refused once the delivery has ended."""
+        if self.receipt:
+            with contextlib.suppress(ApiError):
+                client._transport.post(self.path, encode(self.fields | {"receipt": self.receipt}))
+                return
+        client._transport.post(self.path, self.body)
 
 
 class Sender:
@@ -36,10 +54,7 @@ class Sender:
         self._is_prompt = True
         threading.Thread(target=self._run, name="nixie-reporter", daemon=True).start()
 
-    def send(self, path: str, body: dict[str, object]) -> None:
-        if not self._is_prompt:  # selects the attempt; a prompt report omits it, so that clock skew cannot mislead it
-            body["timestamp_ms"] = time.time_ns() // 1_000_000
-        report = Report(path, encode(body), threading.Event())
+    def send(self, report: Report) -> None:
         should_wait = self._is_prompt and self._timeout > 0
         try:
             self._backlog.put_nowait(report)
@@ -56,7 +71,7 @@ class Sender:
             started_at = time.monotonic()
             try:
                 self._client = self._client or Client()
-                self._client._transport.post(report.path, report.body)
+                report.post(self._client)
                 if self._backlog.empty() and time.monotonic() - started_at < self._timeout:
                     self._is_prompt = True
             except Exception as error:
@@ -80,17 +95,18 @@ class Reporter:
 
     def _report(self, error: BaseException, locate: Locator) -> None:
         try:
-            queue, keys = locate()
-            body: dict[str, object] = {name: value.decode() if isinstance(value, bytes) else str(value)
-                                       for name, value in keys.items() if value}
-            if not body:
+            queue, found = locate()
+            keys: dict[str, object] = {name: value.decode(errors="replace") if isinstance(value, bytes) else str(value)
+                                       for name, value in found.items() if value}
+            receipt = keys.pop("receipt", None)
+            if not keys:
                 raise ValueError(f"a message of {queue} has no message ID")
-            body |= {"worker": worker_name(self._worker), **describe(error)}
+            fields: dict[str, object] = {"worker": worker_name(self._worker), **describe(error)}
             if version := worker_version(self._version):
-                body["version"] = version
+                fields["version"] = version
             sender = self._sender
             if sender is None or sender.pid != os.getpid():  # threads do not survive a fork
                 sender = self._sender = Sender(self._client, self._timeout)
-            sender.send(queue_path(queue, "errors"), body)
+            sender.send(Report(queue_path(queue, "errors"), receipt, keys, fields, time.time(), threading.Event()))
         except Exception as problem:
             log.warning("cannot report %s to Nixie: %r", type(error).__name__, problem)

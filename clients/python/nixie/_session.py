@@ -4,7 +4,8 @@
    returned and its outcome is sent. A claimed message can therefore start at once.
 2. The poller thread long-polls for the free slots. The settler thread sends outcomes and extensions in batches, and claims for the slots
    that they free in the same request. It never long-polls, so an idle slot delays no outcome.
-3. A claim in flight is never aborted: its messages would stay leased and then count as failed.
+3. A claim in flight is never aborted: its messages would stay leased and then count as failed. A request that must time out
+   early, to reach another node within a short lease, therefore carries no claim.
 4. One lock guards all state. It is reentrant, because `stop` runs in signal handlers.
 """
 import itertools
@@ -22,6 +23,7 @@ from ._transport import Backoff, Transport, encode, queue_path
 log = logging.getLogger("nixie")
 
 POLL_SECONDS = 2  # also the time that an idle worker needs to stop
+RELEASE_SECONDS = 5  # the timeout of a request after the grace period
 LINGER_SECONDS = 0.001  # lets short jobs that were claimed together be settled together
 BATCH_MAX = 1000
 BATCH_BYTES = 1024 * 1024
@@ -48,7 +50,9 @@ class Session:
         self._outcomes: list[Item] = []
         self._is_polling = True
         self._is_stop_announced = False
-        self._abandon_at = math.inf
+        self._stopped_at = self._abandon_at = math.inf
+        self._lease_seconds = math.inf  # of the latest claim
+        self._batch_bytes = BATCH_BYTES
         self.is_stopping = False
         self.error: BaseException | None = None
 
@@ -78,7 +82,8 @@ class Session:
         with self._lock:
             if not self.is_stopping:
                 self.is_stopping = True
-                self._abandon_at = time.monotonic() + self._grace_seconds
+                self._stopped_at = time.monotonic()
+                self._abandon_at = self._stopped_at + self._grace_seconds
             if abandon:
                 self._abandon_at = 0
             self._wake_poller.notify()
@@ -99,6 +104,7 @@ class Session:
             self._running.update(messages)
             self._add_free(slots - len(messages))
             if messages:
+                self._lease_seconds = messages[0]._lease.seconds
                 self._wake_settler.notify()
         for message in messages:
             self._dispatch(message)
@@ -140,7 +146,7 @@ class Session:
     def _poll(self, slots: int) -> Any:
         body = encode(self._claim | {"count": slots, "wait_seconds": POLL_SECONDS})
         try:
-            return self._transport.attempt(self._claim_path, body, POLL_SECONDS)["messages"]
+            return self._transport.attempt(self._claim_path, body, POLL_SECONDS + self._transport.timeout)["messages"]
         except ApiError as error:
             if error.status == 409:  # for example, another consumer has exclusive access for now
                 raise UnavailableError(str(error)) from error
@@ -155,25 +161,44 @@ class Session:
                 if not self._wait_for_work():
                     return
                 outcomes, extensions = self._take_outcomes(), self._due_extensions()
-                count = 0 if self.is_stopping else len(outcomes)
+                timeout = self._settle_timeout(backoff)
+                count = 0 if self.is_stopping or timeout < self._transport.timeout else len(outcomes)
             try:
-                claimed = self._settle(outcomes, extensions[:BATCH_MAX - len(outcomes)], count)
+                claimed = self._settle(outcomes, extensions[:BATCH_MAX - len(outcomes)], count, timeout)
                 backoff.failures = 0
             except UnavailableError as error:
                 delay = self._retry_delay(backoff, "settle", error)
                 with self._lock:
                     self._outcomes[:0] = outcomes
-                    is_late = backoff.is_exhausted() or (time.monotonic() >= self._abandon_at and backoff.has_tried_all_nodes())
+                    is_late = backoff.is_exhausted() or (time.monotonic() >= self._abandon_at and backoff.rounds() > 0)
                     if self.is_stopping and not self._running and is_late:
                         raise
                 time.sleep(delay)
                 continue
             except NixieError as error:
+                if isinstance(error, ApiError) and error.status == 413 and outcomes:
+                    self._split_batch(outcomes, error)
+                    continue
                 claimed = []
                 for item in extensions:
                     item.message._lease.has_ended = True
                 self._fail(error)
             self._accept(claimed, len(outcomes))
+
+    def _settle_timeout(self, backoff: Backoff) -> float:
+        """Leaves time for another node within the lease. If all nodes are slow, it grows with each round."""
+        within_lease = max(1, self._lease_seconds / 3) * (1 + backoff.rounds())
+        return min(self._transport.timeout, within_lease, max(RELEASE_SECONDS, self._abandon_at - time.monotonic()))
+
+    def _split_batch(self, outcomes: list[Item], error: ApiError) -> None:
+        """The server or a proxy accepts only smaller bodies."""
+        with self._lock:
+            if len(outcomes) > 1:
+                self._batch_bytes = sum(len(item.body) for item in outcomes) // 2
+                self._outcomes[:0] = outcomes
+            else:
+                log.warning("the outcome of %r was refused: %s", outcomes[0].message, error)
+                self._add_free(1)
 
     def _wait_for_work(self) -> bool:
         """Waits until there is an outcome to send or a lease to extend. Returns False once the shutdown is complete."""
@@ -183,7 +208,9 @@ class Session:
                 self._is_stop_announced = True
                 for message in self._running:
                     message._lease.extend_at = now  # if the process is killed, these leases then expire without a failure
-            if now >= self._abandon_at:
+            # The last poll would claim a released message again.
+            abandon_at = max(self._abandon_at, self._stopped_at + POLL_SECONDS + 1) if self._is_polling else self._abandon_at
+            if now >= abandon_at:
                 for message in list(self._running):
                     self.finish(message, {"action": "release"})
                     message._lease.has_ended = True
@@ -195,13 +222,13 @@ class Session:
             due = min((message._lease.extend_at for message in self._running if not message._lease.has_ended), default=math.inf)
             if due <= now:
                 return True
-            due = min(due, self._abandon_at) if self._running else math.inf
+            due = min(due, abandon_at) if self._running else math.inf
             self._wake_settler.wait(None if due == math.inf else due - now)
 
     def _take_outcomes(self) -> list[Item]:
         """Takes at most half a batch, so that outcomes cannot crowd out extensions."""
         sizes = itertools.accumulate(len(item.body) for item in self._outcomes[:BATCH_MAX // 2])
-        count = max(1, sum(size <= BATCH_BYTES for size in sizes))
+        count = max(1, sum(size <= self._batch_bytes for size in sizes))
         taken, self._outcomes = self._outcomes[:count], self._outcomes[count:]
         return taken
 
@@ -210,15 +237,16 @@ class Session:
         return [make_item(message, {"action": "extend", "lease_seconds": message._lease.seconds, "stopping": self.is_stopping})
                 for message in self._running if message._lease.extend_at <= now and not message._lease.has_ended]
 
-    def _settle(self, outcomes: list[Item], extensions: list[Item], count: int) -> Any:
+    def _settle(self, outcomes: list[Item], extensions: list[Item], count: int, timeout: float) -> Any:
         """Returns the newly claimed messages. A refused claim is left to the poller, which meets the same error."""
         items = outcomes + extensions
         if not items:
             return []
         claim = b',"claim":' + encode(self._claim | {"count": count}) if count else b""
+        body = b'{"items":[%b]%b}' % (b",".join(item.body for item in items), claim)
         sent_at = time.monotonic()
         try:
-            reply = self._transport.attempt(self._settle_path, b'{"items":[%b]%b}' % (b",".join(item.body for item in items), claim))
+            reply = self._transport.attempt(self._settle_path, body, timeout)
         except ApiError as error:
             if error.status != 404:
                 raise

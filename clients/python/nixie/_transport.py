@@ -7,6 +7,7 @@ import random
 import ssl
 import time
 import weakref
+from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 from urllib.parse import quote, urlsplit
 
@@ -16,7 +17,6 @@ DEFAULT_SERVER = "http://127.0.0.1:8072"
 CONNECT_SECONDS_MAX = 5.0
 BACKOFF_SECONDS_MIN = 0.1
 BACKOFF_SECONDS_MAX = 2.0
-TRANSIENT_STATUSES = {408, 429, 500, 502, 503, 504, 507}
 
 
 def encode(value: object) -> bytes:
@@ -79,11 +79,11 @@ def close_all(pools: list[list[http.client.HTTPConnection]]) -> None:
 class Transport:
     """Safe to share between threads, and to use after a fork."""
 
-    def __init__(self, server: str | None, token: str | None, cacert: str | None, timeout: float, retry_seconds: float) -> None:
+    def __init__(self, server: str | Sequence[str] | None, token: str | None, cacert: str | None, timeout: float, retry_seconds: float) -> None:
         server = server or os.environ.get("NIXIE_SERVER") or DEFAULT_SERVER
-        self.nodes = [parse_node(address.strip()) for address in server.split(",")]
+        self.nodes = [parse_node(address.strip()) for address in (server.split(",") if isinstance(server, str) else server)]
         self.retry_seconds = retry_seconds
-        self._timeout = timeout
+        self.timeout = timeout
         token = os.environ.get("NIXIE_TOKEN") or None if token is None else token
         self._token_file = os.environ.get("NIXIE_TOKEN_FILE") if token is None else None
         self._token = read_token(self._token_file) if self._token_file else check_token(token or "")
@@ -102,24 +102,24 @@ class Transport:
     def close(self) -> None:
         close_all(self._idle)
 
-    def post(self, path: str, body: bytes) -> Any:
-        """Repeats `attempt` for `retry_seconds`, so the request must be idempotent."""
+    def post(self, path: str, body: bytes | Callable[[], bytes]) -> Any:
+        """Repeats `attempt` for `retry_seconds`, so the request must be idempotent. A function gives the body of each attempt."""
         backoff = Backoff(self)
         while True:
             try:
-                return self.attempt(path, body)
+                return self.attempt(path, body() if callable(body) else body, self.timeout)
             except UnavailableError as error:
                 delay = backoff.next_delay(error)
                 if backoff.is_exhausted():
                     raise
             time.sleep(delay)
 
-    def attempt(self, path: str, body: bytes, wait_seconds: float = 0) -> Any:
+    def attempt(self, path: str, body: bytes, timeout: float) -> Any:
         """Posts to the current node and returns the decoded reply. If that node is unavailable, the next becomes current."""
         index, token = self._current, self._token
         node = self.nodes[index]
         try:
-            response, reply = self._exchange(index, path, body, self._timeout + wait_seconds)
+            response, reply = self._exchange(index, path, body, timeout)
         except ssl.SSLCertVerificationError as error:
             raise NixieError(f"{node.host}:{node.port}: {error.verify_message}; check the certificate and NIXIE_CACERT") from error
         except (OSError, http.client.HTTPException) as error:
@@ -132,9 +132,9 @@ class Transport:
             except ValueError:
                 raise NixieError(f"{node.host}:{node.port} is not a Nixie server: its reply is not JSON") from None
         if response.status == 401 and self._reload_token() != token:
-            return self.attempt(path, body, wait_seconds)
+            return self.attempt(path, body, timeout)
         refusal = api_error(response, reply)
-        if response.status not in TRANSIENT_STATUSES:
+        if response.status < 500 and response.status not in (408, 429):
             raise refusal
         if response.status != 429:  # a full queue is full on every node
             self._current = (index + 1) % len(self.nodes)
@@ -156,7 +156,7 @@ class Transport:
         # The server may have closed an idle connection, which does not mean that it is unavailable.
         with contextlib.suppress(IndexError, ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError):
             return self._send(index, self._idle[index].pop(), path, body, timeout)
-        node, connect_timeout = self.nodes[index], min(self._timeout, CONNECT_SECONDS_MAX)
+        node, connect_timeout = self.nodes[index], min(timeout, self.timeout, CONNECT_SECONDS_MAX)
         connection = (http.client.HTTPSConnection(node.host, node.port, timeout=connect_timeout, context=self._tls) if node.is_tls
                       else http.client.HTTPConnection(node.host, node.port, timeout=connect_timeout))
         return self._send(index, connection, path, body, timeout)
@@ -195,14 +195,14 @@ class Backoff:
         if self.failures == 0:
             self._deadline = time.monotonic() + self._retry_seconds
         self.failures += 1
-        rounds, rest = divmod(self.failures, self._nodes)
-        if rest:
+        if self.failures % self._nodes:
             return 0
-        ceiling = min(BACKOFF_SECONDS_MIN * 2.0 ** min(rounds - 1, 16), BACKOFF_SECONDS_MAX)
-        return max(random.uniform(ceiling / 2, ceiling), min(error.retry_after, self._deadline - time.monotonic()))
+        ceiling = min(BACKOFF_SECONDS_MIN * 2.0 ** min(self.rounds() - 1, 16), BACKOFF_SECONDS_MAX)
+        return max(random.uniform(ceiling / 2, ceiling), min(error.retry_after, BACKOFF_SECONDS_MAX))
 
-    def has_tried_all_nodes(self) -> bool:
-        return self.failures >= self._nodes
+    def rounds(self) -> int:
+        """How often every node has been tried."""
+        return self.failures // self._nodes
 
     def is_exhausted(self) -> bool:
-        return self.has_tried_all_nodes() and time.monotonic() >= self._deadline
+        return self.rounds() > 0 and time.monotonic() >= self._deadline

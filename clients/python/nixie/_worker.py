@@ -3,12 +3,12 @@ import asyncio
 import contextlib
 import inspect
 import logging
-import signal
 import threading
 from collections.abc import Awaitable, Callable, Iterator
 from queue import SimpleQueue
 from typing import Any
 
+from . import _signals
 from ._client import Client
 from ._errors import PermanentError, describe
 from ._identity import worker_name, worker_version
@@ -106,7 +106,7 @@ class Worker:
         """Begins a graceful shutdown and returns at once. Any thread or handler may call it."""
         self._session.stop()
 
-    def _interrupt(self, *_: object) -> None:
+    def _interrupt(self) -> None:
         self._session.stop(abandon=self._session.is_stopping)
 
     @contextlib.contextmanager
@@ -114,13 +114,9 @@ class Worker:
         if self._has_run:
             raise RuntimeError("a worker runs only once")
         self._has_run = True
-        numbers = (signal.SIGTERM, signal.SIGINT) if signals and threading.current_thread() is threading.main_thread() else ()
-        previous = {number: signal.signal(number, self._interrupt) for number in numbers}
-        try:
+        is_main_thread = threading.current_thread() is threading.main_thread()
+        with _signals.listening(self._interrupt) if signals and is_main_thread else contextlib.nullcontext():
             yield
-        finally:
-            for number, handler in previous.items():
-                signal.signal(number, signal.SIG_DFL if handler is None else handler)
         if self._session.error is not None:
             raise self._session.error
 
@@ -165,6 +161,6 @@ class Worker:
     def _failure(self, message: Message, error: BaseException) -> dict[str, Any]:
         if error.__traceback__ is not None:
             error.__traceback__ = error.__traceback__.tb_next  # the trace starts in the handler
-        with contextlib.suppress(Exception):  # an exception that cannot be printed must not cost the slot
+        with contextlib.suppress(BaseException):  # an exception that cannot be printed must not cost the slot
             log.warning("%r failed", message, exc_info=error)
         return {"action": "fail", "permanent": isinstance(error, (PermanentError, self._permanent)), **describe(error)}

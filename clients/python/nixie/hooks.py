@@ -44,8 +44,8 @@ def sqs(queue_url: str, message: Any, *, reporter: Reporter | None = None) -> Re
 def pika(queue: str, properties: Any, *, reporter: Reporter | None = None) -> Reporting:
     """For pika. The message needs a `message_id`, or the consumer the argument `x-nixie-ids`."""
     def locate() -> tuple[str, dict[str, object]]:
-        lease = (properties.headers or {}).get("x-nixie-lease")
-        return queue, {"message_id": properties.message_id} if properties.message_id else {"receipt": lease}
+        headers = properties.headers or {}
+        return queue, {"receipt": headers.get("x-nixie-lease"), "message_id": properties.message_id or headers.get("x-nixie-id")}
 
     return Reporting(reporter, locate)
 
@@ -71,6 +71,8 @@ def lambda_batch(handler: Callable[[Any], object], *,
     """
     if inspect.iscoroutinefunction(handler):
         raise TypeError("Lambda does not await handlers; call asyncio.run in an ordinary function")
+    if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
+        raise TypeError("the handler must be a function, and not a generator")
 
     def handle_batch(event: Mapping[str, Any], _context: object = None) -> dict[str, list[dict[str, str]]]:
         records = event["Records"]

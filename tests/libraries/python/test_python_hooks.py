@@ -64,10 +64,24 @@ def test_pika(program, broker):
     with pika.BlockingConnection(pika.URLParameters(broker.amqp_url)) as connection:
         channel = connection.channel()
         channel.queue_declare("orders", durable=True)
-        for order, message_id in ("bad", "order-1"), ("bad", None), ("good", "order-3"):
+        for order, message_id in ("bad", "reused"), ("bad", "reused"), ("bad", "1"), ("bad", b"\xff"), ("bad", None), ("good", "a"):
             channel.basic_publish("", "orders", order, pika.BasicProperties(message_id=message_id))
     worker = program(PATIENT + samples("pika.md")[0], broker, AMQP_URL=broker.amqp_url)
-    expect(worker, broker.client.queue("orders"), SHOP_CAUSE, SHOP_CAUSE)
+    expect(worker, broker.client.queue("orders"), *[SHOP_CAUSE] * 5)
+
+
+@pytest.mark.parametrize("message_id", ["order-1", None])
+def test_pika_report_that_arrives_after_the_rejection(nixie, broker, message_id):
+    queue = broker.client.queue("orders")
+    with pika.BlockingConnection(pika.URLParameters(broker.amqp_url)) as connection:
+        channel = connection.channel()
+        channel.queue_declare("orders", durable=True)
+        channel.basic_publish("", "orders", "bad", pika.BasicProperties(message_id=message_id))
+        method, properties, _ = next(channel.consume("orders", arguments={"x-nixie-ids": True}))
+        channel.basic_reject(method.delivery_tag, requeue=False)
+        eventually(queue.letters)
+    fail_in(nixie.hooks.pika("orders", properties, reporter=nixie.Reporter(nixie.Client(broker.url))))
+    eventually(lambda: [cause[0] for cause in causes(queue)] == ["RuntimeError"])
 
 
 def test_pubsub(program, broker):
@@ -157,6 +171,28 @@ def test_celery_over_amqp(program, broker, celery_packages):
     worker.until(lambda: queue.counts()["succeeded"] == 3, queue.counts)  # one success and two retries
 
 
+CELERY_ONE_TASK = """
+import sys, time
+
+@app.task(time_limit={limit})
+def job():
+    {body}
+
+job.delay()
+"""
+
+
+@pytest.mark.parametrize("pool, limit, body, error_class", [("gevent", 0.1, "time.sleep(600)", "TimeLimitExceeded"),
+                                                            ("prefork", None, "sys.exit(3)", "SystemExit")])
+def test_celery_task_that_its_pool_ends(program, broker, pool, limit, body, error_class):
+    patch = "import gevent.monkey\ngevent.monkey.patch_all()\n" if pool == "gevent" else ""
+    source = patch + PATIENT + samples("celery.md")[0] + CELERY_ONE_TASK.format(limit=limit, body=body) + CELERY_MAIN.replace("prefork", pool)
+    worker = program(source, broker, packages("libraries/python/celery"), CELERY_BROKER_URL=broker.amqp_url)
+    queue = broker.client.queue("celery")
+    worker.until(lambda: [cause[0] for cause in causes(queue)] == [error_class], lambda: causes(queue))
+    assert queue.letters()[0]["deliveries"] == 1
+
+
 def test_celery_over_sqs(program, broker, celery_packages):
     sqs_queue(broker, "celery")
     worker = program(samples("celery.md")[0] + CELERY_SQS + CELERY_MAIN, broker, *celery_packages,
@@ -207,7 +243,22 @@ def test_an_outage_delays_only_the_first_message(nixie, proxy, monkeypatch, capl
     recovered.set()
     eventually(lambda: len(proxy.requests) == 300 - dropped)
     assert proxy.requests[0][1] == "/queues/orders/errors"
-    assert ["timestamp_ms" in json.loads(body) for _, _, body in proxy.requests[:2]] == [False, True]
+
+
+def test_only_a_late_report_has_a_timestamp(nixie, proxy, monkeypatch):
+    def refuse_once(_path, _forward):
+        monkeypatch.setattr(nixie._reporter, "LATE_SECONDS", 0)
+        return 503 if len(proxy.requests) == 1 else 202, b""
+
+    monkeypatch.setattr(nixie._reporter, "LATE_SECONDS", 600)
+    proxy.intercept = refuse_once
+    nixie.Reporter(nixie.Client(proxy.address), timeout=120).report("orders", "a", ValueError())
+    assert ["timestamp_ms" in json.loads(body) for _, _, body in proxy.requests] == [False, True]
+
+
+def test_lambda_refuses_a_generator(nixie):
+    with pytest.raises(TypeError, match="generator"):
+        nixie.hooks.lambda_batch(lambda record: (yield record))
 
 
 def test_a_hook_that_cannot_report_only_logs(nixie, proxy, monkeypatch, caplog):

@@ -40,6 +40,7 @@ def gate():
 def work(nixie, server, queue, monkeypatch):
     """Runs a worker of `queue` in a thread. `worker.done` is the future of its `run`."""
     monkeypatch.setattr(nixie._session, "POLL_SECONDS", 1)
+    monkeypatch.setattr(nixie._session, "RELEASE_SECONDS", 120)
     workers = []
 
     def start(handler, address=f"127.0.0.1:{server.port}", **options):
@@ -59,7 +60,7 @@ def wait_for_counts(queue, **counts):
 
 class Unprintable(Exception):
     def __str__(self):
-        raise RuntimeError
+        raise SystemExit
 
 
 @pytest.mark.parametrize("style", ["function", "coroutine", "wrapped coroutine"])
@@ -177,6 +178,39 @@ def test_example_finishes_a_long_job_once(name, server, queue):
     assert queue.read(id)["deliveries"] == 1
 
 
+def test_a_node_that_hangs_is_left_within_the_lease(nixie, work, server, queue, proxy, gate):
+    """The client's timeout is longer than this test waits."""
+    proxy.intercept = lambda path, forward: forward() if path.endswith("/claim") else gate.wait() and None
+    queue.put(lease_seconds=3)
+    id = queue.enqueue()["id"]
+    work(lambda _message: gate.wait(), client=nixie.Client([proxy.address, f"127.0.0.1:{server.port}"], timeout=600))
+    wait_for_counts(queue, processing=1)
+    eventually(lambda: queue.read(id, now=at(2))["lease_expires_at"] == at(5))
+
+
+def test_outcomes_fit_a_small_body_limit(nixie, start, caplog):
+    caplog.set_level("ERROR", "nixie")
+
+    async def handle(message):
+        raise nixie.PermanentError("x" * 4000) from (chain if message.text == "oversized" else None)
+
+    chain = None
+    for _ in range(20):
+        cause, chain = chain, ValueError("x" * 8000)
+        chain.__cause__ = cause
+    server = start("--payload-max", "1K", "--body-max", "64K")
+    with contextlib.closing(Client(server, now=T0)) as client:
+        queue = client.queue("jobs")
+        queue.batch([{"payload": "oversized"}] + [{"payload": "x"}] * 30)
+        worker = nixie.Worker("jobs", handle, concurrency=20, client=nixie.Client(f"127.0.0.1:{server.port}", timeout=60))
+        done = concurrent.futures.ThreadPoolExecutor(1).submit(worker.run)
+        try:
+            wait_for_counts(queue, dead=30)
+        finally:
+            worker.stop()
+        done.result(120)
+
+
 def test_a_lost_lease_keeps_its_slot_and_drops_its_outcome(work, queue, gate, caplog):
     seen = []
     queue.put(max_retries=1)
@@ -239,6 +273,38 @@ def test_the_end_of_the_grace_period_cancels_and_releases(work, queue):
     assert (events, queue.read(id)["status"], queue.read(id)["retry_count"]) == (["started", "cancelled"], "pending", 0)
 
 
+def test_a_forced_shutdown_does_not_claim_the_released_message_again(nixie, work, queue, proxy, gate, monkeypatch):
+    def poll_after_the_next_settlement(path, forward):
+        if path.endswith("/claim") and len(proxy.requests) > 1:
+            is_polling.set()
+            has_settled.wait(120)
+            return queue.client.post(path, {"count": 1}).status, b'{"messages": []}'
+        reply = forward()
+        if path.endswith("/settle"):
+            has_settled.set()
+        return reply
+
+    monkeypatch.setattr(nixie._session, "POLL_SECONDS", 20)
+    is_polling, has_settled, proxy.intercept = threading.Event(), threading.Event(), poll_after_the_next_settlement
+    id = queue.enqueue()["id"]
+    started = []
+    worker = work(lambda message: (started.append(message), gate.wait()), proxy.address, concurrency=2, grace_seconds=0)
+    eventually(lambda: started and is_polling.is_set())
+    worker.stop()
+    worker.done.result(120)
+    assert (queue.read(id)["status"], queue.read(id)["deliveries"]) == ("pending", 1)
+
+
+def test_the_grace_period_limits_the_wait_for_a_server_that_hangs(nixie, work, queue, proxy, gate, monkeypatch):
+    monkeypatch.setattr(nixie._session, "RELEASE_SECONDS", 0.05)
+    proxy.intercept = lambda path, forward: forward() if path.endswith("/claim") else gate.wait() and None
+    queue.enqueue()
+    worker = work(lambda _message: gate.wait(), proxy.address, grace_seconds=0)
+    wait_for_counts(queue, processing=1)
+    worker.stop()
+    assert isinstance(worker.done.exception(60), nixie.UnavailableError)
+
+
 def test_cancelling_run_async_lets_handlers_finish(nixie, server, queue):
     async def main():
         async def handle(_message):
@@ -264,7 +330,7 @@ def test_errors_that_end_the_worker(nixie, work, queue, proxy):
         work(lambda _message: None, proxy.address).done.result(120)
 
     queue.enqueue()
-    proxy.intercept = lambda path, forward: None if path.endswith("/settle") else forward()
+    proxy.intercept = lambda path, forward: (522, b"") if path.endswith("/settle") else forward()
     proxy.requests.clear()
     worker = work(lambda _message: None, client=nixie.Client(proxy.address, timeout=120, retry_seconds=0))
     eventually(lambda: sum(path.endswith("/settle") for _, path, _ in proxy.requests) > 3)  # a running worker never gives up
@@ -303,6 +369,39 @@ def test_sigterm_costs_no_attempt(program, server, queue, prefix, sleep, ending,
     assert worker.process.wait(120) == (-signal.SIGKILL if ending == "SIGKILL" else 0), worker.output.read_text()
     message = queue.read(id, now=at(40000 if ending == "SIGKILL" else 1))
     assert (message["status"], message["retry_count"], queue.read(unstarted).get("deliveries", 0)) == (status, 0, 0)
+
+
+TWO_WORKERS = """
+import asyncio, multiprocessing, os, signal, nixie
+
+nixie._signals.DUPLICATE_SECONDS = 600
+fork = multiprocessing.get_context("fork")
+
+async def handle(message):
+    is_ready = fork.Event()
+    child = fork.Process(target=lambda: (is_ready.set(), signal.pause()))
+    child.start()
+    is_ready.wait()
+    child.terminate()
+    child.join()
+    assert child.exitcode == -signal.SIGTERM
+    signal.raise_signal(signal.SIGTERM)
+    signal.raise_signal(signal.SIGTERM)
+    await asyncio.sleep(0.1)
+
+async def main():
+    await asyncio.gather(*(nixie.Worker(os.environ["QUEUE"], handle).run_async() for _ in range(2)))
+    assert signal.getsignal(signal.SIGTERM) == signal.SIG_DFL
+
+asyncio.run(main())
+"""
+
+
+def test_signals_with_two_workers_a_forked_child_and_a_duplicate(program, server, queue):
+    id = queue.enqueue()["id"]
+    worker = program(TWO_WORKERS, server, QUEUE=queue.name)
+    assert worker.process.wait(60) == 0, worker.output.read_text()
+    assert queue.read(id)["status"] == "succeeded", worker.output.read_text()
 
 
 LEDGER_WORKER = """
