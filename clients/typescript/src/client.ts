@@ -26,8 +26,13 @@ export interface BatchItem extends EnqueueOptions {
 function encodePayload(payload: Payload): { payload: string } | { payload_base64: string } {
   if (typeof payload === 'string') return { payload };
   if (payload instanceof ArrayBuffer) return { payload_base64: Buffer.from(payload).toString('base64') };
-  if (!ArrayBuffer.isView(payload)) return { payload: JSON.stringify(payload) };
-  return { payload_base64: Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength).toString('base64') };
+  if (ArrayBuffer.isView(payload)) {
+    return { payload_base64: Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength).toString('base64') };
+  }
+  // JSON.stringify would turn a Promise, Blob, Map or Set into "{}".
+  const { [Symbol.toStringTag]: type, toJSON } = Object(payload) as { [Symbol.toStringTag]?: string; toJSON?: unknown };
+  if (type && !toJSON) throw new TypeError(`a payload of type ${type} has no JSON form`);
+  return { payload: JSON.stringify(payload) };
 }
 
 function encode(item: BatchItem): object {

@@ -18,6 +18,12 @@ interface Node {
   agent: http.Agent;
 }
 
+interface Response {
+  status: number;
+  text: string;
+  retryAfterSeconds: number;
+}
+
 export interface Limits {
   /** The time for one node to respond. */
   timeoutMs: number;
@@ -58,22 +64,22 @@ export interface Problem {
   errors?: { field: string; message: string }[];
 }
 
-export function errorOf({ status, title, detail, errors }: Problem): NixieError {
+export function errorOf({ status, title, detail, errors }: Problem, retryAfterSeconds = 0): NixieError {
   const reason = errors?.map(({ field, message }) => `${field} ${message}`).join('; ') ?? detail ?? title;
   const transient = status === 408 || status === 429 || status >= 500;
-  return new NixieError(`HTTP ${String(status)}${reason ? `: ${reason}` : ''}`, { status, transient });
+  return new NixieError(`HTTP ${String(status)}${reason ? `: ${reason}` : ''}`, { status, transient, retryAfterSeconds });
 }
 
-function parseResponse(status: number, text: string): unknown {
+function parseResponse({ status, text, retryAfterSeconds }: Response): unknown {
   const ok = status >= 200 && status < 300;
   let body: unknown;
   try {
     body = text ? JSON.parse(text) : {};
   } catch {
     // The error page of a proxy, or another service.
-    throw errorOf({ status, title: 'the response is not from Nixie' });
+    throw errorOf({ status, title: 'the response is not from Nixie' }, retryAfterSeconds);
   }
-  if (!ok) throw errorOf({ ...(body as object), status });
+  if (!ok) throw errorOf({ ...(body as object), status }, retryAfterSeconds);
   return body;
 }
 
@@ -99,7 +105,7 @@ export class Connection {
     if (this.#nodes.length === 0) throw new TypeError('the list of Nixie servers is empty');
     const token = options.token ?? (options.tokenFile ? undefined : env.NIXIE_TOKEN || undefined);
     const tokenFile = options.tokenFile ?? env.NIXIE_TOKEN_FILE;
-    this.#readToken = () => token ?? readText(tokenFile);
+    this.#readToken = () => token?.trim() ?? readText(tokenFile);
     this.#authorization = this.#readAuthorization();
   }
 
@@ -112,13 +118,12 @@ export class Connection {
   /** Posts to a route of the queue, trying each node at most once. The node that responds also gets the next request. */
   async post(queue: string, route: string, body: unknown, limits: Limits): Promise<unknown> {
     const path = pathOf(queue, route);
-    const data = JSON.stringify(body);
     const first = this.#current;
     let failure: NixieError | undefined;
     for (const offset of this.#nodes.keys()) {
       const index = (first + offset) % this.#nodes.length;
       try {
-        return await this.#authorized(this.#nodes[index] as Node, path, data, limits);
+        return await this.#authorized(this.#nodes[index] as Node, path, JSON.stringify(body), limits);
       } catch (error) {
         if (!(error instanceof NixieError) || (error.status !== undefined && error.status < 500)) throw error;
         if (!failure?.transient) failure = error;
@@ -137,10 +142,10 @@ export class Connection {
       this.#authorization = this.#readAuthorization();
       if (this.#authorization.authorization !== used) response = await this.#send(node, path, data, limits);
     }
-    return parseResponse(response.status, response.text);
+    return parseResponse(response);
   }
 
-  #send(node: Node, path: string, data: string, limits: Limits): Promise<{ status: number; text: string }> {
+  #send(node: Node, path: string, data: string, limits: Limits): Promise<Response> {
     const { url, agent } = node;
     const { signal } = limits;
     return new Promise((resolve, reject) => {
@@ -187,7 +192,8 @@ export class Connection {
         response.on('error', fail).on('data', (chunk: Buffer) => chunks.push(chunk));
         response.on('end', () => {
           finish();
-          resolve({ status: response.statusCode ?? 0, text: Buffer.concat(chunks).toString() });
+          const retryAfterSeconds = Number(response.headers['retry-after']) || 0;
+          resolve({ status: response.statusCode ?? 0, text: Buffer.concat(chunks).toString(), retryAfterSeconds });
         });
       });
       request.end(data);
@@ -201,8 +207,9 @@ export async function retry<T>(attempt: () => Promise<T>, limits: Limits, onErro
     try {
       return await attempt();
     } catch (error) {
-      const delayMs = backoffMs * (0.5 + Math.random() / 2);
-      if (!isTransient(error) || limits.signal?.aborted || performance.now() + delayMs >= (limits.deadline ?? Infinity)) throw error;
+      if (!isTransient(error) || limits.signal?.aborted) throw error;
+      const delayMs = Math.max(backoffMs * (0.5 + Math.random() / 2), Math.min(error.retryAfterSeconds * 1000, BACKOFF_MAX_MS));
+      if (performance.now() + delayMs >= (limits.deadline ?? Infinity)) throw error;
       onError?.(error);
       await sleep(delayMs, undefined, { signal: limits.signal, ref: !limits.background }).catch(() => {
         throw error;

@@ -15,11 +15,14 @@ export class NixieError extends Error {
   readonly status: number | undefined;
   /** Whether the same request could succeed later. */
   readonly transient: boolean;
+  /** The response's `Retry-After`, or 0. */
+  readonly retryAfterSeconds: number;
 
-  constructor(message: string, options: { status?: number; transient: boolean; cause?: unknown }) {
+  constructor(message: string, options: { status?: number; transient: boolean; retryAfterSeconds?: number; cause?: unknown }) {
     super(message, options);
     this.status = options.status;
     this.transient = options.transient;
+    this.retryAfterSeconds = options.retryAfterSeconds ?? 0;
   }
 }
 

@@ -1,4 +1,5 @@
 // Hooks for consumers of other protocols. The parameter types name only the members that a hook reads, so no framework is imported.
+import { checkHandler } from './process.js';
 import { Reporter } from './reporter.js';
 
 const shared = new Reporter();
@@ -68,8 +69,9 @@ export function sqsBatchHandler<M extends SqsMessage, R>(
 
 /** Reports the error of an amqplib message. Call it before `nack` or `reject`. Never rejects. */
 export function reportAmqp(queue: string, message: AmqpMessage | null, error: unknown, reporter = shared): Promise<void> {
-  const id = message?.properties.messageId || message?.properties.headers?.['x-nixie-id'];
-  return reporter.report(queue, typeof id === 'string' || typeof id === 'number' ? id : undefined, error);
+  const text = (value: unknown): string | undefined => (typeof value === 'string' || typeof value === 'number' ? String(value) : undefined);
+  const { messageId, headers } = message?.properties ?? {};
+  return reporter.report(queue, text(messageId || headers?.['x-nixie-id']), error, text(headers?.['x-nixie-lease']));
 }
 
 /**
@@ -81,6 +83,7 @@ export function lambdaBatch<R extends LambdaRecord, C>(
   handler: (record: R, context: C) => unknown,
   reporter = shared,
 ): (event: { Records: R[] }, context: C) => Promise<{ batchItemFailures: { itemIdentifier: string }[] }> {
+  checkHandler(handler);
   return async ({ Records }, context) => {
     const batchItemFailures: { itemIdentifier: string }[] = [];
     for (const record of Records) {

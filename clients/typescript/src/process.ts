@@ -1,5 +1,6 @@
 // Defaults and checks for the options that clients, workers and reporters share.
 import { hostname } from 'node:os';
+import { isGeneratorFunction } from 'node:util/types';
 import { truncate } from './failure.js';
 import type { ProcessOptions } from './options.js';
 
@@ -22,6 +23,13 @@ export function loggerOf({ warn = console.warn }: ProcessOptions): (message: str
       // A broken logger must not change the outcome of a message.
     }
   };
+}
+
+/** A generator would return without running, and so let each message succeed. */
+export function checkHandler(handler: unknown): void {
+  if (typeof handler !== 'function' || isGeneratorFunction(handler)) {
+    throw new TypeError('the handler must be a function, and not a generator');
+  }
 }
 
 /** Converts an option to milliseconds. Node.js timers overflow after 24 days. */

@@ -1,15 +1,22 @@
-import { Connection, retry } from './connection.js';
+import { Connection, isTransient, retry } from './connection.js';
 import { describe } from './failure.js';
 import type { ProcessOptions } from './options.js';
 import { identityOf, loggerOf, milliseconds } from './process.js';
 
 const PENDING_MAX = 256;
+const LATE_MS = 1_000;
 const NO_WAIT_MS = 30_000;
 const WARNING_INTERVAL_MS = 30_000;
 
 export interface ReporterOptions extends ProcessOptions {
   /** The longest time that a report delays its caller. Default: 1. */
   waitSeconds?: number | undefined;
+}
+
+/** A timestamp selects the attempt. A prompt report needs none, so clock skew cannot mislead it. */
+function withLateTimestamp(body: object): object {
+  const failedAt = Date.now();
+  return { toJSON: () => (Date.now() - failedAt < LATE_MS ? body : { ...body, timestamp_ms: failedAt }) };
 }
 
 /**
@@ -31,9 +38,9 @@ export class Reporter {
 
   /**
    * Resolves when Nixie has the error, or after `waitSeconds`, while retries continue in the background. After such a timeout, calls
-   * do not wait at all for 30 seconds, or until a report succeeds in time again.
+   * do not wait at all for 30 seconds, or until a report succeeds in time again. A `receipt`, such as a lease token, is tried before the ID.
    */
-  async report(queue: string, messageId: string | number | undefined, error: unknown): Promise<void> {
+  async report(queue: string, messageId: string | number | undefined, error: unknown, receipt?: string): Promise<void> {
     let timer: NodeJS.Timeout | undefined;
     try {
       const { connection, waitMs } = (this.#setup ??= {
@@ -43,8 +50,9 @@ export class Reporter {
       if (!messageId) throw new Error('the message has no ID');
       if (this.#pending >= PENDING_MAX) throw new Error('too many reports are waiting for the server');
       const { name, version } = identityOf(this.#options);
-      const body = { message_id: String(messageId), timestamp_ms: Date.now(), ...describe(error), worker: name, version };
-      const sending = this.#send(connection, queue, body, waitMs);
+      const fields = { ...describe(error), worker: name, version };
+      const byId = withLateTimestamp({ ...fields, message_id: String(messageId) });
+      const sending = this.#send(connection, queue, receipt ? { ...fields, receipt } : byId, byId, waitMs);
       if (performance.now() < this.#nextWait) return;
       const timeout = new Promise<'timeout'>((resolve) => (timer = setTimeout(resolve, waitMs, 'timeout')));
       if ((await Promise.race([sending, timeout])) === 'timeout') this.#nextWait = performance.now() + NO_WAIT_MS;
@@ -55,13 +63,17 @@ export class Reporter {
     }
   }
 
-  /** Never rejects. */
-  async #send(connection: Connection, queue: string, body: object, waitMs: number): Promise<void> {
+  /** Never rejects. A receipt is never ambiguous, but is refused once the delivery has ended. */
+  async #send(connection: Connection, queue: string, preferred: object, fallback: object, waitMs: number): Promise<void> {
     const start = performance.now();
     const limits = { timeoutMs: connection.timeoutMs, deadline: start + connection.retryMs, background: true };
+    const post = (body: object) => retry(() => connection.post(queue, 'errors', body, limits), limits);
     this.#pending++;
     try {
-      await retry(() => connection.post(queue, 'errors', body, limits), limits);
+      await post(preferred).catch((problem: unknown) => {
+        if (preferred === fallback || isTransient(problem)) throw problem;
+        return post(fallback);
+      });
       if (performance.now() - start < waitMs) this.#nextWait = 0;
     } catch (problem) {
       this.#warn(problem);

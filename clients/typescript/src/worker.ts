@@ -6,7 +6,7 @@ import { Connection, errorOf, isTransient, type Limits, type Problem, retry } fr
 import { type ErrorClass, isPermanent, type NixieError } from './errors.js';
 import { describe } from './failure.js';
 import type { ProcessOptions } from './options.js';
-import { identityOf, loggerOf, milliseconds } from './process.js';
+import { checkHandler, identityOf, loggerOf, milliseconds } from './process.js';
 
 const CLAIM_MAX = 1000;
 const WAIT_SECONDS = 20;
@@ -102,7 +102,7 @@ class Worker {
     options: WorkerOptions,
   ) {
     const { concurrency = 1, leaseSeconds, graceSeconds = Infinity, permanent = [] } = options;
-    if (typeof handler !== 'function') throw new TypeError('the handler must be a function');
+    checkHandler(handler);
     if (!permanent.every((type) => typeof type === 'function')) throw new TypeError('permanent must be a list of classes');
     if (!Number.isInteger(concurrency) || concurrency < 1) throw new RangeError('concurrency must be a positive integer');
     const { name, version } = identityOf(options);

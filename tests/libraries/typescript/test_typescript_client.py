@@ -54,6 +54,10 @@ def test_payloads_names_and_refusals(orders, node, refusing):
         assert.deepEqual(await client.enqueueBatch('orders', []), []);
         await assert.rejects(client.enqueue('orders', 'x', { priority: 10 }), { name: 'NixieError', status: 422, message: /priority/ });
         await assert.rejects(client.enqueue('orders', 'x', { delay: 10 }), /unknown option "delay"/);
+        for (const payload of [Promise.resolve(1), new Blob(['a']), new Map()]) await assert.rejects(client.enqueue('orders', payload), /JSON/);
+        await client.enqueue('json', new URL('https://shop.example'));
+        await assert.rejects(nixie.work('orders', async function* () {}), /generator/);
+        assert.throws(() => nixie.lambdaBatch(function* () {}), /generator/);
         await assert.rejects(client.enqueue('orders', 'x'.repeat(2 ** 21)), { status: 413 });
         await assert.rejects(client.enqueue('orders', 'x'.repeat(2 ** 25)), { status: 413 });
         await assert.rejects(client.enqueueBatch('orders', Array(1001).fill({ payload: 'x' })), { status: 422 });

@@ -52,18 +52,38 @@ def test_an_error_of_a_whole_batch_is_reported_for_each_message(orders, node):
     w.wait_for(lambda: causes(q) == [("RangeError: the database is down", "connect (orders.js)", 3)])
 
 
-@pytest.mark.parametrize("message_id", ["order-100", None])
-def test_amqplib(orders, node, message_id):
+def test_amqplib(orders, node):
     q = orders("--amqp-user", "shop:secret", token=SERVER_TOKEN, amqp="127.0.0.1:0")
     url = f"amqp://shop:secret@127.0.0.1:{q.server.amqp_port}"
     with pika.BlockingConnection(pika.URLParameters(url)) as connection:
         channel = connection.channel()
         channel.queue_declare("orders-dlq", durable=True)
         channel.queue_declare("orders", durable=True, arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "orders-dlq"})
-        channel.basic_publish("", "orders", '{"order": 100}', pika.BasicProperties(message_id=message_id))
+        for message_id in "reused", "reused", "1", None:
+            channel.basic_publish("", "orders", '{"order": 100}', pika.BasicProperties(message_id=message_id))
         channel.basic_publish("", "orders", '{"order": 1}')
     w = node("amqp.js", AMQP_URL=url, NIXIE_SERVER=q.url, NIXIE_TOKEN=grant(q.client, "report").token)
-    w.wait_for(lambda: causes(q) == [(*PAYMENT_TIMEOUT, 1)] and w.lines("handled 1"))
+    w.wait_for(lambda: causes(q) == [(*PAYMENT_TIMEOUT, 4)] and w.lines("handled 1"))
+
+
+def test_a_late_report_falls_back_to_the_id_and_has_a_timestamp(node):
+    """Only Retry-After makes the last request late."""
+    node(code="""
+        import { once } from 'node:events';
+        import { createServer } from 'node:http';
+        import { json } from 'node:stream/consumers';
+        const bodies = [];
+        const server = createServer(async (request, response) => {
+          const count = bodies.push(await json(request));
+          response.writeHead([202, 409, 503, 202][count - 1], { 'retry-after': 2 }).end();
+        }).unref();
+        await once(server.listen(0, '127.0.0.1'), 'listening');
+        const reporter = new nixie.Reporter({ server: `127.0.0.1:${server.address().port}`, token: 'a-token\\n', waitSeconds: 50 });
+        await reporter.report('orders', 'prompt', new Error());
+        await nixie.reportAmqp('orders', { properties: { headers: { 'x-nixie-id': 7, 'x-nixie-lease': '7-1' } } }, new Error(), reporter);
+        assert.deepEqual(bodies.map((body) => body.receipt ?? body.message_id), ['prompt', '7-1', '7', '7']);
+        assert.deepEqual([bodies[0], bodies[3]].map((body) => 'timestamp_ms' in body), [false, true]);
+    """).finish()
 
 
 def test_lambda(orders, node):
