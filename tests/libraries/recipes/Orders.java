@@ -6,6 +6,10 @@ import java.util.concurrent.locks.LockSupport;
 final class Orders {
     static void handle(String body) {
         System.out.println("start " + body);
+        if (body.equals("broken")) {
+            Thread.currentThread().interrupt();
+            throw new AssertionError("not an Exception");
+        }
         if (body.equals("invalid")) throw new IllegalArgumentException("not an order");
         while (body.equals("slow") && !Files.exists(Path.of("gate"))) LockSupport.parkNanos(10_000_000);
         try {

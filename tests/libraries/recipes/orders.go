@@ -14,6 +14,8 @@ func handle(body []byte) error {
 	switch string(body) {
 	case "invalid":
 		return fmt.Errorf("not an order: %w", json.Unmarshal(body, new(any)))
+	case "broken":
+		return os.ErrClosed
 	case "failing":
 		charge()
 	case "slow":

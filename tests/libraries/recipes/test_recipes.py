@@ -82,12 +82,12 @@ def test_worker(recipe, start, tmp_path):
     client = Client(server, now=T0, token="the-token")
     q = client.queue("orders")
     q.put(max_retries=1)
-    _, invalid, failing, slow = (q.enqueue(payload) for payload in ("good", "invalid", "failing", "slow"))
+    _, _, invalid, failing, slow = (q.enqueue(payload) for payload in ("good", "broken", "invalid", "failing", "slow"))
     with sdk.running(recipe.worker, tmp_path, {"NIXIE_SERVER": f"http://{server.http}", "NIXIE_TOKEN": "the-token"}) as worker:
         def until(condition):
             worker.until(condition, q.all, 60)
 
-        until(lambda: [m["status"] for m in q.all()] == ["succeeded", "dead", "dead", "processing"])
+        until(lambda: [m["status"] for m in q.all()] == ["succeeded", "dead", "dead", "dead", "processing"])
         assert (q.read(invalid)["reason"], q.read(failing)["reason"]) == ("permanent", "max_retries")
         assert has_cause(client, recipe), client.groups()
         for now in (1, 2, 3):
