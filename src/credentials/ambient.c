@@ -112,6 +112,8 @@ static bool parse_entry(struct span entry, struct address *ret, bool *ret_is_dom
     *ret_is_domain = span_starts_with(entry, "*.");
     if (*ret_is_domain)
         entry = span_of(entry.p + 1, entry.n - 1);
+    else if (span_starts_with(entry, "."))
+        return false; /* it would match no host */
     return parse_address(entry, ret) && ret->host.n > *ret_is_domain;
 }
 
@@ -217,6 +219,15 @@ static bool is_tls_scheme(struct span scheme) {
                                                         "servicebus", NULL});
 }
 
+/* 0 if the scheme has none. */
+static uint64_t default_port(struct span scheme) {
+    if (span_is_one_of(scheme, (const char *const[]){"https", "sqs", NULL}))
+        return 443;
+    if (span_is_one_of(scheme, (const char *const[]){"http", "sqs+http", NULL}))
+        return 80;
+    return span_starts_with(scheme, "kafka") ? 9092 : 0;
+}
+
 bool ambient_allows_url(const struct credential_method *method,
                         const struct credential_config *config, const char *url,
                         char error[static CREDENTIAL_ERROR_MAX]) {
@@ -234,6 +245,8 @@ bool ambient_allows_url(const struct credential_method *method,
                      "the machine's identity is sent only to a URL with a plain HOST[:PORT]");
             return false;
         }
+        if (a.port == 0)
+            a.port = default_port(scheme);
         const bool is_own = is_own_host(method, a.host);
         if ((is_own && is_tls_scheme(scheme)) || is_extra_host(config, &a))
             continue;

@@ -70,6 +70,11 @@ static void further_hosts_are_listed(void) {
     CHECK(!allows("sqs://b.a.example") && !allows("kafka://b.brokers.example:9099"));
     CHECK(!allows("kafka://brokers.example:9098") && !allows("kafka://mybrokers.example:9098"));
     CHECK(!ambient_check_hosts("*", error) && !ambient_check_hosts("*.", error));
+    CHECK(!ambient_check_hosts(".a.example", error));
+    (void)ambient_configure("aws", "a.example:443,b.example:80,c.example:9092");
+    CHECK(allows("sqs://a.example") && allows("https://a.example/"));
+    CHECK(allows("sqs+http://b.example") && allows("kafka+ssl://c.example"));
+    CHECK(!allows("sqs+http://a.example") && !allows("sqs://b.example"));
 }
 
 static bool has_sts(const char *url, const char *options, const char *expected) {

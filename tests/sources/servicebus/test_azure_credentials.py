@@ -107,3 +107,10 @@ def test_the_identity_needs_the_permission_of_the_server(collector, azure, broke
     assert "ambient-credentials-hosts" in nixie.refusal(options={"admin-url": f"http://127.1:{broker.server.port}"})
     assert "only one of" in nixie.refusal(options={"connection-string": "bus"})
     assert azure.requests == []
+
+
+def test_a_listed_port_applies_to_a_url_without_one(collector):
+    nixie = collector("vm", flags=(*AMBIENT[:3], "127.0.0.1:5671"))
+    path, url = "/sources/orders?probe=false&dry_run=true", "servicebus://127.0.0.1"
+    assert b"not sent to 127.0.0.1:5672" in nixie.request("PUT", path, nixie.definition(url=url)).body
+    nixie.call("PUT", path, nixie.definition({"tls": "on", "admin-url": "off"}, url=url))
