@@ -37,9 +37,9 @@ static bool copy_region(struct span text, char ret[static AWS_REGION_SIZE]) {
     return true;
 }
 
-static const char *environment_region(void) {
-    const char *region = credential_env("AWS_REGION");
-    return region != NULL ? region : credential_env("AWS_DEFAULT_REGION");
+static struct span environment_region(void) {
+    const struct span region = credential_env_text("AWS_REGION");
+    return region.n > 0 ? region : credential_env_text("AWS_DEFAULT_REGION");
 }
 
 bool aws_region(const struct credential_config *config, char ret[static AWS_REGION_SIZE]) {
@@ -53,7 +53,7 @@ bool aws_region(const struct credential_config *config, char ret[static AWS_REGI
         is_found |= copy_region(span_of(at, n), ret);
         at += n;
     }
-    return is_found || copy_region(span_str(environment_region()), ret);
+    return is_found || copy_region(environment_region(), ret);
 }
 
 static const char *domain_of(const char *region) {
@@ -69,12 +69,11 @@ static const char *domain_of(const char *region) {
 
 const char *aws_sts_url(struct credential_fetch *f, char ret_region[static AWS_REGION_SIZE]) {
     /* Only a well-formed region becomes part of the host: sts.s3-eu-west-1.amazonaws.com would be a bucket. */
-    if (!copy_region(span_str(environment_region()), ret_region) &&
-        !aws_region(f->config, ret_region))
+    if (!copy_region(environment_region(), ret_region) && !aws_region(f->config, ret_region))
         snprintf(ret_region, AWS_REGION_SIZE, "us-east-1");
-    const char *url = credential_env("AWS_ENDPOINT_URL_STS");
+    const char *url = credential_env(f, "AWS_ENDPOINT_URL_STS");
     if (url == NULL)
-        url = credential_env("AWS_ENDPOINT_URL");
+        url = credential_env(f, "AWS_ENDPOINT_URL");
     if (url == NULL)
         return credential_printf(f, "https://sts.%s.%s/", ret_region, domain_of(ret_region));
     if (span_starts_with(span_str(url), "https://") || span_starts_with(span_str(url), "http://"))
@@ -149,9 +148,8 @@ static bool from_secret(struct credential_fetch *f) {
 
 static bool from_environment(struct credential_fetch *f) {
     f->origin = "environment";
-    set_key(f, span_str(credential_env("AWS_ACCESS_KEY_ID")),
-            span_str(credential_env("AWS_SECRET_ACCESS_KEY")),
-            span_str(credential_env("AWS_SESSION_TOKEN")));
+    set_key(f, credential_env_text("AWS_ACCESS_KEY_ID"),
+            credential_env_text("AWS_SECRET_ACCESS_KEY"), credential_env_text("AWS_SESSION_TOKEN"));
     return f->result.secret.n > 0 ||
            credential_fail(f, "AWS_ACCESS_KEY_ID is set, but AWS_SECRET_ACCESS_KEY is not");
 }
@@ -167,12 +165,12 @@ static const char *session_name(struct credential_fetch *f) {
 
 static bool from_web_identity(struct credential_fetch *f) {
     f->origin = "web identity";
-    const char *role = credential_env("AWS_ROLE_ARN"),
-               *session = credential_env("AWS_ROLE_SESSION_NAME");
+    const char *role = credential_env(f, "AWS_ROLE_ARN"),
+               *session = credential_env(f, "AWS_ROLE_SESSION_NAME");
     if (role == NULL)
         return credential_fail(f, "AWS_WEB_IDENTITY_TOKEN_FILE is set, but AWS_ROLE_ARN is not");
     const char *token = credential_file(f, "AWS_WEB_IDENTITY_TOKEN_FILE",
-                                        credential_env("AWS_WEB_IDENTITY_TOKEN_FILE"));
+                                        credential_env(f, "AWS_WEB_IDENTITY_TOKEN_FILE"));
     char region[AWS_REGION_SIZE];
     const struct credential_request request = {
         .server = "STS",
@@ -205,11 +203,11 @@ bool aws_container_url_is_allowed(const char *url) {
 
 static bool from_container(struct credential_fetch *f) {
     f->origin = "container";
-    const char *path = credential_env("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"),
-               *file = credential_env("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"),
-               *token = credential_env("AWS_CONTAINER_AUTHORIZATION_TOKEN");
+    const char *path = credential_env(f, "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"),
+               *file = credential_env(f, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"),
+               *token = credential_env(f, "AWS_CONTAINER_AUTHORIZATION_TOKEN");
     const char *url = path != NULL ? credential_printf(f, "http://169.254.170.2%s", path)
-                                   : credential_env("AWS_CONTAINER_CREDENTIALS_FULL_URI");
+                                   : credential_env(f, "AWS_CONTAINER_CREDENTIALS_FULL_URI");
     if (!aws_container_url_is_allowed(url))
         return credential_fail(
             f, path != NULL ? "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI must begin with a slash"
@@ -232,8 +230,8 @@ static bool from_container(struct credential_fetch *f) {
 
 /* Without a trailing slash. */
 static const char *instance_endpoint(struct credential_fetch *f) {
-    const char *url = credential_env("AWS_EC2_METADATA_SERVICE_ENDPOINT"),
-               *mode = credential_env("AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE");
+    const char *url = credential_env(f, "AWS_EC2_METADATA_SERVICE_ENDPOINT"),
+               *mode = credential_env(f, "AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE");
     if (url == NULL)
         return mode != NULL && strcasecmp(mode, "IPv6") == 0 ? "http://[fd00:ec2::254]"
                                                              : "http://169.254.169.254";
@@ -245,7 +243,7 @@ static const char *instance_endpoint(struct credential_fetch *f) {
 static bool from_instance(struct credential_fetch *f) {
     static const char others[] = "AWS_ACCESS_KEY_ID, AWS_WEB_IDENTITY_TOKEN_FILE or "
                                  "AWS_CONTAINER_CREDENTIALS_*_URI";
-    const char *disabled = credential_env("AWS_EC2_METADATA_DISABLED");
+    const char *disabled = credential_env(f, "AWS_EC2_METADATA_DISABLED");
     if (disabled != NULL && strcasecmp(disabled, "true") == 0)
         return credential_fail(
             f, "the server's environment has no %s, and AWS_EC2_METADATA_DISABLED is true", others);
@@ -284,15 +282,15 @@ static bool from_instance(struct credential_fetch *f) {
 static bool fetch_identity(struct credential_fetch *f) {
     if (credential_option(f->config, "credentials") != NULL)
         return from_secret(f);
-    if (credential_env("AWS_ACCESS_KEY_ID") != NULL)
+    if (credential_env(f, "AWS_ACCESS_KEY_ID") != NULL)
         return from_environment(f);
-    if (credential_env("AWS_WEB_IDENTITY_TOKEN_FILE") != NULL)
+    if (credential_env(f, "AWS_WEB_IDENTITY_TOKEN_FILE") != NULL)
         return from_web_identity(f);
-    if (credential_env("AWS_PROFILE") != NULL)
+    if (credential_env(f, "AWS_PROFILE") != NULL)
         return credential_fail(f, "AWS_PROFILE is not supported; unset it, or set the variables "
                                   "that `aws configure export-credentials --format env` prints");
-    if (credential_env("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") != NULL ||
-        credential_env("AWS_CONTAINER_CREDENTIALS_FULL_URI") != NULL)
+    if (credential_env(f, "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") != NULL ||
+        credential_env(f, "AWS_CONTAINER_CREDENTIALS_FULL_URI") != NULL)
         return from_container(f);
     return from_instance(f);
 }

@@ -2,7 +2,6 @@
  * and never a reason to try the next. */
 #include "credentials/azure.h"
 
-#include "base/encoding.h"
 #include "credentials/oauth2.h"
 
 #define DEFAULT_AUTHORITY "https://login.microsoftonline.com"
@@ -29,21 +28,15 @@ static const char *resource_of(struct credential_fetch *f) {
     return credential_printf(f, "https://%.*s", (int)strcspn(host, ":,/?"), host);
 }
 
-/* A variable that was filled from a file often ends with a line break. NULL if it is not set. */
-static const char *variable(struct credential_fetch *f, const char *name) {
-    const struct span value = encoding_trim(encoding_skip_mark(span_str(credential_env(name))));
-    return value.n > 0 ? (const char *)credential_keep(f, value).p : NULL;
-}
-
 static const char *client_id(struct credential_fetch *f) {
     const char *id = credential_option(f->config, "azure-client-id");
-    return id != NULL ? id : variable(f, "AZURE_CLIENT_ID");
+    return id != NULL ? id : credential_env(f, "AZURE_CLIENT_ID");
 }
 
 /* The URL in a variable, without a final slash. NULL after credential_fail(). */
 static const char *base_url(struct credential_fetch *f, const char *name, const char *fallback,
                             bool requires_tls) {
-    const char *url = variable(f, name);
+    const char *url = credential_env(f, name);
     if (url == NULL)
         return fallback;
     if (requires_tls && strstr(url, "://") == NULL)
@@ -57,7 +50,7 @@ static const char *base_url(struct credential_fetch *f, const char *name, const 
 /* `client` has the secret or the assertion, which came from the variable `cause`. */
 static bool ask_entra_id(struct credential_fetch *f, struct oauth2_client client,
                          const char *cause) {
-    const char *tenant = variable(f, "AZURE_TENANT_ID");
+    const char *tenant = credential_env(f, "AZURE_TENANT_ID");
     client.id = client_id(f);
     if (tenant == NULL || client.id == NULL)
         return credential_fail(f, "%s is set, but %s is not", cause,
@@ -86,7 +79,7 @@ static bool ask_identity_service(struct credential_fetch *f, const char *url, co
 }
 
 static bool use_app_service(struct credential_fetch *f, const char *url) {
-    const char *secret = variable(f, "IDENTITY_HEADER");
+    const char *secret = credential_env(f, "IDENTITY_HEADER");
     if (secret == NULL)
         return credential_fail(
             f, "IDENTITY_ENDPOINT is set, but IDENTITY_HEADER is not; Azure Arc is not supported");
@@ -105,15 +98,15 @@ static bool use_virtual_machine(struct credential_fetch *f) {
 }
 
 static bool fetch(struct credential_fetch *f) {
-    const char *secret = variable(f, "AZURE_CLIENT_SECRET"),
-               *token_file = variable(f, "AZURE_FEDERATED_TOKEN_FILE"),
-               *endpoint = variable(f, "IDENTITY_ENDPOINT");
+    const char *secret = credential_env(f, "AZURE_CLIENT_SECRET"),
+               *token_file = credential_env(f, "AZURE_FEDERATED_TOKEN_FILE"),
+               *endpoint = credential_env(f, "IDENTITY_ENDPOINT");
     if (secret != NULL) {
         f->origin = "client secret";
         credential_hide(f, span_str(secret));
         return ask_entra_id(f, (struct oauth2_client){.secret = secret}, "AZURE_CLIENT_SECRET");
     }
-    if (credential_env("AZURE_CLIENT_CERTIFICATE_PATH") != NULL) {
+    if (credential_env(f, "AZURE_CLIENT_CERTIFICATE_PATH") != NULL) {
         f->origin = "client certificate";
         return credential_fail(f, "AZURE_CLIENT_CERTIFICATE_PATH is set, but is not supported");
     }

@@ -126,7 +126,9 @@ bool credential_fail_reply(struct credential_fetch *f, const char *server,
     struct arena arena = {0};
     if (reply->json == NULL) {
         struct xml_error unused;
-        const struct xml *element = xml_child(xml_parse(reply->body, &arena, &unused), "Error");
+        const struct xml *root = xml_parse(reply->body, &arena, &unused),
+                         *list = xml_child(root, "Errors"),
+                         *element = xml_child(list != NULL ? list : root, "Error");
         code = xml_child_text(element, "Code");
         message = xml_child_text(element, "Message");
     }
@@ -164,9 +166,13 @@ const char *credential_option(const struct credential_config *config, const char
     return (const char *)member_text(config->options, full).p;
 }
 
-const char *credential_env(const char *name) {
-    const char *value = getenv(name);
-    return value != NULL && value[0] != '\0' ? value : NULL;
+struct span credential_env_text(const char *name) {
+    return encoding_trim(encoding_skip_mark(span_str(getenv(name))));
+}
+
+const char *credential_env(struct credential_fetch *f, const char *name) {
+    const struct span value = credential_env_text(name);
+    return value.n > 0 ? (const char *)credential_keep(f, value).p : NULL;
 }
 
 static const char *keep_hidden(struct credential_fetch *f, struct span value) {

@@ -41,8 +41,11 @@ bool credential_result_is_valid(struct credential_fetch *f);
 
 /* The option PREFIX + name, or NULL. */
 const char *credential_option(const struct credential_config *config, const char *name);
-/* A variable of the server's environment; NULL if it is unset or empty. */
-const char *credential_env(const char *name);
+/* A variable of the server's environment, without the byte order mark and surrounding white space that it may have
+ * inherited from a file. Empty if it is unset. */
+struct span credential_env_text(const char *name);
+/* The same as a string; NULL if it is empty. */
+const char *credential_env(struct credential_fetch *f, const char *name);
 /* The hidden value of the secret that an option names; the option must be set. NULL after credential_fail(). */
 const char *credential_secret(struct credential_fetch *f, const char *option);
 /* The hidden content of a file of at most 64 KiB, without a byte order mark and surrounding white space. `setting` names

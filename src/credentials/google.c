@@ -5,6 +5,7 @@
 #include "credentials/google_file.h"
 #include "credentials/oauth2.h"
 
+#include <inttypes.h>
 #include <unistd.h>
 
 #define PLATFORM_SCOPE "https://www.googleapis.com/auth/cloud-platform"
@@ -131,9 +132,11 @@ static bool impersonate(struct credential_fetch *f, const struct google_file *fi
         .headers = {"Content-Type: application/json",
                     credential_printf(f, "Authorization: Bearer %.*s", (int)f->result.token.n,
                                       (const char *)f->result.token.p)},
-        .body = credential_printf(
-            f, "{\"scope\":[\"" PLATFORM_SCOPE "\"],\"lifetime\":\"3600s\",\"delegates\":%s}",
-            file->delegates != NULL ? json_text(f, file->delegates) : "[]")};
+        .body = credential_printf(f,
+                                  "{\"scope\":[\"" PLATFORM_SCOPE "\"],\"lifetime\":\"%" PRId64
+                                  "s\",\"delegates\":%s}",
+                                  file->impersonation_seconds,
+                                  file->delegates != NULL ? json_text(f, file->delegates) : "[]")};
     struct credential_reply reply;
     f->origin = "impersonation";
     return credential_http_ok(f, &request, &reply) && google_read_impersonated_token(f, reply.json);
@@ -178,7 +181,7 @@ static bool use_file(struct credential_fetch *f, const char *name, const char *p
 }
 
 static bool use_metadata_server(struct credential_fetch *f) {
-    const char *host = credential_env("GCE_METADATA_HOST");
+    const char *host = credential_env(f, "GCE_METADATA_HOST");
     f->origin = "metadata server";
     if (host != NULL && strpbrk(host, "/@?# ") != NULL)
         return credential_fail(f, "GCE_METADATA_HOST must be HOST[:PORT]");
@@ -194,7 +197,7 @@ static bool use_metadata_server(struct credential_fetch *f) {
 
 /* NULL if gcloud has saved no credentials that this user can reach. */
 static const char *find_gcloud_file(struct credential_fetch *f) {
-    const char *directory = credential_env("CLOUDSDK_CONFIG"), *home = credential_env("HOME");
+    const char *directory = credential_env(f, "CLOUDSDK_CONFIG"), *home = credential_env(f, "HOME");
     if (directory == NULL && home == NULL)
         return NULL;
     const char *path = directory != NULL
@@ -210,8 +213,8 @@ static bool is_ambient(const struct credential_config *config) {
 static bool fetch(struct credential_fetch *f) {
     if (!is_ambient(f->config))
         return use_secret(f);
-    f->result.quota_project = span_str(credential_env("GOOGLE_CLOUD_QUOTA_PROJECT"));
-    const char *path = credential_env("GOOGLE_APPLICATION_CREDENTIALS");
+    f->result.quota_project = credential_env_text("GOOGLE_CLOUD_QUOTA_PROJECT");
+    const char *path = credential_env(f, "GOOGLE_APPLICATION_CREDENTIALS");
     if (path != NULL)
         return use_file(f, "GOOGLE_APPLICATION_CREDENTIALS", path);
     path = find_gcloud_file(f);

@@ -10,6 +10,7 @@
 #include <openssl/pem.h>
 
 enum { ASSERTION_SECONDS = 3600 };
+enum { LIFETIME_SECONDS_MIN = 600, LIFETIME_SECONDS_DEFAULT = 3600, LIFETIME_SECONDS_MAX = 43200 };
 
 static const struct login_type {
     const char *name;
@@ -131,6 +132,18 @@ static bool read_login(struct credential_fetch *f, const char *name, struct goog
            (file->login != GOOGLE_EXTERNAL_ACCOUNT || read_subject_source(f, name, file));
 }
 
+static bool read_lifetime(struct credential_fetch *f, const char *name, const struct json *json,
+                          int64_t *ret_seconds) {
+    const struct json *value =
+        json_get(json_get(json, "service_account_impersonation"), "token_lifetime_seconds");
+    *ret_seconds = json_is(value, JSON_INTEGER) ? json_integer(value) : LIFETIME_SECONDS_DEFAULT;
+    return value == NULL ||
+           (json_is(value, JSON_INTEGER) && *ret_seconds >= LIFETIME_SECONDS_MIN &&
+            *ret_seconds <= LIFETIME_SECONDS_MAX) ||
+           credential_fail(f, "token_lifetime_seconds in %s must be a number from %d to %d", name,
+                           LIFETIME_SECONDS_MIN, LIFETIME_SECONDS_MAX);
+}
+
 bool google_file_read(struct credential_fetch *f, const char *name, const struct json *json,
                       struct google_file *ret) {
     if (!json_is(json, JSON_OBJECT))
@@ -147,7 +160,7 @@ bool google_file_read(struct credential_fetch *f, const char *name, const struct
         if (json_get(file.account, url_member) != NULL)
             return credential_fail(f, "%s impersonates twice; use delegates instead", name);
     }
-    if (!read_login(f, name, &file) ||
+    if (!read_login(f, name, &file) || !read_lifetime(f, name, json, &file.impersonation_seconds) ||
         (file.impersonation_url != NULL &&
          !check_url(f, name, url_member, file.impersonation_url, true)))
         return false;

@@ -12,6 +12,7 @@ struct google_file {
     const char *token_url;
     const char *impersonation_url; /* or NULL */
     const struct json *delegates;  /* an array, or NULL */
+    int64_t impersonation_seconds;
     struct span quota_project;
 
     /* The subject token of an external account: in a file, or else at a URL. */

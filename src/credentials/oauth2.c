@@ -76,8 +76,12 @@ bool oauth2_read_token(struct credential_fetch *f, const char *server, const str
 
 bool oauth2_request(struct credential_fetch *f, const struct credential_request *request) {
     struct credential_reply reply;
-    return credential_http_ok(f, request, &reply) &&
-           oauth2_read_token(f, request->server, reply.json);
+    if (!credential_http_ok(f, request, &reply))
+        return false;
+    /* Some providers report an error with status 200. */
+    if (json_get(reply.json, "error") != NULL && member_text(reply.json, "access_token").n == 0)
+        return credential_fail_reply(f, request->server, &reply);
+    return oauth2_read_token(f, request->server, reply.json);
 }
 
 const char *oauth2_basic_header(struct credential_fetch *f, const char *id, const char *secret) {

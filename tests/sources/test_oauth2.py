@@ -69,6 +69,7 @@ def test_the_certificate_is_verified_and_discovery_keeps_tls(nixie, tmp_path):
 def test_bad_replies_name_the_cause_and_reveal_nothing(nixie, issuer):
     issuer.headers = {"Location": issuer.url + "/elsewhere"}
     for reply, text in [((200, b"<html>"), "no valid access_token"), ((200, {"access_token": "two\r\nlines"}), "no valid access_token"),
+                        ((200, {"error": "invalid_scope"}), "invalid_scope"), ((200, {"access_token": "x" * 30000}), "initial_frame_max"),
                         ((307, {}), "307"), ((503, b"busy"), "503"), ((200, {"access_token": "stranger"}), "ACCESS_REFUSED"),
                         ((401, {"error": "invalid_client", "error_description": f"{CLIENT_SECRET} is wrong"}), "invalid_client")]:
         issuer.override = reply

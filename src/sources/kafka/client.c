@@ -285,7 +285,7 @@ static void report_no_metadata(struct kafka_client *client, rd_kafka_resp_err_t 
     if (error < 0 && client->connection_error[0] == '\0' && source_option(config, "user") == NULL &&
         config->credentials == NULL)
         source_fail(client->context,
-                    "%s. If the broker requires SASL, set the options user and password%s",
+                    "%s. If the broker requires SASL, set the options user and password, or auth%s",
                     client->context->error,
                     kafka_source_uses_tls(config) ? "" : "; for TLS, use a kafka+ssl:// URL");
 }

@@ -259,11 +259,24 @@ static bool authenticate(struct rabbit_client *c) {
     return ok;
 }
 
+/* A broker closes the connection without a reply if the login exceeds its limit for the first frames. */
+static const amqp_connection_tune_t *await_login(struct rabbit_client *c) {
+    const size_t size = c->out.n;
+    const amqp_connection_tune_t *tune = expect(c, AMQP_CONNECTION_TUNE_METHOD);
+    if (tune == NULL && size > FRAME_MAX_LEAST &&
+        !span_starts_with(span_str(c->context->error), "403 "))
+        source_fail(c->context,
+                    "%s. The login has %zu bytes; use a smaller token, or raise the broker's "
+                    "initial_frame_max",
+                    c->context->error, size);
+    return tune;
+}
+
 static bool handshake(struct rabbit_client *c) {
     buf_add(&c->out, "AMQP\0\0\x09\x01", 8);
     if (expect(c, AMQP_CONNECTION_START_METHOD) == NULL || !authenticate(c))
         return false;
-    const amqp_connection_tune_t *tune = expect(c, AMQP_CONNECTION_TUNE_METHOD);
+    const amqp_connection_tune_t *tune = await_login(c);
     if (tune == NULL)
         return false;
     c->channel_max = tune->channel_max != 0 ? tune->channel_max : UINT16_MAX;

@@ -59,6 +59,16 @@ def test_each_kind_of_file(collector, google, proxy, tmp_path):
     assert probe(nixie, proxy)[0] == google.issued[-1]
 
 
+def test_impersonation_requests_the_files_lifetime(collector, google, tmp_path):
+    file = google.impersonating(google.external_account(file=str(rewrite(tmp_path / "subject", google.subject))))
+    nixie = collector({**file, "service_account_impersonation": {"token_lifetime_seconds": 900}})
+    nixie.probe()
+    assert json.loads(google.requests[-1].body)["lifetime"] == "900s"
+    for seconds in 599, 43201, "900":
+        google.environment(tmp_path, {**file, "service_account_impersonation": {"token_lifetime_seconds": seconds}})
+        assert "token_lifetime_seconds" in nixie.refusal()
+
+
 def test_the_file_of_gcloud_precedes_the_metadata_server(collector, google, proxy, tmp_path):
     nixie = collector(GOOGLE_CLOUD_QUOTA_PROJECT="override")
     assert probe(nixie, proxy) == (google.issued[-1], "override") and "computeMetadata" in google.requests[-1].route

@@ -157,6 +157,13 @@ def test_a_hanging_provider_delays_neither_removal_nor_shutdown(aws, collector):
     assert "cannot obtain" not in nixie.server.stderr(), "the requests were cancelled, and did not time out"
 
 
+@pytest.mark.parametrize("origin", ["environment", "web identity"])
+def test_variables_may_end_with_a_line_break(aws, collector, proxy, origin):
+    nixie = collector({name: value + "\r\n" if name.startswith("AWS_") else value for name, value in aws.environment(origin).items()})
+    nixie.call("PUT", "/sources/orders?dry_run=true", nixie.definition(options=ROLE_OPTIONS))
+    assert {key.role for key in signers(aws, proxy)} == {OTHER_ROLE}
+
+
 def test_expiry_follows_the_providers_clock(aws, collector):
     aws.clock_offset = -7200
     nixie = collector(aws.environment("instance metadata"))
@@ -236,6 +243,7 @@ def test_wrong_replies_are_named(aws, collector):
         ("/latest/api/token", (307, "", ("Location", aws.url + "/moved")), "HTTP status 307"),
         ("/latest/api/token", (200, "a\r\nX-Other: b"), "contains a line break"),
         (INSTANCE_PATH, (404, ""), "has no IAM role"),
+        (INSTANCE_PATH, (403, "<Response><Errors><Error><Code>Denied</Code></Error></Errors></Response>"), "403: Denied"),
         (INSTANCE_PATH + "node", (200, "x" * 200000), "larger than 128 KiB"),
         (INSTANCE_PATH + "node", (200, "<html>"), "has no AccessKeyId"),
         (INSTANCE_PATH + "node", (200, json.dumps({"Code": "AssumeRoleUnauthorizedAccess"})), "AssumeRoleUnauthorizedAccess"),
