@@ -113,6 +113,11 @@ bool pulsar_read(struct pulsar_connection *c, int wait_ms) {
             pulsar_write(c, PW_COMMAND(.pong = &(Pw__Empty)PW__EMPTY__INIT));
             if (!pulsar_flush(c))
                 return false;
+        } else if (c->command->error && c->command->error->error == PULSAR_NOT_AUTHENTICATED) {
+            /* The reply to the first login or to a later one. */
+            source_bearer_refused(c->context->config->credentials, c->generation);
+            return source_fail(c->context, "the broker refused the connection: %s",
+                               c->command->error->text);
         } else if (c->command->auth_challenge == NULL) {
             return true;
         } else if (!authenticate(c, NULL)) {
@@ -136,8 +141,6 @@ static bool handshake(struct pulsar_connection *c, const char *proxy_to) {
     if (!authenticate(c, &connect) || !pulsar_await(c))
         return false;
     const Pw__Command *reply = c->command;
-    if (reply->error != NULL && reply->error->error == PULSAR_NOT_AUTHENTICATED)
-        source_bearer_refused(c->context->config->credentials, c->generation);
     if (reply->connected == NULL)
         return source_fail(c->context, "the broker refused the connection: %s",
                            reply->error ? reply->error->text : "unexpected reply");

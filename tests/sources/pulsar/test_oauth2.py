@@ -31,3 +31,21 @@ def test_the_challenge_after_expiry_is_answered_with_a_new_token(namespace, prox
         assert namespace.read("orders", 1)
         assert any(f"Authorization: Bearer {token}\r\n".encode() in stream for token in issuer.issued for stream in admin.streams)
         assert_not_revealed(source, CLIENT_SECRET, *issuer.issued)
+
+
+def test_a_token_that_is_refused_on_an_open_connection_is_replaced(namespace, proxy, source, secrets):
+    def refuse(*_):
+        del proxy.rules[wire.RECEIPT]
+        return wire.frame(wire.ERROR, {1: 2**64 - 1, 2: 3, 3: "Failed to authenticate"})
+
+    (secrets / "client").write_text(CLIENT_SECRET)
+    namespace.set_policy("permissions/nixie", ["consume", "produce"])
+    namespace.publish("orders")
+    namespace.publish(DLQ, wire.entry(b"a"))
+    with OAuth2Server() as issuer:
+        source.add("?probe=false", url=proxy.url, dead=[DLQ], options={"auth": "oauth2", **issuer.options()})
+        assert source.payloads(1) == [b"a"]
+        proxy.rules[wire.RECEIPT] = refuse
+        source.redrive(topic="orders")
+        wait_for(lambda: len(issuer.issued) > 1)
+        wait_for(lambda: "refused the connection: Failed to authenticate" in source.server.stderr())
