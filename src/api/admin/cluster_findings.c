@@ -1,5 +1,6 @@
 #include "api/admin/cluster_findings.h"
 
+#include "api/admin/credential_report.h"
 #include "api/admin/scrub_report.h"
 #include "api/view.h"
 #include "net/forwarded.h"
@@ -176,6 +177,7 @@ void cluster_findings_reply(const struct cluster_view *v, struct reply *reply) {
     struct findings all;
     findings_begin(&all, reply);
     cluster_findings(v, put_finding, &all);
+    cluster_credential_finding(put_finding, &all);
     scrub_findings_of_node(v, put_finding, &all);
     findings_end(&all);
 }

@@ -72,6 +72,10 @@ void credential_metrics_put(const struct sources *all, struct span permitted, st
     }
 }
 
+void cluster_credential_metrics_put(struct buf *out) {
+    credential_metrics_put(NULL, span_of(NULL, 0), out);
+}
+
 /* -- the doctor ------------------------------------------------------------------------------ */
 
 static void report(const char *code, const char *queue, const char *owner,

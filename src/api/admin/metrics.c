@@ -4,6 +4,7 @@
 #include "api/admin/metrics.h"
 
 #include "api/access.h"
+#include "api/admin/credential_report.h"
 #include "api/admin/source_metrics.h"
 #include "api/front.h"
 #include "engine/queues.h"
@@ -570,8 +571,10 @@ void handle_metrics(struct call *c) {
         /* What it counts may come to nothing, and a counter that goes back looks like a jump: nothing is
          * told but that. */
         c->reply.content_type = METRICS_TYPE;
-        if (call_permits(c, ACTION_MONITOR, WHOLE_SERVER))
+        if (call_permits(c, ACTION_MONITOR, WHOLE_SERVER)) {
             metrics_put_cluster(c->reply.body, c->service);
+            cluster_credential_metrics_put(c->reply.body);
+        }
         return;
     }
     struct metrics *m = mem_alloc(sizeof *m);

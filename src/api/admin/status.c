@@ -3,6 +3,7 @@
 #include "api/access.h"
 #include "api/admin/cluster_findings.h"
 #include "api/admin/cluster_metrics.h"
+#include "api/admin/credential_report.h"
 #include "api/admin/view_cluster.h"
 #include "api/front.h"
 #include "api/view.h"
@@ -46,6 +47,7 @@ static void get_readiness(const struct cluster_view *v, struct reply *reply) {
 static void get_metrics(const struct cluster_view *v, struct reply *reply) {
     reply->content_type = METRICS_TYPE;
     cluster_metrics_put_node(v, reply->body);
+    cluster_credential_metrics_put(reply->body);
 }
 
 static void get_cluster(const struct cluster_view *v, struct reply *reply) {

@@ -1,5 +1,7 @@
 """OAUTHBEARER with the token of Amazon MSK, for sources and for the cluster, and a source's properties file."""
 import base64
+import contextlib
+import http.client
 import urllib.parse
 
 import pytest
@@ -10,6 +12,7 @@ from botocore.credentials import Credentials
 from lib.aws_identity import AwsIdentity
 from lib.client import Client
 from lib.cluster import LOST, Node
+from lib.kafka import free_ports
 from lib.kafka_client import unique
 from lib.kafka_source import KafkaSource, eventually, spring
 from lib.server import run
@@ -142,18 +145,25 @@ def test_the_cluster_renews_its_token_after_an_outage(listener, aws, tmp_path):
 
     aws.lifetime = 2
     listener.set(brief=True)
-    node = Node(tmp_path, "a", url, "--kafka-properties", properties)
+    status = f"127.0.0.1:{free_ports(1)[0]}"
+    node = Node(tmp_path, "a", url, "--kafka-properties", properties, "--status-http", status)
     node.env |= env
     with node:
         eventually(lambda: ask("POST", "/queues/work/messages", {"payload": "before"}), lambda reply: reply and reply.status < 300)
         aws.hook = lambda request: (503, "")
-        eventually(lambda: ask("GET", "/doctor"), lambda reply: reply and ("D120", "critical") in [
-            (f["code"], f["severity"]) for f in reply.json.get("findings", [])])
-        eventually(lambda: ask("GET", "/metrics"),
-                   lambda reply: reply and b'nixie_credentials_failing{source="",use="cluster",method="aws"} 1' in reply.body)
+        listener.set(refuse=True)
+        eventually(lambda: ask("GET", "/doctor"), lambda reply: reply and {("D50", "critical"), ("D120", "critical")} <= {
+            (f["code"], f["severity"]) for f in reply.json.get("findings", [])})
+        failing = b'nixie_credentials_failing{source="",use="cluster",method="aws"} 1'
+        eventually(lambda: ask("GET", "/metrics"), lambda reply: reply and failing in reply.body)
+        for path, text in ("/metrics", failing), ("/doctor", b'"D120"'):
+            with contextlib.closing(http.client.HTTPConnection(status, timeout=120)) as connection:
+                connection.request("GET", path)
+                assert text in connection.getresponse().read()
         earlier = set(aws.keys)
-        listener.set(brief=False)
+        listener.set(refuse=False)
         aws.lifetime, aws.hook = 3600, None
         eventually(lambda: set(signers(aws, listener)) - earlier)
+        listener.set(brief=False)
         eventually(lambda: ask("POST", "/queues/work/messages", {"payload": "after"}), lambda reply: reply and reply.status < 300)
         assert not [value for value in aws.secret_values() if value in node.stderr()]
