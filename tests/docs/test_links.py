@@ -4,7 +4,16 @@ import re
 from lib.server import ROOT
 
 FOLDERS = ["bench", "docs", "examples", "tests"]
-PAGES = [*ROOT.glob("*.md"), *(page for folder in FOLDERS for page in (ROOT / folder).rglob("*.md") if "node_modules" not in page.parts)]
+PAGES = [*ROOT.glob("*.md"), *ROOT.glob("clients/*/README.md"),
+         *(page for folder in FOLDERS for page in (ROOT / folder).rglob("*.md") if "node_modules" not in page.parts)]
+
+# The addresses that released programs and alert rules print. Never remove one.
+PRINTED_PAGES = ["cluster.md", "cluster-recovery.md", "doctor.md", "kafka.md", "runbook.md", "settings.md"]
+PRINTED_ALERTS = """BackupStale BalanceBroken BreakerOpen CertificateExpires ConsumerStalled DeadLetters DeadLettersExpired
+    DeadLettersExpireSoon DeathRateStep DeathsOutrunRedrives DescriptorsRunOut DiskFillsUp DiskNearlyFull Down KafkaErrors LogFull
+    LogMovedAside MemoryFull MemoryNearlyFull NewCause NobodyClaims NodeAway NodeBehind NothingConfirmed QueuePaused RedriveDiesAgain
+    Restarts RetentionHalfUsed RetentionNearlyUsed ServerErrors SettingsDiffer SourceFailing SourceLag SourceLostRecords
+    SourceWarning""".split()
 
 
 def prose(page):
@@ -43,12 +52,18 @@ def test_relative_links_resolve():
 
 
 def test_references_in_sources_and_alerts_resolve():
-    sources = [*ROOT.glob("src/**/*.[ch]"), *ROOT.glob("man/*.1"), ROOT / "src/api/openapi.json", ROOT / "dist/alerts.yml"]
+    sources = [*ROOT.glob("src/**/*.[ch]"), *ROOT.glob("man/*.1"), ROOT / "src/api/openapi.json", ROOT / "dist/alerts.yml",
+               *ROOT.glob("dist/helm/**/*.yaml"), ROOT / "ARCHITECTURE.md", ROOT / "CONTRIBUTING.md"]
     links = {link for source in sources for link in re.findall(r"docs/[\w/-]+\.md(?:#[\w-]+)?", source.read_text())}
     assert "docs/runbook.md#nixiedown" in links
     assert [link for link in links if not resolves(ROOT / "README.md", link)] == []
 
 
+def test_addresses_that_releases_print_resolve():
+    links = [*PRINTED_PAGES, *(f"runbook.md#nixie{alert.lower()}" for alert in PRINTED_ALERTS)]
+    assert [link for link in links if not resolves(ROOT / "docs/README.md", link)] == []
+
+
 def test_index_lists_every_page():
-    pages = {page.name for page in ROOT.glob("docs/*.md")} - {"README.md"}
-    assert pages - set(relative_links(ROOT / "docs/README.md")) == set()
+    pages = {str(page.relative_to(ROOT / "docs")) for page in ROOT.glob("docs/**/*.md") if page.parent.name != "decisions"}
+    assert pages - {"README.md", *PRINTED_PAGES} - set(relative_links(ROOT / "docs/README.md")) == set()

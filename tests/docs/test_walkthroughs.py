@@ -1,4 +1,4 @@
-"""Runs the examples of the README, the tutorial and the worker guide against an empty server."""
+"""Runs the examples of the README, the tutorial, the concepts page and the worker guide against an empty server."""
 import pathlib
 import re
 import subprocess
@@ -26,7 +26,7 @@ def server_env(start):
     return {"NIXIE_SERVER": f"http://127.0.0.1:{start(test_clock=False).port}"}
 
 
-@pytest.mark.parametrize("page", ["README.md", "docs/tutorial.md"])
+@pytest.mark.parametrize("page", ["README.md", "docs/tutorial.md", "docs/concepts.md"])
 def test_commands_print_the_documented_output(page, server_env, tmp_path):
     """Each `sh` block must succeed, and its output must contain the `text` block that follows it."""
     build = tmp_path / "build"

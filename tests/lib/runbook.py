@@ -29,6 +29,11 @@ def run(heading, env=None, cwd=None, block=0, page="docs/runbook.md", replace=No
     for placeholder, value in (replace or {}).items():
         assert placeholder in text, f"{placeholder} is not in:\n{text}"
         text = text.replace(placeholder, str(value))
+    return run_commands(text, env, cwd)
+
+
+def run_commands(text, env=None, cwd=None):
+    """Runs shell commands as `run` does."""
     env = environment({name: str(value) for name, value in (env or {}).items()})
     with tempfile.TemporaryDirectory() as folder:
         (pathlib.Path(folder) / "nixie").symlink_to(pathlib.Path(NIXIE).resolve())

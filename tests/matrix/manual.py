@@ -20,7 +20,9 @@ A combination is excluded only if a protocol cannot express the feature. Those c
 
 {features}
 
-The [rules for consumers](consumers.md) are tested with every pair of streaming protocols.
+The [rules for consumers](consumers.md) are tested with every pair of streaming protocols. Only HTTP carries a worker's exception
+itself. Workers of the other protocols report it with a [hook](writing-a-worker.md#keep-an-existing-worker) or through
+[OpenTelemetry](opentelemetry.md).
 
 ## Producers
 
