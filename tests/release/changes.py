@@ -5,7 +5,7 @@ import ast
 def definitions(source):
     """Everything that a module's own statements name, each with all statements that do."""
     named = {}
-    for node in ast.parse(source).body:
+    for node in parse_without_docstrings(source).body:
         names = {node.name} if hasattr(node, "name") else {
             part.asname or part.name.partition(".")[0] if isinstance(part, ast.alias) else part.id for part in ast.walk(node)
             if isinstance(part, ast.alias) or isinstance(part, ast.Name) and not isinstance(part.ctx, ast.Load)}
@@ -37,12 +37,20 @@ def is_docstring(node):
     return isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant) and isinstance(node.value.value, str)
 
 
+def parse_without_docstrings(source):
+    tree = ast.parse(source)
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef):
+            node.body = [statement for statement in node.body if not is_docstring(statement)]
+    return tree
+
+
 def changed_tests(old, new):
     """Names of the tests, and classes of them, of `old` that `new` does not have as they were."""
     old, new = definitions(old), definitions(new)
 
     def text(name, named):
-        return [ast.dump(node) for node in named.get(name, []) if not is_docstring(node)]
+        return [ast.dump(node) for node in named.get(name, [])]
 
     differ = {name for name in old.keys() | new.keys() if text(name, old) != text(name, new)}
     return [name for name in old if name.lower().startswith("test") and (used(name, old) | used(name, new)) & differ]

@@ -23,6 +23,7 @@ def test_which_tests_changed():
 
     everything = ["test_queue", "test_alone", "test_rows"]
     assert changed_tests(OLD, OLD) == after("What it is", "What it was") == after("assert 1", "assert  1  # sure") == []
+    assert after("def helper(): ", 'def helper(): "Reads a page."; ') == []
     assert after("assert 1", "assert 2") == after("test_alone", "test_by_itself") == ["test_alone"]
     assert after("[1, 2]", "[1]") == ["test_rows"]
     assert after("LIMIT = 3", "LIMIT = 4") == after("def helper(): return LIMIT", "from lib import helper") == ["test_queue"]

@@ -84,7 +84,9 @@ def test_what_was_asked_of_a_release_holds(release, changed, tree):
     for name in changed:
         today = tree / name
         source = reworded(release / name, {"client", "server"})
-        tests = changed_tests(source, today.read_text() if today.exists() else "")
+        # A moved page is no change. The source that runs keeps the old address, because it reads the released manual.
+        with_moved_pages = reworded(release / name, {"client", "server", "manual"})
+        tests = changed_tests(with_moved_pages, today.read_text() if today.exists() else "")
         nodes += [f"{name}::{test}" for test in tests if f"{name}::{test}" not in reasons]
         today.write_text(source)
     if not nodes:
