@@ -11,6 +11,7 @@
 #   make demo-outage  an outage, met by fixed retries and by a breaker
 #   make demo-kafka  a Spring Kafka consumer with a bug: causes, redrive, and every record accounted for
 #   make bench     throughput, latency, memory and restart beside Redis
+#   make docs      the manual as a searchable site: build-docs/index.html
 #   make lint      layers, headers, lengths, banned functions, format, static analysis
 #   make sim       the simulator with a fresh seed, or with SEED=n
 #   make fuzz      every fuzz target for FUZZ_SECONDS (60) each, keeping what it finds in build-fuzz/corpus
@@ -33,7 +34,7 @@ ADDRESS ?= 127.0.0.1:8072
 DATA ?= data
 
 .PHONY: all program run test test-all conformance test-clients test-cluster demo demo-outage bench lint sim fuzz asan tsan without-amqp fuzz-build \
-	demo-kafka format deb install uninstall clean
+	demo-kafka docs format deb install uninstall clean
 # One verb after the other: what builds has all cores.
 .NOTPARALLEL:
 
@@ -74,6 +75,10 @@ demo-kafka: needs-demo-kafka program
 bench: needs-test all
 	@bench/run
 
+docs: needs-docs
+	@/usr/bin/python3 -B -m mkdocs build --strict
+	@echo 'To read and search it: python3 -m http.server --bind 127.0.0.1 --directory build-docs'
+
 lint: needs-lint
 	@scripts/lint
 
@@ -95,7 +100,7 @@ without-amqp: build-without-amqp/build.ninja
 fuzz-build: build-fuzz/build.ninja
 	@$(NINJA) -C build-fuzz
 
-NEEDS = $(addprefix needs-,build deb lint fuzz demo demo-kafka quick test conformance)
+NEEDS = $(addprefix needs-,build deb docs lint fuzz demo demo-kafka quick test conformance)
 .PHONY: $(NEEDS)
 $(NEEDS): needs-%:
 	@scripts/setup $*
@@ -132,4 +137,4 @@ uninstall: build/build.ninja
 	@scripts/install --remove "$(PREFIX)" "$(DESTDIR)"
 
 clean:
-	rm -rf build build-asan build-tsan build-without-amqp build-fuzz build-lint build-deb
+	rm -rf build build-asan build-tsan build-without-amqp build-fuzz build-lint build-deb build-docs
