@@ -20,6 +20,7 @@ GUIDES = {
     "retries": '"max_deliveries":20',
     "routing-rules": '"review":true',
     "seek": '{\\"order\\": 17}',
+    "stack-traces": '"!com.shop.retry."',
 }
 
 
