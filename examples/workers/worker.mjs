@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// usage: worker.mjs URL QUEUE. Copy it into a project that has the library installed (docs/typescript.md).
+// usage: worker.mjs URL QUEUE. Copy it into a project that has the library installed (docs/workers/typescript.md).
 import { work } from 'nixie';
 
 function handle(message) {

@@ -2,7 +2,7 @@
  * formats what they answer; it decides nothing about queues. Loop thread.
  *
  * Source of what it does: the AMQP 0-9-1 specification, and where RabbitMQ's brokers and clients
- * agree on more, or on something else, that. docs/amqp.md says what differs and why. */
+ * agree on more, or on something else, that. docs/protocols/amqp.md says what differs and why. */
 #pragma once
 
 #include "net/conn.h"
@@ -13,7 +13,7 @@ extern const struct front amqp_front; /* front.c; absent.c in a program without 
 struct amqp; /* the front end of one server */
 
 struct amqp_config {
-    const char *product, *version; /* told to clients; see docs/amqp.md */
+    const char *product, *version; /* told to clients; see docs/protocols/amqp.md */
     bool keeps_integers;           /* integer headers are not widened */
     int64_t ack_timeout_ms;        /* 0 = none */
 };

@@ -109,7 +109,7 @@ static void print_findings(const struct log_findings *f, int64_t us) {
     if (f->damaged.count > 0)
         printf("records with damaged data: %" PRIu64
                "; a server starts on this log, and sets aside "
-               "the messages that need them (docs/damage.md)\n",
+               "the messages that need them (docs/operations/damaged-data.md)\n",
                f->damaged.count);
 }
 

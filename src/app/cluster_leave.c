@@ -34,7 +34,7 @@ static const char *find_end(struct log_config *config, struct node *saved) {
     if (e == -ENOENT)
         return "not the data directory of a cluster node: it has no file replica";
     if (e == -EBADMSG)
-        return "the file replica is damaged (see docs/cluster-recovery.md)";
+        return "the file replica is damaged (see docs/operations/cluster-recovery.md)";
     if (e < 0)
         return strerror(-e);
     if (saved->judge.end % saved->judge.segment_bytes == 0)

@@ -81,7 +81,7 @@ static int repair(struct repairing *r, const struct log_ranges *damage, uint64_t
         return 0;
     return fail(backup, result.has_diverged
                             ? "is a backup of another log, or of another history of this one"
-                            : "cannot replace the remaining parts (see docs/scrub.md)");
+                            : "cannot replace the remaining parts (see docs/operations/scrub.md)");
 }
 
 int repair_files_run(const char *path, const char *backup) {

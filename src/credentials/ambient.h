@@ -1,4 +1,4 @@
-/* Where the machine's own identity may be used (docs/credentials.md#the-machines-identity). The two settings are
+/* Where the machine's own identity may be used (docs/sources/credentials.md#the-machines-identity). The two settings are
  * process-wide. Any thread. */
 #pragma once
 

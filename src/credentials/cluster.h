@@ -1,5 +1,5 @@
 /* The credentials of the cluster's own Kafka connection, selected by the `nixie.` lines of its properties file
- * (docs/credentials.md#the-clusters-connection). All clients of a process share one provider. Any thread. */
+ * (docs/sources/credentials.md#the-clusters-connection). All clients of a process share one provider. Any thread. */
 #pragma once
 
 #include "credentials/provider.h"

@@ -1,5 +1,5 @@
 /* The method `google`: application default credentials, or the key file that the option `credentials` names
- * (docs/credentials-google.md). */
+ * (docs/sources/credentials-google.md). */
 #pragma once
 
 #include "credentials/method.h"

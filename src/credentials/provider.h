@@ -1,5 +1,5 @@
 /* Obtains and renews the short-lived credential of one source, schema registry or cluster connection
- * (docs/credentials.md). Any thread.
+ * (docs/sources/credentials.md). Any thread.
  *
  * 1. A provider does nothing until its credential is first requested. Its own thread then makes all requests.
  * 2. While it holds a valid credential, no caller waits for a renewal, and a failed renewal changes only the state.

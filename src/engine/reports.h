@@ -1,4 +1,4 @@
-/* Errors that workers report by a message's id or trace context (docs/reporting-errors.md). Loop thread. */
+/* Errors that workers report by a message's id or trace context (docs/workers/reporting-errors.md). Loop thread. */
 #pragma once
 
 #include "base/err.h"

@@ -57,7 +57,7 @@ void engine_keep_succeeded(struct engine *e, unsigned percent);
  * standby calls it after applying records. */
 void engine_report_demand(const struct engine *e, struct log *log);
 
-/* Data given up on a full disk since the start (docs/disk-space.md). */
+/* Data given up on a full disk since the start (docs/operations/disk-space.md). */
 struct space_losses {
     uint64_t discards_evicted, failures_shortened, histories_dropped, audit_entries_dropped;
     uint64_t kept_copies_evicted; /* also counts those that the memory limit evicted */

@@ -56,8 +56,8 @@ void log_damage_report(struct log *log, struct log_damage damage, const char *ca
         return;
     char name[LOG_NAME_BYTES];
     log_segment_name(name, segment_of(log, damage.position));
-    log_warn("damaged data in file %s, offset %" PRIu64 ": %s; see docs/damage.md", name,
-             offset_of(log, damage.position), cause);
+    log_warn("damaged data in file %s, offset %" PRIu64 ": %s; see docs/operations/damaged-data.md",
+             name, offset_of(log, damage.position), cause);
 }
 
 size_t log_damage_list(struct log *log, struct log_damage *out, size_t max) {

@@ -1,4 +1,4 @@
-/* The manifest and checksum of a dead-letter export (docs/dead-letters-export.md). Any thread. */
+/* The manifest and checksum of a dead-letter export (docs/guides/export-import.md). Any thread. */
 #pragma once
 
 #include "base/bytes.h"

@@ -1,4 +1,4 @@
-/* The decisions of people about a cause group (docs/causes.md). Plain data; any thread. */
+/* The decisions of people about a cause group (docs/guides/causes.md). Plain data; any thread. */
 #pragma once
 
 #include "base/bytes.h"

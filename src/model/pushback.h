@@ -1,5 +1,5 @@
 /* What a failed delivery says about its consumer, as opposed to its message. The queue's rules take precedence for the message
- * (docs/webhooks.md#responses). */
+ * (docs/guides/webhooks.md#responses). */
 #pragma once
 
 enum pushback {

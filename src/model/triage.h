@@ -81,7 +81,7 @@ bool job_counts_hold(const struct job_counts *c);
 
 /* -- patches: what a job or an edit changes in a letter's copy ------------------------------- */
 
-/* The form of docs/http-api.md: [{"op": "set", "path": "payload.customer.id", "value": 7}, ...].
+/* The form of docs/protocols/http-api.md: [{"op": "set", "path": "payload.customer.id", "value": 7}, ...].
  * Checked when the job is made (patch_check), kept as text, applied letter by letter. */
 
 /* Adds errors about `patch` (any JSON value) under `field`. */

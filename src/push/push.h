@@ -1,4 +1,4 @@
-/* Webhook push (docs/webhooks.md): the server is the worker of each queue whose policy has the member `push`. It is a front
+/* Webhook push (docs/guides/webhooks.md): the server is the worker of each queue whose policy has the member `push`. It is a front
  * end without a listener, so it runs on the leader only. Loop thread. */
 #pragma once
 

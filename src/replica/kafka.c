@@ -129,7 +129,7 @@ static void handle_events(struct kafka *k) {
     if (kafka_monitor_is_topic_missing(k->monitor))
         snprintf(k->trouble, sizeof k->trouble,
                  "there is no topic %s: `nixie cluster init` creates one for a new cluster; if it "
-                 "was deleted, see docs/cluster-recovery.md",
+                 "was deleted, see docs/operations/cluster-recovery.md",
                  k->topic);
 }
 

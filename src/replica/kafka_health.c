@@ -29,15 +29,17 @@ static const struct kafka_error kinds[KAFKA_ERROR_KINDS] = {
     [KAFKA_ERROR_TRIM] = {.kind = "trim",
                           .advice =
                               "grant the Delete permission on the topic; it grows until then"},
-    [KAFKA_ERROR_TOPIC] = {.kind = "topic",
-                           .advice =
-                               "restore the topic settings and permissions listed in docs/kafka.md",
-                           .is_critical = true},
+    [KAFKA_ERROR_TOPIC] =
+        {.kind = "topic",
+         .advice =
+             "restore the topic settings and permissions listed in docs/operations/kafka-for-clusters.md",
+         .is_critical = true},
     [KAFKA_ERROR_REPLICATION] = {.kind = "replication",
                                  .advice =
                                      "keep three replicas in sync, with min.insync.replicas=2"},
     [KAFKA_ERROR_RETENTION] = {.kind = "retention",
-                               .advice = "see Incomplete topic in docs/cluster-recovery.md",
+                               .advice =
+                                   "see Incomplete topic in docs/operations/cluster-recovery.md",
                                .is_critical = true},
 };
 

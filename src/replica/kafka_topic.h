@@ -1,4 +1,4 @@
-/* Creates and inspects the topic that holds a cluster's log (docs/kafka.md). All calls block: they
+/* Creates and inspects the topic that holds a cluster's log (docs/operations/kafka-for-clusters.md). All calls block: they
  * are not for the loop thread. */
 #pragma once
 

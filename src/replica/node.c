@@ -446,7 +446,8 @@ static enum node_event on_record(struct node *n, const struct carried *c, struct
     if (err == ERR_VERSION)
         return fail(ret, "another node is of a newer version: upgrade this one");
     if (err != OK)
-        return fail(ret, "a record in the topic is damaged (see docs/cluster-recovery.md)");
+        return fail(ret,
+                    "a record in the topic is damaged (see docs/operations/cluster-recovery.md)");
     bool is_loss = shows_loss(j, &e);
     enum verdict verdict = judge_record(j, c->offset, &e, c->value);
     if (verdict == VERDICT_FOREIGN)
@@ -483,7 +484,7 @@ static enum node_event on_end(struct node *n, struct node_news *ret) {
     if (!n->judge.is_begun && (n->knows_log_id || n->has_orphans))
         return fail(
             ret, "the topic does not hold the log: it was recreated, or Kafka deleted its records. "
-                 "Local data is unchanged (see docs/cluster-recovery.md)");
+                 "Local data is unchanged (see docs/operations/cluster-recovery.md)");
     n->is_at_end = n->has_read = true;
     n->is_scanning = false;
     return NODE_NOTHING;

@@ -43,7 +43,7 @@ static int move_aside(const struct log_config *c, uint64_t position, uint32_t id
     snprintf(name, sizeof name, "aside-%08" PRIx32, id);
     log_error("cluster: the local log differs from the topic at position %" PRIu64
               " and may hold acknowledged messages that the cluster lacks; moving it aside to %s "
-              "in the data directory (see docs/cluster-recovery.md)",
+              "in the data directory (see docs/operations/cluster-recovery.md)",
               position, name);
     return files_move_aside(c, name);
 }

@@ -19,7 +19,7 @@
 #define STALL_MS 4000 /* a full standby without a new checkpoint for this long is stuck */
 #define WARNING_FIRST_MS 5000
 #define WARNING_REPEAT_MS 60000
-#define SEE_MANUAL " (see docs/cluster-recovery.md)"
+#define SEE_MANUAL " (see docs/operations/cluster-recovery.md)"
 
 static_assert(PIECE_WHOLE == LOG_PIECE_WHOLE && PIECE_ENDS_SEGMENT == LOG_PIECE_ENDS_SEGMENT,
               "the log's pieces go out as they are");

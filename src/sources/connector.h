@@ -1,4 +1,4 @@
-/* The interface between the source runner and one kind of broker (docs/sources.md).
+/* The interface between the source runner and one kind of broker (docs/sources/overview.md).
  *
  * 1. A connector knows nothing of the engine or the event loop. Its calls block, on threads that the
  *    runner owns. A handle is used by one thread at a time; different handles run concurrently.

@@ -1,4 +1,4 @@
-/* Applies a source's current dialects and mapping to its stored dead letters (docs/dialects.md). Loop thread. */
+/* Applies a source's current dialects and mapping to its stored dead letters (docs/sources/frameworks.md). Loop thread. */
 #pragma once
 
 #include "engine/sources/remap.h"

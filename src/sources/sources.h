@@ -1,4 +1,4 @@
-/* Runs the sources that the engine stores (docs/sources.md). Loop thread, on the leader only. */
+/* Runs the sources that the engine stores (docs/sources/overview.md). Loop thread, on the leader only. */
 #pragma once
 
 #include "base/bytes.h"

@@ -18,7 +18,7 @@ struct operation {
 /* NULL: there is none of that name. */
 const struct operation *operation_find(struct span name);
 
-/* Each is as AWS's reference of that name says (docs/sqs.md: what differs). */
+/* Each is as AWS's reference of that name says (docs/protocols/sqs.md: what differs). */
 void add_permission(struct call *c);
 void cancel_message_move_task(struct call *c);
 void change_message_visibility(struct call *c);

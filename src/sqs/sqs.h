@@ -1,5 +1,5 @@
 /* Amazon SQS, a front end over HTTP that shares the port of Nixie's own API. It decides nothing about queues:
- * docs/sqs.md says what its words are here. Loop thread.
+ * docs/protocols/sqs.md says what its words are here. Loop thread.
  *
  *     request -> handler.c -> json.c or form.c (what came, as one tree of members) -> operations.c (the table)
  *         -> an operation (queues.c, tags.c, ...) -> answer.c (the same result in JSON or XML) or faults.c (the table) */

@@ -1,4 +1,4 @@
-"""Messages that a framework publishes to an error queue become dead letters of their origin (docs/error-queues.md)."""
+"""Messages that a framework publishes to an error queue become dead letters of their origin (docs/guides/error-queues.md)."""
 import json
 
 import pika
@@ -92,7 +92,7 @@ def test_the_setting_is_off_by_default_and_other_messages_stay_ordinary(shop):
 
 
 def test_a_pattern_policy_covers_masstransit_and_a_queue_overrides_it(shop):
-    runbook.run("Many error queues", shop.env, page="docs/error-queues.md")
+    runbook.run("Many error queues", shop.env, page="docs/guides/error-queues.md")
     shop.api.queue("audit_error").put(error_queue=False)
     shop.channel.queue_declare("orders_error", durable=True)
     for queue in "orders_error", "audit_error":

@@ -1,4 +1,4 @@
-"""Spring AMQP's RepublishMessageRecoverer with Nixie as its broker, and the commands of docs/error-queues.md."""
+"""Spring AMQP's RepublishMessageRecoverer with Nixie as its broker, and the commands of docs/guides/error-queues.md."""
 import pytest
 
 from lib import java, runbook
@@ -8,7 +8,7 @@ from lib.observe import eventually
 from lib.server import ROOT, Server
 from lib.storage import server_env
 
-PAGE = "docs/error-queues.md"
+PAGE = "docs/guides/error-queues.md"
 APPLICATION = ROOT / "tests/sources/rabbitmq/apps/spring"
 
 

@@ -1,4 +1,4 @@
-"""A wrong system clock, a long downtime and a restore (docs/time.md)."""
+"""A wrong system clock, a long downtime and a restore (docs/operations/clock.md)."""
 import calendar
 import re
 import time

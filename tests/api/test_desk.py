@@ -135,6 +135,6 @@ def test_a_server_without_a_token_needs_none(server):
 
 def test_every_check_of_the_doctor_has_a_title():
     root = pathlib.Path(__file__).parents[2]
-    documented = re.findall(r"^\| (D\d+) ", (root / "docs/doctor.md").read_text(), re.MULTILINE)
+    documented = re.findall(r"^\| (D\d+) ", (root / "docs/reference/doctor.md").read_text(), re.MULTILINE)
     titled = re.findall(r"^  (D\d+): ", (root / "src/desk/page/screens/doctor.tsx").read_text(), re.MULTILINE)
     assert documented and set(titled) == set(documented)

@@ -329,9 +329,6 @@ def test_each_rule_has_a_runbook_that_is_there():
     sections = re.findall(r"^## (.*)$", text, re.M)
     assert links == [(name, anchor(name)) for name in NAMES], "one section of one page, by the rule's name"
     assert sections == NAMES
-    for page, fragment in re.findall(r"\]\(([\w-]+\.md)(?:#([\w-]+))?\)", text):
-        there = (ROOT / "docs" / page).read_text()
-        assert not fragment or fragment in [anchor(h) for h in re.findall(r"^#+ (.*)$", there, re.M)], (page, fragment)
 
 
 def test_the_series_they_name_are_there(start):

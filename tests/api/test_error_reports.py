@@ -1,4 +1,4 @@
-"""POST /queues/{queue}/errors by message id and trace context (docs/reporting-errors.md)."""
+"""POST /queues/{queue}/errors by message id and trace context (docs/workers/reporting-errors.md)."""
 import base64
 import calendar
 import json
@@ -72,7 +72,7 @@ def test_a_late_error_moves_its_letter_once(world):
 def test_the_example_of_the_manual(world):
     q = world.queue("orders")
     fail(q, **named("order-1042"))
-    runbook.run("Reporting errors", page="docs/reporting-errors.md", replace={"8072": world.server.port})
+    runbook.run("Reporting errors", page="docs/workers/reporting-errors.md", replace={"8072": world.server.port})
     eventually(lambda: errors(q) == ["the card has expired"])
 
 

@@ -1,4 +1,4 @@
-"""GET /openapi.json says what docs/http-api/ says and what the server does."""
+"""GET /openapi.json says what docs/protocols/http-api/ says and what the server does."""
 import itertools
 import re
 import socket
@@ -23,8 +23,8 @@ def plain(path):
 
 
 def documented():
-    """(method, path) of every route that the pages in docs/http-api/ name."""
-    text = "".join(page.read_text() for page in (ROOT / "docs/http-api").glob("*.md"))
+    """(method, path) of every route that the pages in docs/protocols/http-api/ name."""
+    text = "".join(page.read_text() for page in (ROOT / "docs/protocols/http-api").glob("*.md"))
     found = {(m.lower(), p.split("?")[0]) for m, p in re.findall(r"`(GET|PUT|POST|PATCH|DELETE) (/[^`\s]*)`", text)}
     return {(m, plain(p)) for m, p in found}
 

@@ -1,4 +1,4 @@
-"""Masks, filters, search, `group_by` and the display read a payload in the same way (docs/payloads.md)."""
+"""Masks, filters, search, `group_by` and the display read a payload in the same way (docs/guides/payloads.md)."""
 import base64
 import bz2
 import gzip

@@ -1,5 +1,5 @@
 """The golden path, from the page at 03:00 to the post-mortem, on a server with 100,000 dead letters. Its commands are those that
-docs/dead-letters.md teaches, and the test holds the two together. Prints its steps and their times beside the budget."""
+docs/guides/dead-letters.md teaches, and the test holds the two together. Prints its steps and their times beside the budget."""
 import contextlib
 import http.client
 import itertools
@@ -355,8 +355,8 @@ def the_books(path, server):
 
 
 def taught():
-    """The commands in docs/dead-letters.md that come after a prompt."""
-    text = (ROOT / "docs" / "dead-letters.md").read_text()
+    """The commands in docs/guides/dead-letters.md that come after a prompt."""
+    text = (ROOT / "docs/guides/dead-letters.md").read_text()
     return [shape(shlex.split(line.partition(" > ")[0])) for line in re.findall(r"^    \$ nixie (.*)", text, re.M)]
 
 

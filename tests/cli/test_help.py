@@ -64,7 +64,7 @@ def test_version_command_includes_the_commit():
 
 
 def test_overview_groups_commands_like_the_manual():
-    rows = re.findall(r"^\| ([^|]+) \| (`[^|]+) \|", pathlib.Path(ROOT, "docs/commands.md").read_text(), re.M)
+    rows = re.findall(r"^\| ([^|]+) \| (`[^|]+) \|", pathlib.Path(ROOT, "docs/reference/commands.md").read_text(), re.M)
     groups = re.findall(r"^(.+):\n((?:  [a-z].*\n)+)", run("--help").stdout, re.M)
     documented = {task: set(re.findall(r"`([a-z-]+)", commands)) for task, commands in rows}
     assert documented and documented == {task: {line.split()[0] for line in lines.splitlines()} for task, lines in groups}

@@ -9,7 +9,7 @@ from lib.server import ROOT, run
 
 def test_example_of_the_manual(start):
     server = start(test_clock=False)
-    example = re.search(r"```sh\n(.*?)```", (ROOT / "docs/topics.md").read_text(), re.S)[1]
+    example = re.search(r"```sh\n(.*?)```", (ROOT / "docs/guides/topics.md").read_text(), re.S)[1]
     for line in example.splitlines():
         done = run(*shlex.split(line)[1:], "-o", "table", "--server", f"http://{server.host}:{server.port}")
         assert done.returncode == 0, done.stderr

@@ -15,7 +15,7 @@ def version():
     ("debian/changelog", r"\Anixie \((.*?)\)"),
     ("dist/helm/nixie/Chart.yaml", r'^(?:version: |appVersion: ")([\d.]+)'),
     ("src/api/openapi.json", r'^  "version": "(.*)"'),
-    ("docs/cluster.md", r"^\w +(?:leader|standby) +\d+ +(\S+)"),
+    ("docs/operations/high-availability.md", r"^\w +(?:leader|standby) +\d+ +(\S+)"),
 ])
 def test_files_state_the_version_of_the_program(path, pattern):
     assert set(re.findall(pattern, (ROOT / path).read_text(), re.MULTILINE)) == {version()}

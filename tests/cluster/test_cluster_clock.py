@@ -1,4 +1,4 @@
-"""A node whose system clock is wrong (docs/time.md)."""
+"""A node whose system clock is wrong (docs/operations/clock.md)."""
 import os
 import subprocess
 

@@ -1,4 +1,4 @@
-"""The three-node form of the Helm chart (docs/kubernetes.md)."""
+"""The three-node form of the Helm chart (docs/operations/kubernetes.md)."""
 import contextlib
 
 from lib.client import Client

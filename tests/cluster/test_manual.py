@@ -1,4 +1,4 @@
-"""Runs the commands of docs/cluster.md under load.
+"""Runs the commands of docs/operations/high-availability.md under load.
 
 A machine is a directory with its own ports. Paths and addresses in the commands are mapped to it, and the test plays the parts of systemctl
 and apt. Everything else runs in bash as written."""
@@ -19,7 +19,7 @@ from lib import kafka
 from lib.cluster import wait_until
 from lib.server import NIXIE, ROOT, Server, environment
 
-PAGE = (ROOT / "docs" / "cluster.md").read_text()
+PAGE = (ROOT / "docs/operations/high-availability.md").read_text()
 BLOCKS = {section.partition("\n")[0]: re.findall(r"```sh\n(.*?)```", section, re.S) for section in re.split(r"^#+ ", PAGE, flags=re.M)}
 TOKEN = "manual"
 
@@ -48,7 +48,7 @@ def bootstrap(kafka_cache):
 
 
 class Machine(Server):
-    """A running single server, as docs/operating.md leaves it."""
+    """A running single server, as docs/operations/installation.md leaves it."""
 
     def __init__(self, site, name, program):
         self.site, self.name, self.root = site, name, site.home / f"{name}{next(site.serials)}"

@@ -1,4 +1,4 @@
-"""The procedures of docs/cluster-recovery.md, run with the page's own commands against one real broker."""
+"""The procedures of docs/operations/cluster-recovery.md, run with the page's own commands against one real broker."""
 import contextlib
 import os
 import re
@@ -43,7 +43,7 @@ def roles(cluster):
 
 
 def commands(heading, block, replacements):
-    section = (ROOT / "docs/cluster-recovery.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
+    section = (ROOT / "docs/operations/cluster-recovery.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
     text = re.findall(r"```sh\n(.*?)```", section, re.S)[block]
     text = re.sub(r"sudo (-u nixie )?|-o nixie -g nixie ", "", text)
     for old, new in replacements.items():

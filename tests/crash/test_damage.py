@@ -1,4 +1,5 @@
-"""A damaged message is set aside, and the server keeps serving (docs/damage.md). tests/unit/test_damage*.c cover the engine."""
+"""A damaged message is set aside, and the server keeps serving (docs/operations/damaged-data.md). tests/unit/test_damage*.c cover the
+engine."""
 import json
 
 import pytest

@@ -1,4 +1,4 @@
-"""The setup of docs/single-sign-on.md, with real nginx and oauth2-proxy. Only paths, addresses and TLS differ."""
+"""The setup of docs/operations/single-sign-on.md, with real nginx and oauth2-proxy. Only paths, addresses and TLS differ."""
 import contextlib
 import hashlib
 import re
@@ -15,7 +15,7 @@ from lib.http_proxy import listening, reserved_port
 from lib.rabbitmq import CACHE
 from lib.server import ROOT, Server
 
-PAGE = "docs/single-sign-on.md"
+PAGE = "docs/operations/single-sign-on.md"
 OAUTH2_PROXY = CACHE / "nixie/oauth2-proxy-7.15.1/bin/oauth2-proxy"
 NGINX = """daemon off; master_process off; pid pid; events {}
 http { access_log off; client_body_temp_path body; proxy_temp_path proxy; fastcgi_temp_path f; uwsgi_temp_path u; scgi_temp_path s;

@@ -30,6 +30,6 @@ def test_commands_of_a_guide_work(name, start):
     address = f"127.0.0.1:{server.port}"
     env = {"NIXIE_SERVER": address}
     run("queues", "orders", "--put", "-", stdin=b"{}", env=env).check_returncode()
-    blocks = re.findall(r"^```sh\n(.*?)^```$", (ROOT / f"docs/{name}.md").read_text(), re.MULTILINE | re.DOTALL)
+    blocks = re.findall(r"^```sh\n(.*?)^```$", (ROOT / f"docs/guides/{name}.md").read_text(), re.MULTILINE | re.DOTALL)
     assert blocks
     assert GUIDES[name] in runbook.run_commands("".join(blocks).replace("127.0.0.1:8072", address), env)

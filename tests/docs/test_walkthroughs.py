@@ -26,7 +26,7 @@ def server_env(start):
     return {"NIXIE_SERVER": f"http://127.0.0.1:{start(test_clock=False).port}"}
 
 
-@pytest.mark.parametrize("page", ["README.md", "docs/tutorial.md", "docs/concepts.md"])
+@pytest.mark.parametrize("page", ["README.md", "docs/guides/tutorial.md", "docs/guides/concepts.md"])
 def test_commands_print_the_documented_output(page, server_env, tmp_path):
     """Each `sh` block must succeed, and its output must contain the `text` block that follows it."""
     build = tmp_path / "build"
@@ -46,7 +46,7 @@ def test_commands_print_the_documented_output(page, server_env, tmp_path):
 
 
 def test_example_worker_reports_success_and_failure(server_env):
-    source = dict(code_blocks("docs/writing-a-worker.md"))["python"]
+    source = dict(code_blocks("docs/workers/writing-a-worker.md"))["python"]
     run("enqueue", "emails", "--lines", stdin=b'{"to": "first"}\nnot JSON\n{"to": "last"}\n', env=server_env).check_returncode()
 
     with subprocess.Popen(["timeout", "60", sys.executable, "-c", source], env=environment({**server_env, "PYTHONPATH": str(ROOT / "clients/python")}),

@@ -1,4 +1,4 @@
-"""Named tokens for tests, and the roles that docs/security.md promises for each action."""
+"""Named tokens for tests, and the roles that docs/operations/security.md promises for each action."""
 import itertools
 
 from lib.client import Client

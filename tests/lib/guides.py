@@ -5,7 +5,7 @@ from lib.server import ROOT
 
 
 def samples(page, language):
-    return re.findall(rf"^```{language}\n(.*?)^```$", (ROOT / "docs" / page).read_text(), re.MULTILINE | re.DOTALL)
+    return re.findall(rf"^```{language}\n(.*?)^```$", (ROOT / "docs/workers" / page).read_text(), re.MULTILINE | re.DOTALL)
 
 
 def files(page, language):

@@ -49,7 +49,7 @@ def render(*values, flags=(), required=REQUIRED):
 
 def guide_values(heading):
     """The YAML sample of a section of the guide."""
-    section = (ROOT / "docs/kubernetes.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
+    section = (ROOT / "docs/operations/kubernetes.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
     return yaml.safe_load(re.search(r"```yaml\n(.*?)```", section, re.DOTALL)[1])
 
 

@@ -1,4 +1,4 @@
-"""A naive model of the queues: dictionaries and loops, whole seconds, nothing clever. Written from docs/http-api.md."""
+"""A naive model of the queues: dictionaries and loops, whole seconds, nothing clever. Written from docs/protocols/http-api.md."""
 
 POLICIES = {
     "plain": {},

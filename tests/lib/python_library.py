@@ -41,7 +41,7 @@ def install(folder):
 
 
 def samples(page):
-    return re.findall(r"^```python\n(.*?)^```$", (ROOT / "docs" / page).read_text(), re.MULTILINE | re.DOTALL)
+    return re.findall(r"^```python\n(.*?)^```$", (ROOT / "docs/workers" / page).read_text(), re.MULTILINE | re.DOTALL)
 
 
 @contextlib.contextmanager

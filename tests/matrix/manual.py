@@ -4,7 +4,7 @@ from matrix.adapters import ADAPTERS, CONSUMERS, Unsupported
 from matrix.features import FEATURES
 from matrix.places import PLACES
 
-PAGE = ROOT / "docs/features-by-protocol.md"
+PAGE = ROOT / "docs/protocols/features-by-protocol.md"
 TEMPLATE = """\
 # Features by protocol
 
@@ -20,9 +20,9 @@ A combination is excluded only if a protocol cannot express the feature. Those c
 
 {features}
 
-The [rules for consumers](consumers.md) are tested with every pair of streaming protocols. Only HTTP carries a worker's exception
-itself. Workers of the other protocols report it with a [hook](writing-a-worker.md#keep-an-existing-worker) or through
-[OpenTelemetry](opentelemetry.md).
+The [rules for consumers](../guides/consumers.md) are tested with every pair of streaming protocols. Only HTTP carries a worker's exception
+itself. Workers of the other protocols report it with a [hook](../workers/writing-a-worker.md#keep-an-existing-worker) or through
+[OpenTelemetry](../workers/opentelemetry.md).
 
 ## Producers
 

@@ -1,4 +1,4 @@
-"""An error queue works through every protocol (docs/error-queues.md)."""
+"""An error queue works through every protocol (docs/guides/error-queues.md)."""
 import pytest
 
 from lib.observe import eventually

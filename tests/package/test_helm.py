@@ -1,4 +1,4 @@
-"""The Helm chart and docs/kubernetes.md. The three-node form runs in tests/cluster/test_helm_nodes.py."""
+"""The Helm chart and docs/operations/kubernetes.md. The three-node form runs in tests/cluster/test_helm_nodes.py."""
 import json
 import re
 import ssl
@@ -33,7 +33,7 @@ def test_lint_and_version():
 
 def test_the_installation_of_the_guide_serves_and_keeps_its_data(tmp_path):
     helm("version")
-    runbook.run("Install", {"KUBECONFIG": "/dev/null"}, tmp_path, page="docs/kubernetes.md",
+    runbook.run("Install", {"KUBECONFIG": "/dev/null"}, tmp_path, page="docs/operations/kubernetes.md",
                 replace={"helm install": f"{HELM} template >rendered", "dist/helm/nixie": CHART})
     objects = {(o["kind"], o["metadata"]["name"]): o for o in yaml.safe_load_all((tmp_path / "rendered").read_text())}
     token = (tmp_path / "token").read_text().strip()

@@ -23,8 +23,8 @@ COUNTS = r"""nixie queues --output ndjson | sed 's/^{"queue":"\([^"]*\)".*"accep
 
 def sections():
     """{heading: its commands}"""
-    pages = ("operating", "upgrading", "shards", "troubleshooting")
-    text = "".join((ROOT / f"docs/{page}.md").read_text() for page in pages)
+    pages = ("installation", "upgrading", "shards", "troubleshooting")
+    text = "".join((ROOT / f"docs/operations/{page}.md").read_text() for page in pages)
     found = {part.partition("\n")[0]: re.findall(r"^```sh\n(.*?)^```$", part, re.MULTILINE | re.DOTALL) for part in text.split("\n## ")[1:]}
     return {heading: blocks for heading, blocks in found.items() if blocks}
 

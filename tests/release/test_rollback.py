@@ -1,4 +1,4 @@
-"""The commands of "Roll back" in docs/upgrading.md carry newer dead letters to each release."""
+"""The commands of "Roll back" in docs/operations/upgrading.md carry newer dead letters to each release."""
 import json
 import shutil
 
@@ -11,7 +11,7 @@ from lib.storage import server_env
 
 from .conftest import Released
 
-PAGE = "docs/upgrading.md"
+PAGE = "docs/operations/upgrading.md"
 
 
 def make_letters(server):

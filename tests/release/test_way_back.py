@@ -1,4 +1,5 @@
-"""The way back after an upgrade (docs/upgrading.md): the copy from before; what a newer program wrote is refused, and left as it is."""
+"""The way back after an upgrade (docs/operations/upgrading.md): the copy from before; what a newer program wrote is refused, and left as it
+is."""
 import shutil
 
 import pytest

@@ -261,7 +261,7 @@ static void add_sibling(struct server *s) {
 
 static void fill_disk(struct server *s) {
     size_t bytes = dice(s->world, sizeof filler >> dice(s->world, 14));
-    if (bytes > SEGMENT / 4) /* the limit of the guarantee (docs/disk-space.md) */
+    if (bytes > SEGMENT / 4) /* the limit of the guarantee (docs/operations/disk-space.md) */
         bytes = SEGMENT / 4;
     size_t count = 1 + dice(s->world, 1 + (BATCH - 1) * 256 / (256 + bytes));
     while (enqueue(s, BACKLOG, count, bytes))

@@ -2,7 +2,7 @@
  * the log and crashes with the other worlds (world.h), and plays the part of src/sources/ itself.
  *
  * It does not predict the engine's state. A ledger outside the engine records what the broker and the consumer saw, and
- * the checks are the promises of docs/sources.md:
+ * the checks are the promises of docs/sources/overview.md:
  *
  * P1 A message is processed, in the broker, or held by the engine. Only the end of `keep_sent_seconds` may lose one.
  * P2 No letter follows a sample until the consumer has taken the sample, unless the operator overrides that.

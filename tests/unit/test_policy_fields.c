@@ -5,7 +5,7 @@
 
 #include <ctype.h>
 
-#define MANUAL SOURCE_ROOT "/docs/http-api/queues.md"
+#define MANUAL SOURCE_ROOT "/docs/protocols/http-api/queues.md"
 #define OPENAPI SOURCE_ROOT "/src/api/openapi.json"
 
 static bool should_write;

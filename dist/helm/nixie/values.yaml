@@ -1,4 +1,4 @@
-# See docs/kubernetes.md.
+# See docs/operations/kubernetes.md.
 
 image:
   repository: ""  # required: an image built from the Containerfile
@@ -6,7 +6,7 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []  # names
 
-# Server settings by name (docs/settings.md), such as `ambient-credentials: aws`. A list gives several values.
+# Server settings by name (docs/reference/settings.md), such as `ambient-credentials: aws`. A list gives several values.
 settings: {}
 
 # For each, name an `existing` Secret, or let the chart create one from `files`, a map of file names to contents.

@@ -1,4 +1,4 @@
-/* The server's clock and the holds on retention (docs/time.md): routes, metrics and the doctor's findings. */
+/* The server's clock and the holds on retention (docs/operations/clock.md): routes, metrics and the doctor's findings. */
 #include "api/admin/clock.h"
 
 #include "api/admin/metrics.h"

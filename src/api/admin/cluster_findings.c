@@ -127,7 +127,7 @@ void cluster_findings(const struct cluster_view *v, doctor_found *found, void *c
     for (const struct cluster_node *n = v->nodes; self != NULL && n < v->nodes + v->count; n++) {
         if (n->has_aside_log)
             add(&s, "D56", SEVERITY_CRITICAL,
-                "recover them as described in docs/cluster-recovery.md, then remove the directory aside-ID",
+                "recover them as described in docs/operations/cluster-recovery.md, then remove the directory aside-ID",
                 "node %s moved its log aside; it may hold acknowledged messages that the cluster lacks",
                 n->name);
         if (n != self && !n->is_away)

@@ -1,4 +1,4 @@
-/* The state of credential providers in /metrics and the doctor (docs/credentials.md#state). Loop thread. */
+/* The state of credential providers in /metrics and the doctor (docs/sources/credentials.md#state). Loop thread. */
 #pragma once
 
 #include "model/doctor/doctor.h"

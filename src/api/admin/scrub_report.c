@@ -51,5 +51,6 @@ void scrub_findings_of_node(const struct cluster_view *v, doctor_found *found, v
                    .code = "D115",
                    .severity = SEVERITY_WARN,
                    .fact = span_str(fact),
-                   .fix = span_str("check the node's disk and its log, and see docs/scrub.md")});
+                   .fix = span_str(
+                       "check the node's disk and its log, and see docs/operations/scrub.md")});
 }

@@ -1,4 +1,4 @@
-/* GET /groups/{key}/differences (docs/differences.md). */
+/* GET /groups/{key}/differences (docs/guides/failure-analysis.md). */
 #include "api/access.h"
 #include "api/view.h"
 #include "api/work.h"

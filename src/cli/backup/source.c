@@ -26,7 +26,8 @@ static int warn_of_damage(const struct source *s) {
         cli_error(s->cli,
                   "warning: the server's log has records with damaged data (%" PRIu64
                   "), the first "
-                  "in file segment-%016" PRIu64 ", offset %" PRIu64 "; see docs/damage.md",
+                  "in file segment-%016" PRIu64 ", offset %" PRIu64
+                  "; see docs/operations/damaged-data.md",
                   d->count, d->first[0].segment, d->first[0].offset);
     return -1;
 }

@@ -327,7 +327,7 @@ const struct command doctor_command = {
     .summary = "Diagnose problems with the server, queues and policies",
     .usage = "[QUEUE] [-f FILE] [options]",
     .help =
-        "Each finding has a code, a severity, a description and a fix; docs/doctor.md lists the codes.\n"
+        "Each finding has a code, a severity, a description and a fix; docs/reference/doctor.md lists the codes.\n"
         "The exit status reflects the highest severity: 0 for none or info, 10 for warning, 11 for critical.\n",
     .examples = "  nixie doctor\n"
                 "  nixie doctor emails -o json\n"

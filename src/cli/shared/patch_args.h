@@ -1,4 +1,4 @@
-/* --set PATH=VALUE, --remove PATH and --header NAME=VALUE as the patch of docs/http-api.md. What is
+/* --set PATH=VALUE, --remove PATH and --header NAME=VALUE as the patch of docs/protocols/http-api.md. What is
  * removed goes before what is set, so that a value can be begun anew. One thread. */
 #pragma once
 

@@ -5,7 +5,7 @@
  *       max_retries: 5
  *       breaker: {share: 0.5}
  *
- * Each queue has the members of the policy of docs/http-api.md, or none at all; those that are not
+ * Each queue has the members of the policy of docs/protocols/http-api.md, or none at all; those that are not
  * given have their defaults. One thread. */
 #pragma once
 

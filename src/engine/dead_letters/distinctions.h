@@ -1,4 +1,4 @@
-/* Tells a cause from the other causes of its queue that have the same title and culprit (docs/causes.md). Nothing is
+/* Tells a cause from the other causes of its queue that have the same title and culprit (docs/guides/causes.md). Nothing is
  * stored: callers come from the stack trace of each cause's oldest letter. Loop thread. */
 #pragma once
 

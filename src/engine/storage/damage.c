@@ -109,7 +109,7 @@ void event_placeholder(const struct log_record *damaged, struct record_event *re
 void damage_require_format(const struct engine *e) {
     if (!log_allows_format(e->log, 4))
         log_fatal("damaged data cannot be set aside while the cluster has a node of an earlier "
-                  "release; see docs/damage.md");
+                  "release; see docs/operations/damaged-data.md");
 }
 
 /* -- checking -------------------------------------------------------------------------------- */

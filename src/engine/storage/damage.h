@@ -1,4 +1,5 @@
-/* Messages whose stored content or history cannot be read (docs/damage.md). engine_tick sets them aside as dead letters with
+/* Messages whose stored content or history cannot be read (docs/operations/damaged-data.md). engine_tick sets them aside as dead letters
+ * with
  * the reason `unroutable` and the error class DAMAGE_CLASS. */
 #pragma once
 

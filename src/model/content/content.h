@@ -1,5 +1,5 @@
 /* A payload as a sequence of layers: the stored bytes, then the contents of each wrapper
- * (docs/payloads.md#wrappers). Wrappers are recognized by their bytes alone, so no edit of a header or
+ * (docs/guides/payloads.md#wrappers). Wrappers are recognized by their bytes alone, so no edit of a header or
  * of another member can change how a value is read. Pure functions; any thread. */
 #pragma once
 

@@ -1,4 +1,4 @@
-/* Makes the headers and the payload of a message's edited copy (docs/http-api/dead-letters.md#patches). Single edits, their
+/* Makes the headers and the payload of a message's edited copy (docs/protocols/http-api/dead-letters.md#patches). Single edits, their
  * dry runs, plans and jobs all use it, through engine_edit_content. Pure functions; any thread. */
 #pragma once
 

@@ -1,4 +1,4 @@
-/* The path language of masks, filters, `group_by` and patches (docs/payloads.md#paths).
+/* The path language of masks, filters, `group_by` and patches (docs/guides/payloads.md#paths).
  *
  *   path = ( "payload" | "header" ) { "." step }
  *   step = name | "\"" JSON string "\"" | "**"

@@ -1,5 +1,5 @@
 /* Sets or removes the values that a path selects in a JSON text, and keeps every other byte
- * (docs/http-api/dead-letters.md#patches). Pure functions; any thread. */
+ * (docs/protocols/http-api/dead-letters.md#patches). Pure functions; any thread. */
 #pragma once
 
 #include "model/content/path.h"

@@ -1,4 +1,4 @@
-/* The one view of a message for people and filters (docs/payloads.md): decoded, unwrapped and masked.
+/* The one view of a message for people and filters (docs/guides/payloads.md): decoded, unwrapped and masked.
  * Parsing happens on first use. A reader belongs to one thread and needs no engine. */
 #pragma once
 

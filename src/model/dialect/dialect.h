@@ -1,4 +1,4 @@
-/* What frameworks record in a dead letter, and what must change before they can handle it again (docs/dialects.md).
+/* What frameworks record in a dead letter, and what must change before they can handle it again (docs/sources/frameworks.md).
  * Letters are untrusted. Pure functions; any thread. */
 #pragma once
 

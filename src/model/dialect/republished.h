@@ -1,4 +1,5 @@
-/* A message that a client of this server published to an error queue, read with the dialect table (docs/error-queues.md). The message
+/* A message that a client of this server published to an error queue, read with the dialect table (docs/guides/error-queues.md). The
+ * message
  * is untrusted. Pure functions; any thread. */
 #pragma once
 

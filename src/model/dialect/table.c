@@ -1,4 +1,4 @@
-/* The dialects of docs/dialects.md. On Kafka, the newest header decides; elsewhere, the first row that matches. */
+/* The dialects of docs/sources/frameworks.md. On Kafka, the newest header decides; elsewhere, the first row that matches. */
 #include "model/dialect/table.h"
 
 #include "model/dialect/exception.h"

@@ -1,4 +1,4 @@
-/* Finds what distinguishes a sample of dead letters from a sample of succeeded messages (docs/differences.md).
+/* Finds what distinguishes a sample of dead letters from a sample of succeeded messages (docs/guides/failure-analysis.md).
  * It needs no engine. A comparison belongs to one thread at a time. */
 #pragma once
 

@@ -12,8 +12,8 @@ void doctor_check_damage(uint64_t messages, uint64_t records, doctor_found *foun
              ", damaged places in the log: %" PRIu64,
              messages, records);
     const char *fix = messages > 0 ? "check the disk; then repair or discard the dead letters with "
-                                     "error:DamagedData (docs/damage.md)"
-                                   : "check the disk (docs/damage.md)";
+                                     "error:DamagedData (docs/operations/damaged-data.md)"
+                                   : "check the disk (docs/operations/damaged-data.md)";
     found(ctx, &(struct finding){.code = "D113",
                                  .severity = messages > 0 ? SEVERITY_CRITICAL : SEVERITY_WARN,
                                  .fact = span_str(fact),

@@ -7,7 +7,7 @@
  * A filter is a tree of terms. It knows nothing of where letters live: whoever evaluates it answers
  * for one term at a time with yes, no or "cannot tell from here", so the same filter is asked of a
  * whole cause group, of what is in memory of a letter, and of the letter with its payload. The
- * words, their kinds of value and the grammar are documented in docs/filters.md. Any thread. */
+ * words, their kinds of value and the grammar are documented in docs/guides/filters.md. Any thread. */
 #pragma once
 
 #include "base/json.h"

@@ -1,4 +1,4 @@
-/* Version 3 of the grouping (docs/causes.md). Pure functions that allocate nothing; any thread.
+/* Version 3 of the grouping (docs/guides/causes.md). Pure functions that allocate nothing; any thread.
  *
  * A failure has a site and a pattern. The site is the queue, the reason, the error class, the type of the root
  * cause, the innermost application frames and the codes in the message. The pattern (pattern.h) is the rest

@@ -123,9 +123,9 @@ const struct policy_field policy_fields[] = {
      .help = "Replays and redrives allowed per message without `force`"},
     {"retention", POLICY_OBJECT, .members = retention_fields, .help = "How long finished messages are kept"},
     {"max_processing", POLICY_INTEGER, INTEGER(processing_max), 1, LIMIT_ID, .is_nullable = true,
-     .help = "[Concurrency limit](../rate-limits.md) across all workers and protocols"},
+     .help = "[Concurrency limit](../../guides/rate-limits.md) across all workers and protocols"},
     {"max_rate", POLICY_NUMBER, INTEGER(rate_milli), 0.001, MILLION, .scale = 1000, .is_nullable = true,
-     .help = "[Rate limit](../rate-limits.md) in deliveries per second, across all "
+     .help = "[Rate limit](../../guides/rate-limits.md) in deliveries per second, across all "
              "workers and protocols"},
     {"max_deliveries", POLICY_INTEGER, INTEGER(deliveries_max), 1, MILLION, .is_nullable = true,
      .help = "Deliveries since the last replay or redrive before the message is dead-lettered as `delivery_limit`"},
@@ -135,11 +135,11 @@ const struct policy_field policy_fields[] = {
      .help = "At capacity, `reject` returns 429 with `Retry-After`, or 413 if the request could never fit. `dead` "
              "accepts the message as a dead letter with reason `max_length`"},
     {"order", POLICY_CHOICE, INTEGER(order), CHOICES("none", "block", "park", "batch"),
-     .help = "[Ordering](../ordering.md) of messages with the same key. Changing it on a non-empty queue "
+     .help = "[Ordering](../../guides/ordering.md) of messages with the same key. Changing it on a non-empty queue "
              "returns 409"},
-    {"fair", POLICY_BOOL, INTEGER(is_fair), .help = "[Fair scheduling](../ordering.md#fairness) between keys"},
+    {"fair", POLICY_BOOL, INTEGER(is_fair), .help = "[Fair scheduling](../../guides/ordering.md#fairness) between keys"},
     {"breaker", POLICY_OBJECT, INTEGER(breaker.is_on), .is_nullable = true, .members = breaker_fields,
-     .help = "[Circuit breaker](../circuit-breaker.md)"},
+     .help = "[Circuit breaker](../../guides/circuit-breaker.md)"},
     {"owner", POLICY_TEXT, SPAN(owner), 0, LIMIT_OWNER, .is_nullable = true, .help = "Responsible person or team"},
     {"rules", POLICY_ARRAY, SPAN(rules), 0, RULES_MAX, .is_nullable = true, .check = rules_check,
      .expected = "an array of rules",
@@ -152,22 +152,22 @@ const struct policy_field policy_fields[] = {
      .expected = "an array of names of queues", .help = "Queues that may use this one as their target; null means all"},
     {"alerts", POLICY_ARRAY, SPAN(alerts), 0, ALERTS_MAX, .is_nullable = true, .check = alerts_check,
      .expected = "an array of alerts",
-     .help = "[Webhook alerts](../alerts.md): `kind`, `format`, `url`, `secret`, `repeat_seconds` and fields specific "
+     .help = "[Webhook alerts](../../guides/alerts.md): `kind`, `format`, `url`, `secret`, `repeat_seconds` and fields specific "
              "to the kind"},
     /* policy_extensions_inherit_mask needs the mask to be the first extension. */
     {"mask", POLICY_ARRAY, EXTENSION, 0, MASK_PATHS_MAX, .check = mask_check, .expected = "an array of paths",
-     .help = "Payload fields and headers to [hide from people](../masking.md)"},
+     .help = "Payload fields and headers to [hide from people](../../operations/masking.md)"},
     {"group_by", POLICY_TEXT, EXTENSION, 0, GROUP_BY_BYTES_MAX, .check = group_by_check,
      .expected = "`header.NAME` or `payload.PATH`",
-     .help = "[Groups causes by that value](../causes.md#workers-that-cannot-report-an-error)"},
+     .help = "[Groups causes by that value](../../guides/causes.md#workers-that-cannot-report-an-error)"},
     {"application_frames", POLICY_ARRAY, EXTENSION, 0, FRAME_RULES_MAX, .check = frame_rules_check, .expected = "an array of texts",
-     .help = "Corrects which [frames of a stack trace](../stack-traces.md#application-frames) are the application's"},
+     .help = "Corrects which [frames of a stack trace](../../guides/stack-traces.md#application-frames) are the application's"},
     {"expire_moved", POLICY_BOOL, EXTENSION,
      .help = "Applies `retention.dead_seconds` to dead letters that moved to a DLQ"},
     {"error_queue", POLICY_BOOL, EXTENSION,
-     .help = "A message that a framework publishes here with its error becomes a [dead letter of its origin](../error-queues.md)"},
+     .help = "A message that a framework publishes here with its error becomes a [dead letter of its origin](../../guides/error-queues.md)"},
     {"push", POLICY_OBJECT, EXTENSION, .check = push_policy_check, .expected = "an object with `url`",
-     .help = "[Delivers messages to a webhook](../webhooks.md#policy); claims then return 409"},
+     .help = "[Delivers messages to a webhook](../../guides/webhooks.md#policy); claims then return 409"},
     {"dead_letter_topic", POLICY_TEXT, EXTENSION, 1, LIMIT_QUEUE_NAME, .expected = "a topic name",
      .help = "Its subscribers receive the messages that failed for the last time; without one, the letter stays. Takes"
              " precedence over `dead_target`, except for `expired` and `max_length`"},
@@ -175,12 +175,12 @@ const struct policy_field policy_fields[] = {
      .help = "With `order: batch`, a success waits for the earlier messages of its key, and a failure brings back all "
              "later ones at no cost"},
     {"archive", POLICY_OBJECT, EXTENSION, .check = archive_policy_check,
-     .help = "Makes the queue an [archive](../seek.md#archives). A snapshot has `first_id`, `expires_at_ms` and, "
+     .help = "Makes the queue an [archive](../../guides/seek.md#archives). A snapshot has `first_id`, `expires_at_ms` and, "
              "while it is being created, `incomplete`"},
     {"forward_to", POLICY_TEXT, EXTENSION, 1, LIMIT_QUEUE_NAME, .expected = "a queue or topic name",
-     .help = "The server [forwards](../forwarding.md) every message there"},
+     .help = "The server [forwards](../../guides/forwarding.md) every message there"},
     {"keep_sent_seconds", POLICY_INTEGER, EXTENSION, 0, TEN_YEARS_SECONDS,
-     .help = "How long a letter that was [sent to a broker](../sources.md) and did not return stays readable and can "
+     .help = "How long a letter that was [sent to a broker](../../sources/overview.md) and did not return stays readable and can "
              "be recalled. A change also applies to existing copies. If it is not set, 7 days"},
     {0},
 };

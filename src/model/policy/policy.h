@@ -94,7 +94,7 @@ bool policy_equal(const struct policy *a, const struct policy *b);
  * result is within 0 .. one year. */
 int64_t backoff_delay_ms(const struct backoff *b, unsigned n, uint64_t random);
 
-/* Reads the JSON object of docs/http-api.md; members not given keep their defaults. Problems are
+/* Reads the JSON object of docs/protocols/http-api.md; members not given keep their defaults. Problems are
  * added to `errors` (empty before); the result is only good when there are none. The texts' bytes
  * are in v or in `memory`, which is replaced and may hold POLICY_JSON_TEXTS * LIMIT_POLICY_TEXT
  * bytes at least. The member `protocols` is left to model/policy/protocol_settings.h. */

@@ -1,4 +1,4 @@
-/* The policy extension `push` (docs/webhooks.md): validation, defaults and the masking of its secrets. `extensions` is the
+/* The policy extension `push` (docs/guides/webhooks.md): validation, defaults and the masking of its secrets. `extensions` is the
  * stored form of model/policy/policy_extensions.h. Pure functions; any thread. */
 #pragma once
 

@@ -1,5 +1,5 @@
 /* The rules of a subscription: named filters, each with an optional action. They are an array in the arguments of its
- * binding, in the form that the HTTP API shows (docs/topics.md). Pure functions; any thread. */
+ * binding, in the form that the HTTP API shows (docs/guides/topics.md). Pure functions; any thread. */
 #pragma once
 
 #include "model/predicate/sql.h"

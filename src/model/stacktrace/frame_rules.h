@@ -1,4 +1,4 @@
-/* The policy field `application_frames`, which corrects the origin of frames (docs/stack-traces.md). Pure
+/* The policy field `application_frames`, which corrects the origin of frames (docs/guides/stack-traces.md). Pure
  * functions; any thread. */
 #pragma once
 

@@ -1,4 +1,4 @@
-/* The connector for Apache Kafka (docs/source-kafka.md). */
+/* The connector for Apache Kafka (docs/sources/kafka.md). */
 #pragma once
 
 #include "sources/connector.h"

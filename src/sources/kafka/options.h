@@ -1,4 +1,4 @@
-/* The options of a Kafka source (docs/source-kafka.md). Any thread. */
+/* The options of a Kafka source (docs/sources/kafka.md). Any thread. */
 #pragma once
 
 #include "sources/connector.h"

@@ -61,7 +61,7 @@ static const char *apply(const struct source_config *config, const struct kafka_
     if (p->value == NULL)
         return "is not of the form name=value";
     if (!span_is_one_of(name, tuning) && !span_is_one_of(name, security))
-        return "has a property that a source may not set; docs/source-kafka.md lists the others";
+        return "has a property that a source may not set; docs/sources/kafka.md lists the others";
     if (span_is_one_of(name, security) && config->credentials != NULL)
         return "has a security property, which cannot be combined with the option auth";
     if (span_starts_with(name, "sasl.mechanism") && !is_password_mechanism(p->value))

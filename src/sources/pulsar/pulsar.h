@@ -1,4 +1,4 @@
-/* The Apache Pulsar connector (docs/source-pulsar.md). */
+/* The Apache Pulsar connector (docs/sources/pulsar.md). */
 #pragma once
 
 #include "sources/connector.h"

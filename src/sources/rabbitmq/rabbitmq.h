@@ -1,4 +1,4 @@
-/* The connector for RabbitMQ (docs/source-rabbitmq.md). */
+/* The connector for RabbitMQ (docs/sources/rabbitmq.md). */
 #pragma once
 
 #include "sources/connector.h"

@@ -1,4 +1,4 @@
-/* Azure Service Bus as a source (docs/source-servicebus.md). */
+/* Azure Service Bus as a source (docs/sources/servicebus.md). */
 #pragma once
 
 #include "sources/connector.h"

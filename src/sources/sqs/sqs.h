@@ -1,4 +1,4 @@
-/* The connector for Amazon SQS (docs/source-sqs.md). */
+/* The connector for Amazon SQS (docs/sources/sqs.md). */
 #pragma once
 
 #include "sources/connector.h"

@@ -2,7 +2,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.concurrent.locks.LockSupport;
 
-/** The application that the recipes of docs/java.md call. */
+/** The application that the recipes of docs/workers/java.md call. */
 final class Orders {
     static void handle(String body) {
         System.out.println("start " + body);

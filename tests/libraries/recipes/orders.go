@@ -1,4 +1,4 @@
-// The application that the recipes of docs/go.md call.
+// The application that the recipes of docs/workers/go.md call.
 
 package main
 

@@ -1,4 +1,4 @@
-"""The code of docs/java.md and docs/go.md, with a shorter lease and, for slow machines, a longer timeout for reports."""
+"""The code of docs/workers/java.md and docs/workers/go.md, with a shorter lease and, for slow machines, a longer timeout for reports."""
 import collections
 import json
 import pathlib

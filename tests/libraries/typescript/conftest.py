@@ -27,7 +27,7 @@ def project(tmp_path_factory):
     shutil.copytree(HERE / "programs", app)
     (app / "package.json").write_text('{"type": "module"}')
     npm = {"npm_config_prefer_offline": "true", "npm_config_audit": "false", "npm_config_update_notifier": "false"}
-    runbook.run("Install", page="docs/typescript.md", cwd=app, env=npm, replace={"CLONE": root / "clone"})
+    runbook.run("Install", page="docs/workers/typescript.md", cwd=app, env=npm, replace={"CLONE": root / "clone"})
     assert [path.name for path in (app / "node_modules").glob("[!.]*")] == ["nixie"]
     (app.parent / "node_modules").symlink_to(modules(HERE).parent)
 

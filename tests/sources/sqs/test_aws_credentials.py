@@ -128,7 +128,7 @@ def test_a_refused_credential_is_replaced_but_kept_while_that_fails(aws, collect
     assert state(nixie)["error"] == "STS answered with HTTP status 500: IDPCommunicationError: no answer for [redacted]"
     found = metrics(nixie)
     assert (found["failing"], found["renewals_total"]) == (1, 1) and found["failures_total"] > 0
-    assert set(re.findall(r"nixie_credentials_(\w+)", (ROOT / "docs/metrics.md").read_text())) == found.keys()
+    assert set(re.findall(r"nixie_credentials_(\w+)", (ROOT / "docs/reference/metrics.md").read_text())) == found.keys()
     assert set(re.findall(r"nixie_credentials_(\w+)", (ROOT / "dist/alerts.yml").read_text())) <= found.keys()
     assert abs(found["expiry_timestamp_seconds"] - signers(aws, proxy)[-1].expires_at) < 600
 

@@ -27,7 +27,7 @@ function* leaf(field: string, node?: JsonNode): Leaves {
 }
 
 /**
- * Yields the values below a path (docs/payloads.md#paths). An array needs no step, because a name applies to all of its items;
+ * Yields the values below a path (docs/guides/payloads.md#paths). An array needs no step, because a name applies to all of its items;
  * `arrays` counts those that were entered since the last step.
  */
 function* leaves(path: string, node: JsonNode, depth: number, arrays = 0, isEmbedded = false): Leaves {
