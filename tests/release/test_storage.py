@@ -111,7 +111,7 @@ def picture(c):
 
 
 # Seen since the start only, or told of the program itself.
-NOT_STORED = {"consumers", "claiming", "looked_at", "warnings", "nixie_version"}
+NOT_STORED = {"consumers", "claiming", "looked_at", "warnings", "nixie_version", "product_version"}
 
 
 def counts_for_source(name, old, new):
