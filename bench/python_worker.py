@@ -16,8 +16,9 @@ from amqp import Rabbit
 from harness import Nixie, Table, Trouble, count, note, pairs, spread
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-# The concurrency, and RabbitMQ's type of queue. Only a quorum queue syncs acknowledgements to disk, as Nixie does.
-ROWS = [(4, "quorum"), (16, "quorum"), (4, "classic")]
+# The concurrency, RabbitMQ's type of queue, and the messages that Celery holds per process. Only a quorum queue syncs acknowledgements
+# to disk, as Nixie does. Nixie's worker holds one message per thread; Celery's default is four.
+ROWS = [(4, "quorum", 1), (4, "quorum", 4), (8, "quorum", 4), (16, "quorum", 4), (4, "classic", 4)]
 RUN_SECONDS_MAX = 240
 
 # Each program enqueues its jobs and then runs the worker. The first fifth of the jobs is the warm-up. All jobs are empty, except that two
@@ -42,7 +43,8 @@ CELERY = """
 import celery
 app = celery.Celery(broker=address)
 app.conf.update(task_acks_late=True, task_ignore_result=True, task_default_queue=f"jobs-{os.getpid()}", worker_redirect_stdouts=False,
-                task_default_queue_type="QUEUE_TYPE", broker_native_delayed_delivery_queue_type="classic")
+                task_default_queue_type="QUEUE_TYPE", broker_native_delayed_delivery_queue_type="classic",
+                worker_prefetch_multiplier=PREFETCH)
 task = app.task(name="job")(job)
 with app.producer_or_acquire() as producer:
     for number in range(jobs):
@@ -87,12 +89,13 @@ def point_python(settings: Any, table: Table) -> None:
         def runner(source: str, packages: pathlib.Path, address: str, concurrency: int, jobs: int) -> Callable[[], float]:
             return lambda: measure(settings, source, packages, address, concurrency, settings.scaled(jobs))
 
-        for concurrency, kind in ROWS:
+        for concurrency, kind, prefetch in ROWS:
+            name = f"concurrency {concurrency}, {kind} queue, prefetch {prefetch}"
             ours, peers = pairs(settings, runner(NIXIE, ROOT / "clients/python", nixie.address, concurrency, 15000),
-                                runner(CELERY.replace("QUEUE_TYPE", kind), pinned / "build",
+                                runner(CELERY.replace("QUEUE_TYPE", kind).replace("PREFETCH", str(prefetch)), pinned / "build",
                                        f"amqp://127.0.0.1:{rabbit.server.amqp_port}", concurrency, 5000))
-            note(f"concurrency {concurrency}, {kind}: Nixie {spread(ours, '{:,.0f}')}, Celery {spread(peers, '{:,.0f}')}")
+            note(f"{name}: Nixie {spread(ours, '{:,.0f}')}, Celery {spread(peers, '{:,.0f}')}")
             ratios = [a / b for a, b in zip(ours, peers, strict=True)]
             target = (f">= 2 x Celery {version}", statistics.median(ratios) >= 2) if kind == "quorum" else ("", None)
-            table.add("python", f"empty jobs, concurrency {concurrency}, {kind} queue", f"{count(statistics.median(ours))}/s",
+            table.add("python", f"empty jobs, {name}", f"{count(statistics.median(ours))}/s",
                       f"{count(statistics.median(peers))}/s", spread(ratios), *target)
