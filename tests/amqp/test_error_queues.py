@@ -304,7 +304,8 @@ def test_masks_apply_to_the_letter_and_its_cause(shop, masked, exchange):
 def test_letters_survive_a_kill_a_checkpoint_and_compaction(tmp_path):
     def state():
         client = Client(server)
-        return client.letters(), client.groups(), [client.queue(name).counts() for name in ("orders", "errors")]
+        causes = [g | {name: sum(g[name]) for name in ("deaths_by_minute", "deaths_by_hour")} for g in client.groups()]  # these shift
+        return client.letters(), causes, [client.queue(name).counts() for name in ("orders", "errors")]
 
     with Server(tmp_path / "data", *SMALL, test_clock=False) as server:
         client = Client(server)
