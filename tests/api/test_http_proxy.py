@@ -108,7 +108,7 @@ def test_a_silent_proxy_is_named(start):
     with Endpoint() as silent:
         silent.shutdown()
         client = Client(start("--proxy", f"127.0.0.1:{silent.port}"))
-        assert push(client, f"https://{NAME}/", timeout_seconds=1)["error_class"] == "Proxy"
+        assert push(client, f"https://{NAME}/", timeout_seconds=10)["error_class"] == "Proxy"  # the name lookup must end in time
 
 
 def test_a_denial_costs_no_attempt(client, proxy, endpoint):

@@ -463,7 +463,10 @@ def test_senders_may_leave_and_the_server_may_stop_during_requests(start):
 
 
 def test_a_full_disk_asks_for_a_retry(start):
-    export = Exporter(Client(start("--segment-bytes", "1M", "--data-max-bytes", "6M", "--payload-max", "64K")), PROTOBUF)
+    client = Client(start("--segment-bytes", "1M", "--data-max-bytes", "6M", "--payload-max", "64K"))
+    # Errors alone fill the disk only while compaction lags behind them.
+    eventually(lambda: client.post("/queues/filler/messages", {"payload": "x" * 60000}).status == 507)
+    export = Exporter(client, PROTOBUF)
     for _ in range(100):
         spans = [span({"messaging.message.id": str(uuid.uuid4())}, {"exception.stacktrace": "x" * 30000}) for _ in range(20)]
         reply = export.post("/v1/traces", otlp.protobuf(traces(*spans)))

@@ -2,6 +2,7 @@
 import contextlib
 
 from lib.client import Client
+from lib.cluster import LOST
 from lib.helm import TOKEN, Pod, guide_values, render
 from lib.observe import eventually
 from lib.server import run
@@ -24,6 +25,17 @@ def test_three_pods_form_a_cluster_and_survive_a_restart_of_the_leader(kafka, tm
         eventually(is_ready)
         pod.host, pod.port = "127.0.0.1", pod.ports["http"]
 
+    def read(pod, path):
+        """Waits for a leader: a standby can still be ready when its leader has gone."""
+        def is_answered():
+            with contextlib.suppress(*LOST):
+                replies.append(Client(pod, token=TOKEN).get(path))
+            return replies and replies[-1].status != 503
+
+        replies = []
+        eventually(is_answered)
+        return replies[-1].json
+
     with contextlib.ExitStack() as stack:
         for pod in pods:
             stack.callback(pod.kill)
@@ -33,11 +45,10 @@ def test_three_pods_form_a_cluster_and_survive_a_restart_of_the_leader(kafka, tm
         assert done.returncode == 0, done
         for pod in pods:
             wait_until_ready(pod)
-        nodes = Client(pods[0], token=TOKEN).get
-        eventually(lambda: sorted(node["name"] for node in nodes("/cluster").json["nodes"]) == ["nixie-0", "nixie-1", "nixie-2"])
+        eventually(lambda: sorted(node["name"] for node in read(pods[0], "/cluster")["nodes"]) == ["nixie-0", "nixie-1", "nixie-2"])
         Client(pods[0], token=TOKEN).queue("orders").enqueue("kept")
 
         next(pod for pod in pods if " leads, epoch " in pod.stderr()).stop()
         for pod in pods:
             wait_until_ready(pod)
-            assert Client(pod, token=TOKEN).queue("orders").counts()["pending"] == 1
+            assert read(pod, "/queues/orders")["counts"]["pending"] == 1

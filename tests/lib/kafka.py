@@ -59,6 +59,9 @@ class NotFetched(Exception):
     """The jars are not here, and can't be had now."""
 
 
+chosen_ports = set()  # their servers may not listen yet
+
+
 def free_ports(count):
     """So many ports of 127.0.0.1 that nobody uses.
 
@@ -66,11 +69,14 @@ def free_ports(count):
     """
     found = []
     for port in random.sample(range(20000, 32000), 1000):
+        if port in chosen_ports:
+            continue
         try:
             socket.create_server(("127.0.0.1", port)).close()
         except OSError:
             continue
         found.append(port)
+        chosen_ports.add(port)
         if len(found) == count:
             return found
     raise RuntimeError("no free ports")

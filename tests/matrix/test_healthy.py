@@ -103,6 +103,7 @@ def test_celery(node, tmp_path):
         try:
             subprocess.run([sys.executable, "-c", "from tasks import add; add.delay(0, 0)"], check=True, **options)
             subprocess.run([sys.executable, "-c", client], check=True, **options)
+            eventually(lambda: node.call("GET", "/queues/celery")["conservation"]["succeeded_total"] == 2)  # a result can precede its ack
             check_healthy(node)
         finally:
             worker.kill()
