@@ -342,6 +342,8 @@ def test_errors_that_end_the_worker(nixie, work, queue, proxy):
 WAITING_WORKER = """
 import os, time, nixie
 
+nixie._session.RELEASE_SECONDS = 120
+
 {prefix}def handle(message):
     open("started", "w").close()
     while not os.path.exists("finish"):

@@ -4,6 +4,7 @@ import json
 import pika
 import pytest
 
+from lib import guides
 from lib.access import SERVER_TOKEN, grant
 from lib.sqs import Raw
 
@@ -52,7 +53,9 @@ def test_an_error_of_a_whole_batch_is_reported_for_each_message(orders, node):
     w.wait_for(lambda: causes(q) == [("RangeError: the database is down", "connect (orders.js)", 3)])
 
 
-def test_amqplib(orders, node):
+def test_amqplib(orders, node, project):
+    """A report about a reused ID must precede the rejection, however busy the machine is."""
+    patient = guides.replaced((project / "amqp.js").read_text(), "message, error)", "message, error, new nixie.Reporter({ waitSeconds: 120 }))")
     q = orders("--amqp-user", "shop:secret", token=SERVER_TOKEN, amqp="127.0.0.1:0")
     url = f"amqp://shop:secret@127.0.0.1:{q.server.amqp_port}"
     with pika.BlockingConnection(pika.URLParameters(url)) as connection:
@@ -62,7 +65,7 @@ def test_amqplib(orders, node):
         for message_id in "reused", "reused", "1", None:
             channel.basic_publish("", "orders", '{"order": 100}', pika.BasicProperties(message_id=message_id))
         channel.basic_publish("", "orders", '{"order": 1}')
-    w = node("amqp.js", AMQP_URL=url, NIXIE_SERVER=q.url, NIXIE_TOKEN=grant(q.client, "report").token)
+    w = node(code=patient, AMQP_URL=url, NIXIE_SERVER=q.url, NIXIE_TOKEN=grant(q.client, "report").token)
     w.wait_for(lambda: causes(q) == [(*PAYMENT_TIMEOUT, 4)] and w.lines("handled 1"))
 
 

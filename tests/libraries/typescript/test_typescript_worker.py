@@ -6,6 +6,8 @@ import signal
 import pytest
 
 from lib.client import T0, at, seconds
+from lib.http_proxy import reserved_port
+from lib.observe import eventually
 
 NO_BACKOFF = {"kind": "fixed", "base_seconds": 0}
 
@@ -19,6 +21,13 @@ def worker(node):
 def gate(tmp_path):
     """Jobs with this path run until the file exists."""
     return tmp_path / "gate"
+
+
+@pytest.fixture
+def standby():
+    """An address that refuses connections until a server listens on it."""
+    with reserved_port() as port:
+        yield f"127.0.0.1:{port}"
 
 
 def job(q, gate, **fields):
@@ -134,19 +143,17 @@ def test_an_unreachable_server_aborts_the_signal_and_does_not_block_the_shutdown
     assert "stopped" in w.finish()
 
 
-def test_outcomes_survive_a_kill_and_move_to_the_second_address(orders, worker, gate, start):
+def test_outcomes_survive_a_kill_and_move_to_the_second_address(orders, worker, gate, standby):
     q = orders()
     ids = [job(q, gate) for _ in range(10)]
-    standby = start()
-    standby.stop()
-    w = worker(q, concurrency=3, server=[q.url, f"127.0.0.1:{standby.port}"])
+    w = worker(q, concurrency=3, server=[q.url, standby])
     w.wait_for(lambda: len(w.lines("start")) == 3)
     assert q.counts()["processing"] == 3
     q.client.close()
     q.server.kill()
     gate.touch()
     w.wait_for(lambda: len(w.lines("done")) == 3 and w.lines("nixie: "))
-    q.server.http = f"127.0.0.1:{standby.port}"
+    q.server.http = standby
     q.server.start()
     w.wait_for(lambda: is_drained(q))
     assert sorted(w.lines("start")) == sorted(f"start {id}" for id in ids)
@@ -210,7 +217,8 @@ def test_an_unfinished_job_is_released(orders, worker, gate, options):
     w = worker(q, **options)
     if not options:
         w.wait_for(lambda: w.lines("start"))
-        w.wait_for(lambda: w.process.send_signal(signal.SIGINT) or w.lines("aborted"))
+        eventually(lambda: w.process.send_signal(signal.SIGINT) or w.lines("aborted"))  # wait_for fails if the worker exits
     w.process.wait(60)
     assert w.lines()[:2] == [f"start {id}", f"aborted {id}"]
-    assert (q.read(id)["status"], q.read(id)["retry_count"]) == ("pending", 0)
+    eventually(lambda: q.read(id)["status"] == "pending")  # the worker waits only two seconds for the response
+    assert q.read(id)["retry_count"] == 0

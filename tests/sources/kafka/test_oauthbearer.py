@@ -61,11 +61,11 @@ def test_every_client_of_a_source_logs_in_with_the_msk_token(source, kafka, list
     kafka.produce(s.definition["dead"][0], [{"value": "v", "headers": spring(topic, group=group)}])
     s.definition["watch"] = [group]
     assert s.probe().status == 200
-    listener.reset()
+    probed = set(aws.keys)  # the broker may record a login of the probe after its end
     s.add().letters(1)
     s.redrive()
     s.wait_status(sent=1, state="running")
-    assert len(set(signers(aws, listener))) == 1
+    assert len(set(signers(aws, listener)) - probed) == 1
     assert all(extensions == {"logicalCluster": "lkc-1", "identityPoolId": "pool-2"} for _, extensions in listener.logins())
 
 
