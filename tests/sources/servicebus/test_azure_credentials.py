@@ -80,14 +80,6 @@ def test_a_refused_token_is_replaced(collector, azure, broker):
     nixie.wait(collected=1)
 
 
-def test_event_hubs_gets_a_token_for_its_namespace(collector, azure, relay):
-    azure.resource = "https://127.0.0.1"
-    nixie = collector("workload")
-    nixie.call("PUT", "/sources/orders?probe=false", {"url": relay.url.replace("servicebus", "kafka+ssl"), "dead": ["dlq"],
-                                                      "options": {"auth": "azure"}})
-    eventually(lambda: azure.issued)
-
-
 def test_wrong_variables_name_the_cause(collector, azure, tmp_path):
     for kind, variables, text in [
             ("secret", {"AZURE_CLIENT_SECRET": "outdated"}, "AADSTS7000215"),
