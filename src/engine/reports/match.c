@@ -110,7 +110,9 @@ static struct delivery delivery_of(struct engine *e, const struct slot *s, bool 
                 continue;
             if (end.attempt != line.attempt || end.at < at)
                 return latest;
-            return is_redriven ? (struct delivery){0} : end_has_error ? latest : found;
+            if (is_redriven)
+                return (struct delivery){0};
+            return end_has_error ? latest : found;
         }
     }
     return is_unrecorded ? (struct delivery){.attempt = last} : latest;
