@@ -115,7 +115,9 @@ static struct delivery delivery_of(struct engine *e, const struct slot *s, bool 
             return end_has_error ? latest : found;
         }
     }
-    return is_unrecorded ? (struct delivery){.attempt = last} : latest;
+    if (is_unrecorded)
+        return (struct delivery){.attempt = last};
+    return latest;
 }
 
 /* Its count is 0 if the entry's message is no candidate. */
