@@ -278,12 +278,17 @@ static bool should_retry(struct kafka_client *client, rd_kafka_resp_err_t error,
            !source_is_stopping(client->context);
 }
 
+/* librdkafka reports a connection that the broker closed only if it was sending at that moment. */
+static bool is_disconnect(const char *connection_error) {
+    return connection_error[0] == '\0' || strstr(connection_error, "Send failed") != NULL;
+}
+
 /* A broker that expects SASL or TLS closes the connection without an error message. */
 static void report_no_metadata(struct kafka_client *client, rd_kafka_resp_err_t error) {
     const struct source_config *config = client->context->config;
     kafka_client_fail(client, "connect to Kafka", error);
-    if (error < 0 && client->connection_error[0] == '\0' && source_option(config, "user") == NULL &&
-        config->credentials == NULL)
+    if (error < 0 && is_disconnect(client->connection_error) &&
+        source_option(config, "user") == NULL && config->credentials == NULL)
         source_fail(client->context,
                     "%s. If the broker requires SASL, set the options user and password, or auth%s",
                     client->context->error,
