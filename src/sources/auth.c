@@ -134,10 +134,8 @@ bool source_auth_check(struct source_context *context, const struct connector *c
         if (!credential_provider_check(config->registry_credentials, context->error))
             return false;
     }
-    /* These two check their endpoints themselves: the URL names only a project, or the port depends on an option. */
-    const bool has_host = !span_is_one_of(span_str(connector->name),
-                                          (const char *const[]){"pubsub", "servicebus", NULL});
-    return chosen == NULL || (credential_provider_check(config->credentials, context->error) &&
-                              (!has_host || credential_provider_allows(
-                                                config->credentials, config->url, context->error)));
+    return chosen == NULL ||
+           (credential_provider_check(config->credentials, context->error) &&
+            (connector->derives_endpoint ||
+             credential_provider_allows(config->credentials, config->url, context->error)));
 }

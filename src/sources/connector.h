@@ -233,6 +233,8 @@ struct connector {
     const char *auth_methods[5]; /* the values of the option `auth` (credentials/method.h) */
     /* Optional: the method of a source without that option, or NULL. */
     const char *(*default_auth)(const struct source_config *config);
+    /* The URL is not the address that receives the credentials, so the connector validates that address itself. */
+    bool derives_endpoint;
     bool removes_records; /* collecting removes them from the broker */
     bool writes_back;     /* supports `dlt` */
     bool

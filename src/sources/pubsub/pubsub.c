@@ -36,6 +36,7 @@ const struct connector pubsub_connector = {
     .options = options,
     .auth_methods = {"google"},
     .default_auth = default_auth,
+    .derives_endpoint = true,
     .removes_records = true,
     .check = check,
     .probe = pubsub_probe,

@@ -51,6 +51,7 @@ const struct connector servicebus_connector = {
     .schemes = {"servicebus"},
     .options = options,
     .auth_methods = {"azure"},
+    .derives_endpoint = true,
     .removes_records = true,
     .check = check,
     .probe = bus_probe,
