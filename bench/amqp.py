@@ -56,6 +56,7 @@ class Rabbit:
         return self
 
     def __exit__(self, *_):
+        self.server.kill()  # its data is discarded, and a clean shutdown takes seconds
         self.server.stop()
         subprocess.run(["rm", "-rf", str(self.server.dir)], check=False)
 

@@ -65,7 +65,7 @@ def look(server, table, what, path, most_ms):
     found = dead(server, "get", path=path, messages=LOOKS)["latency_us"]["get"]
     middle, worst = found["p50"] / 1e3, found["max"] / 1e3
     note(f"{what}: {middle:.2f} ms, the slowest of {LOOKS} {worst:.2f} ms")
-    table.add("7" if most_ms else "", what, f"{middle:.2f} ms (..{worst:.2f})", "", "",
+    table.add("7" if most_ms else "", what, f"{middle:.2f} ms; slowest {worst:.2f} ms", "", "",
               f"<= {most_ms} ms" if most_ms else "", worst <= most_ms if most_ms else None)
 
 
@@ -77,17 +77,17 @@ def page(server, **query):
     return json.loads(server.request("GET", path_of(**query)))
 
 
-def time_of_death(server, share):
-    """The moment so far into the time in which they died, as a filter says it."""
-    ends = [page(server, limit=1, order=order)["letters"][0]["died_at"] for order in ("oldest", "newest")]
-    first, last = (calendar.timegm(time.strptime(text, "%Y-%m-%d %H:%M:%S")) for text in ends)
-    return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(first + (last - first) * share))
+def time_of_death(server, queue, order, offset_seconds=0):
+    """When the queue's oldest or newest letter died, in the syntax of a filter."""
+    text = page(server, limit=1, order=order, q=f"queue:{queue}")["letters"][0]["died_at"]
+    seconds = calendar.timegm(time.strptime(text, "%Y-%m-%d %H:%M:%S"))
+    return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(seconds + offset_seconds))
 
 
 def page_lines(server, table):
     look(server, table, "list of 200 cause groups", "/groups?limit=1000", 10)
     look(server, table, "first page of 100 letters", path_of(limit=100), 10)
-    middle = time_of_death(server, 0.5)
+    middle = time_of_death(server, QUEUES[1], "newest")
     cursor = page(server, limit=1, q=f"died:<={middle}")["next"]
     look(server, table, "  deep inside, newest first", path_of(limit=100, cursor=cursor), 10)
     look(server, table, "  deep inside, oldest first", path_of(limit=100, cursor=cursor, order="oldest"), 10)
@@ -95,7 +95,8 @@ def page_lines(server, table):
 
 
 def filter_lines(server, table, groups):
-    some = f"died:{time_of_death(server, 0.4)}..{time_of_death(server, 0.6)}"
+    # Includes letters of both middle queues, however fast they died.
+    some = f"died:{time_of_death(server, QUEUES[1], 'newest', -1)}..{time_of_death(server, QUEUES[2], 'oldest', 1)}"
     group = next(g["key"] for g in groups if g["queue"] == QUEUES[1])
     for q in ["reason:permanent", "error:Timeout*", f"queue:{QUEUES[1]}", f"group:{group}", some,
               f"reason:max_retries error:KeyError {some}", f"queue:{QUEUES[2]} reason:permanent error:Connection* {some}"]:
@@ -161,9 +162,12 @@ def dying_line(settings, table, what, messages, connections, batch):
               f"{count(statistics.median(retries))}/s", spread(costs) + " the cost", "<= 1.5", statistics.median(costs) <= 1.5)
 
 
-def point_dead(settings, table):
+def point_failures(settings, table):
     dying_line(settings, table, "64 connections, failures with a stack trace of 2 KB", 40000, 64, 1)
     dying_line(settings, table, "  16 connections, batches of 100 of them", 40000, 16, 100)
+
+
+def point_dead(settings, table):
     with Nixie(settings) as server:
         groups = make_letters(server, table)
         page_lines(server, table)

@@ -1,15 +1,14 @@
-"""The disk's synced write bandwidth: the best of several plain ways to write and sync large blocks."""
+"""The disk's synced write bandwidth, for several plain ways to write and sync large blocks."""
 import collections
 import errno
 import itertools
 import mmap
 import os
-import statistics
 import tempfile
 import time
 from typing import Any
 
-from harness import MIB, note
+from harness import MIB, Table, spread
 
 
 def write_file(fd: int, block: mmap.mmap, blocks: int) -> float:
@@ -40,13 +39,10 @@ def write_twice(directory: str, file_mib: int, block_mib: int, flags: int) -> di
             os.close(fd)
 
 
-def best_bandwidth(settings: Any) -> tuple[float, str]:
-    """Returns the highest median in bytes per second, and a description of its method."""
+def point_disk(settings: Any, table: Table) -> None:
     found = collections.defaultdict(list)
     for _, block_mib, flags in itertools.product(range(settings.pairs), (1, 16), (0, os.O_DIRECT)):
         for target, bandwidth in write_twice(settings.dir, 32 if settings.quick else 512, block_mib, flags).items():
             found[f"{'direct' if flags else 'buffered'} writes of {block_mib} MiB to {target}"].append(bandwidth)
-    medians = [(statistics.median(bandwidths), method) for method, bandwidths in found.items()]
-    for bandwidth, method in medians:
-        note(f"{method}: {bandwidth / 1e6:.0f} MB/s")
-    return max(medians)
+    for method, bandwidths in found.items():
+        table.add("", f"{method}, MB/s", "", spread([bandwidth / 1e6 for bandwidth in bandwidths], "{:,.0f}"))

@@ -62,33 +62,6 @@ def on_lines(settings, table):
         add_lines(table, f"{what}, all guards on; peer: all off", ours, peers, 1.1)
 
 
-# -- guards off, beside a program without them --------------------------------------------------------------
-
-
-class Before(Nixie):
-    name = "before"
-
-    def command(self):
-        # It may be from before AMQP.
-        return [self.settings.before, *(word for word in super().command()[1:] if word not in ("--amqp", "off"))]
-
-
-def off_lines(settings, table):
-    if settings.before is None:
-        return
-    for mode, connections, messages, batch, what in LINES:
-        n = settings.scaled(messages)
-
-        def once(kind):
-            with kind(settings) as server:
-                server.warm_up()
-                settle_down(server)
-                return run(server, mode, connections, n, f"{kind.name}", batch)
-
-        ours, peers = pairs(settings, lambda: once(Nixie), lambda: once(Before))
-        add_lines(table, f"{what}, all guards off; peer: the program before", ours, peers, 1.05)
-
-
 # -- parked keys ------------------------------------------------------------------------------------------
 
 
@@ -125,5 +98,4 @@ def parked_lines(settings, table):
 
 def point_guards(settings, table):
     on_lines(settings, table)
-    off_lines(settings, table)
     parked_lines(settings, table)

@@ -18,6 +18,7 @@ PAYLOAD_BYTES = 256
 TICKS = os.sysconf("SC_CLK_TCK")
 MIB = 1024 * 1024
 START_SECONDS_MAX = 300
+IDLE_WAIT_SECONDS_MAX = 30
 
 
 class Trouble(Exception):
@@ -240,6 +241,24 @@ def settle_down(server, seconds_max=20):
             return
 
 
+def disk_busy_seconds() -> float:
+    """The time for which the block devices have had requests in progress, including discards."""
+    return sum(int(line.split()[12]) for line in pathlib.Path("/proc/diskstats").read_text().splitlines()) / 1000
+
+
+def wait_until_idle(peer: Any) -> None:
+    """Waits for the work that earlier runs left behind: the peer's background tasks, dirty pages, and discards of deleted files."""
+    interval = 0.25
+    deadline = time.monotonic() + IDLE_WAIT_SECONDS_MAX
+    while time.monotonic() < deadline:
+        os.sync()
+        cpu, disk = peer.cpu_seconds(), disk_busy_seconds()
+        time.sleep(interval)
+        if max(peer.cpu_seconds() - cpu, disk_busy_seconds() - disk) < interval / 10:
+            return
+    note(f"warning: the disk or {peer.name} is still busy after {IDLE_WAIT_SECONDS_MAX} s, which disturbs the next run")
+
+
 # -- the table -------------------------------------------------------------------------------------------
 
 
@@ -248,7 +267,7 @@ def spread(values, form="{:.2f}"):
     middle = form.format(statistics.median(values))
     if len(values) == 1:
         return middle
-    return f"{middle} ({form.format(min(values))}..{form.format(max(values))})"
+    return f"{middle} ({form.format(min(values))} to {form.format(max(values))})"
 
 
 def count(value):
@@ -256,24 +275,23 @@ def count(value):
 
 
 class Table:
+    """Prints each row as Markdown at once, so that an interrupted run keeps its results."""
+
     def __init__(self):
-        self.rows = []
+        self.has_header = False
 
     def add(self, point, line, ours, peer="", ratio="", target="", met=None):
         """`met` is None for what is there to explain the other lines."""
-        self.rows.append((point, line, ours, peer, ratio, target, {None: "", True: "yes", False: "NO"}[met]))
+        if not self.has_header:
+            print("\n| Point | Measure | Nixie | Peer | Ratio | Target | Met |\n| --- | --- | --: | --: | --: | --- | --- |")
+            self.has_header = True
+        print("|", " | ".join([point, line, ours, peer, ratio, target, {None: "", True: "yes", False: "NO"}[met]]), "|", flush=True)
 
     def add_rates(self, point, line, ours, peers, least):
         ratios = [a / b for a, b in zip(ours, peers)]
         self.add(point, line, f"{count(statistics.median(ours))}/s", f"{count(statistics.median(peers))}/s",
                  spread(ratios), f">= {least:g} x Redis" if least else "",
                  statistics.median(ratios) >= least if least else None)
-
-    def print(self):
-        head = ("point", "what", "Nixie", "peer", "ratio", "target", "met")
-        widths = [max(len(row[i]) for row in [head, *self.rows]) for i in range(len(head))]
-        for row in [head, tuple("-" * w for w in widths), *self.rows]:
-            print("| " + " | ".join(text.ljust(w) for text, w in zip(row, widths)) + " |")
 
 
 def pairs(settings, run_ours, run_peer):

@@ -1,40 +1,31 @@
-"""Each protocol at several payload sizes, beside a warm peer and the disk's bandwidth. Prints a Markdown table."""
+"""Each protocol at several payload sizes: a new Nixie with default settings beside a warm peer. Prints a Markdown table."""
+import fnmatch
 import math
 import pathlib
 import runpy
 import statistics
 import subprocess
-import time
-from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
-from disk import best_bandwidth
-from harness import Redis, Table, Trouble, count, note, pairs, run_cycles, settle_down, warm_until_level
+from harness import Redis, Table, Trouble, count, note, pairs, run_cycles, wait_until_idle, warm_until_level
 from peers import ELASTICMQ_VERSION, NATS_VERSION, ElasticMq, Emulator, Nats
 
 from amqp import KIB, ROOT, NixieAmqp, Rabbit
 
-RUN_MS = 1800
+RUN_MS = 10_000
 WARM_UP_MS = 500
-STEADY_BYTES = 1.5e9
-STEADY_SECONDS_MAX = 15
-WEBHOOKS = "Webhooks"
-SIZES = {"256 B": 256, "4 KiB": 4 * KIB, "16 KiB": 16 * KIB, "64 KiB": 64 * KIB}
-PAYLOADS = ("256 B", "4 KiB", "64 KiB", WEBHOOKS)
+QUICK_MS = 200
+# By name: the title, and the size if it is fixed
+PAYLOADS = {"256": ("256 B", 256), "4k": ("4 KiB", 4 * KIB), "16k": ("16 KiB", 16 * KIB), "64k": ("64 KiB", 64 * KIB),
+            "webhooks": ("Webhooks", None)}
+PUBLISHED_ROWS = ["amqp/256/rabbitmq", "amqp/16k/rabbitmq", "http/256/redis", "http/webhooks/redis"]
 ERRORS = (Trouble, OSError, subprocess.SubprocessError)  # these cost one row or one peer, not the run
 HEADER = """\
-| Protocol | Payload | Cycles/s | p99, ms | Peer | Peer's cycles/s | Peer's p99, ms | Ratio | Share of disk |
-| --- | --- | --: | --: | --- | --: | --: | --: | --: |"""
+| Protocol | Payload | Cycles/s | p99, ms | CPU per cycle, µs | Written per payload byte | Peer | Peer's cycles/s | Peer's p99, ms | Ratio |
+| --- | --- | --: | --: | --: | --: | --- | --: | --: | --: |"""
 
 Report = dict[str, Any]  # of bench/cycles
-
-
-class BoundedNixie(NixieAmqp):
-    """Retention keeps a share of the available space, so a limit brings compaction and segment reuse within reach of a warm-up."""
-
-    def command(self) -> list[Any]:
-        return [*super().command(), "--data-max-bytes", "4G"]
 
 
 @dataclass
@@ -43,41 +34,51 @@ class Row:
     protocol: str
     payload: str
     options: dict[str, int] = field(default_factory=dict)
+    variant: str = ""
 
 
 @dataclass
 class Comparison:
     """Rows that share one process of a peer."""
 
-    name: str  # for --only
     peer_title: str
-    start_peer: Callable[[Any], Any]
+    peer: Any  # its class
     peer_protocol: str
-    warm_up_seconds: int
+    warm_up_seconds_min: int
     rows: list[Row]
+
+    def name_of(self, row: Row) -> str:
+        return f"{row.protocol}{row.variant}/{row.payload}/{self.peer.name}"
 
 
 def at_each_payload(title: str, protocol: str, **options: int) -> list[Row]:
     return [Row(title, protocol, payload, options) for payload in PAYLOADS]
 
 
-AMQP_ROWS = [Row("AMQP 0-9-1", "amqp", payload) for payload in (*SIZES, WEBHOOKS)]
 COMPARISONS = [
+    Comparison("RabbitMQ", Rabbit, "amqp", 5, at_each_payload("AMQP 0-9-1", "amqp")),
     # Redis never shrinks its log here, so each row gets a new process.
-    *(Comparison("http", "Redis", Redis, "redis", 2, [row]) for row in at_each_payload("HTTP", "http")),
-    Comparison("amqp", "RabbitMQ", Rabbit, "amqp", 10, AMQP_ROWS),
-    Comparison("nats", f"NATS {NATS_VERSION}", Nats, "nats", 5, AMQP_ROWS),
-    Comparison("amqp1", "RabbitMQ", Rabbit, "amqp1", 10, at_each_payload("AMQP 1.0", "amqp1")),
-    Comparison("sqs", f"ElasticMQ {ELASTICMQ_VERSION}", ElasticMq, "sqs", 150, [
+    *(Comparison("Redis", Redis, "redis", 0, [row]) for row in at_each_payload("HTTP", "http")),
+    Comparison(f"NATS {NATS_VERSION}", Nats, "nats", 0, at_each_payload("AMQP 0-9-1", "amqp")),
+    Comparison("RabbitMQ", Rabbit, "amqp1", 5, at_each_payload("AMQP 1.0", "amqp1")),
+    # Its JVM keeps compiling for over two minutes.
+    Comparison(f"ElasticMQ {ELASTICMQ_VERSION}", ElasticMq, "sqs", 150, [
         *at_each_payload("SQS", "sqs"),
-        Row("SQS, 16 connections", "sqs", "256 B", {"connections": 16}),
-        Row("SQS, batches of 10", "sqs", "256 B", {"batch": 10})]),
+        Row("SQS, 16 connections", "sqs", "256", {"connections": 16}, "-16"),
+        Row("SQS, batches of 10", "sqs", "256", {"batch": 10}, "-batch")]),
     # The emulator sends at most 2,000 messages per second on each stream.
-    Comparison("pubsub", "Emulator", Emulator, "pubsub", 20, [
+    Comparison("Emulator", Emulator, "pubsub", 20, [
         *at_each_payload("Pub/Sub", "pubsub", streams=64),
-        Row("Pub/Sub, batches of 64", "pubsub", "256 B", {"streams": 64, "batch": 64})]),
+        Row("Pub/Sub, batches of 64", "pubsub", "256", {"streams": 64, "batch": 64}, "-batch")]),
 ]
-PROTOCOLS = list(dict.fromkeys(comparison.name for comparison in COMPARISONS))
+ROW_NAMES = [comparison.name_of(row) for comparison in COMPARISONS for row in comparison.rows]
+
+
+def select(patterns: list[str]) -> list[Comparison]:
+    """Returns the comparisons with only those rows whose name matches a pattern."""
+    names = {name for pattern in patterns for name in fnmatch.filter(ROW_NAMES, pattern)}
+    reduced = [replace(c, rows=[row for row in c.rows if c.name_of(row) in names]) for c in COMPARISONS]
+    return [comparison for comparison in reduced if comparison.rows]
 
 
 def webhooks_file(settings: Any) -> pathlib.Path:
@@ -91,110 +92,83 @@ def webhooks_file(settings: Any) -> pathlib.Path:
             raise Trouble(str(error)) from error
         path.write_text("\n".join(payloads))
         sizes = [len(payload) for payload in payloads]
-        print(f"Webhooks: {count(len(sizes))} payloads of {demo['PACKAGE']}, {count(min(sizes))} to {count(max(sizes))} bytes, "
-              f"mean {count(statistics.mean(sizes))}", flush=True)
+        note(f"webhooks: {count(len(sizes))} payloads of {demo['PACKAGE']}, {count(min(sizes))} to {count(max(sizes))} bytes, "
+             f"mean {count(statistics.mean(sizes))}")
     return path
 
 
 def run_row(settings: Any, server: Any, protocol: str, row: Row, ms: int) -> Report:
-    payload: dict[str, object] = {"payloads": webhooks_file(settings)} if row.payload == WEBHOOKS else {"size": SIZES[row.payload]}
+    _, size = PAYLOADS[row.payload]
+    payload: dict[str, object] = {"size": size} if size else {"payloads": webhooks_file(settings)}
     port = server.amqp_port if protocol.startswith("amqp") else server.port
-    return run_cycles(settings.build, protocol, port, ms=ms // 10 if settings.quick else ms, **payload, **row.options)
+    return run_cycles(settings.build, protocol, port, ms=QUICK_MS if settings.quick else ms, **payload, **row.options)
 
 
 def measure(settings: Any, server: Any, protocol: str, row: Row) -> Report:
     cpu_before = server.cpu_seconds()
     report = run_row(settings, server, protocol, row, RUN_MS)
-    settle_down(server, 1)  # deferred work must not slow the other server's run
-    server_us, generator_us = (seconds / report["messages"] * 1e6
-                               for seconds in (server.cpu_seconds() - cpu_before, report["generator_cpu_seconds"]))
+    report["cpu_us"] = (server.cpu_seconds() - cpu_before) / report["messages"] * 1e6
     note(f"{row.title}, {row.payload}, {server.name}: {count(report['messages_per_second'])} cycles/s, p99 {report['p99_ms']:.1f} ms; "
-         f"CPU per cycle: server {server_us:.1f} us, generator {generator_us:.1f} us")
+         f"CPU per cycle: server {report['cpu_us']:.1f} us, generator {report['generator_cpu_seconds'] / report['messages'] * 1e6:.1f} us")
     return report
 
 
-def warm_up_nixie(settings: Any, nixie: BoundedNixie, row: Row) -> None:
-    """With all but the smallest payloads, runs until the log is in steady state."""
-    deadline = time.monotonic() + (0 if settings.quick or row.payload == "256 B" else STEADY_SECONDS_MAX)
-    while True:
-        run_row(settings, nixie, row.protocol, row, 2 * WARM_UP_MS)
-        if nixie.io()["write_bytes"] >= STEADY_BYTES or time.monotonic() >= deadline:
-            return
-
-
-def warm_up_peer(settings: Any, peer: Any, comparison: Comparison) -> None:
+def warm_up(settings: Any, peer: Any, comparison: Comparison) -> None:
     """Each round runs every row, so that a JIT compiler sees all of the work. Webhooks may be unavailable, and warm up with their row."""
-    rows = [row for row in comparison.rows if row.payload != WEBHOOKS] or comparison.rows
+    rows = [row for row in comparison.rows if row.payload != "webhooks"] or comparison.rows
 
     def run_round() -> float:
         return statistics.geometric_mean(run_row(settings, peer, comparison.peer_protocol, row, WARM_UP_MS)["messages_per_second"]
                                          for row in rows)
 
-    warm_until_level(settings.quick, run_round, comparison.warm_up_seconds)
+    warm_until_level(settings.quick, run_round, comparison.warm_up_seconds_min)
 
 
 def rounded(value: float, digits: int) -> str:
     """To that many significant digits, without an exponent."""
     value = float(f"{value:.{digits}g}")
-    return f"{value:,.{max(0, digits - 1 - math.floor(math.log10(value)))}f}"
+    return f"{value:,.{max(0, digits - 1 - math.floor(math.log10(value or 1)))}f}"
 
 
-def rate_and_latency(reports: list[Report]) -> list[str]:
-    return [rounded(statistics.median(report[key] for report in reports), digits)
-            for key, digits in (("messages_per_second", 3), ("p99_ms", 2))]
+def medians(reports: list[Report], **digits: int) -> list[str]:
+    return [rounded(statistics.median(report[key] for report in reports), n) for key, n in digits.items()]
 
 
-def compare_row(settings: Any, peer: Any, comparison: Comparison, row: Row, disk_bandwidth: float) -> str:
-    with BoundedNixie(settings) as nixie:
-        run_row(settings, peer, comparison.peer_protocol, row, WARM_UP_MS)
-        warm_up_nixie(settings, nixie, row)
-        ours, theirs = pairs(settings, lambda: measure(settings, nixie, row.protocol, row),
-                             lambda: measure(settings, peer, comparison.peer_protocol, row))
+def compare_row(settings: Any, peer: Any, comparison: Comparison, row: Row) -> str:
+    def run_nixie() -> Report:
+        wait_until_idle(peer)
+        with NixieAmqp(settings) as nixie:
+            report = measure(settings, nixie, row.protocol, row)
+            return report | {"written": nixie.io()["write_bytes"] / report["payload_bytes"]}
+
+    def run_peer() -> Report:
+        wait_until_idle(peer)
+        return measure(settings, peer, comparison.peer_protocol, row)
+
+    run_row(settings, peer, comparison.peer_protocol, row, WARM_UP_MS)
+    ours, theirs = pairs(settings, run_nixie, run_peer)
     ratios = [a["messages_per_second"] / b["messages_per_second"] for a, b in zip(ours, theirs, strict=True)]
-    ratio = f"{rounded(statistics.median(ratios), 3)} ({rounded(min(ratios), 3)} to {rounded(max(ratios), 3)})"
-    bandwidth = statistics.median(report["payload_bytes"] / report["seconds"] for report in ours)
-    cells = [row.title, row.payload, *rate_and_latency(ours), comparison.peer_title, *rate_and_latency(theirs), ratio,
-             f"{bandwidth / disk_bandwidth:.3f}"]
+    cells = [row.title, PAYLOADS[row.payload][0], *medians(ours, messages_per_second=3, p99_ms=2, cpu_us=2, written=3),
+             comparison.peer_title, *medians(theirs, messages_per_second=3, p99_ms=2),
+             f"{rounded(statistics.median(ratios), 3)} ({rounded(min(ratios), 3)} to {rounded(max(ratios), 3)})"]
     return f"| {' | '.join(cells)} |"
 
 
-def compare(settings: Any, comparison: Comparison, disk_bandwidth: float, lines: list[str], failures: list[str]) -> None:
-    try:
-        with comparison.start_peer(settings) as peer:
-            warm_up_peer(settings, peer, comparison)
-            for row in comparison.rows:
-                try:
-                    lines.append(compare_row(settings, peer, comparison, row, disk_bandwidth))
-                except ERRORS as error:
-                    failures.append(f"{row.title}, {row.payload}, beside {comparison.peer_title}: {error}")
-                    note(failures[-1])
-    except ERRORS as error:
-        failures.append(f"{comparison.peer_title}: {error}")
-        note(failures[-1])
-
-
-def bytes_written_per_payload_byte(settings: Any) -> float:
-    """In steady state: the measured run follows the warm-up without a pause in which Nixie could prepare segments."""
-    row = Row("", "amqp", "16 KiB")
-    with BoundedNixie(settings) as nixie:
-        warm_up_nixie(settings, nixie, row)
-        before = nixie.io()["write_bytes"]
-        report = run_row(settings, nixie, row.protocol, row, 2 * RUN_MS)
-        return float((nixie.io()["write_bytes"] - before) / report["payload_bytes"])
-
-
 def point_protocols(settings: Any, _: Table) -> None:
-    disk_bandwidth, method = best_bandwidth(settings)
-    summary = [f"The disk syncs {count(disk_bandwidth / 1e6)} MB/s with {method}."]
-    lines: list[str] = []
     failures: list[str] = []
-    try:
-        for comparison in COMPARISONS:
-            if comparison.name in settings.only:
-                compare(settings, comparison, disk_bandwidth, lines, failures)
-        if "amqp" in settings.only:
-            summary.append(f"With AMQP 0-9-1 at 16 KiB, Nixie writes {bytes_written_per_payload_byte(settings):.2f} bytes per payload byte.")
-    finally:
-        print("", HEADER, *lines, "", *summary, sep="\n", flush=True)
+    print("", HEADER, sep="\n", flush=True)
+    for comparison in select(settings.rows):
+        try:
+            with comparison.peer(settings) as peer:
+                warm_up(settings, peer, comparison)
+                for row in comparison.rows:
+                    try:
+                        print(compare_row(settings, peer, comparison, row), flush=True)
+                    except ERRORS as error:
+                        failures.append(f"{comparison.name_of(row)}: {error}")
+                        note(failures[-1])
+        except ERRORS as error:
+            failures.append(f"{comparison.peer_title}: {error}")
+            note(failures[-1])
     if failures:
         raise Trouble("rows are missing:\n" + "\n".join(failures))

@@ -1,10 +1,7 @@
-"""The workload `startup` of bench/run: starts on a log of dead letters, beside release 5a42c74."""
-import copy
+"""The workload `startup` of bench/run: starts on a log of dead letters, with and without a checkpoint."""
 import os
 import pathlib
 import shutil
-import statistics
-import subprocess
 import tempfile
 import time
 from typing import Any
@@ -13,19 +10,8 @@ from dead_letters import dead
 from desk import SHAPE
 from harness import PAYLOAD_BYTES, Nixie, Table, count, note, spread
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
-RELEASE = "5a42c74"
 SHAPE_LETTERS = sum(queues * letters for queues, _, letters in SHAPE)
 CHECKPOINT_SECONDS_MAX = 120
-PAIRS_MAX = 2  # a start of the release takes most of a minute
-SPEEDUP_MIN = 5
-
-
-class Release(Nixie):
-    name = "release"
-
-    def command(self) -> list[Any]:
-        return [self.settings.before, *super().command()[1:]]
 
 
 def fill(server: Nixie, letters: int) -> int:
@@ -45,10 +31,10 @@ def fill(server: Nixie, letters: int) -> int:
     return total
 
 
-def start_and_kill(kind: type[Nixie], settings: Any, directory: pathlib.Path) -> float:
-    with kind(settings, directory) as server:
+def start_and_kill(settings: Any, directory: pathlib.Path) -> float:
+    with Nixie(settings, directory) as server:
         server.process.kill()
-    note(f"{kind.name} started in {server.ready_seconds:.2f} s")
+    note(f"started in {server.ready_seconds:.2f} s")
     return float(server.ready_seconds)
 
 
@@ -65,33 +51,19 @@ def first_start(settings: Any, directory: pathlib.Path) -> tuple[float, float]:
     return server.ready_seconds, written
 
 
-def build_release() -> pathlib.Path:
-    tree = subprocess.run([ROOT / "scripts" / "released", RELEASE], check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
-    return ROOT / tree / "build" / "nixie"
-
-
 def point_startup(settings: Any, table: Table) -> None:
-    settings = copy.copy(settings)
-    settings.before = settings.before or build_release()
-    directory = settings.keep or pathlib.Path(tempfile.mkdtemp(prefix="startup-", dir=settings.dir))
-    if not any(directory.glob("segment-*")):
-        directory.mkdir(parents=True, exist_ok=True)
-        begin = time.monotonic()
-        with Release(settings, directory) as server:
-            letters = fill(server, settings.startup_letters)
-        note(f"{count(letters)} letters died in {time.monotonic() - begin:.0f} s")
+    directory = pathlib.Path(tempfile.mkdtemp(prefix="startup-", dir=settings.dir))
+    begin = time.monotonic()
+    with Nixie(settings, directory) as server:
+        letters = fill(server, settings.startup_letters)
+    note(f"{count(letters)} letters died in {time.monotonic() - begin:.0f} s")
     (directory / "checkpoint").unlink(missing_ok=True)
     replay, written = first_start(settings, directory)
     size = os.path.getsize(directory / "checkpoint")
     log_bytes = sum(map(os.path.getsize, directory.glob("segment-*")))
-    times = [(start_and_kill(Nixie, settings, directory), start_and_kill(Release, settings, directory))
-             for _ in range(min(settings.pairs, PAIRS_MAX))]
-    ours, release = (statistics.median(column) for column in zip(*times, strict=True))
-    ratios = [b / a for a, b in times]
-    table.add("", f"start after kill -9 with {count(settings.startup_letters)} dead letters; peer: {RELEASE}", f"{ours:.2f} s",
-              f"{release:.2f} s", spread(ratios), f">= {SPEEDUP_MIN} x", statistics.median(ratios) >= SPEEDUP_MIN)
-    table.add("", "  without a checkpoint", f"{replay:.2f} s", f"{release:.2f} s", f"{release / replay:.2f}")
+    times = [start_and_kill(settings, directory) for _ in range(settings.pairs)]
+    table.add("", f"start after kill -9 with {count(letters)} dead letters, from a checkpoint", f"{spread(times)} s")
+    table.add("", "  without a checkpoint", f"{replay:.2f} s")
     table.add("", "  the checkpoint; peer: the log", f"{size / 1e6:.0f} MB", f"{log_bytes / 1e6:.0f} MB", f"{size / log_bytes:.4f}")
     table.add("", "  written after that start within", f"{written:.1f} s")
-    if settings.keep is None:
-        shutil.rmtree(directory)
+    shutil.rmtree(directory)
