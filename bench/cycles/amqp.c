@@ -1,4 +1,4 @@
-/* AMQP 0-9-1: persistent messages to a quorum queue, with publisher confirms and one acknowledgement per delivery. */
+/* AMQP 0-9-1: persistent messages to a quorum queue, with publisher confirms and cumulative acknowledgements. */
 #include "cycle.h"
 #include "pipeline.h"
 
@@ -26,6 +26,7 @@ enum {
 };
 
 static uint32_t expected_method; /* 0: none */
+static uint64_t delivery_tag, acknowledged_tag;
 
 /* -- output ---------------------------------------------------------------------------------- */
 
@@ -86,16 +87,23 @@ static void on_confirm(uint64_t tag, bool is_multiple) {
         is_confirmed[oldest % TAGS] = false;
 }
 
+static void acknowledge_deliveries(struct buf *out) {
+    if (acknowledged_tag == delivery_tag)
+        return;
+    size_t at = begin_method(out, 1, ACK);
+    be_add64(out, delivery_tag);
+    buf_add_byte(out, 1); /* multiple */
+    end_frame(out, at);
+    acknowledged_tag = delivery_tag;
+}
+
 /* A payload always fits into one frame. */
 static void on_frame(struct connection *c, uint8_t type, struct span body) {
-    static uint64_t delivery_tag;
     uint32_t method = type == METHOD ? be_get32(body.p) : 0;
     if (type == BODY) {
         cycle_receive(body);
-        size_t at = begin_method(&c->out, 1, ACK);
-        be_add64(&c->out, delivery_tag);
-        buf_add_byte(&c->out, 0);
-        end_frame(&c->out, at);
+        if (delivery_tag - acknowledged_tag >= cycle.window / 8)
+            acknowledge_deliveries(&c->out);
     } else if (method == DELIVER) {
         delivery_tag = be_get64(body.p + 5 + body.p[4]);
     } else if (method == ACK) {
@@ -210,6 +218,7 @@ void run_amqp(void) {
     open_channel(&consumer);
     consume(&consumer.out);
     pipeline_run();
+    acknowledge_deliveries(&consumer.out);
     close_connection(&publisher);
     close_connection(&consumer);
 }
