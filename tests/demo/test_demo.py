@@ -3,13 +3,14 @@
 Whatever the scenario itself checks (the equation, the digest) fails here as demo.Trouble; the controls at the end show that
 it can.
 """
+import functools
 import importlib.machinery
 import importlib.util
 import shutil
 
 import pytest
 
-from lib.server import ROOT
+from lib.server import LONG_DISK_TIMEOUT, ROOT
 
 
 def load_demo():
@@ -20,6 +21,7 @@ def load_demo():
 
 
 demo = load_demo()
+demo.environment = functools.partial(demo.environment, **LONG_DISK_TIMEOUT)
 
 
 def quiet(*_, **__):

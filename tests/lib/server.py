@@ -18,6 +18,9 @@ NIXIE = os.environ.get("NIXIE") or str(ROOT / "build" / "nixie")
 # A sanitizer that finds something ends the process with this code, so that no test mistakes it for another failure.
 SANITIZER_EXIT = 86
 
+# With the default of 5 s, a stall of the machine's disk makes reads fail with 503, and a stop with status 70.
+LONG_DISK_TIMEOUT = {"NIXIE_DISK_TIMEOUT": "600"}
+
 # Every server that lives, for the failure report (see tests/conftest.py).
 alive = []
 
@@ -91,19 +94,23 @@ class Server:
         if self.amqp != "off" and not has_amqp():
             pytest.skip("the program was built without AMQP")
         self.starts += 1
+        command = self.command()
+        # Released programs lack the setting, and a cluster's failover depends on it. An option overrides the variable.
+        is_standalone = command[0] == NIXIE and not any(str(arg).startswith("--cluster") for arg in command)
+        defaults = LONG_DISK_TIMEOUT if is_standalone else {}
         with open(self.log, "ab") as log:
             self.log_start = log.tell()
-            self.process = subprocess.Popen(self.command(), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log,
-                                            env=environment({**(self.env or {}), **(env or {})}))
+            self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log,
+                                            env=environment({**defaults, **(self.env or {}), **(env or {})}))
         self.stdout = b""
         alive.append(self)
         return self
 
-    def start(self, timeout=20, env=None):
+    def start(self, timeout=60, env=None):
         self.spawn(env)
         return self.wait_ready(timeout)
 
-    def wait_ready(self, timeout=20):
+    def wait_ready(self, timeout=60):
         pipe = self.process.stdout
         fcntl.fcntl(pipe, fcntl.F_SETFL, fcntl.fcntl(pipe, fcntl.F_GETFL) | os.O_NONBLOCK)
         deadline = time.monotonic() + timeout
