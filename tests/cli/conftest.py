@@ -4,6 +4,8 @@ import itertools
 import pytest
 from clitools import Cli, Fake
 
+from lib.http_proxy import reserved_port
+
 names = itertools.count(1)
 
 
@@ -19,10 +21,16 @@ def cli(live, tmp_path):
 
 
 @pytest.fixture
-def own_server(start, tmp_path):
+def own_port():
+    """Reserved, so that no parallel test receives it while the server is down."""
+    with reserved_port() as port:
+        yield port
+
+
+@pytest.fixture
+def own_server(own_port, start, tmp_path):
     """A server that the test may stop; .cli is for it. Its port stays the same over restarts."""
-    server = start(test_clock=False)
-    server.http = f"{server.host}:{server.port}"
+    server = start(test_clock=False, http=f"127.0.0.1:{own_port}")
     server.cli = Cli(f"http://{server.http}", tmp_path)
     server.cli.workers = []
     yield server

@@ -10,6 +10,8 @@ import socket
 import subprocess
 import time
 
+from .kafka import free_ports
+
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
 HOME = pathlib.Path(os.environ.get("RABBITMQ_HOME") or CACHE / "nixie/rabbitmq-server-4.2")
 START_SECONDS_MAX = 90
@@ -27,9 +29,8 @@ LOW_MEMORY = "raft.wal_max_size_bytes = 32000000\n"
 
 
 def free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
+    """Not an ephemeral port, which a parallel test could receive while Erlang starts."""
+    return free_ports(1)[0]
 
 
 def scripts():
