@@ -125,14 +125,17 @@ class Worker(threading.Thread):
         self.cli = type(cli)(cli.url, cli.tmp, cli.env)
         self.cli.queue = queue or cli.queue
         self.fails, self.version = fails, version
+        # If the queue allows only one attempt, a lease that expires during a stall would dead-letter the message.
+        has_retries = self.cli.api("GET").json().get("policy", {}).get("max_retries") != 1
+        self.lease_seconds = 3 if has_retries else 600
         self.seen, self.stopped = [], threading.Event()
         self.start()
 
     def run(self):
         while not self.stopped.is_set():
             try:
-                reply = self.cli.api("POST", "/claim", {"count": 100, "lease_seconds": 3, "wait_seconds": 1, "worker": "w",
-                                                          "worker_version": self.version})
+                reply = self.cli.api("POST", "/claim", {"count": 100, "lease_seconds": self.lease_seconds, "wait_seconds": 1,
+                                                          "worker": "w", "worker_version": self.version})
                 taken = reply.json()["messages"]
                 items = [{"id": m["id"], "lease": m["lease"], **self.outcome(m)} for m in taken]
                 if items:

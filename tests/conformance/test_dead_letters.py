@@ -663,8 +663,10 @@ def test_53_ring_without_a_rejection_is_cut_at_its_first_return(broker, amqp, na
 
 def test_54_unacked_messages_do_not_expire(amqp, name):
     pair = Pair(amqp, name, message_ttl=2000)
+    consumer = amqp.consume(pair.source)  # before the message, which could expire until its publication is confirmed
     pair.publish("1")
-    message, = pair.take()
+    message, = consumer.take()
+    amqp.channel.basic_cancel(consumer.tag)
     time.sleep(2.3)
     pair.nothing_moved()
     amqp.nack(message, requeue=True)
@@ -675,11 +677,10 @@ def test_55_time_to_live_starts_anew_in_the_target(amqp, name):
     last = amqp.queue(name("last"))
     target = amqp.queue(name("target"), dead_letter_exchange="", dead_letter_routing_key=last, message_ttl=2000)
     source = amqp.queue(name("source"), dead_letter_exchange="", dead_letter_routing_key=target)
+    start = time.monotonic()
     amqp.publish(source, "1", expiration="100")
-    amqp.await_count(target, 1)
-    time.sleep(0.15)
-    assert amqp.count(target) == 1
     message, = amqp.take(last)
+    assert time.monotonic() - start > 2, "it left the target early"
     assert [(d["queue"], d.get("original-expiration")) for d in message.deaths] == [(target, None), (source, "100")]
 
 

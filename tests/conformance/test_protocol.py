@@ -479,10 +479,11 @@ def test_big_headers(amqp, name):
 
 def test_expiration(amqp, name):
     queue = amqp.queue(name("q"))
+    start = time.monotonic()
     amqp.publish(queue, "1", expiration="2000")
     amqp.publish(queue, "2")
-    assert amqp.count(queue) == 2
-    until(lambda: amqp.count(queue) == 1)
+    amqp.await_count(queue, 1)
+    assert time.monotonic() - start > 1.9, "it expired early"
     assert amqp.bodies(queue, 1) == ["2"]
 
 

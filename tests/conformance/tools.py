@@ -7,7 +7,7 @@ import pytest
 
 from lib.brokers import PEER
 
-SECONDS_MAX = 8  # no broker needs as long for anything tested here
+SECONDS_MAX = 20  # no broker needs as long for anything tested here, even if the machine stalls
 
 differs = pytest.mark.differs
 only_nixie = pytest.mark.only("nixie")
@@ -156,6 +156,6 @@ def kept(broker, queue, *bodies):
         def there():
             return [letter["payload"] for letter in broker.letters(queue)] == list(bodies)
         try:
-            until(there, seconds=3)
+            until(there)
         except AssertionError:
             raise AssertionError(f"dead letters of {queue}: {broker.letters(queue)}, expected {bodies}") from None

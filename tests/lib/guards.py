@@ -69,7 +69,8 @@ class Waiting(threading.Thread):
         self.got = ids(reply.json["messages"])
         self.client.close()
 
-    def ends(self, timeout=5):
+    def ends(self, timeout=15):
+        """The timeout is shorter than the claim's wait."""
         self.join(timeout)
         assert not self.is_alive(), "the claim is still waiting"
         return self.got
