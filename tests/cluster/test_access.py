@@ -6,7 +6,7 @@ import pytest
 
 from lib.client import Client
 from lib.cluster import LOST, Node, wait_until
-from lib.kafka import Kafka, classpath, free_ports
+from lib.kafka import JAVA, Kafka, classpath, free_ports
 from lib.rabbitmq import CACHE
 from lib.server import run
 
@@ -33,7 +33,7 @@ def guarded(tmp_path_factory):
     text = re.sub(r"(?m)^(listeners=.*),CONTROLLER", rf"\1,GUARDED://{address},CONTROLLER", broker.properties.read_text())
     broker.properties.write_text(text + GUARDED.format(pem=pem))
     with k:
-        subprocess.run(["java", "-cp", classpath(broker.home), "kafka.admin.ConfigCommand", "--bootstrap-server", k.bootstrap, "--alter",
+        subprocess.run([*JAVA, "-cp", classpath(broker.home), "kafka.admin.ConfigCommand", "--bootstrap-server", k.bootstrap, "--alter",
                         "--entity-type", "users", "--entity-name", "nixie", "--add-config", "SCRAM-SHA-512=[password=secret]"],
                        check=True, capture_output=True)
         yield address, certificate

@@ -32,11 +32,11 @@ public class Policy implements org.apache.kafka.server.policy.CreateTopicPolicy 
 def broker(tmp_path_factory):
     """One broker with ACLs and a policy for new topics."""
     directory, policy = tmp_path_factory.mktemp("broker"), tmp_path_factory.mktemp("policy")
-    settings = {**AUTHORIZER, "create.topic.policy.class.name": "Policy", "broker.session.timeout.ms": 30000}
+    settings = {**AUTHORIZER, "create.topic.policy.class.name": "Policy"}
     kafka = Kafka(directory, CACHE / "nixie", 1, settings)
     jars = kafka_module.classpath(kafka.brokers[1].home)
     (policy / "Policy.java").write_text(POLICY)
-    subprocess.run(["javac", "-proc:none", "-cp", jars, policy / "Policy.java"], check=True)
+    subprocess.run(["javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", jars, policy / "Policy.java"], check=True)
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(kafka_module, "classpath", lambda _: f"{jars}:{policy}")
         with kafka:
@@ -157,7 +157,6 @@ def test_init_omits_settings_that_the_service_refuses(broker, tmp_path):
 
 def test_init_refuses_a_small_record_limit(broker, tmp_path):
     broker.make_topic("small", retention_ms=-1, max_message_bytes=262144)
-    wait_until(lambda: broker.brokers[1].leader("small") > 0, "the topic exists")
     assert "max.message.bytes=262144" in Cluster(tmp_path, broker, "small", nodes=0).init(expect=1).stderr
 
 
@@ -165,6 +164,7 @@ def test_documented_permissions_are_sufficient(broker, tmp_path):
     cluster = Cluster(tmp_path, broker, "restricted", nodes=1)
     for operation in "Create", "Read", "Write", "Delete", "DescribeConfigs":
         Topic(broker, cluster.topic).grant(operation)
+    broker.make_topic("after-the-grants")  # the broker applies metadata changes in order, so the ACLs are now in force
     cluster.init()
     with cluster.nodes[0] as node:
         cluster.wait_for_answer()

@@ -9,7 +9,9 @@ The first use downloads Kafka by Maven into the cache. Or by hand, until Ctrl-C:
 import atexit
 import contextlib
 import fcntl
+import functools
 import json
+import os
 import pathlib
 import random
 import shutil
@@ -33,8 +35,10 @@ POM = """<project xmlns="http://maven.apache.org/POM/4.0.0">
 </project>
 """
 
-JAVA = ["java", "-Xmx192m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
-        "-Dorg.slf4j.simpleLogger.showDateTime=true", "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS"]
+# Performance counters live in a mapped file, so a busy disk would prolong garbage collections.
+JAVA = ["java", "-Xmx192m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData",
+        "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-Dorg.slf4j.simpleLogger.showDateTime=true",
+        "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS"]
 
 CLUSTER_ID = "AAAAAAAAAAAAAAAAAAAAAA"  # a UUID in base 64
 
@@ -54,6 +58,9 @@ SETTINGS = {
     "transaction.state.log.num.partitions": 1,
 }
 
+# Fencing the only broker after a stall helps no client. A restart takes this long, because the old session must expire first.
+SINGLE_BROKER_SETTINGS = {"broker.session.timeout.ms": 12000}
+
 
 class NotFetched(Exception):
     """The jars are not here, and can't be had now."""
@@ -62,16 +69,23 @@ class NotFetched(Exception):
 chosen_ports = set()  # their servers may not listen yet
 
 
+@functools.cache
+def port_locks():
+    """A file with one byte per port, which a test process locks until it exits."""
+    return os.open(f"{tempfile.gettempdir()}/nixie-test-ports-{os.getuid()}", os.O_RDWR | os.O_CREAT, 0o600)
+
+
 def free_ports(count):
     """So many ports of 127.0.0.1 that nobody uses.
 
     They lie below those that Linux gives to clients: else one could be taken while its broker is down.
     """
-    found = []
+    found, locks = [], port_locks()
     for port in random.sample(range(20000, 32000), 1000):
         if port in chosen_ports:
             continue
         try:
+            fcntl.lockf(locks, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, port)
             socket.create_server(("127.0.0.1", port)).close()
         except OSError:
             continue
@@ -275,7 +289,8 @@ class Kafka:
         home = install(cache, version)
         free = free_ports(2 * brokers)
         ports = {n: (free[2 * n - 2], free[2 * n - 1]) for n in range(1, brokers + 1)}
-        self.brokers = {n: Broker(home, pathlib.Path(directory), n, ports, settings or {}, java, host) for n in ports}
+        settings = {**(SINGLE_BROKER_SETTINGS if brokers == 1 else {}), **(settings or {})}
+        self.brokers = {n: Broker(home, pathlib.Path(directory), n, ports, settings, java, host) for n in ports}
         self.bootstrap = ",".join(b.address for b in self.brokers.values())
 
     def start(self):
@@ -295,26 +310,34 @@ class Kafka:
 
     def leader(self, topic):
         """The broker that leads partition 0 of the topic. Some seconds long that may be one just killed."""
-        for b in self.brokers.values():
-            try:
-                return self.brokers[b.leader(topic)]
-            except (OSError, KeyError):
-                continue
+        return self._leader_according_to(self.brokers.values(), topic)
+
+    def _leader_according_to(self, brokers, topic):
+        """Waits until one of the brokers knows a leader."""
+        deadline = time.monotonic() + 60
+        while time.monotonic() < deadline:
+            for b in brokers:
+                with contextlib.suppress(OSError, KeyError):
+                    return self.brokers[b.leader(topic)]
+            time.sleep(0.05)
         raise RuntimeError(f"nobody leads {topic}")
 
     def make_topic(self, name, **settings):
-        """With one partition and three copies. Settings are Kafka's, with _ for dots."""
+        """With one partition and three copies. Settings are Kafka's, with _ for dots. Returns when every broker knows the topic."""
         settings = {key.replace("_", "."): str(value) for key, value in settings.items()}
         body = (struct.pack(">i", 1) + _text(name) + struct.pack(">ihii", 1, min(3, len(self.brokers)), 0, len(settings)) +
-                b"".join(_text(key) + _text(value) for key, value in settings.items()) + struct.pack(">ib", 10000, 0))
+                b"".join(_text(key) + _text(value) for key, value in settings.items()) + struct.pack(">ib", 60000, 0))
         self._change(19, 2, body, has_message=True)
+        for b in self.brokers.values():
+            if b.process is not None:
+                self._leader_according_to([b], name)
 
     def delete_topic(self, name):
-        self._change(20, 1, struct.pack(">i", 1) + _text(name) + struct.pack(">i", 10000), has_message=False)
+        self._change(20, 1, struct.pack(">i", 1) + _text(name) + struct.pack(">i", 60000), has_message=False)
 
     def _change(self, api, version, body, has_message):
-        living = next(b for b in self.brokers.values() if b.living())
-        with living.ask(api, version, body, timeout=15) as reply:
+        running = next(b for b in self.brokers.values() if b.process is not None)
+        with running.ask(api, version, body, timeout=90) as reply:
             reply.take(">q")  # time throttled, count
             name, error = reply.text(), reply.take(">h")
             assert error == 0, f"{name}: error {error} {reply.text() if has_message else ''}"

@@ -63,7 +63,7 @@ def unique(prefix="t"):
 
 
 def retry(action):
-    """Repeats a request while the broker is still loading a partition or a coordinator."""
+    """Repeats a request while the broker is fenced, or is still loading a partition or a coordinator."""
     deadline = time.monotonic() + TIMEOUT
     while True:
         try:
@@ -90,7 +90,7 @@ class KafkaClient:
         name = name or unique()
         config = {key.replace("_", "."): str(value) for key, value in settings.items()}
         admin = AdminClient(self.config)
-        admin.create_topics([NewTopic(name, partitions, 1, config=config)], operation_timeout=TIMEOUT)[name].result()
+        retry(lambda: admin.create_topics([NewTopic(name, partitions, 1, config=config)], operation_timeout=TIMEOUT)[name].result())
         self._wait_for_topic(name, exists=True)
         for partition in range(partitions):
             self.end_offset(name, partition)

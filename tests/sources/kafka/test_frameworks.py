@@ -92,7 +92,7 @@ def test_share_group(kafka, topics, round_trip):
 
 def test_spring_scenario(kafka, start, tmp_path):
     topic, group = kafka.create_topic(partitions=2), unique("billing")
-    nixie = SourceClient(start(test_clock=False), url=kafka.url, dead=[kafka.create_topic(f"{topic}-dlt", 2)], allow=[topic], observe_seconds=5)
+    nixie = SourceClient(start(test_clock=False), url=kafka.url, dead=[kafka.create_topic(f"{topic}-dlt", 2)], allow=[topic], observe_seconds=10)
     nixie.add()
     classes = java.compile_folder(pathlib.Path(__file__).parent / "spring", tmp_path / "classes")
 

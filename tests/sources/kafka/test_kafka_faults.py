@@ -204,6 +204,7 @@ def test_group_that_cannot_be_described_gives_no_evidence(own, server):
     topic, dlt, group = own.create_topic(), own.create_topic(), unique()
     own.commit(group, topic, 1)
     Group(own.cluster, group).deny("Describe")
+    own.create_topic()  # the ACLs are now in force
     own.produce(dlt, [{"value": "v", "headers": spring(topic, n, group=group)} for n in (100, 101)])
     source = KafkaSource(server, own, dead=[dlt], allow=[topic], observe_seconds=1).add()
     source.letters(2)
