@@ -19,8 +19,8 @@ def test_snoozes_and_incidents_survive_a_failover(new_cluster):
         until = client.post("/queues/orders/alerts/snooze", {"seconds": 3600}).json["alerts_snoozed_until"]
 
         successor = next(node for node in cluster.nodes if node is not first)
-        eventually(lambda: client.post("/cluster/lead", {"node": successor.name}).status == 202)
-        client = Client(cluster.wait_for_leader(other_than=first), timeout=90)
+        cluster.hand_over(successor)
+        client = Client(successor, timeout=90)
         assert client.queue("orders").info()["alerts_snoozed_until"] == until
         client.queue("orders").put(alerts=None)
         eventually(lambda: {"routing_key": "0" * 32, "event_action": "resolve", "dedup_key": key} in

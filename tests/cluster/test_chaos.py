@@ -12,7 +12,8 @@ import traceback
 import pika
 
 from lib.client import Client, check_queue
-from lib.cluster import BACK_SECONDS_MAX, LOST, wait_until
+from lib.cluster import BACK_SECONDS_MAX, LOST, ClusterClient, wait_until
+from lib.kafka import Broker
 from lib.ledger import QUEUES, Audit, Worker, drain, final_check
 from lib.server import run
 from lib.sqs import Failure, Raw
@@ -50,7 +51,7 @@ class Chaos(Audit):
             what = "node that leads" if node is leader else "other node"
             faults += [(f"{what}: killed", node, node.kill, node.start), (f"{what}: frozen", node, node.pause, node.resume),
                        (f"{what}: stopped", node, node.stop, node.start)]
-        if not any(isinstance(broken, type(self.kafka.controller())) for broken, _ in self.broken):
+        if not any(isinstance(broken, Broker) for broken, _ in self.broken):
             leader = self.kafka.leader(self.cluster.topic)
             broker = leader if self.rng.random() < 0.5 else self.rng.choice(list(self.kafka.brokers.values()))
             what = "broker that leads" if broker is leader else "other broker"
@@ -214,7 +215,7 @@ class Sqs(Other):
 
 def totals(cluster):
     """What must be the same whoever leads."""
-    client = Client(cluster.leader())
+    client = ClusterClient(cluster.leader())
     queues = client.get("/queues?limit=1000").json["queues"]
     for q in queues:
         check_queue(q)
@@ -269,7 +270,7 @@ def test_nothing_acknowledged_is_lost_or_doubled(new_cluster, kafka, capsys):
         w.start()
     chaos.up.set()
     try:
-        with capsys.disabled():
+        with capsys.disabled(), cluster.pin.disabled():
             print(f"\n  seed {SEED}")
             chaos.go_on(SECONDS)
             print("\n".join(["| fault                        times  median  longest", *chaos.table()]))
@@ -280,7 +281,7 @@ def test_nothing_acknowledged_is_lost_or_doubled(new_cluster, kafka, capsys):
     assert not any(w.is_alive() for w in workers)
     chaos.no_violations()
     cluster.wait_for_answer()
-    client = Client(cluster.leader(), timeout=60)
+    client = ClusterClient(cluster.leader(), timeout=60)
     for other in others:
         other.finish(client)
     final_check(chaos, client)

@@ -39,14 +39,15 @@ def test_a_leader_with_a_wrong_clock_removes_nothing(new_cluster, tmp_path):
     client.queue("orders").dead()
     wrong.start()
     eventually(lambda: "D112" in findings(client))
-    eventually(lambda: client.post("/cluster/lead", {"node": wrong.name}).status == 202)
-    cluster.wait_for_leader(other_than=right)
+    cluster.hand_over(wrong)
     cluster.wait_for_answer(wrong)
     client = Client(wrong)
     assert client.get("/clock").json["ahead_of_cluster"] and client.queue("orders").counts()["dead"] == 1
 
-    eventually(lambda: all(not node["away"] and node["behind_bytes"] == 0 for node in client.get("/cluster").json["nodes"]))
+    cluster.wait_for_answer(right)  # it has restarted as a standby
+    eventually(lambda: all(not (n["away"] or n["incomplete"] or n["behind_bytes"]) for n in client.get("/cluster").json["nodes"]))
     runbook.run("NixieClockSkew", env={"NIXIE_SERVER": wrong.url}, replace={"NODE": right.name})
+    cluster.wait_for_leader(other_than=wrong)
     cluster.wait_for_answer(right)
     client = Client(right)
     assert client.get("/clock").json["ahead_seconds"] == 0 and client.queue("orders").counts()["dead"] == 1

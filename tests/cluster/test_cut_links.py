@@ -53,6 +53,8 @@ class Apart(Node):
 
     def link(self, kind, state):
         ip("link", "set", f"{kind}-{self.name}", state)
+        if (kind, state) == ("k", "down"):
+            self.pin.release(self.name)
 
 
 class ApartCluster(Cluster):

@@ -1,8 +1,10 @@
 """What the nodes' directories hold: a full one, a new one, one from before, a wrong one."""
+import time
+
 import pytest
 
 from lib.client import Client
-from lib.cluster import LOST, wait_until
+from lib.cluster import LOST, ClusterClient, wait_until
 from lib.server import Server, StartFailed, run
 
 SMALL = ("--payload-max", "50000")  # what segments of 256 KiB can hold
@@ -41,7 +43,7 @@ def test_a_new_node_gets_all_and_can_lead(cluster):
 def test_a_new_node_after_the_log_was_cleaned(small):
     """The topic begins later by then."""
     ids = Client(small.nodes[0]).queue("kept").batch([{"payload": "x" * 100}] * 100)["ids"]
-    first = segments(small.nodes[0])[0]
+    first = segments(small.leader())[0]
     Client(small.nodes[0]).queue("bench").put(retention={"succeeded_seconds": 1, "succeeded_max": 0})
     bench(small.nodes[0])
     wait_until(lambda: all(first not in segments(n) for n in small.nodes), "each node cleans its log")
@@ -59,6 +61,7 @@ def test_a_new_node_after_the_log_was_cleaned(small):
 def test_a_node_that_was_away_while_the_log_was_cleaned(small):
     """What it needs next is gone from the topic: it begins anew by itself."""
     away = next(n for n in small.nodes if n is not small.leader())
+    wait_until(lambda: segments(away), "the standby has a log")
     away.stop()
     Client(small.leader()).queue("bench").put(retention={"succeeded_seconds": 1, "succeeded_max": 0})
     held = segments(away)
@@ -82,7 +85,7 @@ def test_the_log_of_a_server_becomes_that_of_a_cluster(new_cluster, tmp_path):
     assert "100 messages" in cluster.init("--data", tmp_path / "a").stdout
     cluster.start()
     for node in cluster.nodes:
-        assert [m["id"] for m in Client(node).queue("kept").all()] == ids
+        assert [m["id"] for m in ClusterClient(node).queue("kept").all()] == ids
     leader = cluster.leader()
     leader.stop()
     cluster.wait_for_answer()
@@ -135,6 +138,9 @@ def test_a_leader_without_room(new_cluster, mount_disk, tell):
         fill_up(Client(small))
     except LOST:
         pass
-    tell("leader's disk full", cluster.wait_for_answer(through=cluster.nodes[1]))
+    begin = time.monotonic()
+    cluster.wait_for_leader(other_than=small)  # until then, a small message may still fit
+    cluster.wait_for_answer(through=cluster.nodes[1])
+    tell("leader's disk full", time.monotonic() - begin)
     assert cluster.leader() is not small
     cluster.wait_for_answer(through=small)  # it stands by

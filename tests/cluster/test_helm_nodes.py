@@ -2,8 +2,9 @@
 import contextlib
 
 from lib.client import Client
-from lib.cluster import LOST
+from lib.cluster import LOST, ClusterClient
 from lib.helm import TOKEN, Pod, guide_values, render
+from lib.leader_pin import LeaderPin
 from lib.observe import eventually
 from lib.server import run
 
@@ -39,6 +40,7 @@ def test_three_pods_form_a_cluster_and_survive_a_restart_of_the_leader(kafka, tm
     with contextlib.ExitStack() as stack:
         for pod in pods:
             stack.callback(pod.kill)
+            pod.env = LeaderPin(tmp_path).add_to(pod.env)
             pod.spawn()
         assert not pods[0].passes("readiness")
         done = run(*Pod(objects, ("Job", "nixie-init"), tmp_path, "init", existing).command()[1:], timeout=120)
@@ -46,7 +48,7 @@ def test_three_pods_form_a_cluster_and_survive_a_restart_of_the_leader(kafka, tm
         for pod in pods:
             wait_until_ready(pod)
         eventually(lambda: sorted(node["name"] for node in read(pods[0], "/cluster")["nodes"]) == ["nixie-0", "nixie-1", "nixie-2"])
-        Client(pods[0], token=TOKEN).queue("orders").enqueue("kept")
+        ClusterClient(pods[0], token=TOKEN).queue("orders").enqueue("kept")
 
         next(pod for pod in pods if " leads, epoch " in pod.stderr()).stop()
         for pod in pods:

@@ -39,7 +39,7 @@ def readiness(node):
 
 
 def test_a_hung_leader_hands_over_to_the_node_whose_disk_works(nodes):
-    a = join(nodes)
+    a = join(nodes, "--disk-timeout", 5)
     nodes.wait_for_answer(through=a)
     acknowledged = Client(a).queue("orders").enqueue("kept")["id"]
     b, c = join(nodes, "--disk-timeout", 1), join(nodes)

@@ -17,6 +17,7 @@ import requests
 
 from lib import kafka
 from lib.cluster import wait_until
+from lib.leader_pin import LeaderPin
 from lib.server import NIXIE, ROOT, Server, environment
 
 PAGE = (ROOT / "docs/operations/high-availability.md").read_text()
@@ -54,6 +55,7 @@ class Machine(Server):
         self.site, self.name, self.root = site, name, site.home / f"{name}{next(site.serials)}"
         self.root.mkdir()
         super().__init__(self.root / "data")
+        self.env = LeaderPin(site.home).add_to(self.env)
         self.url = f"https://127.0.0.1:{site.ports[name][0]}"
         (self.root / "nixie").symlink_to(program)
         (self.root / "nixie.conf").write_text(
@@ -103,6 +105,10 @@ class Machine(Server):
             return reply.json() if reply.ok else {}
         return {}
 
+    def read(self, path):
+        """Repeats the request while the node or its leader restarts."""
+        return wait_until(lambda: self.ask(path), f"{self.name} answers {path}")
+
 
 class Site:
     """Three machines, and a producer for each that records which messages were acknowledged."""
@@ -147,7 +153,7 @@ class Site:
         wait_until(lambda: all(len(self.acknowledged[name]) >= goal for name, goal in goals.items()), "writes through every node")
         missing, after = {payload for payloads in self.acknowledged.values() for payload in payloads}, ""
         while True:
-            page = machines[0].ask(f"/queues/work/messages?limit=1000{after}")["messages"]
+            page = machines[0].read(f"/queues/work/messages?limit=1000{after}")["messages"]
             missing -= {message["payload"] for message in page}
             if len(page) < 1000:
                 break
@@ -173,7 +179,7 @@ def wait_for_all_nodes(machine):
 
 
 def differing(machine):
-    return {n["name"] for n in machine.ask("/cluster")["nodes"] if n["different_settings"]}
+    return {n["name"] for n in machine.read("/cluster")["nodes"] if n["different_settings"]}
 
 
 def test_from_one_machine_to_a_cluster_and_back(site):
@@ -203,7 +209,7 @@ def test_from_one_machine_to_a_cluster_and_back(site):
     wait_for_all_nodes(a)
     a.follow("Planned hand-over")
     site.check(a, b, c)
-    assert b.ask("/cluster")["leader"] == "a"
+    assert b.read("/cluster")["leader"] == "a"
 
     for machine, forgotten in (a, {"b", "c"}), (b, {"c"}), (c, set()):
         machine.follow("Change settings")
@@ -235,7 +241,7 @@ def test_rolling_upgrade_from_5a42c74(site):
     site.check(b, c)  # an old standby relays to a new leader
     assert not differing(b)
     wait_until(lambda: "standby c runs version 0.1.0" in str(b.ask("/doctor")), "the doctor reports the old standby")
-    wait_until(lambda: c.ask("/cluster/lead", {"node": "c"}), "an old node leads again")
+    wait_until(lambda: c.ask("/cluster").get("leader") == "c" or c.ask("/cluster/lead", {"node": "c"}), "an old node leads again")
     wait_until(lambda: c.ask("/cluster").get("leader") == "c", "the hand-over")
     for machine in a, c:
         machine.follow("Upgrade")
@@ -247,7 +253,7 @@ def test_trial(bootstrap, tmp_path):
     (tmp_path / "build" / "nixie").symlink_to(os.path.abspath(NIXIE))
     ports = kafka.free_ports(3)
     script = re.sub(r":808(\d)", lambda m: f":{ports[int(m[1]) - 1]}", BLOCKS["Try it on one machine"][1]).replace("BROKER", bootstrap)
-    output = bash(script, cwd=tmp_path, env=environment({"TMPDIR": str(tmp_path)}))
+    output = bash(script, cwd=tmp_path, env=environment(LeaderPin(tmp_path).add_to({"TMPDIR": str(tmp_path)})))
     result, = (json.loads(line) for line in output.splitlines() if "reconnections" in line)
     assert result["failures"] == 0 and result["reconnections"] >= 8
 

@@ -6,6 +6,7 @@ import time
 import pika
 
 from lib.client import Client
+from lib.cluster import ClusterClient, wait_until
 from lib.server import NIXIE, environment
 from lib.sqs import connect
 
@@ -79,7 +80,7 @@ def fill(cluster, count=20):
 def check_filled(cluster, ids):
     for node in cluster.nodes:
         if node.is_well():
-            messages = Client(node).queue("kept").all()
+            messages = ClusterClient(node).queue("kept").all()
             assert [m["id"] for m in messages] == ids
             assert [m["status"] for m in messages] == ["succeeded"] + ["pending"] * (len(ids) - 1)
 
@@ -150,7 +151,10 @@ def test_a_client_that_reconnects_sees_no_error(cluster):
     other = next(n for n in cluster.nodes if n is not leader)
     command = [NIXIE, "bench", "--server", other.url, "-c", "8", "--for", "8", "--reconnect", "-o", "json"]
     with subprocess.Popen(command, env=environment(), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as bench:
-        time.sleep(1)  # of work
+        def accepted():
+            return Client(leader).get("/queues/bench").json.get("conservation", {}).get("accepted", 0)
+
+        wait_until(lambda: accepted() >= 100 or bench.poll() is not None, "the benchmark is at work")
         leader.kill()
         said, trouble = bench.communicate(timeout=60)
     assert bench.returncode == 0, trouble

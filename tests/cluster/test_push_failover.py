@@ -22,10 +22,10 @@ def test_push_continues_after_a_hand_over_and_a_crash(new_cluster):
 
         ids = window()
         successor = next(node for node in cluster.nodes if node is not first)
-        eventually(lambda: client.post("/cluster/lead", {"node": successor.name}).status == 202)
+        cluster.hand_over(successor)
         assert window() == ids and len(ids) == 8
         endpoint.status = 200
-        cluster.wait_for_leader(other_than=first).kill()
+        successor.kill()
         eventually(lambda: len({r.body for r in endpoint.received[16:]}) == 20)
         cluster.wait_for_answer()
         orders = Client(cluster.leader(), timeout=90).queue("orders")

@@ -9,8 +9,8 @@ import subprocess
 import pytest
 
 from lib.client import Client
-from lib.cluster import wait_until
-from lib.kafka import Kafka, NotFetched
+from lib.cluster import ClusterClient, wait_until
+from lib.kafka import SETTINGS, Kafka, NotFetched
 from lib.rabbitmq import CACHE
 from lib.server import NIXIE, ROOT, Server, StartFailed, environment, run
 
@@ -23,7 +23,7 @@ def kafka(tmp_path_factory):
     if shutil.which("java") is None:
         pytest.skip("Kafka needs java: scripts/setup test installs it")
     try:
-        broker = Kafka(tmp_path_factory.mktemp("kafka"), CACHE / "nixie", brokers=1)
+        broker = Kafka(tmp_path_factory.mktemp("kafka"), CACHE / "nixie", brokers=1, settings=SETTINGS)  # short sessions, for quick restarts
     except NotFetched as e:
         pytest.skip(f"no Kafka: {e}")
     with broker:
@@ -79,7 +79,7 @@ def enqueue(node, prefix, count=40):
 
 
 def payloads(node):
-    return [m["payload"] for m in Client(node).queue("orders").all()]
+    return [m["payload"] for m in ClusterClient(node).queue("orders").all()]
 
 
 def assert_topic_holds(cluster, expected):
@@ -187,7 +187,7 @@ def wait_for_aside(pair, node):
 
 
 def get(node, path):
-    return Client(node).raw("GET", path, b"", {}).body.decode()
+    return ClusterClient(node).raw("GET", path, b"", {}).body.decode()
 
 
 def test_overwritten_tail_is_moved_aside(pair):

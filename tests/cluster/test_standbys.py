@@ -64,11 +64,19 @@ def wait_for_role(node, role):
 
 
 def facts(node, code, **options):
-    return [f["fact"] for f in request(node, "/doctor", **options)[1]["findings"] if f["code"] == code]
+    def report():
+        status_code, body = request(node, "/doctor", **options)
+        return status_code == 200 and body
+
+    return [f["fact"] for f in wait_until(report, "the doctor answers")["findings"] if f["code"] == code]
 
 
 def hand_over(leader, successor, **options):
-    wait_until(lambda: request(leader, "/cluster/lead", {"node": successor.name}, **options)[0] == 202, "the hand-over starts")
+    def has_begun():
+        code, reply = request(leader, "/cluster/lead", {"node": successor.name}, **options)
+        return code == 202 or reply.get("title") == "leads already"  # the reply to an earlier request was lost
+
+    wait_until(has_begun, "the hand-over starts")
 
 
 def certificate(directory, name="server"):
@@ -151,7 +159,8 @@ def test_a_missing_listener_is_reported(join):
 def test_a_standbys_kafka_error_reaches_the_leader(join):
     leader = join()
     join()
-    wait_until(lambda: any("on node b: 1 of 1 replicas" in fact for fact in facts(leader, "D52")), "the finding")
+    # A node reports one error. After a stall of the broker, that is a connection error for 60 s.
+    wait_until(lambda: any("on node b: 1 of 1 replicas" in fact for fact in facts(leader, "D52")), "the finding", timeout=240)
     assert 'nixie_cluster_node_kafka_failing{node="b"} 1' in request(leader, "/metrics")[1]
 
 
@@ -191,7 +200,7 @@ def test_a_node_that_is_catching_up_does_not_blame_kafka(join, tmp_path):
     standby.flags = [*standby.flags, "--kafka-properties", str(tmp_path / "properties")]
     standby.start()
     wait_until(lambda: status(standby, "/cluster")[1]["confirmed_ms_ago"] > 6000, "the node has been reading for a while")
-    wait_until(lambda: "has not caught up" in status(standby, "/readyz")[1]["detail"], "the node says so", timeout=15)
+    wait_until(lambda: "has not caught up" in status(standby, "/readyz")[1]["detail"], "the node says so")
 
 
 def fill(node):
@@ -321,7 +330,7 @@ def test_a_stopping_leader_does_not_wait_for_clients(join):
         leader.stop()
     assert re.search(r"hands over to b, with [1-9]\d* connections open", leader.stderr())
     wait_for_role(standby, "leader")
-    wait_until(lambda: request(standby, "/queues/jobs")[1]["counts"]["pending"] == 1, "the message is requeued")
+    wait_until(lambda: request(standby, "/queues/jobs")[1].get("counts", {}).get("pending") == 1, "the message is requeued")
 
 
 def test_a_former_leader_keeps_its_process_and_its_settings(join, tmp_path):

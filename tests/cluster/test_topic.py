@@ -1,7 +1,10 @@
 """The topic that holds the log, and the brokers that keep it."""
+import time
+
 import pytest
 
 from lib.client import Client
+from lib.cluster import ClusterClient
 
 SAFE = {"retention_ms": -1, "retention_bytes": -1, "cleanup_policy": "delete"}
 
@@ -24,7 +27,7 @@ def test_a_killed_broker(cluster, kafka, tell):
     ids = queue.batch([{"payload": str(i)} for i in range(100)])["ids"]
     kafka.leader(cluster.topic).kill()
     tell("broker that leads the partition killed", cluster.wait_for_answer())
-    assert [m["id"] for m in Client(cluster.nodes[1]).queue("kept").all()] == ids
+    assert [m["id"] for m in ClusterClient(cluster.nodes[1]).queue("kept").all()] == ids
     kafka.start()
 
 
@@ -36,10 +39,12 @@ def test_a_topic_made_anew(cluster, kafka, are_running):
         kept.enqueue("still here")
     if not are_running:
         cluster.stop()
+    begin = time.monotonic()
     kafka.delete_topic(cluster.topic)
     kafka.make_topic(cluster.topic, **SAFE)
+    was_missing = are_running and time.monotonic() - begin > 4  # for long enough that a node stops for that reason
     for node in cluster.nodes:
         if not are_running:
             node.spawn()
         assert node.wait(60) == 1
-        assert "recreated" in node.stderr()
+        assert "recreated" in node.stderr() or (was_missing and "there is no topic" in node.stderr())

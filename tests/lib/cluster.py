@@ -1,4 +1,5 @@
 """Three nodes of Nixie that share a log through a topic of a Kafka cluster (kafka.py)."""
+import contextlib
 import http.client
 import re
 import signal
@@ -6,10 +7,28 @@ import time
 
 from .client import Client
 from .kafka import free_ports
+from .leader_pin import LeaderPin
 from .server import Server, run
 
 LOST = (OSError, http.client.HTTPException)
 BACK_SECONDS_MAX = 60  # generous: how long it takes is measured, not tested
+
+
+class ClusterClient(Client):
+    """Repeats the requests that are safe to repeat when a leader restarts: reads, and those that no leader has received."""
+
+    def raw(self, method, path, body=None, headers=None):
+        deadline = time.monotonic() + BACK_SECONDS_MAX
+        while True:
+            is_last = time.monotonic() > deadline
+            try:
+                reply = super().raw(method, path, body, headers)
+                if is_last or reply.status != 503 or b'"no leader"' not in reply.body:
+                    return reply
+            except LOST as e:
+                if is_last or not (method == "GET" or isinstance(e, ConnectionRefusedError)):
+                    raise
+            time.sleep(0.05)
 
 
 class Node(Server):
@@ -23,9 +42,15 @@ class Node(Server):
         self.url = f"http://127.0.0.1:{http_port}"
         self.host, self.port, self.amqp_port = "127.0.0.1", http_port, amqp_port
         self.is_paused = False
+        self.pin = LeaderPin(directory)
+        self.env["NIXIE_DISK_TIMEOUT"] = "60"  # a slow sync must not cause a hand-over
+
+    def spawn(self, env=None):
+        return super().spawn(self.pin.add_to({**self.env, **(env or {})}))
 
     def pause(self):
         self.process.send_signal(signal.SIGSTOP)
+        self.pin.release(self.name)
         self.is_paused = True
 
     def resume(self):
@@ -48,24 +73,32 @@ class Cluster:
     def __init__(self, directory, kafka, topic, *flags, nodes=3):
         self.directory, self.kafka, self.topic, self.flags = directory, kafka, topic, flags
         self.url = f"kafka://{kafka.bootstrap}/{topic}"
+        self.pin = LeaderPin(directory)
         self.nodes = [self.new_node("abcdefgh"[i]) for i in range(nodes)]
 
     def new_node(self, name, *flags):
         return Node(self.directory, name, self.url, *self.flags, *flags)
 
     def init(self, *args, expect=0):
-        done = run("cluster", "init", self.url, *args, timeout=120)
+        def attempt():
+            done = run("cluster", "init", self.url, *args, timeout=120)
+            return "currently fenced" not in done.stderr and done  # Kafka fences a stalled broker until its next heartbeat
+
+        done = wait_until(attempt, "Kafka has a broker for the topic")
         assert done.returncode == expect, done
         return done
 
     def start(self):
-        """The nodes that do not run."""
+        """Starts the nodes that do not run, and waits until each of them has caught up and reaches the leader."""
         new = [node for node in self.nodes if node.process is None]
         for node in new:
             node.spawn()
         for node in new:
-            node.wait_ready()
+            node.wait_ready(BACK_SECONDS_MAX)
         self.wait_for_answer()
+        for node in new:
+            with contextlib.closing(ClusterClient(node)) as client:
+                assert client.get("/cluster").status == 200
         return self
 
     def stop(self):
@@ -84,6 +117,16 @@ class Cluster:
             assert time.monotonic() < deadline, f"nobody leads after {timeout} s"
             time.sleep(0.02)
         return self.leader()
+
+    def hand_over(self, successor):
+        """The leader refuses until the successor is fit, and may resign before its reply is sent."""
+        def has_begun():
+            leader = self.leader()
+            with contextlib.closing(Client(leader)) as client:
+                return leader is successor or client.post("/cluster/lead", {"node": successor.name}).status == 202
+
+        wait_until(has_begun, "the hand-over starts")
+        wait_until(lambda: self.leader() is successor, f"{successor.name} leads")
 
     def wait_for_answer(self, through=None, timeout=BACK_SECONDS_MAX):
         """Enqueues through the node, or any that is well, until that is acknowledged; returns how many seconds it took."""
@@ -104,7 +147,13 @@ class Cluster:
 
 
 def wait_until(is_so, what, timeout=BACK_SECONDS_MAX):
+    """Returns the first true result. A failed connection counts as false, because a node that loses the leader role restarts."""
     deadline = time.monotonic() + timeout
-    while not is_so():
-        assert time.monotonic() < deadline, f"not within {timeout} s: {what}"
+    while True:
+        try:
+            if result := is_so():
+                return result
+        except LOST as e:
+            result = e
+        assert time.monotonic() < deadline, f"not within {timeout} s: {what} (last result: {result!r})"
         time.sleep(0.05)
