@@ -28,6 +28,9 @@ def google(private_key):
 
 @pytest.fixture
 def collector(start, tmp_path, broker, proxy, google):
+    # After a failed permission test, a probe abandons the concurrent ones, which the proxy could then record during the next probe.
+    proxy.hooks["testIamPermissions"] = lambda body, _: (200, body)
+
     def make(file=None, flags=AMBIENT, **variables):
         broker.options["auth"] = "google"
         env = environment(**google.environment(tmp_path, file), **variables)
