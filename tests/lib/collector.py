@@ -1,6 +1,7 @@
 """A server with one source, and the tests that apply to every broker whose queues lose what Nixie collects."""
 import collections
 import contextlib
+import os
 import signal
 import subprocess
 
@@ -20,6 +21,7 @@ def certificate(folder, name, subject="IP:127.0.0.1"):
 def frozen(process):
     process.send_signal(signal.SIGSTOP)
     try:
+        os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)  # its threads run until one of them takes the signal
         yield
     finally:
         process.send_signal(signal.SIGCONT)

@@ -36,6 +36,7 @@ def next_alert(nixie, **alert):
 
 def test_lag(nixie):
     broker = nixie.broker
+    del broker.options["visibility-timeout"]  # a late deletion must not change the counts
     broker.put(broker.work, numbered(30))
     broker.put(broker.dlq, ["dead"])
     nixie.add(live=[broker.work], dead=[broker.dlq], backlog=5)
@@ -48,6 +49,7 @@ def test_lag(nixie):
 def test_an_outage_and_its_end(nixie):
     nixie.add()
     nixie.broker.server.kill()
+    nixie.wait(state="failing")  # the first failed polls cause only a warning, which would trigger the alert too
     assert "orders: the source is failing: " in next_alert(nixie, kind="source_failing")["summary"]
     found = metrics(nixie)
     assert found["failing"] == 1 and found["errors_total"] > 0 and "lag" not in found

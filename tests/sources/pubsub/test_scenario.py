@@ -1,4 +1,4 @@
-"""The redrive scenario with Google's SDK for Python. The broker is another Nixie, and a mock reports its backlog as a metric."""
+"""The redrive scenario with Google's SDK for Python. The broker is another Nixie, and a mock reports when its backlog is empty."""
 import pathlib
 import subprocess
 
@@ -29,7 +29,8 @@ def test_the_scenario_with_the_python_sdk(nixie, broker, tmp_path):
 
     subscriber = [*command, "subscribe", broker.path(f"subscriptions/{broker.work}"), ledger, fixed]
     with PubSubProxy(broker.server.port) as monitoring, sdk.running(subscriber, tmp_path, variables):
-        monitoring.hooks["timeSeries"] = lambda name, _: broker.oldest_age(name, 600 if broker.depth(name) else 0)
+        # A point that shows a backlog would stop the job, because Nixie reads the next one only after the short observation period.
+        monitoring.hooks["timeSeries"] = lambda name, _: (200, {}) if broker.depth(name) else broker.oldest_age(name, 0)
         broker.options["monitoring-endpoint"] = monitoring.url
         nixie.add()
         letters = run_scenario(nixie, produce, fix, ledger)

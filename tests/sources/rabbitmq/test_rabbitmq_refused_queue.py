@@ -4,7 +4,7 @@ import types
 
 import pika
 
-from lib.collector import Collector
+from lib.collector import Collector, frozen
 from lib.observe import eventually
 
 
@@ -19,9 +19,10 @@ def test_no_observation_period_ends_while_another_client_has_the_queue(start, tm
         nixie = Collector(start, tmp_path, broker)
         nixie.collect(1, observe_seconds=1)
         nixie.wait(lag=0)
-        channel.queue_delete(broker.dlq)
-        channel.queue_declare(broker.dlq, durable=True)
-        channel.basic_consume(broker.dlq, lambda *_: None, exclusive=True)
+        with frozen(nixie.server.process):  # so that it cannot be the first to consume the new queue
+            channel.queue_delete(broker.dlq)
+            channel.queue_declare(broker.dlq, durable=True)
+            channel.basic_consume(broker.dlq, lambda *_: None, exclusive=True)
         eventually(lambda: "ACCESS_REFUSED" in str(nixie.status()["warning"]), 60)
         nixie.redrive(topic=broker.work)
         nixie.wait(sent=1)

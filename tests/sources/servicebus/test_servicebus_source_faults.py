@@ -67,8 +67,9 @@ def test_a_peer_that_does_not_speak_amqp(nixie, broker, relay):
 
 
 def test_tokens_are_renewed_on_the_open_connection(nixie, broker, relay):
-    nixie.add(options={"token-lifetime": "2"})
-    eventually(lambda: len(set(re.findall(rb"&se=(\d+)", bytes(relay.streams[-1])))) > 1)
+    # A probe would not try again if its token expired on the way.
+    nixie.call("PUT", "/sources/orders?probe=false", nixie.definition({"token-lifetime": "2"}))
+    eventually(lambda: any(len(set(re.findall(rb"&se=(\d+)", bytes(stream)))) > 1 for stream in relay.streams))
     broker.put(broker.dlq, ["a"])
     nixie.wait(collected=1)
     assert KEY.encode() not in b"".join(relay.streams)
