@@ -24,8 +24,10 @@
 # Debian's, whatever else is on the PATH.
 MESON = /usr/bin/meson
 NINJA = ninja $(NINJA_FLAGS)
-# Builds that only tests run: half the compile time, and stack traces still have line numbers.
-FOR_TESTS = -Doptimization=1 -Ddebug=false -Dc_args=-g1
+# Stack traces have functions and line numbers, but no variables. The package has full debug information.
+LINE_TABLES = -Ddebug=false -Dc_args=-g1
+# Builds that only tests run.
+FOR_TESTS = -Doptimization=1 $(LINE_TABLES)
 
 WERROR ?= false
 PREFIX ?= /usr/local
@@ -41,7 +43,7 @@ DATA ?= data
 all: build/build.ninja
 	@$(NINJA) -C build
 
-# Without the tests, which take longer to link than the program to compile.
+# Without the tests and benchmarks.
 program: build/build.ninja
 	@$(NINJA) -C build nixie
 
@@ -109,7 +111,7 @@ build/build.ninja build-asan/build.ninja build-tsan/build.ninja build-without-am
 build-fuzz/build.ninja: | needs-fuzz
 
 build/build.ninja:
-	@$(MESON) setup -Db_lto=true -Dwerror=$(WERROR) build
+	@$(MESON) setup $(LINE_TABLES) -Dhot_lto=true -Dwerror=$(WERROR) build
 
 build-asan/build.ninja:
 	@$(MESON) setup $(FOR_TESTS) -Db_sanitize=address,undefined build-asan

@@ -4,14 +4,13 @@ project('nixie', 'c',
   meson_version: '>=1.0',
   default_options: [
     'c_std=gnu17',
-    'buildtype=debugoptimized', # -O2 -g: this is the release build; a core dump must be readable
+    'buildtype=debugoptimized', # -O2 -g
     'warning_level=3',          # -Wall -Wextra -Wpedantic
     'b_ndebug=false',
     'b_pie=true',
   ])
 
 cc = meson.get_compiler('c')
-fs = import('fs')
 
 if get_option('b_ndebug') != 'false'
   error('asserts guard durable data and stay on in every build')
@@ -32,8 +31,7 @@ if sanitized
 elif get_option('optimization') not in ['0', 'plain']
   add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=3', language: 'c')
 endif
-# The program is optimized as a whole; tests and benchmarks link the same objects as they are (without -fno-lto, gcc's linker
-# would see that they could be optimized, and do it).
+# With b_lto, tests and benchmarks link the ordinary code in the program's objects. Without -fno-lto, gcc would optimize it again for each.
 as_they_are = []
 if get_option('b_lto') and get_option('tests')
   add_project_arguments('-ffat-lto-objects', language: 'c')
@@ -78,23 +76,36 @@ if not llhttp.found()
       llhttp_src / 'api.c', llhttp_src / 'http.c', llhttp_src / 'llhttp.c',
       include_directories: llhttp_include,
       c_args: ['-w', '-DLLHTTP_STRICT_MODE=1'],
-      override_options: ['warning_level=0', 'werror=false']))
+      override_options: ['warning_level=0', 'werror=false'],
+      gnu_symbol_visibility: 'hidden'))
 endif
 
 # -- the program ------------------------------------------------------------------------------------------
+
+# Link-time optimization nearly doubles a file's compile time. The package applies it to all files (b_lto), and `make` only to these
+# folders, which gain the most from it: docs/decisions/0152-build-time.md.
+hot_folders = get_option('hot_lto') ? ['base', 'log', 'engine', 'net', 'service', 'http', 'amqp'] : []
+hot_args = get_option('hot_lto') ? ['-flto=auto'] : []
 
 # Each folder's meson.build adds its files, one a line in alphabetical order:
 #     core_sources += files(
 #       'bytes.c',
 #       'clock.c',
 #     )
-core_sources = []
+hot_sources = []
+other_sources = []
 foreach folder : ['base', 'model', 'wire', 'log', 'engine', 'net', 'service', 'credentials', 'replica', 'backup', 'outbound', 'sources', 'alerts', 'push', 'history', 'http', 'api', 'amqp', 'amqp1', 'servicebus', 'sqs', 'grpc', 'pubsub', 'otlp', 'desk', 'app', 'cli']
+  core_sources = []
   subdir('src' / folder)
+  if folder in hot_folders
+    hot_sources += core_sources
+  else
+    other_sources += core_sources
+  endif
 endforeach
 
 # --git-dir keeps Git from reporting an unrelated repository that encloses an unpacked source archive.
-core_sources += vcs_tag(input: 'src/base/commit.c.in', output: 'commit.c', fallback: 'unknown',
+other_sources += vcs_tag(input: 'src/base/commit.c.in', output: 'commit.c', fallback: 'unknown',
   command: ['git', '--git-dir=' + meson.project_source_root() / '.git', 'rev-parse', '--short', 'HEAD'])
 
 src_include = include_directories('src')
@@ -102,22 +113,15 @@ core_dependencies = [threads, libm, libuv, openssl, libcurl, pcre2, utf8proc, ya
   expat, pubsub_wire_dep] + sources_deps
 
 # Symbols are hidden, so that ours and a shared library's of the same name never meet.
-nixie_core = static_library('nixie_core', core_sources,
-  include_directories: src_include,
-  dependencies: core_dependencies,
-  gnu_symbol_visibility: 'hidden')
+core_settings = {'include_directories': src_include, 'dependencies': core_dependencies, 'gnu_symbol_visibility': 'hidden'}
+core_libraries = [static_library('nixie_core', other_sources, kwargs: core_settings)]
 
-nixie_core_dep = declare_dependency(
-  link_with: nixie_core,
-  include_directories: src_include,
-  dependencies: core_dependencies)
-
-if fs.is_file('src/app/main.c')
-  program = executable('nixie', 'src/app/main.c',
-    dependencies: nixie_core_dep,
-    gnu_symbol_visibility: 'hidden',
-    install: true)
-endif
+program = executable('nixie', 'src/app/main.c', hot_sources,
+  c_args: hot_args,
+  link_args: hot_args,
+  link_with: core_libraries,
+  install: true,
+  kwargs: core_settings)
 
 subdir('man')
 subdir('dist')
@@ -129,6 +133,15 @@ alias_target('installed', program, man_pages)
 if not get_option('tests')
   subdir_done()
 endif
+
+# The hot folders again, as ordinary objects: linking a test must not run the optimizer.
+if get_option('hot_lto')
+  core_libraries += static_library('nixie_hot', hot_sources, kwargs: core_settings)
+endif
+nixie_core_dep = declare_dependency(
+  link_with: core_libraries,
+  include_directories: src_include,
+  dependencies: core_dependencies)
 
 tests_include = include_directories('tests')
 # The simulated disk, and the simulated server on it: also for unit tests and fuzz targets.
