@@ -19,6 +19,7 @@ GUIDES = {
     "rate-limits": '"overflow":"dead"',
     "retries": '"max_deliveries":20',
     "routing-rules": '"review":true',
+    "scheduling": '"ttl_seconds":86400',
     "seek": '{\\"order\\": 17}',
     "stack-traces": '"!com.shop.retry."',
 }
