@@ -190,6 +190,14 @@ def test_a_job_that_holds_after_its_sample(queue, jobs):
     assert counts(j, "state", "sent", "remaining") == ("running", 5, 0)
 
 
+@pytest.mark.parametrize("count,state,remaining", [(12, "stopped", 2), (3, "done", 0)])
+def test_hold_implies_a_sample_for_a_small_job(queue, jobs, count, state, remaining):
+    bury(queue, count)
+    j = jobs.read(jobs.redrive(queue=queue.name, hold=True))
+    finish(queue)
+    assert counts(jobs.read(j), "state", "sample", "remaining") == (state, 10, remaining)
+
+
 def test_letters_of_a_job(queue, jobs):
     bury(queue, 3)
     j = jobs.read(jobs.redrive(queue=queue.name, sample=0, stop_if=None))

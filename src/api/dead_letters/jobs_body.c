@@ -267,7 +267,7 @@ void redrive_body_read(struct job_body *b, const struct json *v, int64_t now,
         field_error_add(errors, "", "sample", "out_of_range",
                         "must be at most %d with bypass_pause", BYPASS_SAMPLE_MAX);
     read_deployment(job, &f);
-    if ((job->bypass_pause || job->when_deployed) && job->sample == SAMPLE_BY_DEFAULT)
+    if ((job->hold || job->bypass_pause || job->when_deployed) && job->sample == SAMPLE_BY_DEFAULT)
         job->sample = LIMIT_SAMPLE;
     const struct json *stop_if = json_get(v, "stop_if");
     job->stop_if_ppm = stop_if == NULL ? SHARE_DEFAULT : stop_if_read(stop_if, errors);
