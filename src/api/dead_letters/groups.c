@@ -193,7 +193,7 @@ static struct group_change read_change(const struct json *v, struct field_errors
     if (!change.has_state && !change.has_owner && !change.has_note && !change.has_muted &&
         !change.has_merge && !change.has_split)
         field_error_add(errors, "", "state", "required",
-                        "is required unless owner or note is given");
+                        "is required unless owner, note, muted, merged_into or split_by is given");
     return change;
 }
 

@@ -22,7 +22,7 @@ static bool is_key(const char *text) {
 
 static int check_key(const struct cli *cli, const char *key) {
     if (!is_key(key))
-        return cli_usage_error(cli, "%s: not the key of a cause (such as v1:0123456789abcdef)",
+        return cli_usage_error(cli, "%s: not the key of a cause (such as v3:0123456789a)",
                                key);
     return -1;
 }
@@ -563,10 +563,10 @@ const struct command group_command = {
     .help =
         "A unique prefix of the key is sufficient. The state, owner and note are kept when the group\n"
         "becomes empty. A resolved cause that recurs is reopened and marked as regressed.\n",
-    .examples = "  nixie group v1:0123\n"
-                "  nixie group v1:0123 --ack --owner ann --note 'waiting for the provider'\n"
-                "  nixie group v1:0123 --resolve --reason 'fixed in 1.4.3'\n"
-                "  nixie group v1:0123 --split-by payload.country\n",
+    .examples = "  nixie group v3:0123\n"
+                "  nixie group v3:0123 --ack --owner ann --note 'waiting for the provider'\n"
+                "  nixie group v3:0123 --resolve --reason 'fixed in 1.4.3'\n"
+                "  nixie group v3:0123 --split-by payload.country\n",
     .args_min = 1,
     .args_max = 1,
     .options = options,
