@@ -286,40 +286,50 @@ static bool read_unicode(struct reader *r) {
     return true;
 }
 
+/* The byte that a backslash and one more character stand for; 0 if they are no complete escape. */
+static const char unescaped[256] = {
+    ['"'] = '"',  ['\\'] = '\\', ['/'] = '/',  ['b'] = '\b',
+    ['f'] = '\f', ['n'] = '\n',  ['r'] = '\r', ['t'] = '\t',
+};
+
 /* After the backslash. */
 static bool read_escape(struct reader *r) {
     uint8_t c = r->at < r->end ? *r->at : 0;
-    char stands_for;
-    switch (c) {
-    case '"':
-    case '\\':
-    case '/':
-        stands_for = (char)c;
-        break;
-    case 'b':
-        stands_for = '\b';
-        break;
-    case 'f':
-        stands_for = '\f';
-        break;
-    case 'n':
-        stands_for = '\n';
-        break;
-    case 'r':
-        stands_for = '\r';
-        break;
-    case 't':
-        stands_for = '\t';
-        break;
-    case 'u':
-        r->at++;
-        return read_unicode(r);
-    default:
+    if (c != 'u' && unescaped[c] == 0)
         return fail_expected(r, "one of \"\\/bfnrtu");
-    }
     r->at++;
-    *r->strings_end++ = stands_for;
+    if (c == 'u')
+        return read_unicode(r);
+    *r->strings_end++ = unescaped[c];
     return true;
+}
+
+/* Decodes plain bytes and two-character escapes. Stops at anything else, or near the end of the text. J3 gives room for
+ * the fixed-length copies. */
+static void read_chunks(struct reader *r) {
+    const uint8_t *from = r->at;
+    char *to = r->strings_end;
+    uint32_t mask = 0;
+    while (mask == 0 && r->end - from > 2 * JSON_CHUNK_BYTES) {
+        size_t done = 0;
+        memcpy(to, from, JSON_CHUNK_BYTES);
+        for (mask = json_chunk_mask(from); mask != 0;) {
+            size_t at = (size_t)__builtin_ctz(mask);
+            to += at - done;
+            done = at;
+            if (from[at] != '\\' || unescaped[from[at + 1]] == 0)
+                break;
+            *to++ = unescaped[from[at + 1]];
+            done += 2;
+            memcpy(to, from + done, JSON_CHUNK_BYTES);
+            mask &= ~(UINT32_C(3) << at);
+        }
+        size_t rest = mask == 0 && done < JSON_CHUNK_BYTES ? JSON_CHUNK_BYTES - done : 0;
+        to += rest;
+        from += done + rest;
+    }
+    r->at = from;
+    r->strings_end = to;
 }
 
 /* After the opening quote. */
@@ -340,9 +350,11 @@ static bool read_string(struct reader *r) {
             break;
         if (c != '\\')
             return fail_at(r, r->at, "byte 0x%02x in a string needs an escape", c);
-        r->at++;
+        const uint8_t *escape = ++r->at;
         if (!read_escape(r))
             return false;
+        if (r->is_utf8 && *escape != 'u') /* one \u is usually followed by another */
+            read_chunks(r);
     }
     r->at++;
     size_t n = (size_t)(r->strings_end - text);

@@ -9,7 +9,12 @@
 #include <string.h>
 #include <sys/param.h>
 
-enum { DEPTH_MAX = 30, REAL_TEXT_SIZE = 32 };
+enum {
+    DEPTH_MAX = 30,
+    REAL_TEXT_SIZE = 32,
+    ESCAPE_BYTES_MAX = 6,
+    CHUNK_ROOM_BYTES = (ESCAPE_BYTES_MAX + 1) * JSON_CHUNK_BYTES,
+};
 
 /* -- texts of values ------------------------------------------------------------------------- */
 
@@ -18,24 +23,47 @@ static const char short_forms[0x20] = {
 };
 
 static size_t escape_bytes(uint8_t c) {
-    return c >= 0x20 || short_forms[c] != 0 ? 2 : 6;
+    return c >= 0x20 || short_forms[c] != 0 ? 2 : ESCAPE_BYTES_MAX;
 }
 
-static void add_escape(struct buf *out, uint8_t c) {
+/* Returns the end of the escape. */
+static inline uint8_t *put_escape(uint8_t *p, uint8_t c) {
     static const char digits[] = "0123456789abcdef";
-    uint8_t *p = buf_reserve(out, 6);
     p[0] = '\\';
     if (c >= 0x20 || short_forms[c] != 0) {
         p[1] = c >= 0x20 ? c : (uint8_t)short_forms[c];
-        out->n += 2;
-        return;
+        return p + 2;
     }
     p[1] = 'u';
     p[2] = '0';
     p[3] = '0';
     p[4] = (uint8_t)digits[c >> 4];
     p[5] = (uint8_t)digits[c & 15];
-    out->n += 6;
+    return p + ESCAPE_BYTES_MAX;
+}
+
+/* Escapes one chunk, and returns the end of the result. Reads two chunks, and overwrites up to CHUNK_ROOM_BYTES. */
+static uint8_t *put_chunk(uint8_t *to, const uint8_t *from) {
+    size_t done = 0;
+    memcpy(to, from, JSON_CHUNK_BYTES);
+    for (uint32_t mask = json_chunk_mask(from); mask != 0; mask &= mask - 1) {
+        size_t at = (size_t)__builtin_ctz(mask);
+        to = put_escape(to + at - done, from[at]);
+        done = at + 1;
+        memcpy(to, from + done, JSON_CHUNK_BYTES);
+    }
+    return to + JSON_CHUNK_BYTES - done;
+}
+
+/* Escapes all but the end of the n bytes; returns the number that it took. */
+static size_t add_chunks(struct buf *out, const uint8_t *from, size_t n) {
+    size_t i = 0;
+    for (; n - i >= 2 * JSON_CHUNK_BYTES && out->max - out->n >= CHUNK_ROOM_BYTES;
+         i += JSON_CHUNK_BYTES) {
+        const uint8_t *end = put_chunk(buf_reserve(out, CHUNK_ROOM_BYTES), from + i);
+        out->n = (size_t)(end - out->p);
+    }
+    return i;
 }
 
 static void add_quoted(struct buf *out, struct span s) {
@@ -44,8 +72,11 @@ static void add_quoted(struct buf *out, struct span s) {
         size_t run = json_copy_plain(buf_reserve(out, s.n - i), s.p + i, s.n - i);
         out->n += run;
         i += run;
-        if (i < s.n)
-            add_escape(out, s.p[i++]);
+        if (i == s.n)
+            break;
+        const uint8_t *end = put_escape(buf_reserve(out, ESCAPE_BYTES_MAX), s.p[i++]);
+        out->n = (size_t)(end - out->p);
+        i += add_chunks(out, s.p + i, s.n - i);
     }
     buf_add_byte(out, '"');
 }

@@ -1,5 +1,6 @@
 #include "base/json.h"
 #include "base/json_text.h"
+#include "base/mem.h"
 #include "base/rng.h"
 #include "check.h"
 
@@ -560,6 +561,65 @@ static void runs_end_where_they_must(void) {
     }
 }
 
+/* Of the exact size, so that a sanitizer notices a read past the end. */
+static void shrink_to_fit(struct buf *b) {
+    b->p = mem_grow(b->p, b->n);
+    b->cap = b->n;
+}
+
+/* Every density of escapes at every offset in a chunk, into a buffer with little more room than the result needs. */
+static void long_strings_are_escaped_exactly(void) {
+    static const char *const pieces[][2] = {
+        {"\"", "\\\""},      {"\\", "\\\\"}, {"\n", "\\n"},
+        {"\x01", "\\u0001"}, {"n", "n"},     {"\xc3\xa9", "\xc3\xa9"},
+    };
+    struct rng rng;
+    rng_seed(&rng, 2);
+    for (unsigned round = 0; round < 3000; round++) {
+        struct buf text = {.max = SIZE_MAX}, expected = {.max = SIZE_MAX};
+        uint64_t spacing = 1U << round % 8, only = rng_below(&rng, 12);
+        buf_add_byte(&expected, '"');
+        for (uint64_t n = 1 + rng_below(&rng, 600); n > 0; n--) {
+            const char letter[] = {(char)('a' + n % 26), '\0'};
+            const char *const *piece = pieces[only < 6 ? only : rng_below(&rng, 6)];
+            bool is_letter = rng_below(&rng, spacing) != 0;
+            buf_add_str(&text, is_letter ? letter : piece[0]);
+            buf_add_str(&expected, is_letter ? letter : piece[1]);
+        }
+        buf_add_byte(&expected, '"');
+        shrink_to_fit(&text);
+        shrink_to_fit(&expected);
+
+        struct buf out = {.max = expected.n + 6};
+        struct json_writer w;
+        json_writer_init(&w, &out);
+        json_put_string(&w, buf_span(&text));
+        CHECK(span_equal(buf_span(&out), buf_span(&expected)));
+        struct json *root = parse(buf_span(&expected));
+        CHECK(root != NULL && span_equal(json_string(root), buf_span(&text)));
+        json_free(root);
+        buf_release(&out);
+        buf_release(&expected);
+        buf_release(&text);
+    }
+}
+
+static void errors_in_long_strings_are_located(void) {
+    static const char *const errors[] = {"a\x1f", "\\x", "\"a"};
+    for (size_t i = 0; i < sizeof errors / sizeof *errors; i++) {
+        char text[5 * JSON_CHUNK_BYTES];
+        for (size_t at = 3; at + 2 < sizeof text; at++) {
+            memset(text, 'a', sizeof text);
+            text[0] = text[sizeof text - 1] = '"';
+            text[1] = text[2] = '\\';
+            memcpy(text + at, errors[i], 2);
+            struct json_error error;
+            CHECK(json_parse(span_of(text, sizeof text), &error) == NULL);
+            CHECK_EQ(error.column, at + 2);
+        }
+    }
+}
+
 int main(void) {
     RUN(kinds);
     RUN(values);
@@ -577,6 +637,8 @@ int main(void) {
     RUN(the_writer_goes_30_deep);
     RUN(runs_end_where_they_must);
     RUN(strings_survive);
+    RUN(long_strings_are_escaped_exactly);
+    RUN(errors_in_long_strings_are_located);
     RUN(reals_survive);
     RUN(base64_vectors);
     RUN(base64_of_another_form_is_refused);
