@@ -185,7 +185,7 @@ static void end_reply(struct connection *k) {
 /* The reply may go: it is in conn_out, or held. */
 static void send_reply(struct connection *k) {
     if (k->held.n > 0) {
-        buf_add_span(conn_out(k->conn), buf_span(&k->held));
+        conn_send_after(k->conn, &k->held);
         buf_release(&k->held);
     }
     if (k->body.n > 0)

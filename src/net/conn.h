@@ -93,7 +93,7 @@ bool conn_is_ended(const struct conn *c); /* ended() was called */
  * socket shows later, as closed(). The connection may also flush on its own, so append only bytes that may be sent now. */
 struct buf *conn_out(struct conn *c);
 void conn_flush(struct conn *c);
-/* Sends b behind what is in conn_out, without copying what is large; b is empty then. */
+/* Sends b behind what is in conn_out, without a copy if nothing else is pending; b is empty then. */
 void conn_send_after(struct conn *c, struct buf *b);
 /* Sends bytes of the caller's behind what is in conn_out; only what the socket does not take at once
  * is copied. */

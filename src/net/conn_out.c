@@ -202,11 +202,17 @@ static void note_pending(struct conn *c) {
         c->over_hold = true;
 }
 
+/* True if new output may go to the socket without passing through c->out. */
+static bool can_bypass_out(const struct conn *c) {
+    return c->tls == NULL && c->out.n == 0 && c->sending == NULL && !c->failed && !c->shut &&
+           !c->closing;
+}
+
 void conn_send_after(struct conn *c, struct buf *b) {
     if (b->n > CONN_KEEP_BYTES && c->tls == NULL)
         conn_flush(c);
-    if (b->n > CONN_KEEP_BYTES && c->tls == NULL && conn_out_pending(c) == 0 && !c->closing &&
-        !c->shut) {
+    if (can_bypass_out(c)) {
+        c->active = true;
         conn_send(c, b);
         note_pending(c);
         return;
@@ -217,8 +223,7 @@ void conn_send_after(struct conn *c, struct buf *b) {
 }
 
 void conn_write(struct conn *c, struct span bytes) {
-    if (c->tls == NULL && c->out.n == 0 && c->sending == NULL && !c->failed && !c->shut &&
-        !c->closing) {
+    if (can_bypass_out(c)) {
         uv_buf_t all = {.base = (char *)(uintptr_t)bytes.p, .len = bytes.n};
         int n = uv_try_write((uv_stream_t *)&c->tcp, &all, 1);
         c->active = true;
