@@ -363,6 +363,8 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *b) {
     struct conn *c = stream->data;
     if (n > 0) {
         receive(c, span_of(b->base, (size_t)n));
+        if (c->loop->on_input != NULL)
+            c->loop->on_input(c->loop->on_input_ctx);
     } else if (n == UV_ENOBUFS) {
         conn_update_reading(c);
     } else if (n == UV_EOF) {

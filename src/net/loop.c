@@ -102,6 +102,7 @@ static void on_signal_closed(uv_handle_t *handle) {
 
 void loop_finish_asides(struct loop *l) {
     loop_on_turn(l, NULL, NULL);
+    loop_on_input(l, NULL, NULL);
     loop_on_wake(l, NULL, NULL);
     while (l->asides > 0)
         uv_run(&l->uv, UV_RUN_ONCE);
@@ -145,6 +146,11 @@ void loop_stop(struct loop *l) {
 void loop_on_turn(struct loop *l, void (*f)(void *ctx), void *ctx) {
     l->on_turn = f;
     l->on_turn_ctx = ctx;
+}
+
+void loop_on_input(struct loop *l, void (*f)(void *ctx), void *ctx) {
+    l->on_input = f;
+    l->on_input_ctx = ctx;
 }
 
 void loop_again(struct loop *l) {

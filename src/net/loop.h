@@ -17,6 +17,8 @@ void loop_stop(struct loop *l);
 /* Calls f once a turn, after all sockets of that turn were served and before waiting for the next
  * (one such hook a loop). */
 void loop_on_turn(struct loop *l, void (*f)(void *ctx), void *ctx);
+/* Calls f after each read from a connection, once its protocol has handled the input (one such hook per loop). */
+void loop_on_input(struct loop *l, void (*f)(void *ctx), void *ctx);
 /* Makes sure another turn comes at once, without waiting. */
 void loop_again(struct loop *l);
 
@@ -51,7 +53,7 @@ struct loop_aside {
     void (*done)(struct loop_aside *a);
 };
 void loop_aside(struct loop *l, struct loop_aside *a);
-/* Outside loop_run: removes the turn and wake hooks, and runs until all such work is done. */
+/* Outside loop_run: removes all hooks, and runs until all such work is done. */
 void loop_finish_asides(struct loop *l);
 
 /* Milliseconds of this turn, on the same clock: cached, costs nothing. */

@@ -28,6 +28,8 @@ struct loop {
 
     void (*on_turn)(void *ctx);
     void *on_turn_ctx;
+    void (*on_input)(void *ctx);
+    void *on_input_ctx;
     void (*on_wake)(void *ctx);
     void *on_wake_ctx;
 

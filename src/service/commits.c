@@ -21,6 +21,8 @@
 #define DISK_US 200
 /* An iteration that appends this much is efficient already, and more input is probably ready. */
 #define BULK_BYTES 4096
+/* Fewer clients are never split: the additional syncs would cost what they gain. */
+#define SPLIT_CLIENTS_MIN 16
 
 static void push(struct commits *c) {
     if (c->is_out || !log_thread_push(c->thread))
@@ -71,6 +73,27 @@ static bool waits_for_company(struct commits *c) {
     return false;
 }
 
+/* -- two groups ------------------------------------------------------------------------------ */
+
+/* At the end of a batch. Clients whose next request is still on its way are not at the barrier, hence the maximum. */
+static void plan_split(struct commits *c, int64_t batch_us) {
+    c->clients = MAX(c->barrier->count, c->clients * 31 / 32);
+    /* Sending the reply is about half of the work for a request. */
+    int64_t serve_us = 2 * c->reply_ns * c->clients / 1000;
+    /* In a cluster, replies wait for replication, which batch_us does not measure. */
+    bool has_replies = barrier_covered(c->barrier, log_durable(c->log)) > 0;
+    bool pays = has_replies && c->clients >= SPLIT_CLIENTS_MIN && serve_us > batch_us;
+    c->half = pays ? c->clients / 2 : 0;
+}
+
+static void on_input(void *ctx) {
+    struct commits *c = ctx;
+    if (c->half == 0 || c->is_out || c->barrier->count < c->half)
+        return;
+    c->misses = 0;
+    push(c);
+}
+
 /* -- batches --------------------------------------------------------------------------------- */
 
 static void wake(void *ctx) {
@@ -81,17 +104,24 @@ static void wake(void *ctx) {
 static void answer(struct commits *c, int64_t company_us) {
     unsigned all = c->barrier->count;
     unsigned answered = barrier_covered(c->barrier, log_durable(c->log));
-    if (all - answered > answered)
+    unsigned waiting = all - answered;
+    bool is_ready = waiting > answered || (c->half > 0 && waiting >= c->half);
+    if (is_ready)
         push(c); /* before the replies: the disk should not wait for sockets */
-    else if (answered > 0)
-        expect(c, all, company_us);
+    if (answered == 0)
+        return;
+    int64_t begin_us = clock_monotonic_us();
     barrier_release(c->barrier, log_durable(c->log));
+    c->reply_ns = (clock_monotonic_us() - begin_us) * 1000 / answered;
+    if (!is_ready) /* the wait begins after the replies, which may take longer than it lasts */
+        expect(c, c->half > 0 ? MIN(c->half, all) : all, company_us);
 }
 
 static void on_batch(struct commits *c) {
     c->is_full = false;
     c->is_out = false;
     int64_t batch_us = clock_monotonic_us() - c->out_us;
+    plan_split(c, batch_us);
     answer(c, MIN(batch_us, COMPANY_US));
 }
 
@@ -152,6 +182,7 @@ void commits_init(struct commits *c, struct loop *loop, struct barrier *barrier)
     loop_timer_init(loop, &c->lazy, on_lazy);
     loop_timer_init(loop, &c->look, on_look);
     loop_on_wake(loop, on_wake, c);
+    loop_on_input(loop, on_input, c);
 }
 
 void commits_start(struct commits *c, struct log *log) {

@@ -12,6 +12,10 @@
  *   no answer before the batch after this one. Until this one is back the loop sleeps instead of
  *   reading such input in crumbs.
  *
+ * If serving all clients once takes longer than a sync, one batch for all of them would leave the loop idle during each
+ * sync. They are then split into two groups: a batch starts as soon as half of them wait, even in the middle of an
+ * iteration, and the loop serves the other half meanwhile.
+ *
  * Loop thread. */
 #pragma once
 
@@ -35,9 +39,12 @@ struct commits {
     uint64_t turn_end; /* log_end after the previous iteration */
     unsigned misses;   /* in a row: so often those who were expected did not come */
     unsigned passed;   /* batches since that did not wait */
+    unsigned clients;  /* a decaying maximum of the waiters at the end of a batch */
+    unsigned half;     /* this many waiters start a batch; 0 = the clients are not split */
+    int64_t reply_ns;  /* the time to send one reply of the previous batch */
 };
 
-/* All stay theirs. Takes loop_on_wake. */
+/* All stay theirs. Takes loop_on_wake and loop_on_input. */
 void commits_init(struct commits *c, struct loop *loop, struct barrier *barrier);
 void commits_start(struct commits *c, struct log *log);
 /* Waits for the batch that is out. */

@@ -2,7 +2,10 @@
 #include "log_rig.h"
 
 #include "base/clock.h"
+#include "net/loop_internal.h"
 #include "service/commits.h"
+
+#include <time.h>
 
 #define SOON_US INT64_C(300000) /* more than a loaded machine takes for a few calls */
 
@@ -12,7 +15,7 @@ struct bench {
     struct loop *loop;
     struct barrier barrier;
     struct commits commits;
-    struct barrier_waiter waiters[4];
+    struct barrier_waiter waiters[32];
 };
 
 static void done(struct barrier_waiter *w) {
@@ -159,6 +162,88 @@ static void what_nobody_waits_for_waits(void) {
     end(&b);
 }
 
+static int64_t replied_us;
+
+/* Takes longer than the longest wait for other clients. */
+static void reply_slowly(struct barrier_waiter *w) {
+    (void)w;
+    nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
+    replied_us = clock_monotonic_us();
+}
+
+static void the_wait_begins_after_the_replies(void) {
+    struct bench b;
+    begin(&b);
+    b.waiters[1].done = reply_slowly;
+    two_come_together(&b);
+    CHECK(b.commits.expected_until_us >= replied_us);
+    end(&b);
+}
+
+#define SLOW_REPLY_NS INT64_C(3600000000000) /* longer than any sync */
+
+/* One batch answers this many clients. */
+static void answer_together(struct bench *b, int clients, int64_t reply_ns) {
+    for (int i = 0; i < clients; i++)
+        ask(b, i);
+    turn(b);
+    b->commits.reply_ns = reply_ns;
+    until_back(b);
+    CHECK_EQ(b->barrier.count, 0);
+}
+
+/* They send their next requests within one iteration. Returns the number that started a batch, or 0. */
+static int read_requests(struct bench *b, int clients) {
+    int started_at = 0;
+    for (int i = 0; i < clients; i++) {
+        ask(b, i);
+        b->loop->on_input(b->loop->on_input_ctx);
+        if (started_at == 0 && b->commits.is_out)
+            started_at = i + 1;
+    }
+    return started_at;
+}
+
+static void half_of_many_clients_start_a_batch(void) {
+    struct bench b;
+    begin(&b);
+    answer_together(&b, 32, SLOW_REPLY_NS);
+    CHECK_EQ(b.commits.expected, 16);
+    CHECK_EQ(read_requests(&b, 32), 16);
+    b.commits.reply_ns = SLOW_REPLY_NS;
+    until_back(&b); /* the second half follows without a turn */
+    CHECK_EQ(b.barrier.count, 0);
+    end(&b);
+}
+
+static void clients_of_a_slow_disk_share_one_batch(void) {
+    struct bench b;
+    begin(&b);
+    answer_together(&b, 32, 0);
+    CHECK_EQ(b.commits.expected, 32);
+    CHECK_EQ(read_requests(&b, 32), 0);
+    end(&b);
+}
+
+static void few_clients_share_one_batch(void) {
+    struct bench b;
+    begin(&b);
+    answer_together(&b, 8, SLOW_REPLY_NS);
+    CHECK_EQ(b.commits.expected, 8);
+    CHECK_EQ(read_requests(&b, 8), 0);
+    end(&b);
+}
+
+static void one_client_does_not_wait_for_those_that_left(void) {
+    struct bench b;
+    begin(&b);
+    answer_together(&b, 32, SLOW_REPLY_NS);
+    b.commits.expected = 0;
+    answer_together(&b, 1, SLOW_REPLY_NS);
+    CHECK_EQ(b.commits.expected, 0);
+    end(&b);
+}
+
 int main(void) {
     RUN(goes_at_once_for_one);
     RUN(waits_for_company);
@@ -166,5 +251,10 @@ int main(void) {
     RUN(in_vain_it_waits_seldom);
     RUN(most_do_not_wait_for_few);
     RUN(what_nobody_waits_for_waits);
+    RUN(the_wait_begins_after_the_replies);
+    RUN(half_of_many_clients_start_a_batch);
+    RUN(clients_of_a_slow_disk_share_one_batch);
+    RUN(few_clients_share_one_batch);
+    RUN(one_client_does_not_wait_for_those_that_left);
     return check_done();
 }

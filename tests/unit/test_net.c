@@ -31,6 +31,28 @@ static void echoes(void) {
     CHECK_EQ(w.reason, CLOSE_PEER);
 }
 
+static size_t bytes_seen_by_hook;
+
+static void count_input(void *ctx) {
+    const struct world *w = ctx;
+    bytes_seen_by_hook = w->input_bytes;
+}
+
+static void install_input_hook(struct world *w) {
+    loop_on_input(w->loop, count_input, w);
+}
+
+static void hooked_echo_client(struct world *w) {
+    command(w, install_input_hook);
+    echo_client(w);
+}
+
+static void the_input_hook_follows_the_protocol(void) {
+    struct world w = {0};
+    with_server(&w, "127.0.0.1", 65536, hooked_echo_client);
+    CHECK_EQ(bytes_seen_by_hook, 500);
+}
+
 static void listens_everywhere(void) {
     struct world w = {0};
     with_server(&w, "*", 65536, echo_client);
@@ -254,6 +276,7 @@ static void gathers_a_big_request(void) {
 
 int main(void) {
     RUN(echoes);
+    RUN(the_input_hook_follows_the_protocol);
     RUN(listens_everywhere);
     RUN(listening_fails_with_a_message);
     RUN(a_slow_reader_holds_a_bounded_amount);
