@@ -36,7 +36,7 @@ MAY_INCLUDE = {
     "engine": {"base", "model", "log/log.h", "log/log_damage.h", "log/log_fetch.h", "log/log_part.h", "log/record.h", "log/record_fields.h",
                "wire/amqp1/native.h"},
     "engine/checkpoint": {"base", "engine", "log/checkpoint_file.h", "log/log.h"},
-    "engine/state": {"base", "model", "log/log.h", "log/record.h"},
+    "engine/state": {"base", "model", "log/log.h", "log/log_cache.h", "log/record.h"},
     "net": {"base"},
     "service": {"base", "model", "net", "http/server.h", "log/log.h", "log/log_health.h", "log/log_thread.h",
                 "outbound/address.h"} | VERBS,

@@ -169,5 +169,7 @@ const struct log_io *bounded_io(void) {
     io.exchange = bounded_exchange;
     io.read_direct = NULL; /* the handles are not descriptors */
     io.lock_file = NULL;
+    io.uncache = NULL;
+    io.write_transient = NULL;
     return &io;
 }

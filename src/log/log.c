@@ -395,6 +395,8 @@ bool log_batch_take(struct log *log) {
     log->batch_segment = log->segments.items[log->segments.count - 1];
     log->batch_ends_with_mark = log->end > log->durable && !log->unmarked;
     log->batch_drops = log->dropping.count > 0;
+    log->batch_uncache = log->uncache;
+    log->uncache = (struct positions){0};
     log->spares_wanted = log_spares_wanted(log);
     log->may_exceed_limit = log->is_stalled;
     log->batch_out = true;
@@ -491,7 +493,9 @@ static int write_chunk(struct log *log, int handle, struct chunk *c) {
         padded = c->n;
     memset(c->p + c->n, 0, padded - c->n);
     log_reuse_inspect(log, c);
-    int e = log->io->write(log->io_ctx, handle, (int64_t)offset, c->p, padded);
+    int e = log_cache_is_transient(log, c->position)
+                ? log->io->write_transient(log->io_ctx, handle, (int64_t)offset, c->p, padded)
+                : log->io->write(log->io_ctx, handle, (int64_t)offset, c->p, padded);
     return e >= 0 && ends_segment(log, c) ? log_reuse_finish(log, handle, offset + padded) : e;
 }
 
@@ -534,6 +538,7 @@ static enum err write_batch(struct log *log) {
         log->batch_bytes_average =
             (log->batch_bytes_average * (AVERAGE_BATCHES - 1) + log->batch_bytes) / AVERAGE_BATCHES;
         log->written_end = log->taken_end;
+        log->uncaching = log->batch_uncache;
     }
     if (e == OK)
         e = log_remove_dropped(log);
@@ -563,6 +568,7 @@ enum err log_batch_write(struct log *log) {
 }
 
 bool log_between_batches(struct log *log) {
+    log_cache_drop(log);
     return log_give_back(log) || log_zero_ahead(log);
 }
 

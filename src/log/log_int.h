@@ -16,6 +16,8 @@
 #define LOG_BEGIN_PART 16 /* a new log allocates this fraction of its first segment at once */
 #define LOG_NAME_BYTES 48
 #define LOG_ZERO_BYTES ((size_t)256 * 1024) /* zeros written at a time */
+/* From this average batch size, the cost of the bytes exceeds the fixed cost of a sync. */
+#define LOG_BULK_BATCH_BYTES ((uint64_t)32 * 1024)
 
 struct segment {
     uint64_t number;
@@ -44,6 +46,10 @@ struct chunk_list {
 struct drop {
     struct segment segment;
     uint64_t after; /* removed once everything below this is durable */
+};
+
+struct positions {
+    uint64_t begin, end;
 };
 
 /* Durable bytes, as read from a file. */
@@ -113,6 +119,9 @@ struct log {
     uint64_t *skips;  /* the same of each that has ended, oldest first */
     size_t skip_count, skip_cap;
     struct page page;
+    uint64_t trim_next;        /* log_cache.c: the first range that may still be selected */
+    uint64_t trimmed_at;       /* the range of `durable` at the last search */
+    struct positions uncache;  /* selected for the next batch; end 0 = none */
     struct verified *verified; /* log_read.c, or NULL */
     struct log_stats stats;
     struct log_health health;
@@ -124,6 +133,7 @@ struct log {
     struct log_stats batch_stats; /* what the log thread did since the start */
     struct segments made;         /* by this batch */
     struct segments dropping;     /* to be removed with this batch */
+    struct positions batch_uncache;
     uint64_t batch_kept;
     unsigned spares_wanted;
     bool batch_drops, may_exceed_limit;
@@ -141,6 +151,8 @@ struct log {
     uint64_t batch_bytes;         /* that it had */
     uint64_t batch_bytes_average; /* exponential moving average */
     uint64_t copied_end;          /* what the copier got */
+    struct positions uncaching;   /* batch_uncache of the last batch that was written */
+    uint64_t uncached_end;        /* of the last range that was removed; 0 = none */
     int zero_handle;              /* of the spare being zeroed, -1 = none */
     uint64_t zero_serial, zero_offset;
     bool is_allocated;         /* the newest segment and the spares have all their room */
@@ -164,6 +176,11 @@ static inline uint64_t offset_of(const struct log *log, uint64_t position) {
     return position % log->segment_bytes;
 }
 
+/* True while batches are large on average (log thread). */
+static inline bool log_is_bulk(const struct log *log) {
+    return log->batch_bytes_average >= LOG_BULK_BATCH_BYTES;
+}
+
 void log_segment_name(char out[static LOG_NAME_BYTES], uint64_t number);
 /* Returns a handle, or -errno. */
 int log_segment_open(const struct log_io *io, void *io_ctx, uint64_t number);
@@ -178,6 +195,11 @@ struct chunk *log_chunk_for(struct log *log, size_t bytes, bool is_sealed);
 void log_copy_out(struct log *log, const struct chunk *c);
 
 void log_verified_free(struct log *log);
+
+/* Removes `uncaching` from the page cache (log thread). */
+void log_cache_drop(struct log *log);
+/* True if data written at this position will probably be removed too, because the removal follows closely (log thread). */
+bool log_cache_is_transient(const struct log *log, uint64_t position);
 
 /* Removes what is in `dropping`. */
 enum err log_remove_dropped(struct log *log) MUST_CHECK;

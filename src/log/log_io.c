@@ -17,6 +17,7 @@
 /* A write's size determines the size of the page cache folios that it creates. The kernel marks, scans and
  * accounts a whole folio for any later write into it, so large ones make small commits expensive. */
 #define WRITE_BYTES_MAX ((size_t)32 * 1024)
+#define TRANSIENT_WRITE_BYTES_MAX ((size_t)1024 * 1024)
 
 #define LOCK_FILE "lock"
 
@@ -135,9 +136,10 @@ static int posix_lock_file(void *ctx, int handle) {
     return flock(handle, LOCK_EX | LOCK_NB) == 0 ? 0 : -errno;
 }
 
-static int posix_write(void *ctx, int handle, int64_t offset, const void *p, size_t n) {
+static int write_in_pieces(void *ctx, int handle, int64_t offset, const void *p, size_t n,
+                           size_t piece_max) {
     for (size_t done = 0; done < n;) {
-        size_t piece = WRITE_BYTES_MAX - (size_t)((uint64_t)offset + done) % WRITE_BYTES_MAX;
+        size_t piece = piece_max - (size_t)((uint64_t)offset + done) % piece_max;
         ssize_t put = pwrite(handle, (const uint8_t *)p + done, piece < n - done ? piece : n - done,
                              offset + (int64_t)done);
         if (put < 0 && errno == EINTR)
@@ -147,6 +149,14 @@ static int posix_write(void *ctx, int handle, int64_t offset, const void *p, siz
         done += (size_t)finished(ctx, (int)put);
     }
     return 0;
+}
+
+static int posix_write(void *ctx, int handle, int64_t offset, const void *p, size_t n) {
+    return write_in_pieces(ctx, handle, offset, p, n, WRITE_BYTES_MAX);
+}
+
+static int posix_write_transient(void *ctx, int handle, int64_t offset, const void *p, size_t n) {
+    return write_in_pieces(ctx, handle, offset, p, n, TRANSIENT_WRITE_BYTES_MAX);
 }
 
 static int posix_sync(void *ctx, int handle) {
@@ -214,6 +224,11 @@ static int64_t posix_room(void *ctx) {
 static void posix_prefetch(void *ctx, int handle, int64_t offset, int64_t n) {
     (void)ctx;
     (void)posix_fadvise(handle, offset, n, POSIX_FADV_WILLNEED);
+}
+
+static void posix_uncache(void *ctx, int handle, int64_t offset, int64_t n) {
+    (void)ctx;
+    (void)posix_fadvise(handle, offset, n, POSIX_FADV_DONTNEED);
 }
 
 static void posix_unlock(void *ctx) {
@@ -297,6 +312,8 @@ const struct log_io log_io_posix = {
     .list = posix_list,
     .room = posix_room,
     .prefetch = posix_prefetch,
+    .uncache = posix_uncache,
+    .write_transient = posix_write_transient,
     .lock = posix_lock,
     .unlock = posix_unlock,
     .holds_lock = posix_holds_lock,

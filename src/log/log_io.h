@@ -49,6 +49,10 @@ struct log_io {
 
     /* A hint that a range will be read soon; never fails. */
     void (*prefetch)(void *ctx, int handle, int64_t offset, int64_t n);
+    /* A hint that a synced range can leave the page cache; never fails. Optional. */
+    void (*uncache)(void *ctx, int handle, int64_t offset, int64_t n);
+    /* Like `write`, but cheaper for data that will soon leave the cache. Present if `uncache` is. */
+    int (*write_transient)(void *ctx, int handle, int64_t offset, const void *p, size_t n);
 
     /* Takes the directory for this process: -EWOULDBLOCK when another has it. Held until the
      * process ends or `unlock`. */

@@ -7,9 +7,6 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
-/* From this average batch size, writing the zeros takes longer than the journal commits that they save. */
-#define BULK_BATCH_BYTES ((uint64_t)32 * 1024)
-
 void log_spare_name(char out[static LOG_NAME_BYTES], uint64_t serial) {
     snprintf(out, LOG_NAME_BYTES, "spare-%016" PRIu64, serial);
 }
@@ -213,7 +210,8 @@ static bool zero_begin(struct log *log) {
 bool log_zero_ahead(struct log *log) {
     if (log->skip_sync) /* zeros only make syncs cheaper */
         return false;
-    if (log->batch_bytes_average >= BULK_BATCH_BYTES || (log->zero_handle < 0 && !zero_begin(log)))
+    /* For large batches, writing the zeros takes longer than the journal commits that they save. */
+    if (log_is_bulk(log) || (log->zero_handle < 0 && !zero_begin(log)))
         return false;
     bool is_rest = log->unzeroed_segment == log->last_segment;
     uint64_t written = log->written_end % log->segment_bytes;

@@ -6,6 +6,7 @@ core_sources += files(
   'frame_stream.c',
   'known_end.c',
   'log.c',
+  'log_cache.c',
   'log_clean.c',
   'log_copy.c',
   'log_damage.c',

@@ -71,6 +71,7 @@ unit_tests = [
   'lists',
   'load',
   'log',
+  'log_cache',
   'log_damage',
   'log_grow',
   'log_line',
@@ -169,6 +170,6 @@ foreach name : unit_tests
       override_options: ['b_lto=false', 'optimization=0'],
       link_args: as_they_are,
       gnu_symbol_visibility: 'hidden'),
-    timeout: name == 'salvage' ? 300 : 30,
+    timeout: name in ['log_cache', 'salvage'] ? 300 : 30,
     suite: 'unit')
 endforeach

@@ -26,7 +26,10 @@ __attribute__((always_inline)) static inline void count(struct footprint *f,
     }
     if (s->state == STATE_PROCESSING)
         f->demand.settle_bytes += sign * SETTLE_BYTES;
-    if (s->state == STATE_SUCCEEDED || s->state == STATE_DISCARDED) {
+    bool is_finished = s->state == STATE_SUCCEEDED || s->state == STATE_DISCARDED;
+    if (!is_finished)
+        log_pins_count(&f->pins, slot_position(s), slot_record_bytes(s), (uint32_t)sign);
+    if (is_finished) {
         uint64_t own_payload = s->is_shared ? 0 : s->payload_bytes;
         f->finished_bytes += sign * (s->aside ? own_payload + history : bytes);
         f->kept_copy_bytes += s->is_kept_copy ? sign * bytes : 0;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "log/log.h"
+#include "log/log_cache.h"
 
 struct engine_state;
 struct slot;
@@ -15,6 +16,7 @@ struct footprint {
     uint64_t finished_bytes;      /* freed by evicting all succeeded and discarded messages */
     uint64_t kept_copy_bytes;     /* the part of finished_bytes that kept copies take */
     uint64_t retry_history_bytes; /* attempt history of unfinished messages that never died */
+    struct log_pins pins;         /* the records of unfinished messages and dead letters */
 };
 
 /* A message must not change between the two calls. */

@@ -92,6 +92,8 @@ static void count_bytes(struct engine_state *st, const struct shared_payload *p,
         st->succeeded_bytes += bytes;
     if (p->succeeded + p->discarded == p->references)
         st->footprint.finished_bytes += bytes;
+    else
+        log_pins_count(&st->footprint.pins, p->position, p->record_bytes, (uint32_t)sign);
 }
 
 void payload_count_reference(struct engine_state *st, uint32_t slot, int sign) {

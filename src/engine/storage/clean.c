@@ -13,6 +13,7 @@
 #define CLEAN_STEP_MIN ((size_t)32 * 1024)
 #define CLEAN_STEP_MAX ((size_t)8 * 1024 * 1024)
 #define CLEAN_PACE 4 /* bytes read for each byte appended since the last step */
+#define CACHE_MARGIN_SEGMENTS 2
 #define MESSAGE_KEPT ((size_t)1024 * 1024) /* memory of a larger one goes at the end of the turn */
 
 /* Always keeps the newest entry. */
@@ -61,10 +62,19 @@ static bool end_segment(struct engine *e) {
 /* -- scheduling ------------------------------------------------------------------------------- */
 
 /* With ample space, compaction keeps the log and the reserve for its debt below twice the live data. */
+static bool exceeds_target(const struct engine *e, uint64_t growth_bytes) {
+    uint64_t bytes = log_bytes(e->log) + growth_bytes + e->st.footprint.demand.debt.bytes;
+    return bytes > 2 * (e->st.live_bytes - space_succeeded_surplus(e));
+}
+
 static bool is_due(const struct engine *e) {
-    uint64_t bytes = log_bytes(e->log) + e->st.footprint.demand.debt.bytes;
-    return bytes > 2 * (e->st.live_bytes - space_succeeded_surplus(e)) &&
-           log_bytes(e->log) > 2 * log_frame_bytes_max(e->log);
+    return exceeds_target(e, 0) && log_bytes(e->log) > 2 * log_frame_bytes_max(e->log);
+}
+
+/* Compaction reads all of the log, so the cache is trimmed only while it is not about to run. */
+static void trim_cache(struct engine *e) {
+    if (!exceeds_target(e, CACHE_MARGIN_SEGMENTS * log_frame_bytes_max(e->log)))
+        log_cache_trim(e->log, &e->st.footprint.pins);
 }
 
 /* The gain of a pass is only an estimate. After two passes without other writes, nothing is left to gain. */
@@ -118,6 +128,7 @@ static bool clean_step(struct engine *e) {
     bool is_urgent = space_is_urgent(e);
     bool blocks_recovery = log_has_structural_damage(e->log);
     if (!e->cleaning && !is_urgent && !blocks_recovery && !is_due(e)) {
+        trim_cache(e);
         log_set_stalled(e->log, false);
         return false;
     }

@@ -238,6 +238,11 @@ static bool verify_footprint(const struct engine *e, const struct recount *all,
     for (uint32_t i = 1; i <= e->st.slot_count; i++)
         if (slot_at(&e->st, i)->id)
             footprint_add(&sum, &e->st, slot_at(&e->st, i));
+    for (uint32_t i = 1; i <= e->st.payloads.count; i++) {
+        const struct shared_payload *p = &e->st.payloads.items[i];
+        if (p->succeeded + p->discarded < p->references)
+            log_pins_count(&sum.pins, p->position, p->record_bytes, 1);
+    }
     return memcmp(&sum, &e->st.footprint, sizeof sum) == 0 ||
            complain(c, "the space reserved for messages is counted wrong");
 }
