@@ -12,7 +12,11 @@ MIB = 1024 * 1024
 
 
 def taken(data):
-    return sum(f.stat().st_blocks * 512 for f in data.iterdir())
+    while True:
+        try:
+            return sum(f.stat().st_blocks * 512 for f in data.iterdir())
+        except FileNotFoundError:  # the server replaces its spares when it takes its reserve
+            assert data.is_dir()
 
 
 @pytest.fixture
