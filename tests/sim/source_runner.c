@@ -170,9 +170,7 @@ static void add_delivery(void *ctx, const struct message_view *m) {
         f->sender->count == LETTERS_HELD_MAX)
         world_fail(f->world, "letter %" PRIu64 " cannot be delivered", m->id);
     struct delivery *d = &f->sender->deliveries[f->sender->count++];
-    *d = (struct delivery){.record = record_of_payload(f->world, m->payload),
-                           .cause = m->group_key,
-                           .has_error = m->parent_id == 0 || m->has_error};
+    *d = (struct delivery){.record = record_of_payload(f->world, m->payload)};
     d->record.topic = topic_index(f->world, origin.topic);
     d->record.offset = origin.offset;
 }
@@ -216,8 +214,15 @@ static void begin_round(struct world *w, struct sender *sender) {
         world_fail(w, "P7: job %u sends although it or its source does not run", round->job);
     if (job->outcomes_end[sender->topic] > log_durable(w->log))
         world_fail(w, "P5: a round begins before the outcomes of the last one are durable");
-    for (size_t i = 0; i < round->count; i++)
-        check_letter(w, round->job, &round->letters[i], &sender->deliveries[i].record);
+    for (size_t i = 0; i < round->count; i++) {
+        struct delivery *d = &sender->deliveries[i];
+        struct message_view m;
+        if (engine_letter(w->engine, round->letters[i].mark.id, &m) != OK)
+            world_fail(w, "letter %" PRIu64 " of a round is unknown", round->letters[i].mark.id);
+        d->cause = m.group_key;
+        d->has_error = m.parent_id == 0 || m.has_error;
+        check_letter(w, round->job, &round->letters[i], &d->record);
+    }
 }
 
 /* -- at the broker ----------------------------------------------------------------------------- */

@@ -194,6 +194,28 @@ static void a_failed_or_slow_request_holds_only_its_own_key(void) {
     end();
 }
 
+static size_t next_round_size(struct send_round *round, size_t attempted, size_t stride) {
+    for (size_t i = 0; i < attempted; i++)
+        round->letters[i * stride].outcome = ROUND_SENT;
+    CHECK(engine_round_end(rig.engine, rig.now, rig.now, NAME, round) == OK);
+    *round = take_round();
+    return round->count;
+}
+
+static void a_round_offers_few_more_letters_than_a_full_connector_took(void) {
+    begin();
+    store(letter("orders", "v"), 900);
+    (void)redrive((struct job_new){0});
+    pass(10);
+    struct send_round round = take_round();
+    CHECK_EQ(next_round_size(&round, 80, 1), 90);
+    CHECK_EQ(next_round_size(&round, 40, 2), 160); /* it passed over some */
+    CHECK_EQ(next_round_size(&round, 40, 1), 45);
+    CHECK_EQ(next_round_size(&round, 45, 1), 180); /* it took all */
+    finish(&round, ROUND_SENT);
+    end();
+}
+
 static void a_job_does_not_overtake_a_replay_unless_that_fails(void) {
     begin();
     store(keyed("k", 1), 1);
@@ -616,6 +638,7 @@ static void an_imported_letter_is_not_collected_again(void) {
 int main(void) {
     RUN(a_failing_destination_delays_no_other_letter_of_the_job);
     RUN(a_failed_or_slow_request_holds_only_its_own_key);
+    RUN(a_round_offers_few_more_letters_than_a_full_connector_took);
     RUN(a_job_does_not_overtake_a_replay_unless_that_fails);
     RUN(a_letter_that_is_damaged_on_the_disk_is_not_sent);
     RUN(a_round_waits_until_its_letters_are_durable);

@@ -1,8 +1,7 @@
 /* Recognizes records: one that is read twice, one that has several letters, and the second death of a sent letter.
  * Identities share the table of the topics' idempotency keys, which expire and outlive their messages. */
 #include "engine/routing/topic_keys.h"
-#include "engine/sources/lanes.h"
-#include "engine/sources/sources_int.h"
+#include "engine/sources/lanes_int.h"
 
 #include "base/glob.h"
 #include "model/metadata/metadata.h"
@@ -15,6 +14,9 @@
 #define IMPORT_IDENTITY_MS (30 * DAY_MS)
 #define RECORD_IDENTITY_MS (7 * DAY_MS)
 #define CLOCK_SKEW_MS 60000
+#define PREFETCH_LETTERS 32
+#define PREFETCH_CHAINS (PREFETCH_LETTERS * SENT_IDENTITIES * 3 / 2)
+#define PREFETCH_STEPS 5 /* along each chain */
 #define COMPARED_HEADERS_MAX 64
 #define EQUAL_CONTENTS_MAX 32 /* sent letters with one digest that are recognized by it */
 
@@ -130,10 +132,11 @@ struct hash128 record_identity(const struct engine *e, const struct slot *s,
     return key_hash(j->image.queue | RECORD_SALT, span_of(parts, sizeof parts));
 }
 
-bool record_was_sent(const struct engine *e, const struct slot *s, struct hash128 record) {
+bool record_was_sent(const struct engine *e, uint64_t id, struct hash128 record) {
     const struct topic_key *key = record.lo ? find(e, record) : NULL;
-    if (!key || key->image.id == s->id)
+    if (!key || key->image.id == id)
         return false;
+    const struct slot *s = slot_at(&e->st, slot_find(&e->st, id));
     const struct job *j = outbound_job(e, s);
     const struct slot *other = find_slot(e, queue_at(&e->st, s->queue), key->image.id);
     if (other && slot_letter(&e->st, other)->job == j->number &&
@@ -153,6 +156,10 @@ static struct hash128 content_hash(const struct queue *q, uint64_t digest, uint6
     return key_hash(q->number | CONTENT_SALT, span_of(parts, sizeof parts));
 }
 
+static struct hash128 sent_id_hash(const struct queue *q, struct span sent_id) {
+    return key_hash(q->number | SENT_ID_SALT, sent_id);
+}
+
 static bool is_observed(const struct engine *e, const struct slot *s) {
     return s && slot_is_observed(&e->st, s);
 }
@@ -162,8 +169,7 @@ void identities_append_sent(struct engine *e, int64_t now, const struct slot *s,
     const struct queue *q = queue_at(&e->st, s->queue);
     int64_t until = now + sent->observe_ms + DAY_MS;
     if (sent->text.n > 0)
-        append_key(e, &(struct record_topic_key){key_hash(q->number | SENT_ID_SALT, sent->text),
-                                                 s->id, until});
+        append_key(e, &(struct record_topic_key){sent_id_hash(q, sent->text), s->id, until});
     if (sent->record.lo && !sent->is_duplicate)
         append_key(e, &(struct record_topic_key){sent->record, s->id, now + RECORD_IDENTITY_MS});
     for (uint64_t i = 0; i < EQUAL_CONTENTS_MAX; i++) {
@@ -172,6 +178,39 @@ void identities_append_sent(struct engine *e, int64_t now, const struct slot *s,
         if (other == s || !is_observed(e, other)) {
             append_key(e, &(struct record_topic_key){hash, s->id, until});
             break;
+        }
+    }
+}
+
+/* Each step along a chain of a large table misses the cache. Following many chains together overlaps the misses. */
+void identities_prefetch(const struct engine *e, const struct queue *q,
+                         const struct send_round *round, size_t index) {
+    const struct topic_key_table *t = &e->st.topology.keys;
+    if (index % PREFETCH_LETTERS != 0 || t->items == NULL)
+        return;
+    uint64_t hashes[PREFETCH_CHAINS];
+    size_t count = 0;
+    for (size_t i = index; i < round->count && i < index + PREFETCH_LETTERS; i++) {
+        const struct round_letter *r = &round->letters[i];
+        hashes[count++] = r->record.lo;
+        if (r->outcome == ROUND_SENT) {
+            hashes[count++] = sent_id_hash(q, r->text).lo;
+            hashes[count++] = content_hash(q, r->digest, 0).lo;
+        }
+    }
+    /* While the table grows, every second new key makes it split the next bucket. */
+    for (size_t i = 0, splits = count / 2;
+         round->letters[index].outcome == ROUND_SENT && i < splits; i++)
+        hashes[count++] = t->by_hash.split + i;
+    uint32_t items[PREFETCH_CHAINS];
+    for (size_t i = 0; i < count; i++)
+        items[i] = hash_index_first(&t->by_hash, hashes[i]);
+    for (size_t step = 0; step < PREFETCH_STEPS; step++) {
+        for (size_t i = 0; i < count; i++) {
+            if (step > 0 && items[i])
+                items[i] = t->items[items[i]].next;
+            __builtin_prefetch(&t->items[items[i]].image);
+            __builtin_prefetch(&t->items[items[i]].next);
         }
     }
 }
@@ -251,9 +290,8 @@ static const struct slot *find_by_content(struct engine *e, const struct queue *
 
 struct lineage identity_trace(struct engine *e, const struct queue *q,
                               const struct source_intake *in, const struct source_item *item) {
-    const struct slot *by_id = item->sent_id.n > 0
-                                   ? recall(e, q, key_hash(q->number | SENT_ID_SALT, item->sent_id))
-                                   : NULL;
+    const struct slot *by_id =
+        item->sent_id.n > 0 ? recall(e, q, sent_id_hash(q, item->sent_id)) : NULL;
     const struct slot *s = by_id ? by_id : find_slot(e, q, item->mark.id);
     /* The count applies even if the first letter is gone. */
     struct lineage found = {.redrive_count = item->mark.redrive_count};

@@ -50,7 +50,8 @@ struct round_request {
     bool is_log;      /* as in struct connector */
     bool
         has_spare_capacity; /* a lane that is failing, or whose last round is slow, may have its turn */
-    /* Called for each of the round's letters, in order. It must not call the engine. */
+    /* Called for each of the round's letters, in order, with its content but not its state or errors. It must not call
+     * the engine. */
     void (*add)(void *ctx, const struct message_view *m);
     void *ctx;
 };

@@ -45,6 +45,10 @@ struct source_lanes {
     bool has_withdrawals; /* some may have been postponed */
 };
 
+/* Call for each letter of a round, in order, before its identities are used. It only loads the processor's cache. */
+void identities_prefetch(const struct engine *e, const struct queue *q,
+                         const struct send_round *round, size_t index);
+
 struct source_lanes *lanes_of(struct engine *e, const struct queue *q);
 struct send_lane *lane_find(const struct source_lanes *all, uint32_t job, struct span topic);
 struct lane_letter *lane_letter_find(const struct source_lanes *all, uint64_t id);

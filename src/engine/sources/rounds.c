@@ -12,7 +12,6 @@
 enum { BACKOFF_MIN_MS = 250, BACKOFF_MAX_MS = 10000, IDLE_MS = 50 };
 enum { SLOW_ROUND_MS = 1000 }; /* after this time, the lane's other letters stop waiting for it */
 enum { HUNG_ROUND_MS = 5000 }; /* and after this time, other lanes of its destination */
-/* A connector attempts as many letters as fit one round trip. The next round offers a multiple of that. */
 enum { ROUND_GROWTH = 4, ROUND_LETTERS_MIN = 32 };
 
 /* -- counting by hash -------------------------------------------------------------------------- */
@@ -117,8 +116,10 @@ static void block(const struct selection *sel, const struct lane_letter *l) {
 /* False if the letter is damaged. */
 static bool take(struct selection *sel, struct lane_letter *l, const struct slot *s) {
     struct engine *e = sel->engine;
-    struct message_view m;
-    view_stored(e, s, SIZE_MAX, &m);
+    struct record_message stored;
+    struct message_view m = {0};
+    read_message(e, s, &e->message, &stored);
+    view_set_record(&m, &stored);
     if (m.is_damaged)
         return false;
     struct round_letter letter = {
@@ -135,7 +136,6 @@ static bool take(struct selection *sel, struct lane_letter *l, const struct slot
     }
     ++*tally_of(&sel->taken, l->key);
     *tally_of(&sel->taken, l->record) = BLOCKED;
-    letter.is_duplicate = record_was_sent(e, s, letter.record);
     l->is_in_flight = true;
     sel->bytes += slot_content_bytes(s);
     sel->round->letters[sel->round->count++] = letter;
@@ -170,6 +170,15 @@ static void select_letters(struct selection *sel, struct send_lane *lane) {
     }
 }
 
+static void mark_duplicates(const struct selection *sel) {
+    const struct engine *e = sel->engine;
+    for (size_t i = 0; i < sel->round->count; i++) {
+        struct round_letter *r = &sel->round->letters[i];
+        identities_prefetch(e, sel->queue, sel->round, i);
+        r->is_duplicate = record_was_sent(e, r->mark.id, r->record);
+    }
+}
+
 static bool begin_lane(struct selection *sel, struct send_lane *lane) {
     struct send_round *round = sel->round;
     sel->job = job_by_number(&sel->engine->st, lane->job);
@@ -186,6 +195,7 @@ static bool begin_lane(struct selection *sel, struct send_lane *lane) {
         send_round_release(round);
         return false;
     }
+    mark_duplicates(sel);
     round->job = lane->job;
     round->is_sample = sel->job && !sel->job->image.sample_passed;
     round->is_return = sel->job && sel->job->image.is_return;
@@ -234,15 +244,20 @@ static struct lane_letter *in_flight(const struct source_lanes *all, const struc
     return l && l->is_in_flight && l->redrive_count == r->mark.redrive_count ? l : NULL;
 }
 
-/* Sets the size and the time of the lane's next round. */
+/* Sets the size and the time of the lane's next round. A connector attempts as many letters as fit one round trip, and the
+ * others are read again. If it took them from the front, it was full, and the next round offers only a few more. If it
+ * passed over some, it needs a wider choice. */
 static void adapt(const struct source_lanes *all, struct send_lane *lane,
                   const struct send_round *round, int64_t clock_ms) {
     struct tally by_key = tally_new(round->count);
     size_t attempted = 0, failed = 0, key_max = 1;
+    bool has_untried = false, has_gap = false;
     for (const struct round_letter *r = round->letters; r < round->letters + round->count; r++) {
         const struct lane_letter *l = in_flight(all, r);
+        has_untried |= r->outcome == ROUND_UNTRIED;
         if (r->outcome == ROUND_UNTRIED || !l)
             continue;
+        has_gap |= has_untried;
         attempted++;
         failed += r->outcome == ROUND_FAILED;
         size_t count = ++*tally_of(&by_key, l->key);
@@ -250,9 +265,9 @@ static void adapt(const struct source_lanes *all, struct send_lane *lane,
     }
     free(by_key.entries);
     bool is_whole = attempted == round->count;
+    size_t wanted = has_untried && !has_gap ? attempted + attempted / 8 : ROUND_GROWTH * attempted;
     lane->round_max =
-        MIN(MAX(ROUND_GROWTH * attempted, is_whole ? lane->round_max : ROUND_LETTERS_MIN),
-            ROUND_LETTERS_MAX);
+        MIN(MAX(wanted, is_whole ? lane->round_max : ROUND_LETTERS_MIN), ROUND_LETTERS_MAX);
     lane->key_max = MAX(2 * key_max, is_whole ? lane->key_max : 0);
     lane->backoff_ms = failed == attempted ? next_backoff(lane->backoff_ms) : 0;
     lane->retry_at = clock_ms + lane->backoff_ms;
@@ -291,6 +306,7 @@ enum err engine_round_end(struct engine *e, int64_t now, int64_t clock_ms, struc
         if (round->recorded == 0)
             adapt(all, lane, round, clock_ms);
         for (; round->recorded < round->count; round->recorded++) {
+            identities_prefetch(e, q, round, round->recorded);
             enum err err = record_outcome(e, now, clock_ms, all, &round->letters[round->recorded]);
             if (err != OK)
                 return err;

@@ -36,8 +36,8 @@ void identity_append_imported(struct engine *e, int64_t now, const struct queue 
 /* The same for all letters of one record that go to this topic. All zero if unknown, and outside a job. */
 struct hash128 record_identity(const struct engine *e, const struct slot *s,
                                const struct message_view *m, struct span topic, bool is_log);
-/* True if the send of another letter with that identity also serves this one. */
-bool record_was_sent(const struct engine *e, const struct slot *s, struct hash128 record);
+/* True if the send of another letter with that identity also serves the unsent letter `id`. */
+bool record_was_sent(const struct engine *e, uint64_t id, struct hash128 record);
 
 #define SENT_IDENTITIES 3 /* keys that identities_append_sent writes at most */
 void identities_append_sent(struct engine *e, int64_t now, const struct slot *s,
