@@ -34,7 +34,7 @@ static struct span option(const struct source_config *config, const char *name) 
     return span_str(source_option(config, name));
 }
 
-static struct dialect_mapping mapping_of(const struct source_config *config) {
+struct dialect_mapping source_dialect_mapping(const struct source_config *config) {
     struct dialect_mapping mapping = {
         .unwrap = option(config, "unwrap"),
         .is_base64 = span_equal_str(option(config, "unwrap-encoding"), "base64"),
@@ -123,7 +123,7 @@ static struct dialect_letter letter_of(const struct source_config *config,
 
 static void letter_init(struct letter *l, const struct source_config *config,
                         const struct source_record *r) {
-    l->mapping = mapping_of(config);
+    l->mapping = source_dialect_mapping(config);
     const struct dialect_letter letter = letter_of(config, r, &l->mapping);
     dialect_view_init(&l->view, &letter);
 }
@@ -240,12 +240,6 @@ const char *source_dialect_framework(const struct source_config *config,
     return name;
 }
 
-bool source_dialect_is_failure_header(const struct source_config *config, struct span dialect,
-                                      struct span name) {
-    const struct dialect_mapping mapping = mapping_of(config);
-    return dialect_is_failure_header(broker_of(config), &mapping, dialect, name);
-}
-
 /* -- sending --------------------------------------------------------------------------------- */
 
 static void pack_envelope(struct span stored, struct span properties, struct buf *out) {
@@ -302,7 +296,7 @@ void source_dialect_inspect(const struct source_config *config, struct source_de
 
 uint64_t source_dialect_digest(const struct source_config *config,
                                const struct source_record *record) {
-    const struct dialect_mapping mapping = mapping_of(config);
+    const struct dialect_mapping mapping = source_dialect_mapping(config);
     const struct dialect_letter letter = letter_of(config, record, &mapping);
     return dialect_digest(&letter);
 }

@@ -1,12 +1,15 @@
 /* Applies the table of framework dialects (model/dialect/) and a source's own mapping to records. Any thread. */
 #pragma once
 
+#include "model/dialect/dialect.h"
 #include "sources/connector.h"
 
 /* The options of the mapping, which every kind of source accepts. A NULL name ends the table. */
 extern const struct source_option source_dialect_options[];
 /* Validates them. False after source_fail(). */
 bool source_dialect_check(struct source_context *context);
+/* The spans point into the configuration. */
+struct dialect_mapping source_dialect_mapping(const struct source_config *config);
 
 /* For a dead letter whose content, origin.read_from and broker-level facts are set: overrides its error and origin with what
  * its framework recorded, and sets `has_dialect_applied`. The content is not changed. New spans point into the record or into
@@ -25,9 +28,6 @@ bool source_dialect_read_routed(const struct source_config *config, struct sourc
  * the letter, which may be the broker. */
 const char *source_dialect_framework(const struct source_config *config,
                                      const struct source_record *record);
-/* True if the header holds failure or retry state in a letter with this origin.dialect. */
-bool source_dialect_is_failure_header(const struct source_config *config, struct span dialect,
-                                      struct span name);
 
 /* Prepares a letter for a redrive: unwraps its value, and removes or resets its framework's failure and retry state in the
  * value and in metadata.headers. It may replace the key and `envelope`. New spans point into the record or into `scratch`, which must be empty. */

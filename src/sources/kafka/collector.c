@@ -2,7 +2,6 @@
 
 #include "base/clock.h"
 #include "base/glob.h"
-#include "sources/dialects.h"
 #include "sources/kafka/names.h"
 #include "sources/kafka/options.h"
 #include "sources/kafka/original.h"
@@ -34,6 +33,7 @@ void kafka_collector_init(struct kafka_collector *collector, struct source_conte
     bool fetches = !kafka_option_is(context->config, "originals", "none");
     *collector = (struct kafka_collector){
         .config = context->config,
+        .mapping = source_dialect_mapping(context->config),
         .fetches_pointers = fetches,
         .fetches_copies = fetches && !kafka_option_is(context->config, "originals", "pointers"),
         .fetcher = kafka_fetcher_new(context),
@@ -75,7 +75,7 @@ static bool has_lost_value(const struct kafka_record *record) {
 
 static bool is_failure_header(const struct kafka_collector *c, const struct source_record *letter,
                               struct span name) {
-    return source_dialect_is_failure_header(c->config, letter->origin.dialect, name);
+    return dialect_is_failure_header(DIALECT_KAFKA, &c->mapping, letter->origin.dialect, name);
 }
 
 static struct kafka_record with_headers(struct kafka_record record, const struct buf *headers) {
@@ -84,16 +84,38 @@ static struct kafka_record with_headers(struct kafka_record record, const struct
     return record;
 }
 
-static enum kafka_match match_original(struct kafka_collector *c, const struct kafka_record *record,
-                                       const struct kafka_record *candidate,
-                                       const struct source_record *letter) {
+/* Valid until c->headers changes. */
+static struct kafka_record without_failure_headers(struct kafka_collector *c,
+                                                   const struct kafka_record *record,
+                                                   const struct source_record *letter) {
     buf_clear(&c->headers);
     for (size_t i = 0; i < record->header_count; i++)
         if (!is_failure_header(c, letter, record->headers[i].name))
             buf_add(&c->headers, &record->headers[i], sizeof *record->headers);
+    return with_headers(*record, &c->headers);
+}
+
+/* True if the record has the original's headers, followed only by failure headers. */
+static bool extends_headers(const struct kafka_record *record, const struct kafka_record *copy,
+                            const struct kafka_record *original) {
+    if (copy->header_count != original->header_count)
+        return false;
+    for (size_t i = 0; i < copy->header_count; i++) {
+        const struct kafka_header *a = &record->headers[i], *b = &original->headers[i];
+        if (a->name.p != copy->headers[i].name.p || !span_equal(a->name, b->name) ||
+            (a->value.p == NULL) != (b->value.p == NULL) || !span_equal(a->value, b->value))
+            return false;
+    }
+    return true;
+}
+
+static enum kafka_match match_original(const struct kafka_record *record,
+                                       const struct kafka_record *copy,
+                                       const struct kafka_record *candidate,
+                                       const struct source_record *letter) {
     return kafka_original_match(
         candidate,
-        &(struct kafka_claim){.letter = with_headers(*record, &c->headers),
+        &(struct kafka_claim){.letter = *copy,
                               .timestamp = letter->origin.timestamp,
                               .is_pointer = is_share_pointer(letter) || has_lost_value(record)});
 }
@@ -152,11 +174,14 @@ static bool restore_original(struct kafka_collector *c, const struct kafka_recor
     if (message == NULL)
         return true;
     struct kafka_record original = kafka_message_view(&c->original, message);
-    enum kafka_match match = match_original(c, record, &original, letter);
+    const struct kafka_record copy = without_failure_headers(c, record, letter);
+    enum kafka_match match = match_original(record, &copy, &original, letter);
     *ret_state = match == KAFKA_MATCH_NONE    ? ORIGINAL_UNCERTAIN
                  : match == KAFKA_MATCH_EQUAL ? ORIGINAL_EQUAL
                                               : ORIGINAL_DIFFERENT;
-    if (match != KAFKA_MATCH_NONE)
+    if (match == KAFKA_MATCH_EQUAL && extends_headers(record, &copy, &original))
+        letter->origin.timestamp = original.timestamp; /* the letter has everything else */
+    else if (match != KAFKA_MATCH_NONE)
         take_original(c, record, &original, letter);
     return true;
 }

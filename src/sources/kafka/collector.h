@@ -1,11 +1,13 @@
 /* Turns the records of a dead-letter topic into dead letters, with their original content. One thread at a time. */
 #pragma once
 
+#include "sources/dialects.h"
 #include "sources/kafka/convert.h"
 #include "sources/kafka/fetcher.h"
 
 struct kafka_collector {
     const struct source_config *config;
+    struct dialect_mapping mapping;
     bool fetches_pointers, fetches_copies;
     struct kafka_fetcher *fetcher;
     struct kafka_converter letter, original;

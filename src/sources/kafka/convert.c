@@ -3,9 +3,6 @@
 #include "base/number.h"
 #include "model/metadata/value.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-
 void kafka_converter_init(struct kafka_converter *converter) {
     /* The client's receive.message.max.bytes bounds both. */
     buf_init(&converter->headers, INT32_MAX);
@@ -75,11 +72,16 @@ struct source_record kafka_message_convert(struct kafka_converter *converter,
 
 struct span kafka_sent_id(struct span topic, int64_t partition, int64_t offset,
                           char out[static SOURCE_TEXT_MAX]) {
-    out[0] = '\0';
-    if (topic.n > 0 && partition >= 0 && offset >= 0)
-        snprintf(out, SOURCE_TEXT_MAX, "%.*s/%" PRId64 "/%" PRId64, (int)topic.n, topic.p,
-                 partition, offset);
-    return span_str(out);
+    struct buf id = {.p = (uint8_t *)out, .cap = SOURCE_TEXT_MAX, .max = SOURCE_TEXT_MAX};
+    if (topic.n > 0 && topic.n <= KAFKA_TOPIC_BYTES_MAX && partition >= 0 && offset >= 0) {
+        buf_add_span(&id, topic);
+        buf_add_byte(&id, '/');
+        buf_add_i64(&id, partition);
+        buf_add_byte(&id, '/');
+        buf_add_i64(&id, offset);
+    }
+    out[id.n] = '\0';
+    return buf_span(&id);
 }
 
 bool kafka_sent_id_parse(struct span id, struct span topic, int32_t *ret_partition,

@@ -24,7 +24,7 @@ struct source_record kafka_record_convert(struct kafka_converter *converter,
 struct source_record kafka_message_convert(struct kafka_converter *converter,
                                            const rd_kafka_message_t *message);
 
-/* Identifies a record as TOPIC/PARTITION/OFFSET. The result is empty if a part is unknown. */
+/* Identifies a record as TOPIC/PARTITION/OFFSET. The result is empty if a part is unknown or invalid. */
 struct span kafka_sent_id(struct span topic, int64_t partition, int64_t offset,
                           char out[static SOURCE_TEXT_MAX]);
 /* False if `id` is not a result of kafka_sent_id() for this topic. */

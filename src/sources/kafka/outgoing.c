@@ -1,7 +1,6 @@
 #include "sources/kafka/outgoing.h"
 
 #include "model/metadata/value.h"
-#include "sources/dialects.h"
 #include "sources/kafka/record.h"
 
 #include <endian.h>
@@ -71,23 +70,25 @@ static bool is_listed(struct span names, struct span name) {
     return false;
 }
 
-static bool is_stripped(const struct source_delivery *delivery, const struct source_config *config,
-                        struct span name) {
+static bool is_stripped(const struct source_delivery *delivery,
+                        const struct dialect_mapping *mapping, struct span name) {
     const struct source_origin *origin = &delivery->record.origin;
     bool is_prepared = !delivery->is_write_back && !origin->is_live;
     return span_equal_str(name, SOURCE_REDRIVE_HEADER) ||
            span_equal_str(name, KAFKA_WRITE_BACK_HEADER) || is_listed(origin->native, name) ||
-           (!is_prepared && source_dialect_is_failure_header(config, origin->dialect, name));
+           (!is_prepared &&
+            dialect_is_failure_header(DIALECT_KAFKA, mapping, origin->dialect, name));
 }
 
 struct kafka_outgoing kafka_outgoing_build(const struct source_delivery *delivery,
-                                           const struct source_config *config, size_t bytes_max) {
+                                           const struct dialect_mapping *mapping,
+                                           size_t bytes_max) {
     const struct source_record *record = &delivery->record;
     struct kafka_outgoing out = {rd_kafka_headers_new(4),
                                  RECORD_OVERHEAD_BYTES + record->key.n + record->value.n};
     struct typed_header header;
     for (struct span rest = record->metadata.headers; typed_header_next(&rest, &header);)
-        if (delivery->is_return || !is_stripped(delivery, config, header.name))
+        if (delivery->is_return || !is_stripped(delivery, mapping, header.name))
             add_typed(&out, &header);
     if (delivery->is_write_back)
         add_spring_headers(&out, delivery, bytes_max);

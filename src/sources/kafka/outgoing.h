@@ -2,6 +2,7 @@
 #pragma once
 
 #include "sources/connector.h"
+#include "sources/dialects.h"
 
 #include <librdkafka/rdkafka.h>
 
@@ -14,4 +15,4 @@ struct kafka_outgoing {
  * the record fits into `bytes_max`. A letter's origin.native lists headers that its original did not have, each name
  * with a NUL; they are left out. */
 struct kafka_outgoing kafka_outgoing_build(const struct source_delivery *delivery,
-                                           const struct source_config *config, size_t bytes_max);
+                                           const struct dialect_mapping *mapping, size_t bytes_max);

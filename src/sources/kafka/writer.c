@@ -40,6 +40,7 @@ struct target {
 struct writer {
     struct kafka_client client;                 /* for all requests except producing */
     struct kafka_client producers[CODEC_COUNT]; /* opened on first use */
+    struct dialect_mapping mapping;
     bool keeps_timestamp;
     struct target *targets;
     int64_t targets_expire_at;
@@ -70,6 +71,7 @@ static void on_delivery(rd_kafka_t *rk, const rd_kafka_message_t *message, void 
 
 void *kafka_writer_open(struct source_context *context) {
     struct writer *w = mem_alloc(sizeof *w);
+    w->mapping = source_dialect_mapping(context->config);
     w->keeps_timestamp = kafka_option_is(context->config, "timestamp", "original");
     /* A sample may lie behind an open transaction, and end offsets must include it. */
     const struct kafka_property properties[] = {{"isolation.level", "read_uncommitted"},
@@ -314,8 +316,7 @@ static bool send_batch(struct writer *w, const struct target *target, struct ite
         producer = open_producer(w, CODEC_NONE);
         if (producer == NULL)
             return false;
-        struct kafka_outgoing out =
-            kafka_outgoing_build(d, w->client.context->config, settings->batch_bytes_max);
+        struct kafka_outgoing out = kafka_outgoing_build(d, &w->mapping, settings->batch_bytes_max);
         size_t size = settings->is_compacted && d->record.key.p == NULL ? bytes_max : out.bytes;
         if (bytes > 0 && bytes + size > bytes_max) {
             rd_kafka_headers_destroy(out.headers);
@@ -336,7 +337,7 @@ static bool send_alone(struct writer *w, const struct target *target, struct ite
             return false;
         size_t bytes_max = is_too_large(item->error) ? 0 : target->settings.batch_bytes_max;
         enqueue(w, producer, target, item,
-                kafka_outgoing_build(item->delivery, w->client.context->config, bytes_max).headers);
+                kafka_outgoing_build(item->delivery, &w->mapping, bytes_max).headers);
         if (!flush(producer, item, 1))
             return false;
         if (!is_too_large(item->error))

@@ -17,6 +17,9 @@ def record(value, key=b"k", headers=()):
 
 # The dead letter, the record at the offset that it names, and whether its headers have that record's timestamp.
 SAME = {
+    "exact copy": (record(ORDER, headers=TYPED), record(ORDER, headers=TYPED), True),
+    "headers reordered": (record(ORDER, headers=TYPED[::-1]), record(ORDER, headers=TYPED), True),
+    "null header made empty": (record(ORDER, headers=[("a", b"")]), record(ORDER, headers=[("a", None)]), True),
     "header removed by the deserializer": (record(ORDER, headers=TYPED[1:]), record(ORDER, headers=TYPED), True),
     "header removed, without a timestamp": (record(ORDER, None), record(ORDER, None, TYPED), False),
     "headers added on failure": (record(ORDER, headers=[("failed-on", b"host"), *TYPED]), record(ORDER, headers=TYPED[1:]), True),
