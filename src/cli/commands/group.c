@@ -22,8 +22,7 @@ static bool is_key(const char *text) {
 
 static int check_key(const struct cli *cli, const char *key) {
     if (!is_key(key))
-        return cli_usage_error(cli, "%s: not the key of a cause (such as v3:0123456789a)",
-                               key);
+        return cli_usage_error(cli, "%s: not the key of a cause (such as v3:0123456789a)", key);
     return -1;
 }
 
