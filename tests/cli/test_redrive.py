@@ -297,6 +297,18 @@ def test_redrive_limit(cli):
     assert counts(cli)["dead"] == 0
 
 
+def test_a_hold_is_announced_and_reported(cli):
+    bury(cli, 12)
+    for options, text in ((), "10 messages are sent first, and the rest when you resume"), (("--sample", "0"), "--hold has no effect"):
+        terminal = Terminal(cli, "redrive", cli.queue, "--all", "--hold", *options)
+        terminal.until(r"\[y/N\] ")
+        terminal.type("n\n")
+        assert text in terminal.end()[1]
+    with Worker(cli):
+        done = cli.run("redrive", cli.queue, "--all", "--hold", "--yes")
+    assert "the job is held after its sample" in done.stderr and json.loads(done.stdout)["remaining"] == 2
+
+
 def test_it_stops_by_itself_and_is_resumed(cli):
     ids = bury(cli, 120)
     broken = set(ids[:10])

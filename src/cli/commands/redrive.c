@@ -53,6 +53,8 @@ static int check(const struct cli *cli) {
         code = job_check_stop_if(cli, given.stop_if);
     if (code < 0 && patch_args_given(&given.patch_args))
         code = patch_args_build(&given.patch_args, cli, &given.patch);
+    if (code < 0 && given.hold && given.sample == 0)
+        cli_note(cli, "warning: --hold has no effect with --sample 0");
     /* The server's "no such queue" does not say which of the two it means. */
     if (code < 0 && given.to != NULL && !remote_finds_queue(cli->remote, given.to, true))
         code = letters_check_queue(cli->remote, given.to);

@@ -86,6 +86,8 @@ static void add_sample_row(const struct json *plan, struct buf *out) {
     } else {
         buf_add_str(out, "none");
     }
+    if (member_is_true(plan, "hold"))
+        buf_add_str(out, ", and the rest when you resume the job");
     if (is_number(stop_if))
         buf_printf(out, "; the job stops if more than %g%% are dead-lettered again\n",
                    json_number(stop_if) * 100);

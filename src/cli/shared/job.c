@@ -208,10 +208,10 @@ static void add_line(const struct json *job, const char *name, const char *befor
 void job_advise(const struct cli *cli, const struct json *job) {
     unsigned long long id = job_number(job, "id");
     if (job_state(job) == JOB_STOPPED)
-        cli_note(
-            cli,
-            "the job stopped automatically; use nixie jobs %llu --resume to continue, or --cancel",
-            id);
+        cli_note(cli, "the job %s; use nixie jobs %llu --resume to continue, or --cancel",
+                 member_is_true(job, "awaiting_approval") ? "is held after its sample"
+                                                          : "stopped automatically",
+                 id);
     if (job_state(job) == JOB_STOPPED && member_is_true(job, "outbound") &&
         !member_is_true(job, "awaiting_approval")) {
         struct buf queue = {.max = TEXT_BYTES_MAX};
