@@ -6,8 +6,9 @@ from matrix.cell import Node
 
 
 def running_node(tmp_path_factory):
+    """The clients stay connected while their process runs other tests, which can take longer than the default idle timeout."""
     with Server(tmp_path_factory.mktemp("matrix") / "data", "--segment-bytes", "8M", "--push-allow", "127.0.0.1",
-                amqp="127.0.0.1:0") as server:
+                "--idle-timeout", "3600", amqp="127.0.0.1:0") as server:
         node = Node(server)
         yield node
         node.disconnect()
