@@ -1,24 +1,13 @@
 """Runs the examples of the README, the tutorial, the concepts page and the worker guide against an empty server."""
 import pathlib
-import re
 import subprocess
 import sys
 
 import pytest
 
+from lib.machine import output
 from lib.server import NIXIE, ROOT, environment, run
-
-# Output that differs between runs: timestamps, ages, durations and the default worker name (host:pid).
-VOLATILE = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\dZ|\S+ ago|\bnow\b|\b[\d.]+m?s\b|\S+:\d+(?= )")
-
-
-def code_blocks(page):
-    """Returns the language and text of each fenced block."""
-    return re.findall(r"^```(\w*)\n(.*?)^```$", (ROOT / page).read_text(), re.MULTILINE | re.DOTALL)
-
-
-def normalize(output):
-    return "".join(" ".join(VOLATILE.sub("*", line).split()) + "\n" for line in output.splitlines())
+from lib.walkthrough import TERMINAL, code_blocks, follow
 
 
 @pytest.fixture
@@ -28,21 +17,12 @@ def server_env(start):
 
 @pytest.mark.parametrize("page", ["README.md", "docs/guides/tutorial.md", "docs/guides/concepts.md"])
 def test_commands_print_the_documented_output(page, server_env, tmp_path):
-    """Each `sh` block must succeed, and its output must contain the `text` block that follows it."""
     build = tmp_path / "build"
     build.mkdir()
     (build / "nixie").symlink_to(pathlib.Path(NIXIE).resolve())
-    env = environment({**server_env, "PATH": f"{build}:/usr/bin:/bin", "NIXIE_OUTPUT": "table", "COLUMNS": "250", "TZ": "UTC"})
-    blocks = code_blocks(page)
-    assert {language for language, _ in blocks} == {"sh", "text"}
+    env = environment({**server_env, **TERMINAL, "PATH": f"{build}:/usr/bin:/bin"})
 
-    for language, text in blocks:
-        if language == "sh":
-            result = subprocess.run(["sh", "-ec", text], cwd=tmp_path, env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                                    stderr=subprocess.STDOUT, text=True, timeout=60, check=False)
-            assert result.returncode == 0, text + result.stdout
-        else:
-            assert normalize(text) in normalize(result.stdout), result.stdout
+    follow(page, lambda commands: output("sh", "-ec", commands, cwd=tmp_path, env=env))
 
 
 def test_example_worker_reports_success_and_failure(server_env):
