@@ -175,6 +175,37 @@ def test_a_failing_sample_stops_the_job_and_the_redrive_limit_applies(shop):
     assert shop.orders.groups()[0]["total"] == 4
 
 
+@pytest.mark.parametrize("added, state", [
+    ({"NServiceBus.Retries": "1"}, "stopped"), ({"MT-Redelivery-Count": 1}, "stopped"),
+    ({"NServiceBus.ProcessingEnded": "2026-06-01 09:00:00:000000 Z"}, "running")])  # an audit copy
+def test_a_delayed_retry_fails_the_sample(shop, added, state):
+    for _ in range(3):
+        shop.publish(nservicebus("orders"))
+    jobs = Jobs(shop.api)
+    job = jobs.redrive(queue="orders", sample=1)
+    eventually(lambda: jobs.read(job)["open"] == 1)
+    method, headers, _ = shop.receive()
+    shop.publish(headers | added, exchange="events")
+    shop.channel.basic_ack(method.delivery_tag)
+    eventually(lambda: jobs.read(job)["state"] != "sampling")
+    job = jobs.read(job)
+    assert job["state"] == state
+    if state == "stopped":
+        assert job["remaining"] == 2 and job["stop_reason"].startswith("1 of 1 died again or failed and were scheduled")
+
+
+def test_a_second_redrive_counts_for_the_origin_and_the_history_has_no_attempt_zero(shop):
+    shop.publish(nservicebus("orders"))
+    shown = run("attempts", shop.orders.letters()[0]["id"], "--detail", "-o", "table", env=shop.env).stdout
+    assert shown.splitlines()[1].split()[:2] == ["-", "failed"] and "\nDetail:\n" in shown
+    shop.redrive()
+    method, headers, _ = shop.receive()
+    shop.publish({**headers, **nservicebus("orders")})
+    shop.channel.basic_ack(method.delivery_tag)
+    shop.redrive()
+    assert [metric(shop.api, f'nixie_{name}_total{{queue="orders"}}') for name in ("redriven", "redriven_again")] == [2, 1]
+
+
 def test_the_redrive_count_includes_redrives_after_a_rejection_and_is_not_inherited(shop):
     shop.publish(nservicebus("orders"))
     shop.redrive()

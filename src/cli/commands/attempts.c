@@ -18,7 +18,7 @@ static void add_duration(struct out *o, const struct json *line) {
 }
 
 static const struct column columns[] = {
-    {.title = "ATTEMPT", .member = "attempt", .is_right = true},
+    {.title = "ATTEMPT", .cell = story_add_attempt, .is_right = true},
     {.title = "OUTCOME", .member = "event"},
     {.title = "AT", .member = "at"},
     {.title = "BY", .cell = story_add_who, .width_max = 32, .spare = 2},

@@ -10,7 +10,7 @@
 #include <string.h>
 
 static const struct column columns[] = {
-    {.title = "ATTEMPT", .member = "attempt", .is_right = true},
+    {.title = "ATTEMPT", .cell = story_add_attempt, .is_right = true},
     {.title = "EVENT", .member = "event"},
     {.title = "AT", .member = "at"},
     {.title = "BY", .cell = story_add_who, .width_max = 40, .spare = 1},

@@ -114,6 +114,13 @@ const struct json *story_lines(const struct json *story) {
     return json_is(lines, JSON_ARRAY) ? lines : NULL;
 }
 
+void story_add_attempt(struct out *o, const struct json *line) {
+    if (reply_number(line, "attempt", 0) > 0)
+        out_cell_member(o, line, "attempt");
+    else
+        out_cell(o, span_str("-"));
+}
+
 void story_add_who(struct out *o, const struct json *line) {
     out_cell_member(o, line, json_get(line, "actor") != NULL ? "actor" : "worker");
 }
@@ -133,10 +140,10 @@ void story_print_details(const struct json *lines) {
         struct span detail = reply_text(line, "detail");
         if (detail.n == 0)
             continue;
-        (void)snprintf(title, sizeof title,
-                       "Detail of attempt %lld:", (long long)reply_number(line, "attempt", 0));
+        const long long attempt = reply_number(line, "attempt", 0);
+        (void)snprintf(title, sizeof title, "Detail of attempt %lld:", attempt);
         out_line(span_str(""));
-        out_line(span_str(title));
+        out_line(span_str(attempt > 0 ? title : "Detail:"));
         out_lines(detail, 0);
     }
 }

@@ -27,6 +27,8 @@ int story_get(struct remote *r, const char *queue, int64_t id, struct json **ret
 /* The lines of that reply; NULL when it has none. */
 const struct json *story_lines(const struct json *story);
 
+/* The cell with the attempt's number; a dash for an event before the first delivery. */
+void story_add_attempt(struct out *o, const struct json *line);
 /* The cell that says who: a person or a job, else a worker. */
 void story_add_who(struct out *o, const struct json *line);
 

@@ -298,6 +298,18 @@ bool error_queue_append(struct engine *e, int64_t now, const struct publisher *p
     return is_failure;
 }
 
+void error_queue_note_retry(struct engine *e, const struct publisher *publisher,
+                            const struct message_new *m) {
+    const struct slot *s = find_redriven(e, republished_retry_mark(m->headers));
+    const struct letter *l = s != NULL ? slot_letter(&e->st, s) : NULL;
+    struct job *j =
+        l != NULL && l->job_part == JOB_PART_OPEN ? job_by_number(&e->st, l->job) : NULL;
+    if (j == NULL || !publisher->may_write(publisher, name_of(queue_at(&e->st, s->queue))))
+        return;
+    j->sending.suspects++;
+    job_wake(&e->st, j);
+}
+
 /* -- redrive ----------------------------------------------------------------------------------- */
 
 /* A rejection without a delivery took place in a framework. This identifies the letter after an import or a further move. */

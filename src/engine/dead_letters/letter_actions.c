@@ -4,7 +4,6 @@
 #include "engine/dead_letters/error_queue.h"
 #include "engine/dead_letters/letter_source.h"
 #include "engine/dead_letters/vacate.h"
-#include "engine/guard.h"
 #include "engine/mask_scope.h"
 #include "engine/sources/kept.h"
 #include "engine/sources/schemas.h"
@@ -108,7 +107,6 @@ void send_again(struct engine *e, const struct slot *s, int64_t now, struct reco
     r->image.untried = 0;
     if (r->image.letter.redrive_count < REDRIVE_COUNT_MOST)
         r->image.letter.redrive_count++;
-    redrive_note(q, r->image.letter.redrive_count);
     outbound_divert(e, s, &r->image);
 }
 

@@ -414,11 +414,13 @@ static bool stops(struct engine *e, struct job *j, int64_t now, uint64_t of) {
     uint64_t died = r->counts.died_again - r->died_before + j->sending.suspects;
     if (!job_exceeds_stop_if(r, died, of))
         return false;
+    const char *others = r->is_outbound ? " or led to a new dead letter in the same topic"
+                                        : " or failed and were scheduled for a delayed retry";
     char result[192];
     snprintf(result, sizeof result, "%s of %s died again%s: %.3g %%, more than %.3g %%",
              number_grouped(died).text, number_grouped(of).text,
-             j->sending.suspects ? " or led to a new dead letter in the same topic" : "",
-             100.0 * (double)died / (double)of, (double)r->stop_if_ppm / 10000);
+             j->sending.suspects > 0 ? others : "", 100.0 * (double)died / (double)of,
+             (double)r->stop_if_ppm / 10000);
     change_state(e, j, now, JOB_STOPPED, AUDIT_JOB_CHANGED, result);
     return true;
 }

@@ -1,4 +1,5 @@
 /* Writes records to the log and applies them. */
+#include "engine/guard.h"
 #include "engine/park.h"
 #include "engine/records/types.h"
 #include "engine/storage/damage_int.h"
@@ -164,6 +165,8 @@ void append_state(struct engine *e, const struct record_state *r) {
     apply_state(&e->st, r, position, log_record_bytes(n, spans_bytes(data, EVENT_SPANS)));
     engine_report_demand(e, e->log);
     assert(e->st.orphans == 0);
+    if (r->event.event == EVENT_REPLAYED || r->event.event == EVENT_REDRIVEN)
+        redrive_note(queue_by_number(&e->st, r->queue), r->image.letter.redrive_count);
     if (r->event.event == EVENT_CLAIMED)
         index_note_claim(e, r->id);
     else if (r->event.event != EVENT_NONE && r->event.event != EVENT_SUCCEEDED)

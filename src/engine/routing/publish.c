@@ -631,6 +631,13 @@ static enum err plan_topic_within_limit(struct batch *b) {
     return err;
 }
 
+static void note_retries(const struct batch *b) {
+    const struct publish *p = b->request;
+    for (size_t i = 0; !p->trial && p->publisher.may_write && i < p->count; i++)
+        if (!b->results[i].duplicate)
+            error_queue_note_retry(b->engine, &p->publisher, &p->messages[i]);
+}
+
 static enum err plan_and_store(struct batch *b) {
     enum err err = b->request->queue.n > 0 ? plan_queue(b) : plan_topic_within_limit(b);
     if (err != OK)
@@ -643,6 +650,8 @@ static enum err plan_and_store(struct batch *b) {
     err = store(b);
     if (err == OK && b->needs_ids)
         number_unrouted(b);
+    if (err == OK && b->engine->st.jobs_active > 0)
+        note_retries(b);
     return err;
 }
 

@@ -9,6 +9,8 @@
 #include "model/rabbitmq/exchange.h"
 #include "model/stacktrace/trace.h"
 
+#include <string.h>
+
 #define MARK_HEADER "nixie-redrive"
 
 /* A redrive replaces the mark of an earlier one. */
@@ -48,6 +50,18 @@ void republished_init(struct republished *r, struct span error_queue, const stru
 void republished_release(struct republished *r) {
     dialect_view_release(&r->view);
     buf_release(&r->header_list);
+}
+
+struct redrive_mark republished_retry_mark(struct span headers) {
+    struct redrive_mark mark = {0};
+    if (headers.n == 0 || memmem(headers.p, headers.n, MARK_HEADER, strlen(MARK_HEADER)) == NULL)
+        return mark;
+    struct json *object = json_parse_container(headers);
+    for (const struct dialect *d = dialects; d < dialects + dialect_count; d++)
+        if (d->retry != NULL && json_get(object, d->retry) != NULL)
+            mark = redrive_mark_parse(member_text(object, MARK_HEADER));
+    json_free(object);
+    return mark;
 }
 
 static size_t smaller(size_t a, size_t b) {

@@ -27,5 +27,9 @@ void republished_release(struct republished *r);
 /* Makes the error's texts valid UTF-8, and shortens them to their limits and to `bytes_max` together. */
 void republished_fit_error(struct republished *r, size_t bytes_max);
 
+/* The mark of a redriven message, if `headers` (a JSON object) are those of the copy that a framework publishes to retry it later.
+ * Otherwise all zeros. */
+struct redrive_mark republished_retry_mark(struct span headers);
+
 /* The message without its failure and retry state, and with the header nixie-redrive. Its `headers` are a JSON object. */
 struct dialect_message republished_restore(struct republished *r, struct redrive_mark mark);

@@ -121,6 +121,7 @@ const struct dialect dialects[] = {
                    [DIALECT_ERROR_CLASS] = "NServiceBus.ExceptionInfo.ExceptionType",
                    [DIALECT_ERROR] = "NServiceBus.ExceptionInfo.Message",
                    [DIALECT_TRACE] = "NServiceBus.ExceptionInfo.StackTrace"},
+        .retry = "NServiceBus.Retries",
         .reset = "NServiceBus.FailedQ|NServiceBus.ExceptionInfo.*|NServiceBus.TimeOfFailure|"
                  "NServiceBus.Retries|NServiceBus.Retries.Timestamp|NServiceBus.FLRetries",
         .content = "Headers.\"NServiceBus.MessageId\"|Body|S3BodyKey",
@@ -136,6 +137,7 @@ const struct dialect dialects[] = {
                    [DIALECT_ERROR] = "MT-Fault-Message",
                    [DIALECT_TRACE] = "MT-Fault-StackTrace"},
         .read = masstransit_read,
+        .retry = "MT-Redelivery-Count",
         .reset = "MT-Reason|MT-Fault-*|MT-Redelivery-Count",
         .content = "message|messageType|conversationId", /* a redelivery changes messageId */
     },
@@ -148,6 +150,7 @@ const struct dialect dialects[] = {
         .body_headers = "headers",
         .fields = {[DIALECT_TOPIC] = "rbs2-source-queue", [DIALECT_TRACE] = "rbs2-error-details"},
         .parse_error = exception_parse_dotnet,
+        .retry = "rbs2-defer-count",
         .reset = "rbs2-error-details|rbs2-source-queue|rbs2-delivery-count|rbs2-defer-count",
         .content = "headers.rbs2-msg-id|body",
     },

@@ -31,6 +31,7 @@ struct dialect {
     void (*parse_error)(struct dialect_failure *f); /* only narrows and moves texts */
     void (*read)(struct dialect_view *view, struct dialect_failure *f);
 
+    const char *retry;   /* a header of the copy that the framework publishes for a delayed retry */
     const char *reset;   /* headers that a redrive removes */
     const char *counter; /* a header that a redrive sets to 0 */
     const char *unwrap;  /* the path of the original message in the body */

@@ -48,13 +48,14 @@ const OUTCOMES: Partial<Record<Attempt['event'], [string, Tone]>> = {
 function AttemptEvent({ attempt, previous }: { attempt: Attempt; previous?: Attempt }) {
   const { event, actor, error, error_class, worker, worker_version, duration_ms: ms, detail } = attempt;
   const [outcome, tone] = OUTCOMES[event] ?? [null, 'info'];
+  const subject = attempt.attempt > 0 ? `Attempt ${attempt.attempt}` : 'Message';
   const isRepeat = error != null && error === previous?.error && error_class === previous.error_class;
   const context = [worker, worker_version && `version ${worker_version}`, ms != null && (ms < 1000 ? `${ms} ms` : duration(ms / 1000))];
   return (
     <Event
       at={attempt.at}
       tone={tone}
-      title={outcome ? `Attempt ${attempt.attempt} ${outcome}` : `${EVENTS[event] ?? humanize(event)}${actor ? ` by ${actor}` : ''}`}
+      title={outcome ? `${subject} ${outcome}` : `${EVENTS[event] ?? humanize(event)}${actor ? ` by ${actor}` : ''}`}
     >
       <p>{isRepeat ? 'Same error.' : [error_class, error].filter(Boolean).join(': ')}</p>
       <small className="block">{context.filter(Boolean).join(', ')}</small>
