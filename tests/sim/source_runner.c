@@ -338,9 +338,21 @@ static void end_round(struct world *w, struct sender *sender) {
     }
 }
 
+/* As in src/sources/sources.c, a source that is added again gets a runner only when the old one has ended its rounds. */
+static void finish_closing(struct world *w) {
+    struct source_world *s = w->sources;
+    for (const struct sender *sender = s->senders; sender < s->senders + SENDERS; sender++)
+        if (sender->state != SENDER_IDLE)
+            return;
+    engine_lanes_forget(w->engine, SOURCE_NAME);
+    s->is_closing = false;
+}
+
 void step_send(struct world *w) {
     struct sender *sender = &w->sources->senders[dice(w, SENDERS)];
-    if (sender->state == SENDER_IDLE)
+    if (sender->state == SENDER_IDLE && w->sources->is_closing)
+        finish_closing(w);
+    else if (sender->state == SENDER_IDLE)
         begin_round(w, sender);
     else if (sender->state == SENDER_SENDING)
         deliver_round(w, sender);
@@ -354,6 +366,7 @@ void runner_abandon(struct world *w) {
         send_round_release(&sender->round);
         sender->state = SENDER_IDLE;
     }
+    s->is_closing = false;
     for (size_t i = 0; i < s->topics[DEAD_TOPIC].count; i++)
         s->topics[DEAD_TOPIC].records[i].stored_end = 0;
 }

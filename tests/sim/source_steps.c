@@ -62,6 +62,7 @@ static void step_disturb_source(struct world *w) {
         w, "removal",
         choice == 1 ? engine_source_remove(w->engine, w->now, SOURCE_NAME, &admin)
                     : engine_source_withdraw(w->engine, w->now, SOURCE_NAME, &admin, &count));
+    w->sources->is_closing |= !has_source(w);
 }
 
 /* As after a change of the definition: the runner closes without waiting for its rounds. */

@@ -121,6 +121,7 @@ struct source_world {
     struct ledger_job jobs[LEDGER_JOBS]; /* by number; 0: replays and edits */
 
     struct sender senders[SENDERS];
+    bool is_closing; /* its source was removed */
 };
 
 /* -- source_broker.c --------------------------------------------------------------------------- */
