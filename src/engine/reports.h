@@ -12,6 +12,8 @@ struct error_report {
     struct span permitted;  /* the caller's queue patterns (model/access.h) */
     struct span message_id; /* any id of the message, or a task id; may be empty */
     bool is_sender_id;      /* it is certainly not an id that this server assigned */
+    bool
+        is_external; /* the worker consumes from another broker, so only a collected letter can match */
     /* The trace context that the message carries, in binary; both may be empty. */
     struct span trace_id, parent_span_id;
     int64_t failed_at; /* by the worker's clock; 0 = now */

@@ -512,6 +512,7 @@ struct record_report {
     int64_t received_at;
     struct span queue, permitted; /* as in struct error_report */
     struct record_event failure;  /* its texts, and in `at` the time by the worker's clock */
+    bool is_external;             /* as in struct error_report */
 };
 
 /* Its data is the state. */

@@ -124,6 +124,10 @@ void report_fields(struct codec *c, struct any_record *r) {
     code_data(c, &x->failure.error, 2);
     code_data(c, &x->failure.detail, 2);
     code_data(c, &x->failure.fingerprint, 1);
+    if (code_has_more(c, x->is_external)) {
+        CODE_FLAGS(c, &x->is_external);
+        code_require(c, x->is_external);
+    }
     code_require(c, x->keys[0] != 0 && x->received_at >= 0 && x->received_at <= LIMIT_TIME_MS);
 }
 

@@ -155,9 +155,11 @@ static struct span last_segment(struct span path) {
 static void read_broker(struct extractor *x, struct otlp_list attributes, struct otlp_target *t) {
     static const char *const name_the_queue[] = {"aws_sqs", "aws.sqs", "gcp_pubsub", NULL};
     static const char *const have_sender_ids[] = {"rabbitmq", "servicebus", NULL};
+    static const char *const are_external[] = {"kafka", "pulsar", NULL};
     const struct span system = string_attribute(attributes, "messaging.system");
     struct span name = string_attribute(attributes, "messaging.destination.subscription.name");
     t->is_sender_id = span_is_one_of(system, have_sender_ids);
+    t->is_external = span_is_one_of(system, are_external);
     t->is_queue = span_is_one_of(system, name_the_queue);
     if (name.n == 0 || !t->is_queue)
         name = either_attribute(attributes, "messaging.destination.name", "messaging.destination");

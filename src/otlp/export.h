@@ -30,6 +30,7 @@ struct otlp_target {
     struct span message_id, destination;
     bool is_queue;              /* the destination is certainly the queue or subscription */
     bool is_sender_id;          /* the sender chose the message id, and not a broker */
+    bool is_external;           /* this server does not speak the broker's protocol */
     struct span_context parent; /* the trace context that the message carried */
 };
 

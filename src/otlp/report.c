@@ -33,6 +33,7 @@ enum err otlp_report(void *ctx, const struct otlp_target *t, const struct otlp_e
                                   .permitted = principal_queues(r->service, r->principal),
                                   .message_id = t->message_id,
                                   .is_sender_id = t->is_sender_id,
+                                  .is_external = t->is_external,
                                   .failed_at = e->time,
                                   .error_class = e->type,
                                   .error = e->message,

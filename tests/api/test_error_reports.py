@@ -283,6 +283,36 @@ def test_only_a_death_after_the_resolution_is_a_regression(world, dies_again):
     assert (cause["count"], cause["regressed_at"] is not None) == (2, dies_again)
 
 
+@pytest.mark.parametrize("order, is_regression", [("fails again", False), ("dies first", False), ("dies last", True)])
+def test_a_death_before_a_cause_lost_its_last_letter_is_no_regression(world, order, is_regression):
+    q = world.queue()
+    old = fail(q)
+    assert post(q, old) == 204
+    world.wait(10)
+    new = fail(q) if order == "dies first" else old
+    q.replay(old)
+    (q.fail if order == "fails again" else q.succeed)(q.claim())
+    new = fail(q) if order == "dies last" else new
+    assert post(q, new) == 204
+    [cause] = q.groups()
+    assert (cause["title"], cause["regressed_at"] is not None) == ("card declined", is_regression)
+
+
+def test_a_resolved_placeholder_with_older_letters_stays_resolved(world):
+    q = world.queue()
+    assert post(q, fail(q)) == 204
+    fail(q)
+    [path] = ["/groups/" + g["key"] for g in q.groups() if g["title"] == PLACEHOLDER]
+    world.wait(60)
+    assert world.client.call("PATCH", path, {"state": "resolved"}).status == 200
+    states = []
+    for letter in [fail(q), fail(q)]:
+        assert post(q, letter) == 204
+        cause = world.client.get(path).json
+        states.append((cause["state"], cause["regressed_at"] is not None))
+    assert states == [("open", True), ("resolved", False)]
+
+
 def test_masks_apply_to_a_late_error(world):
     q = world.queue(mask=["payload.card"])
     letter = fail(q, payload='{"card": "secret-number"}')
@@ -313,6 +343,20 @@ def test_a_plan_does_not_gain_a_letter_that_stays_in_its_cause(world):
     assert (cause["total"], cause["versions"]) == (2, [{"version": "2.0", "count": 1, "total": 1}])
     assert world.client.post("/discards", request | {"fence": plan["fence"]}).json["selected"] == 1
     eventually(lambda: [m["id"] for m in q.letters()] == [second])
+
+
+def test_a_plan_is_cancelled_if_it_gains_a_letter_that_keeps_its_number(world):
+    q = world.queue()
+    first, _, last = fail(q), fail(q), fail(q)
+    post(q, first)
+    request = {"queue": q.name, "filter": "message:card*", "why": "other"}
+    plan = world.client.post("/discards", request | {"dry_run": True}).json
+    other = world.client.post("/redrives", {"queue": q.name, "filter": f"-id:{first}", "rate": 0.001}).json
+    eventually(lambda: q.counts()["pending"] == 1)  # the job holds the last letter until the clock moves
+    assert post(q, last) == 204
+    assert world.client.call("PATCH", f"/redrives/{other['id']}", {"state": "cancelled"}).status == 200
+    job = world.client.post("/discards", request | {"fence": plan["fence"]}).json
+    assert (job["state"], len(q.letters())) == ("cancelled", 2)
 
 
 def test_a_large_backlog_is_indexed_in_steps(start):
@@ -347,6 +391,17 @@ def test_waiting_errors_are_bounded_in_bytes_and_age(start):
     assert metric(world.client, "nixie_error_reports_waiting_bytes") == 0
     world.server.stop()
     assert run("log", "check", world.server.data).returncode == 0
+
+
+def test_a_flood_of_errors_does_not_evict_those_of_another_queue(start):
+    client = Client(start("--error-reports-max-bytes", "64K"), now=at(0))
+    quiet, noisy = client.queue("quiet"), client.queue("noisy")
+    assert post(quiet, "a") == 202
+    for i in range(5):
+        assert post(noisy, f"m{i}", detail="x" * 20000) == 202
+    assert dropped(client, "overflow") == 2
+    fail(quiet, **named("a"))
+    eventually(lambda: errors(quiet) == ["card declined"])
 
 
 def test_waiting_errors_count_their_memory_and_leave_room_for_messages(start):

@@ -299,6 +299,13 @@ def test_a_numeric_amqp_id_is_not_taken_for_the_servers_own(export, dead):
     assert letter.error() == CARD_ERROR and other.is_unchanged()
 
 
+def test_a_kafka_span_does_not_match_a_message_of_this_server(export, dead):
+    letter = dead()
+    export(traces(span({**letter.key, "messaging.system": "kafka"}, plain_error("in Kafka"))))
+    export(traces(span({**letter.key, "messaging.system": "rabbitmq"}, PYTHON_ERROR)))
+    assert letter.error() == CARD_ERROR
+
+
 def test_a_routing_key_does_not_decide_between_copies_but_a_token_does(admin, channel, dead):
     first, second, message_id = next(names), next(names), str(uuid.uuid4())
     for name in (first, second):

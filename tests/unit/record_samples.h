@@ -105,7 +105,7 @@ static const struct any_record SAMPLES[] = {
     {RECORD_TOPIC_KEYS_EXPIRED, .number = 4},
     {RECORD_SOURCE, .source = {SOURCE_ENTRY_POSITION, TEXT("kafka"), TEXT("t/0"), TEXT("42")}},
     {RECORD_REPORT, .report = {{1, 3}, 4, TEXT("q"), TEXT("p"), {.at = 5, .worker = TEXT("w"), .worker_version = TEXT("v"),
-        .error_class = TEXT("c"), .error = TEXT("e"), .detail = TEXT("d"), .fingerprint = TEXT("f")}}},
+        .error_class = TEXT("c"), .error = TEXT("e"), .detail = TEXT("d"), .fingerprint = TEXT("f")}, false}},
     {RECORD_REPORT_GONE, .number = 7},
     {RECORD_KEY_STATE, .key_state = {1, 2, TEXT("key1"), TEXT("state"), 0}},
     {RECORD_PAYLOAD, .data = TEXT("shared"), .number = 9},

@@ -74,7 +74,7 @@ static struct attempt_end find_end(struct engine *e, const struct slot *s, uint3
 
 struct move {
     int64_t now, died_at;
-    uint64_t old_key;
+    uint64_t dead_seq, old_key;
     const struct queue *home; /* the owner, whose group has the totals of the cause */
     uint32_t home_group;      /* the number of the new one */
     bool is_counted;          /* the death is in the totals of the old cause */
@@ -101,6 +101,17 @@ static int64_t oldest_death(const struct engine_state *st, uint64_t key) {
     return oldest;
 }
 
+/* Open letters are in neither set, so any of them counts. */
+static bool may_have_letter_since(const struct engine_state *st, uint64_t key, int64_t at) {
+    for (const struct group *g = NULL; (g = cause_next_in(st, key, NULL, g));) {
+        const uint32_t lasts[] = {letters_last(st, &g->dead), letters_last(st, &g->moved)};
+        for (size_t k = 0; k < 2; k++)
+            if (g->open > 0 || (lasts[k] != 0 && letter_at(st, lasts[k])->died_at >= at))
+                return true;
+    }
+    return false;
+}
+
 /* Takes the letter's death back from the old group in `q` if it `is_counted` there, and removes a group that is left without deaths. */
 static void leave_cause(struct engine *e, const struct move *m, const struct queue *q,
                         bool is_counted) {
@@ -116,11 +127,16 @@ static void leave_cause(struct engine *e, const struct move *m, const struct que
         append_record(e, &(struct any_record){RECORD_GROUP_GONE, .number = g->number});
         return;
     }
-    if (image.announce_at > m->now && is_empty && image.regressed_at != 0)
+    if (image.announce_at > m->now && image.regressed_at != 0 &&
+        !may_have_letter_since(&e->st, m->old_key, image.regressed_at)) {
+        if (!is_empty &&
+            image.state == GROUP_OPEN) /* with older letters, a person had resolved it */
+            image.state = GROUP_RESOLVED;
         image.announce_at = image.regressed_at = image.quiet_ms = 0;
-    else if (image.announce_at > m->now) /* the remaining letters get their own grace period */
+    } else if (image.announce_at > m->now) { /* the remaining letters get their own grace period */
         image.announce_at =
             MAX(image.announce_at, oldest_death(&e->st, m->old_key) + PLACEHOLDER_GRACE_MS);
+    }
     append_group(e, &image);
 }
 
@@ -134,8 +150,13 @@ static void join_cause(struct engine *e, const struct move *m, struct group_choi
     group_append(e, c);
 }
 
-/* A death is no regression if the cause has seen a later one, or a person resolved it afterwards. */
-static bool is_old_death(const struct move *m, const struct record_group *r) {
+/* A death is no regression if the cause has seen a later one, or was resolved afterwards: by a person, or by losing its last letter.
+ * That may have been this letter, if it failed again after a redrive. */
+static bool is_old_death(const struct engine_state *st, const struct move *m,
+                         const struct record_group *r) {
+    for (const struct group *g = NULL; (g = cause_next_in(st, r->key, NULL, g));)
+        if (m->dead_seq < g->emptied_seq)
+            return true;
     return r->key == m->old_key || m->died_at < r->last_seen ||
            (r->state == GROUP_RESOLVED && m->died_at < r->state_at);
 }
@@ -156,7 +177,7 @@ static void join_home(struct engine *e, const struct slot *s, const struct recor
                      true, &c);
     m->is_counted |= c.image.key == m->old_key; /* no total changes, except those of versions */
     const struct group *g = group_by_number(&e->st, c.group);
-    if (g != NULL && is_old_death(m, &g->image)) {
+    if (g != NULL && is_old_death(&e->st, m, &g->image)) {
         c.image.state = g->image.state;
         c.image.state_at = g->image.state_at;
         c.image.regressed_at = g->image.regressed_at;
@@ -213,6 +234,7 @@ static void move_begin(const struct engine *e, int64_t now, const struct slot *s
     const struct group *g = group_at(&e->st, l->group);
     *m = (struct move){.now = now,
                        .died_at = l->died_at,
+                       .dead_seq = l->dead_seq,
                        .old_key = g->image.key,
                        /* A merge or split may have brought it here without its death (R2). */
                        .is_counted = l->dead_seq > g->image.moved_in_seq,

@@ -135,6 +135,8 @@ static struct report_match candidate_of(struct engine *e, const struct index_ent
         return none;
     struct source_origin origin;
     const bool is_collected = read_origin(e, s, &origin);
+    if (r->is_external && !is_collected)
+        return none;
     const struct span queue = failed_in(e, s);
     /* A worker knows its queue without the virtual host, project or topic. */
     const bool is_named = is_in_scope(r, queue) || (queue_patterns_match(r->permitted, queue) &&

@@ -122,7 +122,7 @@ static const struct waiting_report *oldest_report(const struct engine *e) {
     return first != NULL ? &e->st.reports.items[first->owner] : NULL;
 }
 
-/* Removes the oldest reports while they are over a limit. Returns when to call it again. */
+/* Removes reports while they are over a limit. Returns when to call it again. */
 static int64_t trim_reports(struct engine *e, int64_t now) {
     const struct report_limits *limits = &e->reports.limits;
     for (unsigned n = 0; n < STEP_REMOVALS; n++) {
@@ -132,8 +132,9 @@ static int64_t trim_reports(struct engine *e, int64_t now) {
         const int64_t expires_at = w->image.received_at + limits->age_max_ms;
         if (expires_at > now && waiting_bytes(e) <= waiting_bytes_max(e))
             return expires_at;
-        if (!remove_report(e, now, w->identity,
-                           expires_at > now ? REPORT_OVERFLOW : REPORT_EXPIRED))
+        const bool is_expired = expires_at <= now;
+        if (!remove_report(e, now, (is_expired ? w : report_to_evict(&e->st.reports))->identity,
+                           is_expired ? REPORT_EXPIRED : REPORT_OVERFLOW))
             return now + FULL_DISK_PAUSE_MS;
     }
     return now;
@@ -235,6 +236,7 @@ static struct record_report record_of(struct engine *e, int64_t now, const struc
     struct record_report record = {.received_at = now,
                                    .queue = span_cut_utf8(r->queue, LIMIT_QUEUE_NAME),
                                    .permitted = r->permitted,
+                                   .is_external = r->is_external,
                                    .failure = error_of_report(e, r)};
     record.failure.at = r->failed_at > 0 ? MIN(r->failed_at, now) : now;
     const bool has_id = r->message_id.n > 0;

@@ -159,8 +159,10 @@ static void leave_group(struct engine_state *st, struct queue *q, const struct s
         g->open--;
         g->in_flight -= s->state == STATE_PROCESSING && l->dead_seq;
     }
-    if (g && group_is_empty(g))
+    if (g && group_is_empty(g)) {
         st->emptied_groups++;
+        g->emptied_seq = st->next_dead_seq;
+    }
 }
 
 /* Turns a failure's dead letter into a spare copy, or the reverse. Accepts NULL. */

@@ -27,10 +27,16 @@ static uint32_t *timer_of(void *ctx, uint32_t i) {
     return &((struct report_table *)ctx)->items[i].timer;
 }
 
+static uint32_t *share_timer_of(void *ctx, uint32_t i) {
+    return &((struct report_table *)ctx)->items[i].share_timer;
+}
+
 void report_table_init(struct report_table *t) {
     *t = (struct report_table){0};
     hash_index_init(&t->by_key, t, hash_of, link_of);
     timers_init(&t->by_age, t, timer_of);
+    for (size_t i = 0; i < REPORT_SHARES; i++)
+        timers_init(&t->shares[i].by_age, t, share_timer_of);
 }
 
 void report_table_release(struct report_table *t) {
@@ -38,11 +44,13 @@ void report_table_release(struct report_table *t) {
         free(t->items[i].texts);
     hash_index_release(&t->by_key);
     timers_release(&t->by_age);
+    for (size_t i = 0; i < REPORT_SHARES; i++)
+        timers_release(&t->shares[i].by_age);
     free(t->items);
 }
 
 uint64_t report_identity(const struct record_report *r) {
-    return hash64(r->queue, hash64(r->permitted, r->keys[0])) | 1;
+    return hash64(r->queue, hash64(r->permitted, r->keys[0] + r->is_external)) | 1;
 }
 
 struct waiting_report *report_next(const struct report_table *t, uint64_t key, uint32_t *cursor) {
@@ -59,6 +67,18 @@ struct waiting_report *report_find(const struct report_table *t, uint64_t identi
     while ((w = report_next(t, identity, &cursor)) != NULL && w->identity != identity)
         continue;
     return w;
+}
+
+static struct report_share *share_of(struct report_table *t, const struct record_report *r) {
+    return &t->shares[hash64(r->queue, hash64(r->permitted, 0)) % REPORT_SHARES];
+}
+
+const struct waiting_report *report_to_evict(const struct report_table *t) {
+    const struct report_share *largest = t->shares;
+    for (const struct report_share *s = t->shares; s < t->shares + REPORT_SHARES; s++)
+        if (s->bytes > largest->bytes)
+            largest = s;
+    return &t->items[timers_first(&largest->by_age)->owner];
 }
 
 static uint32_t allocate(struct report_table *t) {
@@ -104,6 +124,9 @@ void apply_report(struct engine_state *st, const struct record_report *r, uint64
         if (node_key(t, node) != 0)
             hash_index_add(&t->by_key, node);
     timers_set(&t->by_age, i, w.image.received_at);
+    struct report_share *share = share_of(t, &w.image);
+    timers_set(&share->by_age, i, w.image.received_at);
+    share->bytes += bytes + sizeof w;
     t->bytes += bytes;
     st->live_bytes += bytes;
 }
@@ -118,6 +141,9 @@ void apply_report_gone(struct engine_state *st, uint64_t identity) {
         if (node_key(t, node) != 0)
             hash_index_remove(&t->by_key, node);
     timers_clear(&t->by_age, i);
+    struct report_share *share = share_of(t, &w->image);
+    timers_clear(&share->by_age, i);
+    share->bytes -= w->record_bytes + sizeof *w;
     t->bytes -= w->record_bytes;
     st->live_bytes -= w->record_bytes;
     free(w->texts);

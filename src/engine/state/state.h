@@ -215,7 +215,8 @@ struct group {
     char *texts;               /* owner of all of them */
     /* letters now; with a worker, or sent again, and the outcome unknown; discarded, but not yet gone */
     uint64_t count, open, discarded, spares;
-    uint64_t in_flight; /* part of open: held by a consumer of the dead-letter queue */
+    uint64_t in_flight;   /* part of open: held by a consumer of the dead-letter queue */
+    uint64_t emptied_seq; /* next_dead_seq when it last became empty; not in a checkpoint */
     uint32_t count_by[REASON_COUNT];
     uint64_t version_count[GROUP_VERSIONS_STORED]; /* letters now */
     struct letter_set dead, moved;                 /* together `count` */
