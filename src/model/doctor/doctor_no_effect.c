@@ -41,7 +41,8 @@ void doctor_check_no_effect(const struct doctor_queue *q, doctor_found *found, v
         {"D95", SEVERITY_WARN, json_get(sqs, "policy") != NULL,
          "the queue has an SQS Policy, which neither grants nor denies anything",
          ACCESS_FIX ", or with the permissions of an sqs-key's user"},
-        {"D96", SEVERITY_WARN,
+        /* SqsManagedSseEnabled is the default of AWS and Terraform, so it shows no intent. */
+        {"D96", json_get(sqs, "kms_key") != NULL ? SEVERITY_WARN : SEVERITY_INFO,
          json_get(sqs, "kms_key") != NULL || json_get(sqs, "managed_sse") != NULL,
          "the queue has KmsMasterKeyId or SqsManagedSseEnabled, but Nixie does not encrypt messages",
          "keep the data directory and backups on encrypted disks, and remove the attribute"},
