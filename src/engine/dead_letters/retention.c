@@ -6,9 +6,15 @@
 /* The interval at which letters that consumers have returned are noticed. */
 #define RECHECK_MS 10000
 
+/* A pending letter ends with the time to live of its dead-letter queue, unless that queue keeps expired messages. */
+static int64_t pending_lifetime_ms(const struct effective_policy *p) {
+    return p->discards_evicted && p->ttl_max_ms > 0 ? p->ttl_max_ms : 0;
+}
+
 int64_t letter_expiry(const struct engine_state *st, const struct group *g, bool is_dead,
                       int64_t died_at) {
-    int64_t keep_ms = is_dead ? queue_at(st, g->queue)->effective.base.keep_dead_ms : 0;
+    const struct effective_policy *policy = &queue_at(st, g->queue)->effective;
+    int64_t keep_ms = is_dead ? policy->base.keep_dead_ms : pending_lifetime_ms(policy);
     const struct queue *owner = g->image.source.n > 0 ? queue_by_name(st, g->image.source) : NULL;
     if (owner && owner->moved_trim_at && (!keep_ms || owner->effective.base.keep_dead_ms < keep_ms))
         keep_ms = owner->effective.base.keep_dead_ms;

@@ -22,7 +22,7 @@ bool engine_retention_count(struct engine *e, struct span queue, struct retentio
 
 /* -- internal to src/engine/ ------------------------------------------------------------------ */
 
-/* When retention discards a letter of the group, which is dead or else pending there; 0 = never. */
+/* When retention or a time to live discards a letter of the group, which is dead or else pending there; 0 = never. */
 int64_t letter_expiry(const struct engine_state *st, const struct group *g, bool is_dead,
                       int64_t died_at);
 /* The first letter after that place which no hold covers (engine/state/retention_hold.h), or 0. */

@@ -420,7 +420,7 @@ static void check_expiry(struct check *c, const struct doctor_state *s) {
     put_span(&c->fact, left_ms);
     fix_command(c, "dead",
                 " 'expires:<1d'; redrive or export them, or raise "
-                "retention.dead_seconds");
+                "retention.dead_seconds (in a dead-letter queue, also its time to live)");
     tell(c, "D09", SEVERITY_CRITICAL);
 }
 
