@@ -1,4 +1,5 @@
 /* A dead letter of any broker. The first line holds the headers as a JSON object, and the rest is the value. */
+#include "model/dialect/deadline.h"
 #include "model/dialect/dialect.h"
 #include "model/dialect/republished.h"
 #include "model/dialect/text.h"
@@ -49,6 +50,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (json_is(headers, JSON_OBJECT)) {
         table_wire_from_json(headers, &table);
         (void)told_read(headers);
+        (void)deadline_is_set(text_before(input, "\n"), text_after(input, "\n"));
         try_republished(text_before(input, "\n"), text_after(input, "\n"));
     }
     struct dialect_mapping mapping = {.unwrap = span_str("u"), .reset = span_str("r*, t.m")};

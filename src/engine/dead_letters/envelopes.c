@@ -1,5 +1,7 @@
 #include "engine/dead_letters/envelopes.h"
 
+#include "engine/dead_letters/letter_source.h"
+#include "model/dialect/deadline.h"
 #include "model/metadata/properties.h"
 #include "wire/amqp1/native.h"
 
@@ -111,4 +113,48 @@ void restore_publishing(struct engine *e, struct record_message *m) {
     v.expiration = first->expiration;
     memcpy(v.keys, first->keys, sizeof v.keys);
     change_envelope(e, m, &v);
+}
+
+static struct span payload_if_read(const struct record_message *m) {
+    return m->payload.p != NULL ? m->payload : (struct span){0};
+}
+
+bool message_has_deadline(struct engine *e, const struct record_message *m) {
+    return deadline_is_set(message_headers(e, m), payload_if_read(m));
+}
+
+/* A source resets the framework's state itself, and `nixie source return` needs the letter unchanged. */
+static bool may_remove_deadline(const struct engine *e, const struct slot *s,
+                                const struct queue *to) {
+    const bool was_collected = slot_extra(&e->st, s)->destination != 0;
+    return (to != NULL || !was_collected) && log_allows_format(e->log, SOURCE_FORMAT);
+}
+
+bool letter_has_deadline(struct engine *e, const struct slot *s) {
+    if (!may_remove_deadline(e, s, NULL))
+        return false;
+    struct record_message m;
+    read_message_but(e, s, DEADLINE_PAYLOAD_MAX, &e->message, &m);
+    return message_has_deadline(e, &m);
+}
+
+bool remove_deadline(struct engine *e, const struct slot *s, const struct queue *to,
+                     struct record_message *m) {
+    if (!may_remove_deadline(e, s, to) || m->damaged_at != 0)
+        return false;
+    const struct span headers = message_headers(e, m);
+    struct buf changed = {.max = SIZE_MAX};
+    const enum deadline_place place = deadline_remove(headers, payload_if_read(m), &changed);
+    if (place != DEADLINE_NONE) {
+        buf_clear(&e->restored);
+        buf_add_span(&e->restored, buf_span(&changed));
+    }
+    buf_release(&changed);
+    if (place == DEADLINE_IN_HEADERS) {
+        m->headers = headers;
+        change_headers(e, m, buf_span(&e->restored));
+    } else if (place == DEADLINE_IN_PAYLOAD) {
+        change_payload(e, m, buf_span(&e->restored));
+    }
+    return place != DEADLINE_NONE;
 }

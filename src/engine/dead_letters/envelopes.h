@@ -19,3 +19,15 @@ void change_payload(struct engine *e, struct record_message *m, struct span payl
 /* What is sent again to a queue has the exchange and keys of its own publishing, not those that it was
  * dead-lettered with: its consumer knows it by them. */
 void restore_publishing(struct engine *e, struct record_message *m);
+
+/* A search for deadlines in many letters leaves larger payloads unread. */
+#define DEADLINE_PAYLOAD_MAX ((size_t)64 * 1024)
+
+/* True if the message is a task with a deadline (model/dialect/deadline.h). Its payload may be unread. */
+bool message_has_deadline(struct engine *e, const struct record_message *m);
+/* True if a letter that is resent where it is stored must be rewritten for remove_deadline. Reads the message. */
+bool letter_has_deadline(struct engine *e, const struct slot *s);
+/* Removes the deadline from `m`, which is the letter `s` or its edited copy, unless a source sends it. `to` is NULL if it is resent
+ * where it is stored. False if nothing has changed. The new text is valid until the next call. */
+bool remove_deadline(struct engine *e, const struct slot *s, const struct queue *to,
+                     struct record_message *m);

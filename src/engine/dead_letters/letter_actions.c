@@ -66,7 +66,8 @@ void copy_to(struct engine *e, const struct slot *s, struct record_message *copy
              const struct queue *to, int64_t now) {
     if (to)
         restore_publishing(e, copy);
-    (void)error_queue_restore(e, s, to, copy->image.letter.redrive_count, copy);
+    if (!error_queue_restore(e, s, to, copy->image.letter.redrive_count, copy))
+        (void)remove_deadline(e, s, to, copy);
     if (to)
         enter_destination(e, s, to, now, copy);
     else
@@ -217,13 +218,14 @@ void renewal_plan(struct engine *e, const struct slot *s, const struct queue *to
                   size_t beside, struct record_state *r, struct renewal *ret) {
     *ret = (struct renewal){0};
     struct record_message *m = &ret->message;
-    if (error_queue_may_restore(e, s, to))
+    if (error_queue_may_restore(e, s, to) || (!to && letter_has_deadline(e, s)))
         read_message(e, s, &e->message, m);
     else if (to || clear_deaths)
         read_message_to_rewrite(e, s, &e->message, m);
     if (to)
         restore_publishing(e, m);
-    bool was_restored = error_queue_restore(e, s, to, r->image.letter.redrive_count, m);
+    bool was_restored = error_queue_restore(e, s, to, r->image.letter.redrive_count, m) ||
+                        remove_deadline(e, s, to, m);
     bool has_forgotten = clear_deaths && forget_deaths(e, m);
     ret->is_needed = to || was_restored || has_forgotten;
     if (!ret->is_needed) {

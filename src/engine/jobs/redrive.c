@@ -135,14 +135,15 @@ static bool release_copies(struct engine *e, const struct job *j, uint32_t slot,
 }
 
 /* The next letter goes to another queue, its own has to come back first, it may be rewritten, or it has copies to release. */
-static bool goes_alone(const struct engine *e, const struct job *j, uint32_t slot) {
+static bool goes_alone(struct engine *e, const struct job *j, uint32_t slot) {
     const struct slot *s = slot_at(&e->st, slot);
     const struct queue *q = queue_at(&e->st, s->queue);
     if (copy_next(&e->st, s))
         return true;
     return j->image.kind == JOB_REDRIVE &&
            (letter_is_moved(e, s) || q->number != j->image.queue ||
-            (q->deleted_at && !q->dropping) || error_queue_may_restore(e, s, NULL));
+            (q->deleted_at && !q->dropping) || error_queue_may_restore(e, s, NULL) ||
+            letter_has_deadline(e, s));
 }
 
 /* Letters that change where they are, many in one frame. */
@@ -330,7 +331,7 @@ static uint32_t redrive_some(struct engine *e, struct job *j, struct queue *to, 
     if (room == 0 || (!is_patched && (!is_in_use(e, receiver) || !release_copies(e, j, i, now))))
         return 0;
     if (sends_one_by_one(j, to) || receiver->number != j->image.queue ||
-        error_queue_may_restore(e, s, NULL))
+        error_queue_may_restore(e, s, NULL) || letter_has_deadline(e, s))
         return send_one(e, j, i, receiver->place == s->queue ? NULL : to, now, extra_work);
     if (j->image.home || room < most)
         most = j->image.home ? 1 : (uint32_t)room; /* the next may have another home */

@@ -1,6 +1,7 @@
 #include "engine/sources/sources_int.h"
 
 #include "base/mem.h"
+#include "engine/dead_letters/envelopes.h"
 #include "model/metadata/envelope.h"
 
 #include <stdlib.h>
@@ -30,11 +31,12 @@ static void add_example(struct engine *e, const struct slot *s, struct send_targ
     struct record_message m;
     struct source_origin origin;
     struct envelope v;
-    read_message_but(e, s, 0, &e->provenance, &m);
+    read_message_but(e, s, DEADLINE_PAYLOAD_MAX, &e->provenance, &m);
     if (!source_origin_unpack(m.provenance, &origin))
         return;
     t->is_return |= source_origin_returns_to(&origin, t->topic);
-    uint64_t signature = hash64(origin.dialect, hash64(origin.read_from, 0));
+    uint64_t signature =
+        hash64(origin.dialect, hash64(origin.read_from, message_has_deadline(e, &m)));
     if (envelope_unpack(m.envelope, &v) == OK && v.key_count > 0)
         signature = hash64(v.keys[0], signature);
     for (size_t i = 0; i < t->example_count; i++)

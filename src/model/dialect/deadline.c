@@ -1,0 +1,56 @@
+#include "model/dialect/deadline.h"
+
+#include "base/json_edit.h"
+#include "model/dialect/table.h"
+#include "model/dialect/text.h"
+
+struct task_format {
+    const char *sign_text; /* other texts are not parsed */
+    const char *sign_path, *deadline_path;
+};
+
+static const struct task_format celery_headers = {"\"argsrepr\"", "argsrepr", "expires"};
+static const struct task_format celery_body = {"\"argsrepr\"", "headers.argsrepr",
+                                               "headers.expires"};
+static const struct task_format laravel_body = {"\"maxTries\"", "displayName", "retryUntil"};
+
+static bool remove_from(struct span text, const struct task_format *format, struct buf *out) {
+    if (!text_contains(text, format->sign_text))
+        return false;
+    const struct span path = span_str(format->deadline_path);
+    struct json *root = json_parse_foreign(text, &(struct json_error){0});
+    const bool is_task = root != NULL && json_path_get(root, span_str(format->sign_path)) != NULL;
+    const struct json *deadline = is_task ? json_path_get(root, path) : NULL;
+    const bool is_set = deadline != NULL && !json_is(deadline, JSON_NULL);
+    json_free(root);
+    return is_set && json_edit_set(text, path, span_str("null"), out) == OK;
+}
+
+static bool remove_from_base64(struct span text, const struct task_format *format,
+                               struct buf *out) {
+    struct buf decoded = {.max = SIZE_MAX}, edited = {.max = SIZE_MAX};
+    const bool was_removed = text_starts_with(text, span_str(JSON_IN_BASE64)) &&
+                             base64_decode(text, &decoded) == OK &&
+                             remove_from(buf_span(&decoded), format, &edited);
+    if (was_removed)
+        base64_encode(buf_span(&edited), out);
+    buf_release(&decoded);
+    buf_release(&edited);
+    return was_removed;
+}
+
+enum deadline_place deadline_remove(struct span headers, struct span payload, struct buf *out) {
+    if (remove_from(headers, &celery_headers, out))
+        return DEADLINE_IN_HEADERS;
+    if (remove_from_base64(payload, &celery_body, out) || remove_from(payload, &celery_body, out) ||
+        remove_from(payload, &laravel_body, out))
+        return DEADLINE_IN_PAYLOAD;
+    return DEADLINE_NONE;
+}
+
+bool deadline_is_set(struct span headers, struct span payload) {
+    struct buf unused = {.max = SIZE_MAX};
+    const bool is_set = deadline_remove(headers, payload, &unused) != DEADLINE_NONE;
+    buf_release(&unused);
+    return is_set;
+}

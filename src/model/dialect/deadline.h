@@ -1,0 +1,12 @@
+/* Deadlines after which a framework refuses to run a task: Celery's `expires` and Laravel's `retryUntil`
+ * (docs/decisions/0155-task-deadlines.md). Messages are untrusted. Pure functions; any thread. */
+#pragma once
+
+#include "base/bytes.h"
+
+enum deadline_place { DEADLINE_NONE, DEADLINE_IN_HEADERS, DEADLINE_IN_PAYLOAD };
+
+/* If the message is a task with a deadline, appends the part that holds it to `out`, with the deadline set to null. `headers` is a
+ * JSON object or empty. */
+enum deadline_place deadline_remove(struct span headers, struct span payload, struct buf *out);
+bool deadline_is_set(struct span headers, struct span payload);
