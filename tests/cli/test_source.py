@@ -146,3 +146,10 @@ def test_a_sent_letter_is_shown_whole_and_needs_force(nixie):
     edit = ["edit", "orders", id, "--set", "payload.a=1", "--topic", nixie.broker.work, "--yes"]
     assert "use force" in nixie.cli.fails(5, "replay", "orders", id) and "use --force" in nixie.cli.fails(5, *edit)
     assert "remains as a kept copy" in nixie.cli.run(*edit, "--force").stderr
+
+
+def test_unknown_attempts_and_the_effect_of_a_removal_are_shown(nixie):
+    nixie.fill(1)
+    header, row = (line.split() for line in nixie.cli.table("dead", "orders"))
+    assert row[header.index("ATTEMPTS")] == "-"
+    assert "nixie source return" in nixie.cli.run("source", "remove", "orders").stderr

@@ -1,5 +1,6 @@
 /* nixie dead. */
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "cli/commands/commands.h"
 #include "cli/options.h"
 #include "cli/out.h"
@@ -26,9 +27,18 @@ static void add_expiry(struct out *o, const struct json *letter) {
     buf_release(&text);
 }
 
+/* A collected letter counts as one delivery, even if its broker did not report the number. */
+static bool has_unknown_attempts(const struct json *letter) {
+    const struct json *source = json_get(letter, "source");
+    return json_is(json_get(source, "attempts"), JSON_NULL) && json_get(source, "live") == NULL &&
+           member_integer(letter, "deliveries", 0) <= 1;
+}
+
 static void add_attempts(struct out *o, const struct json *letter) {
     if (letter_death(letter, "attempts") != NULL)
         out_cell_member(o, json_get(letter, "death"), "attempts");
+    else if (has_unknown_attempts(letter))
+        out_cell(o, span_str("-"));
     else
         out_cell_member(o, letter, "deliveries");
 }

@@ -338,6 +338,10 @@ static int act(struct remote *r, const struct action *action, const char *name) 
     else if (json_get(r->reply, "withdrawn") != NULL)
         cli_note(r->cli, "%s: any job with letters left to send is now cancelled; see nixie jobs",
                  name);
+    if (action == &actions[SUB_REMOVE])
+        cli_note(
+            r->cli,
+            "a redrive no longer reaches the broker; to put letters back, add the source again and run nixie source return");
     bool prints = r->reply != NULL && (action->result == NULL || r->cli->format != FORMAT_TABLE);
     return prints ? out_only(r->cli, r->reply) : CLI_DONE;
 }

@@ -93,7 +93,7 @@ bool sample_lacks_evidence(const struct job *j, char ret_reason[static SAMPLE_RE
         span_str(
             j->sending.verdict == VERDICT_UNPROVEN && j->sending.waiting_for
                 ? j->sending.waiting_for
-                : "it was not observed, because the server restarted or its letters went to workers"),
+                : "it was not observed, because the server restarted, the source was removed or its letters went to workers"),
         SAMPLE_REASON_MAX - sizeof NO_EVIDENCE);
     snprintf(ret_reason, SAMPLE_REASON_MAX, NO_EVIDENCE "%.*s", (int)reason.n, reason.p);
     return true;

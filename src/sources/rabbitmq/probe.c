@@ -117,6 +117,13 @@ static bool check_kinds(struct rabbit_client *c, struct rabbit_topology *t,
                 report, true,
                 "%s is a stream, so Nixie misses all messages that arrive while it is not consuming, including those stored now.",
                 name);
+        struct rabbit_settings settings;
+        if (!list->items[i].is_live && rabbit_topology_settings(t, span_str(name), &settings) &&
+            settings.dead_letter_exchange.p != NULL)
+            source_report_note(
+                report, true,
+                "%s has its own dead-letter exchange, so it may be a work or wait queue. All its messages would become dead letters.",
+                name);
     }
     return true;
 }

@@ -230,3 +230,16 @@ def test_a_short_alarm_repeats_nothing(nixie, broker):
         broker.server.ctl("set_vm_memory_high_watermark", "0.6")
     nixie.wait(sent=3, errors=0)
     assert broker.depth(broker.work) == 3
+
+
+def test_the_plan_reports_a_deadline_behind_a_task_without_one(nixie, broker):
+    for expires in None, "2020-01-01T00:00:00+00:00":
+        broker.put(broker.work, ["[[], {}, {}]"], headers={"task": "bill", "argsrepr": "()", "expires": expires})
+    broker.fail(2)
+    nixie.collect(2)
+    assert "expiry time is removed" in warnings(nixie)
+
+
+def test_collecting_a_work_queue_is_a_warning(nixie, broker):
+    notes = nixie.call("PUT", "/sources/orders?dry_run=true", nixie.definition(dead=[broker.work, broker.dlq]))["notes"]
+    assert [note["message"].split()[0] for note in notes if "its own dead-letter exchange" in note["message"]] == [broker.work]
