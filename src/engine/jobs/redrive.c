@@ -30,6 +30,7 @@
 /* What jobs have waiting for the disk: everybody else's message waits for it, too. */
 #define UNSYNCED_MOST ((uint64_t)1024 * 1024)
 #define MOVES_PER_LETTER 5 /* one that is written anew takes as long as so many changed in place */
+#define READ_BYTES_PER_MOVE 1024                   /* for the search for a deadline */
 #define MOVES_PER_ENCODING (LIMIT_JOB_LETTERS / 8) /* for a patch through a schema or wrappers */
 #define SCARCE_OPEN_MAX                                                                            \
     100 /* unfinished messages at which a redrive waits if disk or memory is full */
@@ -147,7 +148,8 @@ static bool goes_alone(struct engine *e, const struct job *j, uint32_t slot) {
 }
 
 /* Letters that change where they are, many in one frame. */
-static uint32_t change_in_place(struct engine *e, struct job *j, int64_t now, uint32_t most) {
+static uint32_t change_in_place(struct engine *e, struct job *j, int64_t now, uint32_t most,
+                                uint32_t *extra_work) {
     uint32_t n = 0, i;
     uint64_t ids[FRAME_LETTERS];
     char actor[24];
@@ -156,7 +158,11 @@ static uint32_t change_in_place(struct engine *e, struct job *j, int64_t now, ui
     size_t one = log_record_bytes(STATE_RECORD_BYTES, sizeof actor + 32 + j->image.reason.n);
     most = space_step_size(e, most, one);
     log_frame_begin(e->log, most * one);
-    while (n < most && (i = next_letter(e, j)) && !goes_alone(e, j, i)) {
+    while (n < most && *extra_work < LIMIT_JOB_LETTERS && (i = next_letter(e, j)) &&
+           !goes_alone(e, j, i)) {
+        const uint32_t payload_bytes = slot_at(&e->st, i)->payload_bytes;
+        if (j->image.kind == JOB_REDRIVE && payload_bytes <= DEADLINE_PAYLOAD_MAX)
+            *extra_work += payload_bytes / READ_BYTES_PER_MOVE;
         struct record_state r = change_by(e, j, i, now, actor);
         append_state(e, &r);
         j->order.next++;
@@ -335,7 +341,7 @@ static uint32_t redrive_some(struct engine *e, struct job *j, struct queue *to, 
         return send_one(e, j, i, receiver->place == s->queue ? NULL : to, now, extra_work);
     if (j->image.home || room < most)
         most = j->image.home ? 1 : (uint32_t)room; /* the next may have another home */
-    return change_in_place(e, j, now, most);
+    return change_in_place(e, j, now, most, extra_work);
 }
 
 /* A redrive may write the whole message again. It is also the only way to work off dead letters that fill the disk or
@@ -366,7 +372,7 @@ static uint32_t send_some(struct engine *e, struct job *j, struct queue *to, int
         uint32_t left = most - sent;
         uint64_t remained = j->image.counts.remaining;
         uint32_t n = j->image.kind == JOB_PURGE     ? purge_some(e, j, left)
-                     : j->image.kind == JOB_DISCARD ? change_in_place(e, j, now, left)
+                     : j->image.kind == JOB_DISCARD ? change_in_place(e, j, now, left, extra_work)
                                                     : redrive_some(e, j, to, now, left, extra_work);
         sent += n;
         tries += n <= 1 ? MOVES_PER_LETTER : n;
