@@ -241,11 +241,30 @@ enum err salvage_record(struct salvage *v, const struct log_record *r) {
     return v->has_failed ? ERR_IO : apply_record(&v->st, r);
 }
 
+/* True if the loss of such a record can bring back a message, job or token that had ended. A record without
+ * data can be lost in this way too: its header has a checksum for the empty data part. */
+static bool decides_outcome(uint8_t type) {
+    switch (type) {
+    case RECORD_STATE:
+    case RECORD_RUN:
+    case RECORD_GONE:
+    case RECORD_QUEUE:
+    case RECORD_QUEUE_GONE:
+    case RECORD_JOB:
+    case RECORD_JOB_LETTERS:
+    case RECORD_JOB_SKIP:
+    case RECORD_JOB_GONE:
+    case RECORD_TOKEN_GONE:
+        return true;
+    default:
+        return false;
+    }
+}
+
 void salvage_record_meta(struct salvage *v, const struct log_record *r) {
     struct record_message m;
     if (r->type != RECORD_MESSAGE || record_message_get(r->meta, r->data, &m) != OK) {
-        /* Other records with data do not decide the fate of a message or job. */
-        if (r->type == RECORD_STATE || r->type == RECORD_QUEUE || r->type == RECORD_JOB)
+        if (decides_outcome(r->type))
             salvage_gap(v, r->position, r->bytes);
         return;
     }
