@@ -1,10 +1,16 @@
 #include "app/repair_files.h"
 
+#include "app/recover.h"
+#include "backup/bounded_io.h"
 #include "backup/stream.h"
+#include "engine/upkeep.h"
 #include "log/log_repair.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
+#include <sys/file.h>
+#include <unistd.h>
 
 struct repairing {
     struct log_config files;
@@ -57,6 +63,29 @@ static int print_remaining(const struct log_config *files, const struct log_rang
     return e < 0 ? e : count;
 }
 
+/* Intact files do not make a complete log: its first or last segment may be missing. Prints the reason and returns true
+ * if a server would refuse to start. A directory that is in use is not replayed, because its files keep changing. */
+static bool print_refusal(const struct log_config *files, const char *path) {
+    const int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (dir < 0)
+        return false;
+    bool is_refused = false;
+    if (flock(dir, LOCK_SH | LOCK_NB) == 0) {
+        struct log_config config = *files;
+        config.io = bounded_io();
+        config.tolerates_damage = true;
+        struct engine *e = engine_new(1);
+        struct log_findings findings;
+        struct log_trouble error;
+        is_refused = recover(e, &config, NULL, &findings, &error) == ERR_CORRUPT;
+        if (is_refused)
+            printf("still damaged: %s\n", error.text);
+        engine_free(e);
+    }
+    close(dir);
+    return is_refused;
+}
+
 static int repair(struct repairing *r, const struct log_ranges *damage, uint64_t durable,
                   const char *path, const char *backup) {
     const struct backup_stream stream = {.ctx = r, .needs = needs_segment, .piece = add_piece};
@@ -69,7 +98,9 @@ static int repair(struct repairing *r, const struct log_ranges *damage, uint64_t
         printf("repaired: %s\n",
                log_range_text(result.written.items[i], (uint64_t)r->files.segment_bytes).text);
     log_ranges_release(&result.written);
-    const int left = print_remaining(&r->files, damage, durable);
+    int left = print_remaining(&r->files, damage, durable);
+    if (left == 0 && print_refusal(&r->files, path))
+        left = 1;
     if (left >= 0)
         printf("%zu repaired, %d still damaged\n", repaired, left);
     fflush(stdout);
