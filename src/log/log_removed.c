@@ -38,6 +38,11 @@ static bool is_being_repaired(const struct log *log, int handle) {
     return log->io->lock_file != NULL && log->io->lock_file(log->io_ctx, handle) == -EWOULDBLOCK;
 }
 
+/* Another program has deleted or replaced the file. */
+static bool is_unlinked(const struct log *log, int handle) {
+    return log->io->is_unlinked != NULL && log->io->is_unlinked(log->io_ctx, handle);
+}
+
 static enum err recycle_oldest(struct log *log, const char *name) {
     struct segments *d = &log->dropping;
     enum err e =
@@ -58,14 +63,15 @@ enum err log_remove_dropped(struct log *log) {
         struct segment oldest = d->items[0];
         char name[LOG_NAME_BYTES];
         log_segment_name(name, oldest.number);
-        if (should_recycle(log, oldest.number) && !is_being_repaired(log, oldest.handle)) {
+        if (should_recycle(log, oldest.number) && !is_unlinked(log, oldest.handle) &&
+            !is_being_repaired(log, oldest.handle)) {
             enum err err = recycle_oldest(log, name);
             if (err != OK)
                 return err;
             continue;
         }
         int e = log->io->remove(log->io_ctx, name);
-        if (e < 0)
+        if (e < 0 && e != -ENOENT)
             return log_err_of(e);
         memmove(d->items, d->items + 1, --d->count * sizeof *d->items);
         release(log, oldest);
