@@ -69,6 +69,19 @@ size_t log_damage_list(struct log *log, struct log_damage *out, size_t max) {
     return count;
 }
 
+size_t log_damage_count(struct log *log) {
+    struct damage_table *t = &log->damage;
+    size_t count = 0;
+    uint64_t end = 0;
+    pthread_mutex_lock(&t->mutex);
+    for (size_t i = 0; i < t->count; i++) {
+        count += t->items[i].position >= end;
+        end = MAX(end, t->items[i].position + t->items[i].bytes);
+    }
+    pthread_mutex_unlock(&t->mutex);
+    return count;
+}
+
 uint64_t log_damage_generation(const struct log *log) {
     return log->damage.generation;
 }

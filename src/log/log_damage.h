@@ -16,6 +16,8 @@ struct log_damage {
 void log_damage_report(struct log *log, struct log_damage damage, const char *cause);
 /* Copies the first `max` entries, by position, and returns the number of all. */
 size_t log_damage_list(struct log *log, struct log_damage *out, size_t max);
+/* The number of damaged places. Entries that overlap, such as a record and its frame, count once. */
+size_t log_damage_count(struct log *log);
 /* Increases with every new entry. */
 uint64_t log_damage_generation(const struct log *log);
 bool log_damage_overlaps(struct log *log, uint64_t position, uint64_t bytes);

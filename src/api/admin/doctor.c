@@ -440,8 +440,8 @@ static void check_server(struct round *d) {
                                          .key_bytes = engine_memory_key_bytes(d->engine),
                                          .uploads_waiting = s->bodies.waiting};
     doctor_check_memory(&memory, put_finding, d);
-    doctor_check_damage(engine_damaged_count(d->engine),
-                        s->log ? log_damage_list(s->log, NULL, 0) : 0, put_finding, d);
+    doctor_check_damage(engine_damaged_count(d->engine), s->log ? log_damage_count(s->log) : 0,
+                        put_finding, d);
     scrub_findings(&s->scrub, put_finding, d);
     error_reports_findings(d->engine, s->now, put_finding, d);
     doctor_check_certificate(s->certificate_expires_at, clock_now_ms(), put_finding, d);

@@ -86,7 +86,7 @@ static void put_damage(struct buf *out, const struct service *s) {
             "Dead letters that were set aside because they could not be read from the disk.",
             engine_damaged_count(s->engine));
     put_one(out, "nixie_damaged_records", "gauge", "Known damaged places in this server's log.",
-            s->log ? log_damage_list(s->log, NULL, 0) : 0);
+            s->log ? log_damage_count(s->log) : 0);
 }
 
 static void put_backup(struct buf *out, const struct engine *engine, int64_t now) {
