@@ -54,12 +54,16 @@ static void normalize(struct engine *e, bool is_stored_elsewhere, struct message
 static bool write_message(struct walk *w, const struct list *list, uint64_t id) {
     const struct backup_export *x = w->export;
     struct message_view m;
-    if (engine_letter(w->engine, id, &m) != OK || m.is_emptied)
+    if (engine_letter(w->engine, id, &m) != OK || (m.is_emptied && !m.is_damaged))
         return true;
     bool is_stored_elsewhere = !span_equal(m.queue, x->queue);
     enum state state = is_stored_elsewhere ? STATE_DEAD : m.state;
     if (is_stored_elsewhere != list->with_moved || !(x->states & 1U << state))
         return true;
+    if (m.is_damaged) {
+        x->skip(x->ctx, id);
+        return true;
+    }
     normalize(w->engine, is_stored_elsewhere, &m);
     struct json_writer json;
     buf_clear(&w->line);

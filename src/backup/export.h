@@ -12,6 +12,8 @@ struct backup_export {
     /* Receives a JSON object. False stops the export. */
     bool (*write)(void *ctx, struct span message);
     void *ctx;
+    /* Receives the id of a message that is left out because its content is damaged. Unused for a definition. */
+    void (*skip)(void *ctx, uint64_t id);
     /* Results: */
     int64_t backup_at;
     char error[256];

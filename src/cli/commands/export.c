@@ -279,6 +279,11 @@ static bool write_message(void *ctx, struct span message) {
     return write_line(o->cli, o->export, message) < 0;
 }
 
+static void skip_message(void *ctx, uint64_t id) {
+    const struct output *out = ctx;
+    cli_error(out->cli, "message %" PRIu64 " is damaged in the backup and is not exported", id);
+}
+
 static void note_backup_time(const struct cli *cli, int64_t at) {
     char utc[TIME_TEXT_SIZE];
     struct buf local = {.max = SIZE_MAX};
@@ -292,6 +297,7 @@ static int write_backup(const struct cli *cli, struct export *e) {
     struct backup_export x = {.queue = span_str(e->subject.queue),
                               .states = selected_states(&e->states),
                               .write = write_message,
+                              .skip = skip_message,
                               .ctx = &(struct output){cli, e}};
     ticker_init(&e->ticker, cli, "exported", 0);
     enum err err = backup_export(&x, e->from);
