@@ -73,9 +73,9 @@ enum err engine_record_backup(struct engine *e, int64_t now, uint64_t backup_id,
 
 static uint64_t skip_ids(uint64_t next, int64_t now) {
     uint64_t floor = now > ID_EPOCH_MS ? (uint64_t)(now - ID_EPOCH_MS) * IDS_PER_MS : 0;
-    if (next < floor && floor > ID_SKIP_MIN)
+    if (next < floor && floor > ID_SKIP_MIN && floor <= LIMIT_IMPORT_ID)
         return floor;
-    /* The ids are ahead of the clock: they were imported, or the clock is wrong. */
+    /* The ids were imported, or the clock is wrong. One that is far ahead would use up all ids. */
     return next + ID_SKIP_MIN + floor % ID_SKIP_MIN;
 }
 
