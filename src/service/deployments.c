@@ -100,6 +100,10 @@ static bool is_deployed(const struct deployments *d, struct engine *e, const str
 }
 
 void deployments_turn(struct deployments *d, struct service *s, int64_t now) {
+    if (s->is_time_reset) {
+        workers_correct_times(&s->workers, now);
+        *d = (struct deployments){0}; /* the workers are observed again, as after a start */
+    }
     if (now <= 0 || (now < d->check_at && !s->test_clock))
         return;
     if (d->stalled_at == 0 || (!s->test_clock && now - d->check_at > STALL_MS))

@@ -7,6 +7,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* -- the idle ones (W2) ---------------------------------------------------------------------- */
 
@@ -49,6 +50,18 @@ void workers_forget(struct workers *all, int64_t now) {
     while ((w = all->idle_first) != NULL && w->idle_at + LIMIT_WORKER_KEPT_MS < now) {
         assert(w->is_idle && w->previous == NULL);
         forget(all, w);
+    }
+}
+
+void workers_correct_times(struct workers *all, int64_t now) {
+    for (uint32_t i = 1; i <= all->count; i++) {
+        struct worker *w = all->places[i];
+        if (w == NULL)
+            continue;
+        w->since = MIN(w->since, now);
+        w->heard_at = MIN(w->heard_at, now);
+        w->idle_at = MIN(w->idle_at, now);
+        w->lease_until = MIN(w->lease_until, now + w->lease_ms);
     }
 }
 

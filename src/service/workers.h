@@ -83,6 +83,8 @@ enum worker_state {
 const char *worker_state_name(enum worker_state s);
 enum worker_state worker_state(const struct worker *w, int64_t now);
 
+/* Call when server time has moved back: replaces the timestamps in the future. */
+void workers_correct_times(struct workers *all, int64_t now);
 /* Forgets who was idle for long. */
 void workers_forget(struct workers *all, int64_t now);
 /* Calls f for those with a higher number than `after`, until it says false or LIMIT_WORKERS_LOOKS were looked at.

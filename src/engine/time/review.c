@@ -186,6 +186,8 @@ static void correct_queue(const struct step *t, struct queue *q) {
         rewrite(t, &r);
 
     q->claimed_at = MIN(q->claimed_at, t->now);
+    for (int i = 0; q->claimers && i < CLAIMERS; i++)
+        q->claimers[i].at = MIN(q->claimers[i].at, t->now);
     q->backlog_resume_at = MIN(q->backlog_resume_at, t->now);
     q->deferred_resume_at = MIN(q->deferred_resume_at, t->now);
     if (!q->dropping)
