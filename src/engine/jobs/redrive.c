@@ -344,14 +344,16 @@ static uint32_t redrive_some(struct engine *e, struct job *j, struct queue *to, 
     return change_in_place(e, j, now, most, extra_work);
 }
 
-/* A redrive may write the whole message again. It is also the only way to work off dead letters that fill the disk or
- * the memory, so it then continues at the pace of the consumers. */
+/* A redrive writes the whole message again, unless it changes in place. It is also the only way to work off dead letters
+ * that fill the disk or the memory, so it then continues at the pace of the consumers. */
 static bool has_room_for_next(struct engine *e, struct job *j) {
     if (j->image.kind != JOB_REDRIVE)
         return log_has_room(e->log, job_log_use(&j->image), LOG_DEATH_ROOM);
     uint32_t i = next_letter(e, j);
     const struct slot *s = i ? slot_at(&e->st, i) : NULL;
-    size_t bytes = s ? slot_content_bytes(s) + slot_extra(&e->st, s)->history_bytes : 0;
+    size_t bytes = s ? slot_extra(&e->st, s)->history_bytes : 0;
+    if (s && (j->image.to || j->image.home || sends_one_by_one(j, NULL) || goes_alone(e, j, i)))
+        bytes += slot_content_bytes(s);
     bool is_copy = j->image.patch.n > 0, is_ahead = j->image.counts.open >= SCARCE_OPEN_MAX;
     if (is_ahead && is_copy && engine_memory_is_full(e))
         return false;
