@@ -207,7 +207,9 @@ enum err engine_claim_deferred(struct engine *e, int64_t now, struct span queue,
         return ERR_TOO_LARGE;
     if (!log_has_room(e->log, LOG_USE_CLAIM, claim->count * LOG_STATE_ROOM))
         return ERR_DISK_FULL;
-    int64_t lease_ms = claim->lease_ms > 0 ? claim->lease_ms : q->effective.base.lease_ms;
+    int64_t lease_ms = claim->lock           ? claim->lock->until - now
+                       : claim->lease_ms > 0 ? claim->lease_ms
+                                             : q->effective.base.lease_ms;
     for (size_t k = 0; k < claim->count; k++) {
         uint32_t i = slot_find(&e->st, ret_ids[k]);
         if (is_letters)

@@ -194,9 +194,14 @@ bool sb_receive_deferred(const struct sb_request *r, struct sb_reply *reply) {
     claim.worker = span_cut_utf8(claim.worker, LIMIT_WORKER);
     if (claim.count == 0 || !sb_argument_integer(r, "receiver-settle-mode", 0, &mode, error))
         return false;
-    const struct amqp1_value session = sb_argument(r, "session-id");
-    if (amqp1_is_text(&session) && (claim.lock = sb_session_find(l, session.bytes, error)) == NULL)
-        return false;
+    const struct amqp1_value session_id = sb_argument(r, "session-id");
+    struct sb_session *session = NULL;
+    if (amqp1_is_text(&session_id)) {
+        session = sb_session_find(l, session_id.bytes, error);
+        if (session == NULL)
+            return false;
+        claim.lock = sb_session_lock(session);
+    }
     enum err e = l->entity.is_transfer
                      ? ERR_NO_MESSAGE
                      : consumers_fetch_deferred(s->consumers, l->entity.name, &claim,
@@ -206,6 +211,8 @@ bool sb_receive_deferred(const struct sb_request *r, struct sb_reply *reply) {
                        "A sequence number does not belong to an unlocked deferred message.");
     if (e == ERR_WRONG_STATE)
         return sb_fail(error, SB_ENTITY_DISABLED, "The queue is paused, or the session is parked.");
+    if (e == OK && session != NULL && !l->entity.is_dead_letter)
+        sb_session_add_deferred(session, ids, claim.count);
     if (e == OK)
         reply_messages(l, ids, claim.count, mode == 0 ? LIST_DELETED : LIST_LOCKED, reply);
     return sb_check(error, e, l->entity.path);

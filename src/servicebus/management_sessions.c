@@ -8,8 +8,8 @@
 
 #define ALL_SESSIONS_MS INT64_C(253402300799000) /* the SDKs' largest times are at or above it */
 
-static struct key_lock *find_lock(const struct sb_request *r, struct span *ret_id,
-                                  struct sb_error *error) {
+static struct sb_session *find_session(const struct sb_request *r, struct span *ret_id,
+                                       struct sb_error *error) {
     const struct amqp1_value id = sb_argument(r, "session-id");
     *ret_id = amqp1_text(&id);
     if (amqp1_is_text(&id))
@@ -19,21 +19,20 @@ static struct key_lock *find_lock(const struct sb_request *r, struct span *ret_i
 }
 
 bool sb_renew_session_lock(const struct sb_request *r, struct sb_reply *reply) {
-    struct service *s = r->link->sb->service;
     struct span id;
-    struct key_lock *lock = find_lock(r, &id, &reply->error);
-    if (lock == NULL || !sb_check(&reply->error, engine_key_renew(s->engine, service_now(s), lock),
-                                  r->link->entity.path))
+    struct sb_session *session = find_session(r, &id, &reply->error);
+    if (session == NULL ||
+        !sb_check(&reply->error, sb_session_renew(session), r->link->entity.path))
         return false;
     size_t mark = sb_reply_begin(reply, "expiration");
-    amqp1_put_timestamp(reply->body, lock->until);
+    amqp1_put_timestamp(reply->body, sb_session_lock(session)->until);
     amqp1_end(reply->body, mark);
     return true;
 }
 
 bool sb_get_session_state(const struct sb_request *r, struct sb_reply *reply) {
     struct span id, state;
-    if (find_lock(r, &id, &reply->error) == NULL)
+    if (find_session(r, &id, &reply->error) == NULL)
         return false;
     size_t mark = sb_reply_begin(reply, "session-state");
     if (engine_key_state(r->link->sb->service->engine, r->link->entity.name, id, &state))
@@ -48,7 +47,7 @@ bool sb_set_session_state(const struct sb_request *r, struct sb_reply *reply) {
     struct sb_link *l = r->link;
     struct service *s = l->sb->service;
     struct span id;
-    if (find_lock(r, &id, &reply->error) == NULL)
+    if (find_session(r, &id, &reply->error) == NULL)
         return false;
     const struct amqp1_value v = sb_argument(r, "session-state");
     if (v.type != AMQP1_NULL && v.type != AMQP1_BINARY && v.type != AMQP1_STRING)

@@ -15,11 +15,19 @@ enum {
     REVIEW_MIN_MS = 20,
 };
 
+/* A deferred message has left the line of its key, so the engine's lock does not cover it. */
+struct deferred_delivery {
+    uint64_t id;
+    uint32_t lease;
+};
+
 struct sb_session {
     struct sb_link *link;
     bool is_described; /* the filter's value, which the answer must mirror */
     int64_t wait_until;
     struct buf id;
+    struct deferred_delivery *deferred; /* settled ones stay until the next renewal */
+    size_t deferred_count, deferred_cap;
     LIST_ENTRY(sb_session) in_all;
 };
 
@@ -45,6 +53,37 @@ static void plan_review(struct servicebus *sb, int64_t now, int64_t deadline) {
                                                   : deadline;
     if (at < sb->sessions_due_at)
         sb->sessions_due_at = at;
+}
+
+/* -- deferred messages ----------------------------------------------------------------------- */
+
+void sb_session_add_deferred(struct sb_session *s, const uint64_t *ids, size_t n) {
+    if (s->deferred_count + n > s->deferred_cap) {
+        s->deferred_cap = 2 * (s->deferred_count + n);
+        s->deferred = mem_grow(s->deferred, s->deferred_cap * sizeof *s->deferred);
+    }
+    for (size_t i = 0; i < n; i++)
+        s->deferred[s->deferred_count++] =
+            (struct deferred_delivery){ids[i], engine_claim_info(engine_of(s), ids[i]).lease};
+}
+
+/* Settles each like `item`, and forgets those that the session no longer held. Returns the last error. */
+static enum err settle_deferred(struct sb_session *s, struct settle item) {
+    enum err last_error = OK;
+    size_t kept = 0;
+    for (size_t i = 0; i < s->deferred_count; i++) {
+        item.id = s->deferred[i].id;
+        item.lease = s->deferred[i].lease;
+        enum err result = OK;
+        enum err e =
+            engine_settle(engine_of(s), now_of(s), s->link->entity.name, &item, 1, &result);
+        if (e != OK)
+            last_error = e;
+        if (e != OK || result == OK)
+            s->deferred[kept++] = s->deferred[i];
+    }
+    s->deferred_count = kept;
+    return last_error;
 }
 
 /* -- locking --------------------------------------------------------------------------------- */
@@ -132,26 +171,38 @@ void sb_session_release(struct sb_link *l) {
     if (is_locked(s)) {
         const struct settle outcome = outcome_of(l);
         bool is_held = engine_key_is_held(engine_of(s), now_of(s), lock_of(s));
+        if (is_held) /* if this fails, their leases run out */
+            (void)settle_deferred(s, outcome);
         engine_key_unlock(engine_of(s), now_of(s), lock_of(s), is_held ? &outcome : NULL);
     }
     LIST_REMOVE(s, in_all);
     buf_release(&s->id);
+    free(s->deferred);
     free(s);
     l->session = NULL;
 }
 
-struct key_lock *sb_session_find(const struct sb_link *node, struct span id,
-                                 struct sb_error *error) {
+struct sb_session *sb_session_find(const struct sb_link *node, struct span id,
+                                   struct sb_error *error) {
     for (const struct sb_link *l = LIST_FIRST(&node->connection->links); l != NULL;
          l = LIST_NEXT(l, in_connection)) {
         struct sb_session *s = l->session;
         if (s != NULL && is_locked(s) && span_equal(buf_span(&s->id), id) &&
             span_equal(l->entity.name, node->entity.name) &&
             engine_key_is_held(engine_of(s), now_of(s), lock_of(s)))
-            return lock_of(s);
+            return s;
     }
     sb_fail(error, SB_SESSION_LOCK_LOST, "This connection does not hold the lock on the session.");
     return NULL;
+}
+
+const struct key_lock *sb_session_lock(const struct sb_session *s) {
+    return lock_of(s);
+}
+
+enum err sb_session_renew(struct sb_session *s) {
+    enum err e = settle_deferred(s, (struct settle){.action = SETTLE_EXTEND});
+    return e != OK ? e : engine_key_renew(engine_of(s), now_of(s), lock_of(s));
 }
 
 /* -- time ------------------------------------------------------------------------------------ */

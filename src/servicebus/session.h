@@ -16,9 +16,14 @@ void sb_session_release(struct sb_link *l);
 /* The `locked` callback of receivers: answers the attach. */
 void sb_session_on_locked(struct consumer *c, struct span key);
 
-/* The lock that a receiver of the connection of `node` holds on this session of its entity. Else NULL, with an error. */
-struct key_lock *sb_session_find(const struct sb_link *node, struct span id,
-                                 struct sb_error *error);
+/* The session of the entity of `node`, if a receiver of the same connection holds its lock. Else NULL, with an error. */
+struct sb_session *sb_session_find(const struct sb_link *node, struct span id,
+                                   struct sb_error *error);
+const struct key_lock *sb_session_lock(const struct sb_session *s);
+/* Extends the lock, and the leases of all messages that the session holds. The errors are those of engine_key_renew. */
+enum err sb_session_renew(struct sb_session *s) MUST_CHECK;
+/* Deferred messages that were just claimed with its lock are renewed and returned with the session from now on. */
+void sb_session_add_deferred(struct sb_session *s, const uint64_t *ids, size_t n);
 
 /* Ends expired locks and waits. */
 void sb_sessions_review(struct servicebus *sb);
