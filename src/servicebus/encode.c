@@ -122,7 +122,7 @@ static uint32_t delivery_count_of(const struct message_view *m) {
 }
 
 void sb_message_encode(struct servicebus *sb, const struct message_view *m,
-                       const struct sb_lock *lock, struct buf *out) {
+                       const struct sb_lock *lock, bool is_plain_consumer, struct buf *out) {
     struct buf *maps = &sb->additions;
     buf_clear(maps);
     if (lock != NULL)
@@ -130,13 +130,16 @@ void sb_message_encode(struct servicebus *sb, const struct message_view *m,
     size_t annotations_at = maps->n;
     add_annotations(m, lock != NULL && m->lease_expires_at != 0, service_now(sb->service), maps);
     size_t properties_at = maps->n;
-    if (m->state == STATE_DEAD || m->death.queue.n > 0)
+    bool is_letter = m->state == STATE_DEAD || m->death.queue.n > 0;
+    if (is_letter)
         add_death(m, maps);
     char id[32];
     number_put_hex((uint64_t)m->created_at, 16, id);
     number_put_hex(message_first_id(m), 16, id + 16);
     const struct amqp1_additions additions = {
         .delivery_count = delivery_count_of(m),
+        .omits_expiry =
+            is_plain_consumer && is_letter && (m->state == STATE_DEAD || m->expires_at == 0),
         .delivery_annotations = span_of(maps->p, annotations_at),
         .annotations = span_of(maps->p + annotations_at, properties_at - annotations_at),
         .is_reserved = is_broker_annotation,

@@ -131,7 +131,7 @@ static void add_message(struct sb_link *l, uint64_t id, enum listing listing, st
     }
     const struct sb_lock lock = {id, engine_claim_info(e, id).lease, m.generation};
     buf_clear(&sb->message);
-    sb_message_encode(sb, &m, listing == LIST_LOCKED ? &lock : NULL, &sb->message);
+    sb_message_encode(sb, &m, listing == LIST_LOCKED ? &lock : NULL, false, &sb->message);
     size_t mark = amqp1_begin_map(out);
     amqp1_put_string(out, span_str("message"));
     amqp1_put_binary(out, buf_span(&sb->message));

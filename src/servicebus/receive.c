@@ -111,7 +111,8 @@ static void send_message(struct sb_link *l, uint64_t id) {
     uint8_t tag[AMQP1_UUID_BYTES];
     sb_lock_write(&lock, SB_TOKEN_TAG, tag);
     buf_clear(&sb->message);
-    sb_message_encode(sb, &m, is_locked ? &lock : NULL, &sb->message);
+    sb_message_encode(sb, &m, is_locked ? &lock : NULL, l->is_plain && !is_browser(l),
+                      &sb->message);
     const struct amqp1_delivery d = {.is_settled = l->sends_settled,
                                      .tag = span_of(tag, sizeof tag),
                                      .message = buf_span(&sb->message)};
@@ -260,8 +261,9 @@ static enum err attach_consumer(struct sb_link *l) {
     l->consumer.claim.worker = who.name;
     l->consumer.is_presettled = l->sends_settled;
     bool is_worker = !l->entity.is_dead_letter && !is_browser(l);
-    if (is_worker && l->is_plain) {
+    if (is_worker && l->is_plain)
         l->consumer.group = &l->connection->group;
+    if (!is_browser(l) && l->is_plain) {
         l->consumer.claim.lease_ms = CLAIM_HELD;
         loop_timer_init(l->sb->service->loop, &l->ack_timer, on_ack_timer);
     }

@@ -4,6 +4,8 @@
 
 #define REASON_PROPERTY "DeadLetterReason"
 #define DESCRIPTION_PROPERTY "DeadLetterErrorDescription"
+#define UNDELIVERABLE_DESCRIPTION                                                                  \
+    "the receiver marked it as undeliverable, as JMS does if it expires in the client's buffer"
 
 static struct settle item_of(const struct sb_lock *lock) {
     return (struct settle){.action = SETTLE_SUCCEED,
@@ -56,6 +58,7 @@ static enum sb_action action_of_modified(const struct amqp1_state *state, bool i
 static struct sb_settlement settlement_of(const struct amqp1_state *state, bool is_plain_link) {
     if (state->outcome == AMQP1_MODIFIED)
         return (struct sb_settlement){.action = action_of_modified(state, is_plain_link),
+                                      .description = span_str(UNDELIVERABLE_DESCRIPTION),
                                       .properties = amqp1_decode(state->annotations)};
     if (state->outcome != AMQP1_REJECTED)
         return (struct sb_settlement){.action = state->outcome == AMQP1_ACCEPTED ? SB_COMPLETE
@@ -136,9 +139,10 @@ void sb_settle_outcome(struct sb_link *l, const struct amqp1_outcome *o) {
             ? !sb_transaction_settle(l, state->transaction, &lock, &s, &error)
             : !sb_settle(l->sb, &l->entity, &lock, &s, &error)) {
         sb_connection_log_failure(l->connection, "settle", &error);
-        if (l->consumer.claim.lease_ms == CLAIM_HELD) /* no lease would return the message */
+        /* No lease would return the message. A dead letter gets one, because no delivery limit would end a loop. */
+        if (l->consumer.claim.lease_ms == CLAIM_HELD)
             settler_add(l->sb->service->settler, l->consumer.source, lock.id, lock.lease,
-                        SETTLE_RETURN, WAS_TRIED);
+                        l->entity.is_dead_letter ? SETTLE_EXTEND : SETTLE_RETURN, WAS_TRIED);
         answer.outcome = AMQP1_REJECTED;
         answer.error = sb_error_to_amqp(&error);
     }

@@ -26,6 +26,12 @@ void lease_letter(struct engine *e, uint32_t slot, int64_t until) {
     letter_lease_set(&e->st, slot, (struct letter_lease){new_token(e), until});
 }
 
+static int64_t lease_ms_of(const struct queue *q, const struct claim *claim) {
+    if (claim->lease_ms == CLAIM_HELD)
+        return (int64_t)LIMIT_DELAY_SECONDS * 1000;
+    return claim->lease_ms > 0 ? claim->lease_ms : q->effective.base.lease_ms;
+}
+
 enum err engine_claim_letters(struct engine *e, int64_t now, struct span queue,
                               const struct claim *claim, uint64_t *ret_ids, size_t *ret_n) {
     assert(claim->count > 0 && claim->count <= LIMIT_BATCH);
@@ -46,8 +52,7 @@ enum err engine_claim_letters(struct engine *e, int64_t now, struct span queue,
                 return ERR_DISK_FULL;
             break;
         }
-        lease_letter(e, i,
-                     now + (claim->lease_ms > 0 ? claim->lease_ms : q->effective.base.lease_ms));
+        lease_letter(e, i, now + lease_ms_of(q, claim));
         ret_ids[n++] = s->id;
     }
     *ret_n = n;

@@ -9,7 +9,7 @@
 #include "engine/messages.h"
 
 /* Like engine_claim, by sequence number, and also if the queue is paused. Leaves out deferred letters, and those that an
- * edited copy has replaced. CLAIM_HELD means the queue's lease. */
+ * edited copy has replaced. CLAIM_HELD means a lease of 365 days. */
 enum err engine_claim_letters(struct engine *e, int64_t now, struct span queue,
                               const struct claim *claim, uint64_t *ret_ids,
                               size_t *ret_n) MUST_CHECK;

@@ -30,7 +30,7 @@ void amqp1_stored_read(struct amqp1_converter *c, const struct message_view *m,
 /* -- sections -------------------------------------------------------------------------------- */
 
 static void put_header(const struct message_view *m, const struct amqp1_stored *s,
-                       uint32_t delivery_count, struct buf *out) {
+                       const struct amqp1_additions *additions, struct buf *out) {
     struct amqp1_value fields[AMQP1_TTL + 1];
     amqp1_list_fields(&s->sections.header, fields, AMQP1_TTL + 1);
     amqp1_put_descriptor(out, AMQP1_HEADER);
@@ -43,12 +43,14 @@ static void put_header(const struct message_view *m, const struct amqp1_stored *
         amqp1_put_ubyte(out, m->priority);
     else
         amqp1_put_encoded(out, fields[AMQP1_PRIORITY].encoded);
-    if (m->ttl_ms > 0)
+    if (additions->omits_expiry)
+        amqp1_put_null(out);
+    else if (m->ttl_ms > 0)
         amqp1_put_uint(out, m->ttl_ms < UINT32_MAX ? (uint32_t)m->ttl_ms : UINT32_MAX);
     else
         amqp1_put_encoded(out, fields[AMQP1_TTL].encoded);
     amqp1_put_null(out);
-    amqp1_put_uint(out, delivery_count);
+    amqp1_put_uint(out, additions->delivery_count);
     amqp1_end_counted(out, mark, AMQP1_HEADER_FIELDS);
 }
 
@@ -82,10 +84,10 @@ static void put_property(const struct amqp1_value *field, struct span text,
 }
 
 static void put_properties(const struct message_view *m, const struct amqp1_stored *s,
-                           struct span default_id, struct buf *out) {
+                           const struct amqp1_additions *additions, struct buf *out) {
     const struct properties *p = &s->properties;
     const struct span texts[AMQP1_PROPERTY_FIELDS] = {
-        [AMQP1_MESSAGE_ID] = p->message_id.n > 0 ? p->message_id : default_id,
+        [AMQP1_MESSAGE_ID] = p->message_id.n > 0 ? p->message_id : additions->message_id,
         [AMQP1_SUBJECT] = p->type,
         [AMQP1_REPLY_TO] = p->reply_to,
         [AMQP1_CORRELATION_ID] = p->correlation_id,
@@ -105,7 +107,9 @@ static void put_properties(const struct message_view *m, const struct amqp1_stor
         /* A client that sent both times derives the TTL from their difference. */
         if (i == AMQP1_ABSOLUTE_EXPIRY_TIME)
             has_sent_expiry = field.type != AMQP1_NULL;
-        if (i == AMQP1_ABSOLUTE_EXPIRY_TIME && m->expires_at > 0)
+        if (i == AMQP1_ABSOLUTE_EXPIRY_TIME && additions->omits_expiry)
+            amqp1_put_null(out);
+        else if (i == AMQP1_ABSOLUTE_EXPIRY_TIME && m->expires_at > 0)
             amqp1_put_timestamp(out, m->expires_at);
         else if (i == AMQP1_CREATION_TIME && has_sent_expiry && m->expires_at > 0)
             amqp1_put_timestamp(out, m->expires_at - m->ttl_ms);
@@ -193,12 +197,12 @@ void amqp1_from_model(struct amqp1_converter *c, const struct message_view *m,
     struct envelope envelope;
     struct amqp1_stored s;
     amqp1_stored_read(c, m, &envelope, &s);
-    put_header(m, &s, additions->delivery_count, out);
+    put_header(m, &s, additions, out);
     put_annotations(AMQP1_DELIVERY_ANNOTATIONS, &s.sections.delivery_annotations,
                     additions->delivery_annotations, additions->is_reserved, out);
     put_annotations(AMQP1_MESSAGE_ANNOTATIONS, &s.sections.annotations, additions->annotations,
                     additions->is_reserved, out);
-    put_properties(m, &s, additions->message_id, out);
+    put_properties(m, &s, additions, out);
     put_application_properties(&s, additions->application_properties, out);
     put_body(&s, m->payload, out);
     put_annotations(AMQP1_FOOTER, &s.sections.footer, span_of(NULL, 0), NULL, out);

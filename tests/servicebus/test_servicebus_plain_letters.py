@@ -1,0 +1,67 @@
+"""Plain receivers, such as those of JMS, and dead letters."""
+import pytest
+
+from lib.servicebus import Refused, create_queue, message
+from lib.servicebus_operations import T0_MS, move_clock
+
+
+def plain_receiver(amqp, path, **options):
+    return amqp.receiver(f"/queues/{path}", **options)
+
+
+@pytest.fixture
+def letters(amqp, queue):
+    """The address of one dead letter."""
+    queue.enqueue()
+    amqp.receiver(queue.name).receive().dead_letter("Invalid")
+    return f"{queue.name}/$DeadLetterQueue"
+
+
+@pytest.mark.parametrize("has_target", [False, True])
+def test_a_dead_letter_has_no_expiry_on_which_the_client_would_drop_it(amqp, http, name, has_target):
+    target = create_queue(http, f"{name}-dead")
+    create_queue(http, name, **({"dead_target": {"queue": target.name}} if has_target else {}))
+    letters = target.name if has_target else f"{name}/$DeadLetterQueue"
+    expiry = T0_MS / 1000 + 5
+    amqp.sender(name).send(message(ttl=5, expiry_time=expiry))
+    received = plain_receiver(amqp, name).receive()
+    assert (received.message.ttl, received.message.expiry_time) == (5, expiry)
+    received.dead_letter("Invalid")
+    move_clock(http, 10)
+    receiver = plain_receiver(amqp, letters)
+    letter = receiver.receive().message
+    assert (letter.ttl, letter.expiry_time) == (0, 0)
+    receiver.close()
+    assert plain_receiver(amqp, letters, browse=True).receive().message.expiry_time == expiry
+    assert amqp.receiver(letters).receive().message.expiry_time == expiry
+
+
+def test_a_dead_letter_is_held_beyond_the_lock_duration(amqp, http, queue, letters):
+    received = plain_receiver(amqp, letters).receive()
+    move_clock(http, 120)
+    assert amqp.receiver(letters).drain() == []
+    received.complete()
+    assert queue.counts()["succeeded"] == 1
+
+
+def test_a_dead_letter_returns_after_the_acknowledgement_timeout(amqp, http, letters):
+    receiver = plain_receiver(amqp, letters)
+    receiver.receive()
+    move_clock(http, 1810)
+    assert receiver.wait_for_detach() == "amqp:link:detach-forced"
+    assert amqp.receiver(letters).receive().properties["DeadLetterReason"] == "Invalid"
+
+
+def test_a_dead_letter_that_is_rejected_again_returns_after_the_lock_duration(amqp, http, letters):
+    receiver = plain_receiver(amqp, letters)
+    with pytest.raises(Refused, match="not-allowed"):
+        receiver.receive().dead_letter()
+    assert receiver.drain() == []
+    move_clock(http, 61)
+    assert len(receiver.drain()) == 1
+
+
+def test_an_undeliverable_message_says_why_it_is_dead(amqp, queue):
+    queue.enqueue()
+    plain_receiver(amqp, queue.name).receive().defer()
+    assert "undeliverable" in queue.letters()[0]["last_error"]
