@@ -8,6 +8,7 @@
 #include "model/metadata/envelope.h"
 #include "servicebus/session.h"
 #include "servicebus/transaction.h"
+#include "wire/amqp1/native.h"
 #include "wire/amqp1/writer.h"
 
 enum {
@@ -274,12 +275,23 @@ static bool was_sent_to(const struct message_view *m, const struct sb_entity *en
            !(m->queue.n > 1 && m->queue.p[0] == '/' && m->queue.p[1] == '/'); /* another vhost */
 }
 
+/* A copy that its subscription could not take is a dead letter at once, even if it is not due yet. */
+static bool is_scheduled_letter(const struct message_view *m, int64_t now) {
+    struct envelope v;
+    if (m->state != STATE_DEAD || m->reason != REASON_UNROUTABLE || m->deliveries > 0 ||
+        m->lease_expires_at != 0 || envelope_unpack(m->envelope, &v) != OK)
+        return false;
+    const struct amqp1_message sections = amqp1_native_read(v.native);
+    return amqp1_scheduled_time(&sections) > now;
+}
+
 /* The copies of a message to a topic have consecutive ids, from its sequence number on. */
 static enum err cancel_copies(const struct sb_link *l, uint64_t sequence, const struct act *act) {
     struct service *s = l->sb->service;
     bool is_topic = l->entity.kind == SB_TOPIC;
     if (is_topic && sequence / WITHOUT_COPIES == 1)
         return OK;
+    int64_t now = service_now(s);
     enum err e = ERR_NO_MESSAGE;
     for (uint64_t id = sequence, end = id + (is_topic ? COPY_GAP_MAX : 1); id < end; id++) {
         struct message_view m;
@@ -288,9 +300,13 @@ static enum err cancel_copies(const struct sb_link *l, uint64_t sequence, const 
         if ((is_topic && m.publish_id != sequence) || !was_sent_to(&m, &l->entity))
             break;
         end += is_topic;
-        if (is_scheduled(&m, service_now(s)) &&
-            (e = engine_cancel(s->engine, service_now(s), m.queue, id, DISCARD_OBSOLETE, act)) !=
-                OK)
+        if (is_scheduled(&m, now))
+            e = engine_cancel(s->engine, now, m.queue, id, DISCARD_OBSOLETE, act);
+        else if (is_scheduled_letter(&m, now))
+            e = engine_discard(s->engine, now, m.queue, id, DISCARD_OBSOLETE, act);
+        else
+            continue;
+        if (e != OK)
             break;
     }
     return e;
