@@ -34,7 +34,8 @@ struct sb_transaction {
     struct sb_link *coordinator;
     int64_t
         expires_at; /* 0 until its first operation, because a JMS session declares one in advance */
-    bool has_failed, is_committed;
+    bool is_committed;
+    struct sb_error *failure; /* the first reason why it cannot commit, or NULL */
     size_t operation_count, bytes;
     STAILQ_HEAD(operation_queue, operation) operations;
     LIST_ENTRY(sb_transaction) in_connection;
@@ -72,6 +73,7 @@ static void transaction_free(struct servicebus *sb, struct sb_transaction *t) {
     LIST_REMOVE(t, in_connection);
     if (t->expires_at != 0)
         TAILQ_REMOVE(&sb->transactions, t, in_all);
+    free(t->failure);
     free(t);
 }
 
@@ -98,6 +100,13 @@ static struct sb_transaction *find(const struct sb_link *l, struct span id,
 
 /* -- operations ------------------------------------------------------------------------------ */
 
+static void set_failure(struct sb_transaction *t, const struct sb_error *error) {
+    if (t->failure != NULL)
+        return;
+    t->failure = mem_alloc(sizeof *t->failure);
+    *t->failure = *error;
+}
+
 /* Takes ownership of the operation. */
 static bool add(struct sb_transaction *t, struct operation *o, size_t count, size_t bytes,
                 struct sb_error *error) {
@@ -120,7 +129,7 @@ static bool add(struct sb_transaction *t, struct operation *o, size_t count, siz
         return true;
     }
     operation_free(o);
-    t->has_failed = true;
+    set_failure(t, error);
     return false;
 }
 
@@ -138,7 +147,8 @@ bool sb_transaction_send(struct sb_link *l, const struct amqp1_delivery *d,
     struct operation *o = operation_new(OPERATION_SEND);
     bool is_valid = sb_batch_add_delivery(l->sb, &l->entity, &o->batch, d, error);
     if (!is_valid || o->batch.count == 0) {
-        t->has_failed |= !is_valid;
+        if (!is_valid)
+            set_failure(t, error);
         operation_free(o);
         return is_valid;
     }
@@ -160,7 +170,7 @@ bool sb_transaction_settle(struct sb_link *l, struct span id, const struct sb_lo
     struct settle *item = &o->settle.item;
     o->is_presettled = s->is_presettled;
     if (!sb_settle_prepare(l->sb, &l->entity, lock, s, &o->amendment, item, error)) {
-        t->has_failed = true;
+        set_failure(t, error);
         operation_free(o);
         return false;
     }
@@ -190,18 +200,18 @@ bool sb_transaction_set_state(struct sb_link *l, struct span id, struct span ses
 }
 
 void sb_transactions_fail(const struct sb_connection *c) {
+    static const struct sb_error revoked = {SB_UNAUTHORIZED, "Access was revoked."};
     for (struct sb_transaction *t = LIST_FIRST(&c->transactions); t != NULL;
          t = LIST_NEXT(t, in_connection))
-        t->has_failed = true;
+        set_failure(t, &revoked);
 }
 
 /* -- the coordinator ------------------------------------------------------------------------- */
 
 static bool commit(struct servicebus *sb, const struct sb_transaction *t, struct sb_error *error) {
-    if (t->has_failed)
-        return sb_fail(
-            error, SB_NOT_ALLOWED,
-            "The transaction was rolled back, because an operation failed or access was revoked.");
+    if (t->failure != NULL)
+        return sb_fail(error, SB_NOT_ALLOWED, "The transaction was rolled back. %s",
+                       t->failure->description);
     size_t max = t->operation_count + 1;
     struct publish *publishes = mem_alloc(max * sizeof *publishes);
     struct queue_settle *settles = mem_alloc(max * sizeof *settles);
@@ -221,7 +231,11 @@ static bool commit(struct servicebus *sb, const struct sb_transaction *t, struct
     free(publishes);
     free(settles);
     free(states);
-    return sb_check(error, e, span_str("an entity of the transaction"));
+    return sb_check(error, e, span_of(NULL, 0)) ||
+           sb_fail(error, error->condition, "The transaction was rolled back: %s.",
+                   error->condition == SB_MESSAGE_LOCK_LOST
+                       ? "a lock has expired, or a message was already settled"
+                       : err_text(e));
 }
 
 static bool declare(struct sb_link *l, const struct amqp1_value *fields, struct amqp1_state *state,
