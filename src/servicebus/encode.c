@@ -130,16 +130,14 @@ void sb_message_encode(struct servicebus *sb, const struct message_view *m,
     size_t annotations_at = maps->n;
     add_annotations(m, lock != NULL && m->lease_expires_at != 0, service_now(sb->service), maps);
     size_t properties_at = maps->n;
-    bool is_letter = m->state == STATE_DEAD || m->death.queue.n > 0;
-    if (is_letter)
+    if (m->state == STATE_DEAD || m->death.queue.n > 0)
         add_death(m, maps);
     char id[32];
     number_put_hex((uint64_t)m->created_at, 16, id);
     number_put_hex(message_first_id(m), 16, id + 16);
     const struct amqp1_additions additions = {
         .delivery_count = delivery_count_of(m),
-        .omits_expiry =
-            is_plain_consumer && is_letter && (m->state == STATE_DEAD || m->expires_at == 0),
+        .omits_void_expiry = is_plain_consumer,
         .delivery_annotations = span_of(maps->p, annotations_at),
         .annotations = span_of(maps->p + annotations_at, properties_at - annotations_at),
         .is_reserved = is_broker_annotation,

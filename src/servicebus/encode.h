@@ -18,6 +18,6 @@ void sb_lock_write(const struct sb_lock *lock, enum sb_token_form form,
 struct sb_lock sb_lock_read(const uint8_t *token, enum sb_token_form form);
 
 /* Appends the message with the broker's annotations. `lock` is NULL for a peek and for receive-and-delete.
- * A plain consumer drops expired messages itself, so it gets a dead letter without the TTL that no longer applies. */
+ * A plain consumer drops expired messages itself, so it is not given a TTL that no longer applies. */
 void sb_message_encode(struct servicebus *sb, const struct message_view *m,
                        const struct sb_lock *lock, bool is_plain_consumer, struct buf *out);

@@ -36,6 +36,20 @@ def test_a_dead_letter_has_no_expiry_on_which_the_client_would_drop_it(amqp, htt
     assert amqp.receiver(letters).receive().message.expiry_time == expiry
 
 
+def test_a_message_returns_from_a_delay_queue_without_its_expiry(amqp, http, queue):
+    delay = http.queue(f"{queue.name}-delay")
+    delay.put(protocols={"amqp": {"arguments": {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": queue.name}}})
+    amqp.sender(delay.name).send(message(ttl=5, expiry_time=T0_MS / 1000 + 5))
+    move_clock(http, 10)
+    returned = plain_receiver(amqp, queue.name).receive().message
+    assert (returned.ttl, returned.expiry_time) == (0, 0)
+
+
+def test_an_expiry_time_without_a_ttl_is_passed_on(amqp, queue):
+    amqp.sender(queue.name).send(message(expiry_time=5))
+    assert plain_receiver(amqp, queue.name).receive().message.expiry_time == 5
+
+
 def test_a_dead_letter_is_held_beyond_the_lock_duration(amqp, http, queue, letters):
     received = plain_receiver(amqp, letters).receive()
     move_clock(http, 120)

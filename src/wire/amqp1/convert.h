@@ -33,7 +33,8 @@ const char *amqp1_change_properties(struct amqp1_converter *c, const struct mess
 /* The annotations that a broker adds to a stored message. Zeroed, it adds nothing. */
 struct amqp1_additions {
     uint32_t delivery_count;
-    bool omits_expiry;                     /* leaves out `ttl` and `absolute-expiry-time` */
+    bool
+        omits_void_expiry; /* leaves out `ttl` and `absolute-expiry-time` if they no longer apply */
     struct span delivery_annotations;      /* an encoded map */
     struct span annotations;               /* an encoded map */
     bool (*is_reserved)(struct span name); /* stored annotations to leave out; may be NULL */

@@ -29,6 +29,15 @@ void amqp1_stored_read(struct amqp1_converter *c, const struct message_view *m,
 
 /* -- sections -------------------------------------------------------------------------------- */
 
+/* A dead letter's TTL is suspended. Deferral, a dead-letter exchange or a rule may have removed the sender's. */
+static bool omits_expiry(const struct message_view *m, const struct amqp1_stored *s,
+                         const struct amqp1_additions *additions) {
+    if (!additions->omits_void_expiry)
+        return false;
+    bool had_ttl = amqp1_list_field(&s->sections.header, AMQP1_TTL).type != AMQP1_NULL;
+    return m->state == STATE_DEAD || (m->expires_at == 0 && (had_ttl || m->death.queue.n > 0));
+}
+
 static void put_header(const struct message_view *m, const struct amqp1_stored *s,
                        const struct amqp1_additions *additions, struct buf *out) {
     struct amqp1_value fields[AMQP1_TTL + 1];
@@ -43,7 +52,7 @@ static void put_header(const struct message_view *m, const struct amqp1_stored *
         amqp1_put_ubyte(out, m->priority);
     else
         amqp1_put_encoded(out, fields[AMQP1_PRIORITY].encoded);
-    if (additions->omits_expiry)
+    if (omits_expiry(m, s, additions))
         amqp1_put_null(out);
     else if (m->ttl_ms > 0)
         amqp1_put_uint(out, m->ttl_ms < UINT32_MAX ? (uint32_t)m->ttl_ms : UINT32_MAX);
@@ -107,7 +116,7 @@ static void put_properties(const struct message_view *m, const struct amqp1_stor
         /* A client that sent both times derives the TTL from their difference. */
         if (i == AMQP1_ABSOLUTE_EXPIRY_TIME)
             has_sent_expiry = field.type != AMQP1_NULL;
-        if (i == AMQP1_ABSOLUTE_EXPIRY_TIME && additions->omits_expiry)
+        if (i == AMQP1_ABSOLUTE_EXPIRY_TIME && omits_expiry(m, s, additions))
             amqp1_put_null(out);
         else if (i == AMQP1_ABSOLUTE_EXPIRY_TIME && m->expires_at > 0)
             amqp1_put_timestamp(out, m->expires_at);
