@@ -1,8 +1,9 @@
-/* D1 A dispatch is in exactly one list of its target: claimed, sent or completed. The first two fill the window.
+/* D1 A dispatch is in exactly one list of its target: claimed, blocked, sent or completed. All but the last fill the window.
  * D2 Closing a target writes nothing to the log, so it is safe after leadership is lost.
  * D3 A target is in the active list while it may have work. The others cost nothing. */
 #include "service/dispatcher.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "engine/dead_letters/letters.h"
 #include "engine/messages.h"
@@ -33,6 +34,7 @@ struct dispatch {
     struct dispatch_target *target;
     uint64_t id;
     uint64_t position; /* of the end of its claim in the log */
+    uint64_t key;      /* the hash of its ordering key if no other call may have that key, else 0 */
     struct claim_info claim;
     struct log_part *payload;
     enum dispatch_result result;
@@ -48,7 +50,7 @@ struct dispatch_target {
     struct dispatcher *all;
     struct dispatch_config config;
     char *name;
-    struct dispatch_list claimed, sent, completed;
+    struct dispatch_list claimed, blocked, sent, completed;
     struct dispatch_window used;
     bool is_active, is_closed;
     bool needs_fill; /* the consumer service may have found it without room */
@@ -188,6 +190,40 @@ static bool read_claimed(struct dispatch *d, struct message_view *ret) {
            ret->deliveries == d->claim.lease;
 }
 
+static uint64_t serial_key(const struct dispatch_target *t, const struct message_view *m) {
+    struct queue_view q;
+    bool is_serial = t->config.is_serial_per_key && m->key.n > 0 &&
+                     engine_queue_brief(t->all->service->engine, t->config.queue, &q) == OK &&
+                     q.effective->base.order != ORDER_NONE;
+    return is_serial ? hash64(m->key, 0) : 0;
+}
+
+/* A seek or a deletion ends a claim, and so frees its key, while the call continues. */
+static bool is_key_busy(const struct dispatch *d) {
+    const struct dispatch *other = d->key != 0 ? TAILQ_FIRST(&d->target->sent) : NULL;
+    while (other != NULL && (other == d || other->key != d->key))
+        other = TAILQ_NEXT(other, link);
+    return other != NULL;
+}
+
+static void send_or_block(struct dispatch *d, int64_t now, const struct message_view *m) {
+    struct dispatch_target *t = d->target;
+    d->key = serial_key(t, m);
+    if (!is_key_busy(d)) {
+        t->config.send(t->config.ctx, now, d, m);
+        return;
+    }
+    log_part_free(dispatch_take_payload(d));
+    TAILQ_REMOVE(&t->sent, d, link);
+    TAILQ_INSERT_TAIL(&t->blocked, d, link);
+}
+
+/* Blocked messages were claimed before the others, so they go to the front. */
+static void unblock(struct dispatch_target *t) {
+    TAILQ_CONCAT(&t->blocked, &t->claimed, link);
+    TAILQ_CONCAT(&t->claimed, &t->blocked, link);
+}
+
 static void send_step(struct dispatch_target *t, int64_t now) {
     const struct service *s = t->all->service;
     struct dispatch_window step = {0};
@@ -200,7 +236,7 @@ static void send_step(struct dispatch_target *t, int64_t now) {
         bool may_send = !is_stopped(s) && t->config.window.messages > 0;
         struct message_view m;
         if (may_send && read_claimed(d, &m))
-            t->config.send(t->config.ctx, now, d, &m);
+            send_or_block(d, now, &m);
         else
             dispatch_complete(d, &released);
         t->all->has_worked = true;
@@ -234,6 +270,7 @@ void dispatch_complete(struct dispatch *d, const struct dispatch_outcome *outcom
     }
     TAILQ_REMOVE(&t->sent, d, link);
     TAILQ_INSERT_TAIL(&t->completed, d, link);
+    unblock(t);
     window_remove(&t->used, d);
     if (t->config.pool != NULL)
         window_remove(&t->config.pool->used, d);
@@ -312,6 +349,7 @@ struct dispatch_target *dispatch_open(struct dispatcher *all,
     t->config = *config;
     t->name = spans_keep(&t->config.queue, 1);
     TAILQ_INIT(&t->claimed);
+    TAILQ_INIT(&t->blocked);
     TAILQ_INIT(&t->sent);
     TAILQ_INIT(&t->completed);
     TAILQ_INSERT_TAIL(&all->targets, t, link);
@@ -322,6 +360,7 @@ struct dispatch_target *dispatch_open(struct dispatcher *all,
 void dispatch_close(struct dispatch_target *t) {
     if (t == NULL)
         return;
+    unblock(t);
     TAILQ_CONCAT(&t->sent, &t->claimed, link);
     while (!TAILQ_EMPTY(&t->sent))
         dispatch_complete(TAILQ_FIRST(&t->sent), &released);
