@@ -19,7 +19,7 @@
 enum {
     JSON_PARSE_BYTES_MAX = 16 * 1024 * 1024, /* a parsed tree takes ten times as much */
     MESSAGE_HEADERS_MAX = 128,
-    HEADER_BYTES_MAX = 64 * 1024,
+    HEADER_BYTES_MAX = 320 * 1024, /* the largest policy and the largest Pub/Sub message fit */
     PUBLISH_TIME_SIZE = 32,
 };
 
@@ -88,7 +88,9 @@ static void add_number(struct push_request *r, const char *name, uint64_t value)
 
 /* For values that come from the message, which never replace a header. */
 static void add_optional(struct push_request *r, const char *name, struct span value) {
-    if (value.n > 0 && push_header_value_is_valid(value) && r->call.headers.n < HEADER_BYTES_MAX &&
+    if (value.n == 0 && strcasecmp(name, "Content-Type") == 0)
+        return; /* push_request_finish chooses one */
+    if (push_header_value_is_valid(value) && r->call.headers.n < HEADER_BYTES_MAX &&
         !webhook_call_has_header(&r->call, name))
         add_header(r, name, value);
 }
@@ -121,12 +123,14 @@ static void add_unwrapped(struct push_request *r, const struct pubsub_push *p) {
     add_header(r, "x-goog-pubsub-message-id", pb_span(m->message_id));
     add_header(r, "x-goog-pubsub-publish-time", span_str(p->publish_time));
     add_optional(r, "x-goog-pubsub-subscription-name", buf_span(&p->subscription));
-    add_optional(r, "x-goog-pubsub-ordering-key", pb_span(m->ordering_key));
+    if (m->ordering_key.len > 0)
+        add_optional(r, "x-goog-pubsub-ordering-key", pb_span(m->ordering_key));
     for (size_t i = 0; i < m->n_attributes && i < MESSAGE_HEADERS_MAX; i++) {
         struct span key = pb_span(m->attributes[i]->key);
         char name[PUBSUB_ATTRIBUTE_KEY_MAX + 1];
         snprintf(name, sizeof name, "%.*s", (int)key.n, (const char *)key.p);
-        if (push_header_name_is_allowed(key) && strcasecmp(name, "authorization") != 0)
+        if (key.n < sizeof name && push_header_name_is_allowed(key) &&
+            strcasecmp(name, "authorization") != 0)
             add_optional(r, name, pb_span(m->attributes[i]->value));
     }
 }

@@ -73,8 +73,13 @@ bool push_header_name_is_allowed(struct span name) {
         if (c == '\0' || c > '~' || !(isalnum(c) || strchr("!#$%&'*+-.^_`|~", c) != NULL))
             return false;
     }
-    return name.n > 0 && name.n <= HEADER_NAME_BYTES_MAX &&
-           !span_starts_with_nocase(name, "webhook-") && !span_starts_with_nocase(name, "nixie-");
+    return name.n > 0 && !span_starts_with_nocase(name, "webhook-") &&
+           !span_starts_with_nocase(name, "nixie-");
+}
+
+/* The name of a Pub/Sub attribute can be longer. */
+static bool is_configurable_header(struct span name) {
+    return name.n <= HEADER_NAME_BYTES_MAX && push_header_name_is_allowed(name);
 }
 
 bool push_header_value_is_valid(struct span value) {
@@ -134,7 +139,7 @@ static void check_headers(const struct json *headers, struct field_errors *error
         char prefix[HEADER_NAME_BYTES_MAX + 16];
         snprintf(prefix, sizeof prefix, "push.headers.%.*s.", HEADER_NAME_BYTES_MAX,
                  (const char *)name.p);
-        if (!push_header_name_is_allowed(name))
+        if (!is_configurable_header(name))
             field_error_add(errors, "push.headers.", (const char *)name.p, "not_allowed",
                             "is reserved or not a valid header name");
         else if (is_reference(v))
@@ -150,7 +155,7 @@ static void check_forward_headers(const struct json *names, struct field_errors 
     bool is_valid = json_is(names, JSON_ARRAY) && json_count(names) <= HEADERS_MAX;
     for (size_t i = 0; is_valid && i < json_count(names); i++)
         is_valid = json_is(json_at(names, i), JSON_STRING) &&
-                   push_header_name_is_allowed(json_string(json_at(names, i)));
+                   is_configurable_header(json_string(json_at(names, i)));
     if (!is_valid)
         field_error_add(errors, "push.", "forward_headers", "out_of_range",
                         "must be an array of at most %d header names that are not reserved",
