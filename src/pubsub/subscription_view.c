@@ -100,8 +100,7 @@ static void describe_endpoint(struct rpc *c, const struct push_policy *push,
 }
 
 /* A URL's path can be a credential, so only a caller who may change it sees it. */
-static Ps__PushConfig *describe_push(struct rpc *c, const struct queue_view *q,
-                                     const struct json *settings) {
+static Ps__PushConfig *describe_push(struct rpc *c, const struct queue_view *q) {
     Ps__PushConfig *p = rpc_alloc(c, sizeof *p);
     ps__push_config__init(p);
     if (!q->effective->is_push)
@@ -113,7 +112,11 @@ static Ps__PushConfig *describe_push(struct rpc *c, const struct queue_view *q,
         push_policy_parse(push_policy_mask(q->texts->extensions, hides_path, &masked));
     const struct push_policy push =
         push_policy_read(json_get(extensions, "push"), &(struct field_errors){0});
-    describe_endpoint(c, &push, settings, p);
+    buf_clear(&masked);
+    struct json *protocols =
+        json_parse_stored(hides_path ? pubsub_settings_mask(q->protocols, &masked) : q->protocols);
+    describe_endpoint(c, &push, json_get(protocols, "pubsub"), p);
+    json_free(protocols);
     json_free(extensions);
     buf_release(&masked);
     return p;
@@ -150,7 +153,7 @@ Ps__Subscription *pubsub_subscription_describe(struct rpc *c, const struct pubsu
     out->message_retention_duration = ttl_ms > 0 ? pubsub_duration_new(c, ttl_ms) : NULL;
     out->retry_policy = describe_retries(c, q->policy->backoff, settings);
     out->dead_letter_policy = describe_dead_letters(c, q, settings);
-    out->push_config = describe_push(c, q, settings);
+    out->push_config = describe_push(c, q);
     out->expiration_policy = describe_expiration(c, settings);
     out->labels = pubsub_labels_of(c, json_get(settings, "labels"), &out->n_labels);
     json_free(protocols);

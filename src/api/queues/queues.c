@@ -53,7 +53,11 @@ void view_whole_queue(struct service *s, const struct principal *p, int64_t now,
     const struct policy_texts texts = visible_texts(s, p, q, &storage);
     struct queue_view visible = *q;
     visible.texts = &texts;
+    struct buf protocols = {.max = SIZE_MAX};
+    if (!authorize(s, p, ACTION_CONFIGURE, q->name))
+        visible.protocols = pubsub_settings_mask(q->protocols, &protocols);
     view_queue(&visible, &more, w);
+    buf_release(&protocols);
     buf_release(&storage);
 }
 

@@ -1,6 +1,8 @@
 #include "model/policy/pubsub_settings.h"
 
 #include "base/json_member.h"
+#include "base/json_merge.h"
+#include "model/policy/push_policy.h"
 #include "model/predicate/attribute_filter.h"
 
 enum { IMMEDIATE_RETRIES = 20, TEXT_BYTES_MAX = 1024 };
@@ -93,6 +95,20 @@ void pubsub_settings_compile(struct span protocols, struct effective_policy *p) 
     if (json_is(expiration, JSON_INTEGER))
         effective_policy_expire_if_empty(p, json_integer(expiration) * 1000, POLICY_FROM_PUBSUB);
     json_free(all);
+}
+
+struct span pubsub_settings_mask(struct span protocols, struct buf *storage) {
+    struct json *all = json_parse_stored(protocols);
+    const struct json *token = json_get(json_get(all, pubsub_schema.name), "oidc_token");
+    if (member_text(token, "audience").n > 0) {
+        struct json *patch = json_parse_stored(
+            span_str("{\"pubsub\":{\"oidc_token\":{\"audience\":\"" PUSH_MASK "\"}}}"));
+        json_merge(all, patch, storage);
+        json_free(patch);
+        protocols = buf_span(storage);
+    }
+    json_free(all);
+    return protocols;
 }
 
 const char *pubsub_field_of(const char *field, const struct policy *p) {

@@ -17,6 +17,10 @@ extern const struct protocol_schema pubsub_schema, pubsub_topic_schema;
 /* Adds the Pub/Sub member of the stored protocol settings to the effective policy. */
 void pubsub_settings_compile(struct span protocols, struct effective_policy *p);
 
+/* The stored protocol settings for a caller who may not see the path of the push endpoint, which an OIDC audience often repeats. The
+ * result may be in `storage`, which must be empty. */
+struct span pubsub_settings_mask(struct span protocols, struct buf *storage);
+
 /* The backoff of a subscription without a retry policy. */
 struct backoff pubsub_default_backoff(void);
 /* The backoff of a retry policy: it doubles from the minimum to the maximum, rounded up to whole seconds. */
