@@ -299,13 +299,16 @@ static bool names_secrets(const struct buf *push) {
     return does;
 }
 
+static struct span format_of(const Ps__PushConfig *p) {
+    return span_str(push_format_name(p == NULL || p->no_wrapper == NULL ? PUSH_PUBSUB
+                                     : p->no_wrapper->write_metadata    ? PUSH_PUBSUB_UNWRAPPED
+                                                                        : PUSH_PUBSUB_PAYLOAD));
+}
+
 static bool store_push(struct subscription_draft *d, const Ps__PushConfig *p) {
-    enum push_format format = p->no_wrapper == NULL           ? PUSH_PUBSUB
-                              : p->no_wrapper->write_metadata ? PUSH_PUBSUB_UNWRAPPED
-                                                              : PUSH_PUBSUB_PAYLOAD;
     buf_add_byte(&d->value, '{');
     json_add_string(span_str("url"), pb_span(p->push_endpoint), &d->value);
-    json_add_string(span_str("format"), span_str(push_format_name(format)), &d->value);
+    json_add_string(span_str("format"), format_of(p), &d->value);
     restore_push_credentials(d, pb_span(p->push_endpoint));
     struct json *current = push_policy_parse(buf_span(&d->extensions));
     copy_member(json_get(current, "push"), "forward_headers", &d->value);
@@ -347,6 +350,21 @@ static bool set_push_config(struct subscription_draft *d, const Ps__Subscription
     return true;
 }
 
+/* gcloud names this path to return to the wrapped format. */
+static bool set_push_format(struct subscription_draft *d, const Ps__Subscription *s) {
+    struct json *extensions = json_parse_stored(buf_span(&d->extensions));
+    const struct json *push = json_get(extensions, "push");
+    if (push != NULL) {
+        buf_add_byte(&d->value, '{');
+        json_add_members_except(push, "format", &d->value);
+        json_add_string(span_str("format"), format_of(s->push_config), &d->value);
+        buf_add_byte(&d->value, '}');
+        store(d, &d->extensions, "push");
+    }
+    json_free(extensions);
+    return true;
+}
+
 /* -- all fields ------------------------------------------------------------------------------ */
 
 /* Applied in this order: a field's default or effect can depend on those above it. */
@@ -360,6 +378,7 @@ static const struct {
     {"enable_exactly_once_delivery", set_exactly_once, false},
     {"ack_deadline_seconds", set_ack_deadline, false},
     {"push_config", set_push_config, false},
+    {"push_config.no_wrapper", set_push_format, false},
     {"retry_policy", set_retry_policy, false},
     {"dead_letter_policy", set_dead_letter_policy, false},
     {"message_retention_duration", set_retention, false},
