@@ -44,8 +44,9 @@ static int on_value(llhttp_t *parser, const char *bytes, size_t count) {
 
 /* Returns 0 only for an invalid value: zero and past dates still ask the caller to slow down. */
 static int64_t parse_retry_after(const char *value) {
-    if (value[0] >= '0' && value[0] <= '9')
-        return MAX(strtoll(value, NULL, 10), 1);
+    const size_t digits = strspn(value, "0123456789");
+    if (digits > 0) /* the year of an ISO 8601 date is not a number of seconds */
+        return value[digits] == '-' ? 0 : MAX(strtoll(value, NULL, 10), 1);
     const int64_t date = curl_getdate(value, NULL);
     return date < 0 ? 0 : MAX(date - clock_now_ms() / 1000, 1);
 }
