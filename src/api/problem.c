@@ -60,7 +60,7 @@ struct problem problem_of(enum err e) {
     case ERR_EDITED:
         return problem(409, "edited", "an edited copy was already sent; force sends it anyway");
     case ERR_NO_HOME:
-        return problem(409, "origin gone", "the dead letter's source queue is deleted or unknown");
+        return problem(409, "origin gone", "the source queue is detached, deleted or unknown");
     case ERR_IN_USE:
         return problem(409, "exchange in use", "the exchange has bindings");
     case ERR_REFUSED:

@@ -105,11 +105,24 @@ static bool has_good_key(struct call *c) {
     return call_is_valid(c);
 }
 
+/* Letters that were sent to such a queue would stop being dead letters without ever being delivered. */
+static bool check_delivers(struct call *c, struct span queue) {
+    struct queue_view q;
+    if (queue.n == 0 || engine_queue_brief(call_engine(c), queue, &q) != OK ||
+        !(q.effective->archive.is_set || q.effective->pubsub.is_detached))
+        return true;
+    reply_problem(&c->reply, 409, "cannot be sent", "%.*s is %s, which delivers no messages",
+                  (int)queue.n, (const char *)queue.p,
+                  q.effective->archive.is_set ? "an archive" : "a detached subscription");
+    return false;
+}
+
 /* The body was read. A plan goes on with both after the call. */
 static void plan_or_start(struct call *c, struct job_body *b, struct json **json) {
     if (!has_good_key(c) || !call_require_job(c, &b->job) || !call_actor(c, &b->job.act.actor) ||
         (b->job.is_return && !source_require_return(c, b->job.queue)) ||
-        !check_queue(c, b->job.queue) || !check_queue(c, b->job.to))
+        !check_queue(c, b->job.queue) || !check_queue(c, b->job.to) ||
+        !check_delivers(c, b->job.to))
         return;
     if (b->is_dry_run)
         job_plan_reply(c, b, json);

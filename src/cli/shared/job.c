@@ -92,7 +92,7 @@ static const char *skip_words(const char *name) {
         [SKIP_EDITED] = "replaced by an edited copy",
         [SKIP_REPLAYED] = "already replayed",
         [SKIP_UNPATCHABLE] = "that cannot be patched",
-        [SKIP_HOMELESS] = "whose source queue was deleted",
+        [SKIP_HOMELESS] = "whose source queue was deleted or detached",
         [SKIP_TOO_LARGE] = "too large for their queue",
         [SKIP_TAKEN] = "already claimed by a worker",
         [SKIP_UNSENDABLE] = "that cannot be sent to the broker",

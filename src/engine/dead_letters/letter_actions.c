@@ -28,7 +28,7 @@ bool find_home(struct engine *e, const struct slot *s, struct queue **ret) {
     read_message_head(e, s, &e->message, &m);
     struct queue *own = queue_at(&e->st, s->queue);
     struct queue *home = m.origin.n > 0 ? queue_by_name(&e->st, m.origin) : own;
-    if (home && queue_is_tombstone(home))
+    if (home && (queue_is_tombstone(home) || home->effective.pubsub.is_detached))
         home = NULL;
     *ret = home == own ? NULL : home;
     return home != NULL;
@@ -36,7 +36,9 @@ bool find_home(struct engine *e, const struct slot *s, struct queue **ret) {
 
 bool find_way(struct engine *e, const struct slot *s, struct queue *via, struct queue **ret) {
     *ret = via && via->place != s->queue ? via : NULL;
-    return *ret || !letter_is_moved(e, s) || (find_home(e, s, ret) && *ret);
+    if (!*ret && letter_is_moved(e, s))
+        return find_home(e, s, ret) && *ret;
+    return !(*ret ? *ret : queue_at(&e->st, s->queue))->effective.pubsub.is_detached;
 }
 
 /* Puts `m`, the letter `s` or its edited copy, into another queue. */
