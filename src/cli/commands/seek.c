@@ -7,7 +7,7 @@
 
 static const struct column columns[] = {
     {.title = "DISCARDED", .member = "discarded", .is_right = true},
-    {.title = "RESTORED", .member = "restored", .is_right = true},
+    {.title = "RESTORED", .member = "restored"},
 };
 
 static struct {
