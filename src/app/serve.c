@@ -131,8 +131,10 @@ static void on_serving_turn(struct serve *v) {
     v->service.has_now = v->service.is_time_reset = false;
 }
 
+/* The turn that follows does the work. The timer can fire just before the wall clock reaches its time, and must then start again. */
 static void on_due(struct loop_timer *t) {
-    (void)t; /* the turn that follows does it */
+    struct serve *v = (struct serve *)(void *)((char *)t - offsetof(struct serve, due));
+    v->due_at = TIME_NEVER;
 }
 
 /* -- housekeeping ---------------------------------------------------------------------------- */
