@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "engine/masking.h"
+#include "engine/sources/kept.h"
 #include "engine/sources/schemas.h"
 
 #include <assert.h>
@@ -32,12 +33,15 @@ struct filling {
 
 /* -- what a reply lacks ---------------------------------------------------------------------- */
 
-enum err parts_message(struct api *api, struct span queue, uint64_t id, unsigned flags,
-                       struct message_view *ret) {
+static enum err read_shown(struct api *api, struct span queue, uint64_t id, unsigned flags,
+                           bool is_sent, struct message_view *ret) {
     struct log_part *payload = NULL;
     bool is_shown = (flags & VIEW_NO_PAYLOAD) == 0;
     enum err e =
         engine_message_in_parts(api->service->engine, queue, id, ret, is_shown ? &payload : NULL);
+    /* This restores the error, so it must precede the mask. */
+    if (e == OK && is_sent)
+        (void)engine_sent_view_as_dead(api->service->engine, ret);
     if (e == OK && (flags & VIEW_CLAIM) == 0) {
         const bool is_decoded = (flags & VIEW_DECODED) != 0;
         if (is_decoded || (ret->provenance.n > 0 && (flags & (VIEW_NO_PAYLOAD | VIEW_EXACT)) == 0))
@@ -66,6 +70,16 @@ enum err parts_message(struct api *api, struct span queue, uint64_t id, unsigned
 
 size_t parts_bytes(const struct api *api) {
     return api->parts.bytes;
+}
+
+enum err parts_message(struct api *api, struct span queue, uint64_t id, unsigned flags,
+                       struct message_view *ret) {
+    return read_shown(api, queue, id, flags, false, ret);
+}
+
+enum err parts_sent_letter(struct api *api, struct span queue, uint64_t id,
+                           struct message_view *ret) {
+    return read_shown(api, queue, id, VIEW_EXACT, true, ret);
 }
 
 void parts_are_all(struct api *api) {

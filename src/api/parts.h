@@ -8,6 +8,9 @@
  * put in later, where the view of it stands, unless `flags` (of view.h) leave it out. */
 enum err parts_message(struct api *api, struct span queue, uint64_t id, unsigned flags,
                        struct message_view *ret) MUST_CHECK;
+/* Likewise for an export, which shows a letter that was sent to a broker as the dead letter that it was. */
+enum err parts_sent_letter(struct api *api, struct span queue, uint64_t id,
+                           struct message_view *ret) MUST_CHECK;
 /* The reply at work is that payload alone. */
 void parts_are_all(struct api *api);
 /* Bytes of payload that the reply at work lacks. */

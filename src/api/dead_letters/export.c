@@ -122,8 +122,7 @@ static bool write_sent(struct export_page *p) {
         t->is_last = walk.is_done;
         if (count == 0)
             return walk.is_done;
-        if (parts_message(p->work.api, p->search.query.queue, id, VIEW_EXACT, &m) != OK ||
-            !engine_sent_view_as_dead(e, &m))
+        if (parts_sent_letter(p->work.api, p->search.query.queue, id, &m) != OK)
             continue;
         m.dead_seq = t->cursor.count + 1; /* it has none, and an import orders by it */
         if (write_line(p, &m) || walk.is_done)

@@ -68,6 +68,27 @@ static enum reason infer_reason(const struct engine *e, const struct queue *q,
     return REASON_MAX_RETRIES;
 }
 
+/* The error of a replaced letter may quote values that its copy no longer has, so the copy's mask would not find them. */
+static void mask_inherited(struct engine *e, const struct slot *replaced, struct last_death *d) {
+    const struct failure_facts masked =
+        mask_cause(e, replaced, facts_of(queue_at(&e->st, replaced->queue), d));
+    struct record_event *f = &d->failure;
+    f->error_class = masked.error_class;
+    f->error = masked.error;
+    f->detail = masked.masked_detail.p ? masked.masked_detail : masked.detail;
+    f->fingerprint = masked.fingerprint;
+    struct span *texts[] = {&f->error_class, &f->error,  &f->detail,
+                            &f->fingerprint, &f->worker, &f->worker_version};
+    struct buf kept = {.max = e->cause.max};
+    size_t at = 0;
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        buf_add_span(&kept, *texts[i]);
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; at += texts[i++]->n)
+        texts[i]->p = texts[i]->n > 0 ? kept.p + at : NULL;
+    buf_release(&e->cause);
+    e->cause = kept;
+}
+
 /* An edited copy never died, so it takes the death of the letter that it replaced. */
 static struct last_death find_death(struct engine *e, const struct slot *s) {
     const struct queue *q = queue_at(&e->st, s->queue);
@@ -78,8 +99,11 @@ static struct last_death find_death(struct engine *e, const struct slot *s) {
             continue;
         d.at = l->died_at;
         d.reason = (enum reason)slot_extra(&e->st, s)->reason;
-        if (find_failure(e, s, &d.failure))
-            break;
+        if (!find_failure(e, s, &d.failure))
+            continue;
+        if (n > 0)
+            mask_inherited(e, s, &d);
+        break;
     }
     if (d.reason == REASON_NONE)
         d.reason = infer_reason(e, q, d);
