@@ -210,6 +210,7 @@ static bool store_next(struct source_reader *r) {
     if (service_is_behind(service) || awaits_confirmations(r, batch))
         return true;
     batch->intake.counts_letters = runner->definition->config.collect_max > 0;
+    batch->intake.is_log = runner->definition->connector->is_log;
     size_t done = batch->intake.done;
     enum err e =
         engine_source_store(service->engine, service_now(service), runner->name, &batch->intake);

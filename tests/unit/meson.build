@@ -102,6 +102,7 @@ unit_tests = [
   'record_triage',
   'record_types',
   'redact',
+  'record_identity',
   'redrive_to_broker',
   'relay',
   'report',

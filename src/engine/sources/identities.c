@@ -17,6 +17,7 @@
 #define PREFETCH_LETTERS 32
 #define PREFETCH_CHAINS (PREFETCH_LETTERS * SENT_IDENTITIES * 3 / 2)
 #define PREFETCH_STEPS 5 /* along each chain */
+#define ANCESTORS_MAX 16
 #define COMPARED_HEADERS_MAX 64
 #define EQUAL_CONTENTS_MAX 32 /* sent letters with one digest that are recognized by it */
 
@@ -113,14 +114,36 @@ struct span identity_lost_origin(struct engine *e, const struct queue *q,
 
 /* -- several letters of one record --------------------------------------------------------------- */
 
-struct hash128 record_identity(const struct engine *e, const struct slot *s,
-                               const struct message_view *m, struct span topic, bool is_log) {
+/* A later failure of a sent record has a parent too, but it has not replaced that parent. */
+static bool may_be_edited(struct engine *e, const struct queue *q, uint64_t parent_id) {
+    for (unsigned n = 0; parent_id && n < ANCESTORS_MAX; n++) {
+        const struct slot *parent = find_slot(e, q, parent_id);
+        if (!parent || slot_letter(&e->st, parent)->edited_to)
+            return true;
+        struct record_message m;
+        read_message_but(e, parent, 0, &e->facts, &m);
+        parent_id = m.parent_id;
+    }
+    return parent_id != 0;
+}
+
+/* Each partition of a log has the same offsets. Without the partition, only a key tells them apart. */
+static bool identifies_record(const struct source_origin *o, struct span key, bool is_log) {
+    return o->message_id.n > 0 || (o->offset >= 0 && (!is_log || o->partition >= 0 || key.n > 0));
+}
+
+struct hash128 record_identity(struct engine *e, const struct slot *s, const struct message_view *m,
+                               struct span topic, bool is_log) {
+    const struct queue *q = queue_at(&e->st, s->queue);
     const struct job *j = outbound_job(e, s);
     struct source_origin o;
-    if (!j || !source_origin_unpack(m->provenance, &o) || j->image.is_return ||
-        source_origin_returns_to(&o, topic) || (o.offset < 0 && o.message_id.n == 0))
+    if (!source_origin_unpack(m->provenance, &o) || source_origin_returns_to(&o, topic) ||
+        !identifies_record(&o, m->key, is_log))
         return (struct hash128){0};
     /* A patch may have changed only the headers of a copy. */
+    const bool is_edited = may_be_edited(e, q, m->parent_id);
+    if (j ? j->image.is_return : is_edited || !is_log)
+        return (struct hash128){0};
     const uint64_t parts[] = {
         hash64(topic, hash64(o.topic, 0)),
         is_log ? 0 : hash64(o.consumer, 0),
@@ -128,25 +151,36 @@ struct hash128 record_identity(const struct engine *e, const struct slot *s,
         hash64(o.message_id, (uint64_t)o.offset),
         (uint64_t)o.timestamp,
         hash64(m->payload, hash64(m->key, metadata_unpack(m->envelope).flags)),
-        m->parent_id ? j->number : 0};
-    return key_hash(j->image.queue | RECORD_SALT, span_of(parts, sizeof parts));
+        is_edited ? j->number : 0};
+    return key_hash(q->number | RECORD_SALT, span_of(parts, sizeof parts));
 }
 
-bool record_was_sent(const struct engine *e, uint64_t id, struct hash128 record) {
+static bool have_different_consumers(struct engine *e, const struct slot *a, const struct slot *b) {
+    const struct span first = outbound_route(e, a, (struct span){0}, false).consumer;
+    const uint64_t hash = hash64(first, 0);
+    const struct span second = outbound_route(e, b, (struct span){0}, false).consumer;
+    return first.n > 0 && second.n > 0 && hash != hash64(second, 0);
+}
+
+bool record_was_sent(struct engine *e, uint64_t id, struct hash128 record) {
     const struct topic_key *key = record.lo ? find(e, record) : NULL;
     if (!key || key->image.id == id)
         return false;
     const struct slot *s = slot_at(&e->st, slot_find(&e->st, id));
     const struct job *j = outbound_job(e, s);
+    if (!j) /* a replay always sends */
+        return false;
     const struct slot *other = find_slot(e, queue_at(&e->st, s->queue), key->image.id);
     if (other && slot_letter(&e->st, other)->job == j->number &&
         key->image.until - RECORD_IDENTITY_MS >= j->image.created_at)
         return true;
-    /* Another job's send counts only if this letter is from before it, and it is not known to have failed. */
+    /* Another send counts only if it is not known to have failed, and this letter cannot be its failure: the letter is
+     * older, or it comes from a slower consumer, which has the sent record still ahead of it. */
     const struct letter *l = slot_letter(&e->st, s);
     return !j->image.force && l->redrive_count == 1 && other && slot_set(other) != SET_UNSENT &&
            slot_extra(&e->st, other)->is_outbound &&
-           l->died_at <= key->image.until - RECORD_IDENTITY_MS;
+           (l->died_at <= key->image.until - RECORD_IDENTITY_MS ||
+            have_different_consumers(e, s, other));
 }
 
 /* -- second deaths ------------------------------------------------------------------------------- */
@@ -236,6 +270,8 @@ static unsigned count_other_headers(const struct source_item *item, struct span 
 
 struct comparison {
     bool is_same_topic, is_same_consumer, is_same_content;
+    bool has_log_position; /* the returned record names its place in a log */
+    bool is_at_first_position;
     unsigned other_headers; /* of an unmarked record */
     int64_t created_at;
 };
@@ -262,13 +298,18 @@ static struct comparison compare(struct engine *e, const struct slot *s,
         .is_same_content = !conflict(item->key, m.key) && !is_other_task &&
                            (span_equal(item->payload, m.payload) ||
                             (in->digest_of && in->digest_of(in->ctx, &m) == item->digest)),
+        .has_log_position = in->is_log && item->sent_id.n > 0,
+        .is_at_first_position =
+            is_at_origin && returned.partition == sent.partition && returned.offset == sent.offset,
         .other_headers = other_headers,
         .created_at = m.created_at};
 }
 
+/* `was_sent`: the item's id or mark shows that it is a record that Nixie sent. Otherwise, one that names a new place in a
+ * log is another record, whatever its content. */
 static const struct slot *find_by_content(struct engine *e, const struct queue *q,
                                           const struct source_intake *in,
-                                          const struct source_item *item) {
+                                          const struct source_item *item, bool was_sent) {
     const struct slot *best = NULL;
     unsigned fewest = UINT_MAX; /* a consumer that moves the record may change some headers */
     const int64_t existed_at = item->enqueued_at > 0 ? item->enqueued_at : item->died_at;
@@ -280,6 +321,7 @@ static const struct slot *find_by_content(struct engine *e, const struct queue *
             continue;
         const struct comparison c = compare(e, s, in, item);
         if (c.is_same_topic && c.is_same_consumer && c.is_same_content &&
+            (was_sent || !c.has_log_position || c.is_at_first_position) &&
             c.other_headers < fewest) {
             best = s;
             fewest = c.other_headers;
@@ -302,6 +344,7 @@ struct lineage identity_trace(struct engine *e, const struct queue *q,
     if (by_id || is_marked) {
         const struct letter *l = slot_letter(&e->st, s);
         found.parent_id = s->id;
+        found.same_record = c.is_same_content && c.has_log_position ? s : NULL;
         if (!is_marked)
             found.redrive_count = l->redrive_count;
         bool is_of_last_send = slot_extra(&e->st, s)->is_outbound &&
@@ -315,7 +358,7 @@ struct lineage identity_trace(struct engine *e, const struct queue *q,
     }
     /* A repeat of a record that has returned already must not be taken for another letter with its content. */
     if (s ? !c.is_same_consumer : item->mark.id == 0)
-        found.letter = find_by_content(e, q, in, item);
+        found.letter = find_by_content(e, q, in, item, s != NULL);
     found.is_by_content = found.letter != NULL;
     return found;
 }

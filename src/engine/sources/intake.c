@@ -9,6 +9,8 @@
 #include "base/number.h"
 #include "engine/mask_scope.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #define BATCH_BYTES ((size_t)1024 * 1024)
@@ -142,6 +144,8 @@ static size_t plan_item(struct frame *f, const struct source_item *item, struct 
         bytes += LOG_DEATH_ROOM;
     }
     size_t history = plan_link(f, item, p);
+    if (p->lineage.same_record)
+        bytes += 2 * SOURCE_ORIGIN_TEXT_MAX; /* for take_first_position */
     if (bytes + history + LOG_DEATH_ROOM <= log_frame_bytes_max(f->engine->log))
         return bytes + history;
     p->lineage.letter = NULL;
@@ -238,6 +242,31 @@ static uint64_t append_letter(const struct frame *f, const struct source_item *i
     return m.id;
 }
 
+/* Returns the packed origin, in e->provenance. */
+static struct span with_position_of(struct engine *e, struct source_origin o,
+                                    const struct source_origin *first) {
+    o.partition = first->partition;
+    o.offset = first->offset;
+    o.message_id = first->message_id;
+    o.timestamp = first->timestamp;
+    buf_clear(&e->provenance);
+    source_origin_pack(&o, &e->provenance);
+    return buf_span(&e->provenance);
+}
+
+/* A sent record that fails in another consumer, or late, becomes a new letter. With its parent's position, it keeps the
+ * record's place in the order of its key, and a redrive of both sends the record once. */
+static struct span take_first_position(struct engine *e, const struct slot *parent,
+                                       struct span returned) {
+    struct record_message m;
+    struct source_origin first, o;
+    read_message_but(e, parent, 0, &e->message, &m);
+    return source_origin_unpack(m.provenance, &first) && source_origin_unpack(returned, &o) &&
+                   first.offset >= 0 && span_equal(o.topic, first.topic)
+               ? with_position_of(e, o, &first)
+               : returned;
+}
+
 /* A letter keeps its place in the order of its key, and its identity, however often it fails at its origin. */
 static struct span keep_first_origin(struct engine *e, struct span stored, struct span returned) {
     struct source_origin first, o;
@@ -250,13 +279,7 @@ static struct span keep_first_origin(struct engine *e, struct span stored, struc
     }
     if (first.consumer.n > 0)
         o.consumer = first.consumer;
-    o.partition = first.partition;
-    o.offset = first.offset;
-    o.message_id = first.message_id;
-    o.timestamp = first.timestamp;
-    buf_clear(&e->provenance);
-    source_origin_pack(&o, &e->provenance);
-    return buf_span(&e->provenance);
+    return with_position_of(e, o, &first);
 }
 
 /* The letter takes the returned record's content, which has the newest failure headers. */
@@ -282,24 +305,35 @@ static uint64_t append_second_death(const struct frame *f, const struct source_i
     r.image.retry_count = item->attempts;
     r.image.letter.group = append_cause(f, item, p);
     append_state(e, &r);
-    struct source_origin returned; /* it may have a new id, but the letter keeps its first */
-    uint64_t number;
-    if (source_origin_unpack(item->provenance, &returned) &&
-        !number_parse(returned.message_id, UINT64_MAX, &number))
-        index_add_alias(e, r.id, returned.message_id);
     return r.id;
+}
+
+/* A letter keeps its first id and position, but an error report names those of the returned record (report_keys.c). */
+static void add_alias(struct engine *e, uint64_t id, struct span returned) {
+    struct source_origin o;
+    uint64_t number;
+    if (!source_origin_unpack(returned, &o) || number_parse(o.message_id, UINT64_MAX, &number))
+        return;
+    char position[SOURCE_ORIGIN_TEXT_MAX + 48] = "";
+    if (o.topic.n > 0 && o.partition >= 0 && o.offset >= 0)
+        snprintf(position, sizeof position, "%.*s:%" PRId64 ":%" PRId64, (int)o.topic.n,
+                 (const char *)o.topic.p, o.partition, o.offset);
+    index_add_alias(e, id, o.message_id.n > 0 ? o.message_id : span_str(position));
 }
 
 /* False for a duplicate, which is dropped. */
 static bool append_item(const struct frame *f, struct source_item item, const struct plan *p) {
     struct engine *e = f->engine;
+    const struct span provenance = item.provenance;
     struct source_origin origin;
     bool is_known = identity_is_known(e, f->queue, &item);
     if ((is_known && !item.is_identity_weak) || identity_is_imported(e, f->queue, &item))
         return false;
     bool has_returned = p->lineage.letter && slot_is_outbound(&e->st, p->lineage.letter);
-    if (is_known && item.is_redelivered && !has_returned &&
-        source_origin_unpack(item.provenance, &origin)) {
+    if (p->lineage.same_record && !has_returned) {
+        item.provenance = take_first_position(e, p->lineage.same_record, item.provenance);
+    } else if (is_known && item.is_redelivered && !has_returned &&
+               source_origin_unpack(item.provenance, &origin)) {
         origin.is_possible_duplicate = true;
         buf_clear(&e->provenance);
         source_origin_pack(&origin, &e->provenance);
@@ -317,6 +351,8 @@ static bool append_item(const struct frame *f, struct source_item item, const st
     uint64_t id = item.reason == REASON_NONE ? append_live(f, &item)
                   : has_returned             ? append_second_death(f, &item, p)
                                              : append_letter(f, &item, p);
+    if (has_returned || p->lineage.same_record)
+        add_alias(e, id, provenance);
     identity_append(e, f->now, f->queue, &item, id);
     return true;
 }

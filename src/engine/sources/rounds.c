@@ -127,7 +127,7 @@ static bool take(struct selection *sel, struct lane_letter *l, const struct slot
         .may_be_repeat = l->may_be_repeat,
         .record = record_identity(e, s, &m, l->lane->topic, sel->request->is_log)};
     l->key = m.key.n > 0 ? hash64(m.key, 0) | 1 : 0;
-    l->record = letter.record.lo;
+    l->record = sel->job ? letter.record.lo : 0; /* each replay is sent */
     if (!may_take(sel, l)) {
         /* A duplicate holds back nothing. */
         if (*tally_of(&sel->taken, l->record) == 0)
@@ -171,7 +171,7 @@ static void select_letters(struct selection *sel, struct send_lane *lane) {
 }
 
 static void mark_duplicates(const struct selection *sel) {
-    const struct engine *e = sel->engine;
+    struct engine *e = sel->engine;
     for (size_t i = 0; i < sel->round->count; i++) {
         struct round_letter *r = &sel->round->letters[i];
         identities_prefetch(e, sel->queue, sel->round, i);

@@ -71,6 +71,7 @@ struct source_intake {
     size_t position_count;
     const struct act *skipped_by; /* for the audit entry of `source skip`, or NULL */
     bool counts_letters;          /* for engine_source_collected */
+    bool is_log;                  /* as in struct connector */
     uint64_t (*digest_of)(const void *ctx,
                           const struct message_view *m); /* of a stored letter; may be NULL */
     const void *ctx;

@@ -33,11 +33,11 @@ bool identity_is_imported(const struct engine *e, const struct queue *q,
 void identity_append_imported(struct engine *e, int64_t now, const struct queue *q,
                               const struct record_message *m);
 
-/* The same for all letters of one record that go to this topic. All zero if unknown, and outside a job. */
-struct hash128 record_identity(const struct engine *e, const struct slot *s,
-                               const struct message_view *m, struct span topic, bool is_log);
+/* The same for all letters of one record that go to this topic. All zero if unknown. */
+struct hash128 record_identity(struct engine *e, const struct slot *s, const struct message_view *m,
+                               struct span topic, bool is_log);
 /* True if the send of another letter with that identity also serves the unsent letter `id`. */
-bool record_was_sent(const struct engine *e, uint64_t id, struct hash128 record);
+bool record_was_sent(struct engine *e, uint64_t id, struct hash128 record);
 
 #define SENT_IDENTITIES 3 /* keys that identities_append_sent writes at most */
 void identities_append_sent(struct engine *e, int64_t now, const struct slot *s,
@@ -56,6 +56,8 @@ struct lineage {
     bool is_by_content;        /* another letter with the same content would do as well */
     /* For a new letter: */
     uint64_t parent_id;
+    const struct slot
+        *same_record; /* the parent, if this is a failure of its unchanged record; or NULL */
     uint16_t redrive_count;
     /* The job that should count it as a failure: it has the mark and the topic of one of its letters, but came too late
      * or has other content. 0: none. */

@@ -163,6 +163,22 @@ def test_letters_of_one_record_are_sent_once(kafka, collect):
     assert kafka.end_offset(topic) == 2 and source.counts()["dead"] == 0
 
 
+def test_record_that_fails_again_in_another_group_is_sent_once(kafka, collect):
+    topic = kafka.create_topic()
+    kafka.produce(topic, [{"key": "account", "value": "pay"}])
+    source = collect(topic, [dead_letter_of(kafka.records(topic)[0])], observe_seconds=3600)
+    source.redrive()
+    source.wait_status(sent=1)
+    for group in ("fraud", "billing"):
+        source.call("POST", f"/queues/{group}/errors", {"message_id": f"{topic}:0:1", "error": f"declined by {group}"})
+    failures = [dead_letter_of(kafka.records(topic)[1], group) for group in ("fraud", "billing")]
+    kafka.produce(source.dlt, [{**letter, "headers": [h for h in letter["headers"] if "exception" not in h[0]]} for letter in failures])
+    eventually(lambda: [(m["source"]["offset"], m["last_error"]) for m in source.letters(2)],
+               lambda found: found == [(0, "declined by billing"), (0, "declined by fraud")])
+    source.wait_job(source.redrive(), sent=2)
+    assert kafka.end_offset(topic) == 3
+
+
 def test_refusal_keeps_the_cause_and_costs_no_redrive(kafka, collect):
     topic = unique()
     source = collect(topic, [{"value": "v", "headers": spring(topic)}])
