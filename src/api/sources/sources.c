@@ -15,6 +15,7 @@
 #include "sources/skip_request.h"
 #include "sources/sources.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 /* -- reading --------------------------------------------------------------------------------- */
@@ -254,7 +255,48 @@ static void put_list(struct json_writer *w, const char *name, struct span items)
     json_end(w, ']');
 }
 
-/* Writes the connector's notes, and a warning if live records would lose their order. */
+static void put_warning(struct json_writer *w, const char *message) {
+    json_begin(w, '{');
+    view_str(w, "message", message);
+    view_str(w, "code", "broker");
+    json_end(w, '}');
+}
+
+/* Recognizes equal URLs with patterns of which one covers the other. */
+static bool shares_dead_topics(const struct source_config *config, const struct json *other) {
+    const struct json *url = json_get(other, "url"), *dead = json_get(other, "dead");
+    if (!json_is(url, JSON_STRING) || !span_equal_str(json_string(url), config->url) ||
+        !json_is(dead, JSON_ARRAY))
+        return false;
+    for (size_t i = 0; i < json_count(dead); i++) {
+        for (size_t k = 0; json_is(json_at(dead, i), JSON_STRING) && k < config->dead.count; k++) {
+            const struct span a = json_string(json_at(dead, i)),
+                              b = span_str(config->dead.items[k]);
+            if (source_pattern_matches(a, b) || source_pattern_matches(b, a))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* Every source of a log reads all of its records. */
+static void warn_of_overlaps(struct json_writer *w, const struct engine *e,
+                             const struct source_definition *d) {
+    struct source_view other;
+    for (size_t i = 0; d->connector->is_log && engine_source_at(e, i, &other); i++) {
+        if (span_equal_str(other.name, d->name) ||
+            !shares_dead_topics(&d->config, other.definition))
+            continue;
+        char text[2 * SOURCE_TEXT_MAX];
+        snprintf(text, sizeof text,
+                 "The source %.*s also collects some of these topics. A letter that is redriven "
+                 "from both queues is sent twice.",
+                 (int)other.name.n, other.name.p);
+        put_warning(w, text);
+    }
+}
+
+/* Writes the connector's notes, and the warnings that depend on the server's state. */
 static void put_notes(struct json_writer *w, struct engine *e, const struct source_definition *d,
                       struct span notes) {
     json_name(w, "notes");
@@ -263,14 +305,11 @@ static void put_notes(struct json_writer *w, struct engine *e, const struct sour
         json_put_raw(w, notes);
     struct queue_view q;
     if (d->config.live.count > 0 && engine_queue_brief(e, span_str(d->name), &q) == OK &&
-        q.policy->order == ORDER_NONE) {
-        json_begin(w, '{');
-        view_str(
-            w, "message",
+        q.policy->order == ORDER_NONE)
+        put_warning(
+            w,
             "The existing queue does not keep the order per key. Set its `order` to block or park.");
-        view_str(w, "code", "broker");
-        json_end(w, '}');
-    }
+    warn_of_overlaps(w, e, d);
     json_end(w, ']');
 }
 

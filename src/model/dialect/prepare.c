@@ -192,6 +192,10 @@ static bool unwrap(struct dialect_view *view, struct span *ret_value) {
         inner = json_get(dialect_own_body(view), d->unwrap);
     if (inner == NULL)
         return false;
+    if (view->letter.broker == DIALECT_KAFKA && json_is(inner, JSON_NULL)) {
+        *ret_value = (struct span){0}; /* a tombstone */
+        return true;
+    }
     struct buf bytes = {.max = SIZE_MAX};
     if (!json_is(inner, JSON_STRING) || (is_built_in && d->wraps_json))
         json_dump_exact(inner, &bytes);

@@ -246,6 +246,10 @@ bool kafka_collector_add(struct kafka_collector *collector, const rd_kafka_messa
     enum original_state state;
     if (!restore_original(collector, &record, &letter, &state))
         return false;
+    /* An envelope is not expected to match its original. */
+    if (state == ORIGINAL_UNCERTAIN && collector->mapping.unwrap.n > 0 &&
+        span_equal_str(origin->dialect, "custom"))
+        state = ORIGINAL_NOT_NEEDED;
     describe_origin(origin, state);
     origin->is_incomplete |= state < ORIGINAL_EQUAL && is_share_pointer(&letter);
     if (is_share_group(origin))

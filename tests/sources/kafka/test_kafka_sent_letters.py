@@ -1,0 +1,58 @@
+"""What Nixie shows of a letter that it has sent to Kafka, and what it sends of an envelope."""
+import json
+
+from lib.kafka_source import KafkaSource, spring
+
+CARD = "4111111111111111"
+
+
+def collect(kafka, start, topic, record, **settings):
+    dlt = kafka.create_topic()
+    kafka.produce(dlt, [record])
+    source = KafkaSource(start(test_clock=False), kafka, dead=[dlt], allow=[topic], **settings).add()
+    [letter] = source.letters(1)
+    return source, letter
+
+
+def collect_masked(kafka, start, topic):
+    record = {"value": json.dumps({"card": CARD}), "headers": spring(topic, 100, error=f"cannot charge {CARD}")}
+    return collect(kafka, start, topic, record, policy={"mask": ["payload.card"]}, observe_seconds=3600)
+
+
+def export_sent(source):
+    return source.request("GET", source.queue_path + "/export?sent=yes").body.decode()
+
+
+def test_export_masks_the_error_of_a_sent_letter(kafka, start):
+    source, _ = collect_masked(kafka, start, kafka.create_topic())
+    source.wait_job(source.redrive(), sent=1)
+    export = export_sent(source)
+    assert '"last_error":"cannot charge [masked]"' in export and CARD not in export
+
+
+def test_edited_copy_does_not_show_the_value_that_it_replaced(kafka, start):
+    topic = kafka.create_topic()
+    source, letter = collect_masked(kafka, start, topic)
+    source.call("POST", f"{source.queue_path}/messages/{letter['id']}/edit", {"payload": '{"card": "5500000000000004"}'})
+    source.wait_status(sent=1, unsent=0)
+    export = export_sent(source)
+    assert '"last_error":"cannot charge [masked]"' in export and CARD not in export
+
+
+def test_envelope_with_a_null_value_is_sent_as_a_tombstone(kafka, start):
+    topic = kafka.create_topic()
+    kafka.produce(topic, [{"key": "account", "value": None}])
+    envelope = json.dumps({"topic": topic, "partition": 0, "offset": 0, "value": None})
+    options = {"unwrap": "value", **{f"body-{field}": field for field in ("topic", "partition", "offset")}}
+    source, letter = collect(kafka, start, topic, {"key": "account", "value": envelope}, options=options)
+    assert "note" not in letter["source"]
+    source.wait_job(source.redrive(), sent=1)
+    assert [(record.key(), record.value()) for record in kafka.records(topic)] == [(b"account", None)] * 2
+
+
+def test_probe_warns_if_another_source_collects_the_topic(kafka, start):
+    dlt = kafka.create_topic()
+    first = KafkaSource(start(test_clock=False), kafka, dead=[dlt + "*"]).add()
+    warning = f"The source {first.name} also collects"
+    assert warning in str(KafkaSource(first.server, kafka, dead=[dlt]).probe().json["notes"])
+    assert warning not in str(first.probe().json["notes"])
