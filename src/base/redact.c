@@ -11,6 +11,7 @@
 enum {
     LAYERS_MAX = 3,
     INDENT_MAX = 200,
+    LONG_PREFIX_BYTES = 16, /* counts as a cut value without any sign of the cut */
     RUN_BYTES_MIN = 12, /* a shorter run of base64 is decoded only if a whole value fits in it */
     STEPS_PER_TEXT_BYTE = 256, /* ordinary texts take under 20 */
     STEPS_PER_VALUE_BYTE = 8,
@@ -21,8 +22,9 @@ struct secret {
     uint32_t next; /* in its bucket: an index plus one, or 0 */
 };
 
+/* In UTF-8, the two cases of a Latin-1 letter differ in the same bit as in ASCII, in their last byte. */
 static uint8_t fold(uint8_t c) {
-    return c >= 'A' && c <= 'Z' ? c | 0x20 : c;
+    return (c >= 'A' && c <= 'Z') || (c >= 0x80 && c < 0xa0) ? c | 0x20 : c;
 }
 
 static bool is_alphanumeric(uint8_t c) {
@@ -96,9 +98,27 @@ struct search {
     int64_t steps_left;
 };
 
+static bool is_ellipsis_at(struct span text, size_t at) {
+    return text.n - at >= 3 &&
+           (memcmp(text.p + at, "...", 3) == 0 || memcmp(text.p + at, "\xe2\x80\xa6", 3) == 0);
+}
+
+/* Skips the punctuation that libraries put around an ellipsis, as in "a ... b", "a [...] b" and "'a'... 9 more". */
+static size_t skip_padding(struct span text, size_t at) {
+    static const char padding[] = " []()<>'\"";
+    const size_t end = MIN(at + 2, text.n);
+    while (at < end && memchr(padding, text.p[at], sizeof padding - 1) != NULL)
+        at++;
+    return at;
+}
+
 static bool is_cut_at(struct span text, size_t at) {
-    return at == text.n || (text.n - at >= 3 && (memcmp(text.p + at, "...", 3) == 0 ||
-                                                 memcmp(text.p + at, "\xe2\x80\xa6", 3) == 0));
+    return at == text.n || is_ellipsis_at(text, skip_padding(text, at));
+}
+
+/* True if a quotation of `bytes` that ends at `at` is a piece of a shortened value. */
+static bool is_piece(struct span text, size_t at, size_t bytes) {
+    return bytes >= LONG_PREFIX_BYTES || (bytes >= REDACT_PREFIX_BYTES && is_cut_at(text, at));
 }
 
 /* Python's pprint continues a long string as another literal on the next line. The length of such a break, or 0. */
@@ -128,8 +148,7 @@ static size_t quotation_bytes(struct search *s, const struct secret *secret, str
     }
     s->steps_left -= (int64_t)(end - at) + 1;
     if (n < secret->bytes)
-        return s->finds_cut_values && n >= REDACT_PREFIX_BYTES && is_cut_at(text, end) ? end - at
-                                                                                       : 0;
+        return s->finds_cut_values && is_piece(text, end, n) ? end - at : 0;
     bool is_word = (at == 0 || !is_alphanumeric(text.p[at - 1])) &&
                    (end == text.n || !is_alphanumeric(text.p[end]));
     return n >= REDACT_PREFIX_BYTES || is_word ? end - at : 0;
@@ -170,12 +189,13 @@ static size_t tail_bytes(struct search *s, const struct secret *secret, struct s
     return 0;
 }
 
-/* Libraries such as pydantic shorten their input in the middle. */
+/* Libraries such as pydantic and SQLAlchemy shorten their input in the middle. */
 static bool mark_tails(struct search *s, struct span text, uint8_t *marks) {
     bool is_found = false;
-    for (size_t at = 3; s->finds_cut_values && at + REDACT_PREFIX_BYTES <= text.n; at++) {
-        if (!is_cut_at(text, at - 3) || memchr(". \n", text.p[at], 3) != NULL)
+    for (size_t cut = 0; s->finds_cut_values && cut + 3 + REDACT_PREFIX_BYTES <= text.n; cut++) {
+        if (!is_ellipsis_at(text, cut) || memchr(".\n", text.p[cut + 3], 2) != NULL)
             continue;
+        const size_t at = skip_padding(text, cut + 3);
         for (size_t i = 0; i < s->set->values.n / sizeof(struct secret) && s->steps_left > 0; i++) {
             const size_t bytes =
                 tail_bytes(s, &secrets_of(s->set)[i], span_of(text.p + at, text.n - at));

@@ -39,6 +39,18 @@ static void a_cut_value_is_replaced_but_not_found(void) {
     redactor_release(&r);
 }
 
+static void a_cut_may_be_padded_or_unmarked(void) {
+    static const char note[] = "a history of hepatitis and asthma";
+    CHECK(gives(note, "('a history ... (13 characters truncated) ... and asthma')",
+                "('#... (13 characters truncated) ... #')"));
+    CHECK(gives(note, "a histo [...] asthma, 'a histo'... 26 more", "# [...] #, '#'... 26 more"));
+    CHECK(gives(note, "'a history of hepa'\n... 23 more", "'#'\n... 23 more"));
+}
+
+static void latin_letters_match_in_any_case(void) {
+    CHECK(gives("M\xc3\xbcller", "no M\xc3\x9cLLER", "no #"));
+}
+
 static void a_text_that_would_take_too_long_is_hidden_whole(void) {
     static char value[4000], text[4000];
     memset(value, 'a', sizeof value - 1);
@@ -52,6 +64,8 @@ int main(void) {
     RUN(short_values_do_not_blank_a_text);
     RUN(encodings_are_replaced_with_their_escapes);
     RUN(a_cut_value_is_replaced_but_not_found);
+    RUN(a_cut_may_be_padded_or_unmarked);
+    RUN(latin_letters_match_in_any_case);
     RUN(a_text_that_would_take_too_long_is_hidden_whole);
     return check_done();
 }
