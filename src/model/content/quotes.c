@@ -28,9 +28,18 @@ static bool hide(struct span *text) {
     return is_set;
 }
 
+static bool may_quote(struct quotes *q, struct span text) {
+    return q->is_unread || redactor_finds(&q->hidden, text);
+}
+
 /* A partly hidden key or header would look like a value, and an edit would store it as one. */
 static bool hide_if_quoting(struct quotes *q, struct span *text) {
-    return redactor_finds(&q->hidden, *text) && hide(text);
+    return may_quote(q, *text) && hide(text);
+}
+
+/* For a text that names a type or a place. It is shown even if the payload was not read. */
+static bool hide_name_if_quoting(struct quotes *q, struct span *name) {
+    return redactor_finds(&q->hidden, *name) && hide(name);
 }
 
 /* -- failures ---------------------------------------------------------------------------------- */
@@ -103,7 +112,7 @@ static bool hide_in_headers(struct quotes *q, bool hides_errors, struct span *he
         const size_t start = out->n;
         json_dump_exact(json_member_at(root, i), out);
         if ((hides_errors && is_error_header(json_name_at(root, i))) ||
-            redactor_finds(&q->hidden, span_of(out->p + start, out->n - start))) {
+            may_quote(q, span_of(out->p + start, out->n - start))) {
             out->n = start;
             buf_add_str(out, "\"" MASK_PLACEHOLDER "\"");
             is_hidden = true;
@@ -130,10 +139,10 @@ static bool hide_in_properties(struct quotes *q, struct span *list, struct buf *
     struct properties p;
     if (!properties_read(*list, &p))
         return false;
-    struct span *texts[] = {&p.correlation_id, &p.message_id,   &p.reply_to,
-                            &p.type,           &p.user_id,      &p.app_id,
-                            &p.cluster_id,     &p.content_type, &p.content_encoding};
-    bool is_hidden = false;
+    struct span *texts[] = {&p.correlation_id, &p.message_id, &p.reply_to,  &p.type,
+                            &p.user_id,        &p.app_id,     &p.cluster_id};
+    bool is_hidden = hide_name_if_quoting(q, &p.content_type);
+    is_hidden |= hide_name_if_quoting(q, &p.content_encoding);
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         is_hidden |= hide_if_quoting(q, texts[i]);
     if (is_hidden) {
@@ -155,7 +164,7 @@ static void hide_in_envelope(struct quotes *q, struct message_view *m,
         properties_change_headers(v.properties, original_headers, m->headers, &with_headers);
         v.properties = buf_span(&with_headers);
     }
-    if (is_hidden || redactor_finds(&q->hidden, v.native)) {
+    if (is_hidden || (v.native.n > 0 && may_quote(q, v.native))) {
         v.native = (struct span){0};
         is_hidden = true;
     }
@@ -179,9 +188,10 @@ static void hide_in_provenance(struct quotes *q, struct span *provenance) {
     struct source_origin o;
     if (!source_origin_unpack(*provenance, &o))
         return;
-    struct span *texts[] = {&o.topic, &o.consumer, &o.message_id, &o.root_class, &o.note};
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
-        (void)hide_if_quoting(q, texts[i]);
+    struct span *names[] = {&o.topic, &o.consumer, &o.root_class, &o.note};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        (void)hide_name_if_quoting(q, names[i]);
+    (void)hide_if_quoting(q, &o.message_id);
     o.native = (struct span){0};
     buf_init(&q->provenance, SIZE_MAX);
     source_origin_pack(&o, &q->provenance);

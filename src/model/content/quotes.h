@@ -11,6 +11,8 @@ struct quotes {
     bool has_mask;
     bool
         is_incomplete; /* the mask hid content that was not inspected, so `hidden` lacks its values */
+    bool
+        is_unread; /* also incomplete: not even words were collected, so any text may repeat a value */
     struct buf headers, envelope, provenance, failure[4];
 };
 

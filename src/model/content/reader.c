@@ -52,9 +52,10 @@ static bool mask_payload(struct message_reader *r, struct message_view *m,
         (void)reader_content(r);
     const bool is_numbered = has_value && m->decoded->format == PAYLOAD_PROTOBUF;
     const struct layer *last = content_last(&r->content);
+    r->quotes.is_unread =
+        r->content.error != NULL || (last->root == NULL && last->text.n > MASK_PAYLOAD_BYTES);
     r->quotes.is_incomplete =
-        r->content.error != NULL || (last->root == NULL && (last->text.n > MASK_PAYLOAD_BYTES ||
-                                                            content_is_unreadable(last->text)));
+        r->quotes.is_unread || (last->root == NULL && content_is_unreadable(last->text));
     const bool is_masked = mask_content(mask, &r->content, is_numbered, &r->quotes.hidden);
     const struct layer *first = &r->content.layers[0];
     r->source = first->text;
