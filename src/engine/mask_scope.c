@@ -71,6 +71,43 @@ bool mask_queues_each(const struct engine *e, const struct message_view *m,
     return is_complete;
 }
 
+static bool bound_queues_each(const struct engine *e, const struct exchange *x,
+                              const struct dead_topic *topic,
+                              bool (*f)(void *ctx, struct span queue), void *ctx) {
+    for (uint32_t at = x != NULL ? x->first : 0; at != 0; at = binding_at(&e->st, at)->next) {
+        const struct binding *b = binding_at(&e->st, at);
+        const bool is_for_other_key = topic->has_key && b->is_keyed &&
+                                      !span_equal(topic->key, span_of(b->texts, b->key_bytes));
+        const struct queue *q = b->to_exchange || is_for_other_key ? NULL : queue_at(&e->st, b->to);
+        if (q != NULL && !f(ctx, span_of(q->name, q->name_bytes)))
+            return false;
+    }
+    return true;
+}
+
+bool mask_destinations_each(const struct engine *e, struct span queue,
+                            bool (*f)(void *ctx, struct span queue), void *ctx) {
+    const struct queue *q = queue.n > 0 ? queue_by_name(&e->st, queue) : NULL;
+    if (q == NULL)
+        return true;
+    bool is_complete = f(ctx, q->effective.texts.target);
+    const struct dead_topic *topic = &q->effective.dead_topic;
+    if (!is_complete || !topic->is_set)
+        return is_complete;
+    struct span vhost, name;
+    scope_split(topic->is_own ? topic->name : queue, &vhost, &name);
+    if (!topic->is_own)
+        name = topic->name;
+    /* The default topic routes to the queue that the key names. */
+    struct buf scoped = {.max = SIZE_MAX};
+    if (scope_name(vhost, name.n > 0 ? name : topic->key, &scoped))
+        is_complete = name.n > 0 ? bound_queues_each(e, exchange_by_name(&e->st, buf_span(&scoped)),
+                                                     topic, f, ctx)
+                                 : f(ctx, buf_span(&scoped));
+    buf_release(&scoped);
+    return is_complete;
+}
+
 struct message_view mask_view_of(const struct engine *e, const struct slot *s,
                                  const struct record_message *stored) {
     const struct queue *q = queue_at(&e->st, s->queue);

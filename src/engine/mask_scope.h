@@ -11,6 +11,15 @@
 /* The queue's policy member, or NULL. */
 const struct json *queue_mask(const struct engine *e, struct span queue);
 
+/* The queues to which `queue` may move a dead letter: its target, or those bound to its dead-letter topic. Stops and returns
+ * false when f does. */
+bool mask_destinations_each(const struct engine *e, struct span queue,
+                            bool (*f)(void *ctx, struct span queue), void *ctx);
+/* mask_compile and engine_mask for the texts of a cause. A cause is derived before its letter moves, so the masks of the
+ * letter's destinations apply too. */
+struct mask mask_compile_for_cause(const struct engine *e, const struct message_view *m);
+void mask_for_cause(struct engine *e, struct message_view *m);
+
 /* A view with only the members of a stored record and the queues that select its masks. The headers of a collected letter stay in
  * its envelope. */
 struct message_view mask_view_of(const struct engine *e, const struct slot *s,

@@ -58,6 +58,15 @@ struct mask mask_compile(const struct engine *e, const struct message_view *m) {
     return c.mask;
 }
 
+struct mask mask_compile_for_cause(const struct engine *e, const struct message_view *m) {
+    if (!has_masks(e))
+        return (struct mask){0};
+    struct collection c = {.engine = e};
+    if (mask_queues_each(e, m, collect, &c))
+        (void)mask_destinations_each(e, m->queue, collect, &c);
+    return c.mask;
+}
+
 /* Releases the mask. */
 static void read_masked(struct engine *e, struct message_reader *r, struct message_view *m,
                         struct mask mask) {
@@ -76,10 +85,11 @@ static struct message_view read_view(struct engine *e, const struct slot *s, siz
 }
 
 /* Afterwards, only the reader's `quotes` may be used. Without a mask, the payload is not read. */
-static void read_hidden_values(struct engine *e, const struct slot *s, struct message_reader *r) {
+static void read_hidden_values(struct engine *e, const struct slot *s, bool is_for_cause,
+                               struct message_reader *r) {
     struct buf storage = {.max = SIZE_MAX};
     struct message_view m = read_view(e, s, 0, &storage);
-    struct mask mask = mask_compile(e, &m);
+    struct mask mask = is_for_cause ? mask_compile_for_cause(e, &m) : mask_compile(e, &m);
     if (mask.payload.count > 0)
         m = read_view(e, s, MASK_PAYLOAD_BYTES, &storage);
     read_masked(e, r, &m, mask);
@@ -105,7 +115,7 @@ static void restore_native(struct engine *e, struct span original, struct messag
     buf_add(&kept, empty_map, removed.n > 0 ? sizeof empty_map : 0);
     buf_add(&kept, native.p + start + removed.n, native.n - start - removed.n);
     v.native = buf_span(&kept);
-    if (!redactor_finds(&e->reader.quotes.hidden, v.native)) {
+    if (!e->reader.quotes.is_unread && !redactor_finds(&e->reader.quotes.hidden, v.native)) {
         buf_clear(&e->masked.envelope);
         envelope_pack(&e->masked.envelope, &v);
         m->envelope = buf_span(&e->masked.envelope);
@@ -176,7 +186,7 @@ void mask_history_line(struct engine *e, const struct slot *s, struct masked_his
     if (!has_masks(e) || !is_failure)
         return;
     if (!h->is_read)
-        read_hidden_values(e, s, &h->reader);
+        read_hidden_values(e, s, false, &h->reader);
     h->is_read = true;
     (void)quotes_hide_in_failure(&h->reader.quotes,
                                  (struct failure_texts){&line->error_class, &line->error,
@@ -261,11 +271,15 @@ static struct failure_facts hide_in_facts(struct engine *e, struct failure_facts
     return facts;
 }
 
+void mask_for_cause(struct engine *e, struct message_view *m) {
+    read_masked(e, &e->reader, m, mask_compile_for_cause(e, m));
+}
+
 struct failure_facts mask_cause(struct engine *e, const struct slot *s,
                                 struct failure_facts facts) {
     if (!may_quote(e, &facts))
         return facts;
-    read_hidden_values(e, s, &e->masked.cause);
+    read_hidden_values(e, s, true, &e->masked.cause);
     return hide_in_facts(e, facts);
 }
 
@@ -273,7 +287,7 @@ struct failure_facts mask_cause_of_new(struct engine *e, struct message_view m,
                                        struct failure_facts facts) {
     if (!may_quote(e, &facts))
         return facts;
-    read_masked(e, &e->masked.cause, &m, mask_compile(e, &m));
+    read_masked(e, &e->masked.cause, &m, mask_compile_for_cause(e, &m));
     return hide_in_facts(e, facts);
 }
 
@@ -282,10 +296,20 @@ static bool is_other_queue(void *q, struct span name) {
     return !span_equal(name, span_of(queue->name, queue->name_bytes));
 }
 
+/* A letter of the group, or else of its cause in another queue. NULL if there is none. */
+static const struct slot *any_letter(const struct engine_state *st, const struct group *g) {
+    uint32_t first = letters_first(st, g->dead.count > 0 ? &g->dead : &g->moved);
+    for (const struct group *part = NULL;
+         first == 0 && (part = cause_next_in(st, g->image.key, NULL, part));)
+        first = letters_first(st, part->dead.count > 0 ? &part->dead : &part->moved);
+    return first != 0 ? slot_at(st, letter_at(st, first)->slot) : NULL;
+}
+
 /* True if the mask of `q` applies to the group, judged by one of its letters, which may be NULL. */
 static bool is_group_under(struct engine *e, const struct group *g, const struct slot *letter,
                            const struct queue *q) {
-    if (g->queue == q->place || span_equal(g->image.source, span_of(q->name, q->name_bytes)))
+    if (cause_next_in(&e->st, g->image.key, q, NULL) != NULL ||
+        span_equal(g->image.source, span_of(q->name, q->name_bytes)))
         return true;
     if (letter == NULL || (q->ledger.moved_out == 0 && q->effective.forward_to.n == 0))
         return false;
@@ -336,8 +360,7 @@ enum err mask_stored_causes(struct engine *e, const struct queue *q) {
         const struct group *g = e->st.groups[i];
         if (g == NULL || g->position == 0 || has_fixed_title(g))
             continue;
-        uint32_t first = letters_first(&e->st, g->dead.count > 0 ? &g->dead : &g->moved);
-        const struct slot *letter = first ? slot_at(&e->st, letter_at(&e->st, first)->slot) : NULL;
+        const struct slot *letter = any_letter(&e->st, g);
         if (!is_group_under(e, g, letter, q))
             continue;
         read_bytes += letter ? letter->payload_bytes : 0;

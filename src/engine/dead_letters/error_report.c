@@ -92,7 +92,7 @@ struct failure_facts error_group_by_content(struct engine *e, struct message_vie
         m->payload = span_str("{}");
     else
         engine_decode(e, m);
-    engine_mask(e, m); /* the value appears in the cause's title */
+    mask_for_cause(e, m); /* the value appears in the cause's title */
     if (!group_by_fingerprint(field, &e->reader, &e->grouping))
         return facts;
     return (struct failure_facts){

@@ -54,7 +54,7 @@ static const struct group *part_next(const struct engine_state *st, const struct
 /* -- routing ----------------------------------------------------------------------------------- */
 
 static bool has_payload_mask(const struct engine *e, const struct message_view *m) {
-    struct mask mask = mask_compile(e, m);
+    struct mask mask = mask_compile_for_cause(e, m);
     const bool has_entries = mask.payload.count > 0;
     mask_release(&mask);
     return has_entries;
@@ -83,7 +83,7 @@ static bool read_label(struct engine *e, struct group_subject subject, struct sp
         engine_decode(e, &m);
     else if (needs_payload || !has_payload_mask(e, &m)) /* a header may repeat a masked value */
         m.payload = span_str("{}");
-    engine_mask(e, &m);
+    mask_for_cause(e, &m);
     const bool has_value = group_by_fingerprint(field, &e->reader, out);
     reader_close(&e->reader);
     buf_release(&storage);

@@ -1,5 +1,7 @@
 #include "model/fingerprint/token.h"
 
+#include "model/mask.h"
+
 #include "model/ascii.h"
 
 #include <string.h>
@@ -334,13 +336,18 @@ static bool is_of_url(uint8_t c) {
     }
 }
 
+static bool ends_with_mask(struct span s) {
+    const size_t n = strlen(MASK_PLACEHOLDER);
+    return s.n >= n && span_equal_str(from(s, s.n - n), MASK_PLACEHOLDER);
+}
+
 size_t token_url(struct span s) {
     size_t scheme = is_letter(at(s, 0)) ? run(s, is_of_scheme) : 0;
     if (scheme == 0 || !span_starts_with(from(s, scheme), "://"))
         return 0;
     size_t i = scheme + 3;
     size_t n = run(from(s, i), is_of_url);
-    while (n > 0 && is_one_of(s.p[i + n - 1], ".,;:!?)]"))
+    while (n > 0 && is_one_of(s.p[i + n - 1], ".,;:!?)]") && !ends_with_mask(span_of(s.p + i, n)))
         n--;
     return n > 0 ? i + n : 0;
 }
