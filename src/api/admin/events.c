@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/number.h"
 #include "http/stream.h"
+#include "model/fingerprint/title.h"
 #include "net/loop.h"
 
 #include <inttypes.h>
@@ -32,9 +33,11 @@ enum {
 };
 
 struct happening {
-    char *text; /* as sent: "id: ...\nevent: ...\ndata: ...\n\n" */
-    size_t bytes;
-    struct span queue;  /* stored after the text; empty for a server-wide event */
+    char *text;   /* as sent: "id: ...\nevent: ...\ndata: ...\n\n" */
+    size_t bytes; /* of both texts */
+    size_t
+        full_bytes; /* of the first. A second one, if any, is for callers that may not read messages */
+    struct span queue;  /* stored after the texts; empty for a server-wide event */
     enum action action; /* required to receive it */
 };
 
@@ -83,15 +86,22 @@ static void add_id(const struct events *e, uint64_t n, struct buf *out) {
     buf_printf(out, "id: %" PRId64 "-%" PRIu64 "\n", e->api->started_at, n);
 }
 
-/* `data` is one line. */
-static void put(struct events *e, const char *kind, enum action action, struct span queue,
-                struct span data) {
+static void add_event(const struct events *e, const char *kind, struct span data, struct buf *out) {
+    add_id(e, e->end, out);
+    buf_printf(out, "event: %s\ndata: ", kind);
+    buf_add_span(out, data);
+    buf_add_str(out, "\n\n");
+}
+
+/* `data` is one line. Callers that may not read messages get `limited` instead, unless it is empty. */
+static void put_versions(struct events *e, const char *kind, enum action action, struct span queue,
+                         struct span data, struct span limited) {
     struct buf out;
-    buf_init(&out, data.n + queue.n + 200);
-    add_id(e, e->end, &out);
-    buf_printf(&out, "event: %s\ndata: ", kind);
-    buf_add_span(&out, data);
-    buf_add_str(&out, "\n\n");
+    buf_init(&out, data.n + limited.n + queue.n + 400);
+    add_event(e, kind, data, &out);
+    const size_t full_bytes = out.n;
+    if (limited.n > 0 && !span_equal(limited, data))
+        add_event(e, kind, limited, &out);
     while (e->end - e->first == LIMIT_EVENTS ||
            (e->end > e->first && e->bytes + out.n > LIMIT_EVENTS_BYTES))
         forget_first(e);
@@ -100,8 +110,14 @@ static void put(struct events *e, const char *kind, enum action action, struct s
     e->bytes += bytes;
     e->ring[e->end++ % LIMIT_EVENTS] = (struct happening){.text = (char *)out.p,
                                                           .bytes = bytes,
+                                                          .full_bytes = full_bytes,
                                                           .queue = span_of(out.p + bytes, queue.n),
                                                           .action = action};
+}
+
+static void put(struct events *e, const char *kind, enum action action, struct span queue,
+                struct span data) {
+    put_versions(e, kind, action, queue, data, (struct span){0});
 }
 
 /* -- readers --------------------------------------------------------------------------------- */
@@ -133,6 +149,13 @@ static void send_away(struct reader *r, const char *reason, enum stream_ending e
     leave(r);
 }
 
+static struct span text_for(const struct reader *r, const struct happening *v) {
+    if (v->full_bytes == v->bytes ||
+        authorize(r->events->api->service, &r->principal, ACTION_READ, v->queue))
+        return span_of(v->text, v->full_bytes);
+    return span_of(v->text + v->full_bytes, v->bytes - v->full_bytes);
+}
+
 /* Writes what it has not got, several events at once. */
 static void write_on(struct reader *r) {
     struct events *e = r->events;
@@ -143,7 +166,7 @@ static void write_on(struct reader *r) {
             const struct happening *v = &e->ring[r->at++ % LIMIT_EVENTS];
             if ((r->queue.n == 0 || span_equal(kept(&r->queue), v->queue)) &&
                 authorize(e->api->service, &r->principal, v->action, v->queue))
-                buf_add(&piece, v->text, v->bytes);
+                buf_add_span(&piece, text_for(r, v));
         }
         if (piece.n > 0)
             r->heard_at = loop_now(e->api->service->loop);
@@ -225,9 +248,13 @@ static void on_group(void *ctx, const struct group_view *g) {
         return;
     struct json_writer w = begin(e);
     struct distinctions d = {.engine = e->api->service->engine};
-    view_group(g, &d, &w);
+    struct buf limited = {.max = SIZE_MAX};
+    view_group(g, false, &d, &w);
+    json_writer_init(&w, &limited);
+    view_group(g, true, &d, &w);
     distinctions_release(&d);
-    put(e, "deaths", ACTION_MONITOR, g->queue, buf_span(&e->text));
+    put_versions(e, "deaths", ACTION_MONITOR, g->queue, buf_span(&e->text), buf_span(&limited));
+    buf_release(&limited);
 }
 
 static void look_at_causes(struct events *e, int64_t now) {
@@ -253,16 +280,49 @@ static void ignore_breaker(void *ctx, const struct queue_view *q) {
     (void)q;
 }
 
+static void write_title(struct span title, struct buf *out) {
+    struct json_writer w;
+    buf_add_str(out, "\"title\":");
+    json_writer_init(&w, out);
+    json_put_string(&w, title);
+}
+
+/* Copies the text of an alert without the values in the titles of its causes. */
+static void write_limited_alert(struct span text, const struct json *causes, struct buf *out) {
+    struct buf member = {.max = SIZE_MAX}, hidden = {.max = SIZE_MAX};
+    for (size_t i = 0; json_is(causes, JSON_ARRAY) && i < json_count(causes); i++) {
+        const struct json *cause = json_at(causes, i);
+        if (!json_is(cause, JSON_OBJECT) || json_get(cause, "key") == NULL ||
+            !json_is(json_get(cause, "title"), JSON_STRING))
+            continue;
+        const struct span title = json_string(json_get(cause, "title"));
+        buf_clear(&member);
+        write_title(title, &member);
+        const uint8_t *at = memmem(text.p, text.n, member.p, member.n);
+        if (at == NULL) /* the server did not write it */
+            break;
+        buf_add(out, text.p, (size_t)(at - text.p));
+        title_hide_values(title, &hidden);
+        write_title(buf_span(&hidden), out);
+        text = span_of(at + member.n, text.n - (size_t)(at - text.p) - member.n);
+    }
+    buf_add_span(out, text);
+    buf_release(&member);
+    buf_release(&hidden);
+}
+
 /* Anybody can put anything into the queue of alerts. */
-static bool is_an_alert(struct span payload, struct buf *queue) {
+static bool is_an_alert(struct span payload, struct buf *queue, struct buf *limited) {
     for (size_t i = 0; i < payload.n; i++)
         if (payload.p[i] < ' ')
             return false;
     struct json_error ignored;
     struct json *v = span_is_utf8(payload) ? json_parse(payload, &ignored) : NULL;
     bool is_one = json_is(v, JSON_OBJECT) && json_is(json_get(v, "queue"), JSON_STRING);
-    if (is_one)
+    if (is_one) {
         buf_add_span(queue, json_string(json_get(v, "queue")));
+        write_limited_alert(payload, json_get(v, "causes"), limited);
+    }
     json_free(v);
     return is_one;
 }
@@ -281,8 +341,10 @@ static void look_at_alerts(struct events *e) {
             m.created_at < e->looked_at || m.payload.n > ALERT_BYTES)
             continue;
         buf_init(&queue, SIZE_MAX);
-        if (is_an_alert(m.payload, &queue))
-            put(e, "alert", ACTION_MONITOR, buf_span(&queue), m.payload);
+        buf_clear(&e->text);
+        if (is_an_alert(m.payload, &queue, &e->text))
+            put_versions(e, "alert", ACTION_MONITOR, buf_span(&queue), m.payload,
+                         buf_span(&e->text));
         buf_release(&queue);
     }
 }

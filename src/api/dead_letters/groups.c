@@ -5,9 +5,11 @@
 #include "api/parameters.h"
 #include "api/view.h"
 
+#include "engine/dead_letters/group_list.h"
 #include "model/content/path.h"
 #include "model/fingerprint/fingerprint.h"
 #include "model/fingerprint/group_by.h"
+#include "model/fingerprint/title.h"
 
 /* -- as shown -------------------------------------------------------------------------------- */
 
@@ -76,7 +78,16 @@ static void put_deaths(struct json_writer *w, const char *name, const uint32_t *
     json_end(w, ']');
 }
 
-void view_group(const struct group_view *g, struct distinctions *d, struct json_writer *w) {
+static void put_title(struct json_writer *w, struct span title, bool hides_values) {
+    struct buf text = {.max = SIZE_MAX};
+    if (hides_values)
+        title_hide_values(title, &text);
+    view_text(w, "title", hides_values ? buf_span(&text) : title);
+    buf_release(&text);
+}
+
+void view_group(const struct group_view *g, bool hides_values, struct distinctions *d,
+                struct json_writer *w) {
     char key[GROUP_KEY_SIZE];
     group_key_write(g->key, key);
     json_begin(w, '{');
@@ -86,7 +97,7 @@ void view_group(const struct group_view *g, struct distinctions *d, struct json_
         view_text(w, "source_queue", g->source);
         view_text(w, "stored_in", g->stored_in);
     }
-    view_text(w, "title", g->title);
+    put_title(w, g->title, hides_values);
     view_text_if_any(w, "culprit", g->culprit);
     view_text_if_any(w, "distinction", distinction_of(d, g));
     view_text_or_null(w, "error_class", g->error_class);
@@ -110,6 +121,11 @@ void view_group(const struct group_view *g, struct distinctions *d, struct json_
 
 /* -- one ------------------------------------------------------------------------------------- */
 
+static bool may_read_letters(const struct call *c, const struct group_view *g) {
+    return call_permits(c, ACTION_READ, g->queue) ||
+           (g->stored_in.n > 0 && call_permits(c, ACTION_READ, g->stored_in));
+}
+
 /* The key of the path; false when the reply is set. */
 static bool read_key(struct call *c, uint64_t *ret_key) {
     struct group_view g;
@@ -132,7 +148,7 @@ static void reply_group(struct call *c, uint64_t key) {
     struct json_writer w;
     json_writer_init(&w, c->reply.body);
     struct distinctions d = {.engine = call_engine(c)};
-    view_group(&g, &d, &w);
+    view_group(&g, !may_read_letters(c, &g), &d, &w);
     distinctions_release(&d);
 }
 
@@ -273,26 +289,33 @@ void handle_regroup(struct call *c) {
 /* -- many ------------------------------------------------------------------------------------ */
 
 struct page {
+    const struct call *call;
     struct json_writer w;
     struct distinctions distinctions;
     uint64_t count;
 };
 
+static bool hides_title_values(void *ctx, const struct group_view *g) {
+    const struct page *page = ctx;
+    return !may_read_letters(page->call, g);
+}
+
 static void put_item(void *ctx, const struct group_view *g) {
     struct page *page = ctx;
-    view_group(g, &page->distinctions, &page->w);
+    view_group(g, hides_title_values(page, g), &page->distinctions, &page->w);
     page->count++;
 }
 
 static void reply_groups(struct call *c, const struct group_query *query) {
-    struct page page = {.distinctions.engine = call_engine(c)};
+    struct page page = {.call = c, .distinctions.engine = call_engine(c)};
     struct json_writer *w = &page.w;
     uint64_t total = 0;
     json_writer_init(w, c->reply.body);
     json_begin(w, '{');
     json_name(w, "groups");
     json_begin(w, '[');
-    engine_groups(call_engine(c), c->now, query, put_item, &page, &total);
+    engine_groups_visit(call_engine(c), c->now, query,
+                        (struct group_visitor){put_item, hides_title_values, &page}, &total);
     distinctions_release(&page.distinctions);
     json_end(w, ']');
     view_number(w, "count", page.count);

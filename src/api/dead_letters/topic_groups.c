@@ -87,7 +87,7 @@ static void write_reply(struct counting *k, struct engine *e) {
         if (engine_group(e, k->work.now, k->listed[i].key, &g) != OK)
             continue;
         g.count = k->listed[i].count;
-        view_group(&g, &d, &w);
+        view_group(&g, false, &d, &w);
         count++;
     }
     distinctions_release(&d);

@@ -6,5 +6,6 @@
 #include "engine/dead_letters/letters.h"
 
 /* groups.c */
-void view_group(const struct group_view *g, struct distinctions *d, struct json_writer *w);
+void view_group(const struct group_view *g, bool hides_values, struct distinctions *d,
+                struct json_writer *w);
 void view_audit_entry(const struct audit_entry *entry, struct json_writer *w); /* audit.c */

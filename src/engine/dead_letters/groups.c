@@ -2,11 +2,13 @@
 #include "engine/storage/space.h"
 
 #include "base/mem.h"
+#include "engine/dead_letters/group_list.h"
 #include "engine/dead_letters/group_search.h"
 #include "engine/dead_letters/regroup.h"
 #include "engine/records/types.h"
 #include "engine/reports/late_error.h"
 #include "model/filter/class_name.h"
+#include "model/fingerprint/title.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -498,9 +500,26 @@ static int compare(const void *pa, const void *pb, void *order) {
     return c ? c : order_down(a->group->number, b->group->number);
 }
 
+static bool is_match(const struct engine *e, const struct filter *filter, struct group_view v,
+                     struct group_visitor visitor) {
+    struct buf title = {.max = SIZE_MAX};
+    if (visitor.hides_values != NULL && visitor.hides_values(visitor.ctx, &v)) {
+        title_hide_values(v.title, &title);
+        v.title = buf_span(&title);
+    }
+    const enum verdict verdict = filter_eval(filter, ask_group, &(struct candidate){&e->st, &v});
+    buf_release(&title);
+    return verdict == VERDICT_YES;
+}
+
 void engine_groups(struct engine *e, int64_t now, const struct group_query *query,
                    void (*f)(void *ctx, const struct group_view *g), void *ctx,
                    uint64_t *ret_total) {
+    engine_groups_visit(e, now, query, (struct group_visitor){.visit = f, .ctx = ctx}, ret_total);
+}
+
+void engine_groups_visit(struct engine *e, int64_t now, const struct group_query *query,
+                         struct group_visitor visitor, uint64_t *ret_total) {
     assert(query->limit > 0);
     const struct queue *only = query->queue.n ? queue_by_name(&e->st, query->queue) : NULL;
     *ret_total = 0;
@@ -518,8 +537,7 @@ void engine_groups(struct engine *e, int64_t now, const struct group_query *quer
             continue;
         if (!query->with_empty && v.count + v.open == 0)
             continue;
-        if (query->filter &&
-            filter_eval(query->filter, ask_group, &(struct candidate){&e->st, &v}) != VERDICT_YES)
+        if (query->filter && !is_match(e, query->filter, v, visitor))
             continue;
         found[n++] = (struct listed){g, value_in(query->order, g, v.count, now)};
     }
@@ -527,7 +545,7 @@ void engine_groups(struct engine *e, int64_t now, const struct group_query *quer
     qsort_r(found, n, sizeof *found, compare, &order);
     for (size_t i = query->offset; i < n && i - query->offset < query->limit; i++) {
         struct group_view v = view_of(e, found[i].group, only, now);
-        f(ctx, &v);
+        visitor.visit(visitor.ctx, &v);
     }
     free(found);
     *ret_total = n;

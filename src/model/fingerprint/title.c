@@ -1,4 +1,7 @@
 /* A title begins as the first letter's message, and loses each value that a later letter does not share. */
+#include "model/fingerprint/title.h"
+
+#include "model/content/quotes.h"
 #include "model/fingerprint/cause.h"
 #include "model/fingerprint/lexer.h"
 
@@ -63,6 +66,44 @@ void cause_title(const struct failure_cause *c, bool hides_values, struct buf *o
         add_line(c->fallback_title, FINGERPRINT_TITLE_MAX, out);
     if (out->n == 0)
         buf_add_str(out, "unknown error");
+    end_title(out);
+}
+
+/* The length of the "payload.PATH=" or "header.NAME=" with which the text begins, or 0. */
+static size_t label_bytes(struct span text) {
+    const bool is_label = span_starts_with(text, "payload.") || span_starts_with(text, "header.");
+    const uint8_t *equals = is_label ? memchr(text.p, '=', text.n) : NULL;
+    return equals != NULL ? (size_t)(equals - text.p) + 1 : 0;
+}
+
+/* Appends the labels of splits and of `group_by` without their values, and returns the rest of the title. */
+static struct span add_labels(struct span title, struct buf *out) {
+    while (title.n > 0) {
+        const size_t bracket = title.p[0] == '[';
+        const size_t n = label_bytes(span_of(title.p + bracket, title.n - bracket));
+        if (n == 0)
+            break;
+        buf_add(out, title.p, bracket + n);
+        buf_add_str(out, bracket ? "<s>] " : "<s>");
+        const uint8_t *end = bracket ? memmem(title.p, title.n, "] ", 2) : NULL;
+        const size_t used = end != NULL ? (size_t)(end - title.p) + 2 : title.n;
+        title = span_of(title.p + used, title.n - used);
+    }
+    return title;
+}
+
+void title_hide_values(struct span title, struct buf *out) {
+    buf_clear(out);
+    title = add_labels(title, out);
+    struct failure_cause c = {0};
+    const uint8_t *colon = title.n > 0 ? memmem(title.p, title.n, ": ", 2) : NULL;
+    if (colon != NULL && memchr(title.p, ' ', (size_t)(colon - title.p)) == NULL)
+        c.type = span_of(title.p, (size_t)(colon - title.p));
+    const size_t start = quotes_is_class_name(c.type) && c.type.n > 0 ? c.type.n + 2 : 0;
+    buf_add(out, title.p, start);
+    struct lexer l = lexer_begin(span_of(title.p + start, title.n - start), cause_quotes_names(&c));
+    for (struct lexeme x; lexer_next(&l, &x);)
+        buf_add_span(out, x.kind == LEXEME_VALUE ? span_str(x.placeholder) : x.text);
     end_title(out);
 }
 

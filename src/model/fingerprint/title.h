@@ -1,0 +1,8 @@
+/* The title of a cause for callers that may not read its messages (docs/decisions/0163-titles-for-monitors.md).
+ * Pure functions; any thread. */
+#pragma once
+
+#include "base/bytes.h"
+
+/* Replaces `out` with the title, with a placeholder for each value, also for that of a split or of `group_by`. */
+void title_hide_values(struct span title, struct buf *out);
