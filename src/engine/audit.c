@@ -3,6 +3,7 @@
 #include "engine/engine_int.h"
 #include "engine/masking.h"
 #include "log/record_fields.h"
+#include "model/mask.h"
 
 #include <assert.h>
 
@@ -69,6 +70,13 @@ static bool is_wanted(const struct audit_query *q, const struct audit_entry *ent
            (q->action == 0 || (int)entry->action == q->action);
 }
 
+/* A job is also listed under the other queues of its letters, but its filter may quote the messages of any of them. */
+static void hide_foreign_filter(const struct audit_query *q, struct audit_entry *entry) {
+    if (entry->related.n > 0 && entry->scope.n > 0 &&
+        !queue_patterns_match(q->permitted, entry->queue))
+        entry->scope = span_str(MASK_PLACEHOLDER);
+}
+
 bool read_audit_entry(struct engine *e, uint64_t number, struct audit_entry *ret) {
     const struct audit_place *p = audit_at(&e->st, number);
     assert(p);
@@ -100,6 +108,7 @@ void engine_audit(struct engine *e, const struct audit_query *query,
         (void)read_audit_entry(e, at, &entry);
         if (is_wanted(query, &entry)) {
             mask_audit_entry(e, &entry);
+            hide_foreign_filter(query, &entry);
             f(ctx, &entry);
             found++;
         }
