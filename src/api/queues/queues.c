@@ -7,6 +7,7 @@
 
 #include "alerts/alerts.h"
 #include "api/queues/attention.h"
+#include "engine/alert_state.h"
 #include "engine/routing/topics.h"
 #include "model/policy/alert.h"
 #include "model/policy/policy_report.h"
@@ -216,15 +217,18 @@ void handle_alerts_snooze(struct call *c) {
         field_error_add(errors, "", "seconds", "required", "is required");
     json_free(json);
     struct queue_view q;
-    if (!call_is_valid(c))
+    struct act act = {0};
+    if (!call_actor(c, &act.actor) || !call_is_valid(c))
         return;
     enum err e = engine_queue_brief(call_engine(c), c->queue, &q);
-    if (e != OK)
+    if (e != OK) {
         reply_error(&c->reply, e);
-    else if (alerts_snooze(c->service->alerts, c->queue, c->now, c->now + 1000 * seconds))
+    } else if (alerts_snooze(c->service->alerts, c->queue, c->now, c->now + 1000 * seconds)) {
+        engine_audit_snooze(call_engine(c), c->now, c->queue, seconds, &act);
         reply_queue(c, 200);
-    else
+    } else {
         reply_problem(&c->reply, 409, "no alerts", "the queue's policy has no alerts");
+    }
 }
 
 static void reply_not_empty(struct call *c) {
