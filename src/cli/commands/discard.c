@@ -221,6 +221,8 @@ const struct command cancel_command = {
 static const struct option_spec hurry_options[] = {OPTION_REASON(&bulk.reason), OPTION_END};
 
 static int run_hurry(struct cli *cli, char **args) {
+    verb.columns = verb_columns;
+    verb.column_count = VERB_COLUMN_COUNT;
     return verb_run(&verb, cli, args);
 }
 
