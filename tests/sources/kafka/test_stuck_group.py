@@ -184,6 +184,17 @@ def test_previews_are_masked(stuck, kafka):
         assert [record["value"] for record in records] == ['{"id":1,"card":"[masked]"}', "[masked]", "[masked]", None]
 
 
+def test_the_key_of_a_preview_does_not_repeat_a_masked_value(stuck, kafka):
+    stuck.queue.put(mask=["payload.card"])
+    short, truncated = '{"card":"secret"}', json.dumps({"long": "x" * 300, "card": "secret"})
+    records = [("secret", short), ("secret", truncated), ("plain", short), (None, short)]
+    kafka.produce(stuck.topic, [{"key": key, "value": value, "partition": 1} for key, value in records])
+    stuck.commit(10)
+    eventually(lambda: stuck.stalls() == [(1, 10, 4)])
+    [stall] = stuck.queue.client.get("/sources").json["sources"][0]["status"]["stalls"]
+    assert [record["key"] for record in stall["records"]] == ["[masked]", "[masked]", "plain", None]
+
+
 def test_stalls_fails_if_no_group_is_being_watched(stuck, kafka):
     for change, reason in [(["pause"], "paused"), (["add", kafka.url, "--allow=t", "--replace"], "without --watch")]:
         assert stuck.source(*change).returncode == 0
