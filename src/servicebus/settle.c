@@ -7,7 +7,7 @@
 #define UNDELIVERABLE_DESCRIPTION                                                                  \
     "the receiver marked it as undeliverable, as JMS does if it expires in the client's buffer"
 
-static struct settle item_of(const struct sb_lock *lock) {
+struct settle sb_settle_item(const struct sb_lock *lock) {
     return (struct settle){.action = SETTLE_SUCCEED,
                            .id = lock->id,
                            .lease = lock->lease,
@@ -76,7 +76,7 @@ static struct sb_settlement settlement_of(const struct amqp1_state *state, bool 
 bool sb_settle_prepare(struct servicebus *sb, const struct sb_entity *entity,
                        const struct sb_lock *lock, const struct sb_settlement *s,
                        struct amendment *amendment, struct settle *ret, struct sb_error *error) {
-    *ret = item_of(lock);
+    *ret = sb_settle_item(lock);
     if (s->action == SB_ABANDON) {
         ret->action = SETTLE_FAIL;
         ret->is_generic = true;
@@ -139,8 +139,10 @@ void sb_settle_outcome(struct sb_link *l, const struct amqp1_outcome *o) {
             ? !sb_transaction_settle(l, state->transaction, &lock, &s, &error)
             : !sb_settle(l->sb, &l->entity, &lock, &s, &error)) {
         sb_connection_log_failure(l->connection, "settle", &error);
+        bool is_held = s.is_presettled && state->transaction.p != NULL &&
+                       sb_transaction_hold(l, state->transaction, &lock);
         /* No lease would return the message. A dead letter gets one, because no delivery limit would end a loop. */
-        if (l->consumer.claim.lease_ms == CLAIM_HELD)
+        if (!is_held && l->consumer.claim.lease_ms == CLAIM_HELD)
             settler_add(l->sb->service->settler, l->consumer.source, lock.id, lock.lease,
                         l->entity.is_dead_letter ? SETTLE_EXTEND : SETTLE_RETURN, WAS_TRIED);
         answer.outcome = AMQP1_REJECTED;

@@ -13,6 +13,8 @@ struct sb_settlement {
     bool is_presettled; /* the client has forgotten the delivery, and cannot settle it again */
 };
 
+/* The completion of a locked message. */
+struct settle sb_settle_item(const struct sb_lock *lock);
 /* Translates a settlement for the engine. If it changes properties, ret->amendment is `amendment`, whose spans
  * point into sb->converter. */
 bool sb_settle_prepare(struct servicebus *sb, const struct sb_entity *entity,

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "engine/transaction.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 enum {
@@ -35,6 +36,7 @@ struct sb_transaction {
     int64_t
         expires_at; /* 0 until its first operation, because a JMS session declares one in advance */
     bool is_committed;
+    bool has_expired;         /* it remains until its discharge, for sb_transaction_hold */
     struct sb_error *failure; /* the first reason why it cannot commit, or NULL */
     size_t operation_count, bytes;
     STAILQ_HEAD(operation_queue, operation) operations;
@@ -62,17 +64,24 @@ static void abandon(struct servicebus *sb, const struct queue_settle *s) {
     (void)e;
 }
 
-static void transaction_free(struct servicebus *sb, struct sb_transaction *t) {
+static void clear_operations(struct servicebus *sb, struct sb_transaction *t) {
     for (struct operation *o = STAILQ_FIRST(&t->operations), *next; o != NULL; o = next) {
         next = STAILQ_NEXT(o, link);
         if (o->is_presettled && !t->is_committed)
             abandon(sb, &o->settle);
         operation_free(o);
     }
+    STAILQ_INIT(&t->operations);
     sb->transaction_bytes -= t->bytes;
-    LIST_REMOVE(t, in_connection);
     if (t->expires_at != 0)
         TAILQ_REMOVE(&sb->transactions, t, in_all);
+    t->operation_count = t->bytes = 0;
+    t->expires_at = 0;
+}
+
+static void transaction_free(struct servicebus *sb, struct sb_transaction *t) {
+    clear_operations(sb, t);
+    LIST_REMOVE(t, in_connection);
     free(t->failure);
     free(t);
 }
@@ -81,20 +90,32 @@ void sb_transactions_expire(struct servicebus *sb) {
     for (struct sb_transaction *t = TAILQ_FIRST(&sb->transactions), *next;
          t != NULL && t->expires_at <= service_now(sb->service); t = next) {
         next = TAILQ_NEXT(t, in_all);
-        transaction_free(sb, t);
+        clear_operations(sb, t);
+        t->has_expired = true;
     }
 }
 
-static struct sb_transaction *find(const struct sb_link *l, struct span id,
-                                   struct sb_error *error) {
+static struct sb_transaction *find_any(const struct sb_link *l, struct span id) {
     sb_transactions_expire(l->sb);
     for (struct sb_transaction *t = LIST_FIRST(&l->connection->transactions); t != NULL;
          t = LIST_NEXT(t, in_connection))
         if (span_equal(id, span_of(t->id, sizeof t->id)))
             return t;
-    sb_fail(error, SB_UNKNOWN_TRANSACTION,
-            "The transaction was not declared, or was rolled back after %d seconds.",
-            TIMEOUT_MS / 1000);
+    return NULL;
+}
+
+static bool fail_unknown(struct sb_error *error) {
+    return sb_fail(error, SB_UNKNOWN_TRANSACTION,
+                   "The transaction was not declared, or was rolled back after %d seconds.",
+                   TIMEOUT_MS / 1000);
+}
+
+static struct sb_transaction *find(const struct sb_link *l, struct span id,
+                                   struct sb_error *error) {
+    struct sb_transaction *t = find_any(l, id);
+    if (t != NULL && !t->has_expired)
+        return t;
+    fail_unknown(error);
     return NULL;
 }
 
@@ -105,6 +126,18 @@ static void set_failure(struct sb_transaction *t, const struct sb_error *error) 
         return;
     t->failure = mem_alloc(sizeof *t->failure);
     *t->failure = *error;
+}
+
+static void append(struct sb_transaction *t, struct operation *o, size_t count, size_t bytes) {
+    struct servicebus *sb = t->coordinator->sb;
+    if (t->expires_at == 0) {
+        t->expires_at = service_now(sb->service) + TIMEOUT_MS;
+        TAILQ_INSERT_TAIL(&sb->transactions, t, in_all);
+    }
+    STAILQ_INSERT_TAIL(&t->operations, o, link);
+    t->operation_count += count;
+    t->bytes += bytes;
+    sb->transaction_bytes += bytes;
 }
 
 /* Takes ownership of the operation. */
@@ -118,14 +151,7 @@ static bool add(struct sb_transaction *t, struct operation *o, size_t count, siz
     } else if (sb->transaction_bytes + bytes > ALL_BYTES_MAX) {
         sb_fail(error, SB_SERVER_BUSY, "Open transactions hold too much memory.");
     } else {
-        if (t->expires_at == 0) {
-            t->expires_at = service_now(sb->service) + TIMEOUT_MS;
-            TAILQ_INSERT_TAIL(&sb->transactions, t, in_all);
-        }
-        STAILQ_INSERT_TAIL(&t->operations, o, link);
-        t->operation_count += count;
-        t->bytes += bytes;
-        sb->transaction_bytes += bytes;
+        append(t, o, count, bytes);
         return true;
     }
     operation_free(o);
@@ -185,6 +211,20 @@ bool sb_transaction_settle(struct sb_link *l, struct span id, const struct sb_lo
     return add(t, o, 1, spans_bytes(spans, SPANS), error);
 }
 
+/* The limits do not apply: the number of locked messages bounds these operations. */
+bool sb_transaction_hold(struct sb_link *l, struct span id, const struct sb_lock *lock) {
+    struct sb_transaction *t = find_any(l, id);
+    if (t == NULL)
+        return false;
+    assert(t->failure != NULL || t->has_expired);
+    struct operation *o = operation_new(OPERATION_SETTLE);
+    o->is_presettled = true;
+    o->settle = (struct queue_settle){.queue = l->entity.name, .item = sb_settle_item(lock)};
+    o->memory = spans_keep(&o->settle.queue, 1);
+    append(t, o, 0, 0);
+    return true;
+}
+
 bool sb_transaction_set_state(struct sb_link *l, struct span id, struct span session,
                               const struct span *state, struct sb_error *error) {
     struct sb_transaction *t = find(l, id, error);
@@ -235,7 +275,8 @@ static bool commit(struct servicebus *sb, const struct sb_transaction *t, struct
            sb_fail(error, error->condition, "The transaction was rolled back: %s.",
                    error->condition == SB_MESSAGE_LOCK_LOST
                        ? "a lock has expired, or a message was already settled"
-                       : err_text(e));
+                   : error->condition == SB_NOT_FOUND ? "one of its queues or topics was deleted"
+                                                      : err_text(e));
 }
 
 static bool declare(struct sb_link *l, const struct amqp1_value *fields, struct amqp1_state *state,
@@ -245,10 +286,16 @@ static bool declare(struct sb_link *l, const struct amqp1_value *fields, struct 
         return sb_fail(error, SB_NOT_IMPLEMENTED, "Distributed transactions are not supported.");
     sb_transactions_expire(sb);
     unsigned open = 0;
-    for (const struct sb_transaction *t = LIST_FIRST(&l->connection->transactions); t != NULL;
-         t = LIST_NEXT(t, in_connection))
+    struct sb_transaction *oldest_expired = NULL;
+    for (struct sb_transaction *t = LIST_FIRST(&l->connection->transactions); t != NULL;
+         t = LIST_NEXT(t, in_connection)) {
         open++;
-    if (open >= OPEN_MAX)
+        if (t->has_expired)
+            oldest_expired = t;
+    }
+    if (open >= OPEN_MAX && oldest_expired != NULL)
+        transaction_free(sb, oldest_expired);
+    else if (open >= OPEN_MAX)
         return sb_fail(error, SB_QUOTA_EXCEEDED, "A connection may have %d open transactions.",
                        OPEN_MAX);
     struct sb_transaction *t = mem_alloc(sizeof *t);
@@ -267,11 +314,11 @@ static bool discharge(struct sb_link *l, const struct amqp1_value *fields, struc
     const struct amqp1_value id = amqp1_list_field(fields, 0), fail = amqp1_list_field(fields, 1);
     if (id.type != AMQP1_BINARY || (fail.type != AMQP1_BOOLEAN && fail.type != AMQP1_NULL))
         return sb_fail(error, SB_DECODE_ERROR, "The discharge is malformed.");
-    struct sb_transaction *t = find(l, id.bytes, error);
+    struct sb_transaction *t = find_any(l, id.bytes);
     if (t == NULL)
-        return false;
-    t->is_committed = fail.number == 0 && commit(l->sb, t, error);
-    bool is_done = t->is_committed || fail.number != 0;
+        return fail_unknown(error);
+    t->is_committed = !t->has_expired && fail.number == 0 && commit(l->sb, t, error);
+    bool is_done = t->has_expired ? fail_unknown(error) : t->is_committed || fail.number != 0;
     transaction_free(l->sb, t);
     return is_done;
 }

@@ -12,6 +12,9 @@ bool sb_transaction_send(struct sb_link *l, const struct amqp1_delivery *d,
                          struct sb_error *error) MUST_CHECK;
 bool sb_transaction_settle(struct sb_link *l, struct span id, const struct sb_lock *lock,
                            const struct sb_settlement *s, struct sb_error *error) MUST_CHECK;
+/* After sb_transaction_settle has failed, keeps the message locked until the transaction ends, and then abandons it. If it
+ * returned earlier, the client would receive it again and again in the same transaction. False if `id` is unknown. */
+bool sb_transaction_hold(struct sb_link *l, struct span id, const struct sb_lock *lock) MUST_CHECK;
 /* `state` NULL removes it. */
 bool sb_transaction_set_state(struct sb_link *l, struct span id, struct span session,
                               const struct span *state, struct sb_error *error) MUST_CHECK;

@@ -21,3 +21,12 @@ def test_a_commit_names_a_full_queue(amqp, http, name):
     transaction.send(amqp.sender(name), message())
     with pytest.raises(Refused, match="rolled back: the queue is full"):
         transaction.commit()
+
+
+def test_a_commit_names_a_deleted_queue(amqp, http, name):
+    create_queue(http, name)
+    transaction = Coordinator(amqp).declare()
+    transaction.send(amqp.sender(name), message())
+    http.delete(f"/{name}?api-version=2021-05")
+    with pytest.raises(Refused, match="one of its queues or topics was deleted"):
+        transaction.commit()
