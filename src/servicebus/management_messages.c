@@ -182,6 +182,26 @@ bool sb_peek(const struct sb_request *r, struct sb_reply *reply) {
     return true;
 }
 
+/* Sets NULL if the request needs no session. The SDK for Go names its receiver instead of the session. */
+static bool find_session(const struct sb_request *r, struct sb_session **ret,
+                         struct sb_error *error) {
+    const struct sb_link *l = r->link;
+    const struct amqp1_value id = sb_argument(r, "session-id");
+    const struct amqp1_value receiver =
+        amqp1_map_get(&r->message->application_properties, "associated-link-name");
+    struct queue_view q;
+    *ret = NULL;
+    if (amqp1_is_text(&id))
+        *ret = sb_session_find(l, id.bytes, error);
+    else if (!l->entity.is_dead_letter &&
+             engine_queue_brief(l->sb->service->engine, l->entity.name, &q) == OK &&
+             q.effective->requires_key)
+        *ret = sb_session_find_by_link(l, amqp1_text(&receiver), error);
+    else
+        return true;
+    return *ret != NULL;
+}
+
 bool sb_receive_deferred(const struct sb_request *r, struct sb_reply *reply) {
     struct sb_link *l = r->link;
     struct service *s = l->sb->service;
@@ -195,14 +215,11 @@ bool sb_receive_deferred(const struct sb_request *r, struct sb_reply *reply) {
     claim.worker = span_cut_utf8(claim.worker, LIMIT_WORKER);
     if (claim.count == 0 || !sb_argument_integer(r, "receiver-settle-mode", 0, &mode, error))
         return false;
-    const struct amqp1_value session_id = sb_argument(r, "session-id");
-    struct sb_session *session = NULL;
-    if (amqp1_is_text(&session_id)) {
-        session = sb_session_find(l, session_id.bytes, error);
-        if (session == NULL)
-            return false;
+    struct sb_session *session;
+    if (!find_session(r, &session, error))
+        return false;
+    if (session != NULL)
         claim.lock = sb_session_lock(session);
-    }
     enum err e = l->entity.is_transfer
                      ? ERR_NO_MESSAGE
                      : consumers_fetch_deferred(s->consumers, l->entity.name, &claim,

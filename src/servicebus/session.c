@@ -182,18 +182,29 @@ void sb_session_release(struct sb_link *l) {
     l->session = NULL;
 }
 
-struct sb_session *sb_session_find(const struct sb_link *node, struct span id,
-                                   struct sb_error *error) {
+static struct sb_session *find(const struct sb_link *node, struct span name, bool is_link_name,
+                               struct sb_error *error) {
     for (const struct sb_link *l = LIST_FIRST(&node->connection->links); l != NULL;
          l = LIST_NEXT(l, in_connection)) {
         struct sb_session *s = l->session;
-        if (s != NULL && is_locked(s) && span_equal(buf_span(&s->id), id) &&
+        if (s != NULL && is_locked(s) &&
+            span_equal(is_link_name ? l->amqp->name : buf_span(&s->id), name) &&
             span_equal(l->entity.name, node->entity.name) &&
             engine_key_is_held(engine_of(s), now_of(s), lock_of(s)))
             return s;
     }
     sb_fail(error, SB_SESSION_LOCK_LOST, "This connection does not hold the lock on the session.");
     return NULL;
+}
+
+struct sb_session *sb_session_find(const struct sb_link *node, struct span id,
+                                   struct sb_error *error) {
+    return find(node, id, false, error);
+}
+
+struct sb_session *sb_session_find_by_link(const struct sb_link *node, struct span link_name,
+                                           struct sb_error *error) {
+    return find(node, link_name, true, error);
 }
 
 const struct key_lock *sb_session_lock(const struct sb_session *s) {

@@ -19,6 +19,9 @@ void sb_session_on_locked(struct consumer *c, struct span key);
 /* The session of the entity of `node`, if a receiver of the same connection holds its lock. Else NULL, with an error. */
 struct sb_session *sb_session_find(const struct sb_link *node, struct span id,
                                    struct sb_error *error);
+/* The same for the session of the receiver with this name. */
+struct sb_session *sb_session_find_by_link(const struct sb_link *node, struct span link_name,
+                                           struct sb_error *error);
 const struct key_lock *sb_session_lock(const struct sb_session *s);
 /* Extends the lock, and the leases of all messages that the session holds. The errors are those of engine_key_renew. */
 enum err sb_session_renew(struct sb_session *s) MUST_CHECK;

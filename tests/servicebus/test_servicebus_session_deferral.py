@@ -1,8 +1,9 @@
 """Deferred messages that the receiver of a session has fetched."""
 import pytest
+from proton import uint
 
-from lib.servicebus import create_queue, message
-from lib.servicebus_operations import SESSION_FILTER, T0_MS, Management, move_clock, sequence
+from lib.servicebus import Refused, create_queue, message
+from lib.servicebus_operations import SESSION_FILTER, T0_MS, Management, longs, move_clock, sequence
 
 
 @pytest.fixture
@@ -43,3 +44,24 @@ def test_a_deferred_message_returns_when_its_session_ends(amqp, queue):
         receiver.close()
         receiver = accept(amqp, queue)
         assert receiver.drain() == []
+
+
+def fetch_by_link(amqp, queue, received, link_name):
+    """Returns the status of a request without a session id, as the SDK for Go sends it."""
+    body = {"sequence-numbers": longs(sequence(received)), "receiver-settle-mode": uint(1)}
+    reply = amqp.request(f"{queue.name}/$management", "com.microsoft:receive-by-sequence-number", body,
+                         **{"associated-link-name": link_name})
+    return reply.properties["statusCode"]
+
+
+def test_only_the_holder_of_the_session_can_fetch_its_deferred_message(amqp, queue):
+    receiver, other = accept(amqp, queue), amqp.receiver(queue.name, filters={SESSION_FILTER: "b"})
+    first = receiver.receive()
+    first.defer()
+    with pytest.raises(Refused, match="session-lock-lost"):
+        Management(amqp, queue.name).receive_deferred(sequence(first))
+    assert fetch_by_link(amqp, queue, first, other.link.name) == 404
+    assert fetch_by_link(amqp, queue, first, receiver.link.name) == 200
+    assert queue.counts()["processing"] == 1
+    receiver.close()
+    assert queue.counts()["processing"] == 0
