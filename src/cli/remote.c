@@ -18,6 +18,8 @@ enum {
     CONNECT_TIMEOUT_S = 10,
     PROBE_MS = 1000, /* for one node of a list, in the first round */
     PROBE_PAUSE_MS = 100,
+    IDLE_MAX_S = 118,     /* of a connection that is reused; libcurl's default */
+    WRITE_IDLE_MAX_S = 1, /* a write fails if the server has closed its idle connection */
     PATH_BYTES_MAX = 32 * 1024,
     HEADER_BYTES_MAX = 64 * 1024 * 1024 /* a token's length is the user's */
 };
@@ -31,6 +33,17 @@ static size_t on_body(char *p, size_t size, size_t n, void *ctx) {
     }
     buf_add(&r->received, p, bytes);
     return bytes;
+}
+
+/* If a reused connection closes without a response, libcurl sends the request again on a new one. The server
+ * may have executed the first copy. */
+static int on_send(void *ctx, char *remote_ip, char *local_ip, int remote_port, int local_port) {
+    struct remote *r = ctx;
+    (void)remote_ip, (void)local_ip, (void)remote_port, (void)local_port;
+    if (r->is_write && r->was_sent)
+        return CURL_PREREQFUNC_ABORT;
+    r->was_sent = true;
+    return CURL_PREREQFUNC_OK;
 }
 
 /* A proxy of the environment is for the world outside: never ask it for this machine. */
@@ -89,6 +102,8 @@ void remote_init(struct remote *r, const struct cli *cli) {
     SET(CURLOPT_ERRORBUFFER, r->trouble);
     SET(CURLOPT_WRITEFUNCTION, on_body);
     SET(CURLOPT_WRITEDATA, r);
+    SET(CURLOPT_PREREQFUNCTION, on_send);
+    SET(CURLOPT_PREREQDATA, r);
     if (cli->token != NULL) {
         SET(CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
         SET(CURLOPT_XOAUTH2_BEARER, cli->token);
@@ -111,7 +126,7 @@ static void clear_reply(struct remote *r) {
     json_free(r->reply);
     r->reply = NULL;
     r->status = 0;
-    r->is_too_long = false;
+    r->is_too_long = r->was_sent = false;
     r->trouble[0] = '\0';
     buf_clear(&r->received);
 }
@@ -172,10 +187,17 @@ static void set_url(struct remote *r) {
     buf_release(&url);
 }
 
+static bool is_read(const char *method) {
+    return strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0;
+}
+
 void remote_prepare(struct remote *r, const char *method, int64_t wait_s) {
     if (!r->cli->servers->is_probed)
         (void)remote_select_server(r->cli);
     set_url(r);
+    r->is_write = !is_read(method) && !r->repeats_writes;
+    r->was_sent = false;
+    SET(CURLOPT_MAXAGE_CONN, (long)(r->is_write ? WRITE_IDLE_MAX_S : IDLE_MAX_S));
     SET(CURLOPT_TIMEOUT_MS, (long)(r->cli->timeout_s + wait_s) * 1000L);
     SET(CURLOPT_CUSTOMREQUEST, NULL);
     SET(CURLOPT_HTTPGET, 1L);
@@ -206,6 +228,8 @@ void remote_complete(struct remote *r, CURLcode result) {
     if (r->is_too_long) {
         (void)snprintf(r->trouble, sizeof r->trouble, "the reply is longer than %zu bytes",
                        REMOTE_REPLY_MAX);
+    } else if (result == CURLE_ABORTED_BY_CALLBACK && r->is_write) {
+        (void)snprintf(r->trouble, sizeof r->trouble, "the connection was closed");
     } else if (result == CURLE_COULDNT_CONNECT && os_errno(r) != 0) {
         (void)snprintf(r->trouble, sizeof r->trouble, "%s", strerror((int)os_errno(r)));
         r->trouble[0] = (char)tolower((unsigned char)r->trouble[0]); /* it goes on a sentence */
@@ -284,13 +308,8 @@ bool remote_refresh_token(struct remote *r) {
 bool remote_fail_over(struct remote *r, const char *method, unsigned attempt) {
     if (remote_refresh_token(r))
         return true;
-    /* libcurl reconnects when a reused connection breaks, so a connect error alone does not prove that
-     * nothing was sent. */
-    long sent_bytes = 1;
-    (void)curl_easy_getinfo(r->easy, CURLINFO_REQUEST_SIZE, &sent_bytes);
     struct span title = reply_text(r->reply, "title");
-    bool had_no_effect = strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0 ||
-                         (r->status == 0 && sent_bytes == 0) || span_equal_str(title, "draining") ||
+    bool had_no_effect = is_read(method) || !r->was_sent || span_equal_str(title, "draining") ||
                          span_equal_str(title, "no leader");
     if (!is_unavailable(r) || !had_no_effect || attempt > r->cli->servers->count ||
         !remote_select_server(r->cli))
@@ -444,7 +463,29 @@ static const char *advice_unreached(const struct remote *r) {
     return " (is it running? --server or NIXIE_SERVER sets the address)";
 }
 
+/* 502 and 504 come from a proxy that got no response itself. */
+bool remote_outcome_is_unknown(const struct remote *r) {
+    return r->is_write && r->was_sent && !r->is_too_long &&
+           (r->status == 0 || r->status == 502 || r->status == 504);
+}
+
+static void explain_unknown_outcome(const struct remote *r, struct buf *out) {
+    if (r->status == 0) {
+        buf_printf(out, "no response from %s: ", r->server);
+        text_escape(span_str(r->trouble), TEXT_ONE_LINE, out);
+    } else {
+        buf_printf(out, "%s answered %ld", r->server, r->status);
+    }
+    buf_add_str(out, "; the request may have taken effect, so check before you repeat it");
+    if (r->result == CURLE_GOT_NOTHING && span_starts_with(span_str(r->server), "http:"))
+        buf_add_str(out, advice_unreached(r));
+}
+
 void remote_explain(const struct remote *r, struct buf *out) {
+    if (remote_outcome_is_unknown(r)) {
+        explain_unknown_outcome(r, out);
+        return;
+    }
     if (r->status == 0 && r->is_too_long) {
         buf_add_str(out, r->trouble);
         return;

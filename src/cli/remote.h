@@ -28,6 +28,9 @@ struct remote {
     struct json *reply; /* of the newest reply, NULL when it is no JSON */
     long status;        /* of the newest reply, 0 when there was none */
     bool is_too_long;
+    bool repeats_writes; /* set by the owner: each of its requests may safely take effect twice */
+    bool is_write;       /* the newest request must not be sent twice */
+    bool was_sent;       /* the newest request, at least in part */
     char trouble[CURL_ERROR_SIZE]; /* why there was none */
     CURLcode result;               /* of the newest request, as libcurl names it */
 };
@@ -83,6 +86,9 @@ int64_t reply_number(const struct json *v, const char *name, int64_t otherwise);
 static inline bool remote_is_success(const struct remote *r) {
     return r->status >= 200 && r->status <= 299;
 }
+
+/* Whether the newest request was a write that failed, but may have taken effect. */
+bool remote_outcome_is_unknown(const struct remote *r);
 
 /* Appends why it failed, one line, harmless on a terminal. Not after success. */
 void remote_explain(const struct remote *r, struct buf *out);

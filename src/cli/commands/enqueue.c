@@ -290,8 +290,9 @@ static int send_lines(struct remote *r, const struct enqueue *e, struct lines_ru
             show_progress(run, true);
         const uint64_t last_line = in->count - (run->has_line ? run->blank_left + 1 : 0);
         char what[400];
-        (void)snprintf(what, sizeof what, "%s: lines %llu to %llu were not enqueued", e->queue,
-                       (unsigned long long)run->last_line + 1, (unsigned long long)last_line);
+        (void)snprintf(what, sizeof what, "%s: lines %llu to %llu %s", e->queue,
+                       (unsigned long long)run->last_line + 1, (unsigned long long)last_line,
+                       remote_outcome_is_unknown(r) ? "are unconfirmed" : "were not enqueued");
         int code = remote_check(r, what);
         if (code >= 0)
             return code;
@@ -315,8 +316,10 @@ static int enqueue_lines(struct remote *r, const struct enqueue *e) {
     input_lines_release(&in);
     show_progress(&run, true);
     if (code >= 0 && run.sent > 0) {
-        cli_error(r->cli, "%s: the first %llu lines are enqueued, the rest is not", e->queue,
-                  (unsigned long long)run.last_line);
+        cli_error(r->cli, "%s: the first %llu lines are enqueued, %s", e->queue,
+                  (unsigned long long)run.last_line,
+                  remote_outcome_is_unknown(r) ? "and the unconfirmed ones may be"
+                                               : "the rest is not");
         code = CLI_PARTLY;
     } else if (code < 0) {
         cli_note(r->cli, "%s: %llu messages enqueued", e->queue, (unsigned long long)run.sent);

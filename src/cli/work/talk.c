@@ -14,6 +14,7 @@ void work_talk_init(struct work *w) {
     assert(w->multi != NULL);
     remote_init(&w->poll.remote, w->cli);
     remote_init(&w->settle.remote, w->cli);
+    w->poll.remote.repeats_writes = w->settle.remote.repeats_writes = true;
 }
 
 static void leave(struct work *w, struct talk *x) {
