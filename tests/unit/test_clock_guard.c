@@ -238,6 +238,31 @@ static void other_nodes_prolong_the_grace_period(void) {
     rig_end(&r);
 }
 
+/* Starting again with another offset is what a failover does. */
+static void a_node_with_a_slow_clock_does_not_move_time_back(void) {
+    struct rig r;
+    begin(&r);
+    engine_clock_compare(r.engine, r.now, JUMP);
+    CHECK_EQ(engine_clock_status(r.engine).jump_ms, JUMP);
+    offset_ms = -JUMP;
+    start(&r);
+    CHECK(r.now >= true_ms && is_in_grace(&r));
+    rig_end(&r);
+}
+
+static void the_jump_of_a_node_with_a_fast_clock_is_undone(void) {
+    struct rig r;
+    begin(&r);
+    pass(&r, HOUR);
+    offset_ms = 5 * MINUTE;
+    start(&r);
+    engine_clock_compare(r.engine, r.now, offset_ms);
+    offset_ms = 0;
+    start(&r);
+    CHECK(r.now == true_ms && !is_in_grace(&r));
+    rig_end(&r);
+}
+
 int main(void) {
     RUN(a_session_keeps_its_order);
     RUN(a_breaker_that_opened_in_the_future_closes);
@@ -246,5 +271,7 @@ int main(void) {
     RUN(a_step_back_beyond_the_jump_undoes_only_the_jump);
     RUN(a_purge_removes_withheld_messages);
     RUN(other_nodes_prolong_the_grace_period);
+    RUN(a_node_with_a_slow_clock_does_not_move_time_back);
+    RUN(the_jump_of_a_node_with_a_fast_clock_is_undone);
     return check_done();
 }

@@ -60,9 +60,12 @@ static int64_t grace_ends_at(const struct engine *e) {
 
 void engine_clock_compare(struct engine *e, int64_t now, int64_t lead_ms) {
     bool was_disputed = e->clock.is_disputed;
+    e->clock.lead_ms = lead_ms;
     e->clock.is_disputed = lead_ms >= CLOCK_SKEW_MIN_MS;
+    /* The other clocks may be the wrong ones, so only a gap in the log counts as a jump to undo. */
+    const int64_t jump_ms = MIN(lead_ms, e->clock.start_gap_ms);
     if (e->clock.is_disputed && !was_disputed)
-        begin_grace(e, now, MAX(e->st.identity.clock.jump_ms, lead_ms));
+        begin_grace(e, now, MAX(e->st.identity.clock.jump_ms, jump_ms));
 }
 
 void engine_clock_release(struct engine *e, int64_t now, const struct act *act) {
@@ -99,6 +102,7 @@ static int64_t move_back(struct engine *e, struct steady_clock *c, int64_t dista
     c->from_ms -= distance_ms;
     c->ahead_ms -= distance_ms;
     e->clock.heartbeat_at = now + HEARTBEAT_MS;
+    e->clock.start_gap_ms = 0;
     e->first_tick_at = MIN(e->first_tick_at, now);
     e->forward_paused_until = 0;
     engine_came_back(e, now, 0);
@@ -112,9 +116,9 @@ int64_t engine_clock_reset(struct engine *e, struct steady_clock *c, const struc
 
 /* T3 */
 static int64_t follow_correction(struct engine *e, struct steady_clock *c, int64_t jump_min_ms) {
-    if (!grace_is_active(&e->st) || c->ahead_ms < CLOCK_JUMP_MIN_MS)
-        return c->now;
     const int64_t jump_ms = e->st.identity.clock.jump_ms;
+    if (!grace_is_active(&e->st) || MIN(c->ahead_ms, jump_ms) < CLOCK_JUMP_MIN_MS)
+        return c->now;
     const int64_t distance_ms = c->ahead_ms <= jump_ms + CLOCK_JUMP_MIN_MS ? c->ahead_ms : jump_ms;
     const struct act act = {.actor = span_str("system"),
                             .reason = span_str("the system clock was corrected")};
@@ -134,8 +138,9 @@ int64_t engine_clock_start(struct engine *e, struct steady_clock *c, int64_t sys
         review_begin(e);
     else if (s->seen_at)
         review_begin_at_keys(e);
-    if (last > 0 && now - last >= CLOCK_DOWNTIME_MIN_MS)
-        begin_grace(e, now, s->jump_ms + now - last);
+    e->clock.start_gap_ms = last > 0 ? now - last : 0;
+    if (e->clock.start_gap_ms >= CLOCK_DOWNTIME_MIN_MS)
+        begin_grace(e, now, s->jump_ms + e->clock.start_gap_ms);
     /* After a correction, the downtime looks like a remainder of the jump. */
     now = follow_correction(e, c, CLOCK_DOWNTIME_MIN_MS);
     e->clock.heartbeat_at = now + HEARTBEAT_MS;
@@ -182,13 +187,13 @@ int64_t clock_guard_tick(struct engine *e, int64_t now) {
 
 struct clock_status engine_clock_status(const struct engine *e) {
     const struct clock_state *s = &e->st.identity.clock;
-    return (struct clock_status){.grace_since = s->grace_since,
-                                 .grace_until =
-                                     s->grace_since ? s->grace_since + e->clock.grace_ms : 0,
-                                 .jump_ms = s->jump_ms,
-                                 .is_disputed = e->clock.is_disputed,
-                                 .is_restored = s->restored_before != 0,
-                                 .is_correcting = s->reset_at != 0};
+    return (struct clock_status){
+        .grace_since = s->grace_since,
+        .grace_until = s->grace_since ? s->grace_since + e->clock.grace_ms : 0,
+        .jump_ms = s->grace_since && e->clock.is_disputed ? e->clock.lead_ms : s->jump_ms,
+        .is_disputed = e->clock.is_disputed,
+        .is_restored = s->restored_before != 0,
+        .is_correcting = s->reset_at != 0};
 }
 
 const char *clock_status_cause(const struct clock_status *status) {

@@ -18,6 +18,8 @@ struct time_review {
 struct clock_guard {
     int64_t grace_ms;
     int64_t heartbeat_at; /* 0 = engine_clock_start was not called */
+    int64_t start_gap_ms; /* from the last record to engine_clock_start */
+    int64_t lead_ms;      /* of the system clock over all other nodes */
     bool is_disputed;     /* the system clock is ahead of all other nodes */
     bool is_unsaved;      /* the log had no room for the current clock state */
     struct time_review review;
