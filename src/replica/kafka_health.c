@@ -18,10 +18,11 @@ static const struct kafka_error kinds[KAFKA_ERROR_KINDS] = {
         {.kind = "authentication",
          .advice = "check the credentials and certificates in kafka-properties",
          .is_critical = true},
-    [KAFKA_ERROR_PRODUCE] = {.kind = "produce",
-                             .advice =
-                                 "check the Write permission and max.message.bytes of the topic",
-                             .is_critical = true},
+    [KAFKA_ERROR_PRODUCE] =
+        {.kind = "produce",
+         .advice = "check the Write permission and max.message.bytes of the topic; "
+                   "after \"Invalid timestamp\", check the clocks of the node and the broker",
+         .is_critical = true},
     [KAFKA_ERROR_CONSUME] = {.kind = "consume",
                              .advice =
                                  "check the Read permission of the topic and the broker's disk",

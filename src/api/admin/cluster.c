@@ -45,7 +45,7 @@ static void hand_over(struct call *c, struct span node, const struct act *act) {
     case HAND_OVER_UNFIT:
         reply_problem(
             &c->reply, 409, "node is unfit",
-            "node %s cannot lead: it is unreachable, its disk is full, or its log is incomplete",
+            "node %s cannot lead: it is unreachable, its disk is full or hung, or its log is incomplete",
             name);
         return;
     }
