@@ -17,6 +17,8 @@
 #define BACKOFF_MS_MIN 100
 #define BACKOFF_MS_MAX 60000
 #define THROTTLE_GRACE_MS 3600000 /* throttling that lasts longer is treated as failure */
+#define THROTTLE_GAP_MS                                                                            \
+    900000 /* longer than any call: after such a break, throttling starts anew */
 
 /* The part of the ready set that probes are taken from. A round is one half-open period. */
 struct probe_search {
@@ -30,6 +32,8 @@ struct probe_search {
 struct throttle {
     int64_t until;      /* 0 = messages may be delivered */
     int64_t since;      /* the first pushback after the last success; 0 = none */
+    int64_t last_until; /* the end of the last wait */
+    int64_t resent_at;  /* the last time that a former dead letter failed for the first time here */
     int64_t backoff_ms; /* the last wait that the consumer did not specify */
     bool is_requested;  /* the consumer specified this wait, so a success does not end it */
     bool is_stalled;    /* a whole round had no success */
@@ -178,19 +182,25 @@ void engine_queue_unthrottle(struct engine *e, struct span queue) {
     }
 }
 
+/* The start of the current period of throttling, or 0. A queue that had nothing to deliver was not throttled. */
+static int64_t throttled_since(const struct throttle *t, int64_t now) {
+    return now - t->last_until <= THROTTLE_GAP_MS ? t->since : 0;
+}
+
 /* With a `wait_ms` of 0 it backs off. The failures of concurrent deliveries double the backoff only once. */
 static void throttle(struct engine *e, struct queue *q, int64_t now, int64_t wait_ms,
                      struct span cause) {
     throttle_due(e, q, now);
     struct guard_and_tally *both = both_of(q);
     struct throttle *t = &both->throttle;
+    t->since = throttled_since(t, now);
     if (!t->until) {
         t->is_stalled = t->since != 0;
         t->backoff_ms = MIN(MAX(2 * t->backoff_ms, BACKOFF_MS_MIN), BACKOFF_MS_MAX);
         t->until = now + (wait_ms > 0 ? wait_ms : t->backoff_ms);
         both->tally.throttles++;
     }
-    t->until = MAX(t->until, now + wait_ms);
+    t->until = t->last_until = MAX(t->until, now + wait_ms);
     t->is_requested |= wait_ms > 0;
     t->since = t->since ? t->since : now;
     cause = span_cut_utf8(cause, sizeof t->cause);
@@ -229,15 +239,27 @@ struct throttle_view throttle_view_of(const struct queue *q) {
     return (struct throttle_view){t->until, t->since, span_of(t->cause, t->cause_bytes)};
 }
 
+/* The start of a failing message's grace period. `first_failed_at` outlasts a redrive and a move to a dead-letter queue, and
+ * a message has no room for a second time, so the former dead letters of a queue share one. */
+static int64_t note_failure(const struct engine *e, const struct slot *s, int64_t now) {
+    const struct letter *l = slot_letter(&e->st, s);
+    if (l == NULL)
+        return slot_extra(&e->st, s)->first_failed_at;
+    struct throttle *t = &both_of(queue_at(&e->st, s->queue))->throttle;
+    if (!t->resent_at || s->deliveries == l->deliveries_before + 1)
+        t->resent_at = now;
+    return t->resent_at;
+}
+
 bool pushback_excuses(const struct engine *e, const struct slot *s, int64_t now,
                       enum pushback pushback) {
     const struct queue *q = queue_at(&e->st, s->queue);
+    const int64_t message_since = q->effective.is_push ? note_failure(e, s, now) : 0;
     if (pushback == PUSHBACK_GONE) /* a sample that bypassed the pause would be repeated at once */
         return !q->paused_at || (int64_t)s->updated_at <= q->paused_at;
     if (pushback != PUSHBACK_THROTTLED)
         return false;
-    const int64_t queue_since = throttle_of(q)->since;
-    const int64_t message_since = slot_extra(&e->st, s)->first_failed_at;
+    const int64_t queue_since = throttled_since(throttle_of(q), now);
     return (!queue_since || now - queue_since <= THROTTLE_GRACE_MS) &&
            (!message_since || now - message_since <= THROTTLE_GRACE_MS);
 }

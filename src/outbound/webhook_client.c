@@ -5,6 +5,7 @@
 #include "outbound/webhook_client.h"
 
 #include "base/clock.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/redact.h"
 #include "net/loop.h"
@@ -27,6 +28,7 @@ struct webhook_client {
     struct address_rules rules; /* this, proxy and ca_file are constant while the thread runs */
     struct proxy proxy;
     char *ca_file;
+    uint64_t ca_hash; /* of the file's content */
     struct call_list added;
     bool is_running;
     pthread_t thread;
@@ -205,17 +207,33 @@ void webhook_client_free(struct webhook_client *c) {
     free(c);
 }
 
+static uint64_t hash_of_file(const char *path) {
+    FILE *file = path != NULL ? fopen(path, "re") : NULL;
+    uint64_t hash = 0;
+    if (file == NULL)
+        return hash;
+    uint8_t block[4096];
+    for (size_t n = sizeof block; n == sizeof block;) {
+        n = fread(block, 1, sizeof block, file);
+        hash = hash64(span_of(block, n), hash);
+    }
+    fclose(file);
+    return hash;
+}
+
 void webhook_client_configure(struct webhook_client *c, const struct address_rules *rules,
                               const char *ca_file) {
     struct proxy proxy;
     proxy_get_current(&proxy);
+    const uint64_t ca_hash = hash_of_file(ca_file);
     if (memcmp(&c->rules, rules, sizeof *rules) == 0 && strcmp(c->proxy.url, proxy.url) == 0 &&
         strcmp(c->proxy.exceptions, proxy.exceptions) == 0 &&
-        span_equal(span_str(c->ca_file), span_str(ca_file)))
+        span_equal(span_str(c->ca_file), span_str(ca_file)) && c->ca_hash == ca_hash)
         return;
     webhook_client_stop(c);
     c->rules = *rules;
     c->proxy = proxy;
+    c->ca_hash = ca_hash;
     free(c->ca_file);
     c->ca_file = ca_file != NULL ? mem_strdup(ca_file) : NULL;
 }

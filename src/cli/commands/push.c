@@ -70,6 +70,8 @@ static int show(const struct cli *cli, const struct json *queue, struct span sec
         cli_note(cli, "give the secret to the receiver now: it cannot be shown again");
     if (json_is(json_get(queue, "paused"), JSON_OBJECT))
         cli_note(cli, "the queue is paused: nixie resume restarts delivery");
+    else if (span_equal_str(reply_text(json_get(queue, "breaker"), "state"), "open"))
+        cli_note(cli, "the circuit breaker is open: nixie resume restarts delivery at once");
     return code;
 }
 
