@@ -11,6 +11,8 @@
 #include "engine/sources/sources_int.h"
 #include "engine/storage/damage_int.h"
 
+#include <sys/param.h>
+
 #define REFUSAL_CLASS "RedriveRefused"
 enum { RECHECK_MIN_MS = 250, RECHECK_MAX_MS = 30000 };
 
@@ -106,13 +108,23 @@ struct span outbound_topic(struct engine *e, const struct slot *s) {
     return j && j->image.to_name.n > 0 ? j->image.to_name : destination_of(e, s).topic;
 }
 
+/* The messages of a batch share a timestamp, so the low bits order them by the time until their first death: in
+ * milliseconds for 35 minutes, and then in seconds. */
+static uint64_t rank_of_times(int64_t timestamp, int64_t died_at) {
+    enum { DELAY_BITS = 22, EXACT_MS = 1 << (DELAY_BITS - 1) };
+    const int64_t time = MIN(timestamp, (int64_t)UPDATED_AT_MOST - 1), ms = MAX(died_at - time, 0);
+    const int64_t delay = ms < EXACT_MS ? ms : EXACT_MS + MIN(ms / 1000, EXACT_MS - 1);
+    return (uint64_t)time << DELAY_BITS | (uint64_t)delay;
+}
+
 uint64_t outbound_rank(struct engine *e, const struct slot *s) {
     struct record_message m;
     struct source_origin origin;
-    int64_t rank = -1;
-    if (read_origin(e, s, &m, &origin) && (m.key.n > 0 || origin.partition >= 0))
-        rank = origin.offset >= 0 ? origin.offset : origin.timestamp;
-    return (uint64_t)(rank >= 0 ? rank : m.created_at) + 1;
+    bool is_ordered = read_origin(e, s, &m, &origin) && (m.key.n > 0 || origin.partition >= 0);
+    if (is_ordered && origin.offset >= 0)
+        return (uint64_t)origin.offset + 1;
+    bool has_timestamp = is_ordered && origin.timestamp >= 0;
+    return rank_of_times(has_timestamp ? origin.timestamp : m.created_at, m.created_at) + 1;
 }
 
 void outbound_edit_origin(struct engine *e, struct record_message *copy, const struct edit *edit) {

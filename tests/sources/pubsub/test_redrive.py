@@ -160,6 +160,18 @@ def test_a_key_is_sent_in_the_order_of_first_publication(nixie, broker, proxy):
     assert broker.take(broker.work, 3) == ["a", "b", "c"]
 
 
+def test_a_batch_is_sent_in_the_order_of_its_deaths(nixie, broker, proxy):
+    replace_work(broker, ackDeadlineSeconds=600)
+    origin = {DEAD_LETTER + "Subscription": broker.work, DEAD_LETTER + "TopicPublishTime": "2024-08-24T10:35:00.812+00:00"}
+    deaths = [("ZA==", "13:00:01"), ("Yw==", "13:00:00"), ("Yg==", "10:35:02.002"), ("YQ==", "10:35:02.001")]
+    proxy.hooks["pull"] = first(pulled(*({"data": data, "orderingKey": "k", "attributes": origin, "publishTime": f"2024-08-24T{at}Z"}
+                                         for data, at in deaths)))
+    proxy.hooks["acknowledge"] = first((200, {}))
+    nixie.collect(4)
+    nixie.redrive()
+    assert broker.take(broker.work, 4) == ["a", "b", "c", "d"]
+
+
 # -- second deaths --------------------------------------------------------------------------------------------------------------
 
 
