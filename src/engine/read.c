@@ -34,6 +34,7 @@ void view_set_record(struct message_view *v, const struct record_message *m) {
     v->key = m->key;
     v->parent_id = m->parent_id;
     v->origin_id = m->origin_id;
+    v->failed_id = m->source.queue == 0 ? m->failed_id : 0; /* a redrive clears the source */
     v->publish_id = m->publish_id;
     v->origin = m->origin;
     v->first_origin = m->first_origin;

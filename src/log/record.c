@@ -228,7 +228,7 @@ size_t record_message_put(uint8_t meta[static RECORD_META_MAX], const struct rec
     if (r->image.crowd)
         put64(&o, r->crowd_key);
     unsigned more = (r->is_emptied ? MESSAGE_IS_EMPTIED : 0U) |
-                    (r->origin_id ? MESSAGE_HAS_ORIGIN_ID : 0U) |
+                    (r->origin_id || r->failed_id ? MESSAGE_HAS_ORIGIN_ID : 0U) |
                     (r->image.untried ? MESSAGE_HAS_UNTRIED : 0U) |
                     (r->publish_id ? MESSAGE_HAS_PUBLISH_ID : 0U) |
                     (r->source.queue ? MESSAGE_HAS_SOURCE : 0U) |
@@ -238,8 +238,10 @@ size_t record_message_put(uint8_t meta[static RECORD_META_MAX], const struct rec
     if (!more && !r->damaged_at)
         return o.n;
     put8(&o, more);
-    if (r->origin_id)
+    if (r->origin_id || r->failed_id)
         put64(&o, r->origin_id);
+    if (!r->origin_id && r->failed_id)
+        put64(&o, r->failed_id);
     put_untried(&o, &r->image);
     if (r->publish_id)
         put64(&o, r->publish_id);
@@ -254,6 +256,14 @@ size_t record_message_put(uint8_t meta[static RECORD_META_MAX], const struct rec
     if (r->damaged_at)
         put64(&o, r->damaged_at);
     return o.n;
+}
+
+/* The flags are used up, so an `origin_id` of 0 announces a `failed_id`. */
+static void get_other_id(struct in *in, unsigned flags, struct record_message *ret) {
+    if ((flags & MESSAGE_HAS_ORIGIN_ID) && (ret->origin_id = get64(in)) == 0) {
+        ret->failed_id = get64(in);
+        in->bad |= ret->failed_id == 0;
+    }
 }
 
 enum err record_message_get(struct span meta, struct span data, struct record_message *ret) {
@@ -279,7 +289,7 @@ enum err record_message_get(struct span meta, struct span data, struct record_me
     bool has_more = in.left.n > 0;
     unsigned more = has_more ? get8(&in) : 0;
     ret->is_emptied = (more & MESSAGE_IS_EMPTIED) != 0;
-    ret->origin_id = more & MESSAGE_HAS_ORIGIN_ID ? get64(&in) : 0;
+    get_other_id(&in, more, ret);
     ret->image.untried = more & MESSAGE_HAS_UNTRIED ? get16(&in) : 0;
     ret->publish_id = more & MESSAGE_HAS_PUBLISH_ID ? get64(&in) : 0;
     if (more & MESSAGE_HAS_SOURCE)

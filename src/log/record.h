@@ -218,8 +218,10 @@ struct record_message {
     uint64_t parent_id;  /* of what it is an edited copy of, 0 = none */
     uint64_t publish_id; /* format 3: shared by the copies of a published message; 0 = none */
     uint64_t origin_id;  /* imported: the id it had, when it could not keep that; 0 = none */
-    struct span trail;   /* where it was dead-lettered before: struct trail_entry (record.c) */
-    struct span origin;  /* name of the queue it was accepted in, when that is another */
+    /* Format 4: of a further copy of a dead letter, the first id of the message that failed; 0 = none. Excludes origin_id. */
+    uint64_t failed_id;
+    struct span trail;  /* where it was dead-lettered before: struct trail_entry (record.c) */
+    struct span origin; /* name of the queue it was accepted in, when that is another */
     /* format 3: the origin of the message of which this is a fan-out copy, if that is not `origin` */
     struct span first_origin;
     struct span headers, key;

@@ -187,7 +187,9 @@ struct message_view {
     uint64_t parent_id;  /* of what it is an edited copy of */
     uint64_t publish_id; /* shared by the copies of a published message, or 0 */
     uint64_t origin_id;  /* the id it had where it was imported from, when that is another */
-    struct span origin;  /* the queue it was accepted in, when that is another */
+    uint64_t
+        failed_id; /* of the message in whose place this copy of its dead letter was redriven, or 0 */
+    struct span origin;              /* the queue it was accepted in, when that is another */
     struct span first_origin, trail; /* as in struct record_message; they select masks */
     enum discard_reason discard_reason;
     struct span envelope; /* packed (model/metadata/envelope.h), or empty */

@@ -200,7 +200,7 @@ void push_request_init(struct push_request *r, const struct push_template *t,
     /* The creation time distinguishes an imported message from a local one with the same first id. */
     snprintf(r->id, sizeof r->id, "msg_%016" PRIx64 "_%" PRIu64,
              hash64(span_str("webhook-id"), context->salt ^ (uint64_t)m->created_at),
-             message_first_id(m));
+             m->failed_id != 0 ? m->failed_id : message_first_id(m));
 
     struct buf scratch;
     buf_init(&scratch, SIZE_MAX);

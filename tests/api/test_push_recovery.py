@@ -1,4 +1,4 @@
-"""Webhook delivery after an outage: the grace period of throttling, a replaced CA file and an open circuit breaker."""
+"""Webhook delivery after an outage: the grace period of throttling, the id of a redriven copy, a replaced CA file and an open circuit breaker."""
 import ssl
 import subprocess
 
@@ -68,6 +68,36 @@ def test_the_hour_of_a_queue_starts_again_after_a_break(client, endpoint, idle, 
     eventually(lambda: q.read(first)["status"] == "dead")
     client.now = at(3600 + idle)
     assert status_after(q, q.enqueue(), endpoint, 429) == status
+
+
+def test_a_redriven_copy_has_the_webhook_id_of_the_original(client, endpoint):
+    def call(status):
+        q.counts()
+        return endpoint.take().respond(status).headers["webhook-id"]
+
+    client.put("/topics/failures", {"type": "fanout"})
+    audit, paging = client.queue("audit"), client.queue("paging")
+    for subscriber in (audit, paging):
+        subscriber.put()
+        client.put(f"/topics/failures/subscriptions/{subscriber.name}", {})
+    q = pushing(client, endpoint.url, dead_letter_topic="failures")
+    q.enqueue()
+    original = call(500)
+    for _ in range(2):  # a copy, and a copy of that copy
+        eventually(q.letters)
+        audit.succeed(audit.claim())
+        client.close()
+        client.server.restart(kill=True)
+        q.replay(q.letters()[0])
+        assert call(500) == original
+
+    eventually(q.letters)
+    audit.succeed(audit.claim())
+    letter, = q.letters()
+    pushing(client, endpoint.url, paging.name, breaker=None)
+    assert call(410).endswith(f"_{letter['id']}")  # its own, in the subscription
+    q.edit(letter, payload="edited")
+    assert call(200).rpartition("_")[2] != original.rpartition("_")[2]
 
 
 def test_the_command_mentions_an_open_breaker(client, endpoint):

@@ -37,6 +37,14 @@ void copy_death(const struct message_image *from, struct message_image *to) {
                                        .version = VERSION_NONE};
 }
 
+void copy_failed_id(const struct engine *e, const struct record_message *from,
+                    struct record_message *to) {
+    const uint64_t first_id = from->origin_id ? from->origin_id : from->id;
+    to->failed_id = 0;
+    if (from->source.queue && to->created_at == from->created_at && log_allows_format(e->log, 4))
+        to->failed_id = from->failed_id ? from->failed_id : first_id;
+}
+
 struct carried_death carried_death_begin(struct engine *e, const struct slot *s, int64_t now,
                                          struct record_message *m) {
     const struct letter *l = slot_letter(&e->st, s);
@@ -53,6 +61,7 @@ struct carried_death carried_death_begin(struct engine *e, const struct slot *s,
     m->origin = original.origin;
     m->first_origin = original.first_origin;
     m->source = original.source;
+    copy_failed_id(e, &original, m);
     if (l->group && !to->effective.archive.is_set)
         group_append_inherited(e, now, to, l, &m->image);
     uint64_t error = slot_extra(&e->st, s)->error;

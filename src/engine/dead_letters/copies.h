@@ -16,6 +16,9 @@ struct record_event copy_report(struct record_event report);
 
 /* Gives `to` the reason, time and counters of the death in `from`, but no cause group. */
 void copy_death(const struct message_image *from, struct message_image *to);
+/* Gives a copy the original's webhook-id for its redrive, unless their creation times, and so their ids, differ anyway. */
+void copy_failed_id(const struct engine *e, const struct record_message *from,
+                    struct record_message *to);
 
 /* A dead letter that is forwarded, or restored by a seek, becomes a new message `m` that carries the same death. The first
  * function changes `m`. Both write to the open frame, together at most COPY_ROOM, and do nothing if `s` carries no death. */

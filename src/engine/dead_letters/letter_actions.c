@@ -55,6 +55,8 @@ static void enter_destination(const struct engine *e, const struct slot *s, cons
     const struct entry_request request = {
         .ttl_ms = saved.ttl_ms ? saved.ttl_ms : -1, .priority = saved.priority, .is_resent = true};
     message_enter(e, to, now, request, m);
+    if (m->source.queue && slot_source(&e->st, s).n == 0) /* a copy that has failed on its own */
+        m->failed_id = 0;
     m->source = (struct source_image){0};
     m->image.max_retries = saved.max_retries;
     m->image.expires_at = expiry_of_sent(to, now, m->ttl_ms);
@@ -384,6 +386,7 @@ void copy_of(struct engine *e, const struct slot *s, int64_t now, struct record_
     const struct letter *l = slot_letter(&e->st, s);
     const struct line_place *p = s->by_hand ? NULL : slot_line_place(&e->st, s);
     const struct queue *q = queue_at(&e->st, s->queue);
+    m->failed_id = 0;
     m->parent_id = m->id;
     m->origin_id = m->publish_id = m->shared_payload = 0;
     const struct message_view original = mask_view_of(e, s, m);

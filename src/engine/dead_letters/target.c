@@ -301,6 +301,7 @@ static void append_copies(struct engine *e, int64_t now, const struct move *move
         copy.idempotency_until = 0;
         copy.parent_id = 0;
         copy.origin_id = 0;
+        copy_failed_id(e, &t->message, &copy);
         copy.origin = span_of(from->name, from->name_bytes);
         if (copy.first_origin.n == 0 && !span_equal(first, copy.origin) &&
             log_allows_format(e->log, 3))
@@ -333,6 +334,8 @@ static struct span take_source(const struct engine *e, const struct slot *s,
         return source;
     if (s->state != STATE_DEAD)
         return m->origin; /* it leaves a delay queue */
+    if (m->source.queue)  /* a copy that was never redriven has failed on its own */
+        m->failed_id = 0;
     source_save(queue_at(&e->st, s->queue), m);
     return letter_owner(e, s);
 }
