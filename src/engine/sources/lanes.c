@@ -138,12 +138,29 @@ uint64_t lanes_count(const struct engine *e, uint32_t job) {
     return count;
 }
 
+/* Removes failed letters that have died again meanwhile: no round does that while their job is stopped. */
+static bool is_failing(const struct engine *e, struct source_lanes *all, struct send_lane *lane) {
+    for (struct lane_letter *l = TAILQ_FIRST(&lane->letters), *next; l && lane->failed > 0;
+         l = next) {
+        next = TAILQ_NEXT(l, link);
+        if (l->backoff_ms == 0)
+            continue;
+        if (l->is_in_flight || lane_letter_slot(e, l))
+            return true;
+        lane_letter_remove(all, l);
+    }
+    return false;
+}
+
 const char *engine_lanes_error(struct engine *e, struct span name) {
     const struct queue *q = queue_by_name(&e->st, name);
-    for (const struct send_lane *lane = q ? TAILQ_FIRST(&lanes_of(e, q)->lanes) : NULL; lane;
-         lane = TAILQ_NEXT(lane, link))
-        if (lane->failed > 0)
+    struct source_lanes *all = q ? lanes_of(e, q) : NULL;
+    for (struct send_lane *lane = all ? TAILQ_FIRST(&all->lanes) : NULL, *next; lane; lane = next) {
+        next = TAILQ_NEXT(lane, link);
+        if (is_failing(e, all, lane))
             return lane->error;
+        lane_prune(all, lane);
+    }
     return NULL;
 }
 
