@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 enum { ANSWER_MS = 30000 };
+enum { NAMES_MS = 1000 }; /* short, because a new queue would receive copies until it is noticed */
 
 /* -- recent answers -------------------------------------------------------------------------- */
 
@@ -121,11 +122,21 @@ static bool look_up_key(struct rabbit_router *r, struct span key, bool *ret_name
     return true;
 }
 
+static void refresh_names(struct rabbit_router *r) {
+    if (clock_awake_ms() < r->names_expire_at)
+        return;
+    r->names_expire_at = clock_awake_ms() + NAMES_MS;
+    r->names_queue = (struct rabbit_answers){0};
+    json_free(r->queues);
+    r->queues = rabbit_has_management(r->client->context->config)
+                    ? rabbit_management_list(r->client, "queues", "name")
+                    : NULL;
+}
+
 /* A queue that has the key as its name would receive a copy. */
 bool rabbit_router_choose_default(struct rabbit_router *r, struct span queue,
                                   struct rabbit_route *routes, size_t count) {
-    if (r->queues == NULL && rabbit_has_management(r->client->context->config))
-        r->queues = rabbit_management_list(r->client, "queues", "name");
+    refresh_names(r);
     struct rabbit_request *requests = mem_alloc(count * sizeof *requests);
     struct rabbit_request **request_of = mem_alloc(count * sizeof(struct rabbit_request *)),
                           *end = requests;

@@ -30,8 +30,8 @@ struct rabbit_answers {
 struct rabbit_router {
     struct rabbit_client *client;
     struct rabbit_answers has_exchange, names_queue;
-    struct json *queues; /* from the management API */
-    int64_t expires_at;
+    struct json *queues;                 /* from the management API */
+    int64_t expires_at, names_expire_at; /* the latter for `names_queue` and `queues` */
 };
 
 /* Forgets the broker's answers, and frees the memory. */
