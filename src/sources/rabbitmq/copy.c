@@ -20,10 +20,15 @@ static bool delivers_to_all(struct span type) {
            span_equal_str(type, "topic") || span_equal_str(type, "headers");
 }
 
+/* False if the name is too long. */
+static bool name_copy(const struct source_config *config, struct rabbit_queue *q) {
+    return snprintf(q->copy, sizeof q->copy, RABBIT_COPY_PREFIX "%s.%s", config->name, q->name) <=
+           RABBIT_NAME_MAX;
+}
+
 static bool check_queue(struct source_context *context, const struct rabbit_topology *t,
                         struct rabbit_queue *q) {
-    if (snprintf(q->copy, sizeof q->copy, RABBIT_COPY_PREFIX "%s.%s", context->config->name,
-                 q->name) > RABBIT_NAME_MAX)
+    if (!name_copy(context->config, q))
         return source_fail(context, "the name of the queue %s is too long for a copy", q->name);
     bool is_bound = false;
     for (size_t i = 0; i < json_count(t->bindings); i++) {
@@ -81,6 +86,44 @@ static uint32_t write_binding(struct rabbit_client *c, uint16_t channel,
     return AMQP_QUEUE_BIND_OK_METHOD;
 }
 
+static uint32_t write_unbinding(struct rabbit_client *c, uint16_t channel,
+                                const struct rabbit_request *r) {
+    const struct json *binding = r->argument, *arguments = json_get(binding, "arguments");
+    amqp_queue_unbind_t unbind = {.queue = method_bytes(r->queue),
+                                  .exchange = method_bytes(member_text(binding, "source")),
+                                  .routing_key = method_bytes(member_text(binding, "routing_key"))};
+    if (json_is(arguments, JSON_OBJECT))
+        unbind.arguments = table_from_json(c->pool, arguments);
+    method_write(&c->out, channel, AMQP_QUEUE_UNBIND_METHOD, &unbind);
+    return AMQP_QUEUE_UNBIND_OK_METHOD;
+}
+
+/* RabbitMQ sorts the arguments of a binding. */
+static bool has_same_arguments(const struct json *a, const struct json *b) {
+    const struct json *arguments[] = {json_get(a, "arguments"), json_get(b, "arguments")};
+    struct buf texts[] = {{.max = SIZE_MAX}, {.max = SIZE_MAX}};
+    for (size_t i = 0; i < 2; i++)
+        if (json_is(arguments[i], JSON_OBJECT))
+            json_dump(arguments[i], &texts[i]);
+    const bool is_same = span_equal(buf_span(&texts[0]), buf_span(&texts[1]));
+    buf_release(&texts[0]);
+    buf_release(&texts[1]);
+    return is_same;
+}
+
+static bool has_binding_like(const struct rabbit_topology *t, const char *queue,
+                             const struct json *model) {
+    for (size_t i = 0; i < json_count(t->bindings); i++) {
+        const struct json *b = json_at(t->bindings, i);
+        if (is_binding_of(b, queue) &&
+            span_equal(member_text(b, "source"), member_text(model, "source")) &&
+            span_equal(member_text(b, "routing_key"), member_text(model, "routing_key")) &&
+            has_same_arguments(b, model))
+            return true;
+    }
+    return false;
+}
+
 static void add_requests(const struct rabbit_topology *t, const struct rabbit_queue *q,
                          struct buf *queues, struct buf *bindings) {
     struct rabbit_request request = {.write = write_queue, .queue = span_str(q->copy)};
@@ -103,9 +146,32 @@ static bool run(struct rabbit_client *c, const struct buf *list) {
     return ok;
 }
 
+/* A binding that only the copy still has would keep messages from an alternate exchange, or from being returned. */
+static bool remove_stale_bindings(struct rabbit_client *c, const struct rabbit_topology *t,
+                                  struct rabbit_queues *list) {
+    struct buf requests = {.max = SIZE_MAX};
+    for (struct rabbit_queue *q = list->items; q < list->items + list->count; q++) {
+        if (q->is_live || !name_copy(t->config, q))
+            continue;
+        struct rabbit_request request = {.write = write_unbinding, .queue = span_str(q->copy)};
+        for (size_t i = 0; i < json_count(t->bindings); i++) {
+            request.argument = json_at(t->bindings, i);
+            if (is_binding_of(request.argument, q->copy) &&
+                !has_binding_like(t, q->name, request.argument))
+                buf_add(&requests, &request, sizeof request);
+        }
+    }
+    const bool ok = run(c, &requests);
+    buf_release(&requests);
+    return ok;
+}
+
 bool rabbit_copies_declare(struct rabbit_client *c, struct rabbit_topology *t,
                            struct rabbit_queues *list) {
-    if (!rabbit_copies_check(c, t, list))
+    if (!c->context->config->copies)
+        return true;
+    if (!rabbit_topology_load(t, c) || !remove_stale_bindings(c, t, list) ||
+        !rabbit_copies_check(c, t, list))
         return false;
     struct buf queues = {.max = SIZE_MAX}, bindings = {.max = SIZE_MAX};
     for (size_t i = 0; i < list->count; i++)
