@@ -74,6 +74,16 @@ bool rabbit_topology_settings(const struct rabbit_topology *t, struct span queue
     return true;
 }
 
+bool rabbit_queue_dead_letters_overflow(const struct rabbit_client *c, struct span queue) {
+    if (!rabbit_has_management(c->context->config))
+        return false;
+    struct json *q = rabbit_management_queue(c, queue, "arguments,effective_policy_definition");
+    const bool result = span_equal_str(text_setting(q, "x-overflow"), "reject-publish-dlx") &&
+                        text_setting(q, "x-dead-letter-exchange").p != NULL;
+    json_free(q);
+    return result;
+}
+
 /* -- routes ---------------------------------------------------------------------------------- */
 
 struct trace {

@@ -27,6 +27,9 @@ struct rabbit_settings {
 bool rabbit_topology_settings(const struct rabbit_topology *t, struct span queue,
                               struct rabbit_settings *ret);
 
+/* Asks the management API whether the queue dead-letters the messages that it rejects when it is full. False if unknown. */
+bool rabbit_queue_dead_letters_overflow(const struct rabbit_client *c, struct span queue);
+
 /* What becomes of a message that is dead-lettered in a queue, and again in each queue that it reaches. */
 struct rabbit_fate {
     bool is_collected; /* it reaches a queue that the source collects */

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "sources/rabbitmq/destination.h"
+#include "sources/rabbitmq/topology.h"
 
 #include "wire/amqp/content.h"
 
@@ -154,9 +155,22 @@ static bool publish(struct writer *w, struct source_delivery *d, const struct ra
     return rabbit_flush(c);
 }
 
+/* With the overflow setting reject-publish-dlx, each rejected attempt adds a copy to the dead-letter queue. Refuses the
+ * leading repeats for such a queue, and returns true if there were any. */
+static bool refuse_repeats(const struct writer *w, struct source_delivery *d, size_t count) {
+    if (!d[0].may_be_repeat || !rabbit_queue_dead_letters_overflow(w->client, d[0].topic))
+        return false;
+    for (size_t i = 0; i < count && d[i].may_be_repeat; i++)
+        refuse(&d[i], "not repeated, because the queue has reject-publish-dlx; an earlier attempt "
+                      "may have left a copy in it or in its dead-letter queue");
+    return true;
+}
+
 bool rabbit_writer_send(void *writer, struct source_delivery *deliveries, size_t count) {
     struct writer *w = writer;
     const struct span queue = deliveries[0].topic;
+    if (refuse_repeats(w, deliveries, count))
+        return true;
     /* RabbitMQ delivers every attempt that an alarm has blocked, even if its connection was closed. A repeat therefore waits
      * for the alarm to end. It begins with one message, because a whole round may not fit into the socket's buffers. */
     w->client->outwaits_alarm = deliveries[0].may_be_repeat;
@@ -166,7 +180,9 @@ bool rabbit_writer_send(void *writer, struct source_delivery *deliveries, size_t
     for (size_t bytes = 0; n < count && n < ROUND_MAX; n++) {
         const struct source_record *r = &deliveries[n].record;
         bytes += r->value.n + r->metadata.headers.n;
-        if (n > 0 && bytes > ROUND_BYTES)
+        /* A repeat behind a first attempt waits for a round in which refuse_repeats() sees it. */
+        if (n > 0 &&
+            (bytes > ROUND_BYTES || (deliveries[n].may_be_repeat && !deliveries[0].may_be_repeat)))
             break;
         w->routes[n] = (struct rabbit_route){
             .record = r, .key = rabbit_message_routing_key(r, queue, deliveries[n].is_return)};
