@@ -108,16 +108,20 @@ static void check_length(const struct rabbit_topology *t, struct source_destinat
         const uint64_t total = (uint64_t)MAX(queue->messages, 0) + d->letters;
         const size_t typical_bytes = d->example_count > 0 ? d->examples[0].value.n : 0;
         const char *overflow = s.drops_head ? "drops the oldest (drop-head)" : "rejects new ones";
+        const char *loss = s.drops_head && s.dead_letter_exchange.p == NULL
+                               ? " It has no dead-letter exchange, so dropped messages are lost."
+                               : "";
         if (s.max_length >= 0 && total > (uint64_t)s.max_length)
             source_destination_report(d, FINDING_WARNING,
                                       "The queue %.*s holds %" PRId64 " of at most %" PRId64
-                                      " messages, and %s when it is full.",
-                                      TEXT(d->topic), queue->messages, s.max_length, overflow);
+                                      " messages, and %s when it is full.%s",
+                                      TEXT(d->topic), queue->messages, s.max_length, overflow,
+                                      loss);
         else if (s.max_bytes >= 0 && total * typical_bytes > (uint64_t)s.max_bytes)
             source_destination_report(d, FINDING_WARNING,
                                       "The queue %.*s may exceed its limit of %" PRId64
-                                      " bytes, and %s when it is full.",
-                                      TEXT(d->topic), s.max_bytes, overflow);
+                                      " bytes, and %s when it is full.%s",
+                                      TEXT(d->topic), s.max_bytes, overflow, loss);
         return;
     }
     for (size_t i = 0; i < d->example_count; i++) {
@@ -130,6 +134,17 @@ static void check_length(const struct rabbit_topology *t, struct source_destinat
             return;
         }
     }
+}
+
+/* Returned letters wait in their queue, usually without a consumer. */
+static void check_expiry(const struct rabbit_topology *t, struct source_destination *d) {
+    struct rabbit_settings s;
+    if (rabbit_topology_settings(t, d->topic, &s) && s.ttl_ms >= 0)
+        source_destination_report(d, FINDING_WARNING,
+                                  "The queue %.*s has a time to live of %" PRId64
+                                  " ms, after which RabbitMQ %s the returned letters.",
+                                  TEXT(d->topic), s.ttl_ms,
+                                  s.dead_letter_exchange.p != NULL ? "dead-letters" : "deletes");
 }
 
 /* Reports the first letter whose second failure would not be collected. Without the topology, a letter's first failure
@@ -230,8 +245,10 @@ static bool check(struct rabbit_router *router, const struct rabbit_topology *t,
     if (!check_routes(router, d, has_exchange, routes, count))
         return false;
     check_length(t, d, queue);
-    if (d->is_return)
+    if (d->is_return) {
+        check_expiry(t, d);
         return true;
+    }
     check_consumers(t, d, queue);
     check_way_back(t, d, routes, count);
     const int64_t ms = retry_ms(t, d);
