@@ -252,6 +252,9 @@ static void pack_envelope(struct span stored, struct span properties, struct buf
 
 void source_dialect_prepare(const struct source_config *config, struct source_record *r,
                             struct buf *scratch) {
+    /* A skipped record comes from its own topic, so it has no envelope or failure headers to remove. */
+    if (r->origin.read_from.n + r->origin.dialect.n == 0 && broker_of(config) == DIALECT_KAFKA)
+        return;
     struct letter l;
     letter_init(&l, config, r);
     const struct dialect_message m = dialect_prepare(&l.view);

@@ -79,6 +79,12 @@ bool identity_is_known(const struct engine *e, const struct queue *q,
     return item->identity.n > 0 && find(e, key_hash(q->number | IDENTITY_SALT, item->identity));
 }
 
+bool identity_has_letter(const struct engine *e, const struct queue *q,
+                         const struct source_item *item) {
+    const struct slot *s = recall(e, q, key_hash(q->number | IDENTITY_SALT, item->identity));
+    return s && s->state != STATE_DISCARDED;
+}
+
 void identity_append(struct engine *e, int64_t now, const struct queue *q,
                      const struct source_item *item, uint64_t id) {
     bool is_live = item->reason == REASON_NONE;
@@ -132,6 +138,11 @@ static bool identifies_record(const struct source_origin *o, struct span key, bo
     return o->message_id.n > 0 || (o->offset >= 0 && (!is_log || o->partition >= 0 || key.n > 0));
 }
 
+/* An edit may have changed only headers, so copies are equal only within a job, or if jobs apply the same patch. */
+static uint64_t edit_identity(const struct job *j) {
+    return j->image.patch.n > 0 ? hash64(j->image.patch, 0) : j->number;
+}
+
 struct hash128 record_identity(struct engine *e, const struct slot *s, const struct message_view *m,
                                struct span topic, bool is_log) {
     const struct queue *q = queue_at(&e->st, s->queue);
@@ -140,7 +151,6 @@ struct hash128 record_identity(struct engine *e, const struct slot *s, const str
     if (!source_origin_unpack(m->provenance, &o) || source_origin_returns_to(&o, topic) ||
         !identifies_record(&o, m->key, is_log))
         return (struct hash128){0};
-    /* A patch may have changed only the headers of a copy. */
     const bool is_edited = may_be_edited(e, q, m->parent_id);
     if (j ? j->image.is_return : is_edited || !is_log)
         return (struct hash128){0};
@@ -151,7 +161,7 @@ struct hash128 record_identity(struct engine *e, const struct slot *s, const str
         hash64(o.message_id, (uint64_t)o.offset),
         (uint64_t)o.timestamp,
         hash64(m->payload, hash64(m->key, metadata_unpack(m->envelope).flags)),
-        is_edited ? j->number : 0};
+        is_edited ? edit_identity(j) : 0};
     return key_hash(q->number | RECORD_SALT, span_of(parts, sizeof parts));
 }
 

@@ -326,7 +326,9 @@ static bool append_item(const struct frame *f, struct source_item item, const st
     struct engine *e = f->engine;
     const struct span provenance = item.provenance;
     struct source_origin origin;
-    bool is_known = identity_is_known(e, f->queue, &item);
+    /* A group that was rewound can be stuck at a record whose earlier letter is gone. */
+    bool is_known = f->intake->skipped_by ? identity_has_letter(e, f->queue, &item)
+                                          : identity_is_known(e, f->queue, &item);
     if ((is_known && !item.is_identity_weak) || identity_is_imported(e, f->queue, &item))
         return false;
     bool has_returned = p->lineage.letter && slot_is_outbound(&e->st, p->lineage.letter);

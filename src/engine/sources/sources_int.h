@@ -25,6 +25,9 @@ struct round_letter;
 /* Each _append takes topic_key_bytes() of the open frame. */
 bool identity_is_known(const struct engine *e, const struct queue *q,
                        const struct source_item *item);
+/* The same, unless its letter has been discarded or removed since. */
+bool identity_has_letter(const struct engine *e, const struct queue *q,
+                         const struct source_item *item);
 void identity_append(struct engine *e, int64_t now, const struct queue *q,
                      const struct source_item *item, uint64_t id);
 /* An imported letter brings no positions with it, so its record is recognized when a source reads it. */

@@ -49,6 +49,7 @@ static bool store(struct source_context *context, const struct skip_request *r,
             kafka_sent_id(record.origin.topic, r->partition, record.origin.offset, sent_id);
         record.origin.consumer = span_str(r->group);
         record.is_dead = true;
+        record.has_dialect_applied = true; /* any failure headers describe an earlier failure */
         record.reason = REASON_MANUAL;
         record.error_class = r->error_class;
         record.error = r->error;

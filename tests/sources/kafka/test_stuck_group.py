@@ -8,6 +8,7 @@ from confluent_kafka import Producer
 from api.test_alerts import Receiver
 from lib.client import Client
 from lib.kafka_client import TIMEOUT, unique
+from lib.kafka_source import KafkaSource, spring
 from lib.observe import eventually, findings, metric
 from lib.server import run
 
@@ -217,3 +218,24 @@ def test_retry_and_order_advice_is_given_only_for_live_topics(stuck, kafka):
     assert "D04" in findings(stuck.queue.client)
     done = stuck.cli("source", "add", "new", *live)
     assert done.returncode == 0 and "order per key" not in done.stdout
+
+
+def test_skipped_record_is_not_read_as_a_dead_letter_of_a_framework(kafka, start):
+    topic, group = kafka.create_topic(), unique("g")
+    kafka.produce(topic, [{"value": '{"event": 1}', "headers": spring("elsewhere", 7)}, '{"event": 2}'])
+    kafka.commit(group, topic, 0)
+    source = KafkaSource(start(test_clock=False), kafka, options={"unwrap": "event"}, allow=[topic]).add()
+    source.call("POST", source.path + "/skip", {"group": group, "topic": topic, "partition": 0, "offsets": [0, 1]})
+    assert [(m["error_class"], m["source"]["topic"], m["source"]["offset"]) for m in source.letters(2)] == [("Skipped", topic, n) for n in (0, 1)]
+    source.wait_job(source.redrive(), sent=2)
+    records = kafka.records(topic)
+    assert [(r.value(), r.headers()[:-1]) for r in records[2:]] == [(r.value(), r.headers() or []) for r in records[:2]]
+
+
+def test_record_is_stored_again_if_its_earlier_letter_was_discarded(stuck):
+    assert stuck.skip("--yes").returncode == 0
+    [letter] = stuck.queue.letters()
+    assert stuck.cli("discard", "orders", str(letter["id"]), "--why", "other").returncode == 0
+    stuck.commit(2)
+    assert stuck.skip("--yes").returncode == 0
+    assert stuck.state() == (3, [2])
