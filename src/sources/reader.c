@@ -9,6 +9,7 @@
 #include "sources/runner.h"
 
 #include "base/mem.h"
+#include "engine/sources/samples.h"
 #include "engine/storage/memory.h"
 #include "net/loop.h"
 #include "sources/batch.h"
@@ -252,6 +253,8 @@ static uint64_t read_activity(struct source_reader *r) {
         if (letters_left(runner) == 0)
             source_text_copy("The source has collected its `max`, and takes no more dead letters.",
                              runner->progress.warning);
+        if (r->activity.progress.lost > 0)
+            engine_sample_report_loss(runner->service->engine, runner->name);
         runner->totals.lost += r->activity.progress.lost;
         r->activity.progress.lost = 0;
     }

@@ -81,6 +81,19 @@ void engine_sample_report(struct engine *e, int64_t now, uint32_t job,
     }
 }
 
+void engine_sample_report_loss(struct engine *e, struct span name) {
+    for (uint32_t i = 0; i < e->st.job_count; i++) {
+        struct job *j = e->st.jobs[i];
+        if (!needs_evidence(j) || j->image.counts.open == 0 ||
+            !span_equal(j->image.queue_name, name))
+            continue;
+        j->sending.verdict = VERDICT_UNPROVEN;
+        text_replace(
+            &j->sending.waiting_for,
+            span_str("the broker deleted unread records, which may have been second failures"));
+    }
+}
+
 bool sample_keeps_open(const struct job *j, int64_t now) {
     return needs_evidence(j) && (j->sending.verdict == VERDICT_NONE || now < j->sending.passes_at);
 }

@@ -26,3 +26,5 @@ struct sample_report {
 };
 void engine_sample_report(struct engine *e, int64_t now, uint32_t job,
                           const struct sample_report *report);
+/* The source has lost records, so its open samples cannot pass. */
+void engine_sample_report_loss(struct engine *e, struct span name);

@@ -21,6 +21,7 @@ struct topic {
     rd_kafka_topic_t *handle;
     struct kafka_partition **partitions; /* by id */
     int32_t partition_count;
+    bool may_exist; /* false once Kafka has reported that it is deleted */
 };
 
 struct kafka_subscription {
@@ -39,7 +40,7 @@ struct kafka_subscription {
     rd_kafka_queue_t *commit_results;
     bool commits, needs_commit, is_committing;
     rd_kafka_resp_err_t commit_error;
-    const char *denied_topic; /* one that the source names, but may not describe */
+    const char *denied_topic; /* one that the source names or has read, but may not describe */
 };
 
 struct receipt_entry {
@@ -175,6 +176,7 @@ static void add_partition(struct kafka_subscription *s, struct topic *t) {
 
 static bool update_topic(struct kafka_subscription *s, const rd_kafka_metadata_topic_t *metadata) {
     struct topic *t = find_or_add_topic(s, metadata->topic);
+    t->may_exist = true;
     while (t->partition_count < metadata->partition_cnt) {
         if (s->partition_count == PARTITIONS_MAX)
             return source_fail(s->consumer.client.context,
@@ -205,15 +207,18 @@ static bool find_denied_topic(struct kafka_subscription *s, const rd_kafka_metad
     const struct source_config *config = client->context->config;
     struct source_names names = s->use == KAFKA_TOPIC_DEAD ? config->dead : config->live;
     s->denied_topic = NULL;
-    for (size_t i = 0; i < names.count && s->denied_topic == NULL; i++) {
-        if (kafka_topic_use_of(config, names.items[i]) != s->use || is_listed(all, names.items[i]))
+    for (size_t i = 0; i < names.count; i++)
+        if (kafka_topic_use_of(config, names.items[i]) == s->use)
+            find_or_add_topic(s, names.items[i])->may_exist = true;
+    for (struct topic *t = s->topics; t != NULL && s->denied_topic == NULL; t = t->next) {
+        const char *name = rd_kafka_topic_name(t->handle);
+        if (!t->may_exist || is_listed(all, name))
             continue;
-        const rd_kafka_metadata_t *metadata =
-            kafka_client_metadata(client, find_or_add_topic(s, names.items[i])->handle);
+        const rd_kafka_metadata_t *metadata = kafka_client_metadata(client, t->handle);
         if (metadata == NULL)
             return false;
-        if (metadata->topics[0].err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED)
-            s->denied_topic = names.items[i];
+        t->may_exist = metadata->topics[0].err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED;
+        s->denied_topic = t->may_exist ? name : NULL;
         rd_kafka_metadata_destroy(metadata);
     }
     return true;

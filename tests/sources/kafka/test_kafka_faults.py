@@ -284,3 +284,29 @@ def test_hung_broker_delays_nothing_else_and_its_crash_loses_nothing(own, kafka,
     own.produce(dlt, numbered(300, 300))
     assert_each_once(source, 600)
     assert sorted(int(record.value()) for record in own.records(topic)) == list(range(1000, 1030))
+
+
+def test_topic_of_a_pattern_is_reported_while_kafka_hides_it(own, server):
+    dlt = own.create_topic()
+    own.produce(dlt, ["first"])
+    source = KafkaSource(server, own, dead=[dlt + "*"]).add()
+    source.letters(1)
+    Topic(own.cluster, dlt).deny("All")
+    source.wait_status(warning=f"{dlt}: the user lacks the Read permission", lag=None)
+    Topic(own.cluster, dlt).allow("All")
+    source.wait_status(warning=None, lag=0)
+
+
+def test_sample_has_no_evidence_once_unread_dead_letters_are_deleted(own, server):
+    topic, dlt, group = own.create_topic(), own.create_topic(), unique()
+    own.commit(group, topic, 1)
+    own.produce(dlt, [{"value": str(n), "headers": spring(topic, 100 + n, group=group)} for n in range(2)])
+    source = KafkaSource(server, own, dead=[dlt], allow=[topic], observe_seconds=3600).add()
+    source.letters(2)
+    job = source.redrive(sample=1)
+    source.wait_status(sent=1, unsent=0)
+    server.stop()
+    own.produce(dlt, ["second failure"])
+    Topic(own.cluster, dlt).delete_records(3)
+    server.start()
+    source.wait_job(job, waiting_for="the broker deleted unread records, which may have been second failures")
