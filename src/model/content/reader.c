@@ -56,6 +56,8 @@ static bool mask_payload(struct message_reader *r, struct message_view *m,
         r->content.error != NULL || (last->root == NULL && last->text.n > MASK_PAYLOAD_BYTES);
     r->quotes.is_incomplete =
         r->quotes.is_unread || (last->root == NULL && content_is_unreadable(last->text));
+    /* Without its schema, the words of a broker's binary record are not its values. */
+    r->quotes.is_unread |= r->quotes.is_incomplete && (m->decoded != NULL || m->provenance.n > 0);
     const bool is_masked = mask_content(mask, &r->content, is_numbered, &r->quotes.hidden);
     const struct layer *first = &r->content.layers[0];
     r->source = first->text;

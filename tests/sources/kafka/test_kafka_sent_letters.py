@@ -56,3 +56,22 @@ def test_probe_warns_if_another_source_collects_the_topic(kafka, start):
     warning = f"The source {first.name} also collects"
     assert warning in str(KafkaSource(first.server, kafka, dead=[dlt]).probe().json["notes"])
     assert warning not in str(first.probe().json["notes"])
+
+
+def test_jobs_with_one_patch_send_the_letters_of_one_record_once(kafka, start):
+    topic, dlt = kafka.create_topic(), kafka.create_topic()
+    kafka.produce(dlt, [{"value": "{}", "headers": spring(topic, 100, group=group)} for group in "abc"])
+    source = KafkaSource(start(test_clock=False), kafka, dead=[dlt], allow=[topic], observe_seconds=3600).add()
+    source.letters(3)
+    for group, tenant in zip("abc", "xxy", strict=True):
+        patch = [{"op": "set", "path": "header.tenant", "value": tenant}]
+        job = source.call("POST", "/redrives", {"queue": source.name, "filter": f"consumer:{group}", "patch": patch})
+        source.wait_job(job, sent=1, unsent=0)
+    assert [dict(record.headers())["tenant"] for record in kafka.records(topic)] == [b"x", b"y"]
+
+
+def test_key_does_not_reveal_a_masked_field_of_a_record_without_its_schema(kafka, start):
+    topic = kafka.create_topic()
+    record = {"key": CARD, "value": b"\0\0\0\0\7\x20" + CARD.encode() + b"2", "headers": spring(topic, 100) + [("card", CARD)]}
+    _, letter = collect(kafka, start, topic, record, policy={"mask": ["payload.card"]})
+    assert CARD not in json.dumps(letter) and letter["source"]["topic"] == topic
