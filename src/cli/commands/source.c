@@ -341,7 +341,7 @@ static int act(struct remote *r, const struct action *action, const char *name) 
     if (action == &actions[SUB_REMOVE])
         cli_note(
             r->cli,
-            "a redrive no longer reaches the broker; to put letters back, add the source again and run nixie source return");
+            "a redrive no longer reaches the broker; add the source again to redrive its letters or, if collecting removed them from the broker, to put them back with nixie source return");
     bool prints = r->reply != NULL && (action->result == NULL || r->cli->format != FORMAT_TABLE);
     return prints ? out_only(r->cli, r->reply) : CLI_DONE;
 }
