@@ -284,6 +284,7 @@ struct comparison {
     bool is_at_first_position;
     unsigned other_headers; /* of an unmarked record */
     int64_t created_at;
+    int64_t partition, offset; /* the first position of the sent letter */
 };
 
 static struct comparison compare(struct engine *e, const struct slot *s,
@@ -312,7 +313,9 @@ static struct comparison compare(struct engine *e, const struct slot *s,
         .is_at_first_position =
             is_at_origin && returned.partition == sent.partition && returned.offset == sent.offset,
         .other_headers = other_headers,
-        .created_at = m.created_at};
+        .created_at = m.created_at,
+        .partition = sent.partition,
+        .offset = sent.offset};
 }
 
 /* `was_sent`: the item's id or mark shows that it is a record that Nixie sent. Otherwise, one that names a new place in a
@@ -338,6 +341,24 @@ static const struct slot *find_by_content(struct engine *e, const struct queue *
         }
     }
     return best;
+}
+
+/* A consumer can write several letters for one record, and does so again if the sent record fails. Finds another letter
+ * of the record that was sent together with `first`, which has returned already. */
+static const struct slot *find_sibling(struct engine *e, const struct queue *q,
+                                       const struct source_intake *in,
+                                       const struct source_item *item, const struct slot *first) {
+    const struct comparison f = compare(e, first, in, item);
+    for (uint64_t i = 0; f.partition >= 0 && f.offset >= 0 && i < EQUAL_CONTENTS_MAX; i++) {
+        const struct slot *s = recall(e, q, content_hash(q, item->digest, i));
+        if (!is_observed(e, s) || slot_letter(&e->st, s)->job != slot_letter(&e->st, first)->job)
+            continue;
+        const struct comparison c = compare(e, s, in, item);
+        if (c.is_same_topic && c.is_same_consumer && c.is_same_content &&
+            c.partition == f.partition && c.offset == f.offset)
+            return s;
+    }
+    return NULL;
 }
 
 struct lineage identity_trace(struct engine *e, const struct queue *q,
@@ -369,6 +390,9 @@ struct lineage identity_trace(struct engine *e, const struct queue *q,
     /* A repeat of a record that has returned already must not be taken for another letter with its content. */
     if (s ? !c.is_same_consumer : item->mark.id == 0)
         found.letter = find_by_content(e, q, in, item, s != NULL);
+    else if (found.same_record && s->state == STATE_DEAD &&
+             slot_letter(&e->st, s)->redrive_count == found.redrive_count)
+        found.letter = find_sibling(e, q, in, item, s);
     found.is_by_content = found.letter != NULL;
     return found;
 }

@@ -373,6 +373,13 @@ static void append_position(const struct frame *f, struct source_position p) {
     append_source(f->engine, &r);
 }
 
+/* Two items with the same content, or of the same sent record, must not be taken for the same letter. */
+static bool may_share_letter(const struct lineage *lineage, const struct source_item *item,
+                             const struct source_item *next) {
+    return lineage->is_by_content ||
+           (lineage->letter && item->sent_id.n > 0 && span_equal(item->sent_id, next->sent_id));
+}
+
 /* Writes as many of the remaining items, and then positions, as fit one frame. */
 static enum err write_frame(struct frame f, struct source_intake *in, struct plan *plans) {
     struct engine *e = f.engine;
@@ -382,8 +389,8 @@ static enum err write_frame(struct frame f, struct source_intake *in, struct pla
                                                  "stored skipped records as dead letters");
     size_t bytes = audit_bytes(&entry) + COLLECTED_BYTES_MAX, end = in->done;
     for (; end < in->count + in->position_count; end++) {
-        /* Two items with the same content must not be taken for the same letter. */
-        if (end > in->done && end < in->count && plans[end - 1].lineage.is_by_content)
+        if (end > in->done && end < in->count &&
+            may_share_letter(&plans[end - 1].lineage, &in->items[end - 1], &in->items[end]))
             break;
         size_t next = end < in->count ? plan_item(&f, &in->items[end], &plans[end]) +
                                             position_bytes(&f, in->items[end].checkpoint)

@@ -75,3 +75,14 @@ def test_key_does_not_reveal_a_masked_field_of_a_record_without_its_schema(kafka
     record = {"key": CARD, "value": b"\0\0\0\0\7\x20" + CARD.encode() + b"2", "headers": spring(topic, 100) + [("card", CARD)]}
     _, letter = collect(kafka, start, topic, record, policy={"mask": ["payload.card"]})
     assert CARD not in json.dumps(letter) and letter["source"]["topic"] == topic
+
+
+def test_each_letter_returns_if_a_consumer_writes_several_for_one_record(kafka, start):
+    topic, dlt = kafka.create_topic(), kafka.create_topic()
+    kafka.produce(dlt, [{"value": "a,b", "headers": spring(topic, offset)} for offset in (100, 100, 101)])
+    source = KafkaSource(start(test_clock=False), kafka, dead=[dlt], allow=[topic], observe_seconds=3600).add()
+    letters = source.letters(3)
+    source.wait_job(source.redrive(), sent=3, unsent=0)
+    sent = kafka.records(topic)[0]
+    kafka.produce(dlt, [{"value": "a,b", "headers": sent.headers() + spring(topic, 0, timestamp=sent.timestamp()[1])}] * 2)
+    assert [letter["id"] for letter in source.letters(2)] == [letter["id"] for letter in letters[:2]]
