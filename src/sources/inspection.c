@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "engine/dead_letters/letters.h"
 #include "engine/sources/sources.h"
+#include "engine/time/clock_guard.h"
 #include "sources/dialects.h"
 #include "sources/stored_record.h"
 
@@ -38,7 +39,8 @@ void inspection_init(struct inspection *in, struct engine *e, const struct sourc
     *in = (struct inspection){
         .destinations = mem_alloc((targets->by_name.count + 1) * sizeof *in->destinations),
         .examples.max = SIZE_MAX,
-        .memory.max = SIZE_MAX};
+        .memory.max = SIZE_MAX,
+        .is_restored = engine_clock_status(e).is_restored};
     if (d->config.dead.count == 0)
         in->blindness = "collects no dead letters";
     else if (d->config.collect_max > 0 &&
@@ -84,6 +86,11 @@ bool inspection_run(struct inspection *in, const struct connector *connector,
             source_destination_report(
                 d, FINDING_BLIND, "The source %s, so a second failure in %.*s would not be seen.",
                 in->blindness, (int)d->topic.n, d->topic.p);
+        if (in->is_restored)
+            source_destination_report(
+                d, FINDING_WARNING,
+                "This server was restored from a backup. Letters that were sent to %.*s after the backup will be sent again.",
+                (int)d->topic.n, d->topic.p);
         source_dialect_inspect(config, d);
     }
     return connector->inspect(writer, in->destinations, in->count);

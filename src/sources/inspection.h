@@ -10,6 +10,7 @@ struct inspection {
     struct buf examples;   /* struct source_record */
     struct buf memory;     /* char *, each owned */
     const char *blindness; /* why the source would collect no second failure, or NULL */
+    bool is_restored;      /* the data is a backup's, and lacks any later sends */
 };
 
 /* Copies the targets and their example letters. */

@@ -2,6 +2,7 @@
 import json
 
 from lib.kafka_source import KafkaSource, spring
+from lib.server import run
 
 CARD = "4111111111111111"
 
@@ -86,3 +87,14 @@ def test_each_letter_returns_if_a_consumer_writes_several_for_one_record(kafka, 
     sent = kafka.records(topic)[0]
     kafka.produce(dlt, [{"value": "a,b", "headers": sent.headers() + spring(topic, 0, timestamp=sent.timestamp()[1])}] * 2)
     assert [letter["id"] for letter in source.letters(2)] == [letter["id"] for letter in letters[:2]]
+
+
+def test_plan_of_a_restored_server_warns_of_repeated_sends(kafka, start, tmp_path):
+    topic = kafka.create_topic()
+    source, _ = collect(kafka, start, topic, {"value": "v", "headers": spring(topic, 100)})
+    assert "restored" not in str(source.warnings())
+    assert run("backup", tmp_path / "backup", "--server", f"http://{source.server.host}:{source.server.port}").returncode == 0
+    assert run("restore", tmp_path / "backup", tmp_path / "restored").returncode == 0
+    source.server.stop()
+    source.server = start(data=tmp_path / "restored", test_clock=False)
+    assert f"sent to {topic} after the backup will be sent again" in str(source.warnings())
