@@ -178,6 +178,12 @@ struct record_state change_of(const struct engine *e, const struct slot *s, int6
         if (!j || job_has_ended(j))
             l->job_part = JOB_PART_NONE;
     }
+    /* Undoing an earlier discard job must not undo this discard. */
+    if (event == EVENT_DISCARDED && l->job_part == JOB_PART_NONE) {
+        const struct job *j = job_by_number(&e->st, l->job);
+        if (j && j->image.kind == JOB_DISCARD)
+            l->job = 0;
+    }
     r.job_was = l->job_part;
     return r;
 }

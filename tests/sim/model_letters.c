@@ -385,8 +385,11 @@ void edit(struct run *r, struct outcome *ret) {
 
 void discard(struct model *m, struct model_message *x, int64_t now, struct model_line line) {
     struct job_counts *c = job_leave(m, x);
+    const struct model_job *earlier = model_job(m, x->job);
     if (c)
         c->discarded++;
+    else if (earlier && earlier->kind == JOB_DISCARD)
+        x->job = 0;
     x->was_moved |= x->state == STATE_PENDING;
     x->is_alone = false;
     x->state = STATE_DISCARDED;
