@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-enum { CHART_COLUMNS = 60 };
+enum { CHART_COLUMNS = 61 }; /* an hour and the current minute */
 
 static const char *from, *to, *resolution;
 
@@ -61,7 +61,7 @@ static void print_head(const struct json *stats) {
     struct span queue = reply_text(stats, "queue"), begin = reply_text(stats, "from"),
                 end = reply_text(stats, "to");
     int64_t seconds = reply_number(stats, "resolution_seconds", 60);
-    size_t n = json_count(json_get(stats, "deaths")), bars = n < CHART_COLUMNS ? n : CHART_COLUMNS;
+    size_t per_bar = chart_numbers_per_bar(json_count(json_get(stats, "deaths")), CHART_COLUMNS);
     struct buf line;
     buf_init(&line, TEXT_BYTES_MAX);
     buf_add_span(&line, queue.n > 0 ? queue : span_str("all queues"));
@@ -70,7 +70,7 @@ static void print_head(const struct json *stats) {
     buf_add_str(&line, " to ");
     when_add(end, &line);
     buf_add_str(&line, ", ");
-    text_add_duration(seconds * 1000 * (int64_t)(bars > 0 ? (n + bars - 1) / bars : 1), &line);
+    text_add_duration(seconds * 1000 * (int64_t)per_bar, &line);
     buf_add_str(&line, " a bar");
     out_line(buf_span(&line));
     buf_release(&line);

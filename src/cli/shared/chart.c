@@ -20,13 +20,17 @@ static int64_t bar_of(const struct json *numbers, size_t from, size_t to, bool i
     return bar;
 }
 
+size_t chart_numbers_per_bar(size_t n, size_t columns) {
+    return n > columns ? (n + columns - 1) / columns : 1;
+}
+
 void chart_add(const struct json *numbers, size_t columns, bool is_level, struct buf *out) {
     static const char *const blocks[] = {" ", "▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"};
     size_t n = json_count(numbers);
-    size_t bars = n < columns ? n : columns;
+    size_t per_bar = chart_numbers_per_bar(n, columns), bars = (n + per_bar - 1) / per_bar;
     int64_t *all = mem_alloc((bars + 1) * sizeof *all), highest = 0;
     for (size_t i = 0; i < bars; i++) {
-        all[i] = bar_of(numbers, i * n / bars, (i + 1) * n / bars, is_level);
+        all[i] = bar_of(numbers, i * per_bar, i + 1 < bars ? (i + 1) * per_bar : n, is_level);
         highest = all[i] > highest ? all[i] : highest;
     }
     for (size_t i = 0; i < bars; i++) /* what is not nothing can be seen */
