@@ -1,5 +1,5 @@
 // Actions and their dialogs. The URL parameter `do` names the open dialog.
-import { Fragment, useEffect, useLayoutEffect, useRef, useState, type ReactNode } from 'react';
+import { memo, useEffect, useLayoutEffect, useRef, useState, type ReactNode } from 'react';
 import { hasStatus, type Task } from '../api/client';
 import type { Role } from '../api/types';
 import { refresh, useResource, type Resource } from '../state/resource';
@@ -23,6 +23,12 @@ export interface Action {
   /** A filter for the selected rows. */
   pick?: string;
 }
+
+/** A dialog stays open when another change makes its action unavailable. It keeps its input, and shows the server's refusal. */
+const OpenDialog = memo(
+  ({ action }: { action?: Action }) => action?.dialog,
+  (_, next) => !next.action,
+);
 
 export function Actions({ actions }: { actions: (Action | false)[] }) {
   const { roles } = useSession();
@@ -60,7 +66,7 @@ export function Actions({ actions }: { actions: (Action | false)[] }) {
           ))}
         </div>
       )}
-      <Fragment key={[query.do, query.id, query.pick].join()}>{open?.dialog}</Fragment>
+      <OpenDialog key={[query.do, query.id, query.pick].join()} action={open} />
     </>
   );
 }
