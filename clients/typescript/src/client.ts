@@ -23,22 +23,32 @@ export interface BatchItem extends EnqueueOptions {
   payload: Payload;
 }
 
+/** JSON.stringify would turn a Promise, Blob, Map, Set or Headers into "{}", at any depth. */
+function rejectOpaque(name: string, value: unknown): unknown {
+  if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return value;
+  const type = (value as { [Symbol.toStringTag]?: string })[Symbol.toStringTag];
+  if (type) throw new TypeError(`${name ? `"${name}"` : 'a payload'} of type ${type} has no JSON form`);
+  return value;
+}
+
 function encodePayload(payload: Payload): { payload: string } | { payload_base64: string } {
   if (typeof payload === 'string') return { payload };
   if (payload instanceof ArrayBuffer) return { payload_base64: Buffer.from(payload).toString('base64') };
   if (ArrayBuffer.isView(payload)) {
     return { payload_base64: Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength).toString('base64') };
   }
-  // JSON.stringify would turn a Promise, Blob, Map or Set into "{}".
-  const { [Symbol.toStringTag]: type, toJSON } = Object(payload) as { [Symbol.toStringTag]?: string; toJSON?: unknown };
-  if (type && !toJSON) throw new TypeError(`a payload of type ${type} has no JSON form`);
-  return { payload: JSON.stringify(payload) };
+  return { payload: JSON.stringify(payload, rejectOpaque) };
 }
 
 function encode(item: BatchItem): object {
   const { payload, key, headers, priority, delaySeconds, ttlSeconds, maxRetries, idempotencyKey, ...unknown } = item;
   // Without this check, a misspelled delay in JavaScript would deliver the message at once.
   for (const name of Object.keys(unknown)) throw new TypeError(`unknown option "${name}"`);
+  // NaN and Infinity would be sent as null, which selects the default.
+  for (const [name, value] of Object.entries({ priority, delaySeconds, ttlSeconds, maxRetries })) {
+    if (typeof value === 'number' && !Number.isFinite(value)) throw new TypeError(`${name} must be a finite number`);
+  }
+  JSON.stringify({ headers }, rejectOpaque);
   return {
     ...encodePayload(payload),
     key,

@@ -55,6 +55,11 @@ def test_payloads_names_and_refusals(orders, node, refusing):
         await assert.rejects(client.enqueue('orders', 'x', { priority: 10 }), { name: 'NixieError', status: 422, message: /priority/ });
         await assert.rejects(client.enqueue('orders', 'x', { delay: 10 }), /unknown option "delay"/);
         for (const payload of [Promise.resolve(1), new Blob(['a']), new Map()]) await assert.rejects(client.enqueue('orders', payload), /JSON/);
+        await assert.rejects(client.enqueue('orders', { order: { items: new Set([1]) } }), /"items" of type Set/);
+        for (const headers of [new Map([['a', 'b']]), new Headers({ a: 'b' })]) {
+            await assert.rejects(client.enqueue('orders', 'x', { headers }), /"headers" of type/);
+        }
+        await assert.rejects(client.enqueue('orders', 'x', { delaySeconds: NaN }), /delaySeconds must be a finite number/);
         await client.enqueue('json', new URL('https://shop.example'));
         await assert.rejects(nixie.work('orders', async function* () {}), /generator/);
         assert.throws(() => nixie.lambdaBatch(function* () {}), /generator/);
