@@ -145,8 +145,9 @@ void view_warnings(const struct job_view *j, struct json_writer *w) {
     if (warns_of_workers && warnings->has_no_worker)
         put_warning(
             w, "no_worker",
-            "no worker asked %.*s for work in the last %d seconds: messages will wait for one", n,
-            p, LIMIT_WORKER_SEEN_MS / 1000);
+            "no worker asked %.*s for work in the last %d seconds, unless before a restart or failover: "
+            "messages will wait for one",
+            n, p, LIMIT_WORKER_SEEN_MS / 1000);
     if (warnings->full.n > 0)
         put_warning(
             w, "no_room",

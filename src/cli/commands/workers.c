@@ -59,9 +59,11 @@ static int run_workers(struct cli *cli, char **args) {
     while (code < 0 && after > 0)
         code = list_page(cli->remote, args[0], &o, &after);
     if (code < 0 && o.items == 0)
-        cli_note(cli, "%s%sno worker has asked for work in the last %s",
-                 args[0] != NULL ? args[0] : "", args[0] != NULL ? ": " : "",
-                 is_without_silent ? "minute" : "hour");
+        cli_note(
+            cli,
+            "%s%sno worker has asked for work in the last %s, unless before a restart or failover",
+            args[0] != NULL ? args[0] : "", args[0] != NULL ? ": " : "",
+            is_without_silent ? "minute" : "hour");
     return out_finish(&o, code < 0 ? CLI_DONE : code);
 }
 
