@@ -160,6 +160,8 @@ int64_t log_bytes_max_min(int64_t segment_bytes);
  * full" until room comes back. Up to half a segment, new messages are all accepted or all refused:
  * what a small one is told is what log_stats().full says. */
 bool log_has_room(const struct log *log, enum log_use use, size_t bytes);
+/* How far a frame with `bytes` of records would move the end of the log, padding included. */
+uint64_t log_advance(const struct log *log, size_t bytes);
 /* Bytes that the log may still grow by, reserves among them. */
 uint64_t log_room(const struct log *log);
 

@@ -52,6 +52,14 @@ static int64_t with_padding(const struct log *log, struct log_growth growth) {
     return (int64_t)(growth.bytes + growth.kib_squared * 1024 / (log->segment_bytes / 1024));
 }
 
+/* The padding that the live data may need after a pass, beyond the debt and the padding that the log has now. In the
+ * worst case a record accounts for n * n / (segment_bytes - n), which is twice the estimate at half a segment. */
+static int64_t future_padding(const struct log *log) {
+    const uint64_t kib_squared = log->demand.debt.kib_squared + 2 * log->demand.growth.kib_squared;
+    const int64_t bytes = with_padding(log, (struct log_growth){.kib_squared = kib_squared});
+    return bytes > (int64_t)log->skipped ? bytes - (int64_t)log->skipped : 0;
+}
+
 /* Inlined into log_has_room, which every write calls. */
 static inline struct log_space space_of(const struct log *log) {
     uint64_t begin = log_oldest(log) * log->segment_bytes;
@@ -66,7 +74,8 @@ static inline struct log_space space_of(const struct log *log) {
         .over_limit = limit > 0 && capacity > limit ? capacity - limit / segment * segment : 0,
         .debt = with_padding(log, log->demand.debt),
         .overhead = used / OVERHEAD_DIVISOR,
-        .promised = with_padding(log, log->demand.growth) + (int64_t)log->demand.settle_bytes,
+        .promised =
+            (int64_t)(log->demand.growth.bytes + log->demand.settle_bytes) + future_padding(log),
     };
 }
 
@@ -90,6 +99,10 @@ static uint64_t advance_of(const struct log *log, enum log_use use, size_t bytes
     if (framed <= left)
         return framed;
     return (is_divisible ? SMALL_FRAME_BYTES : left) + SEGMENT_HEADER_BYTES + framed;
+}
+
+uint64_t log_advance(const struct log *log, size_t bytes) {
+    return advance_of(log, LOG_USE_CLEAN, bytes);
 }
 
 static bool is_reserved(const struct log *log, size_t bytes) {

@@ -30,6 +30,7 @@ enum remedy {
     PURGE_QUEUE,
     DELETE,
     CONSUME_TARGET,
+    REDRIVE_FROM_TARGET,
     REMEDY_COUNT
 };
 
@@ -43,11 +44,14 @@ struct server {
     bool has_rival; /* another program takes every byte that the log releases */
     enum remedy remedy;
     bool has_sibling;     /* the backlog shares its payloads with another queue */
+    bool has_died;        /* all of the backlog has */
+    size_t payload_bytes; /* of the backlog's messages */
     uint64_t last_poison; /* id */
 };
 
 static const struct act OPERATOR = {0};
-static char filler[SEGMENT / 2];
+/* Closer to half a segment, moves to a dead-letter target may wait (docs/operations/disk-space.md). */
+static char filler[SEGMENT / 2 - 1024];
 
 /* -- the server ------------------------------------------------------------------------------- */
 
@@ -162,7 +166,7 @@ static size_t claim(struct server *s, struct span queue, size_t count, uint64_t 
     return engine_claim(s->engine, s->now, queue, &request, ret_ids, &n) == OK ? n : 0;
 }
 
-/* A delivery reserves the space for its outcome, so this is never refused. */
+/* A delivery reserves the space for its outcome, so only the padding of large messages can delay it. */
 static void settle(struct server *s, struct span queue, const uint64_t *ids, size_t n,
                    struct settle outcome) {
     struct settle items[BATCH];
@@ -171,8 +175,12 @@ static void settle(struct server *s, struct span queue, const uint64_t *ids, siz
         items[i] = outcome;
         items[i].id = ids[i];
     }
-    if (n > 0 && engine_settle(s->engine, s->now, queue, items, n, results) != OK)
-        world_fail(s->world, "liveness: no room for the outcomes of %zu deliveries", n);
+    for (int round = 0; n > 0 && engine_settle(s->engine, s->now, queue, items, n, results) != OK;
+         round++) {
+        if (s->payload_bytes <= SEGMENT / 4 || round == ROUNDS_MAX)
+            world_fail(s->world, "liveness: no room for the outcomes of %zu deliveries", n);
+        run(s);
+    }
 }
 
 static void consume(struct server *s, struct span queue) {
@@ -261,8 +269,7 @@ static void add_sibling(struct server *s) {
 
 static void fill_disk(struct server *s) {
     size_t bytes = dice(s->world, sizeof filler >> dice(s->world, 14));
-    if (bytes > SEGMENT / 4) /* the limit of the guarantee (docs/operations/disk-space.md) */
-        bytes = SEGMENT / 4;
+    s->payload_bytes = bytes;
     size_t count = 1 + dice(s->world, 1 + (BATCH - 1) * 256 / (256 + bytes));
     while (enqueue(s, BACKLOG, count, bytes))
         commit(s);
@@ -347,6 +354,20 @@ static bool drain_guarded_queue(struct server *s) {
     return q->breaker_opened > 0 && q->breaker == BREAKER_CLOSED && deliverable(q) == 0;
 }
 
+/* All messages die and move to the target, which has no consumers. They succeed when they are back. */
+static bool redrive_backlog(struct server *s, const struct queue *q) {
+    s->has_died |= deliverable(q) == 0;
+    if (!s->has_died) {
+        fail_backlog(s, true);
+        return false;
+    }
+    if (q->count[STATE_DEAD] + deliverable(q) + deliverable(queue_of(s, TARGET)) == 0)
+        return true;
+    start_job(s, BACKLOG, JOB_REDRIVE);
+    consume(s, BACKLOG);
+    return false;
+}
+
 static bool empty_backlog(struct server *s) {
     const struct queue *q = queue_of(s, BACKLOG);
     uint64_t purged;
@@ -354,6 +375,8 @@ static bool empty_backlog(struct server *s) {
         consume(s, TARGET);
         return q->count[STATE_DEAD] + deliverable(queue_of(s, TARGET)) == 0;
     }
+    if (s->remedy == REDRIVE_FROM_TARGET)
+        return redrive_backlog(s, q);
     if (!q || deliverable(q) + q->count[STATE_DEAD] == 0)
         return true;
     if (s->remedy == CONSUME)
@@ -396,7 +419,7 @@ void liveness_check(struct world *w) {
     start(&s);
     override_pattern_policies(&s);
     fill_guarded_queue(&s);
-    if (s.remedy == CONSUME_TARGET)
+    if (s.remedy == CONSUME_TARGET || s.remedy == REDRIVE_FROM_TARGET)
         set_dead_target(&s);
     if (dice(w, 2))
         add_sibling(&s);
@@ -417,6 +440,8 @@ void liveness_check(struct world *w) {
 
     reach(&s, "all jobs are cancelled", cancel_jobs);
     reach(&s, "the circuit breaker closes", drain_guarded_queue);
+    if (s.payload_bytes > SEGMENT / 4) /* expired messages may have to wait for room to move */
+        reach(&s, "the backlog is empty", empty_backlog);
     reach(&s, "the run's messages complete", drain_original_queues);
     reach(&s, "the backlog is empty", empty_backlog);
     reach(&s, "new messages are accepted", accepts_messages);

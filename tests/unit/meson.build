@@ -58,6 +58,7 @@ unit_tests = [
   'http',
   'job_steps',
   'jobs_body',
+  'large_messages',
   'json',
   'json_edit',
   'judge',

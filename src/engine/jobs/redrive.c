@@ -129,10 +129,7 @@ static bool is_in_use(struct engine *e, const struct queue *receiver) {
 /* Prepares the letter for the job's action. False if it has to wait for disk space. */
 static bool release_copies(struct engine *e, const struct job *j, uint32_t slot, int64_t now) {
     const struct slot *s = slot_at(&e->st, slot);
-    size_t bytes = j->image.kind == JOB_REDRIVE
-                       ? slot_content_bytes(s) + slot_extra(&e->st, s)->history_bytes
-                       : 0;
-    return copies_release(e, s, now, job_log_use(&j->image), bytes + LOG_DEATH_ROOM) == OK;
+    return copies_release(e, s, now, job_log_use(&j->image), LOG_DEATH_ROOM) == OK;
 }
 
 /* The next letter goes to another queue, its own has to come back first, it may be rewritten, or it has copies to release. */
@@ -354,11 +351,13 @@ static bool has_room_for_next(struct engine *e, struct job *j) {
     size_t bytes = s ? slot_extra(&e->st, s)->history_bytes : 0;
     if (s && (j->image.to || j->image.home || sends_one_by_one(j, NULL) || goes_alone(e, j, i)))
         bytes += slot_content_bytes(s);
+    for (const struct slot *copy = s; copy && (copy = copy_next(&e->st, copy));)
+        bytes += LOG_STATE_ROOM; /* release_copies */
     bool is_copy = j->image.patch.n > 0, is_ahead = j->image.counts.open >= SCARCE_OPEN_MAX;
     if (is_ahead && is_copy && engine_memory_is_full(e))
         return false;
     if (!is_ahead && job_log_use(&j->image) == LOG_USE_CLAIM)
-        return log_has_room(e->log, LOG_USE_CLAIM, bytes + LOG_DEATH_ROOM);
+        return space_allows_rewrite(e, bytes + LOG_DEATH_ROOM);
     return space_allows_move(e, bytes + LOG_DEATH_ROOM, is_copy ? bytes : 0);
 }
 

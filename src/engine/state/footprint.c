@@ -27,8 +27,10 @@ __attribute__((always_inline)) static inline void count(struct footprint *f,
     if (s->state == STATE_PROCESSING)
         f->demand.settle_bytes += sign * SETTLE_BYTES;
     bool is_finished = s->state == STATE_SUCCEEDED || s->state == STATE_DISCARDED;
-    if (!is_finished)
+    if (!is_finished) {
         log_pins_count(&f->pins, slot_position(s), slot_record_bytes(s), (uint32_t)sign);
+        f->demand.growth.kib_squared += is_scattered ? 0 : sign * kib_squared;
+    }
     if (is_finished) {
         uint64_t own_payload = s->is_shared ? 0 : s->payload_bytes;
         f->finished_bytes += sign * (s->aside ? own_payload + history : bytes);
@@ -37,7 +39,6 @@ __attribute__((always_inline)) static inline void count(struct footprint *f,
         f->retry_history_bytes += sign * history;
         f->demand.growth.bytes +=
             sign * (FIRST_DEATH_BYTES + (x->first_failed_at ? 0 : FIRST_FAILURE_BYTES));
-        f->demand.growth.kib_squared += is_scattered ? 0 : sign * kib_squared;
     }
 }
 

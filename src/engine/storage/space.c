@@ -1,5 +1,7 @@
 #include "engine/storage/space.h"
 
+#include <sys/param.h>
+
 /* Thresholds in eighths of a segment. New messages are refused below 22, optional writes below 15, and
  * deliveries below 13 (log/log_space.c). */
 #define AMPLE 32
@@ -9,6 +11,10 @@
 #define DROP_LETTER_HISTORY 16
 #define REFUSE_GROWTH 14
 #define EXHAUSTED 10
+#define SETTLE_FLOOR 11
+#define REMOVE_FLOOR 9
+#define LARGE                                                                                      \
+    2 /* a message with its history; the floors leave room for the padding of smaller ones */
 
 /* A shortened failure report must fit SETTLE_BYTES. */
 #define SHORT_CLASS_BYTES 64
@@ -82,14 +88,18 @@ bool space_drops_history(const struct engine *e, const struct slot *slot) {
     if (x->history_bytes == 0 || e->is_lossless)
         return false;
     const struct log_space s = log_space(e->log);
-    /* Positive only if R1 of log_space.c does not hold, as in a log that an older version filled. */
-    int64_t deficit = s.segment + s.debt - s.free;
+    /* The history of a large message can push it or its neighbor into the next segment, at each copy. */
+    int64_t bytes = (int64_t)(slot_record_bytes(slot) + x->history_bytes);
+    int64_t padding = bytes > eighths(&s, LARGE) ? MIN(bytes, s.segment / 2) : 0;
+    /* Positive if R1 of log_space.c is at risk, or does not hold, as in a log that an older version filled. */
+    int64_t deficit = s.segment + s.debt + padding - s.free;
+    int64_t left = attainable(e, &s) - padding;
     if (!x->letter)
-        return deficit > 0 || attainable(e, &s) < eighths(&s, DROP_RETRY_HISTORY);
+        return deficit > 0 || left < eighths(&s, DROP_RETRY_HISTORY);
     /* A dead letter's history goes last, and only if copying it would take additional space. */
     int64_t others = (int64_t)e->st.footprint.retry_history_bytes;
-    return slot_is_scattered(&e->st, slot) &&
-           (deficit > others || attainable(e, &s) + others < eighths(&s, DROP_LETTER_HISTORY));
+    return (padding > 0 || slot_is_scattered(&e->st, slot)) &&
+           (deficit > others || left + others < eighths(&s, DROP_LETTER_HISTORY));
 }
 
 /* Only data-max-bytes counts, so that another program cannot erase the audit log by filling the file system. */
@@ -122,6 +132,21 @@ bool space_allows_move(const struct engine *e, size_t bytes, size_t copy_bytes) 
            log_has_room(e->log, LOG_USE_CLAIM, bytes);
 }
 
+/* Compaction regains the old copy, so a large message may borrow from the lower classes whatever the deliveries in
+ * flight do not need. It waits for room for deliveries first, so that compaction keeps up. */
+bool space_allows_rewrite(const struct engine *e, size_t bytes) {
+    if (log_has_room(e->log, LOG_USE_CLAIM, bytes))
+        return true;
+    const struct log_space s = log_space(e->log);
+    int64_t outcomes = (int64_t)e->st.footprint.demand.settle_bytes;
+    int64_t floor = outcomes > 0 ? eighths(&s, SETTLE_FLOOR) + LOG_DEATH_ROOM + outcomes
+                                 : eighths(&s, REMOVE_FLOOR);
+    int64_t advance = (int64_t)log_advance(e->log, bytes);
+    return s.free - s.debt - s.overhead - advance >= floor &&
+           log_has_room(e->log, LOG_USE_CLAIM, LOG_DEATH_ROOM) &&
+           log_has_room(e->log, LOG_USE_CLEAN, bytes);
+}
+
 /* True when compaction can restore the room for deliveries after the live data has grown by `bytes`. */
 static bool allows_growth(const struct engine *e, size_t bytes) {
     const struct log_space s = log_space(e->log);
@@ -130,7 +155,7 @@ static bool allows_growth(const struct engine *e, size_t bytes) {
 }
 
 bool space_allows_deferred_move(const struct engine *e, size_t bytes) {
-    return allows_growth(e, bytes) && log_has_room(e->log, LOG_USE_CLAIM, bytes);
+    return allows_growth(e, bytes) && space_allows_rewrite(e, bytes);
 }
 
 bool space_allows_job(const struct engine *e) {

@@ -35,6 +35,8 @@ bool space_allows_diagnostics(const struct engine *e, size_t bytes);
 /* Shortens the texts of a failure report if there is no room for them. */
 void space_fit_failure(struct engine *e, struct record_event *failure);
 
+/* True when a message can be written again in `bytes` on its way to consumers, replacing its old copy. */
+bool space_allows_rewrite(const struct engine *e, size_t bytes);
 /* True when a dead letter can be written to its target. `copy_bytes` of the `bytes` are additional copies. */
 bool space_allows_move(const struct engine *e, size_t bytes, size_t copy_bytes);
 /* The same with a lower floor, for a deferred move that consumers are waiting for. */
