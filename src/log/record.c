@@ -253,6 +253,8 @@ size_t record_message_put(uint8_t meta[static RECORD_META_MAX], const struct rec
         put_text(&o, r->first_origin);
     if (r->shared_payload)
         put64(&o, r->shared_payload);
+    if (r->is_restored)
+        put8(&o, 1);
     if (r->damaged_at)
         put64(&o, r->damaged_at);
     return o.n;
@@ -306,6 +308,9 @@ enum err record_message_get(struct span meta, struct span data, struct record_me
         ret->payload.n = payload;
         payload = 0;
     }
+    ret->is_restored = ret->publish_id != 0 && in.left.n % sizeof ret->damaged_at == 1;
+    if (ret->is_restored && get8(&in) != 1)
+        in.bad = true;
     if (in.left.n > 0 || (has_more && more == 0)) {
         ret->damaged_at = get64(&in);
         in.bad |= ret->damaged_at == 0 || ret->payload.n + payload > 0;

@@ -233,6 +233,7 @@ struct record_message {
     uint64_t shared_payload;
     /* succeeded, and kept for its idempotency key alone: texts and payload made way */
     bool is_emptied;
+    bool is_restored; /* format 4: a seek made this copy of the message `publish_id` */
     struct source_image source;
     /* Format 4: the content was lost with the record at this position, and `payload` is empty; 0 = it is intact. */
     uint64_t damaged_at;

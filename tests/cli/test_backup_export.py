@@ -10,7 +10,7 @@ from lib import runbook
 from lib.client import Client, at
 from lib.observe import eventually
 from lib.server import Server, run
-from lib.storage import SMALL, backup, fill, flip, locate, server_env, small_server
+from lib.storage import SMALL, backup, compact_past, fill, flip, locate, server_env, small_server
 
 CONTENT = ("payload", "payload_base64", "headers", "header_list", "key", "key_base64", "properties", "priority", "created_at")
 NO_SERVER = {"NIXIE_SERVER": "http://127.0.0.1:1"}
@@ -208,3 +208,43 @@ def test_a_failed_export_leaves_no_file(tmp_path):
                                   "q --release 1"])
 def test_wrong_usage(args):
     assert run("export", *args.split(), env=NO_SERVER).returncode == 2
+
+
+def seek_back(client, queue):
+    assert client.post(queue.path + "/seek", {"time": "2020-01-01 00:00:00"}).json["restored"] == 1
+
+
+def test_a_message_that_a_seek_has_restored_is_known(tmp_path):
+    with small_server(tmp_path / "data") as server:
+        client = Client(server)
+        q = client.queue("orders")
+        q.enqueue("once")
+        for name in ("original", "restored"):
+            backup(server, tmp_path / name)
+            export("orders", tmp_path / name, tmp_path / f"{name}.ndjson")
+            q.succeed(q.claim())
+            seek_back(client, q)
+        compact_past(server, 1)
+        server.stop()
+        server.start()
+        assert [load(server, tmp_path / f"{name}.ndjson") for name in ("original", "restored")] == [(0, 1), (0, 1)]
+
+
+def test_a_seek_of_one_subscription_hides_no_message_of_another(tmp_path):
+    with small_server(tmp_path / "data") as server:
+        client = Client(server)
+        client.put("/topics/orders", {})
+        names = ("first", "second", "third")
+        for name in names:
+            client.put(f"/topics/orders/subscriptions/{name}", {})
+        client.post("/topics/orders/messages", {"payload": "once"})
+        backup(server, tmp_path / "backup")
+        for name in names:
+            export(name, tmp_path / "backup", tmp_path / f"{name}.ndjson")
+        second = client.queue("second")
+        second.succeed(second.claim())
+        seek_back(client, second)
+        for name in ("first", "third"):
+            client.queue(name).delete(discard=True)
+            client.queue(name).put()
+        assert [load(server, tmp_path / f"{name}.ndjson") for name in names] == [(1, 0), (0, 1), (1, 0)]

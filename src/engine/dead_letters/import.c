@@ -55,10 +55,30 @@ static bool is_same_letter(const struct letter_new *a, const struct letter_new *
            span_equal(a->payload, b->payload) && span_equal(a->headers, b->headers);
 }
 
+/* True when a seek has restored the letter under a new id. A copy that was published to another queue does not count. */
+static bool was_restored(struct engine *e, const struct queue *q, uint64_t publish_id,
+                         const struct letter_new *l) {
+    const uint64_t key = publish_id | RENUMBERED_BY_SEEK;
+    uint32_t next = 0;
+    for (uint64_t id; q && (id = renumbered_next(&e->st.renumbered, key, l->created_at, &next));) {
+        if (!is_letter(e, id, l))
+            continue;
+        const struct slot *s = slot_at(&e->st, slot_find(&e->st, id));
+        struct record_message m;
+        read_message_head(e, s, &e->message, &m);
+        if ((s->queue == q->place && span_equal(m.origin, l->origin)) ||
+            (l->origin.n == 0 && span_equal(m.origin, span_of(q->name, q->name_bytes))))
+            return true;
+    }
+    return false;
+}
+
 /* One that may get another id. It is known wherever it is, and by whatever id. */
-static enum imported look_everywhere(struct engine *e, const struct letter_new *items, size_t at) {
+static enum imported look_everywhere(struct engine *e, const struct queue *q,
+                                     const struct letter_new *items, size_t at) {
     const struct letter_new *l = &items[at];
-    if (is_letter(e, l->id, l) || is_letter(e, first_id(l), l))
+    if (is_letter(e, l->id, l) || is_letter(e, first_id(l), l) ||
+        was_restored(e, q, first_id(l), l) || was_restored(e, q, l->publish_id, l))
         return IMPORT_KNOWN;
     uint32_t next = 0;
     uint64_t id;
@@ -351,7 +371,7 @@ enum err engine_import(struct engine *e, int64_t now, struct span queue,
             (items[i].provenance.n > 0 || metadata_needs_format_3(items[i].envelope, items[i].key)))
             return ERR_OLD_NODE;
         ret_results[i] =
-            items[i].may_be_renumbered ? look_everywhere(e, items, i) : look(e, q, items, i);
+            items[i].may_be_renumbered ? look_everywhere(e, q, items, i) : look(e, q, items, i);
         count += lands(ret_results[i]);
         has_pending |= items[i].is_pending;
         is_taken |= ret_results[i] == IMPORT_ID_TAKEN;

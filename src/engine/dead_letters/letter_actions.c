@@ -389,6 +389,7 @@ void copy_of(struct engine *e, const struct slot *s, int64_t now, struct record_
     m->failed_id = 0;
     m->parent_id = m->id;
     m->origin_id = m->publish_id = m->shared_payload = 0;
+    m->is_restored = false;
     const struct message_view original = mask_view_of(e, s, m);
     m->trail = mask_carry(e, &original, NULL, (struct span){0});
     m->id = e->st.next_id;

@@ -107,7 +107,7 @@ void emit_queue(struct engine *e, const struct record_queue *r) {
 /* -- records about messages, with hand-written codecs ---------------------------------------- */
 
 static size_t message_meta_bytes_max(const struct record_message *r) {
-    return STATE_RECORD_BYTES + r->first_origin.n +
+    return STATE_RECORD_BYTES + r->first_origin.n + r->is_restored +
            (r->shared_payload ? sizeof r->shared_payload : 0) +
            (r->damaged_at ? 1 + sizeof r->damaged_at : 0);
 }

@@ -57,6 +57,7 @@ static void make_copy(struct engine *e, int64_t now, const struct slot *s,
     ret->provenance = old->provenance; /* with it, the headers may be only in the envelope */
     ret->created_at = old->created_at;
     ret->publish_id = message_publish_id(old);
+    ret->is_restored = log_allows_format(e->log, 4);
     if (ret->image.is_ordered)
         ret->image.order_rank = ret->publish_id;
     /* These select the masks that apply to it. */

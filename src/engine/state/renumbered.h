@@ -7,6 +7,9 @@
 
 #include <stddef.h>
 
+/* Set in the old id of a message that a seek restored. That is a publish id, which other queues' copies share. */
+#define RENUMBERED_BY_SEEK (UINT64_C(1) << 63)
+
 struct renumbered_letter {
     uint64_t hash; /* of the id it had and of when it was created */
     uint64_t id;   /* here */

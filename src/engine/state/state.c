@@ -496,6 +496,8 @@ void apply_message(struct engine_state *st, const struct record_message *r, uint
     }
     if (r->origin_id)
         renumbered_add(st, r->origin_id, r->created_at, r->id);
+    if (r->is_restored)
+        renumbered_add(st, r->publish_id | RENUMBERED_BY_SEEK, r->created_at, r->id);
     if (r->image.has_letter) {
         key_hold_set(st, i, &r->source);
         extra_at(st, s->extra)->destination = destination_cache_add(&st->destinations, r);
