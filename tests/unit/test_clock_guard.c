@@ -1,6 +1,7 @@
 /* The cases of a wrong clock that tests/sim/clock_world.c does not cover. */
 #include "topology_rig.h"
 
+#include "engine/engine_int.h"
 #include "engine/key_locks.h"
 #include "engine/seek/archive.h"
 #include "engine/time/clock_guard.h"
@@ -263,7 +264,34 @@ static void the_jump_of_a_node_with_a_fast_clock_is_undone(void) {
     rig_end(&r);
 }
 
+static void a_cause_keeps_its_recent_counts(void) {
+    const struct rig_death death = {.queue = "q", .error = "boom", .permanent = true};
+    static uint64_t ids[1000];
+    struct rig r;
+    begin(&r);
+    rig_die(&r, &death, 1, ids);
+    pass(&r, 30 * HOUR);
+    rig_die(&r, &death, 20, ids);
+    pass(&r, 3 * HOUR);
+    for (int i = 0; i < 5; i++) /* more than one step counts */
+        rig_die(&r, &death, 1000, ids);
+    shift(&r, JUMP);
+    rig_die(&r, &death, 300, ids);
+    shift(&r, 0);
+    for (int i = 0; i < 100; i++) { /* the correction pauses for the disk */
+        rig_commit(&r);
+        pass(&r, 10);
+    }
+    topology_restart(&r);
+    uint64_t hour, day;
+    group_window(group_at(&r.engine->st, 1), r.now, &hour, &day);
+    CHECK_EQ(hour, 5300);
+    CHECK_EQ(day, 5320);
+    rig_end(&r);
+}
+
 int main(void) {
+    RUN(a_cause_keeps_its_recent_counts);
     RUN(a_session_keeps_its_order);
     RUN(a_breaker_that_opened_in_the_future_closes);
     RUN(topic_keys_snapshots_and_sessions_are_held);

@@ -211,6 +211,35 @@ static bool review_queue(struct step *t, uint32_t index) {
     return true;
 }
 
+/* The first letter of the cause, in its own queue or moved, that died after `place`; or NULL. */
+static const struct letter *next_letter(const struct engine_state *st, const struct group *g,
+                                        struct letter_place place) {
+    const uint32_t dead = letters_above(st, &g->dead, place);
+    const uint32_t moved = letters_above(st, &g->moved, place);
+    const struct letter *a = dead ? letter_at(st, dead) : NULL;
+    const struct letter *b = moved ? letter_at(st, moved) : NULL;
+    if (!a || !b)
+        return a ? a : b;
+    return (a->died_at != b->died_at ? a->died_at < b->died_at : a->dead_seq < b->dead_seq) ? a : b;
+}
+
+/* Counts the recent deaths among the cause's letters into the review's `recount`. False if that takes another step. */
+static bool recount_deaths(struct step *t, const struct group *g) {
+    struct time_review *r = &t->engine->clock.review;
+    if (r->recount.group != g->number) {
+        r->recount = (struct record_group){.group = g->number};
+        r->counted = (struct letter_place){t->now - GROUP_HOURS * (int64_t)HOUR_MS, 0};
+    }
+    for (const struct letter *l; (l = next_letter(t->st, g, r->counted)); t->budget--) {
+        if (t->budget <= 0)
+            return false;
+        r->counted = (struct letter_place){l->died_at, l->dead_seq};
+        group_count_death(&r->recount, l->died_at > t->now ? t->reset_at : l->died_at,
+                          VERSION_NONE);
+    }
+    return true;
+}
+
 static bool review_group(struct step *t, uint32_t index) {
     if (!t->reset_at || index >= t->st->group_count)
         return false;
@@ -220,14 +249,19 @@ static bool review_group(struct step *t, uint32_t index) {
     struct any_record r = {RECORD_GROUP, .group = g->image};
     const int64_t shift_ms = correct(t, &r.group.first_seen) + correct(t, &r.group.last_seen) +
                              correct(t, &r.group.state_at) + correct(t, &r.group.regressed_at);
-    /* The rings count only the deaths up to their newest entry, and the jump has emptied them. */
+    /* A death during the jump has pushed the earlier ones out of the rings. */
     if (r.group.minute_at > t->now / MINUTE_MS) {
-        memset(r.group.minutes, 0, sizeof r.group.minutes);
-        r.group.minute_at = t->now / MINUTE_MS;
-    }
-    if (r.group.hour_at > t->now / HOUR_MS) {
-        memset(r.group.hours, 0, sizeof r.group.hours);
-        r.group.hour_at = t->now / HOUR_MS;
+        struct time_review *review = &t->engine->clock.review;
+        if (!recount_deaths(t, g)) {
+            review->index = index; /* the next step continues with this cause */
+            return true;
+        }
+        memcpy(r.group.minutes, review->recount.minutes, sizeof r.group.minutes);
+        r.group.minute_at = review->recount.minute_at;
+        if (r.group.hour_at > t->now / HOUR_MS) {
+            memcpy(r.group.hours, review->recount.hours, sizeof r.group.hours);
+            r.group.hour_at = review->recount.hour_at;
+        }
     }
     if (shift_ms)
         rewrite(t, &r);

@@ -2,6 +2,8 @@
  * timers again, and corrects the timestamps that lie in the future. Internal to src/engine/. */
 #pragma once
 
+#include "log/record.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -12,6 +14,8 @@ struct time_review {
     uint32_t index;
     bool lacked_space; /* a correction was skipped, so the pass is repeated */
     int64_t resume_at;
+    struct record_group recount; /* the number of a cause, and the deaths of its letters so far */
+    struct letter_place counted; /* the last of those letters */
 };
 
 /* The part of clock_guard.h that is not durable. */
