@@ -40,27 +40,39 @@ static void note_segment(void *arg, const char *name, int64_t size) {
         *first = number;
 }
 
-/* Verifies the ranges again, and prints those that are still damaged. Returns their number, or -errno. */
-static int print_remaining(const struct log_config *files, const struct log_ranges *damage,
-                           uint64_t durable) {
+/* Verifies the ranges again, and adds those that are still damaged to `left`. Returns 0 or -errno. */
+static int find_remaining(const struct log_config *files, const struct log_ranges *damage,
+                          uint64_t durable, struct log_ranges *left) {
     struct scrub scrub = {.files = files};
-    struct log_ranges left = {0};
-    int e = 0, count = 0;
+    struct log_ranges found = {0};
+    int e = 0;
     for (size_t i = 0; e == 0 && i < damage->count && damage->items[i].begin < durable; i++)
-        e = scrub_range(&scrub, damage->items[i], &left);
+        e = scrub_range(&scrub, damage->items[i], &found);
     uint64_t first = UINT64_MAX; /* a running server may have compacted some of them */
     if (e == 0)
         e = files->io->list(files->io_ctx, note_segment, &first);
-    for (size_t i = 0; e == 0 && i < left.count; i++) {
-        const struct log_range r = left.items[i];
-        if (r.begin >= durable || r.begin / (uint64_t)files->segment_bytes < first)
-            continue;
-        printf("still damaged: %s\n", log_range_text(r, (uint64_t)files->segment_bytes).text);
-        count++;
+    for (size_t i = 0; e == 0 && i < found.count; i++) {
+        const struct log_range r = found.items[i];
+        if (r.begin < durable && r.begin / (uint64_t)files->segment_bytes >= first)
+            log_ranges_add(left, r);
     }
     scrub_release(&scrub);
-    log_ranges_release(&left);
-    return e < 0 ? e : count;
+    log_ranges_release(&found);
+    return e;
+}
+
+/* Prints the ranges that do not begin in one of `except`, and returns their number. */
+static int print_ranges(const struct log_config *files, const char *label,
+                        const struct log_ranges *ranges, const struct log_ranges *except) {
+    int count = 0;
+    for (size_t i = 0; i < ranges->count; i++) {
+        const struct log_range r = ranges->items[i];
+        if (log_ranges_overlap(except, (struct log_range){r.begin, r.begin + 1}))
+            continue;
+        printf("%s: %s\n", label, log_range_text(r, (uint64_t)files->segment_bytes).text);
+        count++;
+    }
+    return count;
 }
 
 /* Intact files do not make a complete log: its first or last segment may be missing. Prints the reason and returns true
@@ -93,16 +105,18 @@ static int repair(struct repairing *r, const struct log_ranges *damage, uint64_t
     r->repair = log_repair_new(&r->files, damage, false);
     const char *error = backup_stream_read(backup, &stream, &manifest);
     struct log_repair_result result = log_repair_finish(r->repair);
-    const size_t repaired = result.written.count;
-    for (size_t i = 0; i < repaired; i++)
-        printf("repaired: %s\n",
-               log_range_text(result.written.items[i], (uint64_t)r->files.segment_bytes).text);
+    struct log_ranges remaining = {0};
+    const int e = find_remaining(&r->files, damage, durable, &remaining);
+    /* A damaged range may begin with an intact frame, and writing that again repairs nothing. */
+    const int repaired = print_ranges(&r->files, "repaired", &result.written, &remaining);
+    int left =
+        e < 0 ? e : print_ranges(&r->files, "still damaged", &remaining, &(struct log_ranges){0});
     log_ranges_release(&result.written);
-    int left = print_remaining(&r->files, damage, durable);
+    log_ranges_release(&remaining);
     if (left == 0 && print_refusal(&r->files, path))
         left = 1;
     if (left >= 0)
-        printf("%zu repaired, %d still damaged\n", repaired, left);
+        printf("%d repaired, %d still damaged\n", repaired, left);
     fflush(stdout);
     if (error != NULL)
         return fail(backup, error);

@@ -1,6 +1,7 @@
 """The background scrub, and the two repairs from a backup: `nixie repair` and `nixie log repair`."""
 import base64
 import os
+import shutil
 import struct
 import subprocess
 
@@ -255,6 +256,23 @@ def test_a_lost_end_is_still_damage(server, tmp_path):
     file, at = locate(server.data, "later-00000-")
     overwrite(file, at, bytes(file.stat().st_size - at))
     assert "1 still damaged" in repair_files(server.data, tmp_path / "backup", expect=1)
+
+
+def test_an_intact_frame_before_the_damage_is_not_reported_as_repaired(server, tmp_path):
+    fill(server, "later", 1)
+    server.stop()
+    shutil.copy(max((tmp_path / "backup").glob("segment-*")), server.data)
+    output = repair_files(server.data, tmp_path / "backup", expect=1)
+    assert "0 repaired, 1 still damaged" in output and "repaired:" not in output
+
+
+def test_a_backup_names_damage_when_the_active_segment_is_cut_short(tmp_path):
+    with Server(tmp_path / "data", *SMALL, test_clock=False) as server:
+        fill(server, "q", 100)
+        backup(server, tmp_path / "backup")
+        os.truncate(max(server.data.glob("segment-*")), 30000)
+        fill(server, "later", 1)
+        assert "that log is damaged" in backup(server, tmp_path / "backup", expect=5)
 
 
 def test_files_are_repaired_from_an_archive(server, tmp_path):
