@@ -316,7 +316,10 @@ bool broker_has_way(struct broker_run *r, const struct broker_message *x) {
 /* -- dying ------------------------------------------------------------------------------------------------ */
 
 /* AMQP's queues keep no letters that nobody rejected, unless they have somewhere to go, or are asked to. */
-static bool is_discarded(struct broker *b, const struct broker_queue *q, enum reason reason) {
+static bool is_discarded(struct broker *b, const struct broker_queue *q,
+                         const struct broker_message *x, enum reason reason) {
+    if (reason == REASON_EXPIRED && x->redrive_count > 0 && x->reason == REASON_NONE)
+        return false;
     const struct broker_policy *policy;
     struct settings s = broker_settings(b, q, &policy);
     return q->is_declared && s.dlx < 0 && !s.keeps &&
@@ -348,7 +351,7 @@ static void dead_letter(struct broker_run *r, struct broker_message *x, enum rea
         broker_wait_for_route(r, x, reason, has_waited);
         return;
     }
-    if (w.n == 0 && !w.has_no_room && is_discarded(r->b, q, reason)) {
+    if (w.n == 0 && !w.has_no_room && is_discarded(r->b, q, x, reason)) {
         q->ledger.discarded++;
         q->expired += reason == REASON_EXPIRED;
         q->max_length += reason == REASON_MAX_LENGTH;

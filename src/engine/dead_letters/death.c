@@ -14,9 +14,12 @@
 
 #include <string.h>
 
-static bool is_discarded(const struct queue *q, enum reason reason) {
-    return q->effective.discards_evicted &&
-           (reason == REASON_EXPIRED || reason == REASON_MAX_LENGTH);
+/* A resent dead letter that expires is kept: it was safe before the redrive (decision 0181). */
+static bool is_discarded(const struct engine *e, const struct slot *s, enum reason reason) {
+    const struct letter *l = slot_letter(&e->st, s);
+    bool is_resent = l && l->redrive_count > 0 && slot_extra(&e->st, s)->reason == REASON_NONE;
+    return queue_at(&e->st, s->queue)->effective.discards_evicted &&
+           (reason == REASON_MAX_LENGTH || (reason == REASON_EXPIRED && !is_resent));
 }
 
 static void emit_discard(struct engine *e, const struct slot *s, enum reason reason) {
@@ -78,7 +81,7 @@ static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, 
     }
     end_note(q, false, r->image.deliveries);
     bool waits_for_room = target.is_deferred || (target.count == 0 && target.one);
-    if (target.count == 0 && !waits_for_room && is_discarded(q, facts->reason)) {
+    if (target.count == 0 && !waits_for_room && is_discarded(e, s, facts->reason)) {
         target_release(&target);
         emit_discard(e, s, facts->reason);
         return;
