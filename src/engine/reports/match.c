@@ -1,6 +1,7 @@
 #include "engine/reports/match.h"
 
 #include "model/fingerprint/placeholder.h"
+#include "model/predicate/message_fields.h"
 #include "model/source_record.h"
 
 #include <stdio.h>
@@ -14,11 +15,23 @@ static bool is_in_scope(const struct record_report *r, struct span queue) {
 }
 
 /* A worker may know a URL or a resource name by its last segment. */
-static bool is_remote_in_scope(const struct record_report *r, struct span name) {
+static struct span last_segment(struct span name) {
     size_t n = 0;
     while (n < name.n && name.p[name.n - n - 1] != '/')
         n++;
-    return name.n > 0 && (is_in_scope(r, name) || is_in_scope(r, span_of(name.p + name.n - n, n)));
+    return n < name.n ? span_of(name.p + name.n - n, n) : name;
+}
+
+static bool is_remote_in_scope(const struct record_report *r, struct span name) {
+    return name.n > 0 && (is_in_scope(r, name) || is_in_scope(r, last_segment(name)));
+}
+
+/* Service Bus addresses ignore case, unless a queue has the exact name. */
+static bool is_named_in_other_case(const struct engine *e, const struct record_report *r,
+                                   struct span queue) {
+    return r->queue.n > 0 &&
+           (names_match(r->queue, queue) || names_match(r->queue, last_segment(queue))) &&
+           queue_by_name(&e->st, r->queue) == NULL;
 }
 
 static struct span failed_in(const struct engine *e, const struct slot *s) {
@@ -139,8 +152,9 @@ static struct report_match candidate_of(struct engine *e, const struct index_ent
         return none;
     const struct span queue = failed_in(e, s);
     /* A worker knows its queue without the virtual host, project or topic. */
-    const bool is_named = is_in_scope(r, queue) || (queue_patterns_match(r->permitted, queue) &&
-                                                    is_remote_in_scope(r, queue));
+    const bool is_named = is_in_scope(r, queue) ||
+                          (queue_patterns_match(r->permitted, queue) &&
+                           (is_remote_in_scope(r, queue) || is_named_in_other_case(e, r, queue)));
     if (!is_named && !(is_collected && is_origin_in_scope(r, &origin, queue)))
         return none;
     const struct delivery d = delivery_of(e, s, is_collected, r);
