@@ -431,7 +431,7 @@ static int64_t tokens_of(const struct queue *q, int64_t now) {
     if (!g || !g->tokens_at || now < g->tokens_at || now - g->tokens_at >= MILLION)
         return most; /* the slowest rate fills it in a million milliseconds */
     int64_t tokens = g->tokens + (now - g->tokens_at) * rate;
-    most += g->tokens % MILLION;
+    most += MAX(g->tokens, 0) % MILLION;
     return tokens < most ? tokens : most;
 }
 
@@ -443,10 +443,16 @@ size_t limits_allow(const struct queue *q, int64_t now, size_t wanted) {
         left = free_places < left ? free_places : left;
     }
     if (q->effective.base.rate_milli) {
-        uint64_t due = (uint64_t)(tokens_of(q, now) / MILLION);
+        uint64_t due = (uint64_t)(MAX(tokens_of(q, now), 0) / MILLION);
         left = due < left ? due : left;
     }
     return left;
+}
+
+bool limits_are_exceeded(const struct queue *q, int64_t now) {
+    uint64_t processing_max = q->effective.base.processing_max;
+    return (processing_max && q->count[STATE_PROCESSING] > processing_max) ||
+           (q->effective.base.rate_milli && tokens_of(q, now) < 0);
 }
 
 void rate_note(struct queue *q, int64_t now) {

@@ -49,6 +49,8 @@ void budget_note(struct queue *q, int64_t now, bool is_retry);
 
 /* How many messages may be handed out now. */
 size_t limits_allow(const struct queue *q, int64_t now, size_t wanted);
+/* True while the queue is above a limit, as it can be after deferred messages were fetched. */
+bool limits_are_exceeded(const struct queue *q, int64_t now);
 /* One was handed out. */
 void rate_note(struct queue *q, int64_t now);
 /* After a claim: when the rate holds back what is ready, those who wait are woken when more may go. */

@@ -1,5 +1,6 @@
 #include "engine/lookup.h"
 
+#include "engine/guard.h"
 #include "engine/key_locks.h"
 #include "engine/park.h"
 #include "engine/settle.h"
@@ -186,11 +187,14 @@ enum err engine_claim_deferred(struct engine *e, int64_t now, struct span queue,
                                const struct claim *claim, bool is_letters,
                                const uint64_t *sequences, uint64_t *ret_ids) {
     assert(claim->count > 0 && claim->count <= LIMIT_BATCH);
-    const struct queue *q = queue_in_use(&e->st, queue);
+    struct queue *q = queue_in_use(&e->st, queue);
     if (!q)
         return ERR_NO_QUEUE;
-    if (q->paused_at && !is_letters)
+    breaker_due(e, q, now);
+    if (!is_letters && (q->paused_at || q->breaker == BREAKER_OPEN))
         return ERR_WRONG_STATE;
+    if (!is_letters && limits_are_exceeded(q, now))
+        return ERR_QUEUE_FULL;
     size_t bytes = 0;
     log_verified_clear(e->log);
     for (size_t k = 0; k < claim->count; k++) {
@@ -212,10 +216,13 @@ enum err engine_claim_deferred(struct engine *e, int64_t now, struct span queue,
                                              : q->effective.base.lease_ms;
     for (size_t k = 0; k < claim->count; k++) {
         uint32_t i = slot_find(&e->st, ret_ids[k]);
-        if (is_letters)
+        if (is_letters) {
             lease_letter(e, i, now + lease_ms);
-        else
+        } else {
             hand_out(e, slot_at(&e->st, i), now, lease_ms, claim, claim->count > 1);
+            breaker_probe_sent(q);
+            rate_note(q, now);
+        }
     }
     return OK;
 }

@@ -21,8 +21,8 @@ bool engine_peek(struct engine *e, struct span queue, struct peek *p, uint64_t *
                  size_t *n) MUST_CHECK;
 
 /* Claims the claim->count deferred messages with these sequence numbers, all or none. They stay deferred if they return.
- * With claim->lock they must have its key. ERR_NO_QUEUE, ERR_NO_MESSAGE, ERR_WRONG_STATE (paused, or a parked key),
- * ERR_TOO_LARGE (over claim->bytes_max), ERR_DISK_FULL. */
+ * With claim->lock they must have its key. ERR_NO_QUEUE, ERR_NO_MESSAGE, ERR_WRONG_STATE (paused, an open breaker or a
+ * parked key), ERR_QUEUE_FULL (above max_processing or max_rate), ERR_TOO_LARGE (over claim->bytes_max), ERR_DISK_FULL. */
 enum err engine_claim_deferred(struct engine *e, int64_t now, struct span queue,
                                const struct claim *claim, bool is_letters,
                                const uint64_t *sequences, uint64_t *ret_ids) MUST_CHECK;

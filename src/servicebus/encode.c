@@ -77,9 +77,13 @@ static int64_t enqueued_time_of(const struct message_view *m) {
     return due_at > m->created_at ? due_at : m->created_at;
 }
 
+bool sb_is_scheduled(const struct message_view *m, int64_t now) {
+    return m->deliveries == 0 && m->available_at > now;
+}
+
 static void add_annotations(const struct message_view *m, bool is_locked, int64_t now,
                             struct buf *out) {
-    bool is_scheduled = m->state == STATE_PENDING && m->deliveries == 0 && m->available_at > now;
+    bool is_scheduled = sb_is_scheduled(m, now);
     size_t mark = amqp1_begin_map(out);
     amqp1_put_symbol(out, span_str("x-opt-sequence-number"));
     amqp1_put_long(out, (int64_t)m->sequence);

@@ -21,3 +21,6 @@ struct sb_lock sb_lock_read(const uint8_t *token, enum sb_token_form form);
  * A plain consumer drops expired messages itself, so it is not given a TTL that no longer applies. */
 void sb_message_encode(struct servicebus *sb, const struct message_view *m,
                        const struct sb_lock *lock, bool is_plain_consumer, struct buf *out);
+
+/* True if the message was never delivered and is not due yet, even if its key is parked. */
+bool sb_is_scheduled(const struct message_view *m, int64_t now);

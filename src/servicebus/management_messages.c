@@ -6,6 +6,7 @@
 #include "engine/lookup.h"
 #include "engine/queues.h"
 #include "model/metadata/envelope.h"
+#include "servicebus/encode.h"
 #include "servicebus/session.h"
 #include "servicebus/transaction.h"
 #include "wire/amqp1/native.h"
@@ -228,7 +229,11 @@ bool sb_receive_deferred(const struct sb_request *r, struct sb_reply *reply) {
         return sb_fail(error, SB_MESSAGE_NOT_FOUND,
                        "A sequence number does not belong to an unlocked deferred message.");
     if (e == ERR_WRONG_STATE)
-        return sb_fail(error, SB_ENTITY_DISABLED, "The queue is paused, or the session is parked.");
+        return sb_fail(
+            error, SB_ENTITY_DISABLED,
+            "The queue is paused, its circuit breaker is open, or the session is parked.");
+    if (e == ERR_QUEUE_FULL)
+        return sb_fail(error, SB_SERVER_BUSY, "The queue is above its max_processing or max_rate.");
     if (e == OK && session != NULL && !l->entity.is_dead_letter)
         sb_session_add_deferred(session, ids, claim.count);
     if (e == OK)
@@ -279,11 +284,6 @@ bool sb_schedule(const struct sb_request *r, struct sb_reply *reply) {
     return is_sent;
 }
 
-/* The right to send allows no other cancellation. */
-static bool is_scheduled(const struct message_view *m, int64_t now) {
-    return m->state == STATE_PENDING && m->deliveries == 0 && m->available_at > now;
-}
-
 static bool was_sent_to(const struct message_view *m, const struct sb_entity *entity) {
     struct envelope v;
     if (entity->kind == SB_QUEUE)
@@ -317,7 +317,7 @@ static enum err cancel_copies(const struct sb_link *l, uint64_t sequence, const 
         if ((is_topic && m.publish_id != sequence) || !was_sent_to(&m, &l->entity))
             break;
         end += is_topic;
-        if (is_scheduled(&m, now))
+        if (sb_is_scheduled(&m, now)) /* the right to send allows no other cancellation */
             e = engine_cancel(s->engine, now, m.queue, id, DISCARD_OBSOLETE, act);
         else if (is_scheduled_letter(&m, now))
             e = engine_discard(s->engine, now, m.queue, id, DISCARD_OBSOLETE, act);
