@@ -60,6 +60,9 @@ static void finish(const CURLMsg *message) {
     } else if (r->code == CURLE_WRITE_ERROR) {
         snprintf(r->error, sizeof r->error, "the reply to %s exceeds %zu bytes", r->action,
                  r->received.max);
+    } else if (r->code == CURLE_ABORTED_BY_CALLBACK && r->was_sent) {
+        snprintf(r->error, sizeof r->error, "%s: the connection was closed without a reply",
+                 r->action);
     }
     if (r->status == 0 || r->reply != NULL)
         buf_release(&r->received);
@@ -102,6 +105,7 @@ void rest_request_reset(struct rest_request *r) {
                                .action = r->action,
                                .method = r->method,
                                .body = r->body,
+                               .is_sent_once = r->is_sent_once,
                                .received.max = reply_bytes_max};
 }
 
@@ -135,6 +139,17 @@ static size_t receive_bytes(char *bytes, size_t size, size_t count, void *reques
     return size * count;
 }
 
+/* If a reused connection closes without a reply, libcurl silently sends the request again on a new one. */
+static int refuse_second_copy(void *request, char *remote_ip, char *local_ip, int remote_port,
+                              int local_port) {
+    struct rest_request *r = request;
+    (void)remote_ip, (void)local_ip, (void)remote_port, (void)local_port;
+    if (r->was_sent)
+        return CURL_PREREQFUNC_ABORT;
+    r->was_sent = true;
+    return CURL_PREREQFUNC_OK;
+}
+
 void rest_request_start(struct rest_request *r, const char *url, long silence_seconds) {
     rest_request_add_header(r, "Expect:", span_str(""));
     r->curl = curl_easy_duphandle(r->client->prototype);
@@ -149,6 +164,10 @@ void rest_request_start(struct rest_request *r, const char *url, long silence_se
     curl_easy_setopt(r->curl, CURLOPT_WRITEFUNCTION, receive_bytes);
     curl_easy_setopt(r->curl, CURLOPT_WRITEDATA, r);
     curl_easy_setopt(r->curl, CURLOPT_HTTPHEADER, r->headers);
+    if (r->is_sent_once) {
+        curl_easy_setopt(r->curl, CURLOPT_PREREQFUNCTION, refuse_second_copy);
+        curl_easy_setopt(r->curl, CURLOPT_PREREQDATA, r);
+    }
     if (r->body.n > 0) {
         curl_easy_setopt(r->curl, CURLOPT_POSTFIELDS, r->body.p);
         curl_easy_setopt(r->curl, CURLOPT_POSTFIELDSIZE, (long)r->body.n);

@@ -19,6 +19,7 @@ struct rest_request {
     /* If not 0, the transfer pauses at about this many bytes of the reply, until rest_request_resume(). */
     size_t pause_bytes;
     bool ignores_stop; /* it continues when the source stops, so its owner must limit the wait */
+    bool is_sent_once; /* a second copy would have an effect, so a lost reply is a failure */
 
     bool is_paused;
     bool is_done;
@@ -30,6 +31,7 @@ struct rest_request {
     char error[SOURCE_TEXT_MAX]; /* if the status is 0 */
 
     /* Private. */
+    bool was_sent;
     CURL *curl;
     struct curl_slist *headers;
 };

@@ -107,6 +107,11 @@ static void put_broker_warnings(const struct job_view *j, struct json_writer *w)
     if (warnings->refusal)
         put_warning(w, "unsendable", "%s of these letters cannot be sent, the first because %s",
                     number_grouped(j->counts.skipped[SKIP_UNSENDABLE]).text, warnings->refusal);
+    if (warnings->resent > 0)
+        put_warning(w, "resent",
+                    "%s of these letters may have reached the broker twice, because an earlier "
+                    "attempt was not confirmed",
+                    number_grouped(warnings->resent).text);
     if (warnings->is_source_paused && !j->is_return)
         put_warning(w, "paused", "the source %.*s is paused: letters will wait until it is resumed",
                     (int)warnings->queue.n, (const char *)warnings->queue.p);
@@ -136,6 +141,11 @@ void view_warnings(const struct job_view *j, struct json_writer *w) {
                 (int)v->name.n, (const char *)v->name.p, some, number_grouped(v->count).text, n, p);
     }
     put_broker_warnings(j, w);
+    if (warnings->may_have_copies)
+        put_warning(
+            w, "possible_duplicate",
+            "Symfony Messenger also rejects a message that it has sent to a retry or to its failure "
+            "transport, so these letters may repeat work: redrive the failure transport's queue instead");
     if (warnings->is_paused)
         put_warning(w, "paused", "%.*s is paused: messages will wait until it is resumed", n, p);
     if (warnings->is_breaker_open)

@@ -319,6 +319,8 @@ struct job_warnings {
     struct span full;         /* the next letter waits for room in this queue; empty: it does not */
     uint64_t redriven_before; /* of the letters */
     uint64_t at_limit;        /* of the letters: skipped unless forced */
+    uint64_t resent;          /* as in struct job_sending */
+    bool may_have_copies;     /* a plan: see error_queue_may_have_copy */
 };
 
 struct job_version {

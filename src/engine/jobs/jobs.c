@@ -209,6 +209,7 @@ static struct job_view view_job(struct engine *e, int64_t now, const struct job 
     v.unsent = MIN(v.unsent, MIN(v.sent, image.counts.open));
     v.sent -= v.unsent;
     v.refusal = span_str(j->sending.refusal);
+    v.warnings.resent = j->sending.resent;
     if (image.awaits_deployment && job_needs_deployment(&image))
         v.state = JOB_WAITING;
     if (v.state == JOB_WAITING || (image.state == JOB_SAMPLING && image.is_outbound))

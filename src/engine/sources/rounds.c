@@ -292,9 +292,13 @@ static enum err record_outcome(struct engine *e, int64_t now, int64_t clock_ms,
     enum err err = !s                         ? OK
                    : r->outcome == ROUND_SENT ? outbound_confirm(e, s, now, r)
                                               : outbound_withdraw(e, s, now, true, r->text);
-    if (err == OK && l)
-        lane_letter_remove(all, l);
-    return err;
+    if (err != OK || !l)
+        return err;
+    struct job *j = job_by_number(&e->st, l->lane->job);
+    if (j && r->outcome == ROUND_SENT && r->may_be_repeat && !r->is_duplicate)
+        j->sending.resent++;
+    lane_letter_remove(all, l);
+    return OK;
 }
 
 enum err engine_round_end(struct engine *e, int64_t now, int64_t clock_ms, struct span name,

@@ -27,7 +27,8 @@ struct job_sending {
     /* New letters that stem from its own (struct lineage), or delayed retries of them in this server's queues
      * (error_queue_note_retry). They count for `stop_if`. */
     uint64_t suspects;
-    char *refusal; /* the broker's latest */
+    uint64_t resent; /* confirmed letters whose earlier attempt may also have reached the broker */
+    char *refusal;   /* the broker's latest */
 };
 
 void job_sending_drop_deferred(struct job_sending *s);

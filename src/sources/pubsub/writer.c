@@ -118,6 +118,7 @@ static void add_delivery(struct writer *w, size_t index) {
 
 static void start_request(struct writer *w, struct publication *p) {
     p->request = pubsub_request_new(&w->client, "Publish");
+    p->request->is_sent_once = true;
     struct json_writer *body = &p->request->parameters;
     json_begin(body, '{');
     json_name(body, "messages");

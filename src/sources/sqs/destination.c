@@ -82,6 +82,23 @@ static void inspect_order(const struct sqs_queue *q, struct source_destination *
             q->name);
 }
 
+static void inspect_return(const struct sqs_queue *q, struct source_destination *d) {
+    source_destination_report(
+        d, FINDING_NOTE,
+        "In %s, a returned message has a new MessageId and no DeadLetterQueueSourceArn, which only SQS can set.",
+        q->name);
+    if (q->attributes.retention_ms >= 0)
+        source_destination_report(d, FINDING_WARNING,
+                                  "The queue %s deletes a returned message after %" PRId64
+                                  " seconds.",
+                                  q->name, q->attributes.retention_ms / 1000);
+    if (sqs_name_is_fifo(d->topic) && q->attributes.messages != 0)
+        source_destination_report(
+            d, FINDING_WARNING,
+            "In %s, a returned message follows the newer messages of its group that were not collected.",
+            q->name);
+}
+
 static void report_missing(struct source_destination *d) {
     const bool is_transport = d->example_count > 0 && span_equal(d->topic, d->consumer) &&
                               span_equal_str(d->examples->origin.dialect, "symfony");
@@ -100,10 +117,7 @@ static void inspect_queue(const struct source_config *config, const struct sqs_q
         source_destination_report(d, FINDING_WARNING, "The queue %s cannot be looked up (%s).",
                                   q->name, q->error);
     } else if (d->is_return) {
-        source_destination_report(
-            d, FINDING_NOTE,
-            "In %s, a returned message has a new MessageId and no DeadLetterQueueSourceArn, which only SQS can set.",
-            q->name);
+        inspect_return(q, d);
     } else if (source_names_match(config->dead, d->topic)) {
         source_destination_report(
             d, FINDING_WARNING, "This source collects %s, so the letters would come straight back.",

@@ -61,6 +61,12 @@ static bool report_queue(struct source_context *context, const struct sqs_queue 
             report, true,
             "%s has its own dead-letter queue, so it may be a work queue. All its messages would become dead letters.",
             q->name);
+    const char *dlq = q->attributes.dead_letter_queue;
+    if (q->is_live && dlq[0] != '\0' && !source_names_match(context->config->dead, span_str(dlq)))
+        source_report_note(
+            report, true,
+            "The redrive policy of %s leads to %s, which this source does not collect. A pause or a lost reply counts as a receive, and can move a message there.",
+            q->name, dlq);
     return sqs_check_fifo_fits(context, q->name);
 }
 

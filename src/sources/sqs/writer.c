@@ -101,6 +101,7 @@ static void round_send(struct sqs_writer *w, struct round *round, bool wants_mar
     struct rest_request *requests[SQS_CONCURRENT_REQUESTS] = {0};
     for (size_t i = 0; i < round->count; i++) {
         requests[i] = sqs_request_new(w->client, "SendMessageBatch", w->queue.url);
+        requests[i]->is_sent_once = true;
         struct json_writer *out = &requests[i]->parameters;
         json_name(out, "Entries");
         json_begin(out, '[');
