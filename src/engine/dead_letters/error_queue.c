@@ -13,6 +13,9 @@
 
 #define REPORT_BYTES_MAX (LIMIT_ERROR_CLASS + LIMIT_ERROR + LIMIT_DETAIL)
 
+/* Of a search for a redriven message by its content. */
+enum { SEARCH_LOOKS_MAX = 1024, SEARCH_READ_BYTES_MAX = 256 * 1024 };
+
 static struct span name_of(const struct queue *q) {
     return span_of(q->name, q->name_bytes);
 }
@@ -85,6 +88,42 @@ static const struct slot *find_redriven(struct engine *e, struct redrive_mark ma
     return m.created_at == mark.created_at ? s : NULL;
 }
 
+/* The message of a redrive job that a consumer of `q` holds, if it has this content. `q` may be NULL. */
+static const struct slot *find_redriven_by_content(struct engine *e, const struct queue *q,
+                                                   struct span payload) {
+    uint64_t digest = 0;
+    size_t bytes = 0;
+    uint32_t i = q != NULL ? set_first(&e->st, q, SET_PROCESSING) : 0;
+    for (size_t looks = 0; i != 0 && looks < SEARCH_LOOKS_MAX && bytes < SEARCH_READ_BYTES_MAX;
+         looks++) {
+        const struct slot *s = slot_at(&e->st, i);
+        const struct letter *l = slot_letter(&e->st, s);
+        if (l != NULL && l->job_part == JOB_PART_OPEN) {
+            if (bytes == 0)
+                digest = republished_digest(payload);
+            struct record_message m;
+            read_message(e, s, &e->message, &m);
+            if (republished_digest(m.payload) == digest)
+                return s;
+            bytes += slot_content_bytes(s);
+        }
+        i = set_after(&e->st, q, SET_PROCESSING, 0, slot_arrival(&e->st, s));
+    }
+    return NULL;
+}
+
+/* The same in the destinations of the jobs that redrive an error queue. */
+static const struct slot *find_redriven_from(struct engine *e, const struct queue *error_queue,
+                                             struct span payload) {
+    const struct slot *s = NULL;
+    for (uint32_t i = 0; s == NULL && e->st.jobs_active > 0 && i < e->st.job_count; i++) {
+        const struct record_job *r = &e->st.jobs[i]->image;
+        if (r->counts.open > 0 && r->queue == error_queue->number)
+            s = find_redriven_by_content(e, queue_by_number(&e->st, r->to), payload);
+    }
+    return s;
+}
+
 struct arriving {
     struct engine *engine;
     int64_t now;
@@ -111,7 +150,10 @@ static struct queue *find_origin(struct arriving *a) {
     const struct republished *r = &a->failure;
     const struct span name = scoped_like(e, a->queue, r->queue);
     struct queue *named = name.n > 0 ? queue_in_use(&e->st, name) : NULL;
-    if (r->queue.n > 0 && !r->is_queue_inferred) {
+    const bool was_found_by_content = a->redriven != NULL && r->mark.id == 0;
+    if (was_found_by_content)
+        named = queue_at(&e->st, a->redriven->queue);
+    if (was_found_by_content || (r->queue.n > 0 && !r->is_queue_inferred)) {
         if (named != NULL)
             add_masks(a, named);
         return may_be_origin(a->queue, named) ? named : NULL;
@@ -286,7 +328,9 @@ bool error_queue_append(struct engine *e, int64_t now, const struct publisher *p
     const bool is_failure = a.failure.is_failure;
     if (is_failure) {
         republished_fit_error(&a.failure, report_bytes_max(m));
-        a.redriven = find_redriven(e, a.failure.mark);
+        a.redriven = a.failure.is_symfony && a.failure.mark.id == 0
+                         ? find_redriven_from(e, a.queue, record->payload)
+                         : find_redriven(e, a.failure.mark);
         const struct queue *origin = find_origin(&a);
         a.redrive_count = count_redrives(&a, origin);
         if (origin != NULL && publisher->may_write(publisher, name_of(origin)))
@@ -298,9 +342,12 @@ bool error_queue_append(struct engine *e, int64_t now, const struct publisher *p
     return is_failure;
 }
 
-void error_queue_note_retry(struct engine *e, const struct publisher *publisher,
+void error_queue_note_retry(struct engine *e, const struct publisher *publisher, struct span queue,
                             const struct message_new *m) {
-    const struct slot *s = find_redriven(e, republished_retry_mark(m->headers));
+    const struct slot *s =
+        queue.n > 0 && republished_is_unmarked_retry(m)
+            ? find_redriven_by_content(e, queue_in_use(&e->st, queue), m->payload)
+            : find_redriven(e, republished_retry_mark(m->headers));
     const struct letter *l = s != NULL ? slot_letter(&e->st, s) : NULL;
     struct job *j =
         l != NULL && l->job_part == JOB_PART_OPEN ? job_by_number(&e->st, l->job) : NULL;
@@ -319,12 +366,36 @@ static bool was_republished(const struct engine *e, const struct slot *s) {
     return x->reason == REASON_REJECTED && s->deliveries == 0 && !was_collected;
 }
 
-bool error_queue_may_restore(const struct engine *e, const struct slot *s, const struct queue *to) {
+static bool leaves_error_queue(const struct engine *e, const struct slot *s,
+                               const struct queue *to) {
     const bool is_in_error_queue = queue_at(&e->st, s->queue)->effective.is_error_queue;
     if (to != NULL)
         return is_in_error_queue || was_republished(e, s);
     /* The consumers of an error queue or another dead-letter queue expect the failure headers. */
     return !is_in_error_queue && was_republished(e, s) && slot_source(&e->st, s).n == 0;
+}
+
+/* A move task or an expiry has made a waiting message a letter. Its queue may be an error queue without the setting. */
+static bool was_waiting(const struct engine *e, const struct slot *s) {
+    const struct extra *x = slot_extra(&e->st, s);
+    return (x->reason == REASON_MANUAL || x->reason == REASON_EXPIRED) && x->destination == 0 &&
+           slot_source(&e->st, s).n == 0;
+}
+
+bool error_queue_may_restore(const struct engine *e, const struct slot *s, const struct queue *to) {
+    return leaves_error_queue(e, s, to) || (to != NULL && was_waiting(e, s));
+}
+
+bool error_queue_may_have_copy(struct engine *e, const struct slot *s) {
+    if (slot_extra(&e->st, s)->reason != REASON_REJECTED || was_republished(e, s))
+        return false;
+    struct record_message m;
+    read_message(e, s, &e->message, &m);
+    struct republished r;
+    read_republished(queue_at(&e->st, s->queue), &m, &r);
+    const bool is_symfony = r.is_symfony;
+    republished_release(&r);
+    return is_symfony;
 }
 
 /* The consumer sees the original exchange and routing key if they lead to `to`. Otherwise the message is addressed to the queue by
@@ -370,7 +441,8 @@ bool error_queue_restore(struct engine *e, const struct slot *s, const struct qu
     const struct queue *from = queue_at(&e->st, s->queue);
     struct republished r;
     read_republished(from, m, &r);
-    const bool is_failure = r.is_failure;
+    const bool is_failure =
+        r.is_failure && (leaves_error_queue(e, s, to) || (r.is_symfony && r.queue.n > 0));
     if (is_failure) {
         const struct redrive_mark mark = {m->id, redrive_count, m->created_at};
         const struct dialect_message original = republished_restore(&r, mark);

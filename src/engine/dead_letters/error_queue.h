@@ -16,8 +16,8 @@ bool error_queue_append(struct engine *e, int64_t now, const struct publisher *p
                         const struct message_new *m, const struct record_message *record);
 
 /* Call for a message that a client has published. If it is a delayed retry of a redriven message, that counts for the job's `stop_if`
- * (docs/decisions/0165-delayed-retries.md). */
-void error_queue_note_retry(struct engine *e, const struct publisher *publisher,
+ * (docs/decisions/0165-delayed-retries.md). `queue` is empty unless the message was sent to a queue by name. */
+void error_queue_note_retry(struct engine *e, const struct publisher *publisher, struct span queue,
                             const struct message_new *m);
 
 /* If the letter `s` came through an error queue, turns `m` back into the message that its framework expects in `to`, and returns
@@ -27,3 +27,7 @@ bool error_queue_restore(struct engine *e, const struct slot *s, const struct qu
                          uint16_t redrive_count, struct record_message *m);
 /* True if that function may change the letter, and therefore needs its payload. */
 bool error_queue_may_restore(const struct engine *e, const struct slot *s, const struct queue *to);
+
+/* True if the framework that rejected the letter `s` may have published a copy first, as a retry or to its error queue. Reads the
+ * message. */
+bool error_queue_may_have_copy(struct engine *e, const struct slot *s);

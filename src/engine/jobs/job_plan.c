@@ -2,6 +2,7 @@
 #include "engine/jobs/jobs.h"
 
 #include "base/mem.h"
+#include "engine/dead_letters/error_queue.h"
 #include "engine/dead_letters/letter_source.h"
 
 #include <assert.h>
@@ -16,6 +17,7 @@ static void add_destination(struct job_plan *p, const struct slot *s, const stru
         return;
     *is_routed = true;
     p->walk.reads++;
+    p->found.job.warnings.may_have_copies |= error_queue_may_have_copy(e, s);
     struct queue *to = queue_by_number(&e->st, p->image.to);
     if (!to && !job_find_destination(e, &p->image, s, &to))
         return;
@@ -137,6 +139,7 @@ bool engine_job_plan_step(struct engine *e, int64_t now, struct job_plan *p,
     settle_sample(r);
     ret->job = view_of_job(e, now, r);
     view_destinations(e, now, p, ret);
+    ret->job.warnings.may_have_copies = p->found.job.warnings.may_have_copies;
     ret->job.warnings.refusal = p->refusal;
     ret->targets = p->targets.first ? &p->targets : NULL;
     return true;

@@ -635,7 +635,7 @@ static void note_retries(const struct batch *b) {
     const struct publish *p = b->request;
     for (size_t i = 0; !p->trial && p->publisher.may_write && i < p->count; i++)
         if (!b->results[i].duplicate)
-            error_queue_note_retry(b->engine, &p->publisher, &p->messages[i]);
+            error_queue_note_retry(b->engine, &p->publisher, p->queue, &p->messages[i]);
 }
 
 static enum err plan_and_store(struct batch *b) {

@@ -23,7 +23,10 @@ void laravel_prepare(struct dialect_view *view, struct dialect_message *m);
     prefix "SentToFailureTransportStamp|" prefix "RedeliveryStamp|" prefix "DelayStamp|" prefix    \
            "ErrorDetailsStamp|" prefix "TransportMessageIdStamp"
 
+#define SYMFONY_RETRY_STAMP "RedeliveryStamp"
+
 bool symfony_is_envelope(struct span value);
+bool symfony_has_retry_stamp(struct span value);
 void symfony_read(struct dialect_view *view, struct dialect_failure *f);
 void symfony_prepare(struct dialect_view *view, struct dialect_message *m);
 bool symfony_digest(struct dialect_view *view, uint64_t *ret);

@@ -3,7 +3,9 @@
 #include "base/json_edit.h"
 #include "base/json_member.h"
 #include "base/limits.h"
+#include "model/dialect/frameworks.h"
 #include "model/dialect/table.h"
+#include "model/dialect/text.h"
 #include "model/metadata/header_table.h"
 #include "model/metadata/metadata.h"
 #include "model/rabbitmq/exchange.h"
@@ -33,6 +35,7 @@ void republished_init(struct republished *r, struct span error_queue, const stru
     dialect_view_init(&r->view, &letter);
     const struct dialect_failure f = dialect_read(&r->view);
     r->is_failure = f.is_republished || !f.is_error_weak;
+    r->is_symfony = r->view.dialect != NULL && r->view.dialect->read == symfony_read;
     if (!r->is_failure)
         return;
     r->queue = f.texts[DIALECT_TOPIC];
@@ -62,6 +65,18 @@ struct redrive_mark republished_retry_mark(struct span headers) {
             mark = redrive_mark_parse(member_text(object, MARK_HEADER));
     json_free(object);
     return mark;
+}
+
+bool republished_is_unmarked_retry(const struct message_new *m) {
+    return (symfony_has_retry_stamp(m->payload) ||
+            text_contains(m->headers, SYMFONY_RETRY_STAMP)) &&
+           !text_contains(m->headers, MARK_HEADER);
+}
+
+uint64_t republished_digest(struct span payload) {
+    const struct source_origin origin = SOURCE_ORIGIN_UNKNOWN;
+    return dialect_digest(&(struct dialect_letter){
+        .broker = DIALECT_RABBITMQ, .mapping = &mapping, .value = payload, .origin = &origin});
 }
 
 static size_t smaller(size_t a, size_t b) {

@@ -17,6 +17,16 @@ bool symfony_is_envelope(struct span value) {
            text_starts_with(value, span_str(ENVELOPE_BASE64));
 }
 
+bool symfony_has_retry_stamp(struct span value) {
+    if (!symfony_is_envelope(value))
+        return false;
+    struct buf text = {.max = SIZE_MAX};
+    const bool is_encoded = value.p[0] != 'O' && base64_decode(value, &text) == OK;
+    const bool has_stamp = text_contains(is_encoded ? buf_span(&text) : value, SYMFONY_RETRY_STAMP);
+    buf_release(&text);
+    return has_stamp;
+}
+
 /* -- the PHP serializer ---------------------------------------------------------------------- */
 
 static struct span decode(struct dialect_view *view) {
