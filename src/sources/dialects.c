@@ -279,12 +279,16 @@ void source_dialect_prepare(const struct source_config *config, struct source_re
 
 void source_dialect_inspect(const struct source_config *config, struct source_destination *d) {
     const char *obstacle = NULL, *note = NULL;
+    bool may_have_copies = false;
     for (size_t i = 0; i < d->example_count; i++) {
         struct letter l;
         letter_init(&l, config, &d->examples[i]);
         const struct dialect_message m = dialect_prepare(&l.view);
         obstacle = m.obstacle != NULL ? m.obstacle : obstacle;
         note = m.note != NULL ? m.note : note;
+        may_have_copies |= d->examples[i].reason == REASON_REJECTED &&
+                           span_equal_str(d->examples[i].origin.dialect, "x-death") &&
+                           span_equal_str(span_str(dialect_framework(&l.view)), "symfony");
         dialect_view_release(&l.view);
     }
     if (obstacle != NULL)
@@ -292,6 +296,11 @@ void source_dialect_inspect(const struct source_config *config, struct source_de
             d, FINDING_BLIND,
             "Some letters for %.*s would not come back after a second failure: %s.",
             (int)d->topic.n, d->topic.p, obstacle);
+    if (may_have_copies)
+        source_destination_report(
+            d, FINDING_WARNING,
+            "Symfony Messenger also rejects a message that it has sent to a retry or to its failure transport, so the letters for %.*s may repeat work.",
+            (int)d->topic.n, d->topic.p);
     if (note != NULL)
         source_destination_report(d, FINDING_NOTE, "Some letters for %.*s are changed: %s.",
                                   (int)d->topic.n, d->topic.p, note);

@@ -334,6 +334,23 @@ static void the_check_reports_what_a_redrive_cannot_keep(void) {
                   FINDING_NOTE);
 }
 
+static void the_check_warns_of_letters_that_symfony_rejected(void) {
+    for (int is_symfony = 0; is_symfony < 2; is_symfony++) {
+        struct letter l;
+        letter_init(&l, &(struct sample){RABBITMQ, .value = is_symfony ? ENVELOPE "}" : "other"});
+        l.record.origin.dialect = span_str("x-death");
+        l.record.reason = REASON_REJECTED;
+        struct source_destination d = {.topic = span_str("work"),
+                                       .examples = &l.record,
+                                       .example_count = 1,
+                                       .findings = {.max = SIZE_MAX}};
+        source_dialect_inspect(&l.config, &d);
+        CHECK_EQ(d.findings.n > 0 ? d.findings.p[0] : -1, is_symfony ? FINDING_WARNING : -1);
+        buf_release(&d.findings);
+        letter_release(&l);
+    }
+}
+
 static void amqp_clients_of_the_server_use_the_same_table(void) {
     static const char *const headers[] = {"{'rascal':{'error':{'message':'slow'}}}",
                                           "{'reason_poisoned':'slow'}",
@@ -387,6 +404,7 @@ int main(void) {
     RUN(letters_stored_without_a_dialect_are_prepared);
     RUN(easynetq_gets_its_route_and_properties_back);
     RUN(the_check_reports_what_a_redrive_cannot_keep);
+    RUN(the_check_warns_of_letters_that_symfony_rejected);
     RUN(amqp_clients_of_the_server_use_the_same_table);
     RUN(distinct_messages_have_distinct_digests);
     RUN(invalid_options_are_refused);
