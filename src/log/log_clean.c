@@ -59,6 +59,7 @@ static enum err pass_record(void *ctx, const struct log_record *record) {
 }
 
 static void report(void *ctx, struct log_damage damage, const char *cause) {
+    log_require_readable_disk(ctx);
     log_damage_report(ctx, damage, cause);
 }
 

@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#define PROBE_BYTES 4096
+
 void damage_table_init(struct damage_table *t) {
     pthread_mutex_init(&t->mutex, NULL);
 }
@@ -143,6 +145,30 @@ const char *log_read_error(const struct log *log, uint64_t position, int error) 
     log_segment_name(name, segment_of(log, position));
     log_fatal("cannot read file %s, offset %" PRIu64 ": %s", name, offset_of(log, position),
               strerror(-error));
+}
+
+/* Bypasses the page cache, which would hide the failure. */
+static bool is_block_unreadable(const struct log *log, uint64_t position) {
+    int handle = log_segment_open(log->io, log->io_ctx, segment_of(log, position));
+    if (handle < 0)
+        return log_error_is_damage(handle);
+    _Alignas(PROBE_BYTES) uint8_t block[PROBE_BYTES];
+    uint64_t offset = offset_of(log, position) / PROBE_BYTES * PROBE_BYTES;
+    int e = log->io->read_direct(log->io_ctx, handle, (int64_t)offset, block, sizeof block);
+    log->io->close(log->io_ctx, handle);
+    return log_error_is_damage(e);
+}
+
+/* Bad blocks are local, so they do not hit the start, the newest segment's header and the end of the log at once. */
+void log_require_readable_disk(const struct log *log) {
+    uint64_t first = log_oldest(log) * log->segment_bytes;
+    if (log->io->read_direct == NULL || log->durable <= first + PROBE_BYTES)
+        return;
+    uint64_t last = log->durable - 1;
+    if (is_block_unreadable(log, first) && is_block_unreadable(log, last - offset_of(log, last)) &&
+        is_block_unreadable(log, last))
+        log_fatal("the disk failed: reads fail throughout the log: stopping immediately; start the "
+                  "server again when the disk works");
 }
 
 bool log_error_is_damage(int error) {

@@ -217,6 +217,8 @@ int log_write_zeros(struct log *log, int handle, uint64_t from, uint64_t to);
 
 /* Ends the process unless the read error (-errno) is damage. Returns its description. */
 const char *log_read_error(const struct log *log, uint64_t position, int error);
+/* Ends the process if the disk as a whole fails reads: its data would be given up as damaged. Loop thread. */
+void log_require_readable_disk(const struct log *log);
 
 /* Turns a spare into segment `number` (L6: its directory entry is synced before anything is written to
  * it). */

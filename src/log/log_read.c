@@ -93,6 +93,8 @@ static size_t bytes_of(const struct record_header *h) {
 
 /* `error` is that of the read, or 0. */
 static void report(struct log *log, struct log_damage damage, int error) {
+    if (log_error_is_damage(error))
+        log_require_readable_disk(log);
     log->page.n = 0;
     log_damage_report(log, damage,
                       error < 0 ? log_read_error(log, damage.position, error)
