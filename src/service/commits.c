@@ -151,6 +151,9 @@ static void on_wake(void *ctx) {
         if (errno == ESTALE)
             log_fatal("the data directory, its lock file or its newest segment was removed or "
                       "replaced: stopping immediately; no unwritten data was acknowledged");
+        if (errno == EMFILE || errno == ENFILE)
+            log_fatal("no file descriptor is left for the log, which needs one per segment: raise "
+                      "ulimit -n, or LimitNOFILE= of systemd; no unwritten data was acknowledged");
         log_fatal("the disk failed: %s: stopping immediately; no unwritten data was acknowledged",
                   strerror(errno));
     }
