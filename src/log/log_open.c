@@ -81,6 +81,12 @@ static enum err remove_spares(struct opening *o) {
     return OK;
 }
 
+static const char *missing_segment_advice(const struct opening *o) {
+    return o->log->copier != NULL
+               ? "see \"Rejoin with an empty directory\" in docs/operations/cluster-recovery.md"
+               : "restore it from a backup";
+}
+
 static enum err open_segments(struct opening *o) {
     struct segments *s = &o->log->segments;
     for (size_t i = 0; i < s->count; i++) {
@@ -88,9 +94,8 @@ static enum err open_segments(struct opening *o) {
         if (s->items[i].number != s->items[0].number + i) {
             log_segment_name(name, s->items[0].number + i);
             return trouble(o, ERR_CORRUPT,
-                           "%s is missing: the segments before and after it are there; "
-                           "restore it from a backup",
-                           name);
+                           "%s is missing: the segments before and after it are there; %s", name,
+                           missing_segment_advice(o));
         }
         log_segment_name(name, s->items[i].number);
         int handle = o->log->io->open(o->log->io_ctx, name, false, 0);
@@ -371,9 +376,8 @@ static enum err read_segment(struct opening *o, size_t i, bool *ret_last) {
     if (stop == SCAN_END) {
         if (o->knows_next && o->dropped.count == 0) {
             log_segment_name(name, o->log->segments.items[i].number + 1);
-            return trouble(
-                o, ERR_CORRUPT,
-                "%s is missing: the previous segment refers to it; restore it from a backup", name);
+            return trouble(o, ERR_CORRUPT, "%s is missing: the previous segment refers to it; %s",
+                           name, missing_segment_advice(o));
         }
         /* Nothing was written to the next segment yet. The end frame is written again, by the batch
          * that does. */

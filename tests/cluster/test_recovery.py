@@ -308,3 +308,15 @@ def test_a_directory_without_a_log_is_refused(new_cluster, tmp_path, exists):
     assert data.exists() == exists and not list(data.glob("segment-*"))
     assert "multiple of 8" in cluster.init("--segment-bytes", "3000001", expect=2).stderr
     cluster.init()  # the topic's name is still free
+
+
+def test_a_node_with_a_missing_segment_is_told_to_rejoin(new_cluster):
+    cluster = new_cluster(*SMALL, nodes=1)
+    cluster.init("--segment-bytes", "256K")
+    node = cluster.start().leader()
+    for _ in range(4):
+        Client(node).queue("q").batch([{"payload": "x" * 16000}] * 10)
+    node.stop()
+    sorted(node.data.glob("segment-*"))[1].unlink()
+    with pytest.raises(StartFailed, match=r"is missing.*Rejoin with an empty directory"):
+        node.start()
