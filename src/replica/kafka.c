@@ -143,6 +143,8 @@ void kafka_check_retention(struct carrier transport, int64_t needed_offset) {
     if (rd_kafka_get_watermark_offsets(k->consumer, k->topic, 0, &first, &end) !=
         RD_KAFKA_RESP_ERR_NO_ERROR)
         return;
+    if (first < 0) /* unknown, as for a deleted topic */
+        return;
     if (first > needed_offset)
         kafka_health_report(&k->health, KAFKA_ERROR_RETENTION,
                             "Kafka deleted live records of the topic %s: a new node cannot join",

@@ -108,9 +108,14 @@ def test_changed_topic_setting(single, name, unsafe, safe):
 
 
 def test_deleted_topic_stops_the_node_and_keeps_its_log(single):
-    node = single.nodes[0]
+    node, topic = single.nodes[0], Topic(single.kafka, single.topic)
+    offset = topic.produce(b"marker")
+    single.wait_for_answer()
+    topic.delete_records(before=offset)
+    assert_reported(node, "retention", "Kafka deleted live records")
     single.kafka.delete_topic(single.topic)
     assert node.wait(60) == 1
+    assert "the retention error is resolved" not in node.stderr()
     assert f"there is no topic {single.topic}" in node.stderr()
     assert any(b"are you there?" in segment.read_bytes() for segment in node.data.glob("segment-*"))
 
