@@ -46,6 +46,7 @@ enum err engine_leader_changed(struct engine *e, int64_t now, struct span node,
     const struct audit_entry entry = {.at = now,
                                       .action = AUDIT_LEADER_CHANGED,
                                       .scope = node,
+                                      .result = span_str("requested; the outcome is not recorded"),
                                       .actor = who.actor,
                                       .reason = who.reason};
     return emit_audit_entry(e, LOG_USE_OPTIONAL, &entry);
