@@ -433,9 +433,13 @@ void remote_explain_problem(const struct json *problem, struct buf *out) {
     }
 }
 
+static bool is_memory_full(const struct remote *r) {
+    return span_equal_str(reply_text(r->reply, "title"), "memory full");
+}
+
 /* What the user can do about it. */
-static const char *advice(long status) {
-    switch (status) {
+static const char *advice(const struct remote *r) {
+    switch (r->status) {
     case 401:
         return "; pass a valid token with --token-file, or in NIXIE_TOKEN";
     case 413:
@@ -445,7 +449,7 @@ static const char *advice(long status) {
     case 503:
         return "; try again in a moment";
     case 507:
-        return "; free disk space on the server";
+        return is_memory_full(r) ? "" : "; free disk space on the server";
     default:
         return "";
     }
@@ -463,10 +467,12 @@ static const char *advice_unreached(const struct remote *r) {
     return " (is it running? --server or NIXIE_SERVER sets the address)";
 }
 
-/* 502 and 504 come from a proxy that got no response itself. */
+/* 502 and 504 come from a proxy that got no response itself. libcurl takes a response that was cut off within its
+ * headers for one without a body. */
 bool remote_outcome_is_unknown(const struct remote *r) {
+    bool is_cut_off = remote_is_success(r) && r->received.n == 0;
     return r->is_write && r->was_sent && !r->is_too_long &&
-           (r->status == 0 || r->status == 502 || r->status == 504);
+           (r->status == 0 || is_cut_off || r->status == 502 || r->status == 504);
 }
 
 static void explain_unknown_outcome(const struct remote *r, struct buf *out) {
@@ -474,7 +480,8 @@ static void explain_unknown_outcome(const struct remote *r, struct buf *out) {
         buf_printf(out, "no response from %s: ", r->server);
         text_escape(span_str(r->trouble), TEXT_ONE_LINE, out);
     } else {
-        buf_printf(out, "%s answered %ld", r->server, r->status);
+        buf_printf(out, "%s answered %ld%s", r->server, r->status,
+                   remote_is_success(r) ? " without a body" : "");
     }
     buf_add_str(out, "; the request may have taken effect, so check before you repeat it");
     if (r->result == CURLE_GOT_NOTHING && span_starts_with(span_str(r->server), "http:"))
@@ -505,7 +512,7 @@ void remote_explain(const struct remote *r, struct buf *out) {
         remote_explain_problem(r->reply, out);
     else
         buf_printf(out, "%s answered %ld: is that a Nixie server?", r->server, r->status);
-    buf_add_str(out, advice(r->status));
+    buf_add_str(out, advice(r));
 }
 
 /* What there is instead of a queue that is not there. */

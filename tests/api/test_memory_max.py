@@ -139,6 +139,12 @@ def test_the_limit_survives_a_restart_and_changes_on_reload(server, client, tmp_
     assert accepts(client) and metric(client, "nixie_memory_capacity_bytes") == 0
 
 
+def test_the_command_does_not_blame_the_disk(server, client):
+    fill(client)
+    error = run("enqueue", "q", "x", "--server", f"{server.host}:{server.port}").stderr
+    assert "memory full" in error and "disk" not in error
+
+
 def test_the_default_follows_the_system_limit(server, client, tmp_path):
     with open(f"/proc/{server.process.pid}/statm") as f:
         if int(f.read().split()[5]) * resource.getpagesize() > 300e6:

@@ -9,8 +9,8 @@ from lib.server import run
 
 
 @contextlib.contextmanager
-def failing_node(answered, status=None):
-    """Keeps connections alive. The request after the first `answered` ones gets `status`, or no response."""
+def failing_node(answered, status=None, partial=b""):
+    """Keeps connections alive. The request after the first `answered` ones gets `status`, or only the bytes `partial`."""
     bodies = []
 
     class Handler(http.server.BaseHTTPRequestHandler):
@@ -21,6 +21,7 @@ def failing_node(answered, status=None):
             if code := status if len(bodies) == answered + 1 else 201:
                 self.wfile.write(b"HTTP/1.1 %d X\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n{}" % code)
             else:
+                self.wfile.write(partial)
                 self.close_connection = True
 
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as node:
@@ -42,3 +43,9 @@ def test_a_write_that_was_sent_is_not_reported_as_unreachable():
     with failing_node(0) as (address, _):
         done = run("seek", "q", "now", "--yes", "--server", address)
     assert done.returncode == 7 and "may have taken effect" in done.stderr and "cannot reach" not in done.stderr
+
+
+def test_a_response_that_ends_within_its_headers_is_not_reported_as_refused():
+    with failing_node(0, partial=b"HTTP/1.1 201 Created\r\nContent-Ty") as (address, _):
+        done = run("enqueue", "q", "--lines", "--server", address, stdin=b"x\n" * 2)
+    assert "are unconfirmed" in done.stderr and "may have taken effect" in done.stderr
