@@ -75,6 +75,8 @@ void serve_on_reloaded(struct reload *r) {
     if (v->cluster != NULL)
         cluster_configure(v->cluster, v->config, v->tls);
     fronts_free(&r->fronts);
+    if (before->token != NULL && v->config->token == NULL)
+        log_warn("the server token was removed: requests without a token have full access");
     config_free(before);
     tls_context_free(tls_before);
     log_info("SIGHUP: reloaded settings, tokens, users and certificates");

@@ -46,6 +46,14 @@ def test_check_and_reload_agree(start, conf, line, error):
     Client(server).queue("q").enqueue()
 
 
+def test_a_reload_that_removes_the_token_warns(start, conf):
+    conf.write_text("token = old\n")
+    server = start("--config", conf)
+    conf.write_text("")
+    reload(server)
+    assert "the server token was removed" in server.stderr()
+
+
 @pytest.mark.parametrize("segment", ["256K", "1M", "32M"])
 def test_the_suggested_disk_limit_works(start, tmp_path, segment):
     flags = ["--segment-bytes", segment, "--payload-max", "64K", "--data-max-bytes"]
