@@ -471,7 +471,7 @@ static void adopt(struct run *r, struct model_job *j) {
 
 /* -- after: the audit tells of it -------------------------------------------------------------------- */
 
-enum news { SELECTED, SAMPLE_GOOD, STOPPED_SHARE, STOPPED_TARGET, DONE, NO_NEWS };
+enum news { SELECTED, SAMPLE_GOOD, SAMPLE_DISCARDED, STOPPED_SHARE, STOPPED_TARGET, DONE, NO_NEWS };
 #define NEWS_MOST 256
 
 struct news_list {
@@ -501,6 +501,8 @@ static void add_news(void *ctx, const struct audit_entry *entry) {
         news = STOPPED_TARGET;
     else if (entry->action == AUDIT_JOB_CHANGED && has_text(entry->result, "the sample is good"))
         news = SAMPLE_GOOD;
+    else if (entry->action == AUDIT_JOB_CHANGED && has_text(entry->result, "sample was discarded"))
+        news = SAMPLE_DISCARDED;
     else if (entry->action == AUDIT_JOB_CHANGED && has_text(entry->result, " selected"))
         news = SELECTED;
     list->items[list->n].job = entry->target;
@@ -560,6 +562,8 @@ static bool may_be(const struct run *r, const struct model_job *j, enum news new
         return j->has_selected;
     case SAMPLE_GOOD:
         return may_pass(j);
+    case SAMPLE_DISCARDED:
+        return may_pass(j) && outcomes_of(j) == 0;
     case STOPPED_SHARE:
         return may_stop(j);
     case STOPPED_TARGET:

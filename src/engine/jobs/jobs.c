@@ -113,7 +113,7 @@ bool job_exceeds_stop_if(const struct record_job *r, uint64_t died, uint64_t of)
 
 static bool is_awaiting_approval(const struct record_job *r) {
     return r->state == JOB_STOPPED && r->hold && !r->sample_passed && r->sent >= r->sample &&
-           r->counts.open == 0 &&
+           r->counts.open == 0 && !span_equal_str(r->stop_reason, JOB_DISCARDED_REASON) &&
            !job_exceeds_stop_if(r, r->counts.died_again - r->died_before,
                                 r->counts.succeeded + r->counts.died_again) &&
            (!r->is_outbound || span_equal_str(r->stop_reason, JOB_HOLD_REASON));

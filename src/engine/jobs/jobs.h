@@ -5,6 +5,7 @@
 #include "engine/sources/sources_int.h"
 
 #define JOB_HOLD_REASON "the sample has finished; the rest waits for an operator to resume the job"
+#define JOB_DISCARDED_REASON "the sample was discarded before any of it was processed"
 
 /* A job's image as it stands. */
 struct record_job job_image(const struct job *j);

@@ -437,6 +437,19 @@ static uint64_t outcomes(const struct record_job *r) {
     return r->counts.succeeded - r->succeeded_before + r->counts.died_again - r->died_before;
 }
 
+/* True if the target queue is gone: the job is stopped. */
+static bool stops_without_target(struct engine *e, struct job *j, int64_t now) {
+    const struct record_job *r = &j->image;
+    struct queue *to = r->to ? queue_by_number(&e->st, r->to) : NULL;
+    if (!r->to || (to && !to->dropping && !is_closed(j, to)))
+        return false;
+    char result[LIMIT_QUEUE_NAME + 32];
+    snprintf(result, sizeof result, "the target queue %.*s is gone", (int)r->to_name.n,
+             (const char *)r->to_name.p);
+    change_state(e, j, now, JOB_STOPPED, AUDIT_JOB_CHANGED, result);
+    return true;
+}
+
 /* Whether the job goes on to send. */
 static bool goes_on(struct engine *e, struct job *j, int64_t now) {
     const struct record_job *r = &j->image;
@@ -456,6 +469,11 @@ static bool goes_on(struct engine *e, struct job *j, int64_t now) {
         char reason[SAMPLE_REASON_MAX];
         if (sample_lacks_evidence(j, reason)) {
             change_state(e, j, now, JOB_STOPPED, AUDIT_JOB_CHANGED, reason);
+            return false;
+        }
+        if (outcomes(r) == 0 && r->counts.discarded > 0) {
+            if (!stops_without_target(e, j, now))
+                change_state(e, j, now, JOB_STOPPED, AUDIT_JOB_CHANGED, JOB_DISCARDED_REASON);
             return false;
         }
         bool holds = r->hold && r->counts.remaining > 0;
@@ -492,13 +510,8 @@ static void plan_next(struct engine *e, struct job *j, int64_t at) {
 static uint32_t send_now(struct engine *e, struct job *j, int64_t now) {
     const struct record_job *r = &j->image;
     struct queue *to = r->to ? queue_by_number(&e->st, r->to) : NULL;
-    if (r->to && (!to || to->dropping || is_closed(j, to))) {
-        char result[LIMIT_QUEUE_NAME + 32];
-        snprintf(result, sizeof result, "the target queue %.*s is gone", (int)r->to_name.n,
-                 (const char *)r->to_name.p);
-        change_state(e, j, now, JOB_STOPPED, AUDIT_JOB_CHANGED, result);
+    if (stops_without_target(e, j, now))
         return 1;
-    }
     if (r->is_outbound && !source_definition(e, r->queue_name)) {
         change_state(e, j, now, JOB_STOPPED, AUDIT_JOB_CHANGED, "the queue's source was removed");
         return 1;
