@@ -2,9 +2,11 @@
 
 #include "base/encoding.h"
 #include "base/limits.h"
+#include "model/stacktrace/killed.h"
 #include "model/stacktrace/trace.h"
 
 #include <ctype.h>
+#include <signal.h>
 
 enum { KEPT_BYTES = 256 * 1024 };
 
@@ -18,6 +20,15 @@ void error_output_add(struct error_output *o, struct span bytes) {
 void error_output_release(struct error_output *o) {
     buf_release(&o->tail);
     *o = (struct error_output){0};
+}
+
+bool error_output_is_kill_signal(int signal) {
+    return signal == SIGKILL || signal == SIGTERM || signal == SIGHUP;
+}
+
+static bool has_unrelated_trace(const struct error_output *o) {
+    struct trace t;
+    return o->is_killed && trace_parse(buf_span(&o->tail), &t);
 }
 
 static struct span first_line(struct span text) {
@@ -40,7 +51,7 @@ static void add_exception(const struct trace_exception *x, struct buf *out) {
 
 bool error_output_exception(const struct error_output *o, struct buf *out) {
     struct trace t;
-    if (!trace_parse(buf_span(&o->tail), &t))
+    if (o->is_killed || !trace_parse(buf_span(&o->tail), &t))
         return false;
     struct buf line = {.max = SIZE_MAX};
     add_exception(&t.chain[t.count - 1], &line);
@@ -56,6 +67,8 @@ bool error_output_exception(const struct error_output *o, struct buf *out) {
 }
 
 void error_output_last_line(const struct error_output *o, bool skips_indented, struct buf *out) {
+    if (has_unrelated_trace(o))
+        return;
     for (size_t end = o->tail.n, start; end > 0; end = start) {
         while (end > 0 && isspace(o->tail.p[end - 1]))
             end--;
@@ -69,6 +82,8 @@ void error_output_last_line(const struct error_output *o, bool skips_indented, s
 }
 
 void error_output_detail(const struct error_output *o, size_t bytes_max, struct buf *out) {
+    const char *note = has_unrelated_trace(o) ? TRACE_KILLED_NOTE : "";
+    bytes_max -= strlen(note);
     struct buf shortened = {.max = bytes_max};
     struct span text = buf_span(&o->tail);
     if (text.n > bytes_max && trace_shorten(text, bytes_max, &shortened)) {
@@ -79,5 +94,6 @@ void error_output_detail(const struct error_output *o, size_t bytes_max, struct 
             text = span_of(text.p + 1, text.n - 1);
     }
     encoding_repair(text, out);
+    buf_add_str(out, note);
     buf_release(&shortened);
 }

@@ -154,6 +154,8 @@ static void reap(struct child *c) {
     close_fd(&c->pidfd);
     c->pid = 0;
     c->has_crashed = status != 0;
+    c->output.is_killed = error_output_is_kill_signal(WIFEXITED(status) ? WEXITSTATUS(status) - 128
+                                                                        : WTERMSIG(status));
     if (WIFEXITED(status))
         (void)snprintf(c->status, sizeof c->status, "exit %d", WEXITSTATUS(status));
     else if (sigabbrev_np(WTERMSIG(status)) != NULL)

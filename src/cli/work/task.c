@@ -380,7 +380,12 @@ static void name_signal(int signal, char *ret, size_t size) {
         (void)snprintf(ret, size, "signal %d", signal);
 }
 
-static void decide(const struct work *w, struct task *task, const siginfo_t *info) {
+static bool stdout_is_broken(void) {
+    struct pollfd p = {.fd = STDOUT_FILENO};
+    return poll(&p, 1, 0) > 0;
+}
+
+static void decide(struct work *w, struct task *task, const siginfo_t *info) {
     bool exited = info->si_code == CLD_EXITED;
     char how[80];
     task->outcome = OUTCOME_FAIL;
@@ -408,6 +413,14 @@ static void decide(const struct work *w, struct task *task, const siginfo_t *inf
         work_note(w, "%llu: %s during shutdown: released, not counted",
                   (unsigned long long)task->id, how);
     }
+    if (task->outcome == OUTCOME_FAIL && !task->is_timed_out && stdout_is_broken()) {
+        task->outcome = OUTCOME_RELEASE; /* every command that prints would fail in the same way */
+        w->failure = CLI_FAILED;
+        work_say(w, "%llu: %s, and standard output is closed: released, not counted; stopping",
+                 (unsigned long long)task->id, how);
+    }
+    task->output.is_killed =
+        task->is_timed_out || error_output_is_kill_signal(info->si_status - (exited ? 128 : 0));
     if (task->error_class[0] != '\0' && task->error.n == 0) {
         if (!error_output_exception(&task->output, &task->error))
             error_output_last_line(&task->output, false, &task->error);

@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -321,6 +322,29 @@ static bool hangup_is_ignored(void) {
     return sigaction(SIGHUP, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
 }
 
+/* Starts a process that kills the commands if the worker dies, because their leases would expire and the
+ * messages would run twice at once. It reads the tasks from shared memory when `*ret_fd` is closed. The
+ * parent-death signal would not reach the children of a command. */
+static pid_t start_watchdog(const struct work *w, int *ret_fd) {
+    int fds[2];
+    if (pipe2(fds, O_CLOEXEC) != 0)
+        return -1;
+    const pid_t pid = fork();
+    if (pid == 0) {
+        (void)setpgid(0, 0);
+        (void)dup2(fds[0], STDIN_FILENO);
+        closefrom(STDOUT_FILENO);
+        for (char byte; read(STDIN_FILENO, &byte, 1) < 0 && errno == EINTR;)
+            continue;
+        for (int64_t i = 0; i < w->task_count; i++)
+            task_kill(&w->tasks[i]);
+        _exit(0);
+    }
+    (void)close(fds[0]);
+    *ret_fd = fds[1];
+    return pid;
+}
+
 static int run(struct work *w) {
     sigset_t watched;
     (void)sigemptyset(&watched);
@@ -339,7 +363,14 @@ static int run(struct work *w) {
         cli_error(w->cli, "signalfd: %s", strerror(errno));
         return CLI_FAILED;
     }
-    w->tasks = mem_alloc((size_t)w->task_count * sizeof *w->tasks);
+    const size_t tasks_bytes = (size_t)w->task_count * sizeof *w->tasks;
+    w->tasks = mmap(NULL, tasks_bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    int watchdog_fd = -1;
+    const pid_t watchdog = w->tasks != MAP_FAILED ? start_watchdog(w, &watchdog_fd) : -1;
+    if (watchdog < 0) {
+        cli_error(w->cli, "cannot start the watchdog process: %s", strerror(errno));
+        return CLI_FAILED;
+    }
     for (int64_t i = 0; i < w->task_count; i++)
         task_init(&w->tasks[i]);
     work_talk_init(w);
@@ -348,7 +379,9 @@ static int run(struct work *w) {
     work_talk_release(w);
     for (int64_t i = 0; i < w->task_count; i++)
         task_release(&w->tasks[i]);
-    free(w->tasks);
+    (void)close(watchdog_fd);
+    (void)waitpid(watchdog, NULL, 0);
+    (void)munmap(w->tasks, tasks_bytes);
     (void)close(w->signal_fd);
     return code;
 }

@@ -191,7 +191,7 @@ static int64_t cut_zone(struct span *s) {
     if (n > TO_DAY + 1 && s->p[n - 1] == 'Z')
         s->n--;
     for (size_t cut = 3; cut <= 6 && digits == 0; cut += 3) {
-        uint8_t sign = n >= TO_MINUTE + cut ? s->p[n - cut] : 0;
+        uint8_t sign = n >= TO_MINUTE + cut || n == TO_DAY + cut ? s->p[n - cut] : 0;
         bool is_zone =
             (sign == '+' || sign == '-') && is_digit_at(*s, n - cut + 1) &&
             is_digit_at(*s, n - cut + 2) &&

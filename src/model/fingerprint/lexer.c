@@ -79,10 +79,17 @@ static bool is_word_at(struct span s, size_t i) {
     return is_word(c) && c != 0xc2 && !((c == 0xe2 || c == 0xe3) && next == 0x80);
 }
 
+/* True for the first byte of a Chinese, Japanese or Korean character. No space separates those from values. */
+static bool is_cjk(uint8_t c) {
+    return c >= 0xe3 && c <= 0xef;
+}
+
 /* Words that are joined by punctuation: order_id, web-1.internal, blk_-42. */
 static size_t compound_bytes(struct span s) {
     size_t n = 0;
     for (size_t i = 0; i < s.n; i++) {
+        if (is_word_at(s, i) && (s.p[i] & 0xc0) != 0x80 && is_cjk(s.p[i]) != is_cjk(s.p[0]))
+            break;
         if (is_word_at(s, i))
             n = i + 1;
         else if (n == 0 || i > n + 1 || !is_one_of(s.p[i], "_-./$@+#"))
@@ -371,7 +378,7 @@ static struct lexeme read_known_form(const struct lexer *l) {
     const struct span s = rest_after(l, 0);
     const uint8_t c = s.p[0], before = byte_before(l);
     size_t n;
-    if (is_word(before))
+    if (is_word(before) && !is_cjk(byte_at(l->text, l->at - 3)))
         return (struct lexeme){0};
     if (!token_is_local(before) && (n = token_email(s)) > 0)
         return sensitive(value(l, "<email>", n), true);

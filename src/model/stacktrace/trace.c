@@ -5,6 +5,7 @@
 #include "base/encoding.h"
 #include "model/ascii.h"
 #include "model/stacktrace/frame_rules.h"
+#include "model/stacktrace/killed.h"
 #include "model/stacktrace/scan.h"
 
 struct parser {
@@ -19,8 +20,10 @@ struct parser {
     size_t member_indent; /* 0 outside the list */
     /* Python */
     struct trace_frame outermost, handler, innermost;
-    bool is_context; /* "During handling ...": the previous exception need not be the cause */
-    bool is_raise;   /* the innermost frame is a raise statement */
+    bool is_context;    /* "During handling ...": the previous exception need not be the cause */
+    bool is_raise;      /* the innermost frame is a raise statement */
+    bool is_main;       /* the trace reaches the top level of the program */
+    bool is_after_main; /* skipping what other threads and finalizers raised after such a trace */
 };
 
 /* -- the chain --------------------------------------------------------------------------------- */
@@ -51,6 +54,7 @@ static struct trace_exception *add_wrapper(struct parser *p) {
 static struct trace_exception *begin_trace(struct parser *p) {
     p->trace->count = 0;
     p->member_indent = 0;
+    p->is_main = p->is_after_main = false;
     return insert(p, 0);
 }
 
@@ -260,6 +264,8 @@ static void remove_php_locations(struct trace *t) {
             last = rest;
         if (contains(last, ".php:"))
             x->message.n -= last.n + strlen(" in ");
+        if (ends_with(x->message, " and defined"))
+            x->message = before_word(x->message, ", called in ");
     }
 }
 
@@ -285,18 +291,25 @@ static void end_python_frames(struct parser *p, struct span block) {
 }
 
 static void read_python(struct parser *p, struct span block, bool has_frames) {
+    const struct span own =
+        before_word(before_word(block, "\nException ignored "), "\nException in thread ");
     if (p->trace->count > 0 && !p->is_skipping)
-        end_python_frames(p, block);
+        end_python_frames(p, own);
     if (!has_frames)
         return;
     p->is_context = contains(block, "During handling of the above exception");
+    const bool is_linked = p->is_context || contains(block, "was the direct cause of");
+    if ((p->is_main && own.n < block.n) || (p->is_after_main && is_linked)) {
+        p->is_skipping = p->is_after_main = true;
+        return;
+    }
     p->handler = p->outermost;
     p->outermost = (struct trace_frame){0};
     if (contains(block, "- 1 -")) /* the first member of an exception group */
         (void)add_cause(p);
     else if (contains(block, "+-----") || (p->is_skipping && contains(block, "| Traceback")))
         p->is_skipping = true;
-    else if (p->trace->count > 0 && (p->is_context || contains(block, "was the direct cause of")))
+    else if (p->trace->count > 0 && is_linked)
         (void)add_wrapper(p);
     else
         (void)begin_trace(p);
@@ -313,6 +326,9 @@ static void read_go(struct parser *p, struct span block) {
             struct trace_exception *x = begin_trace(p);
             x->type = span_str(is_panic ? "panic" : "fatal error");
             x->message = after_word(is_panic ? after_word(line, "panic") : line, ": ");
+            while (span_starts_with(block, "\t") && !span_starts_with(block, "\tpanic: "))
+                (void)take_line(&block);
+            extend_message(x, block.p);
             x->message = before_word(x->message, " [recovered");
             is_new = true;
         } else if (!is_new && span_starts_with(line, "goroutine ") && p->trace->count > 0) {
@@ -381,7 +397,10 @@ static void read_block(struct parser *p, struct span block, bool has_frames) {
     case TRACE_PHP:
         read_exceptions(p, block, has_frames);
         break;
-    case TRACE_RUBY:
+    case TRACE_RUBY: /* other continuations are hints, such as "Did you mean?" */
+        if (has_frames && p->frame_count == 1 && ends_with(current(p)->message, ":"))
+            extend_message(current(p), block.p + block.n);
+        break;
     case TRACE_NONE:
         break;
     }
@@ -407,6 +426,8 @@ static void read_frame(struct parser *p, const struct trace_entry *e, bool follo
     if (language == TRACE_PYTHON) {
         p->outermost = p->outermost.file.n > 0 ? p->outermost : e->frame;
         p->innermost = e->frame;
+        p->is_main |= span_equal_str(p->outermost.function, "<module>") ||
+                      span_equal_str(p->outermost.function, "_run_module_as_main");
         p->is_raise = span_starts_with(e->frame.statement, "raise ");
     }
     add_frame(x, &e->frame, language == TRACE_PYTHON);
@@ -428,6 +449,8 @@ bool trace_parse_with(struct span text, const struct json *rules, struct trace *
     struct trace_scanner s = {.rest = text};
     struct span block = span_of(text.p, 0);
     ret->count = 0;
+    if (ends_with(text, TRACE_KILLED_NOTE))
+        s.rest.n = 0;
     for (struct trace_entry e; trace_scan(&s, &e);) {
         if (!e.is_frame) {
             block.n += e.raw.n;
