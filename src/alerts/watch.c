@@ -343,10 +343,12 @@ static void say(struct buf *out, const struct watch *w, const struct alert *a,
         buf_printf(out, ": dead letters: %" PRIu64 ", the oldest for %" PRId64 " seconds",
                    q->dead_letters, age_s);
         break;
-    case ALERT_RATE:
-        buf_printf(out, ": %" PRIu64 " messages dead-lettered within a minute",
-                   deaths_a_minute(w, q, now));
+    case ALERT_RATE: {
+        const uint64_t count = deaths_a_minute(w, q, now);
+        buf_printf(out, ": %" PRIu64 " %s dead-lettered within a minute", count,
+                   count == 1 ? "message" : "messages");
         break;
+    }
     case ALERT_NEW_GROUP:
         buf_printf(out, ": new failure causes: %zu", causes);
         break;

@@ -95,7 +95,7 @@ export const failedVersions = ({ versions }: Job | Plan) => versions.map(({ vers
 const oldVersions = ({ versions }: Job | Plan) =>
   versions
     .filter(({ claiming }) => claiming)
-    .map((entry) => `worker version ${entry.version} failed ${number(entry.count)} of these messages and is still running`)
+    .map((entry) => `worker version ${entry.version} failed ${number(entry.count)} of these messages and was running recently`)
     .join('; ');
 
 export const Warnings = ({ of }: { of: Job | Plan | Schema['SendCheck'] }) => (
