@@ -184,9 +184,33 @@ static bool is_word_byte(uint8_t c) {
     return isalnum(c) || c >= 0x80;
 }
 
+/* An application quotes the fields of a form decoded. */
+static void note_form(struct redactor *hidden, struct span text) {
+    struct buf value = {.max = SIZE_MAX};
+    bool is_value = false;
+    for (size_t i = 0; i <= text.n; i++) {
+        if (i == text.n || text.p[i] == '&') {
+            redactor_add(hidden, buf_span(&value));
+            buf_clear(&value);
+            is_value = false;
+        } else if (!is_value) {
+            is_value = text.p[i] == '=';
+        } else if (text.p[i] == '%' && i + 2 < text.n && isxdigit(text.p[i + 1]) &&
+                   isxdigit(text.p[i + 2])) {
+            const char digits[] = {(char)text.p[i + 1], (char)text.p[i + 2], '\0'};
+            buf_add_byte(&value, (uint8_t)strtoul(digits, NULL, 16));
+            i += 2;
+        } else {
+            buf_add_byte(&value, text.p[i] == '+' ? ' ' : text.p[i]);
+        }
+    }
+    buf_release(&value);
+}
+
 /* The values of a text that is not JSON are its words. It may be truncated JSON, so strings count too, but not their names. */
 static void note_words(struct redactor *hidden, struct span text) {
     redactor_add(hidden, text);
+    note_form(hidden, text);
     bool has_strings = true;
     for (size_t at = 0, n; at<text.n; at += n> 0 ? n : 1) {
         n = has_strings ? quoted_bytes(span_of(text.p + at, text.n - at)) : 0;
@@ -270,6 +294,27 @@ bool mask_may_embed_object(const struct json *v) {
     return text.n > 0 && (memchr(text.p, '{', text.n) != NULL || content_is_encoded_document(text));
 }
 
+/* True if the text has `name=` or `name>`, as a form or XML does. */
+static bool has_field(struct span text, struct span name) {
+    for (size_t i = name.n; i < text.n; i++)
+        if ((text.p[i] == '=' || text.p[i] == '>') &&
+            (i == name.n || !is_word_byte(text.p[i - name.n - 1])) &&
+            span_equal(span_of(text.p + i - name.n, name.n), name))
+            return true;
+    return false;
+}
+
+/* True for a string that has the last name of an open path as a field of a form or of XML. */
+static bool embeds_field(const struct masking *k, const struct json *v, unsigned depth) {
+    for (size_t p = 0; json_is(v, JSON_STRING) && p < k->paths->count; p++) {
+        const struct path *path = k->paths->items[p];
+        if (states_at(k, depth)[p].open != 0 &&
+            has_field(json_string(v), path->steps[path->count - 1].name))
+            return true;
+    }
+    return false;
+}
+
 static void write_placeholder(struct buf *out) {
     buf_add_str(out, "\"" MASK_PLACEHOLDER "\"");
 }
@@ -280,6 +325,11 @@ static bool write_masked(const struct masking *k, const struct json *v, unsigned
     if (sum.is_match ||
         (sum.open != 0 && (depth == DEPTH_MAX || (v != k->opened && mask_may_embed_object(v))))) {
         note_value(k->hidden, v);
+        write_placeholder(k->out);
+        return true;
+    }
+    if (v != k->opened && embeds_field(k, v, depth)) {
+        note_words(k->hidden, json_string(v));
         write_placeholder(k->out);
         return true;
     }
