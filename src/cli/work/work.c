@@ -324,8 +324,11 @@ static bool hangup_is_ignored(void) {
 
 /* Starts a process that kills the commands if the worker dies, because their leases would expire and the
  * messages would run twice at once. It reads the tasks from shared memory when `*ret_fd` is closed. The
- * parent-death signal would not reach the children of a command. */
+ * parent-death signal would not reach the children of a command. Returns 0 for the first process of a
+ * container, whose death ends all others. */
 static pid_t start_watchdog(const struct work *w, int *ret_fd) {
+    if (getpid() == 1)
+        return 0;
     int fds[2];
     if (pipe2(fds, O_CLOEXEC) != 0)
         return -1;
@@ -379,8 +382,10 @@ static int run(struct work *w) {
     work_talk_release(w);
     for (int64_t i = 0; i < w->task_count; i++)
         task_release(&w->tasks[i]);
-    (void)close(watchdog_fd);
-    (void)waitpid(watchdog, NULL, 0);
+    if (watchdog > 0) {
+        (void)close(watchdog_fd);
+        (void)waitpid(watchdog, NULL, 0);
+    }
     (void)munmap(w->tasks, tasks_bytes);
     (void)close(w->signal_fd);
     return code;
