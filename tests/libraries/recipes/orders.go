@@ -16,6 +16,8 @@ func handle(body []byte) error {
 		return fmt.Errorf("not an order: %w", json.Unmarshal(body, new(any)))
 	case "broken":
 		return os.ErrClosed
+	case "nil":
+		panic(nil)
 	case "failing":
 		charge()
 	case "slow":

@@ -130,3 +130,11 @@ def test_report_from_a_consumer(recipe, start, tmp_path):
     client.close()
     server.stop()
     assert "not reported" in consume(tmp_path / "down")
+
+
+def test_a_panic_without_a_value_is_a_failure(recipe, tmp_path):
+    """Before Go 1.21, and in modules that declare an earlier version, recover returns nil for it."""
+    if "panic" not in recipe.cause[0]:
+        pytest.skip("Go only")
+    with sdk.running([*recipe.consumer, "1", "nil"], tmp_path, {"NIXIE_SERVER": ""}) as consumer:
+        assert consumer.process.wait(90) == 1
