@@ -423,7 +423,8 @@ const struct command top_command = {
     .summary = "Monitor queues and failure causes in real time",
     .usage = "[options]",
     .help =
-        "Refreshes every second. Tab switches between queues and causes, s changes the sort column, q quits.\n",
+        "Refreshes every second. Tab switches between queues and causes, s changes the sort column, q quits.\n"
+        "DEATHS/MIN counts only the dead letters that arrived after the command started.\n",
     .examples = "  nixie top\n",
     .run = run_top,
 };
