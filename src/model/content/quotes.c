@@ -5,9 +5,11 @@
 #include "model/mask.h"
 #include "model/metadata/envelope.h"
 #include "model/metadata/properties.h"
+#include "model/metadata/value.h"
 #include "model/source_record.h"
 
 #include <ctype.h>
+#include <stdlib.h>
 
 enum { CLASS_DIGITS_MAX = 3 };
 
@@ -134,6 +136,26 @@ static bool hide_in_keys(struct quotes *q, struct span *keys, size_t count) {
     return is_hidden;
 }
 
+/* Masks apply to the JSON view, so the headers that it omits are hidden whole. */
+static bool hide_repeated_headers(struct span *list, struct buf *storage) {
+    if (list->n == 0)
+        return false;
+    bool *omitted = headers_find_omitted(*list);
+    bool is_hidden = false;
+    struct span rest = *list;
+    struct typed_header h;
+    for (size_t i = 0; typed_header_next(&rest, &h); i++) {
+        if (omitted[i])
+            h.value = (struct value){.type = VALUE_STRING, .bytes = span_str(MASK_PLACEHOLDER)};
+        is_hidden |= omitted[i];
+        typed_header_encode(&h, storage);
+    }
+    free(omitted);
+    if (is_hidden)
+        *list = buf_span(storage);
+    return is_hidden;
+}
+
 /* Replaces the property list with one in the empty `storage`, if it has anything to hide. */
 static bool hide_in_properties(struct quotes *q, struct span *list, struct buf *storage) {
     struct properties p;
@@ -141,7 +163,9 @@ static bool hide_in_properties(struct quotes *q, struct span *list, struct buf *
         return false;
     struct span *texts[] = {&p.correlation_id, &p.message_id, &p.reply_to,  &p.type,
                             &p.user_id,        &p.app_id,     &p.cluster_id};
-    bool is_hidden = hide_name_if_quoting(q, &p.content_type);
+    struct buf headers = {.max = SIZE_MAX};
+    bool is_hidden = hide_repeated_headers(&p.headers, &headers);
+    is_hidden |= hide_name_if_quoting(q, &p.content_type);
     is_hidden |= hide_name_if_quoting(q, &p.content_encoding);
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         is_hidden |= hide_if_quoting(q, texts[i]);
@@ -149,6 +173,7 @@ static bool hide_in_properties(struct quotes *q, struct span *list, struct buf *
         properties_write(&p, storage);
         *list = buf_span(storage);
     }
+    buf_release(&headers);
     return is_hidden;
 }
 

@@ -3,6 +3,8 @@
 #include "model/metadata/metadata.h"
 #include "model/metadata/value.h"
 
+#include <stdlib.h>
+
 enum { SCRATCH_KEPT_BYTES = 256 * 1024 };
 
 void reader_close(struct message_reader *r) {
@@ -77,6 +79,35 @@ static struct span stored_headers(struct message_reader *r, const struct message
     return buf_span(&r->stored_headers);
 }
 
+/* The JSON view has only the first header of a name. True if the mask matches a later one. */
+static bool note_repeated_headers(struct message_reader *r, struct span list,
+                                  const struct mask *mask) {
+    if (mask->headers.count == 0 || list.n == 0)
+        return false;
+    bool *omitted = headers_find_omitted(list);
+    struct buf object = {.max = SIZE_MAX}, unused = {.max = SIZE_MAX};
+    bool is_masked = false;
+    struct typed_header h;
+    for (size_t i = 0; typed_header_next(&list, &h); i++) {
+        if (!omitted[i])
+            continue;
+        buf_clear(&object);
+        buf_clear(&unused);
+        buf_add_byte(&object, '{');
+        /* Only a wildcard can match a name that is not text. */
+        const struct span name = span_is_utf8(h.name) ? h.name : span_str("?");
+        value_to_json(&(struct value){.type = VALUE_STRING, .bytes = name}, &object);
+        buf_add_byte(&object, ':');
+        value_to_json(&h.value, &object);
+        buf_add_byte(&object, '}');
+        is_masked |= mask_headers(mask, buf_span(&object), false, &unused, &r->quotes.hidden);
+    }
+    buf_release(&object);
+    buf_release(&unused);
+    free(omitted);
+    return is_masked;
+}
+
 static void mask_message(struct message_reader *r, struct message_view *m,
                          const struct mask *mask) {
     r->quotes.has_mask = true;
@@ -88,6 +119,7 @@ static void mask_message(struct message_reader *r, struct message_view *m,
     if (is_header_masked)
         m->headers = buf_span(&r->masked_headers);
     m->is_masked |= is_payload_masked || is_header_masked;
+    m->is_masked |= note_repeated_headers(r, metadata_unpack(m->envelope).headers, mask);
     m->is_masked |=
         quotes_hide_in_message(&r->quotes, m, is_header_masked ? headers : (struct span){0});
 }
