@@ -300,6 +300,25 @@ static void conclude(const struct observation *o) {
     }
 }
 
+/* A group also commits past records that were deleted before it read them. */
+static bool check_retention(struct observation *o) {
+    const struct goal *goals = (const void *)o->goals.p;
+    rd_kafka_topic_partition_list_t *starts = rd_kafka_topic_partition_list_new(1);
+    for (size_t i = 0; i < o->goals.n / sizeof *goals; i++)
+        rd_kafka_topic_partition_list_add(starts, o->topic, goals[i].partition);
+    const bool ok = kafka_client_offsets(o->client, RD_KAFKA_OFFSET_BEGINNING, starts);
+    for (int i = 0; ok && i < starts->cnt; i++) {
+        if (starts->elems[i].offset <= (goals[i].is_record ? goals[i].start : goals[i].end - 1))
+            continue;
+        o->sample->evidence = EVIDENCE_UNAVAILABLE;
+        snprintf(o->sample->reason, sizeof o->sample->reason,
+                 "the topic %s no longer has the sample, which may have been deleted unread",
+                 o->topic);
+    }
+    rd_kafka_topic_partition_list_destroy(starts);
+    return ok;
+}
+
 /* -- retry topics ---------------------------------------------------------------------------- */
 
 /* Their names end with an index or a delay. */
@@ -380,6 +399,8 @@ bool kafka_observe(struct kafka_client *client, struct source_sample *sample) {
     sample->is_too_early = false;
     if (ok)
         conclude(&o);
+    if (ok && sample->evidence == EVIDENCE_TAKEN && retry_suffix(&o)[0] == '\0')
+        ok = check_retention(&o);
     if (ok && d->consumer.n > 0 && returns_to_dialect(d, "spring-retry-topics"))
         ok = follow_retry_topics(&o);
     if (ok)

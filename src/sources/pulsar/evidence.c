@@ -21,12 +21,15 @@ struct partition {
     int64_t number; /* -1: the topic has no partitions */
     struct position start, end, cursor;
     bool has_start, has_end, has_cursor;
-    int64_t ahead; /* an estimate while the two positions are in different ledgers */
+    int64_t ahead;   /* an estimate while the two positions are in different ledgers */
+    int64_t expired; /* the subscription's count of expired messages at the first reading */
 };
 
 struct reading {
     struct position cursor, last;
     int64_t backlog;
+    int64_t expired; /* these two only from the admin API */
+    bool lacks_consumer;
 };
 
 struct observation {
@@ -96,6 +99,23 @@ static int64_t counter_of(const struct json *object, const char *member) {
     return json_is(v, JSON_INTEGER) ? MAX(MIN(json_integer(v), INT64_MAX / 2), INT64_MIN / 4) : 0;
 }
 
+static bool conclude_unreadable(const struct observation *o, const struct rest_request *r) {
+    return conclude(o,
+                    r->status >= 400 && r->status < 500 ? EVIDENCE_UNAVAILABLE : EVIDENCE_WAITING,
+                    "the cursors of %s cannot be read: %s", o->partition, r->error);
+}
+
+static bool read_subscription(const struct observation *o, struct reading *ret) {
+    struct rest_request *r = pulsar_admin_start(&o->writer->admin, o->partition, "stats");
+    const struct json *stats = pulsar_admin_wait(r);
+    const struct json *subscription = json_get(json_get(stats, "subscriptions"), o->subscription);
+    ret->expired = counter_of(subscription, "totalMsgExpired");
+    ret->lacks_consumer = json_count(json_get(subscription, "consumers")) == 0;
+    const bool ok = stats != NULL || conclude_unreadable(o, r);
+    rest_request_free(r);
+    return ok;
+}
+
 static bool ask_admin_api(const struct observation *o, const struct partition *p,
                           struct reading *ret) {
     struct rest_request *r = pulsar_admin_start(&o->writer->admin, o->partition, "internalStats");
@@ -112,12 +132,11 @@ static bool ask_admin_api(const struct observation *o, const struct partition *p
     ret->backlog =
         counter_of(stats, "entriesAddedCounter") - counter_of(cursor, "messagesConsumedCounter");
     if (stats == NULL)
-        conclude(o, r->status >= 400 && r->status < 500 ? EVIDENCE_UNAVAILABLE : EVIDENCE_WAITING,
-                 "the cursors of %s cannot be read: %s", o->partition, r->error);
+        conclude_unreadable(o, r);
     else if (!ok)
         conclude_missing(o);
     rest_request_free(r);
-    return ok;
+    return ok && read_subscription(o, ret);
 }
 
 static bool conclude_refused(const struct observation *o) {
@@ -221,6 +240,8 @@ static void update(struct partition *p, const struct reading *r) {
         p->ahead = p->end.entry - r->cursor.entry;
     else
         p->ahead = MAX(p->has_cursor ? p->ahead - passed : r->backlog, 1);
+    if (!p->has_cursor)
+        p->expired = r->expired;
     p->cursor = r->cursor;
     p->has_end = p->has_cursor = true;
 }
@@ -239,6 +260,14 @@ static void read_partitions(struct observation *o) {
         if (!(o->writer->admin.url ? ask_admin_api(o, p, &reading) : ask_as_consumer(o, &reading)))
             return;
         update(p, &reading);
+        /* A TTL, a cleared backlog and a recreated subscription move the cursor too. */
+        if (p->ahead == 0 && (reading.lacks_consumer || reading.expired > p->expired)) {
+            conclude(o, EVIDENCE_UNAVAILABLE,
+                     "the subscription %s of %s is past the sample, but %s", o->subscription,
+                     o->partition,
+                     reading.lacks_consumer ? "has no consumer" : "messages have expired");
+            return;
+        }
         ahead += MIN(p->ahead, INT32_MAX);
     }
     sample->ahead = ahead;

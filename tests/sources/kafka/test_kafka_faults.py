@@ -310,3 +310,16 @@ def test_sample_has_no_evidence_once_unread_dead_letters_are_deleted(own, server
     Topic(own.cluster, dlt).delete_records(3)
     server.start()
     source.wait_job(job, waiting_for="the broker deleted unread records, which may have been second failures")
+
+
+def test_commit_past_a_deleted_sample_is_no_evidence(own, server):
+    topic, dlt, group = own.create_topic(), own.create_topic(), unique("g")
+    own.commit(group, topic, 0)
+    own.produce(dlt, [{"value": b"%d" % n, "headers": spring(topic, 100 + n, group=group)} for n in range(2)])
+    source = KafkaSource(server, own, dead=[dlt], allow=[topic], observe_seconds=3600).add()
+    source.letters(2)
+    job = source.redrive(sample=1)
+    source.wait_status(sent=1, unsent=0)
+    Topic(own.cluster, topic).delete_records(1)
+    own.commit(group, topic, 1)
+    eventually(lambda: "may have been deleted unread" in str(source.call("GET", f"/redrives/{job['id']}")["waiting_for"]))

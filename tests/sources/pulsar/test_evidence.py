@@ -107,3 +107,13 @@ def test_the_connection_test_names_a_missing_permission(namespace, source, secre
         notes = str(source.add("?dry_run=true", dead=[DLQ], allow=["orders"], options={"token": "token"})["notes"])
         assert f"lacks the permission {missing}" in notes and f"`{granted}`" not in notes
     wait_for(lambda: namespace.admin("GET", f"{DLQ}/subscriptions") == [])
+
+
+def test_a_cleared_backlog_is_no_evidence(namespace, source):
+    namespace.publish("orders")
+    namespace.admin("PUT", "orders/subscription/ship")
+    collect(source, observe_seconds=3600, options={"admin-url": namespace.admin_url})
+    job = source.redrive(sample=1)
+    source.wait_for_job(job, lambda job: "has not acknowledged" in str(job["waiting_for"]))
+    namespace.admin("POST", "orders/subscription/ship/skip_all")
+    source.wait_for_job(job, lambda job: "is past the sample, but has no consumer" in str(job["waiting_for"]))
