@@ -28,6 +28,7 @@
 #define RECORD_SALT (UINT64_C(1) << 60)
 #define IMPORT_SALT (UINT64_C(1) << 59)
 #define RETURN_SALT (UINT64_C(1) << 58)
+#define SERVED_SALT (UINT64_C(1) << 57)
 
 static const struct topic_key *find(const struct engine *e, struct hash128 hash) {
     return topic_key_by_hash(&e->st.topology.keys, hash);
@@ -138,6 +139,11 @@ static bool identifies_record(const struct source_origin *o, struct span key, bo
     return o->message_id.n > 0 || (o->offset >= 0 && (!is_log || o->partition >= 0 || key.n > 0));
 }
 
+/* Pulsar's clients spell one message id in different ways, but derive the same offset from it. */
+static uint64_t position_hash(const struct source_origin *o, bool is_log) {
+    return hash64(is_log && o->offset >= 0 ? (struct span){0} : o->message_id, (uint64_t)o->offset);
+}
+
 /* An edit may have changed only headers, so copies are equal only within a job, or if jobs apply the same patch. */
 static uint64_t edit_identity(const struct job *j) {
     return j->image.patch.n > 0 ? hash64(j->image.patch, 0) : j->number;
@@ -158,7 +164,7 @@ struct hash128 record_identity(struct engine *e, const struct slot *s, const str
         hash64(topic, hash64(o.topic, 0)),
         is_log ? 0 : hash64(o.consumer, 0),
         (uint64_t)o.partition,
-        hash64(o.message_id, (uint64_t)o.offset),
+        position_hash(&o, is_log),
         (uint64_t)o.timestamp,
         hash64(m->payload, hash64(m->key, metadata_unpack(m->envelope).flags)),
         is_edited ? edit_identity(j) : 0};
@@ -172,7 +178,37 @@ static bool have_different_consumers(struct engine *e, const struct slot *a, con
     return first.n > 0 && second.n > 0 && hash != hash64(second, 0);
 }
 
-bool record_was_sent(struct engine *e, uint64_t id, struct hash128 record) {
+/* The hashes of a letter's consumer and of its headers, in any order. False if the letter has no message id, or may have
+ * taken it from its parent. */
+static bool hash_member(struct engine *e, const struct slot *s, uint64_t *ret_consumer,
+                        uint64_t *ret_headers) {
+    struct record_message m;
+    struct source_origin o;
+    read_message_but(e, s, 0, &e->facts, &m);
+    if (m.parent_id != 0 || !source_origin_unpack(m.provenance, &o) || o.message_id.n == 0)
+        return false;
+    *ret_consumer = hash64(o.consumer, (uint64_t)o.attempts);
+    *ret_headers = 0;
+    struct typed_header h;
+    for (struct span list = metadata_unpack(m.envelope).headers; typed_header_next(&list, &h);)
+        *ret_headers += hash64(h.value.bytes, hash64(h.name, 0));
+    return true;
+}
+
+/* Some Pulsar clients give all messages of a batch one id. Only their headers may tell them apart. */
+static bool are_different_members(struct engine *e, const struct slot *a, const struct slot *b) {
+    uint64_t consumers[2], headers[2];
+    return hash_member(e, a, &consumers[0], &headers[0]) &&
+           hash_member(e, b, &consumers[1], &headers[1]) && consumers[0] == consumers[1] &&
+           headers[0] != headers[1];
+}
+
+/* Records when the send of another letter last served this one. */
+static struct hash128 served_hash(const struct queue *q, uint64_t id) {
+    return key_hash(q->number | SERVED_SALT, span_of(&id, sizeof id));
+}
+
+bool record_was_sent(struct engine *e, uint64_t id, struct hash128 record, bool is_log) {
     const struct topic_key *key = record.lo ? find(e, record) : NULL;
     if (!key || key->image.id == id)
         return false;
@@ -181,16 +217,24 @@ bool record_was_sent(struct engine *e, uint64_t id, struct hash128 record) {
     if (!j) /* a replay always sends */
         return false;
     const struct slot *other = find_slot(e, queue_at(&e->st, s->queue), key->image.id);
+    if (other && is_log && are_different_members(e, s, other))
+        return false;
     if (other && slot_letter(&e->st, other)->job == j->number &&
         key->image.until - RECORD_IDENTITY_MS >= j->image.created_at)
         return true;
     /* Another send counts only if it is not known to have failed, and this letter cannot be its failure: the letter is
      * older, or it comes from a slower consumer, which has the sent record still ahead of it. */
+    if (j->image.force || !other || slot_set(other) == SET_UNSENT ||
+        !slot_extra(&e->st, other)->is_outbound)
+        return false;
     const struct letter *l = slot_letter(&e->st, s);
-    return !j->image.force && l->redrive_count == 1 && other && slot_set(other) != SET_UNSENT &&
-           slot_extra(&e->st, other)->is_outbound &&
-           (l->died_at <= key->image.until - RECORD_IDENTITY_MS ||
-            have_different_consumers(e, s, other));
+    const int64_t sent_at = key->image.until - RECORD_IDENTITY_MS;
+    if (l->redrive_count == 1)
+        return l->died_at <= sent_at || have_different_consumers(e, s, other);
+    /* A recalled letter keeps its time of death, but a send that has served it once does not count again. */
+    const struct topic_key *served = find(e, served_hash(queue_at(&e->st, s->queue), id));
+    return l->redrive_count == slot_letter(&e->st, other)->redrive_count && l->died_at <= sent_at &&
+           (!served || served->image.until < key->image.until);
 }
 
 /* -- second deaths ------------------------------------------------------------------------------- */
@@ -214,8 +258,10 @@ void identities_append_sent(struct engine *e, int64_t now, const struct slot *s,
     int64_t until = now + sent->observe_ms + DAY_MS;
     if (sent->text.n > 0)
         append_key(e, &(struct record_topic_key){sent_id_hash(q, sent->text), s->id, until});
-    if (sent->record.lo && !sent->is_duplicate)
-        append_key(e, &(struct record_topic_key){sent->record, s->id, now + RECORD_IDENTITY_MS});
+    if (sent->record.lo)
+        append_key(
+            e, &(struct record_topic_key){sent->is_duplicate ? served_hash(q, s->id) : sent->record,
+                                          s->id, now + RECORD_IDENTITY_MS});
     for (uint64_t i = 0; i < EQUAL_CONTENTS_MAX; i++) {
         const struct hash128 hash = content_hash(q, sent->digest, i);
         const struct slot *other = recall(e, q, hash);
@@ -284,7 +330,7 @@ struct comparison {
     bool is_at_first_position;
     unsigned other_headers; /* of an unmarked record */
     int64_t created_at;
-    int64_t partition, offset; /* the first position of the sent letter */
+    uint64_t position; /* a hash of the sent letter's first one; 0 unless it identifies a record */
 };
 
 static struct comparison compare(struct engine *e, const struct slot *s,
@@ -314,8 +360,9 @@ static struct comparison compare(struct engine *e, const struct slot *s,
             is_at_origin && returned.partition == sent.partition && returned.offset == sent.offset,
         .other_headers = other_headers,
         .created_at = m.created_at,
-        .partition = sent.partition,
-        .offset = sent.offset};
+        .position = identifies_record(&sent, m.key, true)
+                        ? position_hash(&sent, true) + (uint64_t)sent.partition
+                        : 0};
 }
 
 /* `was_sent`: the item's id or mark shows that it is a record that Nixie sent. Otherwise, one that names a new place in a
@@ -349,13 +396,12 @@ static const struct slot *find_sibling(struct engine *e, const struct queue *q,
                                        const struct source_intake *in,
                                        const struct source_item *item, const struct slot *first) {
     const struct comparison f = compare(e, first, in, item);
-    for (uint64_t i = 0; f.partition >= 0 && f.offset >= 0 && i < EQUAL_CONTENTS_MAX; i++) {
+    for (uint64_t i = 0; f.position != 0 && i < EQUAL_CONTENTS_MAX; i++) {
         const struct slot *s = recall(e, q, content_hash(q, item->digest, i));
         if (!is_observed(e, s) || slot_letter(&e->st, s)->job != slot_letter(&e->st, first)->job)
             continue;
         const struct comparison c = compare(e, s, in, item);
-        if (c.is_same_topic && c.is_same_consumer && c.is_same_content &&
-            c.partition == f.partition && c.offset == f.offset)
+        if (c.is_same_topic && c.is_same_consumer && c.is_same_content && c.position == f.position)
             return s;
     }
     return NULL;

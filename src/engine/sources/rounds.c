@@ -175,7 +175,7 @@ static void mark_duplicates(const struct selection *sel) {
     for (size_t i = 0; i < sel->round->count; i++) {
         struct round_letter *r = &sel->round->letters[i];
         identities_prefetch(e, sel->queue, sel->round, i);
-        r->is_duplicate = record_was_sent(e, r->mark.id, r->record);
+        r->is_duplicate = record_was_sent(e, r->mark.id, r->record, sel->request->is_log);
     }
 }
 

@@ -40,7 +40,7 @@ void identity_append_imported(struct engine *e, int64_t now, const struct queue 
 struct hash128 record_identity(struct engine *e, const struct slot *s, const struct message_view *m,
                                struct span topic, bool is_log);
 /* True if the send of another letter with that identity also serves the unsent letter `id`. */
-bool record_was_sent(struct engine *e, uint64_t id, struct hash128 record);
+bool record_was_sent(struct engine *e, uint64_t id, struct hash128 record, bool is_log);
 
 #define SENT_IDENTITIES 3 /* keys that identities_append_sent writes at most */
 void identities_append_sent(struct engine *e, int64_t now, const struct slot *s,

@@ -98,3 +98,47 @@ def test_plan_of_a_restored_server_warns_of_repeated_sends(kafka, start, tmp_pat
     source.server.stop()
     source.server = start(data=tmp_path / "restored", test_clock=False)
     assert f"sent to {topic} after the backup will be sent again" in str(source.warnings())
+
+
+def test_mask_covers_repeated_headers(kafka, start):
+    topic, first, second = kafka.create_topic(), "first-secret", "second-secret"
+    headers = [("auth", first), ("auth", second), ("note", "harmless"), ("note", first)]
+    record = {"key": second, "value": "{}", "headers": headers + spring(topic, 100, error=f"refused {second}")}
+    source, letter = collect(kafka, start, topic, record, policy={"mask": ["header.auth"]})
+    assert "secret" not in json.dumps(letter) and letter["headers"]["note"] == "harmless"
+    source.wait_job(source.redrive(), sent=1, unsent=0)
+    assert [(name, value.decode()) for name, value in kafka.records(topic)[0].headers()[:-1]] == headers
+
+
+def redrive_group(source, group):
+    job = source.call("POST", "/redrives", {"queue": source.name, "filter": f"consumer:{group}"})
+    source.wait_job(job, sent=1, unsent=0)
+    return job
+
+
+def collect_two_groups(kafka, start, observe_seconds):
+    topic, dlt = kafka.create_topic(), kafka.create_topic()
+    kafka.produce(dlt, [{"value": "v", "headers": spring(topic, 100, group=group)} for group in "ab"])
+    source = KafkaSource(start(test_clock=False), kafka, dead=[dlt], allow=[topic], observe_seconds=observe_seconds).add()
+    source.letters(2)
+    return source, topic, dlt
+
+
+def test_one_job_per_group_sends_a_record_once_after_its_second_failure(kafka, start):
+    source, topic, dlt = collect_two_groups(kafka, start, 3600)
+    source.wait_job(source.redrive(), sent=2, unsent=0)
+    [sent] = kafka.records(topic)
+    kafka.produce(dlt, [{"value": "v", "headers": sent.headers() + spring(topic, 0, group=group)} for group in "ab"])
+    source.letters(2)
+    for group in "ab":
+        redrive_group(source, group)
+    assert kafka.end_offset(topic) == 2
+
+
+def test_a_send_does_not_serve_a_recalled_letter_again(kafka, start):
+    source, topic, _ = collect_two_groups(kafka, start, 1)
+    for group in "ab":
+        job = source.wait_job(redrive_group(source, group), state="done")
+        source.call("POST", f"{source.queue_path}/recall", {"job": job["id"]})
+        redrive_group(source, group)
+    assert kafka.end_offset(topic) == 3

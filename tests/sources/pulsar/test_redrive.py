@@ -140,3 +140,32 @@ def test_sending_continues_after_the_broker_closes_the_producer(namespace, sourc
         source.call("POST", f"/queues/orders/messages/{letter['id']}/replay", {})
         wait_for(lambda count=count: source.status()["sent"] == count)
     assert [m["value"] for m in namespace.read("orders", 2)] == [b"0", b"1"]
+
+
+def failed(namespace, message_id, **properties):
+    return entry(b"v", {"REAL_TOPIC": namespace.full("orders"), "ORIGIN_MESSAGE_ID": message_id, **properties}, key="k")
+
+
+def redrive_all(namespace, source, *letters):
+    """Returns the number of messages that were sent."""
+    namespace.publish("orders")
+    namespace.publish("shared-DLQ", *letters)
+    source.add(observe_seconds=3600)
+    source.letters(len(letters))
+    source.wait_for_job(source.redrive(), lambda job: job["sent"] == len(letters) and job["unsent"] == 0)
+    return namespace.admin("GET", "orders/stats")["msgInCounter"]
+
+
+def test_two_spellings_of_a_message_id_are_one_record(namespace, source):
+    assert redrive_all(namespace, source, failed(namespace, "(7,3,-1,-1)"), failed(namespace, "7:3:-1", REAL_SUBSCRIPTION="audit")) == 1
+
+
+def test_members_of_a_batch_with_one_id_are_told_apart_by_their_properties(namespace, source):
+    assert redrive_all(namespace, source, *(failed(namespace, "7:3:0", payment=number) for number in "123")) == 3
+
+
+def test_both_letters_return_if_two_subscriptions_share_a_dead_letter_topic(namespace, source):
+    assert redrive_all(namespace, source, *[failed(namespace, "(7,3,-1,-1)")] * 2) == 1
+    [sent] = namespace.read("orders", 1)
+    namespace.publish("shared-DLQ", *[failed(namespace, f"({sent['id'][1]},{sent['id'][2]},-1,-1)", **sent["properties"])] * 2)
+    assert [letter["id"] for letter in source.letters(2)] == [1, 2]
