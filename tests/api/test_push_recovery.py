@@ -107,6 +107,13 @@ def test_the_command_mentions_an_open_breaker(client, endpoint):
     assert "the circuit breaker is open" in done.stderr
 
 
+def test_the_command_mentions_throttling(client, endpoint):
+    q = pushing(client, endpoint.url)
+    status_after(q, q.enqueue(), endpoint, 429)
+    done = run("push", q.name, "--server", f"{client.server.host}:{client.server.port}", timeout=90)
+    assert "the queue is throttled" in done.stderr
+
+
 def test_a_reload_reads_a_replaced_ca_file(start, tmp_path):
     for name in ("old", "new"):
         subprocess.run(f"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN={name} -keyout {name}.key "

@@ -72,6 +72,8 @@ static int show(const struct cli *cli, const struct json *queue, struct span sec
         cli_note(cli, "the queue is paused: nixie resume restarts delivery");
     else if (span_equal_str(reply_text(json_get(queue, "breaker"), "state"), "open"))
         cli_note(cli, "the circuit breaker is open: nixie resume restarts delivery at once");
+    else if (json_get(queue, "throttled") != NULL)
+        cli_note(cli, "the queue is throttled after a refused call: nixie resume ends its wait");
     return code;
 }
 
