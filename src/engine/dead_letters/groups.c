@@ -382,11 +382,12 @@ struct candidate {
     const struct group_view *view;
 };
 
-/* A cause matches its source and each queue that stores a part of it. */
+/* A cause matches its source and each queue that stores a part of it. Without letters, it matches those that once did. */
 static bool matches_queue(const struct candidate *c, const struct filter_term *t) {
     for (const struct group *g = NULL; (g = cause_next_in(c->st, c->view->key, NULL, g));) {
         const struct queue *q = queue_at(c->st, g->queue);
-        if (term_matches_text(t, span_of(q->name, q->name_bytes)))
+        const bool is_vacated = g->count + g->open == 0 && c->view->count > 0;
+        if (!is_vacated && term_matches_text(t, span_of(q->name, q->name_bytes)))
             return true;
     }
     return term_matches_text(t, c->view->source);
