@@ -70,8 +70,37 @@ struct ways {
     bool by_exchange;
     bool has_no_room; /* there is a target, and it is full */
     struct broker_envelope envelope;
+    struct broker_trail trail;
     uint8_t priority; /* as it was asked for, or else as it was */
 };
+
+static size_t first_since_redrive(const struct broker_trail *t) {
+    size_t i = t->n;
+    while (i > 0 && t->reasons[i - 1] != REASON_MANUAL)
+        i--;
+    return i;
+}
+
+/* The trail with the mark that the first move after a redrive adds. */
+static struct broker_trail marked_trail(const struct broker_message *x) {
+    struct broker_trail t = x->trail;
+    const bool is_first = x->sent_again && (x->reason == REASON_NONE || !x->saved.max_retries);
+    if (is_first && t.n + 2 <= TRAIL_MAX && (t.n == 0 || t.queues[t.n - 1] != x->queue)) {
+        t.queues[t.n] = x->queue;
+        t.reasons[t.n++] = REASON_MANUAL;
+    }
+    return t;
+}
+
+static bool is_new_since_redrive(const struct broker_message *x, uint64_t queue) {
+    const struct broker_trail t = marked_trail(x);
+    size_t i = first_since_redrive(&t);
+    if (i == 0 || t.n == TRAIL_MAX || queue == x->queue)
+        return false;
+    while (i < t.n && t.queues[i] != queue)
+        i++;
+    return i == t.n;
+}
 
 static void find_by_exchange(struct broker_run *r, const struct broker_message *x,
                              const struct broker_queue *q, const struct settings *s,
@@ -99,13 +128,14 @@ static void find_by_exchange(struct broker_run *r, const struct broker_message *
     uint64_t found[BROKER_QUEUES];
     size_t n = dlx ? broker_route(b, dlx, &keys, found) : 0;
     for (size_t i = 0; i < n; i++)
-        if (as == REASON_REJECTED || !closes_circle(v, broker_queue_of(b, found[i])->name.text))
+        if (as == REASON_REJECTED || is_new_since_redrive(x, found[i]) ||
+            !closes_circle(v, broker_queue_of(b, found[i])->name.text))
             w->queues[w->n++] = found[i];
 }
 
 /* It died there of that, and was not rejected since. */
 static bool comes_back(const struct broker_trail *t, uint64_t queue, enum reason reason) {
-    for (size_t i = t->n; i > 0; i--) {
+    for (size_t i = t->n; i > first_since_redrive(t); i--) {
         if (t->reasons[i - 1] == REASON_PERMANENT || t->reasons[i - 1] == REASON_REJECTED)
             return false;
         if (t->queues[i - 1] == queue && t->reasons[i - 1] == reason)
@@ -114,13 +144,13 @@ static bool comes_back(const struct broker_trail *t, uint64_t queue, enum reason
     return false;
 }
 
-static void find_by_target(struct broker_run *r, const struct broker_message *x,
-                           const struct broker_queue *q, enum reason reason, struct ways *w) {
+static void find_by_target(struct broker_run *r, const struct broker_queue *q, enum reason reason,
+                           struct ways *w) {
     if (q->native.target < 0)
         return;
     const struct broker_queue *to =
         broker_queue_in_use(r->b, (struct place){.text = (uint8_t)q->native.target});
-    if (to && to != q && x->trail.n < TRAIL_MAX && !comes_back(&x->trail, to->number, reason))
+    if (to && to != q && w->trail.n < TRAIL_MAX && !comes_back(&w->trail, to->number, reason))
         w->queues[w->n++] = to->number;
 }
 
@@ -135,7 +165,7 @@ static bool is_on_its_way(struct broker *b, const struct broker_message *x, uint
     bool leads_on =
         broker_settings(b, to, &policy).dlx >= 0 ||
         (to->native.target >= 0 && to->native.policy.target_reasons & 1U << REASON_EXPIRED);
-    size_t i = 0;
+    size_t i = first_since_redrive(&x->trail);
     while (i < x->trail.n && x->trail.queues[i] != from && x->trail.queues[i] != to->number)
         i++;
     return from == to->number || (x->expires_at && leads_on) ||
@@ -188,6 +218,7 @@ static void move_on(struct broker_run *r, struct broker_message *x, enum reason 
     to->ledger.moved_in++;
     if (w->by_exchange)
         x->envelope = w->envelope;
+    x->trail = w->trail;
     if (x->trail.n < TRAIL_MAX) {
         x->trail.queues[x->trail.n] = q->number;
         x->trail.reasons[x->trail.n++] = reason;
@@ -282,11 +313,11 @@ static void find_ways(struct broker_run *r, struct broker_message *x, enum reaso
     const struct broker_queue *q = broker_queue_of(r->b, x->queue);
     const struct broker_policy *policy;
     struct settings s = broker_settings(r->b, q, &policy);
-    *w = (struct ways){.envelope = x->envelope, .priority = x->priority};
+    *w = (struct ways){.envelope = x->envelope, .trail = marked_trail(x), .priority = x->priority};
     if (s.dlx >= 0)
         find_by_exchange(r, x, q, &s, reason, w);
     else
-        find_by_target(r, x, q, reason, w);
+        find_by_target(r, q, reason, w);
     bool has_target = !w->by_exchange && w->n > 0;
     leave_full_out(r, x, d, w);
     if (has_target && d && !d->went && x->deliveries + x->redrive_count > LONG_STORY)
@@ -302,7 +333,7 @@ bool broker_has_way(struct broker_run *r, const struct broker_message *x) {
     const struct broker_queue *q = broker_queue_of(r->b, x->queue);
     const struct broker_policy *policy;
     struct settings s = broker_settings(r->b, q, &policy);
-    w = (struct ways){.envelope = x->envelope, .priority = x->priority};
+    w = (struct ways){.envelope = x->envelope, .trail = marked_trail(x), .priority = x->priority};
     if (s.dlx >= 0)
         find_by_exchange(r, x, q, &s, x->reason, &w);
     for (size_t i = 0; i < w.n; i++) {

@@ -158,6 +158,7 @@ struct model_story {
 /* Where a message was dead-lettered from, and why. */
 struct model_trail {
     size_t n;
+    bool is_resent;              /* and has not died and moved since */
     uint32_t serials[TRAIL_MAX]; /* of queues */
     uint8_t reasons[TRAIL_MAX];
 };

@@ -301,6 +301,7 @@ void go_again(const struct model *m, struct model_message *x, int64_t now) {
     x->crowd = CROWD_NONE;
     x->dead_seq = 0;
     x->redrive_count++;
+    x->trail.is_resent = true;
     x->sent_at = now;
     touch(x, now);
 }
@@ -340,6 +341,7 @@ struct model_message *copy_put(struct model *m, const struct model_message *x, i
     c->payload = of.payload;
     c->headers = of.headers;
     c->redrive_count = of.redrive_count + 1;
+    c->trail.is_resent = true;
     c->parent = of.id;
     stand_in_line(m, c);
     if (of.is_ordered && queue == of.queue)

@@ -10,9 +10,27 @@ static bool is_allowed(const struct model *m, int to, int from) {
     return !allow || allow & 1U << from;
 }
 
+static size_t first_since_redrive(const struct model_trail *t) {
+    size_t i = t->n;
+    while (i > 0 && t->reasons[i - 1] != REASON_MANUAL)
+        i--;
+    return i;
+}
+
+/* The trail with the mark that the first move after a redrive adds. */
+static struct model_trail marked_trail(const struct model *m, const struct model_message *x) {
+    struct model_trail t = x->trail;
+    const uint32_t serial = (uint32_t)m->queues[x->queue].serial;
+    if (t.is_resent && t.n + 2 <= TRAIL_MAX && (t.n == 0 || t.serials[t.n - 1] != serial)) {
+        t.serials[t.n] = serial;
+        t.reasons[t.n++] = REASON_MANUAL;
+    }
+    return t;
+}
+
 /* It died there of that, and was not rejected since. */
 static bool comes_back(const struct model_trail *t, uint64_t serial, enum reason reason) {
-    for (size_t i = t->n; i > 0; i--) {
+    for (size_t i = t->n; i > first_since_redrive(t); i--) {
         enum reason was = (enum reason)t->reasons[i - 1];
         if (was == REASON_PERMANENT || was == REASON_REJECTED)
             return false;
@@ -24,10 +42,11 @@ static bool comes_back(const struct model_trail *t, uint64_t serial, enum reason
 
 int target_of(const struct model *m, const struct model_message *x, enum reason reason) {
     const struct model_queue *q = &m->queues[x->queue];
+    const struct model_trail trail = marked_trail(m, x);
     int to = q->texts.target - 1;
     if (to < 0 || !(q->policy.target_reasons & 1U << reason) || !m->queues[to].exists ||
         to == x->queue || !is_allowed(m, to, x->queue) || x->trail.n == TRAIL_MAX ||
-        comes_back(&x->trail, m->queues[to].serial, reason))
+        comes_back(&trail, m->queues[to].serial, reason))
         return -1;
     return to;
 }
@@ -59,7 +78,7 @@ void move_to(struct model *m, struct model_message *x, int queue) {
 
 /* Its trail tells that it had been there before it first was where it comes from. */
 static bool leads_back(const struct model_trail *t, uint64_t from, uint64_t to) {
-    size_t i = 0;
+    size_t i = first_since_redrive(t);
     while (i < t->n && t->serials[i] != from && t->serials[i] != to)
         i++;
     return i < t->n && t->serials[i] == to;
@@ -75,8 +94,8 @@ bool model_is_in(const struct model_message *x, int queue) {
 
 bool will_be_letter(const struct model *m, const struct model_message *x, enum reason reason) {
     int to = target_of(m, x, reason);
-    return x->origin != to &&
-           !leads_back(&x->trail, m->queues[x->queue].serial, m->queues[to].serial);
+    const struct model_trail trail = marked_trail(m, x);
+    return x->origin != to && !leads_back(&trail, m->queues[x->queue].serial, m->queues[to].serial);
 }
 
 void restore_settings(const struct model *m, const struct model_message *of,
@@ -113,6 +132,8 @@ void dead_letter(struct run *r, struct model_message *x, int to) {
     int from = x->queue;
     size_t group = x->group;
     uint64_t dead_seq = x->dead_seq;
+    x->trail = marked_trail(m, x);
+    x->trail.is_resent = false;
     x->trail.serials[x->trail.n] = (uint32_t)m->queues[from].serial;
     x->trail.reasons[x->trail.n++] = (uint8_t)x->reason;
     int owner = model_owner_of(x);
@@ -162,6 +183,7 @@ bool end_delay(struct run *r, struct model_message *x, int to) {
     struct job_counts *c = job_leave(m, x);
     if (c)
         c->succeeded++;
+    x->trail = marked_trail(m, x);
     x->trail.serials[x->trail.n] = (uint32_t)m->queues[from].serial;
     x->trail.reasons[x->trail.n++] = REASON_EXPIRED;
     x->source = 0;

@@ -2,6 +2,7 @@
  * its death; without a valid target it stays dead where it died. */
 #include "engine/dead_letters/copies.h"
 #include "engine/dead_letters/letter_source.h"
+#include "engine/dead_letters/redrive_mark.h"
 #include "engine/storage/memory.h"
 #include "engine/storage/shared_payloads.h"
 #include "engine/storage/space.h"
@@ -18,7 +19,7 @@ static struct queue *find(struct engine *e, const struct queue *q, enum reason r
     if (!to || to == q || !policy_admits(&to->effective.texts, span_of(q->name, q->name_bytes)))
         return NULL;
     /* It would come back to where it died of the same, and nobody rejected it since. */
-    return trail_has(trail, to->number, reason) ? NULL : to;
+    return trail_has(trail_since_redrive(trail), to->number, reason) ? NULL : to;
 }
 
 /* Whoever waits there, and was not offered yet what came last, comes before the limit of its length. */
@@ -123,6 +124,35 @@ static void set_origin(const struct engine *e, const struct queue *from, const s
     }
 }
 
+/* True at the first move after a redrive, if the trail has room for the mark and the move. A message whose last move was from
+ * this queue takes the same way again, and needs no mark. */
+static bool needs_redrive_mark(const struct engine *e, const struct queue *q, const struct slot *s,
+                               const struct record_message *m) {
+    const struct letter *l = s ? slot_letter(&e->st, s) : NULL;
+    if (!l || l->redrive_count == 0 || !log_allows_format(e->log, SOURCE_FORMAT))
+        return false;
+    const bool has_moved_since = slot_extra(&e->st, s)->reason != REASON_NONE && m->source.queue;
+    const size_t entries = m->trail.n / TRAIL_ENTRY_BYTES;
+    return !has_moved_since && entries + 2 <= TRAIL_MAX &&
+           (entries == 0 || trail_queue(m->trail, entries - 1) != q->number);
+}
+
+static bool find_queues(struct engine *e, const struct queue *q, const struct slot *s, int64_t now,
+                        const struct failure_facts *facts, struct target *t) {
+    struct record_message *m = &t->message;
+    const struct span stored = m->trail;
+    uint8_t marked[sizeof t->trail];
+    if (needs_redrive_mark(e, q, s, m) &&
+        trail_add(stored, q->number, REASON_MANUAL, marked, &m->trail.n))
+        m->trail.p = marked;
+    const bool is_found = dead_topic_takes(&q->effective, facts->reason)
+                              ? find_by_topic(e, q, s, now, facts, t)
+                              : find_by_policy(e, q, facts->reason, t);
+    if (m->trail.p == marked) /* no move was added */
+        m->trail = stored;
+    return is_found;
+}
+
 void target_find(struct engine *e, const struct queue *q, const struct slot *s, int64_t now,
                  const struct failure_facts *facts, struct target *t) {
     const enum reason reason = facts->reason;
@@ -135,9 +165,7 @@ void target_find(struct engine *e, const struct queue *q, const struct slot *s, 
     if (m->damaged_at) /* it is set aside where it is */
         return;
     t->priority = s ? (uint8_t)s->priority : m->image.priority;
-    bool goes =
-        has_exchange ? find_by_topic(e, q, s, now, facts, t) : find_by_policy(e, q, reason, t);
-    if (!goes)
+    if (!find_queues(e, q, s, now, facts, t))
         return;
     if (!leave_full_out(t, m->payload.n, has_exchange ? e->routed.queues : &t->one)) {
         t->is_full = true;
@@ -204,7 +232,7 @@ static bool is_to_wait(const struct queue *q, const struct record_message *m) {
 static bool is_final_stop(const struct queue *from, const struct queue *to,
                           const struct record_message *m) {
     return from != to && m->origin.n > 0 && !is_to_wait(to, m) &&
-           !trail_leads_back(m->trail, from->number, to->number);
+           !trail_leads_back(trail_since_redrive(m->trail), from->number, to->number);
 }
 
 /* `died`: the image before the move. */

@@ -4,6 +4,7 @@
 #include "engine/routing/topics.h"
 
 #include "engine/dead_letters/envelopes.h"
+#include "engine/dead_letters/redrive_mark.h"
 #include "model/metadata/properties.h"
 #include "model/scope.h"
 
@@ -46,13 +47,23 @@ static void note_priority(const struct envelope *v, struct target *t) {
         t->priority = p.priority;
 }
 
+/* True if the message was redriven and has not been in `to` since. A full trail may lack the latest moves. */
+static bool is_new_since_redrive(struct span trail, const struct queue *from,
+                                 const struct queue *to) {
+    const struct span recent = trail_since_redrive(trail);
+    return recent.n < trail.n && trail.n / TRAIL_ENTRY_BYTES < TRAIL_MAX && to != from &&
+           !trail_includes(recent, to->number);
+}
+
 /* Without those that would close a circle. */
-static size_t leave_cycles_out(struct routes *r, const struct envelope *v, struct span own_vhost) {
+static size_t leave_cycles_out(struct routes *r, const struct envelope *v, struct span trail,
+                               const struct queue *from, struct span own_vhost) {
     size_t n = 0;
     for (size_t i = 0; i < r->n; i++) {
         struct span vhost, name;
         scope_split(span_of(r->queues[i]->name, r->queues[i]->name_bytes), &vhost, &name);
-        if (!span_equal(vhost, own_vhost) || !envelope_makes_cycle(v, name))
+        if (!span_equal(vhost, own_vhost) || !envelope_makes_cycle(v, name) ||
+            is_new_since_redrive(trail, from, r->queues[i]))
             r->queues[n++] = r->queues[i];
     }
     return n;
@@ -101,7 +112,7 @@ bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now,
     if (r->rule_steps > keys.rule_steps_end) /* it stays, rather than reach only some queues */
         r->n = 0;
     if (as != REASON_REJECTED)
-        r->n = leave_cycles_out(r, &v, vhost);
+        r->n = leave_cycles_out(r, &v, m->trail, q, vhost);
     t->by_exchange = true;
     t->is_unroutable = r->n == 0;
     if (r->n == 0)
