@@ -4,6 +4,7 @@ from proton import symbol, timestamp
 
 from lib.atom import Atom
 from lib.client import T0, Client, encode
+from lib.full_disk import eventually
 from lib.server import Server, run
 from lib.servicebus import Connection, Refused, create_queue, message
 from lib.servicebus_operations import T0_MS, move_clock
@@ -164,6 +165,59 @@ def test_a_redrive_passes_duplicate_detection_behind_forwarding(http, amqp, name
     create_queue(http, name, forward_to=f"{name}-relay")
     source.replay(*source.letters())
     assert receive(amqp, target.name).message.id == "a"
+
+
+def replay_through(http, name, target):
+    source = create_queue(http, name)
+    letter = source.dead()
+    create_queue(http, name, forward_to=target)
+    source.replay(letter)
+    return source
+
+
+def test_a_resent_message_that_expires_behind_forwarding_is_kept(http, amqp, name):
+    target = create_queue(http, f"{name}-target", ttl_seconds=10)
+    create_queue(http, f"{name}-relay", forward_to=target.name)
+    replay_through(http, name, f"{name}-relay")
+    amqp.sender(name).send(message(b"live"))
+    eventually(lambda: target.counts()["pending"] == 2)
+    move_clock(http, 11)
+    eventually(lambda: target.counts()["pending"] == 0)
+    assert [(m["payload"], m["reason"], m["redrive_count"]) for m in target.letters()] == [("x", "expired", 1)]
+
+
+def test_a_cycle_ends_after_four_hops_of_a_resent_message(http, amqp, name):
+    source = replay_through(http, name, name + "-b")
+    eventually(source.letters)
+    create_queue(http, f"{name}-b", forward_to=name)
+    source.replay(*source.letters())
+    assert receive(amqp, f"{name}/$DeadLetterQueue").properties["DeadLetterReason"] == "MaxTransferHopCountExceeded"
+    assert http.queue(f"{name}-b").counts()["succeeded"] == 2
+
+
+@pytest.mark.parametrize("is_resent", [False, True])
+def test_a_letter_that_matches_no_subscription_is_kept(http, amqp, name, is_resent):
+    create_topic(http, f"{name}-t", off={"sql": "n = 1"}, archive={})
+    http.queue(f"{name}-t/Subscriptions/archive").put(archive={}, ttl_seconds=100)
+    if is_resent:
+        relay = replay_through(http, name, f"{name}-t")
+    else:
+        relay = create_queue(http, name, forward_to=f"{name}-t")
+        source = create_queue(http, f"{name}-source", dead_target={"queue": name})
+        source.enqueue()
+        source.fail(source.claim(), permanent=True)
+    amqp.sender(name).send(message(b"live"))
+    eventually(lambda: relay.counts()["succeeded"] > 0)
+    eventually(relay.letters)
+    assert [(m["payload"], m["error_class"]) for m in relay.letters()] == [("x", "NoMatchingSubscription")]
+
+
+def test_a_plan_warns_that_forwarding_counts_as_success(http, amqp, name):
+    source = create_queue(http, name, forward_to=f"{name}-missing")
+    amqp.sender(name).send(message())
+    eventually(source.letters)
+    plan = http.post("/redrives", {"queue": name, "all": True, "dry_run": True}).json
+    assert [warning["code"] for warning in plan["warnings"]] == ["forwarded"]
 
 
 def test_a_forwarded_message_keeps_the_mask_of_its_source(http, amqp, name):

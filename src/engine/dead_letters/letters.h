@@ -312,6 +312,7 @@ struct job_warnings {
     const char *broker_error; /* the same: why it could not be asked, or NULL */
     bool is_paused;           /* the queue that gets the letters is paused */
     bool is_breaker_open;     /* or half open */
+    bool is_forwarding;       /* it has `forward_to` */
     bool
         has_no_worker; /* nobody asked it for work in the last LIMIT_WORKER_SEEN_MS, nobody waits */
     /* versions[i].is_claiming: workers of a version that failed these letters still claim there */

@@ -65,7 +65,7 @@ static void view_destinations(const struct engine *e, int64_t now, const struct 
         if (!q || q->dropping)
             continue;
         if (o->destination_count == 0 ||
-            !(w->is_paused || w->has_no_worker || w->old_version_claims))
+            !(w->is_paused || w->is_forwarding || w->has_no_worker || w->old_version_claims))
             view_job_warnings(e, now, &p->image, q, &o->job);
         o->destinations[o->destination_count++] = span_of(q->name, q->name_bytes);
     }

@@ -27,27 +27,22 @@ static const struct refusal too_many_hops = {"MaxTransferHopCountExceeded",
                             full = {"QuotaExceeded", "it is full"},
                             too_large = {"MessageSizeExceeded",
                                          "the message is too large, or too costly to route"},
+                            no_match = {"NoMatchingSubscription",
+                                        "it would deliver the message to no queue"},
                             no_key = {MISSING_KEY_CLASS, "it requires a session id"};
 
-/* True if the message was redriven before one of its hops. */
-static bool follows_redrive(struct span trail) {
-    for (size_t i = 0; i < trail.n / TRAIL_ENTRY_BYTES; i++)
-        if (trail.p[(i + 1) * TRAIL_ENTRY_BYTES - 1] == REASON_MANUAL &&
-            !(trail_queue(trail, i) & MASK_ONLY))
-            return true;
-    return false;
+/* True if the message was resent or edited since its last hop, and did not just inherit its redrive count. */
+static bool is_newly_resent(const struct engine *e, const struct message_view *v) {
+    const struct letter *l = slot_letter(&e->st, slot_at(&e->st, slot_find(&e->st, v->id)));
+    return v->redrive_count > 0 && v->death.reason == REASON_NONE && (l->died_at || v->parent_id);
 }
 
 /* Adds a hop, which is an entry without a reason, to a copy of the message's trail. After a redrive the earlier hops no longer
- * count, but stay for their masks and for follows_redrive. False if there are too many. */
+ * count, but stay for their masks. False if there are too many. */
 static bool add_hop(struct engine *e, const struct message_view *v, const struct queue *q,
                     uint8_t trail[static TRAIL_MAX * TRAIL_ENTRY_BYTES], size_t *ret_bytes) {
-    uint8_t marked[TRAIL_MAX * TRAIL_ENTRY_BYTES] = {0};
-    bool is_redriven = v->redrive_count > 0 && v->death.reason == REASON_NONE;
-    struct span carried = mask_carry(e, v, q, v->trail);
-    if (is_redriven && !follows_redrive(carried) &&
-        trail_add(carried, q->number, REASON_MANUAL, marked, &carried.n))
-        carried.p = marked;
+    const bool is_redriven = is_newly_resent(e, v);
+    const struct span carried = mask_carry(e, v, q, v->trail);
     if (!trail_add(carried, q->number, REASON_NONE, trail, ret_bytes))
         return false;
     unsigned hops = 0;
@@ -74,7 +69,7 @@ static struct refusal address(const struct engine *e, struct span name, struct m
     if (q && q->effective.requires_key && m->key.n == 0)
         return no_key;
     /* The target may remember the id of a dead letter, or of a redriven message, from before the failure. */
-    if (intake.deduplicates_by_id && !p->death && !follows_redrive(p->trail))
+    if (intake.deduplicates_by_id && !p->death && p->redrive_count == 0)
         m->idempotency_key = metadata_unpack(m->envelope).properties[STANDARD_MESSAGE_ID];
     *(q ? &p->queue : &p->topic) = name;
     return (struct refusal){0};
@@ -100,7 +95,10 @@ static enum err transfer(struct engine *e, const struct queue *q, const struct m
         death.detail = parts[7];
         p.death = &death;
         p.letter_id = v->id;
+    } else {
+        p.redrive_count = (uint16_t)v->redrive_count;
     }
+    p.needs_queue = p.death ? v->group_key != 0 : p.redrive_count > 0;
     struct message_new m = {.payload = parts[0],
                             .headers = parts[1],
                             .key = parts[2],
@@ -120,7 +118,10 @@ static enum err transfer(struct engine *e, const struct queue *q, const struct m
     free(memory);
     if (err == OK || err == ERR_DISK_FULL || err == ERR_OLD_NODE)
         return err;
-    *ret = err == ERR_QUEUE_FULL ? full : err == ERR_TOO_LARGE ? too_large : disabled;
+    *ret = err == ERR_QUEUE_FULL  ? full
+           : err == ERR_TOO_LARGE ? too_large
+           : err == ERR_NO_QUEUE  ? no_match
+                                  : disabled;
     return OK;
 }
 

@@ -319,6 +319,11 @@ static void base_record(const struct batch *b, const struct copy *c, struct reco
     }
     message_for(b->engine, c->queue, b->now, m, ret);
     ret->trail = b->request->trail;
+    if (b->request->redrive_count > 0 && !c->queue->effective.archive.is_set) {
+        ret->image.has_letter = true;
+        ret->image.letter.redrive_count = b->request->redrive_count;
+        ret->image.letter.version = VERSION_NONE;
+    }
 }
 
 /* Adds the fields that depend on the destination. Works in place, because the record is large. */
@@ -638,10 +643,19 @@ static void note_retries(const struct batch *b) {
             error_queue_note_retry(b->engine, &p->publisher, p->queue, &p->messages[i]);
 }
 
+static bool reaches_queue(const struct batch *b) {
+    for (size_t i = 0; i < b->count; i++)
+        if (!b->copies[i].queue->effective.archive.is_set)
+            return true;
+    return false;
+}
+
 static enum err plan_and_store(struct batch *b) {
     enum err err = b->request->queue.n > 0 ? plan_queue(b) : plan_topic_within_limit(b);
     if (err != OK)
         return err;
+    if (b->request->needs_queue && b->request->trial && !reaches_queue(b))
+        return ERR_NO_QUEUE;
     if (b->count > 0 && lacks_memory(b))
         return ERR_MEMORY_FULL;
     if (b->needs_ids &&

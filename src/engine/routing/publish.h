@@ -55,6 +55,9 @@ struct publish {
     /* Of a forwarded dead letter, else NULL and 0. The new messages carry its death. */
     const struct death_info *death;
     uint64_t letter_id;
+    uint16_t redrive_count; /* of a forwarded message; the new messages inherit it */
+    /* A trial fails with ERR_NO_QUEUE unless a queue other than an archive gets a copy. */
+    bool needs_queue;
 
     /* Gives up atomicity: a full queue refuses only its own copy, and the copies may span several frames.
      * Requires a single message without an idempotency key. */
