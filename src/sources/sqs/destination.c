@@ -92,6 +92,11 @@ static void inspect_return(const struct sqs_queue *q, struct source_destination 
                                   "The queue %s deletes a returned message after %" PRId64
                                   " seconds.",
                                   q->name, q->attributes.retention_ms / 1000);
+    if (q->attributes.messages > 0)
+        source_destination_report(
+            d, FINDING_WARNING,
+            "The queue %s is not empty. A letter that Nixie could not delete from it will be there twice; the source's status reports failed deletions.",
+            q->name);
     if (sqs_name_is_fifo(d->topic) && q->attributes.messages != 0)
         source_destination_report(
             d, FINDING_WARNING,

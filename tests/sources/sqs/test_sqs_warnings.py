@@ -35,3 +35,4 @@ def test_the_plan_of_a_return_states_retention_and_order(nixie, fifo):
     nixie.collect(1, dead=[fifo.dlq], max=1)
     warnings = str(nixie.call("POST", "/sources/orders/return", {"all": True, "dry_run": True})["warnings"])
     assert "deletes a returned message after 345600 seconds" in warnings and "follows the newer messages" in warnings
+    assert "could not delete from it will be there twice" in warnings
