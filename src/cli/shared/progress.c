@@ -52,7 +52,8 @@ static void keep_line(struct progress *p) {
 static bool is_plan_only(const struct json *warning) {
     struct span code = reply_text(warning, "code");
     return span_equal_str(code, "broker") || span_equal_str(code, "broker_note") ||
-           span_equal_str(code, "unsendable") || span_equal_str(code, "possible_duplicate");
+           span_equal_str(code, "unsendable") || span_equal_str(code, "possible_duplicate") ||
+           span_equal_str(code, "temporary_queue");
 }
 
 static void copy_escaped(struct span raw, char ret[static WARNING_SIZE]) {

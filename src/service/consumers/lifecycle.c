@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/logging.h"
 #include "base/mem.h"
+#include "engine/backlog.h"
 #include "engine/routing/topology.h"
 #include "engine/time/clock_guard.h"
 
@@ -13,6 +14,7 @@
 #include <sys/param.h>
 
 #define EXPIRY_RETRY_MS 1000
+#define KEEP_LETTERS_STEPS_MAX 100
 
 /* Why a queue is deleted, for the audit log. */
 static const struct cause {
@@ -117,8 +119,24 @@ enum err consumers_delete_queue(struct consumers *all, struct span queue, struct
     return e;
 }
 
+/* Makes the letters that wait in a dead-letter queue survive its deletion. Returns false if some still wait. */
+static bool keep_letters(struct consumer_queue *q) {
+    struct service *s = q->all->service;
+    uint64_t cursor = 0;
+    bool is_done = false;
+    for (unsigned step = 0; !is_done && step < KEEP_LETTERS_STEPS_MAX; step++) {
+        enum err e = engine_backlog_keep_letters(s->engine, service_now(s), q->source.name, &cursor,
+                                                 &is_done);
+        if (e != OK)
+            return e == ERR_NO_QUEUE;
+    }
+    return is_done;
+}
+
 /* Returns false if the queue still exists. The caller holds a reference. */
 static bool delete_unused(struct consumer_queue *q, const struct cause *cause) {
+    if (!keep_letters(q))
+        return false;
     enum err e =
         consumers_delete_queue(q->all, q->source.name, span_str(cause->actor), cause->reason);
     return e == OK || e == ERR_NO_QUEUE;
@@ -177,7 +195,7 @@ static bool expire_if_idle(struct consumer_queue *q, int64_t now) {
     const struct cause *cause =
         q->used_at + q->idle_ms <= now && queue_check(q) ? confirm_idle(q, now) : NULL;
     bool is_deleted = cause != NULL && delete_unused(q, cause);
-    if (cause != NULL) /* if it stays, the disk is full or it has a source */
+    if (cause != NULL) /* if it stays, the disk is full, or it has a source or more letters */
         q->used_at = now + EXPIRY_RETRY_MS - q->idle_ms;
     if (!q->is_deleted && q->idle_ms >= 0)
         q->all->expiry_at = MIN(q->all->expiry_at, q->used_at + q->idle_ms);
