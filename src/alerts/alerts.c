@@ -142,7 +142,7 @@ static void sweep(struct alerts *a, int64_t now) {
 
 static bool add_if_alerted(void *ctx, const struct queue_view *q) {
     if (q->texts->alerts.n > 0 || q->alert_state.n > 0)
-        add(ctx, q);
+        watch_look(add(ctx, q), q, 0); /* the baseline for the rate */
     return true;
 }
 
@@ -195,8 +195,10 @@ void alerts_note(struct alerts *a, struct span queue, int64_t now) {
     if (a == NULL || engine_queue_brief(a->service->engine, queue, &q) != OK)
         return;
     struct watch *w = find(a, queue);
-    if (w == NULL && q.texts->alerts.n > 0)
+    if (w == NULL && q.texts->alerts.n > 0) {
         w = add(a, &q);
+        watch_look(w, &q, now); /* the rate counts from here, not from the first check */
+    }
     if (w != NULL)
         update(a, w, now);
 }
