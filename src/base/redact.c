@@ -211,8 +211,23 @@ static bool mark_tails(struct search *s, struct span text, uint8_t *marks) {
 /* Python writes both bytes and code points as \xNN. In a form, but not in a URL, "+" is a space. */
 enum escaping { BACKSLASH_BYTES, BACKSLASH_CODE_POINTS, PERCENT_URL, PERCENT_FORM, ESCAPING_COUNT };
 
+/* Rust, Ruby and Swift write a code point as \u{N}, with up to six digits. Returns its length, or 0. */
+static size_t decode_braced(struct span text, struct buf *out) {
+    if (text.n < 5 || memcmp(text.p, "\\u{", 3) != 0)
+        return 0;
+    const uint8_t *end = memchr(text.p + 4, '}', MIN(text.n - 4, 6));
+    const int64_t c = end != NULL ? number_hex_at(text, 3, (size_t)(end - text.p) - 3) : -1;
+    if (c < 0 || c > 0x10ffff)
+        return 0;
+    encoding_add_utf8((uint32_t)c, out);
+    return (size_t)(end - text.p) + 1;
+}
+
 static size_t decode_backslash(struct span text, bool has_bytes, struct buf *out) {
     static const char letters[] = "bfnrt", controls[] = "\b\f\n\r\t";
+    const size_t braced_bytes = decode_braced(text, out);
+    if (braced_bytes > 0)
+        return braced_bytes;
     const uint8_t kind = text.p[1];
     size_t digits = kind == 'x' ? 2 : kind == 'u' ? 4 : kind == 'U' ? 8 : 0;
     int64_t c = digits > 0 ? number_hex_at(text, 2, digits) : -1;

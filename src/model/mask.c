@@ -137,6 +137,30 @@ static void note_respellings(struct redactor *hidden, struct span text) {
     buf_release(&joined);
 }
 
+/* Stack traces indent the lines of a value, and an error message may be only one of them. */
+static void note_lines(struct redactor *hidden, struct span text) {
+    for (size_t at = 0, n; at < text.n; at += n + 1) {
+        const uint8_t *end = memchr(text.p + at, '\n', text.n - at);
+        n = end != NULL ? (size_t)(end - text.p) - at : text.n - at;
+        if (n < text.n)
+            redactor_add(hidden, encoding_trim(span_of(text.p + at, n)));
+    }
+}
+
+/* SQL and CSV escape a quotation mark by doubling it. */
+static void note_doubled(struct redactor *hidden, struct span text, uint8_t quote) {
+    if (text.n < REDACT_BYTES_MIN || memchr(text.p, quote, text.n) == NULL)
+        return;
+    struct buf doubled = {.max = SIZE_MAX};
+    for (size_t i = 0; i < text.n; i++) {
+        buf_add_byte(&doubled, text.p[i]);
+        if (text.p[i] == quote)
+            buf_add_byte(&doubled, quote);
+    }
+    redactor_add(hidden, buf_span(&doubled));
+    buf_release(&doubled);
+}
+
 static void note_value(struct redactor *hidden, const struct json *v);
 
 /* Compressed data is left alone: each string could expand to the limit. */
@@ -162,6 +186,9 @@ static void note_value(struct redactor *hidden, const struct json *v) {
         redactor_add(hidden, json_string(v));
         note_uuid(hidden, json_string(v));
         note_respellings(hidden, json_string(v));
+        note_lines(hidden, json_string(v));
+        note_doubled(hidden, json_string(v), '\'');
+        note_doubled(hidden, json_string(v), '"');
         note_embedded(hidden, json_string(v));
     } else if (json_is(v, JSON_INTEGER) || json_is(v, JSON_REAL)) {
         json_dump_exact(v, &bytes);

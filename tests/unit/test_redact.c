@@ -25,6 +25,9 @@ static void encodings_are_replaced_with_their_escapes(void) {
     CHECK(gives("M\xc3\xbcller", "a M\\u00fcller b M\\xfcller c M%C3%BCller", "a # b # c #"));
     CHECK(gives("\xf0\x9f\x98\x80 ok", "<\\ud83d\\ude00 ok>", "<#>"));
     CHECK(gives("a \"b\"", "'a \\\\\\\"b\\\\\\\"' a+%22b%22", "'#' #"));
+    CHECK(gives("Zoe\xcc\x88 Lee", "<Zoe\\u{308} Lee>", "<#>"));
+    CHECK(gives("secret", "\\u{} \\u{110000} \\u{1234567} \\u{12",
+                "\\u{} \\u{110000} \\u{1234567} \\u{12"));
     CHECK(gives("secret", "x eHNlY3JldA== 0736563726574 y", "x #== # y"));
     CHECK(gives("secret", "\\u12 \\U99999999 %4 \\", "\\u12 \\U99999999 %4 \\"));
 }
