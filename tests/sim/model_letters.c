@@ -390,7 +390,7 @@ void discard(struct model *m, struct model_message *x, int64_t now, struct model
     const struct model_job *earlier = model_job(m, x->job);
     if (c)
         c->discarded++;
-    else if (earlier && earlier->kind == JOB_DISCARD)
+    else if (earlier && earlier->kind == JOB_DISCARD && x->job != line.job)
         x->job = 0;
     x->was_moved |= x->state == STATE_PENDING;
     x->is_alone = false;

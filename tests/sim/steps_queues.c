@@ -175,7 +175,7 @@ static void leave(struct world *w) {
 }
 
 void who_waits_asks(struct world *w) {
-    if (!w->watched || w->blocked)
+    if (!w->watched || w->blocked || !world_has_room(w)) /* the claim would be dropped */
         return;
     bool is_woken = false;
     for (struct queue *q; (q = engine_woken(w->engine));)
