@@ -92,15 +92,16 @@ def test_a_scheduled_message_with_a_parked_key_can_be_cancelled(http, amqp, name
 
 
 @pytest.mark.parametrize("is_late", [False, True])
-def test_a_report_does_not_replace_the_reason_and_description(http, amqp, queue, is_late):
+@pytest.mark.parametrize("description", ["no total", None])
+def test_a_report_does_not_replace_the_reason_and_description(http, amqp, queue, is_late, description):
     amqp.sender(queue.name).send(message(id=queue.name))
     received = amqp.receiver(queue.name).receive()
     steps = [lambda: http.post(f"{queue.path}/errors", {"message_id": queue.name, "error_class": "KeyError", "error": "total"}),
-             lambda: received.dead_letter("Invalid", "no total")]
+             lambda: received.dead_letter("Invalid", description)]
     for step in reversed(steps) if is_late else steps:
         step()
     letter = amqp.receiver(f"{queue.name}/$DeadLetterQueue").receive().message.properties
-    assert (letter["DeadLetterReason"], letter["DeadLetterErrorDescription"]) == ("Invalid", "no total")
+    assert (letter["DeadLetterReason"], letter.get("DeadLetterErrorDescription")) == ("Invalid", description)
 
 
 def test_a_report_can_name_its_queue_in_another_case(http, amqp, queue):

@@ -9,7 +9,6 @@
 
 #include "engine/masking.h"
 #include "model/fingerprint/fingerprint.h"
-#include "model/fingerprint/placeholder.h"
 #include "model/metadata/told.h"
 #include "model/stacktrace/trace.h"
 
@@ -422,10 +421,8 @@ void reject_message(struct engine *e, struct slot *s, int64_t now, const struct 
     duration_note(q, now - (int64_t)s->updated_at);
     struct record_state r = change_by_receiver(e, s, now, EVENT_FAILED, item);
     const struct decision d = decide(e, s, (struct attempt){.outcome = OUTCOME_REJECTED}, &r);
-    bool has_own_error = item->error_class.n > 0 &&
-                         !error_is_placeholder(item->error_class, item->error, item->detail);
-    bool has_error = has_own_error || use_specific_error(e, s, !tells_error(item), &r.event) ||
-                     tells_error(item);
+    bool has_error = item->error_class.n > 0 ||
+                     use_specific_error(e, s, !tells_error(item), &r.event) || tells_error(item);
     struct record_event failure = has_error ? r.event : read_failure(e, s);
     struct failure_facts facts = facts_of(e, s, &failure, d.reason);
     if (!has_error) {

@@ -47,6 +47,8 @@ static struct attempt_end find_end(struct engine *e, const struct slot *s, uint3
     const struct extra *x = slot_extra(&e->st, s);
     struct attempt_end end = {.at = (int64_t)s->updated_at, .becomes_error = true};
     uint64_t rejection = 0; /* a hash of its texts, if a rejection may have copied them */
+    /* A class alone is the receiver's reason for a rejection. In a letter that was never delivered here, it is a task's name. */
+    bool has_only_class = false, was_delivered = false;
     int rank = 0;
     struct record_event line;
     size_t bytes;
@@ -59,6 +61,7 @@ static struct attempt_end find_end(struct engine *e, const struct slot *s, uint3
             end.has_error &= texts != rejection;
             break;
         }
+        was_delivered |= line.attempt == attempt && line.event == EVENT_CLAIMED;
         if (line.attempt != attempt || rank_as_end(&line) <= rank)
             continue;
         rank = rank_as_end(&line);
@@ -66,7 +69,10 @@ static struct attempt_end find_end(struct engine *e, const struct slot *s, uint3
                                    end.becomes_error};
         const bool may_be_copy = x->reason == REASON_REJECTED && line.detail.n == 0;
         rejection = may_be_copy ? texts : 0;
+        has_only_class = line.error_class.n > 0 && line.error.n == 0;
     }
+    end.has_error |= has_only_class && was_delivered && x->reason == REASON_REJECTED &&
+                     attempt == last_attempt(e, s);
     return end;
 }
 
