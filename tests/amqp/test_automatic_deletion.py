@@ -2,6 +2,7 @@
 import pytest
 
 from lib.observe import eventually
+from lib.server import run
 
 
 def reject(channel, queue, count=1):
@@ -50,6 +51,20 @@ def test_a_plan_warns_of_a_deleted_destination(broker, channel, queue):
     assert lifetime_warnings(broker, queue) == []
     channel.queue_delete(queue)
     assert "was deleted" in lifetime_warnings(broker, queue)[0]
+
+
+@pytest.mark.parametrize("command", ["replay", "edit"])
+def test_a_replay_or_an_edit_warns_of_a_temporary_destination(broker, channel, queue, command):
+    """The letters of a durable and a non-durable queue wait in one DLQ."""
+    for name in ("durable", "temporary"):
+        channel.queue_declare(f"{queue}.{name}", durable=name == "durable",
+                              arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": queue})
+        reject(channel, f"{queue}.{name}")
+    ids = [str(id) for id in sorted(letter["id"] for letter in broker.request("GET", f"/dead?queue={queue}")["letters"])]
+    arguments = ids if command == "replay" else [ids[1], "--payload", "/dev/null", "--yes"]
+    result = run(command, queue, *arguments, "--server", f"http://127.0.0.1:{broker.port}")
+    assert result.returncode == 0, result.stderr
+    assert f"{queue}.temporary is not durable" in result.stderr and f"{queue}.durable is" not in result.stderr
 
 
 def test_a_queue_with_only_copies_of_letters_is_deleted(broker, connect, channel):

@@ -9,7 +9,6 @@
 
 #include "base/mem.h"
 #include "engine/masking.h"
-#include "engine/routing/topology.h"
 #include "engine/sources/schemas.h"
 #include "model/content/edit.h"
 
@@ -142,48 +141,6 @@ static void put_related(const struct job_outlook *outlook, struct json_writer *w
     }
 }
 
-/* The rest of a warning that starts with the queue's name, or NULL if the queue is permanent. */
-static const char *describe_lifetime(struct engine *e, struct span queue) {
-    struct queue_view q;
-    struct queue_amqp_view amqp;
-    if (engine_queue_brief(e, queue, &q) != OK)
-        return NULL;
-    if (engine_queue_amqp(e, queue, &amqp) != OK)
-        return "was deleted, and a redrive restores it as a durable queue, which AMQP cannot "
-               "declare as non-durable, exclusive or auto-delete: start a client that does so first";
-    if (amqp.exclusive)
-        return "is exclusive: unprocessed messages are lost when its connection closes";
-    if (amqp.auto_delete)
-        return "is an auto-delete queue: unprocessed messages are lost when its last consumer leaves";
-    if (q.effective->idle_expiry_ms >= 0 && !q.effective->expires_only_if_empty)
-        return "expires when it is unused (x-expires): unprocessed messages are then lost";
-    return amqp.durable ? NULL : "is not durable: unprocessed messages are lost at a restart";
-}
-
-/* Appends a warning to the comma-separated notes for each destination that can be deleted with its messages. */
-static void note_temporary_queues(struct engine *e, const struct job_outlook *outlook,
-                                  struct buf *notes) {
-    for (size_t i = 0; i < outlook->destination_count; i++) {
-        const struct span queue = outlook->destinations[i];
-        const char *lifetime = describe_lifetime(e, queue);
-        if (lifetime == NULL)
-            continue;
-        struct buf message;
-        buf_init(&message, SIZE_MAX);
-        buf_add_span(&message, queue);
-        buf_printf(&message, " %s", lifetime);
-        if (notes->n > 0)
-            buf_add_byte(notes, ',');
-        struct json_writer w;
-        json_writer_init(&w, notes);
-        json_begin(&w, '{');
-        view_str(&w, "code", "temporary_queue");
-        view_text(&w, "message", buf_span(&message));
-        json_end(&w, '}');
-        buf_release(&message);
-    }
-}
-
 bool job_plan_refuse(struct reply *reply, const struct job_outlook *outlook) {
     if (outlook->deployment_refusal != NULL)
         reply_problem(reply, 409, "cannot wait for a deployment", "%s",
@@ -208,8 +165,9 @@ static bool go_on(struct work *work) {
     }
     if (!count_duplicates(p, s->engine) || !send_check_poll(&p->check, &p->outlook.job.warnings))
         return false;
-    note_temporary_queues(s->engine, &p->outlook, &p->check.notes);
-    p->outlook.job.warnings.notes = buf_span(&p->check.notes);
+    for (size_t i = 0; i < p->outlook.destination_count; i++)
+        send_check_queue(&p->check, s->engine, p->outlook.destinations[i],
+                         &p->outlook.job.warnings);
     const struct job_outlook outlook = p->outlook;
     assert(job_counts_hold(&outlook.job.counts));
     struct json_writer w;

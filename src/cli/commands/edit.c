@@ -257,7 +257,7 @@ static bool read_preview(struct edit *e, const struct remote *r, bool is_decoded
  * value, so for those a refusal ends the command before any question. */
 static int check_copy(struct edit *e, struct remote *r) {
     const bool is_required = e->is_dry_run || e->patch.n > 0 || e->is_decoded;
-    if (!is_required && (!e->is_collected || r->cli->quiet))
+    if (!is_required && r->cli->quiet)
         return -1;
     post(e, r, true);
     int code = is_required ? remote_check(r, e->what) : -1; /* else the edit reports any error */
@@ -308,7 +308,7 @@ static int confirm(const struct edit *e, const struct remote *r) {
     const struct cli *cli = r->cli;
     if (!e->is_sure || !cli->quiet)
         show_changes(e);
-    if (e->is_collected && !cli->quiet && remote_is_success(r))
+    if (!cli->quiet && remote_is_success(r))
         send_check_show(cli, r->reply);
     struct buf text = {.max = TEXT_BYTES_MAX};
     buf_add_str(&text, "Send this copy of ");

@@ -15,7 +15,7 @@ static struct {
 } given;
 
 static struct buf checked = {.max = SIZE_MAX}; /* the hashes of the destinations that were shown */
-static bool has_no_source, is_outbound;
+static bool is_fully_checked, is_outbound;
 
 static void write_body(struct remote *r, bool is_dry_run) {
     struct json_writer w;
@@ -49,7 +49,7 @@ static bool was_checked(uint64_t hash) {
 
 /* Shows the check once for each destination. It leaves errors to the replay, and never asks, so scripts keep working. */
 static void check_destination(struct remote *r, const char *queue, uint64_t id) {
-    if (has_no_source)
+    if (is_fully_checked)
         return;
     begin_message(r, queue, id);
     remote_run(r, "GET", 0);
@@ -57,15 +57,19 @@ static void check_destination(struct remote *r, const char *queue, uint64_t id) 
     uint64_t hash =
         hash64(reply_text(origin, "consumer"),
                hash64(reply_text(origin, "topic"), json_get(origin, "possible_duplicate") != NULL));
+    const struct span failed_in = reply_text(r->reply, "source_queue");
+    const bool is_own = failed_in.n == 0 || span_equal_str(failed_in, queue);
+    hash = hash64(is_own ? span_str(queue) : failed_in, hash);
     if (!remote_is_success(r) || was_checked(hash))
         return;
     begin_message(r, queue, id);
     write_body(r, true);
     remote_run(r, "POST", SEND_CHECK_WAIT_S);
-    has_no_source = r->status == 422; /* an older server */
+    is_fully_checked = r->status == 422; /* an older server */
     if (!remote_is_success(r))
         return;
-    has_no_source = json_get(r->reply, "topics") == NULL;
+    /* Only the letters of a source or a dead-letter queue have several destinations. */
+    is_fully_checked = is_own && json_get(r->reply, "topics") == NULL;
     is_outbound |= member_is_true(r->reply, "outbound");
     buf_add(&checked, &hash, sizeof hash);
     send_check_show(r->cli, r->reply);

@@ -1,4 +1,4 @@
-/* Shows the server's check of the broker destinations in a plan, or in the dry run of a replay or an edit. One thread. */
+/* Shows the server's check of the destinations in a plan, or in the dry run of a replay or an edit. One thread. */
 #pragma once
 
 #include "cli/remote.h"

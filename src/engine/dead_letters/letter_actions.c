@@ -137,6 +137,16 @@ enum err engine_recall_letter(struct engine *e, int64_t now, struct span queue, 
     return err == OK ? recall_if_sent(e, slot_at(&e->st, i), now, act) : err;
 }
 
+struct span engine_resend_destination(struct engine *e, struct span queue, uint64_t id) {
+    uint32_t i;
+    struct queue *to;
+    if (find_letter(e, queue, id, &i) != OK ||
+        !find_way(e, slot_at(&e->st, i), queue_by_name(&e->st, queue), &to))
+        return (struct span){0};
+    const struct queue *q = to ? to : queue_at(&e->st, slot_at(&e->st, i)->queue);
+    return span_of(q->name, q->name_bytes);
+}
+
 static enum err may_send_again(const struct engine *e, struct span queue, const struct slot *s) {
     const struct letter *l = slot_letter(&e->st, s);
     if (l->edited_to)

@@ -22,6 +22,9 @@ struct send_targets;
 enum err engine_replay(struct engine *e, int64_t now, struct span queue, uint64_t id, bool force,
                        bool clear_deaths, const struct act *act) MUST_CHECK;
 
+/* The queue in which a replay or an edit would put the letter, or empty. Valid until the next change. */
+struct span engine_resend_destination(struct engine *e, struct span queue, uint64_t id);
+
 /* Prepares a letter for a job that replays it: a kept copy, or with `force` a sent letter, becomes dead again. It leaves
  * the audit entry to the job. The errors of engine_replay, and ERR_OLD_NODE. */
 enum err engine_recall_letter(struct engine *e, int64_t now, struct span queue, uint64_t id,
