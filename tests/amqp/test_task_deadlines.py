@@ -66,6 +66,27 @@ def test_a_resent_task_has_no_deadline(broker, channel, queue, has_dlq, action):
         channel.basic_ack(method.delivery_tag)
 
 
+@pytest.mark.parametrize("is_shared", [False, True])
+def test_a_large_or_shared_task_loses_its_deadline(broker, channel, queue, is_shared):
+    def tasks(deadline, data="A" * 70000):
+        celery = json.dumps({"body": data, "headers": {**CELERY, "expires": deadline}}).encode()
+        return [celery, base64.b64encode(celery), json.dumps({**LARAVEL, "retryUntil": deadline, "data": data}).encode()]
+
+    channel.exchange_declare(queue, "fanout")
+    other = channel.queue_declare(queue + ".other", durable=True).method.queue
+    work = declare_work_queue(channel, queue + ".work") if is_shared else queue
+    for name in [work, other] if is_shared else [work]:
+        channel.queue_bind(name, queue)
+    for body in tasks(99):
+        channel.basic_publish(queue, "", body)
+        channel.basic_reject(receive(channel, work)[0].delivery_tag, requeue=False)
+    channel.queue_declare(work, passive=True)
+    nixie(broker, "redrive", work, "--all", "--yes", "--no-wait")
+    assert [receive(channel, work)[2] == body for body in tasks(None)] == [True] * 3
+    if is_shared:
+        assert [receive(channel, other)[2] == body for body in tasks(99)] == [True] * 3
+
+
 @pytest.mark.parametrize("keeps", [False, True])
 def test_the_time_to_live_of_a_dlq_is_reported(broker, channel, queue, keeps):
     queue = declare_work_queue(channel, queue + ".work", **{"x-message-ttl": 3600000, "x-nixie-keep": keeps})

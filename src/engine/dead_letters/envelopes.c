@@ -1,6 +1,7 @@
 #include "engine/dead_letters/envelopes.h"
 
 #include "engine/dead_letters/letter_source.h"
+#include "engine/storage/shared_payloads.h"
 #include "model/dialect/deadline.h"
 #include "model/metadata/properties.h"
 #include "wire/amqp1/native.h"
@@ -130,11 +131,19 @@ static bool may_remove_deadline(const struct engine *e, const struct slot *s,
     return (to != NULL || !was_collected) && log_allows_format(e->log, SOURCE_FORMAT);
 }
 
-bool letter_has_deadline(struct engine *e, const struct slot *s) {
-    if (!may_remove_deadline(e, s, NULL))
+size_t deadline_search_bytes(struct engine *e, const struct slot *s) {
+    const size_t bytes = s->payload_bytes;
+    if (bytes <= DEADLINE_PAYLOAD_MAX)
+        return bytes;
+    const struct span prefix = read_payload_prefix(e, s, DEADLINE_PREFIX_BYTES, &e->message);
+    return deadline_may_follow(prefix) ? bytes : 0;
+}
+
+bool letter_has_deadline(struct engine *e, const struct slot *s, const struct queue *to) {
+    if (!may_remove_deadline(e, s, to))
         return false;
     struct record_message m;
-    read_message_but(e, s, DEADLINE_PAYLOAD_MAX, &e->message, &m);
+    read_message_but(e, s, deadline_search_bytes(e, s), &e->message, &m);
     return message_has_deadline(e, &m);
 }
 

@@ -20,13 +20,16 @@ void change_payload(struct engine *e, struct record_message *m, struct span payl
  * dead-lettered with: its consumer knows it by them. */
 void restore_publishing(struct engine *e, struct record_message *m);
 
-/* A search for deadlines in many letters leaves larger payloads unread. */
+/* A search for deadlines reads a larger payload only if it begins like a task. */
 #define DEADLINE_PAYLOAD_MAX ((size_t)64 * 1024)
+
+/* The bytes of the letter's payload that the search reads: all or none. Overwrites e->message. */
+size_t deadline_search_bytes(struct engine *e, const struct slot *s);
 
 /* True if the message is a task with a deadline (model/dialect/deadline.h). Its payload may be unread. */
 bool message_has_deadline(struct engine *e, const struct record_message *m);
-/* True if a letter that is resent where it is stored must be rewritten for remove_deadline. Reads the message. */
-bool letter_has_deadline(struct engine *e, const struct slot *s);
+/* True if remove_deadline would change the letter. Reads the message. */
+bool letter_has_deadline(struct engine *e, const struct slot *s, const struct queue *to);
 /* Removes the deadline from `m`, which is the letter `s` or its edited copy, unless a source sends it. `to` is NULL if it is resent
  * where it is stored. False if nothing has changed. The new text is valid until the next call. */
 bool remove_deadline(struct engine *e, const struct slot *s, const struct queue *to,

@@ -232,7 +232,8 @@ void renewal_plan(struct engine *e, const struct slot *s, const struct queue *to
                   size_t beside, struct record_state *r, struct renewal *ret) {
     *ret = (struct renewal){0};
     struct record_message *m = &ret->message;
-    if (error_queue_may_restore(e, s, to) || (!to && letter_has_deadline(e, s)))
+    const bool reads_payload = to && !s->is_shared; /* in any case, to move it */
+    if (error_queue_may_restore(e, s, to) || (!reads_payload && letter_has_deadline(e, s, to)))
         read_message(e, s, &e->message, m);
     else if (to || clear_deaths)
         read_message_to_rewrite(e, s, &e->message, m);

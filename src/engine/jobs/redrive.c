@@ -141,7 +141,11 @@ static bool goes_alone(struct engine *e, const struct job *j, uint32_t slot) {
     return j->image.kind == JOB_REDRIVE &&
            (letter_is_moved(e, s) || q->number != j->image.queue ||
             (q->deleted_at && !q->dropping) || error_queue_may_restore(e, s, NULL) ||
-            letter_has_deadline(e, s));
+            letter_has_deadline(e, s, NULL));
+}
+
+static uint32_t deadline_search_work(struct engine *e, uint32_t slot) {
+    return (uint32_t)(deadline_search_bytes(e, slot_at(&e->st, slot)) / READ_BYTES_PER_MOVE);
 }
 
 /* Letters that change where they are, many in one frame. */
@@ -157,9 +161,8 @@ static uint32_t change_in_place(struct engine *e, struct job *j, int64_t now, ui
     log_frame_begin(e->log, most * one);
     while (n < most && *extra_work < LIMIT_JOB_LETTERS && (i = next_letter(e, j)) &&
            !goes_alone(e, j, i)) {
-        const uint32_t payload_bytes = slot_at(&e->st, i)->payload_bytes;
-        if (j->image.kind == JOB_REDRIVE && payload_bytes <= DEADLINE_PAYLOAD_MAX)
-            *extra_work += payload_bytes / READ_BYTES_PER_MOVE;
+        if (j->image.kind == JOB_REDRIVE)
+            *extra_work += deadline_search_work(e, i);
         struct record_state r = change_by(e, j, i, now, actor);
         append_state(e, &r);
         j->order.next++;
@@ -290,12 +293,12 @@ static bool send_patched(struct engine *e, struct job *j, uint32_t slot, const s
 /* One letter a frame: to another queue, as a changed copy, or without its deaths. Returns how many were sent. */
 static uint32_t send_one(struct engine *e, struct job *j, uint32_t i, const struct queue *to,
                          int64_t now, uint32_t *extra_work) {
-    bool was_sent = true;
     if (j->image.patch.n > 0)
-        was_sent = send_patched(e, j, i, to, now, extra_work);
-    else
-        send_anew(e, j, i, to, now);
-    return was_sent;
+        return send_patched(e, j, i, to, now, extra_work);
+    if (!to || slot_at(&e->st, i)->is_shared) /* otherwise UNSYNCED_MOST limits the reads */
+        *extra_work += deadline_search_work(e, i);
+    send_anew(e, j, i, to, now);
+    return 1;
 }
 
 static bool sends_one_by_one(const struct job *j, const struct queue *to) {
@@ -334,7 +337,7 @@ static uint32_t redrive_some(struct engine *e, struct job *j, struct queue *to, 
     if (room == 0 || (!is_patched && (!is_in_use(e, receiver) || !release_copies(e, j, i, now))))
         return 0;
     if (sends_one_by_one(j, to) || receiver->number != j->image.queue ||
-        error_queue_may_restore(e, s, NULL) || letter_has_deadline(e, s))
+        error_queue_may_restore(e, s, NULL) || letter_has_deadline(e, s, NULL))
         return send_one(e, j, i, receiver->place == s->queue ? NULL : to, now, extra_work);
     if (j->image.home || room < most)
         most = j->image.home ? 1 : (uint32_t)room; /* the next may have another home */

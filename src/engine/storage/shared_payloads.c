@@ -35,3 +35,17 @@ bool payload_may_be_lost(const struct shared_payload *p) {
 uint64_t payload_position(const struct engine *e, const struct slot *s) {
     return s->is_shared ? slot_shared_payload(&e->st, s)->position : slot_position(s);
 }
+
+struct span read_payload_prefix(struct engine *e, const struct slot *s, size_t bytes,
+                                struct buf *into) {
+    assert(bytes <= s->payload_bytes);
+    const size_t record_bytes =
+        s->is_shared ? slot_shared_payload(&e->st, s)->record_bytes : slot_record_bytes(s);
+    struct span meta, data;
+    if (record_bytes <= s->payload_bytes || /* a lost payload */
+        log_record_read_front(e->log, payload_position(e, s),
+                              record_bytes - s->payload_bytes + bytes, into, &meta, &data) == 0 ||
+        log_record_bytes(meta.n, data.n) != record_bytes || data.n < s->payload_bytes)
+        return (struct span){0};
+    return span_of(data.p + (data.n - s->payload_bytes), bytes);
+}

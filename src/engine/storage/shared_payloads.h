@@ -15,6 +15,9 @@ void append_payload(struct engine *e, uint64_t number, struct span payload);
 
 /* The position of the record that ends with the message's payload. */
 uint64_t payload_position(const struct engine *e, const struct slot *s);
+/* Reads the first `bytes` of the message's payload, shared or not, without verifying them. Empty if they cannot be read. */
+struct span read_payload_prefix(struct engine *e, const struct slot *s, size_t bytes,
+                                struct buf *into);
 
 struct stored_payload {
     struct span bytes;

@@ -54,3 +54,10 @@ bool deadline_is_set(struct span headers, struct span payload) {
     buf_release(&unused);
     return is_set;
 }
+
+/* Laravel writes its settings before the job's data. Celery writes the body first, and its headers after it. */
+bool deadline_may_follow(struct span prefix) {
+    return text_contains(prefix, laravel_body.sign_text) ||
+           text_starts_with(prefix, span_str("{\"body")) ||
+           text_starts_with(prefix, span_str("eyJib2R5")); /* the same in base64 */
+}

@@ -10,3 +10,7 @@ enum deadline_place { DEADLINE_NONE, DEADLINE_IN_HEADERS, DEADLINE_IN_PAYLOAD };
  * JSON object or empty. */
 enum deadline_place deadline_remove(struct span headers, struct span payload, struct buf *out);
 bool deadline_is_set(struct span headers, struct span payload);
+
+#define DEADLINE_PREFIX_BYTES 1024
+/* False if a payload that begins with these bytes is not one of the frameworks' tasks. */
+bool deadline_may_follow(struct span prefix);
