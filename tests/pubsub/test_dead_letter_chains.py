@@ -77,3 +77,34 @@ def test_a_cause_is_not_listed_for_a_queue_that_its_letters_have_left(bench):
     _, (work, second, last) = chain(bench, 3)
     fail(work, second)
     assert [len(s.queue.groups()) for s in (work, second, last)] == [1, 0, 1]
+
+
+def chain_with_a_copy_as_the_letter(bench):
+    topics, (work, second, last) = chain(bench, 3)
+    other = topics[2].subscribe()
+    fail(work, second)
+    last.ack(*last.pull())
+    return work, second, other
+
+
+def test_a_copy_from_a_chain_is_a_letter_again_after_a_redrive(bench):
+    work, second, _ = chain_with_a_copy_as_the_letter(bench)
+    replay(work)
+    fail(work)
+    assert [letter["queue"] for letter in work.queue.letters()] == [second.queue_name]
+
+
+def test_a_copy_from_a_chain_returns_to_its_source_through_the_dead_letter_queue(bench):
+    work, second, other = chain_with_a_copy_as_the_letter(bench)
+    replay(other)
+    assert (texts(work.pull()), second.pull()) == (["x"], [])
+
+
+def test_a_dead_letter_queue_counts_only_its_part_of_a_cause(bench):
+    topics, (work, second, last) = chain(bench, 3)
+    fail(work, second)
+    for text in "yz":
+        topics[0].publish(text)
+        fail(work)
+    assert [[g["count"] for g in s.queue.groups()] for s in (work, second, last)] == [[3], [2], [1]]
+    assert [g["stored_in"] for g in last.queue.groups()] == [last.queue_name]

@@ -191,6 +191,9 @@ static void copy_to(struct broker_run *r, const struct broker_message *original,
                    !is_on_its_way(r->b, x, broker_queue_at(r->b, from)->number);
     if (!x->has_moved)
         return;
+    if (original->has_moved && !is_same_place(original->source, from) &&
+        !is_same_place(original->origin, q->name))
+        x->origin = original->origin;
     x->failure = original->failure;
     x->deliveries = x->deliveries_before = original->deliveries;
     x->redrive_count = original->redrive_count;

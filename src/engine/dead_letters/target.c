@@ -309,6 +309,17 @@ static void enter_target(const struct engine *e, const struct queue *to, int64_t
     message_enter(e, to, now, (struct entry_request){.ttl_ms = -1, .priority = t->priority}, m);
 }
 
+/* A letter that moves on from a dead-letter queue is still its source's. Any copy may come to represent it, and must then
+ * be redriven to the same queue. */
+static void inherit_origin(const struct move *move, const struct record_message *moved,
+                           const struct queue *to, struct record_message *copy) {
+    if (move->source.n == 0 || span_equal(move->source, copy->origin) ||
+        span_equal(moved->origin, span_of(to->name, to->name_bytes)))
+        return;
+    copy->origin = moved->origin;
+    copy->first_origin = moved->first_origin;
+}
+
 /* The queues after the first get new messages. */
 static void append_copies(struct engine *e, int64_t now, const struct move *move,
                           const struct target *t) {
@@ -343,6 +354,7 @@ static void append_copies(struct engine *e, int64_t now, const struct move *move
             (struct letter_image){.died_at = original->letter.died_at, .version = VERSION_NONE};
         enter_target(e, q, now, t, &copy);
         if (stays_letter(original, from, q, &copy)) {
+            inherit_origin(move, &t->message, q, &copy);
             copy_death(original, &copy.image);
             join_group(e, now, move, q, &copy.image);
         }
