@@ -380,6 +380,7 @@ static enum verdict known(bool is_so) {
 struct candidate {
     const struct engine_state *st;
     const struct group_view *view;
+    const struct group *part; /* if set, the other parts of the cause are ignored */
 };
 
 /* A cause matches its source and each queue that stores a part of it. Without letters, it matches those that once did. */
@@ -387,7 +388,8 @@ static bool matches_queue(const struct candidate *c, const struct filter_term *t
     for (const struct group *g = NULL; (g = cause_next_in(c->st, c->view->key, NULL, g));) {
         const struct queue *q = queue_at(c->st, g->queue);
         const bool is_vacated = g->count + g->open == 0 && c->view->count > 0;
-        if (!is_vacated && term_matches_text(t, span_of(q->name, q->name_bytes)))
+        if (!is_vacated && (c->part == NULL || c->part == g) &&
+            term_matches_text(t, span_of(q->name, q->name_bytes)))
             return true;
     }
     return term_matches_text(t, c->view->source);
@@ -502,15 +504,41 @@ static int compare(const void *pa, const void *pb, void *order) {
 }
 
 static bool is_match(const struct engine *e, const struct filter *filter, struct group_view v,
-                     struct group_visitor visitor) {
+                     const struct group *part, struct group_visitor visitor) {
     struct buf title = {.max = SIZE_MAX};
     if (visitor.hides_values != NULL && visitor.hides_values(visitor.ctx, &v)) {
         title_hide_values(v.title, &title);
         v.title = buf_span(&title);
     }
-    const enum verdict verdict = filter_eval(filter, ask_group, &(struct candidate){&e->st, &v});
+    const enum verdict verdict =
+        filter_eval(filter, ask_group, &(struct candidate){&e->st, &v, part});
     buf_release(&title);
     return verdict == VERDICT_YES;
+}
+
+/* Restricts the counts to the parts that match, so that a dead-letter queue does not show letters that are stored elsewhere. */
+static void count_matching_parts(const struct engine *e, const struct filter *filter,
+                                 const struct queue *scope, struct group_visitor visitor,
+                                 struct group_view *v) {
+    if (filter == NULL || v->stored_in.n == 0)
+        return;
+    struct group_view matching = *v;
+    matching.count = matching.open = 0;
+    for (size_t i = 0; i < matching.version_count; i++)
+        matching.versions[i].count = 0;
+    const struct group *largest = NULL;
+    for (const struct group *part = NULL; (part = cause_next_in(&e->st, v->key, scope, part));) {
+        if (!is_match(e, filter, *v, part, visitor))
+            continue;
+        add_counts(part, &matching);
+        if (largest == NULL || part->count > largest->count)
+            largest = part;
+    }
+    if (largest == NULL || matching.count == 0 || matching.count >= v->count)
+        return;
+    const struct queue *q = queue_at(&e->st, largest->queue);
+    matching.stored_in = span_of(q->name, q->name_bytes);
+    *v = matching;
 }
 
 void engine_groups(struct engine *e, int64_t now, const struct group_query *query,
@@ -538,14 +566,16 @@ void engine_groups_visit(struct engine *e, int64_t now, const struct group_query
             continue;
         if (!query->with_empty && v.count + v.open == 0)
             continue;
-        if (query->filter && !is_match(e, query->filter, v, visitor))
+        if (query->filter && !is_match(e, query->filter, v, NULL, visitor))
             continue;
+        count_matching_parts(e, query->filter, only, visitor, &v);
         found[n++] = (struct listed){g, value_in(query->order, g, v.count, now)};
     }
     enum group_order order = query->order;
     qsort_r(found, n, sizeof *found, compare, &order);
     for (size_t i = query->offset; i < n && i - query->offset < query->limit; i++) {
         struct group_view v = view_of(e, found[i].group, only, now);
+        count_matching_parts(e, query->filter, only, visitor, &v);
         visitor.visit(visitor.ctx, &v);
     }
     free(found);
