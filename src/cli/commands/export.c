@@ -30,6 +30,7 @@ struct export {
     const char *release; /* one of release_names; NULL: this one */
     struct option_list states;
     uint64_t downgraded; /* letters that lost metadata for the sake of that release */
+    int64_t in_flight;   /* letters that consumers held when the export began */
     struct subject subject;
     const char *to;        /* NULL: standard output */
     char part[PATH_BYTES]; /* the file's name until it is whole */
@@ -185,8 +186,10 @@ static int find_newest(struct remote *r, struct export *e) {
     struct letters newest = {.subject = &any, .is_exact = true};
     const struct json *letters;
     int code = letters_check_queue(r, e->subject.queue);
-    if (code < 0)
-        code = letters_next(&newest, r, 1, &letters);
+    if (code >= 0)
+        return code;
+    e->in_flight = reply_number(r->reply, "dead_letters_in_flight", 0);
+    code = letters_next(&newest, r, 1, &letters);
     if (code < 0)
         e->until_ms =
             json_count(letters) > 0 ? reply_number(json_at(letters, 0), "died_at_ms", 0) : 0;
@@ -326,6 +329,11 @@ static void say_exported(const struct cli *cli, const struct export *e) {
              e->to != NULL ? " to " : "", e->to != NULL ? e->to : "");
     if (e->has_masked)
         cli_error(cli, "warning: the export lacks masked values, so it cannot be imported");
+    if (e->in_flight > 0)
+        cli_error(
+            cli,
+            "warning: the export omits letters while consumers of the dead-letter queue hold them; they held %lld at its start",
+            (long long)e->in_flight);
     if (e->downgraded > 0)
         cli_error(
             cli,
