@@ -70,7 +70,8 @@ def test_the_hour_of_a_queue_starts_again_after_a_break(client, endpoint, idle, 
     assert status_after(q, q.enqueue(), endpoint, 429) == status
 
 
-def test_a_redriven_copy_has_the_webhook_id_of_the_original(client, endpoint):
+@pytest.mark.parametrize("by_exchange", [False, True])
+def test_a_redriven_copy_has_the_webhook_id_of_the_original(client, endpoint, by_exchange):
     def call(status):
         q.counts()
         return endpoint.take().respond(status).headers["webhook-id"]
@@ -80,8 +81,12 @@ def test_a_redriven_copy_has_the_webhook_id_of_the_original(client, endpoint):
     for subscriber in (audit, paging):
         subscriber.put()
         client.put(f"/topics/failures/subscriptions/{subscriber.name}", {})
-    q = pushing(client, endpoint.url, dead_letter_topic="failures")
+    if by_exchange:
+        arguments = {"x-dead-letter-exchange": "failures"}
+        client.post("/definitions", {"queues": [{"name": "orders", "vhost": "/", "durable": True, "arguments": arguments}]})
+    q = pushing(client, endpoint.url, **({} if by_exchange else {"dead_letter_topic": "failures"}))
     q.enqueue()
+    client.now = at(1)  # the copies are made later than the original
     original = call(500)
     for _ in range(2):  # a copy, and a copy of that copy
         eventually(q.letters)

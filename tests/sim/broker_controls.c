@@ -215,7 +215,7 @@ static void append_copies_apart(struct world *w, const struct broker_op *op) {
         copy.id = x->id;
         copy.queue = x->queue;
         copy.how = MESSAGE_ACCEPTED;
-        copy.created_at = w->now;
+        copy.created_at = x->created_at;
         copy.origin = from;
         copy.image = (struct message_image){.state = STATE_PENDING,
                                             .max_retries = q->effective.base.max_retries,

@@ -194,6 +194,7 @@ static void copy_to(struct broker_run *r, const struct broker_message *original,
     if (original->has_moved && !is_same_place(original->source, from) &&
         !is_same_place(original->origin, q->name))
         x->origin = original->origin;
+    x->created_at = original->created_at;
     x->failure = original->failure;
     x->deliveries = x->deliveries_before = original->deliveries;
     x->redrive_count = original->redrive_count;

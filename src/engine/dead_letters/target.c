@@ -335,12 +335,9 @@ static void append_copies(struct engine *e, int64_t now, const struct move *move
         copy.id = e->st.next_id;
         copy.how = MESSAGE_ACCEPTED;
         copy.moved_from = 0;
-        if (!from->effective.dead_topic.is_own)
-            copy.created_at = now;
         copy.idempotency_until = 0;
         copy.parent_id = 0;
         copy.origin_id = 0;
-        copy_failed_id(e, &t->message, &copy);
         copy.origin = span_of(from->name, from->name_bytes);
         if (copy.first_origin.n == 0 && !span_equal(first, copy.origin) &&
             log_allows_format(e->log, 3))
@@ -357,7 +354,10 @@ static void append_copies(struct engine *e, int64_t now, const struct move *move
             inherit_origin(move, &t->message, q, &copy);
             copy_death(original, &copy.image);
             join_group(e, now, move, q, &copy.image);
+        } else if (!from->effective.dead_topic.is_own) {
+            copy.created_at = now; /* an ordinary message that an AMQP exchange routed */
         }
+        copy_failed_id(e, &t->message, &copy);
         limit_key_hold(move, q, &copy);
         append_message(e, &copy);
         if (move->death)
