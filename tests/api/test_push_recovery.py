@@ -101,6 +101,7 @@ def test_a_redriven_copy_has_the_webhook_id_of_the_original(client, endpoint, by
     letter, = q.letters()
     pushing(client, endpoint.url, paging.name, breaker=None)
     assert call(410).endswith(f"_{letter['id']}")  # its own, in the subscription
+    eventually(lambda: paging.counts()["processing"] == 0)
     q.edit(letter, payload="edited")
     assert call(200).rpartition("_")[2] != original.rpartition("_")[2]
 
