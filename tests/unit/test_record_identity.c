@@ -2,6 +2,7 @@
 #include "redrive_rig.h"
 
 #include "engine/sources/kept.h"
+#include "model/metadata/value.h"
 
 /* A payment that failed in a consumer group. */
 static struct source_record payment(const char *group, int64_t offset) {
@@ -113,6 +114,69 @@ static void an_offset_without_a_partition_or_key_identifies_no_record(void) {
     end();
 }
 
+static void a_failure_of_one_record_leaves_the_letter_of_an_equal_one(void) {
+    begin();
+    store(payment("billing", 7), 1);
+    store(payment("fraud", 8), 1);
+    CHECK_EQ(redrive_records(NULL), 2);
+    store_marked(payment("billing", 10), 2);
+    CHECK(has_status(1, "sent") && has_status(3, "dead") && view(3).parent_id == 2);
+    store_marked(payment("billing", 9), 1);
+    CHECK_EQ(redrive_records(NULL), 2);
+    end();
+}
+
+static void a_shared_send_fails_in_the_letter_of_its_own_record(void) {
+    begin();
+    store(payment("fraud", 6), 1);
+    store(payment("billing", 7), 1);
+    store(payment("fraud", 7), 1);
+    CHECK_EQ(redrive_records(NULL), 2);
+    store_marked(payment("fraud", 9), 2);
+    CHECK(has_status(1, "sent") && has_status(2, "sent") && has_status(3, "dead"));
+    end();
+}
+
+/* The result is valid until the next call. */
+static struct source_record with_header(struct source_record r, const char *name,
+                                        const char *value) {
+    static uint8_t bytes[128];
+    struct buf list = {.max = sizeof bytes};
+    typed_header_encode(
+        &(struct typed_header){span_str(name), {.type = VALUE_STRING, .bytes = span_str(value)}},
+        &list);
+    r.metadata.headers = span_of(memcpy(bytes, list.p, list.n), list.n);
+    buf_release(&list);
+    return r;
+}
+
+static void an_equal_message_with_another_id_is_no_second_failure(void) {
+    static const char *const names[] = {"_watermill_message_uuid", "ce_id", "ce-id"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        begin();
+        const struct source_record r = letter("orders", "payment");
+        store(with_header(r, names[i], "first"), 1);
+        CHECK_EQ(redrive_records(NULL), 1);
+        store(with_header(r, names[i], "second"), 1);
+        store_marked(with_header(r, names[i], "third"), 1);
+        CHECK(has_status(1, "sent") && has_status(2, "dead") && has_status(3, "dead"));
+        store(with_header(r, names[i], "first"), 1);
+        CHECK(has_status(1, "dead"));
+        end();
+    }
+}
+
+static void a_record_without_a_position_must_repeat_the_headers(void) {
+    begin();
+    store(with_header(payment("billing", 7), "order", "1"), 1);
+    CHECK_EQ(redrive_records(NULL), 1);
+    store(with_header(keyed("payment", -1), "order", "2"), 1);
+    CHECK(has_status(1, "sent") && has_status(2, "dead"));
+    store(with_header(keyed("payment", -1), "order", "1"), 1);
+    CHECK(has_status(1, "dead"));
+    end();
+}
+
 int main(void) {
     RUN(a_record_that_fails_again_in_two_groups_is_still_one_record);
     RUN(a_failure_in_another_group_is_sent_again);
@@ -121,5 +185,9 @@ int main(void) {
     RUN(a_send_serves_a_slower_group_but_not_its_own);
     RUN(an_equal_record_at_a_new_offset_is_no_second_failure);
     RUN(an_offset_without_a_partition_or_key_identifies_no_record);
+    RUN(a_failure_of_one_record_leaves_the_letter_of_an_equal_one);
+    RUN(a_shared_send_fails_in_the_letter_of_its_own_record);
+    RUN(an_equal_message_with_another_id_is_no_second_failure);
+    RUN(a_record_without_a_position_must_repeat_the_headers);
     return check_done();
 }

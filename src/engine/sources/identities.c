@@ -324,6 +324,23 @@ static unsigned count_other_headers(const struct source_item *item, struct span 
     return count;
 }
 
+static struct span header_value(struct span envelope, const char *name) {
+    struct typed_header h;
+    for (struct span list = metadata_unpack(envelope).headers; typed_header_next(&list, &h);)
+        if (span_equal_str(h.name, name))
+            return h.value.bytes;
+    return (struct span){0};
+}
+
+/* Watermill and CloudEvents identify a message by a header, which a redrive and a failure leave unchanged. */
+static bool have_different_ids(struct span envelope, struct span other) {
+    static const char *const names[] = {"_watermill_message_uuid", "ce_id", "ce-id"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        if (conflict(header_value(envelope, names[i]), header_value(other, names[i])))
+            return true;
+    return false;
+}
+
 struct comparison {
     bool is_same_topic, is_same_consumer, is_same_content;
     bool has_log_position; /* the returned record names its place in a log */
@@ -343,16 +360,19 @@ static struct comparison compare(struct engine *e, const struct slot *s,
     (void)source_origin_unpack(m.provenance, &sent);
     bool is_at_origin = span_equal(returned.topic, sent.topic);
     unsigned other_headers = item->mark.id == 0 ? count_other_headers(item, m.envelope) : 0;
+    /* The letter's own consumer would name a position again. */
+    bool lacks_position = in->is_log && is_at_origin && sent.offset >= 0 && returned.offset < 0;
     /* Some frameworks keep the arguments in the value, and the identity of a task beside it. */
     bool is_other_task =
         item->mark.id == 0 &&
         (conflict(metadata_unpack(item->envelope).properties[STANDARD_CORRELATION_ID],
                   metadata_unpack(m.envelope).properties[STANDARD_CORRELATION_ID]) ||
-         (item->broker_headers && other_headers > 0));
+         ((item->broker_headers || lacks_position) && other_headers > 0));
     return (struct comparison){
         .is_same_topic = is_same_topic || is_at_origin,
         .is_same_consumer = !is_at_origin || !conflict(returned.consumer, sent.consumer),
         .is_same_content = !conflict(item->key, m.key) && !is_other_task &&
+                           !have_different_ids(item->envelope, m.envelope) &&
                            (span_equal(item->payload, m.payload) ||
                             (in->digest_of && in->digest_of(in->ctx, &m) == item->digest)),
         .has_log_position = in->is_log && item->sent_id.n > 0,
@@ -365,11 +385,20 @@ static struct comparison compare(struct engine *e, const struct slot *s,
                         : 0};
 }
 
-/* `was_sent`: the item's id or mark shows that it is a record that Nixie sent. Otherwise, one that names a new place in a
- * log is another record, whatever its content. */
+/* In a log, equal content must not join two records: the letter would keep its position but take the other record's
+ * headers, and a redrive would then send only one of the two. `sender` describes the letter whose send the item names
+ * by its id or mark, or is NULL. */
+static bool may_be_same_record(const struct source_intake *in, const struct comparison *c,
+                               const struct comparison *sender) {
+    if (sender)
+        return !in->is_log || (c->position != 0 && c->position == sender->position);
+    return !c->has_log_position || c->is_at_first_position;
+}
+
 static const struct slot *find_by_content(struct engine *e, const struct queue *q,
                                           const struct source_intake *in,
-                                          const struct source_item *item, bool was_sent) {
+                                          const struct source_item *item,
+                                          const struct comparison *sender) {
     const struct slot *best = NULL;
     unsigned fewest = UINT_MAX; /* a consumer that moves the record may change some headers */
     const int64_t existed_at = item->enqueued_at > 0 ? item->enqueued_at : item->died_at;
@@ -381,8 +410,7 @@ static const struct slot *find_by_content(struct engine *e, const struct queue *
             continue;
         const struct comparison c = compare(e, s, in, item);
         if (c.is_same_topic && c.is_same_consumer && c.is_same_content &&
-            (was_sent || !c.has_log_position || c.is_at_first_position) &&
-            c.other_headers < fewest) {
+            may_be_same_record(in, &c, sender) && c.other_headers < fewest) {
             best = s;
             fewest = c.other_headers;
         }
@@ -435,7 +463,7 @@ struct lineage identity_trace(struct engine *e, const struct queue *q,
     }
     /* A repeat of a record that has returned already must not be taken for another letter with its content. */
     if (s ? !c.is_same_consumer : item->mark.id == 0)
-        found.letter = find_by_content(e, q, in, item, s != NULL);
+        found.letter = find_by_content(e, q, in, item, s ? &c : NULL);
     else if (found.same_record && s->state == STATE_DEAD &&
              slot_letter(&e->st, s)->redrive_count == found.redrive_count)
         found.letter = find_sibling(e, q, in, item, s);
