@@ -150,20 +150,41 @@ static struct source_record with_header(struct source_record r, const char *name
     return r;
 }
 
+static struct source_record with_uuid(const char *dialect, const char *uuid) {
+    struct source_record r = letter("orders", "payment");
+    r.origin.dialect = span_str(dialect);
+    return with_header(r, "_watermill_message_uuid", uuid);
+}
+
 static void an_equal_message_with_another_id_is_no_second_failure(void) {
-    static const char *const names[] = {"_watermill_message_uuid", "ce_id", "ce-id"};
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        begin();
-        const struct source_record r = letter("orders", "payment");
-        store(with_header(r, names[i], "first"), 1);
-        CHECK_EQ(redrive_records(NULL), 1);
-        store(with_header(r, names[i], "second"), 1);
-        store_marked(with_header(r, names[i], "third"), 1);
-        CHECK(has_status(1, "sent") && has_status(2, "dead") && has_status(3, "dead"));
-        store(with_header(r, names[i], "first"), 1);
-        CHECK(has_status(1, "dead"));
-        end();
-    }
+    begin();
+    store(with_uuid("watermill", "first"), 1);
+    CHECK_EQ(redrive_records(NULL), 1);
+    store(with_uuid("watermill", "second"), 1);
+    store_marked(with_uuid("watermill", "third"), 1);
+    CHECK(has_status(1, "sent") && has_status(2, "dead") && has_status(3, "dead"));
+    store(with_uuid("watermill", "first"), 1);
+    CHECK(has_status(1, "dead"));
+    end();
+}
+
+static void a_custom_consumer_may_give_each_letter_a_new_id(void) {
+    begin();
+    store(with_uuid("custom", "first"), 1);
+    CHECK_EQ(redrive_records(NULL), 1);
+    store(with_uuid("custom", "second"), 1);
+    CHECK(has_status(1, "dead"));
+    end();
+}
+
+static void a_failure_prefers_the_letter_with_its_key(void) {
+    begin();
+    store(keyed("payment", -1), 1);
+    store(letter("orders", "payment"), 1);
+    CHECK_EQ(redrive_records(NULL), 2);
+    store(letter("orders", "payment"), 1);
+    CHECK(has_status(1, "sent") && has_status(2, "dead"));
+    end();
 }
 
 static void a_record_without_a_position_must_repeat_the_headers(void) {
@@ -189,5 +210,7 @@ int main(void) {
     RUN(a_shared_send_fails_in_the_letter_of_its_own_record);
     RUN(an_equal_message_with_another_id_is_no_second_failure);
     RUN(a_record_without_a_position_must_repeat_the_headers);
+    RUN(a_custom_consumer_may_give_each_letter_a_new_id);
+    RUN(a_failure_prefers_the_letter_with_its_key);
     return check_done();
 }

@@ -332,20 +332,19 @@ static struct span header_value(struct span envelope, const char *name) {
     return (struct span){0};
 }
 
-/* Watermill and CloudEvents identify a message by a header, which a redrive and a failure leave unchanged. */
-static bool have_different_ids(struct span envelope, struct span other) {
-    static const char *const names[] = {"_watermill_message_uuid", "ce_id", "ce-id"};
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
-        if (conflict(header_value(envelope, names[i]), header_value(other, names[i])))
-            return true;
-    return false;
+/* Watermill's poison queue keeps a message's UUID. Other consumers may give each dead letter a new one. */
+static bool has_other_uuid(const struct source_item *item, struct span dialect,
+                           struct span sent_envelope) {
+    static const char name[] = "_watermill_message_uuid";
+    return span_equal_str(dialect, "watermill") &&
+           conflict(header_value(item->envelope, name), header_value(sent_envelope, name));
 }
 
 struct comparison {
     bool is_same_topic, is_same_consumer, is_same_content;
     bool has_log_position; /* the returned record names its place in a log */
     bool is_at_first_position;
-    unsigned other_headers; /* of an unmarked record */
+    unsigned differences; /* in the key, the flags, and the headers of an unmarked record */
     int64_t created_at;
     uint64_t position; /* a hash of the sent letter's first one; 0 unless it identifies a record */
 };
@@ -372,13 +371,14 @@ static struct comparison compare(struct engine *e, const struct slot *s,
         .is_same_topic = is_same_topic || is_at_origin,
         .is_same_consumer = !is_at_origin || !conflict(returned.consumer, sent.consumer),
         .is_same_content = !conflict(item->key, m.key) && !is_other_task &&
-                           !have_different_ids(item->envelope, m.envelope) &&
+                           !has_other_uuid(item, returned.dialect, m.envelope) &&
                            (span_equal(item->payload, m.payload) ||
                             (in->digest_of && in->digest_of(in->ctx, &m) == item->digest)),
         .has_log_position = in->is_log && item->sent_id.n > 0,
         .is_at_first_position =
             is_at_origin && returned.partition == sent.partition && returned.offset == sent.offset,
-        .other_headers = other_headers,
+        .differences = other_headers + !span_equal(item->key, m.key) +
+                       (metadata_unpack(item->envelope).flags != metadata_unpack(m.envelope).flags),
         .created_at = m.created_at,
         .position = identifies_record(&sent, m.key, true)
                         ? position_hash(&sent, true) + (uint64_t)sent.partition
@@ -410,9 +410,9 @@ static const struct slot *find_by_content(struct engine *e, const struct queue *
             continue;
         const struct comparison c = compare(e, s, in, item);
         if (c.is_same_topic && c.is_same_consumer && c.is_same_content &&
-            may_be_same_record(in, &c, sender) && c.other_headers < fewest) {
+            may_be_same_record(in, &c, sender) && c.differences < fewest) {
             best = s;
-            fewest = c.other_headers;
+            fewest = c.differences;
         }
     }
     return best;
