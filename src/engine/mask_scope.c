@@ -1,6 +1,7 @@
 #include "engine/mask_scope.h"
 
 #include "engine/dead_letters/letter_source.h"
+#include "engine/key_hashes.h"
 #include "engine/routing/topic_keys.h"
 #include "model/metadata/envelope.h"
 #include "model/policy/policy_extensions.h"
@@ -16,7 +17,7 @@ const struct json *queue_mask(const struct engine *e, struct span queue) {
 }
 
 static struct hash128 link_key(const char *kind, uint64_t number) {
-    return key_hash(number | LINK_SALT, span_str(kind));
+    return legacy_key_hash(number | LINK_SALT, span_str(kind));
 }
 
 static uint64_t follow_link(const struct engine *e, const char *kind, uint64_t number) {
@@ -182,7 +183,7 @@ bool mask_tombstone(const struct engine *e, const struct queue *q, struct buf *s
 
 size_t mask_links(const struct engine *e, const struct queue *q,
                   const struct record_queue *tombstone, struct record_topic_key *ret) {
-    uint64_t name_id = key_hash(0, tombstone->name).lo % LIMIT_ID + 1;
+    uint64_t name_id = legacy_key_hash(0, tombstone->name).lo % LIMIT_ID + 1;
     if (!log_allows_format(e->log, SOURCE_FORMAT))
         return 0;
     ret[0] = (struct record_topic_key){link_key("heir", name_id), tombstone->queue, LINK_UNTIL};

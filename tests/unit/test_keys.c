@@ -1,4 +1,4 @@
-/* Idempotency keys of messages that do not stay where they were accepted. */
+/* The scope of idempotency keys, also for messages that do not stay where they were accepted. */
 #define RIG_CHECKPOINTS 20
 #define RIG_SEGMENT_BYTES (256 * 1024)
 
@@ -70,8 +70,58 @@ static void outlives_a_queue_it_came_through(void) {
     rig_end(&r);
 }
 
+/* `to` names a queue or a topic. */
+static bool is_duplicate(struct rig *r, struct publish to, const char *key) {
+    const struct message_new m = {.idempotency_key = s(key), .delay_ms = -1, .ttl_ms = -1};
+    struct enqueued done;
+    to.messages = &m;
+    to.count = 1;
+    CHECK(engine_publish(r->engine, r->now, &to, &done) == OK);
+    return done.duplicate;
+}
+
+static void declare_queue_and_topic(struct rig *r, const char *name) {
+    declare(r, name, NULL);
+    exchange(r, name, EXCHANGE_FANOUT);
+    bind(r, name, name, "", NULL);
+}
+
+static void similar_keys_of_other_queues_and_topics_are_not_duplicates(void) {
+    struct rig r;
+    topology_begin(&r);
+    unsigned duplicates = 0;
+    for (char name[] = "a"; name[0] <= 'h'; name[0]++) {
+        declare_queue_and_topic(&r, name);
+        for (char key[] = "order-000-placed"; key[8] <= '9'; key[8]++) {
+            duplicates += is_duplicate(&r, (struct publish){.queue = s(name)}, key);
+            duplicates += is_duplicate(&r, (struct publish){.topic = s(name)}, key);
+        }
+    }
+    CHECK_EQ(duplicates, 0);
+    rig_end(&r);
+}
+
+static void keys_outlive_a_change_of_the_record_format(void) {
+    const struct publish targets[] = {{.queue = s("a")}, {.topic = s("a")}};
+    struct rig r;
+    topology_begin(&r);
+    declare_queue_and_topic(&r, "a");
+    for (size_t i = 0; i < 2; i++) {
+        log_limit_format(r.log, 3);
+        CHECK(!is_duplicate(&r, targets[i], "old"));
+        log_limit_format(r.log, 4);
+        CHECK(is_duplicate(&r, targets[i], "old"));
+        CHECK(!is_duplicate(&r, targets[i], "new"));
+        log_limit_format(r.log, 3);
+        CHECK(is_duplicate(&r, targets[i], "new"));
+    }
+    rig_end(&r);
+}
+
 int main(void) {
     RUN(gone_with_the_queue_it_went_to);
     RUN(outlives_a_queue_it_came_through);
+    RUN(similar_keys_of_other_queues_and_topics_are_not_duplicates);
+    RUN(keys_outlive_a_change_of_the_record_format);
     return check_done();
 }

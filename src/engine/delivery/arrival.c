@@ -1,5 +1,6 @@
 /* The rules that a queue applies to an arriving message: limits, priority, TTL and order. */
 #include "engine/engine_int.h"
+#include "engine/key_hashes.h"
 
 static uint64_t unfinished(const struct queue *q) {
     return q->count[STATE_PENDING] + q->count[STATE_PROCESSING] + q->count[STATE_PARKED];
@@ -124,7 +125,7 @@ enum err engine_key_find(struct engine *e, int64_t now, struct span queue, struc
     const struct queue *q = queue_by_name(&e->st, queue);
     if (!q)
         return ERR_NO_QUEUE;
-    uint64_t id = key_find(&e->st, key_hash(q->number, key), now);
+    uint64_t id = find_queue_key(e, q->number, key, now);
     if (!id)
         return ERR_NO_MESSAGE;
     *ret_id = id;

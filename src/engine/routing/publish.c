@@ -2,6 +2,7 @@
  * Admission checks them against the limits of queues, memory and disk. Writing cannot fail. */
 #include "engine/dead_letters/copies.h"
 #include "engine/dead_letters/error_queue.h"
+#include "engine/key_hashes.h"
 #include "engine/routing/forward.h"
 #include "engine/routing/rule_message.h"
 #include "engine/routing/topic_keys.h"
@@ -55,13 +56,11 @@ struct batch {
 
 /* Keys belong to the topic if there is one, else to `q`. Sets the result of a duplicate. */
 static bool find_duplicate(const struct batch *b, size_t message, const struct queue *q) {
-    const struct engine_state *st = &b->engine->st;
     struct span key = b->request->messages[message].idempotency_key;
     if (key.n == 0)
         return false;
-    uint64_t id = b->topic
-                      ? topic_key_find(&st->topology.keys, key_hash(b->topic->number, key), b->now)
-                      : key_find(st, key_hash(q->number, key), b->now);
+    uint64_t id = b->topic ? find_topic_key(b->engine, b->topic->number, key, b->now)
+                           : find_queue_key(b->engine, q->number, key, b->now);
     if (id && b->results[message].queues == 0)
         b->results[message] = (struct enqueued){.id = id, .duplicate = true};
     return id != 0;
@@ -340,7 +339,7 @@ static void complete_record(const struct batch *b, const struct copy *c, struct 
         r->image.expires_at += r->image.expires_at ? c->topic_delay_ms : 0;
     }
     if (m->idempotency_key.n > 0 && !b->topic) {
-        r->idempotency_hash = key_hash(c->queue->number, m->idempotency_key);
+        r->idempotency_hash = key_hash_to_store(e, c->queue->number, m->idempotency_key);
         r->idempotency_until = b->now + c->queue->effective.base.idempotency_window_ms;
     }
     bool may_have_siblings =

@@ -1,6 +1,7 @@
 #include "engine/routing/topic_keys.h"
 
 #include "base/clock.h"
+#include "engine/key_hashes.h"
 #include "engine/records/types.h"
 #include "engine/state/retention_hold.h"
 
@@ -16,7 +17,7 @@ void append_key(struct engine *e, const struct record_topic_key *r) {
 
 void append_topic_key(struct engine *e, int64_t now, const struct exchange *topic, struct span key,
                       uint64_t id) {
-    append_key(e, &(struct record_topic_key){.hash = key_hash(topic->number, key),
+    append_key(e, &(struct record_topic_key){.hash = key_hash_to_store(e, topic->number, key),
                                              .id = id,
                                              .until = now + topic->idempotency_window_ms});
 }

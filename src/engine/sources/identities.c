@@ -1,5 +1,6 @@
 /* Recognizes records: one that is read twice, one that has several letters, and the second death of a sent letter.
  * Identities share the table of the topics' idempotency keys, which expire and outlive their messages. */
+#include "engine/key_hashes.h"
 #include "engine/routing/topic_keys.h"
 #include "engine/sources/lanes_int.h"
 
@@ -47,6 +48,12 @@ static const struct slot *recall(const struct engine *e, const struct queue *q,
     return key ? find_slot(e, q, key->image.id) : NULL;
 }
 
+/* For the ids of received and sent records, which earlier releases have stored too. */
+static struct hash128 stored_id_hash(const struct engine *e, uint64_t scope, struct span id) {
+    const struct hash128 hash = key_hash(scope, id);
+    return find(e, hash) ? hash : legacy_key_hash(scope, id);
+}
+
 /* -- records that are read twice ----------------------------------------------------------------- */
 
 /* False unless the letter has a position in its dead-letter topic. */
@@ -77,12 +84,14 @@ bool identity_is_imported(const struct engine *e, const struct queue *q,
 
 bool identity_is_known(const struct engine *e, const struct queue *q,
                        const struct source_item *item) {
-    return item->identity.n > 0 && find(e, key_hash(q->number | IDENTITY_SALT, item->identity));
+    return item->identity.n > 0 &&
+           find(e, stored_id_hash(e, q->number | IDENTITY_SALT, item->identity));
 }
 
 bool identity_has_letter(const struct engine *e, const struct queue *q,
                          const struct source_item *item) {
-    const struct slot *s = recall(e, q, key_hash(q->number | IDENTITY_SALT, item->identity));
+    const struct slot *s =
+        recall(e, q, stored_id_hash(e, q->number | IDENTITY_SALT, item->identity));
     return s && s->state != STATE_DISCARDED;
 }
 
@@ -90,9 +99,9 @@ void identity_append(struct engine *e, int64_t now, const struct queue *q,
                      const struct source_item *item, uint64_t id) {
     bool is_live = item->reason == REASON_NONE;
     if (item->identity.n > 0 && !(is_live && item->is_identity_weak))
-        append_key(e,
-                   &(struct record_topic_key){key_hash(q->number | IDENTITY_SALT, item->identity),
-                                              id, now + (is_live ? LIVE_IDENTITY_MS : DAY_MS)});
+        append_key(e, &(struct record_topic_key){
+                          key_hash_to_store(e, q->number | IDENTITY_SALT, item->identity), id,
+                          now + (is_live ? LIVE_IDENTITY_MS : DAY_MS)});
 }
 
 /* -- letters that were put back ------------------------------------------------------------------ */
@@ -244,8 +253,9 @@ static struct hash128 content_hash(const struct queue *q, uint64_t digest, uint6
     return key_hash(q->number | CONTENT_SALT, span_of(parts, sizeof parts));
 }
 
-static struct hash128 sent_id_hash(const struct queue *q, struct span sent_id) {
-    return key_hash(q->number | SENT_ID_SALT, sent_id);
+static struct hash128 sent_id_hash(const struct engine *e, const struct queue *q,
+                                   struct span sent_id) {
+    return key_hash_to_store(e, q->number | SENT_ID_SALT, sent_id);
 }
 
 static bool is_observed(const struct engine *e, const struct slot *s) {
@@ -257,7 +267,7 @@ void identities_append_sent(struct engine *e, int64_t now, const struct slot *s,
     const struct queue *q = queue_at(&e->st, s->queue);
     int64_t until = now + sent->observe_ms + DAY_MS;
     if (sent->text.n > 0)
-        append_key(e, &(struct record_topic_key){sent_id_hash(q, sent->text), s->id, until});
+        append_key(e, &(struct record_topic_key){sent_id_hash(e, q, sent->text), s->id, until});
     if (sent->record.lo)
         append_key(
             e, &(struct record_topic_key){sent->is_duplicate ? served_hash(q, s->id) : sent->record,
@@ -284,7 +294,7 @@ void identities_prefetch(const struct engine *e, const struct queue *q,
         const struct round_letter *r = &round->letters[i];
         hashes[count++] = r->record.lo;
         if (r->outcome == ROUND_SENT) {
-            hashes[count++] = sent_id_hash(q, r->text).lo;
+            hashes[count++] = sent_id_hash(e, q, r->text).lo;
             hashes[count++] = content_hash(q, r->digest, 0).lo;
         }
     }
@@ -438,7 +448,9 @@ static const struct slot *find_sibling(struct engine *e, const struct queue *q,
 struct lineage identity_trace(struct engine *e, const struct queue *q,
                               const struct source_intake *in, const struct source_item *item) {
     const struct slot *by_id =
-        item->sent_id.n > 0 ? recall(e, q, sent_id_hash(q, item->sent_id)) : NULL;
+        item->sent_id.n > 0
+            ? recall(e, q, stored_id_hash(e, q->number | SENT_ID_SALT, item->sent_id))
+            : NULL;
     const struct slot *s = by_id ? by_id : find_slot(e, q, item->mark.id);
     /* The count applies even if the first letter is gone. */
     struct lineage found = {.redrive_count = item->mark.redrive_count};

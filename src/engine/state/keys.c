@@ -2,13 +2,20 @@
  * the log. */
 #include "engine/state/state.h"
 
+#include "base/le.h"
 #include "base/mem.h"
 #include "engine/state/retention_hold.h"
 
 #include <assert.h>
 
+/* The queue must not be the seed: with similar seeds, XXH3 gives similar short keys the same hash. */
 struct hash128 key_hash(uint64_t queue, struct span key) {
-    return hash128(key, queue);
+    const struct hash128 hash = hash128(key, 0);
+    uint8_t parts[24];
+    le_put64(parts, hash.lo);
+    le_put64(parts + 8, hash.hi);
+    le_put64(parts + 16, queue);
+    return hash128(span_of(parts, sizeof parts), 0);
 }
 
 static uint32_t find(const struct engine_state *st, struct hash128 hash) {
