@@ -89,10 +89,16 @@ static void a_collected_letter_has_only_the_ids_that_its_worker_saw(void) {
     CHECK(!has_key(o, "41"));
 }
 
+static void a_numeric_sender_id_matches_no_id_of_the_server(void) {
+    for (uint64_t id = 100; id < 1000; id++)
+        CHECK(report_key_of_sender_id(span_str("221")) != report_key_of_number(id));
+}
+
 int main(void) {
     RUN(without_a_queue_the_patterns_are_the_scope);
     RUN(an_inherited_error_is_replaced);
     RUN(the_index_exists_only_while_errors_are_reported);
     RUN(a_collected_letter_has_only_the_ids_that_its_worker_saw);
+    RUN(a_numeric_sender_id_matches_no_id_of_the_server);
     return check_done();
 }

@@ -13,7 +13,9 @@
 #include <string.h>
 #include <strings.h>
 
-enum { SEED_ID = 1, SEED_TRACE, SEED_FALLBACK, SEED_SENDER };
+enum { SEED_ID = 1, SEED_TRACE, SEED_FALLBACK };
+/* Far from SEED_ID: with similar seeds, similar short ids would have the same hash. */
+#define SEED_SENDER UINT64_C(0x9e3779b97f4a7c15)
 enum { HEX_ID_DIGITS = 32, UUID_BYTES = 36, TRACE_HEADERS_MAX = 4 };
 
 /* -- trace headers ----------------------------------------------------------------------------- */
