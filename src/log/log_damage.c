@@ -147,7 +147,7 @@ const char *log_read_error(const struct log *log, uint64_t position, int error) 
               strerror(-error));
 }
 
-/* Bypasses the page cache, which would hide the failure. */
+/* Bypasses the page cache, which would hide the failure. Some devices return zeros instead of an error. */
 static bool is_block_unreadable(const struct log *log, uint64_t position) {
     int handle = log_segment_open(log->io, log->io_ctx, segment_of(log, position));
     if (handle < 0)
@@ -156,7 +156,9 @@ static bool is_block_unreadable(const struct log *log, uint64_t position) {
     uint64_t offset = offset_of(log, position) / PROBE_BYTES * PROBE_BYTES;
     int e = log->io->read_direct(log->io_ctx, handle, (int64_t)offset, block, sizeof block);
     log->io->close(log->io_ctx, handle);
-    return log_error_is_damage(e);
+    if (e < 0)
+        return log_error_is_damage(e);
+    return block[0] == 0 && memcmp(block, block + 1, sizeof block - 1) == 0;
 }
 
 /* Bad blocks are local, so they do not hit the start, the newest segment's header and the end of the log at once. */

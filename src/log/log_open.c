@@ -4,6 +4,7 @@
 #include "log/log_int.h"
 #include "log/scan.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 
 #include <errno.h>
@@ -185,6 +186,9 @@ static enum err drop_unwritten_segments(struct opening *o) {
             return e;
         if (o->window.error < 0)
             return io_trouble(o, "read", "the last segment", o->window.error);
+        /* One read is not enough to remove a file: repeat it once the disk has been seen to work. */
+        if ((e = read_header(o, 0)) != OK || (e = read_header(o, i)) != ERR_CORRUPT)
+            return e;
         drop_last_segment(o);
     }
     return OK;
@@ -251,6 +255,33 @@ static enum scan_stop scan_segment(struct opening *o, size_t i, struct scan *s) 
         window_file(&o->window, o->log->segments.items[i].handle, o->log->segment_bytes);
         s->tolerates_below = position + 1;
     }
+}
+
+/* A faulty read must not destroy intact data, so bytes are read twice before they are erased or
+ * overwritten. Call this between the reads. It empties the window, and checks by the segment's
+ * header that the disk works, because an outage could return the same zeros twice. */
+static bool restart_reading(struct opening *o, size_t i) {
+    window_file(&o->window, o->log->segments.items[i].handle, o->log->segment_bytes);
+    const uint8_t *header = window_at(&o->window, 0, SEGMENT_HEADER_BYTES);
+    return header != NULL && segment_header_sum_holds(header);
+}
+
+static enum err unreliable_read(struct opening *o, size_t i) {
+    char name[LOG_NAME_BYTES];
+    log_segment_name(name, o->log->segments.items[i].number);
+    if (o->window.error < 0)
+        return io_trouble(o, "read", name, o->window.error);
+    return trouble(o, ERR_IO,
+                   "cannot read %s: repeated reads return different data; start the server again "
+                   "when the disk works",
+                   name);
+}
+
+/* The frame at which the log seems to end must be invalid at a second read too. */
+static enum err confirm_end(struct opening *o, size_t i, uint64_t offset) {
+    struct scan s = {
+        .window = &o->window, .segment_begin = begin_of(o, i), .offset = offset, .budget = 1};
+    return restart_reading(o, i) && scan_frames(&s) == SCAN_BAD ? OK : unreliable_read(o, i);
 }
 
 /* There is no valid frame at segment i, offset: torn or corrupt? L3: any valid frame behind it that
@@ -386,6 +417,8 @@ static enum err read_segment(struct opening *o, size_t i, bool *ret_last) {
         return e == OK && o->repair ? cut_tail(o, i, s.offset) : e;
     }
     enum err e = judge(o, i, s.offset);
+    if (e == OK && o->repair)
+        e = confirm_end(o, i, s.offset);
     if (e == OK)
         e = check_known_end(o, i, s.offset);
     if (e != OK)
@@ -396,7 +429,7 @@ static enum err read_segment(struct opening *o, size_t i, bool *ret_last) {
 
 /* Writes again what is above every durable position seen: if a sync failed before, the kernel may
  * hold it for clean, and no sync would bring it to the disk. */
-static int write_again(struct opening *o, size_t i) {
+static enum err write_again(struct opening *o, size_t i) {
     uint64_t begin = begin_of(o, i), at = 0, end = o->log->segment_bytes;
     if (o->durable_max > begin)
         at = o->durable_max - begin;
@@ -407,14 +440,16 @@ static int write_again(struct opening *o, size_t i) {
     while (at < end) {
         size_t n = end - at < 64 * 1024 ? (size_t)(end - at) : 64 * 1024;
         const uint8_t *p = window_at(&o->window, at, n);
-        if (!p)
-            return o->window.error;
+        uint64_t sum = p ? hash64(span_of(p, n), 0) : 0;
+        p = p && restart_reading(o, i) ? window_at(&o->window, at, n) : NULL;
+        if (!p || hash64(span_of(p, n), 0) != sum)
+            return unreliable_read(o, i);
         int e = o->log->io->write(o->log->io_ctx, handle, (int64_t)at, p, n);
         if (e < 0)
-            return e;
+            return io_trouble(o, "sync", "a segment", e);
         at += n;
     }
-    return 0;
+    return OK;
 }
 
 /* What was read may be in the page cache only (the process was killed, not the machine): nobody may
@@ -424,9 +459,10 @@ static enum err sync_all(struct opening *o) {
         if (begin_of(o, i) + o->log->segment_bytes <= o->durable_max)
             continue;
         /* Without any (it was written under skip_sync) that would be the whole log. */
-        int e = o->durable_max > 0 ? write_again(o, i) : 0;
-        if (e >= 0)
-            e = o->log->io->sync(o->log->io_ctx, o->log->segments.items[i].handle);
+        enum err written = o->durable_max > 0 ? write_again(o, i) : OK;
+        if (written != OK)
+            return written;
+        int e = o->log->io->sync(o->log->io_ctx, o->log->segments.items[i].handle);
         if (e < 0)
             return io_trouble(o, "sync", "a segment", e);
     }

@@ -3,9 +3,11 @@
 
 #include "base/hash.h"
 #include "base/limits.h"
+#include "base/logging.h"
 #include "base/mem.h"
 
 #include <assert.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -93,7 +95,7 @@ static size_t bytes_of(const struct record_header *h) {
 
 /* `error` is that of the read, or 0. */
 static void report(struct log *log, struct log_damage damage, int error) {
-    if (log_error_is_damage(error))
+    if (error == 0 || log_error_is_damage(error))
         log_require_readable_disk(log);
     log->page.n = 0;
     log_damage_report(log, damage,
@@ -128,14 +130,31 @@ static enum condition diagnose(struct log *log, uint64_t position, uint8_t *p, s
     return has_meta ? DATA_DAMAGED : META_DAMAGED;
 }
 
-static enum condition read_verified(struct log *log, uint64_t position, uint8_t *p, size_t bytes) {
-    int e = read_file(log, position, p, bytes);
-    if (e < 0)
-        return diagnose(log, position, p, bytes, bytes, e);
+/* Compaction gives up what it cannot read, so a read must fail a second time, after the disk has been seen to work. */
+static int read_again(struct log *log, uint64_t position, uint8_t *p, size_t bytes) {
+    log_require_readable_disk(log);
+    log->page.n = 0;
+    return read_bytes(log, position, p, bytes);
+}
+
+static bool is_record_intact(const uint8_t *p, size_t bytes) {
     const struct record_header h = record_header_get(p);
-    const struct log_record r = record_view(p, position);
-    if (r.bytes != bytes || !record_sums_hold(&h, r.meta, r.data))
-        return diagnose(log, position, p, bytes, bytes, 0);
+    if (bytes_of(&h) != bytes)
+        return false;
+    const struct log_record r = record_view(p, 0);
+    return record_sums_hold(&h, r.meta, r.data);
+}
+
+static enum condition read_verified(struct log *log, uint64_t position, uint8_t *p, size_t bytes) {
+    if (read_file(log, position, p, bytes) < 0 || !is_record_intact(p, bytes)) {
+        int e = read_again(log, position, p, bytes);
+        if (e < 0 || !is_record_intact(p, bytes))
+            return diagnose(log, position, p, bytes, bytes, e);
+        char name[LOG_NAME_BYTES];
+        log_segment_name(name, segment_of(log, position));
+        log_warn("file %s, offset %" PRIu64 " was intact only at the second read; check the disk",
+                 name, offset_of(log, position));
+    }
     damage_table_remove(&log->damage, position, 1);
     return INTACT;
 }
@@ -158,8 +177,12 @@ static int verify_data(struct log *log, uint64_t position, uint8_t p[static VERI
 
 static bool verify_in_pieces(struct log *log, uint64_t position, size_t bytes) {
     uint8_t *p = mem_grow(NULL, VERIFY_PIECE_BYTES);
-    bool has_meta = read_meta(log, position, p, VERIFY_PIECE_BYTES, bytes);
-    int result = has_meta ? verify_data(log, position, p) : 0;
+    bool has_meta = false;
+    int result = 0;
+    for (int attempt = 0; attempt < 2 && result <= 0; attempt++) {
+        has_meta = read_meta(log, position, p, VERIFY_PIECE_BYTES, bytes);
+        result = has_meta ? verify_data(log, position, p) : 0;
+    }
     free(p);
     if (result > 0)
         damage_table_remove(&log->damage, position, 1);
@@ -228,6 +251,8 @@ void log_verified_free(struct log *log) {
 size_t log_record_size(struct log *log, uint64_t position) {
     uint8_t p[RECORD_HEADER_BYTES] = {0};
     int e = read_memory(log, position, p, sizeof p) ? 0 : read_file(log, position, p, sizeof p);
+    if (e < 0 || record_header_get(p).type == 0)
+        e = read_again(log, position, p, sizeof p);
     const struct record_header h = record_header_get(p);
     if (e == 0 && offset_of(log, position) + bytes_of(&h) <= log->segment_bytes)
         return bytes_of(&h);
@@ -272,6 +297,8 @@ uint8_t log_record_read_front(struct log *log, uint64_t position, size_t bytes, 
     if (read_memory(log, position, p, bytes) || read_kept(log, position, p, bytes))
         return finish(p, INTACT, ret_meta, ret_data);
     int e = read_file(log, position, p, bytes);
+    if (e < 0 || !is_meta_intact(p, bytes))
+        e = read_again(log, position, p, bytes);
     if (e == 0 && is_meta_intact(p, bytes))
         return finish(p, INTACT, ret_meta, ret_data);
     return finish(p, diagnose(log, position, p, bytes, log_record_size(log, position), e), ret_meta,

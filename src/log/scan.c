@@ -71,12 +71,13 @@ static bool frame_by_records(struct scan *s, const struct frame_header *h, enum 
         struct log_record r = record_view(p, s->segment_begin + s->offset + at);
         if (skip)
             r.data.p = NULL;
+        /* Every pass verifies: the second may read the disk again, and get other bytes. */
+        if (hash64(r.meta, rh.type) != rh.meta_sum || (!skip && !record_data_is_intact(p)))
+            return false;
         if (pass == PASS_READ || pass == PASS_READ_DAMAGED) {
             s->records++;
             if (s->reader && (s->error = s->reader->record(s->reader->ctx, &r)) != OK)
                 return true;
-        } else if (hash64(r.meta, rh.type) != rh.meta_sum || (!skip && !record_data_is_intact(p))) {
-            return false;
         }
         at += used;
     }

@@ -11,8 +11,8 @@ class BadDisk:
         self.env = {"LD_PRELOAD": str(library), "BAD_DISK": str(self.rule),
                     "ASAN_OPTIONS": ":".join(filter(None, [os.environ.get("ASAN_OPTIONS"), "verify_asan_link_order=0"]))}
 
-    def lose(self, text, after=0):
-        """Reads of that text fail, apart from the first `after`."""
+    def lose(self, text, after=0, times=10**9, zeros=False):
+        """After the first `after` reads of that text, the next `times` fail, or return zeros."""
         staged = self.rule.with_suffix(".next")
-        staged.write_text(f"{after} {text}")
+        staged.write_text(f"{after} {after + times} {int(zeros)} {text}")
         staged.replace(self.rule)
