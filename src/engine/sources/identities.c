@@ -150,7 +150,8 @@ static bool identifies_record(const struct source_origin *o, struct span key, bo
 
 /* Pulsar's clients spell one message id in different ways, but derive the same offset from it. */
 static uint64_t position_hash(const struct source_origin *o, bool is_log) {
-    return hash64(is_log && o->offset >= 0 ? (struct span){0} : o->message_id, (uint64_t)o->offset);
+    const size_t id_bytes = is_log && o->offset >= 0 ? 0 : o->message_id.n;
+    return hash64(span_of(o->message_id.p, id_bytes), (uint64_t)o->offset);
 }
 
 /* An edit may have changed only headers, so copies are equal only within a job, or if jobs apply the same patch. */
