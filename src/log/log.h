@@ -155,6 +155,8 @@ struct log_space log_space(const struct log *log);
 
 /* The smallest bytes_max at which an empty log accepts a message. */
 int64_t log_bytes_max_min(int64_t segment_bytes);
+/* The fixed part of the reserve: new messages are refused when less space than this is left. */
+int64_t log_accept_reserve(const struct log *log);
 
 /* True when `bytes` more of records may be appended for that use and can be written; false is "disk
  * full" until room comes back. Up to half a segment, new messages are all accepted or all refused:

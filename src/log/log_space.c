@@ -30,6 +30,10 @@ int64_t log_bytes_max_min(int64_t segment_bytes) {
     return 3 * segment_bytes;
 }
 
+int64_t log_accept_reserve(const struct log *log) {
+    return (int64_t)(log->segment_bytes / 8 * FLOOR[LOG_USE_ACCEPT] + log->segment_bytes / 2);
+}
+
 uint64_t log_room(const struct log *log) {
     uint64_t end = atomic_load_explicit(&log->room_end, memory_order_acquire);
     return end > log->end ? end - log->end : 0;

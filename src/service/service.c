@@ -68,11 +68,11 @@ void service_probe_disk(struct service *s) {
         log_force_mark(s->log);
 }
 
-/* data-max-bytes less the space reserved for stored messages, so that alerts fire before messages are
- * refused. The file system's free space already excludes it. 0 = no limit. */
+/* data-max-bytes less the reserve, so that alerts fire before messages are refused. The file
+ * system's free space already excludes it. 0 = no limit. */
 static uint64_t usable_limit(const struct service *s) {
     const struct log_space space = log_space(s->log);
-    int64_t reserved = space.debt + space.promised;
+    int64_t reserved = log_accept_reserve(s->log) + space.debt + space.promised;
     int64_t left = s->data_bytes_max > space.used ? s->data_bytes_max - space.used : 0;
     return (uint64_t)(s->data_bytes_max - (reserved < left ? reserved : left));
 }

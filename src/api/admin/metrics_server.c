@@ -103,7 +103,8 @@ static void put_log(struct buf *out, const struct service *s, const struct engin
     const struct disk_view disk = service_disk(s);
     put_one(out, "nixie_log_bytes", "gauge", "Disk space used by the log.", disk.bytes);
     put_one(out, "nixie_log_capacity_bytes", "gauge",
-            "Log size plus free disk space, capped at --data-max-bytes.", disk.capacity_bytes);
+            "Log size plus free disk space, capped at --data-max-bytes less the reserve.",
+            disk.capacity_bytes);
     put_one(out, "nixie_log_live_bytes", "gauge", "Live data in the log.", engine->live_bytes);
     put_one(out, "nixie_log_cleaned_bytes_total", "counter", "Bytes rewritten by compaction.",
             engine->cleaned_bytes);
