@@ -95,7 +95,8 @@ def test_fan_out_copies_keep_the_mask_of_a_deleted_temporary_queue(admin):
     assert admin.get("/queues/q").status == 404
     assert [m["payload"] for name in ("dlq", "copies") for m in admin.queue(name).all()] == ["[masked]"] * 2
     admin.queue("dlq").succeed(admin.queue("dlq").claim())
-    assert grant(admin, "operate").post("/redrives", {"queue": "copies", "all": True}).status == 403
+    assert grant(admin, "operate").post("/redrives", {"queue": "copies", "all": True, "to": "retry"}).status == 403
+    assert admin.post("/redrives", {"queue": "copies", "all": True, "dry_run": True}).json["destinations"] == []  # its source is gone
 
 
 @pytest.mark.parametrize("masked", ["first", "second"])
@@ -116,7 +117,8 @@ def test_fan_out_copies_keep_the_mask_of_a_queue_with_a_dead_target(admin, maske
     admin = Client(admin.server.restart(kill=True), token=admin.token)
     assert [m["payload"] for name in ("dlq", "copies") for m in admin.queue(name).all()] == ["[masked]"] * 2
     admin.queue("dlq").succeed(admin.queue("dlq").claim())
-    assert grant(admin, "operate").post("/redrives", {"queue": "copies", "all": True}).status == 403
+    assert grant(admin, "operate").post("/redrives", {"queue": "copies", "all": True, "to": "third"}).status == 403
+    assert admin.post("/redrives", {"queue": "copies", "all": True, "dry_run": True}).json["destinations"] == []  # its source is gone
 
 
 def test_a_token_cannot_take_the_name_of_another_actor(admin):
