@@ -132,9 +132,8 @@ def test_report_from_a_consumer(recipe, start, tmp_path):
     assert "not reported" in consume(tmp_path / "down")
 
 
+@pytest.mark.parametrize("recipe", [build_go], ids=["go"], indirect=True)
 def test_a_panic_without_a_value_is_a_failure(recipe, tmp_path):
     """Before Go 1.21, and in modules that declare an earlier version, recover returns nil for it."""
-    if "panic" not in recipe.cause[0]:
-        pytest.skip("Go only")
     with sdk.running([*recipe.consumer, "1", "nil"], tmp_path, {"NIXIE_SERVER": ""}) as consumer:
         assert consumer.process.wait(90) == 1
