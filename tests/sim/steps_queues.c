@@ -175,7 +175,8 @@ static void leave(struct world *w) {
 }
 
 void who_waits_asks(struct world *w) {
-    if (!w->watched || w->blocked || !world_has_room(w)) /* the claim would be dropped */
+    /* Without room, the claim would be dropped. Making room can restart the server, which ends the watch. */
+    if (!world_has_room(w) || !w->watched || w->blocked)
         return;
     bool is_woken = false;
     for (struct queue *q; (q = engine_woken(w->engine));)
