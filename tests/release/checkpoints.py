@@ -23,14 +23,19 @@ def write_checkpoint(server, client):
     eventually((server.data / "checkpoint").exists, 120)
 
 
-@contextlib.contextmanager
 def upgraded(old, folder, uses_checkpoint):
     """Yields the current program, running on a copy of a stopped server's data with the same settings."""
     data = shutil.copytree(old.data, folder / "data")
+    return checked_server(data, uses_checkpoint, *old.flags, amqp=old.amqp, test_clock=old.test_clock)
+
+
+@contextlib.contextmanager
+def checked_server(data, uses_checkpoint, *flags, **options):
+    """Checks the log, and yields the current program, started from the checkpoint or from the whole log."""
     if not uses_checkpoint:
-        (data / "checkpoint").unlink()
+        (data / "checkpoint").unlink(missing_ok=True)
     check = run("log", "check", data)
     assert check.returncode == 0 and ("checkpoint: agrees with the log" in check.stdout) == uses_checkpoint, check
-    with Server(data, *old.flags, amqp=old.amqp, test_clock=old.test_clock) as server:
+    with Server(data, *flags, **options) as server:
         assert ("and a checkpoint" in server.stderr()) == uses_checkpoint, server.stderr()
         yield server

@@ -27,9 +27,13 @@ class Released(Server):
         return [self.program, *super().command()[1:]]
 
 
-@pytest.fixture(scope="session", params=RELEASES)
-def release(request):
-    """The tree of a release; its program is build/nixie."""
-    done = subprocess.run([ROOT / "scripts/released", request.param], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+def build(commit):
+    """Returns the tree of a release; its program is build/nixie."""
+    done = subprocess.run([ROOT / "scripts/released", commit], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
     assert done.returncode == 0, done.stderr
     return pathlib.Path(done.stdout.strip())
+
+
+@pytest.fixture(scope="session", params=RELEASES)
+def release(request):
+    return build(request.param)

@@ -70,15 +70,14 @@ def fill_over_servicebus(server):
     return sequence(deferred)
 
 
-def snapshot(server, project):
+def snapshot(server, project, now=NOW):
     """What the server reports in each of its protocols."""
-    client, atom = Plain(server, now=NOW), Atom(server)
-    project.server = server
+    client, atom = Plain(server, now=now), Atom(server)
     result = picture(client) | {"tokens": client.ask("GET", "/tokens")}
-    result |= {name: project.call("GET", name) for name in ("topics", "subscriptions", "snapshots")}
+    result |= {name: client.ask("GET", f"/v1/projects/{project}/{name}") for name in ("topics", "subscriptions", "snapshots")}
     result |= {path: {e.tag: e.text for e in atom.get(path).root.find("{*}content").iter()} for path in ENTITIES}
     with Connection(server) as amqp:
-        result |= {f"peek {path}": [m.encoded for m in Management(amqp, path).peek()] for path in PEEKED}
+        result |= {f"peek {path}": [m.encoded.hex() for m in Management(amqp, path).peek()] for path in PEEKED}
     return result
 
 
@@ -93,7 +92,7 @@ def old(release, tmp_path_factory):
         stored.deferred = fill_over_servicebus(server)
         write_checkpoint(server, client)
         Plain(server, now=NOW).enqueue("jobs", "after the checkpoint")
-        stored.snapshot = snapshot(server, stored.project)
+        stored.snapshot = snapshot(server, stored.project.project)
         server.kill()
     return stored
 
@@ -107,17 +106,22 @@ def new(old, tmp_path, uses_checkpoint):
 
 
 def with_scheduled_time(encoded):
-    """The release gave a scheduled message the time of sending as its enqueued time, which was wrong."""
+    """Release 0.3 gave a scheduled message the time of sending as its enqueued time, which was wrong."""
     label = b"x-opt-enqueued-time\x83"
     before, after = encoded.split(label)
     return before + label + (T0_MS + 60_000).to_bytes(8, "big") + after[8:]
 
 
-def test_every_protocol_reports_the_same(old, new):
+def expected_today(commit, answers):
+    if commit != "d9e4408e":
+        return answers
+    *others, scheduled = answers["peek invoices"]
+    return answers | {"peek invoices": [*others, with_scheduled_time(bytes.fromhex(scheduled)).hex()]}
+
+
+def test_every_protocol_reports_the_same(release, old, new):
     assert all(old.snapshot[f"peek {path}"] for path in PEEKED) and old.snapshot["snapshots"]
-    *others, scheduled = old.snapshot["peek invoices"]
-    expected = old.snapshot | {"peek invoices": [*others, with_scheduled_time(scheduled)]}
-    assert list(differences(expected, snapshot(new, old.project))) == []
+    assert list(differences(expected_today(release.name, old.snapshot), snapshot(new, old.project.project))) == []
 
 
 def test_tokens_keep_their_rights(old, new):

@@ -1,4 +1,6 @@
 """A release's source continues with the current program: its definition and positions, and a redrive in every stage."""
+import copy
+
 import pytest
 
 from lib.client import Client
@@ -52,6 +54,17 @@ def fill(source, kafka, topic, dlt):
     return ids, job
 
 
+def expected_today(commit, answers):
+    """Release 0.3 counted unsent letters as sent, and cleared the error of a letter that it sent."""
+    if commit != "d9e4408e":
+        return answers
+    expected = copy.deepcopy(answers)
+    expected["jobs"][0] |= {"sent": 0, "unsent": 2}
+    for message in expected["messages"][:-1]:
+        del message["last_error"]
+    return expected
+
+
 def test_a_source_and_its_redrives_continue(release, kafka, tmp_path, uses_checkpoint):
     topic, dlt = kafka.create_topic(), kafka.create_topic()
     with Released(release / "build/nixie", tmp_path / "old", *SMALL_SEGMENTS, test_clock=False) as old:
@@ -61,13 +74,9 @@ def test_a_source_and_its_redrives_continue(release, kafka, tmp_path, uses_check
         expected = snapshot(source, ids)
         old.kill()
     assert [m["status"] for m in expected["messages"]] == STATUSES
-    # d9e4408e counted unsent letters as sent, and cleared the error of a letter that it sent.
-    expected["jobs"][0] |= {"sent": 0, "unsent": 2}
-    for message in expected["messages"][:-1]:
-        del message["last_error"]
 
     with upgraded(old, tmp_path, uses_checkpoint) as source.server:
-        assert list(differences(expected, snapshot(source, ids))) == []
+        assert list(differences(expected_today(release.name, expected), snapshot(source, ids))) == []
         sent, = [record for record in kafka.records(topic) if record.value() == b"order 1"]
         mark = [header for header in sent.headers() if header[0] == "nixie-redrive"]
         kafka.produce(dlt, [failed(topic, 1, mark), failed(topic, 100)])

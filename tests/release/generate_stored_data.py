@@ -1,0 +1,179 @@
+"""Writes a release's archive in stored/ with the released program. Needs the Git history and, from 0.3 on, Java for Kafka.
+
+usage, in tests/: /usr/bin/python3 -m release.generate_stored_data COMMIT...
+"""
+import json
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+
+import pika
+
+from lib.client import FORM, Client, at
+from lib.kafka_client import shared_broker
+from lib.observe import eventually
+from lib.pubsub_broker import PubSubBroker
+from lib.server import environment
+from lib.source_client import SourceClient
+from lib.sqs import Raw
+
+from . import test_source_data
+from .checkpoints import SMALL_SEGMENTS, write_checkpoint
+from .conftest import Released, build
+from .stored_data import NOW, OFFLINE, SINCE_0_2, SINCE_0_3, SINCE_0_4, archive, history_answers, queue_answers, source_answers
+from .test_protocol_data import fill_over_pubsub, fill_over_servicebus, fill_tokens
+from .test_sqs_data import SOURCES, fill_over_sqs
+from .test_storage import ERROR, Plain, fill_over_amqp, fill_over_http
+
+
+def fan_out(client, topic, window_seconds):
+    """Stores a shared payload and a topic key. Returns the queues with the copies."""
+    queues = [f"{topic}.a", f"{topic}.b"]
+    client.ask("PUT", f"/topics/{topic}", {"idempotency_window_seconds": window_seconds})
+    for queue in queues:
+        client.ask("PUT", f"/queues/{queue}", {})
+        client.ask("PUT", f"/topics/{topic}/subscriptions/{queue}", {})
+    client.ask("POST", f"/topics/{topic}/messages", {"payload": topic * 1000, "idempotency_key": "once"})
+    return queues
+
+
+def fill_and_compact(commit, server, client):
+    """Makes compaction rewrite a dead letter with its history, and drop a shared payload."""
+    client.kill("compacted", "from the first segment")
+    if commit in SINCE_0_3:
+        for queue in fan_out(client, "dropped", window_seconds=1):
+            client.ask("DELETE", f"/queues/{queue}?discard=true")
+
+    def churn():
+        client.enqueue("churn", "x" * 19000)
+        client.ask("DELETE", "/queues/churn?discard=true")
+        return not (server.data / "segment-0000000000000001").exists()
+    eventually(churn, 120)
+    for _ in range(60):  # enough live data to keep compaction away from the records that follow
+        client.enqueue("ballast", "x" * 19000)
+
+
+def fill_with_removals(server, client):
+    client.ask("PUT", "/policies/removed", {"pattern": "^removed", "definition": {"max-length": 1}})
+    client.ask("DELETE", "/policies/removed")
+    with pika.BlockingConnection(pika.ConnectionParameters("127.0.0.1", server.amqp_port)) as connection:
+        channel = connection.channel()
+        channel.exchange_declare("removed", durable=True)
+        channel.queue_declare("removed", durable=True)
+        channel.queue_bind("removed", "removed")
+        channel.queue_unbind("removed", "removed")
+        channel.exchange_delete("removed")
+        channel.basic_publish("", "removed", b"purged")
+        channel.queue_purge("removed")
+        channel.queue_delete("removed")
+
+
+def fill_with_repairs(client):
+    """An edit, a discard job, and a redrive that patches one letter and skips another."""
+    client.ask("POST", f"/queues/edits/messages/{client.kill('edits', 'wrong')}/edit", {"payload": "right"})
+    client.kill("obsolete", "x")
+    client.ask("POST", "/discards", {"queue": "obsolete", "all": True, "why": "obsolete"})
+    for payload in ("{}", "not JSON"):
+        client.kill("patches", payload)
+    patch = [{"op": "set", "path": "payload.fixed", "value": True}]
+    client.ask("POST", "/redrives", {"queue": "patches", "all": True, "sample": 0, "patch": patch})
+
+
+def fill_with_batches(client):
+    client.ask("POST", "/queues/batches/messages", [{"payload": str(number)} for number in range(8)])
+    claimed = client.ask("POST", "/queues/batches/claim", {"count": 6, "lease_seconds": 3600})["messages"]
+    client.ask("POST", "/queues/batches/settle", {"items": [{"id": message["id"], "action": "succeed"} for message in claimed[:4]]})
+
+
+def fill_with_format_4(client):
+    """Error reports, the rules of causes, a snooze, and a redrive that waits for a deployment."""
+    client.ask("PUT", "/queues/reports.dead", {})
+    client.ask("PUT", "/queues/reports", {"dead_target": {"queue": "reports.dead"}})
+    for payload in ("held", "returned"):  # a report waits while a consumer holds its letter
+        client.enqueue("reports", payload)
+        client.settle(client.claim("reports"), "fail", permanent=True)
+        letter = client.claim("reports.dead", lease_seconds=3600)
+        client.ask("POST", "/queues/reports/errors", {"message_id": str(letter["id"]), **ERROR}, expect=(202,))
+    client.settle(letter, "release")
+
+    for name in ("Merged", "Target", "Split"):
+        for country in ("de", "fr"):
+            client.kill("causes", json.dumps({"country": country}), error_class=name)
+    keys = {group["error_class"]: group["key"] for group in client.ask("GET", "/groups?q=queue:causes")["groups"]}
+    for name, rule in {"Merged": {"merged_into": keys["Target"]}, "Target": {"muted": True}, "Split": {"split_by": "payload.country"}}.items():
+        client.ask("PATCH", f"/groups/{keys[name]}", rule)
+    client.ask("POST", "/queues/mail/alerts/snooze", {"seconds": 3600})
+    client.kill("deployments", "x")
+    client.ask("POST", "/redrives", {"queue": "deployments", "all": True, "when_deployed": True})
+
+
+def write_queues(commit, program, folder):
+    answers = {"project": None}
+    flags = OFFLINE if commit in SINCE_0_3 else SMALL_SEGMENTS
+    with Released(program, folder / "data", *flags, amqp="127.0.0.1:0") as server:
+        client = Plain(server, now=at(0))
+        fill_and_compact(commit, server, client)
+        fill_over_http(client)
+        fill_over_amqp(server.amqp_port)
+        fill_with_removals(server, client)
+        fill_with_repairs(client)
+        fill_with_batches(client)
+        if commit in SINCE_0_2:
+            client.ask("POST", "/queues/ordered/park", {"key": "customer 2", "reason": "audit"})
+            for queue, kind in SOURCES.items():
+                fill_over_sqs(Raw(server, "json"), queue, kind)
+        if commit in SINCE_0_3:
+            project = PubSubBroker(server)
+            answers |= {"project": project.project, "tokens": fill_tokens(client)}
+            fill_over_pubsub(project)
+            fill_over_servicebus(server)
+            fan_out(client, "shared", window_seconds=3600)
+        if commit in SINCE_0_4:
+            fill_with_format_4(client)
+        client.now = NOW
+        client.ask("GET", "/queues")
+        if commit in SINCE_0_3:
+            write_checkpoint(server, client)
+        else:
+            client.close()
+            server.restart()
+        if commit in SINCE_0_2:
+            answers["history"] = history_answers(server)
+        client.kill("latest", "after the restart")
+        answers["queues"] = queue_answers(commit, server, answers["project"])
+        if commit in SINCE_0_2:
+            subprocess.run([program, "backup", folder / "backup", "--server", f"127.0.0.1:{server.port}"], env=environment(), check=True)
+        server.kill()
+    return answers
+
+
+def write_source(program, folder):
+    with shared_broker() as kafka, Released(program, folder / "source", *SMALL_SEGMENTS, test_clock=False) as server:
+        topic, dlt = kafka.create_topic(), kafka.create_topic()
+        source = SourceClient(server, url=kafka.url, dead=[dlt], allow=[topic], options={"refresh-ms": "500"})
+        ids, _ = test_source_data.fill(source, kafka, topic, dlt)
+        write_checkpoint(server, Client(server))
+        server.kill()
+    # A source needs the real clock. The answers come from a copy under the test clock, so that they can be repeated on any date.
+    arguments = {"now": time.strftime(FORM, time.gmtime(time.time() + 1)), "ids": ids}
+    with Released(program, shutil.copytree(server.data, folder / "copy"), *OFFLINE) as frozen:
+        return {"source arguments": arguments, "source": source_answers(frozen, **arguments)}
+
+
+def write_archive(commit, folder):
+    program = build(commit) / "build/nixie"
+    answers = write_queues(commit, program, folder)
+    if commit in SINCE_0_3:
+        answers |= write_source(program, folder)
+    (folder / "answers.json").write_text(json.dumps(answers, indent=1))
+    members = [name for name in ("answers.json", "data", "backup", "source") if (folder / name).exists()]
+    subprocess.run(["tar", "-cJf", archive(commit), "--sort=name", "--numeric-owner", *members], cwd=folder, check=True)
+
+
+if __name__ == "__main__":
+    for argument in sys.argv[1:]:
+        with tempfile.TemporaryDirectory() as directory:
+            write_archive(argument, pathlib.Path(directory))

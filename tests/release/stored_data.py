@@ -1,0 +1,49 @@
+"""The archives in stored/: data that each release wrote, and the answers that it gave about that data.
+
+    data/          a data directory after a crash, with the history file from 0.2 on and a checkpoint from 0.3 on
+    backup/        from 0.2 on, a backup of it
+    source/        from 0.3 on, the data directory of a server with a Kafka source
+    answers.json   the results of the functions below, and their arguments
+"""
+from lib.client import at, encode
+from lib.server import ROOT
+from lib.source_client import SourceClient
+from lib.sqs import Raw
+
+from . import test_protocol_data, test_source_data, test_sqs_data
+from .checkpoints import SMALL_SEGMENTS
+from .conftest import releases_since
+from .test_storage import Plain, picture
+
+SINCE_0_2, SINCE_0_3, SINCE_0_4 = map(releases_since, ["5a42c74", "d9e4408e", "22a81d51"])
+NOW = at(120)
+# The data names a webhook and a broker, which must not be contacted.
+OFFLINE = (*SMALL_SEGMENTS, "--outbound", "off")
+
+
+def archive(commit):
+    return ROOT / f"tests/release/stored/{commit}.tar.xz"
+
+
+def queue_answers(commit, server, project):
+    """Reads the state in every protocol of the release. `project` is the name of the Pub/Sub project."""
+    client = Plain(server, now=NOW)
+    answers = picture(client)
+    if commit in SINCE_0_3:
+        answers |= test_protocol_data.snapshot(server, project, NOW) | {"/topics": client.ask("GET", "/topics")}
+    if commit in SINCE_0_2:
+        del answers["/audit?limit=1000"]  # the next snapshot has these entries by number
+        answers |= test_sqs_data.snapshot(client, Raw(server, "json"))
+        answers["audit"] = {str(number): entry for number, entry in answers["audit"].items()}
+        answers["parked"] = {queue: client.ask("GET", f"/queues/{encode(queue)}/parked") for queue in answers["queues"]}
+    return answers
+
+
+def history_answers(server):
+    client = Plain(server, now=NOW)
+    return [client.ask("GET", path) for path in test_sqs_data.STATISTICS]
+
+
+def source_answers(server, now, ids):
+    groups = Plain(server, now=now).ask("GET", "/groups?all=yes")  # also sets the clock
+    return test_source_data.snapshot(SourceClient(server), ids) | {"groups": groups}

@@ -1,0 +1,83 @@
+"""The committed data of each release opens in full. These tests need neither a released program nor the Git history."""
+import json
+import subprocess
+
+import pytest
+
+from lib.access import SERVER_TOKEN
+from lib.client import Client
+from lib.observe import eventually
+from lib.server import Server
+from lib.storage import restore
+
+from . import test_protocol_data, test_source_data
+from .checkpoints import checked_server
+from .conftest import RELEASES
+from .stored_data import NOW, OFFLINE, SINCE_0_2, SINCE_0_3, SINCE_0_4, archive, history_answers, queue_answers, source_answers
+from .test_storage import ERROR, Plain, differences
+
+
+@pytest.fixture
+def answers(commit, tmp_path):
+    """Unpacks the release's archive into tmp_path, and returns its answers."""
+    assert archive(commit).exists(), f"release {commit} has no stored data; see generate_stored_data.py"
+    subprocess.run(["tar", "-xf", archive(commit), "-C", tmp_path], check=True)
+    return json.loads((tmp_path / "answers.json").read_text())
+
+
+def starts(commits):
+    cases = [(commit, "log") for commit in commits] + [(commit, "checkpoint") for commit in SINCE_0_3]
+    return pytest.mark.parametrize(("commit", "start_from"), cases)
+
+
+def opened(data, start_from="log"):
+    return checked_server(data, start_from == "checkpoint", *OFFLINE, amqp="127.0.0.1:0")
+
+
+def assert_same_queues(commit, server, answers):
+    expected = test_protocol_data.expected_today(commit, answers["queues"])
+    assert list(differences(expected, queue_answers(commit, server, answers["project"]))) == []
+
+
+@starts(RELEASES)
+def test_data_directory(commit, start_from, answers, tmp_path):
+    with opened(tmp_path / "data", start_from) as server:
+        if commit in SINCE_0_2:
+            assert all(sum(series["deaths"]) > 0 for series in answers["history"])
+            assert list(differences(answers["history"], history_answers(server))) == []
+        assert_same_queues(commit, server, answers)
+
+        # No reply lists idempotency keys or waiting error reports, so they are checked by their effects.
+        client = Plain(server, now=NOW)
+        assert client.ask("POST", "/queues/mail/messages", {"payload": "again", "idempotency_key": "once"})["payload"] == "waits"
+        if commit in SINCE_0_3:
+            client.ask("POST", "/topics/shared/messages", {"payload": "again", "idempotency_key": "once"})
+            assert client.ask("GET", "/queues/shared.a")["counts"]["pending"] == 1
+        if commit in SINCE_0_4:
+            held, = client.ask("GET", "/queues/reports.dead/messages?status=processing")["messages"]
+            assert held["last_error"] != ERROR["error"]
+            client.ask("POST", f"/queues/reports.dead/messages/{held['id']}/release", {})
+            eventually(lambda: client.ask("GET", f"/messages/{held['id']}")["last_error"] == ERROR["error"])
+
+
+@pytest.mark.parametrize("commit", SINCE_0_2)
+def test_backup(commit, answers, tmp_path):
+    restore(tmp_path / "backup", tmp_path / "restored")
+    with opened(tmp_path / "restored") as server:
+        assert_same_queues(commit, server, answers)
+
+
+@pytest.mark.parametrize("commit", SINCE_0_3)
+def test_tokens(answers, tmp_path):
+    with Server(tmp_path / "data", *OFFLINE, "--token", SERVER_TOKEN) as server:
+        mailer, revoked = (Client(server, now=NOW, token=answers["tokens"][name]) for name in ("mailer", "revoked"))
+        assert [mailer.post(f"/queues/{queue}/messages", {"payload": "x"}).status for queue in ("mail", "jobs")] == [201, 403]
+        assert revoked.get("/queues").status == 401
+
+
+@starts(SINCE_0_3)
+def test_source(commit, start_from, answers, tmp_path):
+    expected = test_source_data.expected_today(commit, answers["source"])
+    assert [message["status"] for message in expected["messages"]] == test_source_data.STATUSES
+    with opened(tmp_path / "source", start_from) as server:
+        assert list(differences(expected, source_answers(server, **answers["source arguments"]))) == []
