@@ -32,11 +32,13 @@ elif get_option('optimization') not in ['0', 'plain']
   add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=3', language: 'c')
 endif
 # With b_lto, tests and benchmarks link the ordinary code in the program's objects. Without -fno-lto, gcc would optimize it again for each.
-as_they_are = []
+test_link_args = []
 if get_option('b_lto') and get_option('tests')
   add_project_arguments('-ffat-lto-objects', language: 'c')
-  as_they_are += '-fno-lto'
+  test_link_args += '-fno-lto'
 endif
+# lld links the hundreds of test programs in a quarter of the time. It cannot run gcc's link-time optimizer, which the program needs.
+test_link_args += cc.get_supported_link_arguments('-fuse-ld=lld')
 if get_option('fuzz')
   # Coverage for the fuzzer in everything; its main() only in the targets.
   add_project_arguments('-fsanitize=fuzzer-no-link', language: 'c')
@@ -196,12 +198,18 @@ sim_dep = declare_dependency(
     gnu_symbol_visibility: 'hidden'),
   dependencies: nixie_core_dep)
 
-if get_option('fuzz')
+if get_option('fuzz') or 'address' in get_option('b_sanitize')
   subdir('tests/fuzz')
-else
+endif
+if not get_option('fuzz')
   subdir('tests/unit')
   subdir('tests/sim')
 endif
 if not sanitized
   subdir('bench')
+  # For tests/lib/preload.py. They replace functions of libc, so they are built without the project's flags.
+  foreach source : files('tests/crash/fail_fdatasync.c', 'tests/lib/bad_disk.c', 'tests/lib/hung_disk.c', 'tests/pubsub/hold_fdatasync.c')
+    custom_target(input: source, output: '@BASENAME@.so', build_by_default: true,
+      command: [cc.cmd_array(), '-shared', '-fPIC', '-o', '@OUTPUT@', '@INPUT@', '-ldl'])
+  endforeach
 endif

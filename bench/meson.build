@@ -26,6 +26,6 @@ foreach name, sources : bench_programs
   executable(name, sources,
     dependencies: nixie_core_dep,
     override_options: ['b_lto=false'],
-    link_args: as_they_are,
+    link_args: test_link_args,
     gnu_symbol_visibility: 'hidden')
 endforeach

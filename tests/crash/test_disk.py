@@ -6,17 +6,16 @@ import pathlib
 import random
 import re
 import shutil
-import subprocess
 import threading
 import time
 
 import pytest
 
 from lib.client import Client, T0, at
+from lib.preload import preload
 from lib.server import BOUND_BY_MODES, StartFailed, Server, refused, run
 
 MIB = 1024 * 1024
-HERE = pathlib.Path(__file__).parent
 
 
 def segments(data):
@@ -379,18 +378,8 @@ def test_a_whole_frame_at_the_tail_is_kept(tail, tmp_path):
 # -- a failing fdatasync -----------------------------------------------------------------------------------------------------------------
 
 
-@pytest.fixture(scope="module")
-def shim(tmp_path_factory):
-    out = tmp_path_factory.mktemp("shim") / "fail_fdatasync.so"
-    subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-Wall", "-Wextra", "-o", str(out), str(HERE / "fail_fdatasync.c"), "-ldl"],
-                   check=True, capture_output=True)
-
-    def env(good):
-        sanitizer = os.environ.get("ASAN_OPTIONS", "")
-        return {"LD_PRELOAD": str(out), "FAIL_FDATASYNC": str(good),
-                "ASAN_OPTIONS": ":".join(filter(None, [sanitizer, "verify_asan_link_order=0"]))}
-
-    return env
+def shim(good):
+    return {**preload("fail_fdatasync"), "FAIL_FDATASYNC": str(good)}
 
 
 def ended_badly(server, within=10):
@@ -406,7 +395,7 @@ def ended_badly(server, within=10):
 
 
 @pytest.mark.parametrize("good", [0, 1, 2, 3, 4, 5, 8, 20, 40])
-def test_fdatasync_fails(shim, tmp_path, good):
+def test_fdatasync_fails(tmp_path, good):
     server = Server(tmp_path / "data", env=shim(good))
     acknowledged = []
     try:
@@ -437,7 +426,7 @@ def test_fdatasync_fails(shim, tmp_path, good):
     server.stop()
 
 
-def test_fdatasync_fails_under_load(shim, tmp_path):
+def test_fdatasync_fails_under_load(tmp_path):
     """Many requests wait for one sync; it fails; none of them is told that it worked."""
     server = Server(tmp_path / "data", env=shim(60)).start()
     acknowledged, unknown = [], []
@@ -470,7 +459,7 @@ def test_fdatasync_fails_under_load(shim, tmp_path):
     server.stop()
 
 
-def test_fdatasync_fails_when_only_state_changes(shim, tmp_path):
+def test_fdatasync_fails_when_only_state_changes(tmp_path):
     """A succeed whose sync failed was not acknowledged: after the restart it is done or not, but never in between."""
     server = Server(tmp_path / "data").start()
     q = Client(server, now=T0).queue("q")

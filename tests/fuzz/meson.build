@@ -77,14 +77,22 @@ fuzz_dependencies = {
   'json': [dependency('jansson')],
 }
 
+# The targets' main(): libFuzzer's, or one that only replays the corpus.
+if get_option('fuzz')
+  fuzz_main = declare_dependency(link_args: '-fsanitize=fuzzer')
+else
+  fuzz_main = declare_dependency(link_with: static_library('replay', 'replay.c'), link_args: test_link_args)
+endif
+
+fuzz_programs = []
 foreach name : fuzz_targets
   if name.startswith('amqp_') and not get_option('amqp')
     continue
   endif
-  executable('fuzz_' + name,
+  fuzz_programs += executable('fuzz_' + name,
     ['fuzz_' + name + '.c'] + fuzz_sources.get(name, []),
     include_directories: tests_include,
-    dependencies: [sim_dep] + fuzz_dependencies.get(name, []),
-    link_args: '-fsanitize=fuzzer',
+    dependencies: [sim_dep, fuzz_main] + fuzz_dependencies.get(name, []),
     gnu_symbol_visibility: 'hidden')
 endforeach
+alias_target('fuzz-targets', fuzz_programs)

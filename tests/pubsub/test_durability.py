@@ -1,19 +1,15 @@
 """No reply or delivery leaves before its records are on disk."""
-import os
-import pathlib
 import select
-import subprocess
 
+from lib.preload import preload
 from lib.pubsub import Client
 
 TOPIC, SUBSCRIPTION = "projects/default/topics/orders", "projects/default/subscriptions/billing"
 
 
 def test_replies_and_deliveries_wait_for_the_sync(start, tmp_path):
-    shim, gate = tmp_path / "shim.so", tmp_path / "gate"
-    subprocess.run(["cc", "-shared", "-fPIC", "-o", shim, pathlib.Path(__file__).with_name("hold_fdatasync.c")], check=True)
-    sanitizer = ":".join(filter(None, [os.environ.get("ASAN_OPTIONS"), "verify_asan_link_order=0"]))
-    server = start(test_clock=False, env={"LD_PRELOAD": str(shim), "HOLD_FDATASYNC": str(gate), "ASAN_OPTIONS": sanitizer})
+    gate = tmp_path / "gate"
+    server = start(test_clock=False, env={**preload("hold_fdatasync"), "HOLD_FDATASYNC": str(gate)})
     with Client(server) as c, server.connect() as rest:
         c.call("CreateTopic", name=TOPIC)
         c.call("CreateSubscription", name=SUBSCRIPTION, topic=TOPIC)

@@ -1,20 +1,16 @@
 """A slow disk, full memory, and a client that is slow to read."""
-import os
 import select
-import subprocess
 
 import pytest
 
 from lib.client import T0, Client
-from lib.server import ROOT
+from lib.preload import preload
 from lib.servicebus import Connection, Refused, create_queue, message
 
 
 def test_outcomes_and_deliveries_wait_for_the_sync(start, tmp_path):
-    shim, gate = tmp_path / "shim.so", tmp_path / "gate"
-    subprocess.run(["cc", "-shared", "-fPIC", "-o", shim, ROOT / "tests/pubsub/hold_fdatasync.c"], check=True)
-    sanitizer = ":".join(filter(None, [os.environ.get("ASAN_OPTIONS"), "verify_asan_link_order=0"]))
-    server = start(amqp="127.0.0.1:0", env={"LD_PRELOAD": str(shim), "HOLD_FDATASYNC": str(gate), "ASAN_OPTIONS": sanitizer})
+    gate = tmp_path / "gate"
+    server = start(amqp="127.0.0.1:0", env={**preload("hold_fdatasync"), "HOLD_FDATASYNC": str(gate)})
     http = Client(server, now=T0)
     create_queue(http, "q")
     with Connection(server) as producer, Connection(server) as consumer:

@@ -4,7 +4,7 @@ executable('sim', ['clock_world.c', 'liveness.c', 'seeds.c', 'sim.c', 'source_br
   include_directories: tests_include,
   dependencies: sim_dep,
   override_options: ['b_lto=false'],
-  link_args: as_they_are,
+  link_args: test_link_args,
   gnu_symbol_visibility: 'hidden')
 
 # That of a cluster.
@@ -14,5 +14,5 @@ executable('sim-cluster',
   include_directories: tests_include,
   dependencies: sim_dep,
   override_options: ['b_lto=false'],
-  link_args: as_they_are,
+  link_args: test_link_args,
   gnu_symbol_visibility: 'hidden')

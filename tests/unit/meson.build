@@ -170,7 +170,7 @@ foreach name : unit_tests
       dependencies: sim_dep,
       c_args: ['-U_FORTIFY_SOURCE'] + (name == 'policy_fields' ? ['-DSOURCE_ROOT="@0@"'.format(meson.project_source_root())] : []),
       override_options: ['b_lto=false', 'optimization=0'],
-      link_args: as_they_are,
+      link_args: test_link_args,
       gnu_symbol_visibility: 'hidden'),
     timeout: name in ['log_cache', 'salvage'] ? 300 : 30,
     suite: 'unit')
