@@ -1,0 +1,74 @@
+"""The interface between the incidents and one kind of consumer."""
+import abc
+import contextlib
+import os
+import pathlib
+import signal
+import sys
+
+from lib import sdk
+from lib.server import ROOT
+
+PROGRAMS = pathlib.Path(__file__).resolve().parent / "programs"
+
+# The policy member that limits an attempt's total time, however often its lease is extended. The server does not have it yet.
+ATTEMPT_TIME_LIMIT = "max_attempt_seconds"
+
+
+class Adapter(abc.ABC):
+    queue = "orders"  # the Nixie queue that owns the dead letters
+    dead_letter_queue = None  # the Nixie queue to which they move, if any
+    is_attached = False  # another broker delivers the messages, and Nixie collects the dead letters
+    server_flags = ()
+    retry_seconds = 2  # from a message's first failure to its last
+    restart_seconds = 2  # downtime of a slow restart; longer than a source's observation period
+    patience_seconds = 30  # a wait fails after this long without an attempt at one of the incident's orders
+
+    def __init__(self, drill):
+        self.drill = drill
+        self.variables = {}  # added to the consumer's environment
+
+    @abc.abstractmethod
+    def set_up(self):
+        """Creates the broker, queues and source. Registers their clean-up with `drill.stack`."""
+
+    @abc.abstractmethod
+    def command(self):
+        """Returns the consumer's command line."""
+
+    @abc.abstractmethod
+    def publish(self, orders, key):
+        """Sends each order as JSON, with the ordering key unless it is None. Calls come from two threads, but never overlap."""
+
+    @contextlib.contextmanager
+    def running(self, folder, variables):
+        """Yields the consumer as an sdk.Worker, and kills its process group afterwards."""
+        command = self.command()
+        with sdk.running(["setsid", *command], folder, {**variables, **self.variables}) as worker:
+            try:
+                yield worker
+            finally:
+                with contextlib.suppress(ProcessLookupError):
+                    os.killpg(worker.process.pid, signal.SIGKILL)
+
+    def redrive_queue(self):
+        """Returns the queue that the operator names in a redrive."""
+        return self.queue
+
+    def prepare_for_crashes(self):
+        """Called before the consumer starts. A lease must outlast the slow orders of the crash incident."""
+        self.drill.configure(lease_seconds=5)
+
+    def limit_time(self, seconds):
+        """Limits the time of an attempt. Called before the consumer starts."""
+        done = self.drill.cli("queues", self.queue, "--set", f"{ATTEMPT_TIME_LIMIT}={seconds}", check=False)
+        assert done.returncode == 0 or ATTEMPT_TIME_LIMIT in done.stderr, done.stderr
+        self.drill.expect("time-limit-exists", done.returncode == 0, done.stderr)
+
+
+def python(program, requirements=None, variant=""):
+    """Returns the command for a program that imports `nixie`, `shop` and the packages pinned in a folder of tests/."""
+    paths = [PROGRAMS, ROOT / "clients/python"]
+    if requirements:
+        paths.append(sdk.python(ROOT / "tests" / requirements, variant=variant)[1].removeprefix("PYTHONPATH="))
+    return ["env", "PYTHONPATH=" + ":".join(map(str, paths)), sys.executable, PROGRAMS / program]

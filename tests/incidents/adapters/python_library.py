@@ -1,0 +1,18 @@
+"""The Python library, as in docs/workers/python.md."""
+import contextlib
+import json
+
+from incidents.adapter import Adapter, python
+from lib.client import Client
+
+
+class Consumer(Adapter):
+    def set_up(self):
+        self.drill.create_queue(self.queue, lease_seconds=5, backoff={"cap_seconds": 1})
+        self.client = self.drill.stack.enter_context(contextlib.closing(Client(self.drill.server)))
+
+    def command(self):
+        return python("library_worker.py")
+
+    def publish(self, orders, key):
+        self.client.queue(self.queue).batch([{"payload": json.dumps(order), **({"key": key} if key else {})} for order in orders])

@@ -1,0 +1,35 @@
+"""The cells of the table. A cell is named CONSUMER-ROW, such as celery-03."""
+import pathlib
+
+ALL_ROWS, ATTACHED_ROWS = range(1, 11), range(4, 9)
+
+# Each module has an Adapter subclass named Consumer.
+CONSUMERS = {
+    "python": ("adapters.python_library", ALL_ROWS),
+    "typescript": ("adapters.typescript_library", ALL_ROWS),
+    "celery": ("adapters.celery_hook", ALL_ROWS),
+    "pika": ("adapters.pika_delays", ALL_ROWS),
+    "boto3": ("adapters.boto3_sqs", ALL_ROWS),
+    "pubsub": ("adapters.pubsub_sdk", ALL_ROWS),
+    "servicebus": ("adapters.servicebus_sdk", ALL_ROWS),
+    "kafka": ("attached.spring_kafka", [1, *ATTACHED_ROWS]),
+    "rabbitmq": ("attached.celery_rabbitmq", ATTACHED_ROWS),
+    "elasticmq": ("attached.sqs_consumer", ATTACHED_ROWS),
+}
+CELLS = {f"{consumer}-{row:02}": (consumer, row) for consumer, (_, rows) in CONSUMERS.items() for row in rows}
+QUICK = {"celery-01", "boto3-02", "python-03", "python-04", "typescript-05", "pika-06", "typescript-07", "python-08", "servicebus-09",
+         "pubsub-10"}
+
+
+def parse_failing(text):
+    """Returns the expectation that each listed cell misses."""
+    failing = {}
+    for line in text.splitlines():
+        if words := line.partition("#")[0].split():
+            if len(words) != 2 or words[0] not in CELLS or words[0] in failing:
+                raise ValueError(f"expected a cell that is not yet listed, and one expectation: {line}")
+            failing[words[0]] = words[1]
+    return failing
+
+
+FAILING = parse_failing(pathlib.Path(__file__).with_name("failing.txt").read_text())

@@ -1,0 +1,180 @@
+"""One incident with one consumer: a server, a ledger, healthy traffic and the operator's command line."""
+import base64
+import contextlib
+import json
+import re
+import threading
+import time
+
+from incidents.ledger import OK, Ledger
+from incidents.verdict import Missed
+from lib import server, webhooks
+from lib.client import Client, encode
+
+POLL_SECONDS = 0.2
+MAX_WAIT_SECONDS = 300
+SET_UP_PATIENCE_SECONDS = 120
+
+
+class Drill:
+    def __init__(self, adapter_class, folder, stack, request):
+        self.folder, self.stack, self.request = folder, stack, request
+        self.worker, self.starts = None, 0
+        self.orders = set()  # the incident's orders, without the background traffic
+        self.publishing, self.traffic_ended = threading.Lock(), threading.Event()
+        self.traffic = threading.Thread(target=self._send_traffic, daemon=True)
+        self.ledger = stack.enter_context(Ledger())
+        self.webhook = stack.enter_context(webhooks.Endpoint(200))
+        self.adapter = adapter_class(self)
+        self.server = stack.enter_context(server.Server(folder / "data", "--alerts-private", *self.adapter.server_flags,
+                                                        test_clock=False, amqp="127.0.0.1:0"))
+        self.url = f"http://127.0.0.1:{self.server.port}"
+        self.amqp_url = f"amqp://guest:guest@127.0.0.1:{self.server.amqp_port}/"
+        self.client = stack.enter_context(contextlib.closing(Client(self.server, timeout=120)))
+        self.adapter.set_up()
+        self.consumer = stack.enter_context(contextlib.ExitStack())
+        stack.callback(self._stop_traffic)
+
+    # The application
+
+    def publish(self, ids, key=None):
+        with self.publishing:
+            self.adapter.publish([self.ledger.orders[order_id] for order_id in ids], key)
+
+    def create(self, count, **fields):
+        ids = self.ledger.create(count, **fields)
+        self.orders.update(ids)
+        return ids
+
+    def send(self, count, **fields):
+        ids = self.create(count, **fields)
+        self.publish(ids)
+        return set(ids)
+
+    def _send_traffic(self):
+        try:
+            while not self.traffic_ended.wait(0.25):
+                self.publish(self.ledger.create(1))
+        except Exception as error:
+            self.ledger.errors.append(error)
+
+    def _stop_traffic(self):
+        self.traffic_ended.set()
+        if self.traffic.ident:
+            self.traffic.join()
+
+    def stop_consumer(self):
+        self.consumer.close()
+        self.worker = None
+
+    def start_consumer(self, version):
+        self.stop_consumer()
+        self.starts += 1
+        folder = self.folder / f"consumer{self.starts}"
+        folder.mkdir()
+        variables = {"LEDGER_URL": self.ledger.url, "NIXIE_SERVER": self.url, "NIXIE_WORKER_VERSION": version}
+        self.worker = self.consumer.enter_context(self.adapter.running(folder, variables))
+
+    def deploy(self, version):
+        """Replaces the consumer, and waits until the new one has processed an order. The first call starts the traffic."""
+        old = {attempt.pid for attempt in self.ledger.attempts}
+        self.start_consumer(version)
+        if not self.traffic.ident:
+            self.traffic.start()
+        self.require("the consumer starts", lambda: any(
+            attempt.outcome == OK and attempt.version == version and attempt.pid not in old for attempt in self.ledger.attempts))
+
+    def has_crashed(self):
+        """True if the consumer's main process has exited on the ledger's instruction."""
+        return self.worker.process.poll() is not None and str(self.worker.process.pid) in self.ledger.crashed
+
+    # The operator
+
+    def cli(self, *arguments, check=True, stdin=b""):
+        done = server.run("--server", self.url, *arguments, stdin=stdin, timeout=120)
+        assert done.returncode == 0 or not check, f"{arguments}: exit status {done.returncode}\n{done.stderr}"
+        done.rows = [json.loads(line) for line in done.stdout.splitlines() if line.startswith("{")]
+        return done
+
+    def create_queue(self, name, **policy):
+        self.cli("queues", name, "--put", "-", stdin=json.dumps(policy).encode())
+
+    def configure(self, **policy):
+        self.cli("queues", self.adapter.queue, *(f"--set={name}={json.dumps(value)}" for name, value in policy.items()))
+
+    def dead(self):
+        """Returns the sorted order ids of the dead letters, with any duplicates."""
+        letters = self.cli("dead", "--queue", self.adapter.queue, "--all", "--payload").rows
+        payloads = (letter.get("payload") or repr(base64.b64decode(letter["payload_base64"])) for letter in letters)
+        return sorted(re.search(r"order-\d+", payload)[0] for payload in payloads)
+
+    def causes(self):
+        return self.cli("groups", "--queue", self.adapter.queue).rows
+
+    def alerts(self):
+        return [json.loads(request.body) for request in self.webhook.received]
+
+    def get(self, path):
+        """Waits poll the HTTP API, which is much cheaper than starting a command."""
+        reply = self.client.raw("GET", path)
+        assert reply.status == 200, reply
+        return json.loads(reply.body)
+
+    def status(self):
+        return self.get(f"/queues/{encode(self.adapter.queue)}")
+
+    def dead_count(self):
+        return self.status()["dead_letters"]
+
+    # Waits and expectations
+
+    def _check_harness(self):
+        assert not self.ledger.errors, self.ledger.errors
+        assert self.server.is_running(), f"the server exited\n{self.server.stderr()[-3000:]}"
+        assert not self.worker or self.worker.process.poll() is None or self.has_crashed(), f"the consumer exited\n{self._output()}"
+
+    def _output(self):
+        return self.worker.output.read_text(errors="replace")[-3000:] if self.worker else ""
+
+    def wait(self, condition, patience=None):
+        """Returns whether the condition became true. Every attempt at one of the incident's orders renews the patience."""
+        start = last_progress = time.monotonic()
+        seen = len(self.ledger.attempts)
+        while True:
+            now = time.monotonic()
+            self._check_harness()
+            if condition():
+                return True
+            recent = self.ledger.attempts[seen:]
+            seen += len(recent)
+            if any(attempt.id in self.orders for attempt in recent):
+                last_progress = now
+            if now - last_progress > (patience or self.adapter.patience_seconds) or now - start > MAX_WAIT_SECONDS:
+                return False
+            time.sleep(POLL_SECONDS)
+
+    def require(self, step, condition):
+        """Waits for a step of the set-up. Its failure is an error in the drill, never a known failure."""
+        assert self.wait(condition, SET_UP_PATIENCE_SECONDS), f"timed out: {step}\n{self.status()}\n{self._output()}"
+
+    def expect(self, expectation, is_met, detail):
+        self._check_harness()
+        if not is_met:
+            raise Missed(expectation, detail)
+
+    def expect_processed(self, expectation, ids):
+        self.expect(expectation, self.wait(lambda: ids <= self.ledger.applied()),
+                    f"{len(ids - self.ledger.applied())} of {len(ids)} orders were not processed")
+
+    def audit(self, dead, expired=frozenset()):
+        """Ends every drill: exactly these orders are dead, all others were processed, and Nixie's counts agree."""
+        self._stop_traffic()
+        self.expect_processed("nothing-lost", self.ledger.orders.keys() - dead - expired)
+        self.wait(lambda: self.dead_count() == len(dead))
+        listed = self.dead()
+        self.expect("true-counts", listed == sorted(dead), f"{len(listed)} letters are listed, and the ledger has {len(dead)}")
+        counts = {"queues": self.cli("queues", self.adapter.queue).rows[0]["dead_letters"],
+                  "groups": sum(cause["count"] for cause in self.causes())}
+        self.expect("true-counts", set(counts.values()) == {len(dead)}, f"{counts}, and the ledger has {len(dead)}")
+        balance = self.cli("balance", check=False)
+        self.expect("true-counts", balance.returncode == 0, balance.stdout + balance.stderr)

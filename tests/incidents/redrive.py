@@ -1,0 +1,70 @@
+"""A running `nixie redrive`, and the comparison of its job with the ledger."""
+from lib import sdk
+from lib.server import NIXIE
+
+SUCCESS, REFUSED, PARTLY_DONE = 0, (1, 5), 3
+
+
+class Redrive:
+    def __init__(self, drill, letters, *options):
+        self.drill, self.letters, self.since = drill, letters, len(drill.ledger.attempts)
+        folder = drill.folder / "redrive"
+        folder.mkdir()
+        command = [NIXIE, "--server", drill.url, "redrive", drill.adapter.redrive_queue(), "--all", "--yes", *options]
+        self.command = drill.stack.enter_context(sdk.running(command, folder, {}))
+        drill.require("the redrive starts", lambda: self.exit_status() is not None or self._jobs())
+        jobs, output = self._jobs(), self.command.output.read_text()
+        assert jobs or self.exit_status() in REFUSED, f"exit status {self.exit_status()}\n{output}"
+        drill.expect("redrive-accepted", jobs, output)
+        self.id = jobs[0]["id"]
+
+    def _jobs(self):
+        return self.drill.get("/redrives")["redrives"]
+
+    def exit_status(self):
+        return self.command.process.poll()
+
+    def job(self):
+        return self.drill.get(f"/redrives/{self.id}")
+
+    def has_ended(self):
+        return self.job()["state"] in ("stopped", "cancelled", "done")
+
+    def is_settled(self):
+        return self.has_ended() and self.job()["open"] == 0
+
+    def delivered(self):
+        return self.letters & self.drill.ledger.attempted(self.since)
+
+    def processed(self):
+        return self.letters & self.drill.ledger.applied()
+
+    def failed(self):
+        return self.delivered() - self.processed()
+
+    def expect(self, expectation, is_met):
+        job = self.job()
+        shown = ("state", "sent", "succeeded", "not_returned", "died_again", "open", "skipped", "stop_reason", "waiting_for")
+        summary = ", ".join(f"{name} {job[name]}" for name in shown if job.get(name))
+        self.drill.expect(expectation, is_met, f"ledger: {len(self.processed())} processed, {len(self.failed())} failed; "
+                                               f"job: {summary}; exit status {self.exit_status()}")
+
+    def expect_unattended(self, ids):
+        """The job gets these letters processed. One that stops with unsent letters needs an operator, so the wait ends there."""
+        self.drill.wait(lambda: ids <= self.processed() or self.has_ended() and self.job()["remaining"] > 0)
+        self.expect("unattended", ids <= self.processed())
+
+    def audit(self):
+        """Compares the job's counts and the command's exit status with the ledger, and then audits the drill."""
+        def agrees(job):
+            return ((job["selected"], job["succeeded"] + job.get("not_returned", 0), job["died_again"], job["open"])
+                    == (len(self.letters), len(self.processed()), len(self.failed()), 0))
+
+        self.expect("job-ends", self.drill.wait(self.is_settled))
+        if self.drill.adapter.is_attached:  # a failure can return after the job has ended
+            self.drill.wait(lambda: agrees(self.job()))
+        self.expect("true-counts", agrees(self.drill.cli("jobs", self.id).rows[0]))
+        dead = self.letters - self.processed()
+        self.drill.wait(lambda: self.exit_status() is not None)
+        self.expect("exit-status", self.exit_status() == (PARTLY_DONE if dead else SUCCESS))
+        self.drill.audit(dead)

@@ -1,0 +1,291 @@
+"""The ten incidents. Each asserts the right result, whether or not the server achieves it today."""
+import re
+import time
+
+from incidents.ledger import CRASH, CURRENCY, OK, SHIPPING, TIMEOUT, healthy
+from incidents.redrive import Redrive
+
+BAD_CURRENCY, BAD_SHIPPING = "XTS", "drone"
+
+
+def buggy(order, _version):
+    return CURRENCY if order["currency"] == BAD_CURRENCY else SHIPPING if order["shipping"] == BAD_SHIPPING else OK
+
+
+def dead_letters(drill, count):
+    """Lets version 1 of the consumer fail on so many orders, and returns their ids."""
+    drill.ledger.switch(buggy)
+    drill.deploy("1")
+    letters = drill.send(count, currency=BAD_CURRENCY)
+    drill.require("the orders are dead-lettered", lambda: drill.dead_count() >= count and letters <= drill.ledger.attempted())
+    return letters
+
+
+def expect_only_dead(drill, culprit):
+    dead = drill.dead()
+    drill.expect("only-culprit-dead", dead == [culprit], f"the culprit is {culprit}, and the dead letters are {dead}")
+
+
+def crash(drill):
+    """One message kills a worker that runs eight at once. It alone is dead, and its cause says that the worker died."""
+    ledger = drill.ledger
+    poison, *neighbors = batch = drill.create(8)
+
+    def behavior(order, _version):
+        # The eight wait for each other. The timeouts let a message proceed that is delivered in isolation.
+        if order["id"] == poison:
+            ledger.wait(lambda: set(neighbors) <= {*ledger.running, *ledger.applied()}, 2)
+            return CRASH
+        if order["id"] in neighbors:
+            crashes = len(ledger.crashed)
+            ledger.wait(lambda: len(ledger.crashed) > crashes, 2)
+            ledger.wait(lambda: poison not in ledger.running)
+        return OK
+
+    def supervise():
+        # Restarting after all leases and backoffs have ended makes the eight messages available together again.
+        if drill.has_crashed():
+            counts = drill.status()["counts"]
+            if counts["processing"] == 0 and counts["ready"] == counts["pending"]:
+                drill.start_consumer("1")
+            return False
+        return drill.dead_count() >= len(set(batch) - ledger.applied())
+
+    drill.adapter.prepare_for_crashes()
+    ledger.switch(behavior)
+    drill.deploy("1")
+    drill.publish(batch)
+    drill.require("the consumer crashes", lambda: ledger.crashed)
+    drill.wait(supervise)
+    expect_only_dead(drill, poison)
+    title = drill.causes()[0]["title"]
+    drill.expect("cause-names-crash", re.search(r"died|crash|killed|signal|exit|(worker|consumer) ?(was )?lost", title, re.I), title)
+    drill.audit({poison})
+
+
+def hang(drill):
+    """One message hangs its handler, and there is a time limit. It alone is dead, and the worker goes on."""
+    ledger = drill.ledger
+    hung, *_ = batch = drill.create(8)
+
+    def behavior(order, _version):
+        if order["id"] == hung:
+            ledger.wait(lambda: False)
+        return OK
+
+    drill.adapter.limit_time(3)
+    ledger.switch(behavior)
+    drill.deploy("1")
+    drill.publish(batch)
+    drill.require("the handler hangs", lambda: hung in ledger.running)
+    drill.wait(drill.dead_count)
+    expect_only_dead(drill, hung)
+    drill.expect_processed("worker-continues", drill.send(20))
+    drill.audit({hung})
+
+
+def follow_outage_advice(drill):
+    """Applies the first alternative of each fix, such as "set breaker: {}, or ...", and shortens the breaker's open period."""
+    queue = drill.adapter.queue
+    doctor = drill.cli("doctor", queue, check=False)
+    assert doctor.returncode in (0, 10, 11), doctor.stderr
+    for finding in doctor.rows:
+        if "outage" in finding["fact"]:
+            settings = re.findall(r"([\w.]+): (\{.*?\}|[^\s,]+)", finding["fix"].split(", or ")[0])
+            assert settings, f"the drill cannot follow this advice: {finding}"
+            drill.cli("queues", queue, *(f"--set={name}={value}" for name, value in settings))
+    if drill.status()["policy"]["breaker"]:
+        drill.configure(**{"breaker.open_seconds": 1})
+
+
+def outage(drill):
+    """A dependency is down for longer than the retries last. At most 30 of 1,000 messages die, and work resumes unattended."""
+    ledger = drill.ledger
+
+    def expect_few_dead():
+        count = drill.dead_count()
+        drill.expect("at-most-30-dead", count <= 30, f"{count} healthy messages are dead")
+
+    def is_suspended():
+        breaker = drill.status()["breaker"]
+        return breaker and breaker["state"] != "closed"
+
+    drill.deploy("1")
+    follow_outage_advice(drill)
+    ledger.switch(lambda _order, _version: TIMEOUT)
+    orders = drill.send(1000)
+    # The outage is timed from the server's reaction, so that a slow consumer does not save the messages.
+    drill.wait(lambda: is_suspended() or drill.dead_count() > 30)
+    end = time.monotonic() + 2 * drill.adapter.retry_seconds
+    drill.wait(lambda: time.monotonic() > end or drill.dead_count() > 30)
+    expect_few_dead()
+    ledger.switch(healthy)
+    orders |= ledger.attempted()
+    has_resumed = drill.wait(lambda: len(orders - ledger.applied()) <= drill.dead_count())
+    expect_few_dead()
+    drill.expect("unattended", has_resumed, f"{len(orders - ledger.applied())} orders were not processed")
+    drill.audit(orders - ledger.applied())
+
+
+def two_bugs(drill):
+    """Two bugs appear a minute apart. There are two alerts and two causes, each with its exception, function and field."""
+    def trigger(**fields):
+        ids = [order_id for _ in range(30) for order_id in drill.create(1, **fields) + drill.create(4)]
+        expected = drill.dead_count() + 30
+        drill.publish(ids)
+        drill.require("the orders are dead-lettered", lambda: drill.dead_count() >= expected)
+        return set(ids[::5])
+
+    def expect_alert(expectation, exception):
+        drill.expect(expectation, drill.wait(lambda: exception in str(drill.alerts()), 65),
+                     f"no alert names {exception}: {[alert['summary'] for alert in drill.alerts()]}")
+
+    def expect_cause(exception, function, field):
+        keys = [cause["key"] for cause in drill.causes() if exception in cause["title"] and cause["count"] == 30]
+        drill.expect("names-exception", keys, f"no cause has the 30 letters of {exception}")
+        cause = drill.cli("group", keys[0]).rows[0]
+        drill.expect("names-function", function in (cause.get("culprit") or ""), f"the culprit is {cause.get('culprit')}")
+        fields = [row["field"] for row in (cause.get("comparison") or {}).get("differences", [])]
+        drill.expect("names-field", fields and fields[0].endswith(field), f"the trigger is {field}, and the cause names {fields}")
+
+    drill.configure(alerts=[{"kind": "new_group", "url": drill.webhook.url}])
+    drill.ledger.switch(buggy)
+    drill.deploy("1")
+    letters = trigger(currency=BAD_CURRENCY)
+    expect_alert("first-alert", "CurrencyError")
+    letters |= trigger(shipping=BAD_SHIPPING)
+    drill.expect("two-causes", drill.wait(lambda: len(drill.causes()) == 2), [cause["title"] for cause in drill.causes()])
+    expect_cause("CurrencyError", "convert", "currency")
+    expect_cause("ShippingError", "ship", "shipping")
+    expect_alert("second-alert", "ShippingError")
+    drill.expect("two-alerts", len(drill.alerts()) == 2, [alert["summary"] for alert in drill.alerts()])
+    drill.audit(letters)
+
+
+def early_redrive(drill):
+    """1,000 letters are redriven before the fix. The job stops with at most 100 sent, and reports no success."""
+    redrive = Redrive(drill, dead_letters(drill, 1000))
+    drill.wait(lambda: redrive.is_settled() or redrive.job()["sent"] > 100)
+    job = redrive.job()
+    redrive.expect("at-most-100-sent", max(job["sent"], len(redrive.delivered())) <= 100)
+    redrive.expect("job-stops", job["state"] == "stopped" and redrive.delivered())
+    redrive.audit()
+
+
+def relapse(drill):
+    """The sample succeeds, and then the dependency fails. The job stops with at most 200 of 1,000 letters dead again."""
+    ledger, letters, sample = drill.ledger, dead_letters(drill, 1000), set()
+    size = drill.cli("redrive", drill.adapter.redrive_queue(), "--all", "--dry-run").rows[0]["sample"]
+
+    def failing(order, _version):
+        return TIMEOUT if order["id"] in letters and order["id"] not in sample else OK
+
+    def stalling(order, version):
+        if order["id"] in letters and len(sample) < size:
+            sample.add(order["id"])
+        if failing(order, version) == TIMEOUT:
+            ledger.wait_for_switch()
+        return failing(order, version)
+
+    ledger.switch(stalling)
+    redrive = Redrive(drill, letters)
+    drill.wait(lambda: letters.intersection(ledger.running) - sample or redrive.has_ended() and redrive.job()["remaining"] > 0)
+    redrive.expect("sample-passes", redrive.job()["sent"] > size)
+    # The dependency stalls until the job has sent all it will without an outcome, so the failures do not race with the job.
+    sent = None
+    while sent != (sent := redrive.job()["sent"]):
+        time.sleep(0.5)
+    ledger.switch(failing)
+    drill.wait(lambda: len(redrive.failed()) > 200 or redrive.is_settled() and len(redrive.delivered()) >= redrive.job()["sent"])
+    redrive.expect("at-most-200-dead", len(redrive.failed()) <= 200)
+    redrive.expect("job-stops", redrive.job()["state"] == "stopped")
+    redrive.audit()
+
+
+def partial_fix(drill):
+    """After the fix, 2% of the letters are still bad, and the consumer restarts. The other 98% are processed unattended."""
+    letters = dead_letters(drill, 1000)
+    bad = set(sorted(letters)[25::50])
+    drill.stop_consumer()
+    drill.ledger.switch(lambda order, _version: CURRENCY if order["id"] in bad else OK)
+    redrive = Redrive(drill, letters)
+    drill.wait(redrive.has_ended, drill.adapter.restart_seconds)
+    drill.deploy("2")
+    redrive.expect_unattended(letters - bad)
+    redrive.audit()
+
+
+def unrelated_release(drill):
+    """A redrive waits for the fix, and another release comes first. That one gets only samples, and the fixed one gets the rest."""
+    ledger, letters = drill.ledger, dead_letters(drill, 200)
+
+    def sampled():
+        return letters & {attempt.id for attempt in ledger.attempts[redrive.since:] if attempt.version == "2"}
+
+    ledger.switch(lambda order, version: OK if version == "3" else buggy(order, version))
+    redrive = Redrive(drill, letters, "--when-deployed", "--quiet-seconds", 3)
+    drill.deploy("2")
+    drill.wait(lambda: sampled() and redrive.job()["open"] == 0, drill.adapter.patience_seconds / 2)
+    drill.deploy("3")
+    redrive.expect("only-samples", len(sampled()) <= 40)
+    redrive.expect_unattended(letters - redrive.failed())
+    redrive.audit()
+
+
+def ordering(drill):
+    """An event of an entity dies, and later ones follow. After the redrive, the entity's events were applied in order."""
+    ledger, events = drill.ledger, drill.create(6)
+
+    def publishing(order, _version):
+        if order["id"] == events[0]:  # the later events are in the queue before the second one fails
+            ledger.wait_for_switch()
+        return OK
+
+    def expect_applied(expected):
+        applied = list(dict.fromkeys(attempt.id for attempt in ledger.attempts if attempt.id in events and attempt.outcome == OK))
+        drill.expect("in-order", applied == expected, f"the events were applied as {[events.index(event) + 1 for event in applied]}")
+
+    drill.configure(order="park")
+    ledger.switch(publishing)
+    drill.deploy("1")
+    drill.publish(events[:5], "customer-17")
+    ledger.switch(lambda order, _version: TIMEOUT if order["id"] == events[1] else OK)
+    drill.require("the second event is dead-lettered", drill.dead_count)
+    drill.publish(events[5:], "customer-17")
+    drill.expect_processed("worker-continues", drill.send(10))
+    expect_applied(events[:1])
+    ledger.switch(healthy)
+    redrive = Redrive(drill, {events[1]})
+    drill.expect_processed("unattended", set(events))
+    expect_applied(events)
+    redrive.audit()
+
+
+def silent_loss(drill):
+    """Retention is about to end, and later the dead-letter route is missing. Nothing disappears unannounced."""
+    target = drill.adapter.dead_letter_queue
+    if not target:
+        target = "orders.dead"
+        drill.create_queue(target)
+        drill.configure(dead_target={"queue": target})
+    drill.configure(alerts=[{"kind": "soonest_expiry", "url": drill.webhook.url}])
+    expiring = dead_letters(drill, 5)
+    drill.configure(expire_moved=True, **{"retention.dead_seconds": 3600})
+    drill.expect("expiry-announced", drill.wait(drill.alerts), "no alert was sent")
+    drill.expect("true-counts", drill.alerts()[0]["dead"] == 5 and drill.dead() == sorted(expiring), drill.alerts())
+    doctor = drill.cli("doctor", drill.adapter.queue, check=False)
+    drill.expect("expiry-announced", doctor.returncode == 11 and "D09" in [row["code"] for row in doctor.rows], doctor.stdout)
+    drill.configure(**{"retention.dead_seconds": 1})
+    drill.expect("retention-applies", drill.wait(lambda: drill.dead_count() == 0), "the letters outlive their retention")
+    discarded = sum(row["discarded_total"] for row in drill.cli("balance").rows if row["queue"] in (drill.adapter.queue, target))
+    drill.expect("true-counts", discarded == 5, f"5 letters expired, and {discarded} are counted as discarded")
+
+    drill.configure(**{"retention.dead_seconds": None})
+    drill.cli("queues", target, "--delete", "--discard", "--yes")
+    unroutable = drill.send(5, currency=BAD_CURRENCY)
+    drill.expect("unroutable-kept", drill.wait(lambda: drill.dead_count() >= 5), f"{drill.dead_count()} of 5 letters are listed")
+    drill.audit(unroutable, expiring)
+
+
+INCIDENTS = dict(enumerate([crash, hang, outage, two_bugs, early_redrive, relapse, partial_fix, unrelated_release, ordering,
+                            silent_loss], start=1))
