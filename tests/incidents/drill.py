@@ -10,6 +10,7 @@ from incidents.ledger import OK, Ledger
 from incidents.verdict import Missed
 from lib import server, webhooks
 from lib.client import Client, encode
+from lib.false_clock import FalseClock
 
 POLL_SECONDS = 0.2
 MAX_WAIT_SECONDS = 300
@@ -17,7 +18,7 @@ SET_UP_PATIENCE_SECONDS = 120
 
 
 class Drill:
-    def __init__(self, adapter_class, folder, stack, request):
+    def __init__(self, adapter_class, folder, stack, request, has_false_clock):
         self.folder, self.stack, self.request = folder, stack, request
         self.worker, self.starts = None, 0
         self.orders = set()  # the incident's orders, without the background traffic
@@ -26,8 +27,10 @@ class Drill:
         self.ledger = stack.enter_context(Ledger())
         self.webhook = stack.enter_context(webhooks.Endpoint(200))
         self.adapter = adapter_class(self)
+        self.clock = FalseClock(folder / "clock") if has_false_clock else None
+        env = {**self.clock.env, "NIXIE_CLOCK_GRACE": "0"} if self.clock else {}
         self.server = stack.enter_context(server.Server(folder / "data", "--alerts-private", *self.adapter.server_flags,
-                                                        test_clock=False, amqp="127.0.0.1:0"))
+                                                        test_clock=False, amqp="127.0.0.1:0", env=env))
         self.url = f"http://127.0.0.1:{self.server.port}"
         self.amqp_url = f"amqp://guest:guest@127.0.0.1:{self.server.amqp_port}/"
         self.client = stack.enter_context(contextlib.closing(Client(self.server, timeout=120)))

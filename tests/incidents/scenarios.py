@@ -136,9 +136,11 @@ def two_bugs(drill):
         drill.require("the orders are dead-lettered", lambda: drill.dead_count() >= expected)
         return set(ids[::5])
 
-    def expect_alert(expectation, exception):
-        drill.expect(expectation, drill.wait(lambda: exception in str(drill.alerts()), 65),
-                     f"no alert names {exception}: {[alert['summary'] for alert in drill.alerts()]}")
+    def is_announced(exception):
+        return exception in str(drill.alerts())
+
+    def summaries():
+        return [alert["summary"] for alert in drill.alerts()]
 
     def expect_cause(exception, function, field):
         keys = [cause["key"] for cause in drill.causes() if exception in cause["title"] and cause["count"] == 30]
@@ -152,13 +154,14 @@ def two_bugs(drill):
     drill.ledger.switch(buggy)
     drill.deploy("1")
     letters = trigger(currency=BAD_CURRENCY)
-    expect_alert("first-alert", "CurrencyError")
+    drill.expect("first-alert", drill.wait(lambda: is_announced("CurrencyError"), 70), summaries())
     letters |= trigger(shipping=BAD_SHIPPING)
     drill.expect("two-causes", drill.wait(lambda: len(drill.causes()) == 2), [cause["title"] for cause in drill.causes()])
     expect_cause("CurrencyError", "convert", "currency")
     expect_cause("ShippingError", "ship", "shipping")
-    expect_alert("second-alert", "ShippingError")
-    drill.expect("two-alerts", len(drill.alerts()) == 2, [alert["summary"] for alert in drill.alerts()])
+    drill.clock.shift("+60")  # the alert is due within a minute, and the server checks every two seconds
+    drill.expect("second-alert", drill.wait(lambda: is_announced("ShippingError"), 10), summaries())
+    drill.expect("two-alerts", len(drill.alerts()) == 2, summaries())
     drill.audit(letters)
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from incidents.cells import CELLS, CONSUMERS, FAILING, QUICK
 from incidents.drill import Drill
-from incidents.scenarios import INCIDENTS
+from incidents.scenarios import INCIDENTS, two_bugs
 from incidents.verdict import judge
 
 
@@ -15,5 +15,5 @@ def test_drill(cell, tmp_path, request):
     consumer, row = CELLS[cell]
     module = importlib.import_module(f"incidents.{CONSUMERS[consumer][0]}")
     with contextlib.ExitStack() as stack:
-        drill = Drill(module.Consumer, tmp_path, stack, request)
+        drill = Drill(module.Consumer, tmp_path, stack, request, has_false_clock=INCIDENTS[row] is two_bugs)
         judge(lambda: INCIDENTS[row](drill), FAILING.get(cell))

@@ -1,0 +1,30 @@
+"""boto3 as in docs/workers/boto3.md, on a queue with a redrive policy."""
+import json
+
+from incidents.adapter import Adapter, python
+from lib import sqs
+from lib.python_library import AWS
+
+
+class Consumer(Adapter):
+    dead_letter_queue = "orders-dead"
+    retry_seconds = 6
+
+    def set_up(self):
+        self.client = sqs.connect(self.drill.server)
+        self.client.create_queue(QueueName=self.dead_letter_queue)
+        policy = {"deadLetterTargetArn": f"arn:aws:sqs:us-east-1:000000000000:{self.dead_letter_queue}", "maxReceiveCount": 3}
+        attributes = {"RedrivePolicy": json.dumps(policy), "VisibilityTimeout": "2"}
+        self.url = self.client.create_queue(QueueName=self.queue, Attributes=attributes)["QueueUrl"]
+        self.variables.update(AWS, QUEUE_URL=self.url)
+
+    def command(self):
+        return python("boto3_worker.py")
+
+    def publish(self, orders, key):
+        entries = [{"Id": order["id"], "MessageBody": json.dumps(order), **({"MessageGroupId": key} if key else {})} for order in orders]
+        for start in range(0, len(entries), 10):
+            assert not self.client.send_message_batch(QueueUrl=self.url, Entries=entries[start:start + 10]).get("Failed")
+
+    def limit_time(self, seconds):
+        self.client.set_queue_attributes(QueueUrl=self.url, Attributes={"VisibilityTimeout": str(seconds)})

@@ -1,0 +1,28 @@
+"""Celery with the hook and its own retries, as in docs/workers/celery.md."""
+import celery
+
+from incidents.adapter import Adapter, python
+
+
+class Consumer(Adapter):
+    queue = "celery"
+    options = ()
+
+    def set_up(self):
+        self.variables["AMQP_URL"] = self.drill.amqp_url
+        self.app = celery.Celery(broker=self.drill.amqp_url, set_as_current=False)
+        self.connection = self.drill.stack.enter_context(self.app.connection_for_write(transport_options={"confirm_publish": True}))
+        self.app.amqp.queues[self.queue](self.connection).declare()
+
+    def command(self):
+        return [*python("celery_worker.py", "libraries/python/celery"), *self.options]
+
+    def publish(self, orders, key):
+        for order in orders:
+            self.app.send_task("bill", [order], headers={"x-nixie-key": key} if key else None, connection=self.connection)
+
+    def prepare_for_crashes(self):
+        """Celery replaces a pool process by itself."""
+
+    def limit_time(self, seconds):
+        self.options = [f"--time-limit={seconds}"]

@@ -1,0 +1,44 @@
+"""pika as in docs/workers/pika.md, with the delay queues and the dead-letter queue of a typical RabbitMQ application."""
+import json
+
+import pika
+
+from incidents.adapter import Adapter, python
+
+
+def route_to(queue):
+    return {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": queue}
+
+
+class Consumer(Adapter):
+    dead_letter_queue = "orders.dead"
+
+    def set_up(self):
+        self.variables["AMQP_URL"] = self.drill.amqp_url
+        connection = pika.BlockingConnection(pika.URLParameters(self.drill.amqp_url + "?heartbeat=0"))
+        self.channel = self.drill.stack.enter_context(connection).channel()
+        self.channel.queue_declare(self.dead_letter_queue, durable=True)
+        self.channel.queue_declare(self.queue, durable=True,
+                                   arguments={**route_to(self.dead_letter_queue), "x-queue-type": "quorum", "x-delivery-limit": 2})
+        for step in 1, 2:
+            self.channel.queue_declare(f"orders.retry.{step}", durable=True, arguments={**route_to(self.queue), "x-message-ttl": 300 * step})
+        self.channel.tx_select()
+
+    def command(self):
+        return python("pika_worker.py")
+
+    def publish(self, orders, key):
+        for order in orders:
+            properties = pika.BasicProperties(delivery_mode=2, message_id=order["id"], headers={"x-nixie-key": key} if key else None)
+            self.channel.basic_publish("", self.queue, json.dumps(order), properties)
+        self.channel.tx_commit()
+
+    def redrive_queue(self):
+        """As in docs/guides/migrating-from-rabbitmq.md."""
+        return self.dead_letter_queue
+
+    def prepare_for_crashes(self):
+        """The deliveries end with the connection."""
+
+    def limit_time(self, seconds):
+        self.drill.cli("policy", "put", "time-limit", "^orders$", json.dumps({"consumer-timeout": seconds * 1000}))

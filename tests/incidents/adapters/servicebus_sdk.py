@@ -1,0 +1,26 @@
+"""The Service Bus SDK, as in docs/workers/servicebus-sdk.md."""
+import json
+
+from incidents.adapter import Adapter, python
+from lib import servicebus
+
+
+class Consumer(Adapter):
+    server_flags = ("--servicebus-key", "Root:secret")
+
+    def set_up(self):
+        server = self.drill.server
+        self.variables["SERVICEBUS_CONNECTION_STRING"] = (
+            f"Endpoint=sb://127.0.0.1:{server.amqp_port};SharedAccessKeyName=Root;SharedAccessKey=secret;UseDevelopmentEmulator=true")
+        servicebus.create_queue(self.drill.client, self.queue, max_deliveries=3, lease_seconds=5)
+        self.sender = self.drill.stack.enter_context(servicebus.Connection(server, "Root", "secret")).sender(self.queue)
+
+    def command(self):
+        return python("servicebus_worker.py", "servicebus/clients/python", "-7.15")
+
+    def publish(self, orders, key):
+        self.sender.send(*(servicebus.message(json.dumps(order).encode(), id=order["id"], group_id=key) for order in orders))
+
+    def limit_time(self, seconds):
+        """This consumer does not renew its locks."""
+        self.drill.configure(lease_seconds=seconds)

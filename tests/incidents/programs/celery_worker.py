@@ -1,0 +1,18 @@
+import os
+import sys
+
+import celery
+import nixie
+from shop import handle
+
+app = celery.Celery("tasks", broker=os.environ["AMQP_URL"])
+nixie.hooks.celery(app)
+app.conf.worker_lost_wait = 1
+
+
+@app.task(name="bill", autoretry_for=[TimeoutError], max_retries=2, default_retry_delay=1)
+def bill(order):
+    handle(order)
+
+
+app.worker_main(["worker", "--concurrency=8", *sys.argv[1:]])
