@@ -160,6 +160,13 @@ static bool is_no_match(void *ctx, enum path_visit visit, const struct json *val
     return visit != PATH_VISIT_MATCH;
 }
 
+static bool selects_value(const struct path *p, struct message_reader *r) {
+    bool is_match = p->root == PATH_HEADER && !path_each(p, reader_headers(r), is_no_match, NULL);
+    for (size_t i = 0; p->root == PATH_PAYLOAD && i < reader_content(r)->count; i++)
+        is_match |= !path_each(p, reader_content(r)->layers[i].root, is_no_match, NULL);
+    return is_match;
+}
+
 bool engine_mask_entry_matches(struct engine *e, struct span entry, struct message_view m) {
     const char *error;
     struct path *p = path_parse(entry, &error);
@@ -169,10 +176,10 @@ bool engine_mask_entry_matches(struct engine *e, struct span entry, struct messa
     }
     engine_decode(e, &m);
     reader_open(&e->reader, &m, &(struct mask){0});
-    bool is_match =
-        p->root == PATH_HEADER && !path_each(p, reader_headers(&e->reader), is_no_match, NULL);
-    for (size_t i = 0; p->root == PATH_PAYLOAD && i < reader_content(&e->reader)->count; i++)
-        is_match |= !path_each(p, reader_content(&e->reader)->layers[i].root, is_no_match, NULL);
+    struct path *trimmed = path_trim(p);
+    const bool is_match =
+        selects_value(p, &e->reader) || (trimmed != NULL && selects_value(trimmed, &e->reader));
+    free(trimmed);
     free(p);
     return is_match;
 }

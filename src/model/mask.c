@@ -23,7 +23,7 @@ void mask_check(const struct json *mask, struct field_errors *errors) {
         if (!json_is(entry, JSON_STRING) || json_string(entry).n > MASK_PATH_BYTES)
             field_error_add(errors, "", "mask", "out_of_range",
                             "entry %zu must be a path of at most %d bytes", i, MASK_PATH_BYTES);
-        else if ((error = path_check(json_string(entry), true)) != NULL)
+        else if ((error = path_check_mask(json_string(entry))) != NULL)
             field_error_add(errors, "", "mask", "out_of_range", "entry %zu: %s", i, error);
     }
 }
@@ -87,7 +87,11 @@ void mask_add_entry(struct mask *m, struct span entry) {
     struct path *p = path_parse(entry, &error);
     if (p == NULL) /* fail closed */
         p = path_parse(span_str("payload"), &error);
-    paths_add(p->root == PATH_HEADER ? &m->headers : &m->payload, p);
+    struct mask_paths *paths = p->root == PATH_HEADER ? &m->headers : &m->payload;
+    paths_add(paths, p);
+    struct path *trimmed = path_trim(p); /* a stray space must not reveal the value */
+    if (trimmed != NULL)
+        paths_add(paths, trimmed);
 }
 
 void mask_add(struct mask *m, const struct json *entries) {

@@ -36,17 +36,9 @@ static void check_path(const struct fields *f) {
         return;
     }
     struct span path = field_string(f, "path", SIZE_MAX);
-    if (path.p == NULL)
-        return;
-    const char *error = NULL;
-    struct path *p = path_parse(path, &error);
-    if (p == NULL || p->count == 0)
-        error = "must be header.NAME or payload.PATH";
-    else if (p->root == PATH_PAYLOAD) /* a new header can have any name */
-        error = p->warning;
-    if (error != NULL)
-        field_error_add(f->errors, f->prefix, "path", "out_of_range", "%s", error);
-    free(p);
+    if (path.p != NULL && path_check(path) != NULL)
+        field_error_add(f->errors, f->prefix, "path", "out_of_range",
+                        "must be header.NAME or payload.PATH");
 }
 
 static void check_change(const struct json *v, const char *prefix, struct field_errors *errors) {

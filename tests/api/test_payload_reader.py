@@ -113,15 +113,54 @@ def test_a_path_means_the_same_in_a_filter_and_in_a_mask(client, queue, root, pa
     assert verdict(queue, f"{root}.{path}:{SECRET}") is None
 
 
-@pytest.mark.parametrize("path", ["payload.email ", "payload. email", "payload.email\u00a0", "payload.items[*].card", "payload.items[].card",
-                                  "payload.'a'", "payload.“a”", "payload.a,payload.b", "payload.a..b", "header.a\n", 'header."a', "body.a"])
+@pytest.mark.parametrize("path", ["payload.a..b", "body.a"])
 def test_a_path_that_cannot_work_is_refused(queue, path):
     for member, value in (("mask", [path]), ("group_by", path)):
         assert queue.put(**{member: value}, expect=422)["errors"][0]["field"] == member
 
 
-def test_a_filter_refuses_brackets(client):
-    assert "items.0.sku" in client.get("/dead?q=-payload.items%5B0%5D.sku:A").json["errors"][0]["message"]
+@pytest.mark.parametrize("path", ["payload.items[*].card", "payload.items[].card", "payload.'a'", "payload. 'a'", "payload.“a”",
+                                  "payload.a,payload.b", 'header."a', 'header. "a" '])
+def test_only_a_mask_refuses_the_syntax_of_other_path_languages(queue, path):
+    assert queue.put(mask=[path], expect=422)["errors"][0]["field"] == "mask"
+    queue.put(group_by=path)
+
+
+@pytest.mark.parametrize("root", ["payload", "header"])
+@pytest.mark.parametrize("name", ["email ", " email", "email\u00a0 ", "\ufeffemail", "email\n"])
+def test_a_mask_hides_a_name_with_and_without_its_white_space(client, queue, root, name):
+    queue.put(mask=[f"{root}.user.{name}"])
+    content = {"user": {name: "first-secret", "email": "second-secret", "plan": "gold"}, "user.email": "third-secret"}
+    message = send(client, queue, dumps(content)) if root == "payload" else send(client, queue, b"{}", headers=content)
+    shown = client.get(f"/messages/{message['id']}").body
+    assert b"-secret" not in shown and b"gold" in shown
+
+
+@pytest.mark.parametrize("path, hidden", [('payload."a "', ["a "]), ("payload. ", [" "]), ('payload."b\\". ".a ', ['b". '])])
+def test_a_mask_does_not_trim_a_quoted_or_blank_name(client, queue, path, hidden):
+    queue.put(mask=[path])
+    message = send(client, queue, dumps({"a": 1, "a ": 2, " ": 3, 'b". ': {"a": 4}}))
+    shown = json.loads(client.get(f"/messages/{message['id']}").json["payload"])
+    assert [name for name, value in shown.items() if HIDDEN in str(value)] == hidden
+
+
+@pytest.mark.parametrize("root", ["payload", "header"])
+@pytest.mark.parametrize("name", ["items[0]", "items[]", "`items`", "items,payload"])
+def test_punctuation_in_a_filter_is_part_of_the_name(client, queue, root, name):
+    content = {name: "A", "items": ["B"]}
+    send(client, queue, dumps(content), headers=content)
+    assert [verdict(queue, f"{root}.{name}:{value}") for value in "AB"] == [True, False]
+
+
+@pytest.mark.parametrize("name", ["items[0]", "sku ", " sku", "'sku'"])
+def test_grouping_and_patches_take_a_name_literally(client, queue, name):
+    queue.put(group_by=f"payload.{name}")
+    for value in "AAB":
+        die(client, queue, dumps({name: value, "sku": "C"}))
+    assert len({letter["death"]["group"] for letter in queue.letters()}) == 2
+    patch = [{"op": "set", "path": f"payload.{name}", "value": "D"}]
+    assert client.post("/redrives", {"queue": queue.name, "all": True, "sample": 0, "patch": patch}).status < 300
+    assert json.loads(queue.claim(wait_seconds=20)["payload"]) == {name: "D", "sku": "C"}
 
 
 def test_celery_repeats_arguments_in_headers_and_later_tasks(client, queue):

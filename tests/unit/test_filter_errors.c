@@ -66,8 +66,6 @@ static void wrong_words(void) {
         {"payload.:x", "        ^", "expected the path of a value: payload.PATH:value"},
         {"header.\"a\"b:x", "       ~~~~", "only \"...\" around a whole name quotes it"},
         {"header.a\"b\":x", "       ~~~~", "only \"...\" around a whole name quotes it"},
-        {"payload.a[0].b:x", "        ~~~~~~",
-         "write an index as a name, without brackets: items.0.sku, or items.sku for all items"},
         {"payload.a..b:x", "        ~~~~",
          "not a path: expected names separated by dots, \"quoted\" if they contain a dot or a quote, at most 64"},
         {"payload.a.:x", "        ~~",

@@ -211,7 +211,7 @@ static void paths_select_as_in_filters(void) {
                    "{\"x-a\":1,\"a\":{\"b\":0},\"x-b\":2}", ""),
              OK);
     CHECK(gives("{\"a\":{\"b\":1}}", ""));
-    CHECK_EQ(check("[{\"op\": \"remove\", \"path\": \"payload.items[0].sku\"}]"), 1);
+    CHECK_EQ(check("[{\"op\": \"remove\", \"path\": \"payload.items[0].sku\"}]"), 0);
 }
 
 static void what_does_not_fit(void) {

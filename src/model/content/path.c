@@ -15,6 +15,7 @@ enum {
 
 static const char MALFORMED[] = "not a path: expected names separated by dots, \"quoted\" if they "
                                 "contain a dot or a quote, at most 64";
+static const char MISQUOTED[] = "only \"...\" around a whole name quotes it";
 
 static bool starts_with(struct span text, const char *prefix) {
     size_t n = strlen(prefix);
@@ -76,41 +77,6 @@ static bool read_steps(struct path *p, uint8_t *text, size_t n) {
     return false;
 }
 
-/* "[0]", "[*]" or "[]", as other path languages write an index. */
-static bool has_bracket_index(struct span name) {
-    for (size_t i = 0; i < name.n; i++) {
-        if (name.p[i] != '[')
-            continue;
-        size_t end = i + 1;
-        while (end < name.n && (is_digit(name.p[end]) || name.p[end] == '*'))
-            end++;
-        if (end < name.n && name.p[end] == ']')
-            return true;
-    }
-    return false;
-}
-
-/* A name with one of these is almost always a mistake, and would silently match nothing. */
-static const char *check_unquoted(struct span name) {
-    static const char *const spaces[] = {" ", "\t", "\r", "\n", "\u00a0", "\u200b", "\ufeff"};
-    static const char *const quotes[] = {"\"", "'", "`", "\u201c", "\u201d", "\u201e", "\u2018"};
-    if (has_bracket_index(name))
-        return "write an index as a name, without brackets: items.0.sku, or items.sku for all items";
-    for (size_t i = 0; i < sizeof spaces / sizeof *spaces; i++) {
-        size_t n = strlen(spaces[i]);
-        if (starts_with(name, spaces[i]) ||
-            (name.n >= n && starts_with(drop(name, name.n - n), spaces[i])))
-            return "a name begins or ends with white space: remove it, or \"quote\" the name";
-    }
-    for (size_t i = 0; i < sizeof quotes / sizeof *quotes; i++)
-        if (starts_with(name, quotes[i]) || name.p[name.n - 1] == '"')
-            return "only \"...\" around a whole name quotes it";
-    if (contains(name, ",payload") || contains(name, ", payload") || contains(name, ",header") ||
-        contains(name, ", header"))
-        return "several paths are separate entries";
-    return NULL;
-}
-
 struct path *path_parse(struct span text, const char **ret_error) {
     const bool is_header = starts_with(text, "header.");
     if (!is_header && !starts_with(text, "payload.") && !span_equal_str(text, "payload")) {
@@ -137,16 +103,104 @@ struct path *path_parse(struct span text, const char **ret_error) {
         *ret_error = MALFORMED;
         return NULL;
     }
-    for (size_t i = 0; i < p->count && p->warning == NULL; i++)
-        p->warning = p->steps[i].is_quoted ? NULL : check_unquoted(p->steps[i].name);
     return p;
 }
 
-const char *path_check(struct span text, bool allows_whole) {
+const char *path_check(struct span text) {
     const char *error = NULL;
     struct path *p = path_parse(text, &error);
-    if (p != NULL)
-        error = p->count == 0 && !allows_whole ? "must name a value: payload.PATH" : p->warning;
+    if (p != NULL && p->count == 0)
+        error = "must name a value: payload.PATH";
+    free(p);
+    return error;
+}
+
+/* -- likely mistakes ------------------------------------------------------------------------- */
+
+/* Removes surrounding white space, unless the name has nothing else. */
+static struct span trim(struct span name) {
+    static const char *const spaces[] = {" ", "\t", "\r", "\n", "\u00a0", "\u200b", "\ufeff"};
+    struct span rest = name;
+    for (size_t before = 0; before != rest.n;) {
+        before = rest.n;
+        for (size_t i = 0; i < sizeof spaces / sizeof *spaces; i++) {
+            const size_t n = strlen(spaces[i]);
+            if (starts_with(rest, spaces[i]))
+                rest = drop(rest, n);
+            if (rest.n >= n && starts_with(drop(rest, rest.n - n), spaces[i]))
+                rest.n -= n;
+        }
+    }
+    return rest.n > 0 ? rest : name;
+}
+
+struct path *path_trim(const struct path *p) {
+    struct buf text = {.max = SIZE_MAX};
+    bool is_changed = false;
+    buf_add_str(&text, p->root == PATH_HEADER ? "header" : "payload");
+    for (const struct path_step *step = p->steps; step < p->steps + p->count; step++) {
+        buf_add_byte(&text, '.');
+        if (step->is_quoted) {
+            struct json_writer w;
+            json_writer_init(&w, &text);
+            json_put_string(&w, step->name);
+        } else {
+            const struct span name = trim(step->name);
+            buf_add_span(&text, name);
+            is_changed |= name.n < step->name.n;
+        }
+    }
+    const char *error;
+    struct path *trimmed = is_changed ? path_parse(buf_span(&text), &error) : NULL;
+    buf_release(&text);
+    return trimmed;
+}
+
+const char *path_check_quotes(const struct path *p) {
+    for (const struct path_step *step = p->steps; step < p->steps + p->count; step++) {
+        const struct span name = trim(step->name);
+        if (!step->is_quoted && (name.p[0] == '"' || name.p[name.n - 1] == '"'))
+            return MISQUOTED;
+    }
+    return NULL;
+}
+
+/* "[0]", "[*]" or "[]", as other path languages write an index. */
+static bool has_bracket_index(struct span name) {
+    for (size_t i = 0; i < name.n; i++) {
+        if (name.p[i] != '[')
+            continue;
+        size_t end = i + 1;
+        while (end < name.n && (is_digit(name.p[end]) || name.p[end] == '*'))
+            end++;
+        if (end < name.n && name.p[end] == ']')
+            return true;
+    }
+    return false;
+}
+
+/* A name with one of these is almost always a mistake, and would silently match nothing. */
+static const char *check_unquoted(struct span name) {
+    static const char *const quotes[] = {"'", "`", "\u201c", "\u201d", "\u201e", "\u2018"};
+    if (has_bracket_index(name))
+        return "write an index as a name, without brackets: items.0.sku, or items.sku for all items";
+    for (size_t i = 0; i < sizeof quotes / sizeof *quotes; i++)
+        if (starts_with(name, quotes[i]))
+            return MISQUOTED;
+    if (contains(name, ",payload") || contains(name, ", payload") || contains(name, ",header") ||
+        contains(name, ", header"))
+        return "several paths are separate entries";
+    return NULL;
+}
+
+const char *path_check_mask(struct span text) {
+    const char *error = NULL;
+    struct path *p = path_parse(text, &error);
+    if (p == NULL)
+        return error;
+    error = path_check_quotes(p);
+    for (size_t i = 0; i < p->count && error == NULL; i++)
+        error = p->steps[i].is_quoted ? NULL : check_unquoted(trim(p->steps[i].name));
     free(p);
     return error;
 }

@@ -22,16 +22,22 @@ struct path_step {
 
 struct path {
     enum path_root root;
-    /* Why it must not be set now, or NULL. A stored path is still evaluated. */
-    const char *warning;
     size_t count; /* 0: the whole payload */
     struct path_step steps[];
 };
 
 /* The caller frees the result with free(). Returns NULL and sets *ret_error if the text is no path. */
 struct path *path_parse(struct span text, const char **ret_error);
-/* Returns why the text cannot be set as a path, or NULL. Only a mask may name the `whole` payload. */
-const char *path_check(struct span text, bool allows_whole);
+/* Returns a new path without the white space around its unquoted names, or NULL if there is none. */
+struct path *path_trim(const struct path *p);
+
+/* These return an error message, or NULL. */
+/* Requires the path of a value, which excludes the whole payload. */
+const char *path_check(struct span text);
+/* Refuses a partly quoted header name, which path_parse() takes literally. */
+const char *path_check_quotes(const struct path *p);
+/* Requires a path without the syntax of other path languages, with which a mask would hide nothing. */
+const char *path_check_mask(struct span text);
 
 struct path_state {
     uint64_t open; /* bit i: step i applies to the items of the current value */

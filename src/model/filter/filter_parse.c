@@ -319,7 +319,7 @@ static bool read_path(struct filter_reader *r, struct span head, struct span ste
     const char *error = NULL;
     t->path = path_parse(head, &error);
     if (t->path != NULL && !r->is_kept)
-        error = t->path->warning;
+        error = path_check_quotes(t->path);
     return error == NULL || filter_fail(r, steps, "%s", error);
 }
 

@@ -15,7 +15,7 @@ void group_by_check(const struct json *value, struct field_errors *errors) {
         field_error_add(errors, "", "group_by", "not_allowed",
                         "must be \"header.NAME\" or \"payload.PATH\", at most %d bytes",
                         GROUP_BY_BYTES_MAX);
-    else if ((error = path_check(json_string(value), false)) != NULL)
+    else if ((error = path_check(json_string(value))) != NULL)
         field_error_add(errors, "", "group_by", "not_allowed", "%s", error);
 }
 
