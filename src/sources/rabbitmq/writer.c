@@ -27,12 +27,39 @@ struct writer {
     struct rabbit_route routes[ROUND_MAX];
     struct publication in_flight[ROUND_MAX];
     size_t count, unconfirmed;
-    bool has_return;     /* from the broker, in this round */
-    uint16_t close_code; /* with which the broker closed the channel in this round, or 0 */
+    bool may_be_wait_queue; /* the queue of this round */
+    bool has_return;        /* from the broker, in this round */
+    uint16_t close_code;    /* with which the broker closed the channel in this round, or 0 */
 };
 
 static void refuse(struct source_delivery *d, const char *error) {
     source_delivery_settle(d, SOURCE_REFUSED, span_str(error));
+}
+
+/* A wait queue passes a message on by its key. With its own name as the key, RabbitMQ drops it as a cycle. */
+static bool is_unsafe_in_wait_queue(const struct source_delivery *d,
+                                    const struct rabbit_route *route) {
+    return route->path == RABBIT_NEW_KEY && !d->is_return &&
+           rabbit_expired_in(&d->record, d->topic);
+}
+
+/* A consumer rules out that loss, and so does a dead-letter route to this source for the new key. Asks the broker only if a
+ * message of the round depends on the answer. */
+static bool detect_wait_queue(struct writer *w, const struct source_delivery *d, size_t count) {
+    w->may_be_wait_queue = false;
+    for (size_t i = 0; i < count; i++)
+        w->may_be_wait_queue |= is_unsafe_in_wait_queue(&d[i], &w->routes[i]);
+    if (!w->may_be_wait_queue)
+        return true;
+    struct rabbit_request queue = rabbit_count_request(d->topic);
+    if (!rabbit_requests_run(w->client, &queue, 1))
+        return false;
+    struct rabbit_topology topology = {0};
+    if (queue.consumers > 0 || (rabbit_topology_load(&topology, w->client) &&
+                                rabbit_topology_trace(&topology, d->topic, d->topic).is_collected))
+        w->may_be_wait_queue = false;
+    rabbit_topology_release(&topology);
+    return true;
 }
 
 static void write_message(struct writer *w, struct source_delivery *d,
@@ -42,8 +69,7 @@ static void write_message(struct writer *w, struct source_delivery *d,
         refuse(d, "the queue does not exist");
         return;
     }
-    /* A wait queue passes a message on by its key. With its own name as the key, RabbitMQ drops it as a cycle. */
-    if (route->path == RABBIT_NEW_KEY && !d->is_return && rabbit_expired_in(&d->record, d->topic)) {
+    if (w->may_be_wait_queue && is_unsafe_in_wait_queue(d, route)) {
         refuse(
             d,
             "the message expired in this queue, and could be lost there with another routing key; "
@@ -189,7 +215,7 @@ bool rabbit_writer_send(void *writer, struct source_delivery *deliveries, size_t
     }
     if (!rabbit_require_token(w->client) ||
         !rabbit_router_choose(&w->router, queue, w->routes, n) ||
-        !publish(w, deliveries, w->routes, n))
+        !detect_wait_queue(w, deliveries, n) || !publish(w, deliveries, w->routes, n))
         return false;
     if (w->close_code == 0 || w->close_code == CODE_NOT_FOUND)
         return true;
