@@ -17,8 +17,8 @@ CONSUMERS = {
     "elasticmq": ("attached.sqs_consumer", ATTACHED_ROWS),
 }
 CELLS = {f"{consumer}-{row:02}": (consumer, row) for consumer, (_, rows) in CONSUMERS.items() for row in rows}
-QUICK = {"celery-01", "boto3-02", "python-03", "python-04", "typescript-05", "pika-06", "typescript-07", "python-08", "servicebus-09",
-         "pubsub-10"}
+QUICK = {"celery-01", "celery-02", "python-03", "python-04", "python-05", "pika-06", "python-07", "typescript-08", "boto3-09",
+         "servicebus-10"}
 
 
 def parse_failing(text):

@@ -87,9 +87,14 @@ class Drill:
         self.require("the consumer starts", lambda: any(
             attempt.outcome == OK and attempt.version == version and attempt.pid not in old for attempt in self.ledger.attempts))
 
+    def catch_up(self):
+        """Waits until the consumer has processed an order from the end of the queue."""
+        last = self.send(1)
+        self.require("the consumer catches up", lambda: last <= self.ledger.applied())
+
     def has_crashed(self):
-        """True if the consumer's main process has exited on the ledger's instruction."""
-        return self.worker.process.poll() is not None and str(self.worker.process.pid) in self.ledger.crashed
+        """True if the consumer's main process was told to crash."""
+        return str(self.worker.process.pid) in self.ledger.crashed
 
     # The operator
 

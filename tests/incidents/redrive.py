@@ -6,11 +6,11 @@ SUCCESS, REFUSED, PARTLY_DONE = 0, (1, 5), 3
 
 
 class Redrive:
-    def __init__(self, drill, letters, *options):
+    def __init__(self, drill, letters, *options, queue=None):
         self.drill, self.letters, self.since = drill, letters, len(drill.ledger.attempts)
         folder = drill.folder / "redrive"
         folder.mkdir()
-        command = [NIXIE, "--server", drill.url, "redrive", drill.adapter.redrive_queue(), "--all", "--yes", *options]
+        command = [NIXIE, "--server", drill.url, "redrive", queue or drill.adapter.redrive_queue(), "--all", "--yes", *options]
         self.command = drill.stack.enter_context(sdk.running(command, folder, {}))
         drill.require("the redrive starts", lambda: self.exit_status() is not None or self._jobs())
         jobs, output = self._jobs(), self.command.output.read_text()

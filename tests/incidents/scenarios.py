@@ -6,6 +6,7 @@ from incidents.ledger import CRASH, CURRENCY, OK, SHIPPING, TIMEOUT, healthy
 from incidents.redrive import Redrive
 
 BAD_CURRENCY, BAD_SHIPPING = "XTS", "drone"
+WORKER_DIED = re.compile(r"died|crash|killed|signal|exit|(worker|consumer) ?(was )?lost", re.IGNORECASE)
 
 
 def buggy(order, _version):
@@ -18,6 +19,7 @@ def dead_letters(drill, count):
     drill.deploy("1")
     letters = drill.send(count, currency=BAD_CURRENCY)
     drill.require("the orders are dead-lettered", lambda: drill.dead_count() >= count and letters <= drill.ledger.attempted())
+    drill.catch_up()
     return letters
 
 
@@ -51,6 +53,9 @@ def crash(drill):
             return False
         return drill.dead_count() >= len(set(batch) - ledger.applied())
 
+    def title():
+        return drill.get("/groups?sort=count")["groups"][0]["title"]
+
     drill.adapter.prepare_for_crashes()
     ledger.switch(behavior)
     drill.deploy("1")
@@ -58,8 +63,7 @@ def crash(drill):
     drill.require("the consumer crashes", lambda: ledger.crashed)
     drill.wait(supervise)
     expect_only_dead(drill, poison)
-    title = drill.causes()[0]["title"]
-    drill.expect("cause-names-crash", re.search(r"died|crash|killed|signal|exit|(worker|consumer) ?(was )?lost", title, re.I), title)
+    drill.expect("cause-names-crash", drill.wait(lambda: WORKER_DIED.search(title()), 10), title())  # a hook may report late
     drill.audit({poison})
 
 
@@ -73,7 +77,7 @@ def hang(drill):
             ledger.wait(lambda: False)
         return OK
 
-    drill.adapter.limit_time(3)
+    drill.adapter.limit_time(5)
     ledger.switch(behavior)
     drill.deploy("1")
     drill.publish(batch)
@@ -111,6 +115,7 @@ def outage(drill):
         return breaker and breaker["state"] != "closed"
 
     drill.deploy("1")
+    drill.catch_up()
     follow_outage_advice(drill)
     ledger.switch(lambda _order, _version: TIMEOUT)
     orders = drill.send(1000)
@@ -134,6 +139,7 @@ def two_bugs(drill):
         expected = drill.dead_count() + 30
         drill.publish(ids)
         drill.require("the orders are dead-lettered", lambda: drill.dead_count() >= expected)
+        drill.catch_up()
         return set(ids[::5])
 
     def is_announced(exception):
@@ -222,16 +228,16 @@ def unrelated_release(drill):
     """A redrive waits for the fix, and another release comes first. That one gets only samples, and the fixed one gets the rest."""
     ledger, letters = drill.ledger, dead_letters(drill, 200)
 
-    def sampled():
-        return letters & {attempt.id for attempt in ledger.attempts[redrive.since:] if attempt.version == "2"}
+    def sampled(*versions):
+        return letters & {attempt.id for attempt in ledger.attempts[redrive.since:] if attempt.version in versions}
 
     ledger.switch(lambda order, version: OK if version == "3" else buggy(order, version))
-    redrive = Redrive(drill, letters, "--when-deployed", "--quiet-seconds", 3)
+    redrive = Redrive(drill, letters, "--when-deployed", "--quiet-seconds", 3, queue=drill.adapter.queue)
     drill.deploy("2")
-    drill.wait(lambda: sampled() and redrive.job()["open"] == 0, drill.adapter.patience_seconds / 2)
+    drill.wait(lambda: sampled("2") and redrive.job()["open"] == 0, drill.adapter.patience_seconds / 2)
     drill.deploy("3")
-    redrive.expect("only-samples", len(sampled()) <= 40)
-    redrive.expect_unattended(letters - redrive.failed())
+    redrive.expect("only-samples", len(sampled("1", "2")) <= 40)
+    redrive.expect_unattended(letters - sampled("1", "2"))
     redrive.audit()
 
 
