@@ -16,7 +16,8 @@ CONSUMERS = {
     "rabbitmq": ("attached.celery_rabbitmq", ATTACHED_ROWS),
     "elasticmq": ("attached.sqs_consumer", ATTACHED_ROWS),
 }
-CELLS = {f"{consumer}-{row:02}": (consumer, row) for consumer, (_, rows) in CONSUMERS.items() for row in rows}
+# Row by row, so that the longest cell, kafka-01, starts early, and few brokers run at once.
+CELLS = {f"{consumer}-{row:02}": (consumer, row) for row in ALL_ROWS for consumer, (_, rows) in CONSUMERS.items() if row in rows}
 QUICK = {"celery-01", "celery-02", "python-03", "python-04", "python-05", "pika-06", "python-07", "typescript-08", "boto3-09",
          "servicebus-10"}
 

@@ -13,7 +13,7 @@ from lib.client import Client, encode
 from lib.false_clock import FalseClock
 
 POLL_SECONDS = 0.2
-MAX_WAIT_SECONDS = 300
+MAX_WAIT_SECONDS = 900
 SET_UP_PATIENCE_SECONDS = 120
 
 

@@ -196,10 +196,14 @@ def relapse(drill):
             ledger.wait_for_switch()
         return failing(order, version)
 
+    def stalled():
+        return letters.intersection(ledger.running) - sample
+
     ledger.switch(stalling)
     redrive = Redrive(drill, letters)
-    drill.wait(lambda: letters.intersection(ledger.running) - sample or redrive.has_ended() and redrive.job()["remaining"] > 0)
-    redrive.expect("sample-passes", redrive.job()["sent"] > size)
+    drill.wait(lambda: stalled() or redrive.has_ended() and redrive.job()["remaining"] > 0)
+    redrive.expect("sample-passes", stalled())
+    drill.require("the broker confirms the letters", lambda: not redrive.job().get("unsent"))
     # The dependency stalls until the job has sent all it will without an outcome, so the failures do not race with the job.
     sent = None
     while sent != (sent := redrive.job()["sent"]):

@@ -10,6 +10,7 @@ from incidents.scenarios import INCIDENTS, two_bugs
 from incidents.verdict import judge
 
 
+@pytest.mark.filterwarnings("ignore:SelectableGroups")  # from Debian's Celery
 @pytest.mark.parametrize("cell", [pytest.param(cell, marks=[pytest.mark.quick] if cell in QUICK else []) for cell in CELLS])
 def test_drill(cell, tmp_path, request):
     consumer, row = CELLS[cell]
