@@ -98,6 +98,9 @@ def fill_with_format_4(client):
         letter = client.claim("reports.dead", lease_seconds=3600)
         client.ask("POST", "/queues/reports/errors", {"message_id": str(letter["id"]), **ERROR}, expect=(202,))
     client.settle(letter, "release")
+    number = client.enqueue("late", "x")  # its report removes the placeholder cause
+    client.settle(client.claim("late"), "fail", permanent=True)
+    client.ask("POST", "/queues/late/errors", {"message_id": str(number), **ERROR})
 
     for name in ("Merged", "Target", "Split"):
         for country in ("de", "fr"):
