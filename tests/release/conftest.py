@@ -7,9 +7,9 @@ import pytest
 
 from lib.server import ROOT, Server
 
-FORMATS = re.findall(r"^\| (\d+) \| `([0-9a-f]+)` \|", (ROOT / "docs/storage-format.md").read_text(), re.MULTILINE)
-RELEASES = list(dict.fromkeys(commit for _, commit in FORMATS))
-
+FORMATS = re.findall(r"^\| \d+ \| `([0-9a-f]+)` \|.*\| (\S+) \|$", (ROOT / "docs/storage-format.md").read_text(), re.MULTILINE)
+VERSIONS = dict(FORMATS)  # release numbers by commit
+RELEASES = list(VERSIONS)
 
 
 def releases_since(commit):

@@ -10,10 +10,8 @@ from lib.cluster import wait_until
 from lib.kafka_admin import Topic
 from lib.server import Server, run
 
-from .conftest import Released, releases_since
+from .conftest import RELEASES, Released, releases_since
 from .test_storage import Plain, differences, fill_over_amqp, fill_over_http, picture
-
-pytestmark = pytest.mark.parametrize("release", releases_since("5a42c74"), indirect=True)
 
 
 @pytest.fixture
@@ -44,6 +42,7 @@ def snapshot(server):
     return result
 
 
+@pytest.mark.parametrize("release", releases_since("5a42c74"), indirect=True)
 @pytest.mark.parametrize("is_trimmed", [False, True], ids=["whole", "trimmed"])
 def test_topic_and_node_directory_open_whole(program, topic, tmp_path, is_trimmed):
     with Released(program, tmp_path / "old", *flags(topic, "old"), amqp="127.0.0.1:0") as old:
@@ -66,6 +65,7 @@ def test_topic_and_node_directory_open_whole(program, topic, tmp_path, is_trimme
         assert run("log", "check", node.data).returncode == 0
 
 
+@pytest.mark.parametrize("release", ["5a42c74", "d9e4408e"], indirect=True)  # the releases with an older record format
 def test_new_records_wait_until_every_node_is_upgraded(release, program, topic, broker, tmp_path):  # noqa: F811
     needs_newer_format = {
         "5a42c74": ("token", "create", "grafana", "--role", "monitor"),
@@ -88,3 +88,19 @@ def test_new_records_wait_until_every_node_is_upgraded(release, program, topic, 
         assert "upgrade incomplete" in write_new_record().stderr
         with Server(tmp_path / "b", *flags(topic, "b"), *access, test_clock=False):
             wait_until(lambda: write_new_record().returncode == 0, "the record is written")
+
+
+@pytest.mark.parametrize("release", RELEASES[-1:], indirect=True)
+def test_the_newest_release_takes_over_from_an_upgraded_leader(program, topic, tmp_path):
+    with Server(tmp_path / "a", *flags(topic, "a"), amqp="127.0.0.1:0") as leader:
+        wait_until_leading(leader)
+        client = Plain(leader, now=at(0))
+        with Released(program, tmp_path / "b", *flags(topic, "b"), amqp="127.0.0.1:0") as old:
+            wait_until(lambda: client.ask("GET", "/cluster")["count"] == 2, "the old node has joined")
+            fill_over_http(client)
+            fill_over_amqp(leader.amqp_port)
+            expected = snapshot(leader)
+            leader.kill()
+            wait_until_leading(old)
+            actual = snapshot(old)
+            assert actual.keys() == expected.keys() and list(differences(actual, expected)) == []

@@ -1,98 +1,81 @@
-"""Programs written against a release go on working.
+"""Programs written against a release keep working.
 
-What the project's tests asked of the release is still asked: each test that reads otherwise today is run as it was, with today's
-helpers around it (a new member in a reply is no break). Tests that did not change run anyway, in their own folder. CORRECTED names those whose
-expectation was a wrong result, each with the right one. Messages that were only reworded are updated in the old source from REWORDED.
-
-And the released client works with today's server."""
-import os
-import re
-import shutil
-import subprocess
-import sys
+Each released test that differs from today's runs in its released form, with the rewordings of reworded.tsv and the patches of
+exemptions.txt. Tests that do not differ run anyway, in their own folder.
+"""
+import ast
 
 import pytest
 
 from lib.server import NIXIE, ROOT
 
-from .changes import changed_tests
+from .changes import changed_tests, definitions
 from .conftest import releases_since
+from .released_tests import assert_pass, make_tree, patches_of, released_source, reworded
 
-SUITES = ["tests/api", "tests/cli", "tests/amqp", "tests/sqs", "tests/crash", "tests/pubsub", "tests/servicebus", "tests/matrix"]
-CORRECTED = ROOT / "tests/release/corrected.txt"
-REWORDED = ROOT / "tests/release/reworded.tsv"
-CLIENT = ["test_golden_path.py", "test_redrive.py", "test_work.py"]  # what a person does at night, and what runs all day
-
-
-def corrected(commit):
-    """Node ids (a test that takes parameters: all of them) in the section of that release, each with the reason."""
-    section = CORRECTED.read_text().split(f"\n[{commit}]\n")[1].split("\n[")[0]
-    lines = [line for line in section.splitlines() if line and not line.startswith("#")]
-    return dict(re.fullmatch(r"(\S+)\s+(\S.*)", line).groups() for line in lines)
-
-
-def reworded(path, programs):
-    """Returns the source of a released test file, quoting the current messages of the given programs."""
-    source = path.read_text()
-    rows = [line.split("\t") for line in REWORDED.read_text().splitlines() if not line.startswith("#")]
-    for program, old, new in sorted(rows, key=lambda row: -len(row[1])):
-        if program in programs:
-            source = source.replace(old, new)
-    return source
-
-
-@pytest.fixture(scope="module")
-def changed(release):
-    """Test files of the release that read otherwise today, or are gone."""
-    names = subprocess.run(["git", "diff", "--name-only", "--diff-filter=MD", release.name, "--", *SUITES], cwd=ROOT, check=True,
-                           stdout=subprocess.PIPE, text=True).stdout.split()
-    return [name for name in names if os.path.basename(name).startswith("test_")]
+SUITES = ["api", "cli", "amqp", "sqs", "crash", "pubsub", "servicebus", "matrix", "conformance", "openapi", "libraries"]
+SOURCE_SUITES = ["sources", *(f"sources/{name}" for name in ("kafka", "pubsub", "pulsar", "rabbitmq", "servicebus", "sqs"))]
+NOT_RERUN = {
+    "cluster": "the released tests depend on the timing of elections; test_cluster_data.py covers upgrades",
+    "demo": "a demo ships with its server; only the example workers are rerun",
+    "desk": "the web console ships with its server",
+    "docs": "the manual ships with its server",
+    "package": "it tests the build of today's tree",
+    "release": "this folder",
+}
+CLIENT = ["test_golden_path.py", "test_redrive.py", "test_work.py"]  # an operator's commands in an incident, and the worker
+COLLECTOR = "tests/lib/collector.py"
 
 
 @pytest.fixture
 def tree(release, tmp_path):
-    """Today's tree, whose test files are the project's own to replace, with the pages that the release's users have read."""
-    for entry in ROOT.iterdir():
-        if entry.name not in ("tests", "docs", ".git"):
-            (tmp_path / entry.name).symlink_to(entry)
-    (tmp_path / "docs").symlink_to(release / "docs")
-    shutil.copytree(ROOT / "tests", tmp_path / "tests", ignore=shutil.ignore_patterns("fuzz", "sim", "unit", "node_modules", "__pycache__"))
-    return tmp_path
+    return make_tree(release, tmp_path)
 
 
-def run(tree, files, nixie):
-    """The tests that failed, and all that was said. Old tests can't be taught to wait longer on a busy machine: what fails among
-    others is tried once more by itself."""
-    failed, output = run_once(tree, files, nixie, "-n", "4")
-    return run_once(tree, sorted(set(failed)), nixie) if failed else (failed, output)
-
-
-def run_once(tree, files, nixie, *options):
-    command = [sys.executable, "-m", "pytest", "-q", *options, "-p", "no:cacheprovider", "--tb=short", *files]
-    done = subprocess.run(command, cwd=tree, env={**os.environ, "NIXIE": str(nixie), "PYTHONDONTWRITEBYTECODE": "1"},
-                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-    assert re.search(r"^\d+ (passed|failed).* in [\d.]+s", done.stdout, re.MULTILINE), done.stdout[-4000:]
-    return re.findall(r"^(?:FAILED|ERROR) ([^\s\[]+)", done.stdout, re.MULTILINE), done.stdout
-
-
-def test_what_was_asked_of_a_release_holds(release, changed, tree):
-    reasons = {node for commit in releases_since(release.name) for node in corrected(commit)}
-    for node in corrected(release.name):
-        file, _, function = node.partition("::")
-        assert re.search(rf"^def {function}\(", (release / file).read_text(), re.MULTILINE), f"{CORRECTED.name}: no such test: {node}"
-    nodes = []
-    for name in changed:
-        today = tree / name
-        source = reworded(release / name, {"client", "server"})
+def restore_tests(release, tree, paths, old_base="", new_base=""):
+    """Writes released test files to the tree, and returns the tests that differ today. The bases are the code that they inherit."""
+    tests = []
+    for file in sorted(str(path.relative_to(release)) for path in paths):
+        source = released_source(release, file)
+        (tree / file).write_text(source)
         # A moved page is no change. The source that runs keeps the old address, because it reads the released manual.
-        with_moved_pages = reworded(release / name, {"client", "server", "manual"})
-        tests = changed_tests(with_moved_pages, today.read_text() if today.exists() else "")
-        nodes += [f"{name}::{test}" for test in tests if f"{name}::{test}" not in reasons]
-        today.write_text(source)
-    if not nodes:
+        old = old_base + reworded(source, ["manual"])
+        new = new_base + ((ROOT / file).read_text() if (ROOT / file).exists() else "")
+        if old != new:
+            tests += [f"{file}::{test}" for test in changed_tests(old, new)]
+    if not tests:
         pytest.skip("no test has changed since")
-    failed, output = run(tree, nodes, NIXIE)
-    assert failed == [], output[-20000:]
+    return tests
+
+
+def broker_tests(collector_source):
+    """The class of tests that several source suites inherit."""
+    return ast.unparse(definitions(collector_source)["QueueBrokerTests"][0]) + "\n"
+
+
+def test_no_suite_is_forgotten(release):
+    folders = {path.parent.relative_to(release / "tests") for path in release.glob("tests/**/test_*.py")}
+    assert {str(folder) for folder in folders if folder.parts[0] not in [*SUITES, *NOT_RERUN]} <= set(SOURCE_SUITES)
+
+
+def test_every_exemption_applies(release):
+    for file in {patch.file for patch in patches_of(release)}:
+        ast.parse(released_source(release, file))
+
+
+def test_released_tests_pass(release, tree):
+    paths = [path for suite in SUITES for path in release.glob(f"tests/{suite}/**/test_*.py")]
+    assert_pass(tree, restore_tests(release, tree, paths), workers=4)
+
+
+@pytest.mark.parametrize("suite", SOURCE_SUITES)
+@pytest.mark.parametrize("release", releases_since("d9e4408e"), indirect=True)
+def test_released_source_tests_pass(release, tree, suite):
+    collector = (tree / COLLECTOR).read_text()
+    old_base, new_base = broker_tests(released_source(release, COLLECTOR)), broker_tests(collector)
+    (tree / COLLECTOR).write_text(collector + old_base)
+    tests = restore_tests(release, tree, release.glob(f"tests/{suite}/test_*.py"), old_base, new_base)
+    assert_pass(tree, tests, workers=0)  # each worker would start its own broker
 
 
 def test_the_released_client_works_with_this_server(release, tree):
@@ -100,7 +83,12 @@ def test_the_released_client_works_with_this_server(release, tree):
     program.write_text(f'#!/bin/sh\ncase $1 in serve | log) exec "{NIXIE}" "$@" ;; esac\nexec "{release}/build/nixie" "$@"\n')
     program.chmod(0o755)
     files = [f"tests/cli/{name}" for name in CLIENT]
-    for name in files:
-        (tree / name).write_text(reworded(release / name, {"server"}))
-    failed, output = run(tree, files, program)
-    assert failed == [], output[-20000:]
+    for file in files:
+        (tree / file).write_text(released_source(release, file, ["server"]))
+    assert_pass(tree, files, workers=4, nixie=program)
+
+
+def test_the_released_example_workers_work_with_this_server(release, tree):
+    file = "tests/demo/test_examples.py"
+    (tree / file).write_text(released_source(release, file))
+    assert_pass(tree, [file], workers=0)

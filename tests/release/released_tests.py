@@ -1,0 +1,64 @@
+"""Runs the tests of a release in a temporary tree, with today's fixtures and tests/lib."""
+import os
+import re
+import shutil
+import subprocess
+import sys
+
+import pytest
+
+from lib.server import NIXIE, ROOT
+
+from . import exemptions
+from .conftest import VERSIONS
+
+HERE = ROOT / "tests/release"
+PATCHES = exemptions.parse((HERE / "exemptions.txt").read_text())
+REWORDED = [line.split("\t") for line in (HERE / "reworded.tsv").read_text().splitlines() if not line.startswith("#")]
+
+
+def patches_of(release):
+    return [patch for patch in PATCHES if VERSIONS[release.name] in patch.releases]
+
+
+def reworded(source, programs):
+    for program, old, new in sorted(REWORDED, key=lambda row: -len(row[1])):
+        if program in programs:
+            source = source.replace(old, new)
+    return source
+
+
+def released_source(release, file, programs=("client", "server")):
+    """Returns a released file with the rewordings and exemptions for the current version of the given programs."""
+    source = reworded((release / file).read_text(), programs)
+    for patch in patches_of(release):
+        if patch.file == file and patch.program in programs:
+            source = patch.apply(source)
+    return source
+
+
+def make_tree(release, folder, clients=ROOT / "clients"):
+    """Mirrors today's tree, with the release's manual and examples, and a writable tests/. `released` links to the release's tree."""
+    links = {entry.name: entry for entry in ROOT.iterdir() if entry.name not in ("tests", ".git")}
+    links |= {"docs": release / "docs", "examples": release / "examples", "clients": clients, "released": release}
+    for name, target in links.items():
+        (folder / name).symlink_to(target)
+    unused = shutil.ignore_patterns("fuzz", "sim", "unit", "node_modules", "__pycache__")
+    for root in (release, ROOT):  # released tests may need files that have since been removed
+        shutil.copytree(root / "tests", folder / "tests", ignore=unused, dirs_exist_ok=True)
+    return folder
+
+
+def assert_pass(tree, tests, workers, nixie=NIXIE):
+    """Released tests cannot be made to wait longer on a busy machine, so those that fail get a second run in a single process."""
+    def run(*arguments):
+        return subprocess.run([sys.executable, "-m", "pytest", "-q", "--tb=short", *arguments], cwd=tree, text=True,
+                              env={**os.environ, "NIXIE": str(nixie), "PYTHONDONTWRITEBYTECODE": "1"},
+                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+
+    done = run("-n", str(workers), *tests)
+    print(done.stdout)
+    failed = set(re.findall(r"^(?:FAILED|ERROR) (tests/[^\s\[]+)", done.stdout, re.MULTILINE))
+    if done.returncode == pytest.ExitCode.TESTS_FAILED and failed and all("::" in test for test in failed):
+        done = run(*sorted(failed))
+    assert done.returncode == 0 and re.search(r"^\d+ passed", done.stdout, re.MULTILINE), done.stdout[-20000:]
