@@ -20,6 +20,7 @@ class Adapter(abc.ABC):
     dead_letter_queue = None  # the Nixie queue to which they move, if any
     is_attached = False  # another broker delivers the messages, and Nixie collects the dead letters
     server_flags = ()
+    requirements, variant = None, ""  # the folder in tests/ whose requirements{variant}.txt pins the consumer's Python packages
     retry_seconds = 2  # from a message's first failure to its last
     restart_seconds = 2  # downtime of a slow restart; longer than a source's observation period
     patience_seconds = 30  # a wait fails after this long without an attempt at one of the incident's orders
@@ -27,6 +28,12 @@ class Adapter(abc.ABC):
     def __init__(self, drill):
         self.drill = drill
         self.variables = {}  # added to the consumer's environment
+
+    @classmethod
+    def install(cls):
+        """Downloads and compiles the consumer's dependencies, unless they are up to date."""
+        if cls.requirements:
+            sdk.python(ROOT / "tests" / cls.requirements, variant=cls.variant)
 
     @abc.abstractmethod
     def set_up(self):
@@ -65,10 +72,9 @@ class Adapter(abc.ABC):
         assert done.returncode == 0 or ATTEMPT_TIME_LIMIT in done.stderr, done.stderr
         self.drill.expect("time-limit-exists", done.returncode == 0, done.stderr)
 
-
-def python(program, requirements=None, variant=""):
-    """Returns the command for a program that imports `nixie`, `shop` and the packages pinned in a folder of tests/."""
-    paths = [PROGRAMS, ROOT / "clients/python"]
-    if requirements:
-        paths.append(sdk.python(ROOT / "tests" / requirements, variant=variant)[1].removeprefix("PYTHONPATH="))
-    return ["env", "PYTHONPATH=" + ":".join(map(str, paths)), sys.executable, PROGRAMS / program]
+    def python(self, program):
+        """Returns the command for a program that imports `nixie` and the pinned packages."""
+        paths = [ROOT / "clients/python"]
+        if self.requirements:
+            paths.append(ROOT / "tests" / self.requirements / f"build{self.variant}")
+        return ["env", "PYTHONPATH=" + ":".join(map(str, paths)), sys.executable, PROGRAMS / program]

@@ -1,4 +1,5 @@
 """The cells of the table. A cell is named CONSUMER-ROW, such as celery-03."""
+import importlib
 import pathlib
 
 ALL_ROWS, ATTACHED_ROWS = range(1, 11), range(4, 9)
@@ -20,6 +21,10 @@ CONSUMERS = {
 CELLS = {f"{consumer}-{row:02}": (consumer, row) for row in ALL_ROWS for consumer, (_, rows) in CONSUMERS.items() if row in rows}
 QUICK = {"celery-01", "celery-02", "python-03", "python-04", "python-05", "pika-06", "python-07", "typescript-08", "boto3-09",
          "servicebus-10"}
+
+
+def adapter_class(consumer):
+    return importlib.import_module(f"incidents.{CONSUMERS[consumer][0]}").Consumer
 
 
 def parse_failing(text):

@@ -18,8 +18,8 @@ SET_UP_PATIENCE_SECONDS = 120
 
 
 class Drill:
-    def __init__(self, adapter_class, folder, stack, request, has_false_clock):
-        self.folder, self.stack, self.request = folder, stack, request
+    def __init__(self, adapter_class, folder, stack, has_false_clock):
+        self.folder, self.stack = folder, stack
         self.worker, self.starts = None, 0
         self.orders = set()  # the incident's orders, without the background traffic
         self.publishing, self.traffic_ended = threading.Lock(), threading.Event()

@@ -1,7 +1,7 @@
 """boto3 as in docs/workers/boto3.md, on a queue with a redrive policy."""
 import json
 
-from incidents.adapter import Adapter, python
+from incidents.adapter import Adapter
 from lib import sqs
 from lib.python_library import AWS
 
@@ -19,7 +19,7 @@ class Consumer(Adapter):
         self.variables.update(AWS, QUEUE_URL=self.url)
 
     def command(self):
-        return python("boto3_worker.py")
+        return self.python("boto3_worker.py")
 
     def publish(self, orders, key):
         entries = [{"Id": order["id"], "MessageBody": json.dumps(order), **({"MessageGroupId": key} if key else {})} for order in orders]

@@ -1,10 +1,11 @@
 """Celery with the hook and its own retries, as in docs/workers/celery.md."""
 import celery
 
-from incidents.adapter import Adapter, python
+from incidents.adapter import Adapter
 
 
 class Consumer(Adapter):
+    requirements = "libraries/python/celery"
     queue = "celery"
     options = ()
 
@@ -15,7 +16,7 @@ class Consumer(Adapter):
         self.app.amqp.queues[self.queue](self.connection).declare()
 
     def command(self):
-        return [*python("celery_worker.py", "libraries/python/celery"), *self.options]
+        return [*self.python("celery_worker.py"), *self.options]
 
     def publish(self, orders, key):
         for order in orders:

@@ -3,7 +3,7 @@ import json
 
 import pika
 
-from incidents.adapter import Adapter, python
+from incidents.adapter import Adapter
 
 
 def route_to(queue):
@@ -25,7 +25,7 @@ class Consumer(Adapter):
         self.channel.tx_select()
 
     def command(self):
-        return python("pika_worker.py")
+        return self.python("pika_worker.py")
 
     def publish(self, orders, key):
         for order in orders:

@@ -3,13 +3,14 @@ import base64
 import contextlib
 import json
 
-from incidents.adapter import Adapter, python
+from incidents.adapter import Adapter
 from lib.client import Client
 
 TOPICS = "projects/shop/topics/"
 
 
 class Consumer(Adapter):
+    requirements = "pubsub/clients/python"
     queue = "//shop/billing"
     dead_letter_queue = "//shop/dead"
 
@@ -27,7 +28,7 @@ class Consumer(Adapter):
         assert reply.status == 200, reply
 
     def command(self):
-        return python("pubsub_worker.py", "pubsub/clients/python")
+        return self.python("pubsub_worker.py")
 
     def publish(self, orders, key):
         self.call("POST", "topics/orders:publish",

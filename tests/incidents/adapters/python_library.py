@@ -2,7 +2,7 @@
 import contextlib
 import json
 
-from incidents.adapter import Adapter, python
+from incidents.adapter import Adapter
 from lib.client import Client
 
 
@@ -12,7 +12,7 @@ class Consumer(Adapter):
         self.client = self.drill.stack.enter_context(contextlib.closing(Client(self.drill.server)))
 
     def command(self):
-        return python("library_worker.py")
+        return self.python("library_worker.py")
 
     def publish(self, orders, key):
         self.client.queue(self.queue).batch([{"payload": json.dumps(order), **({"key": key} if key else {})} for order in orders])

@@ -1,11 +1,12 @@
 """The Service Bus SDK, as in docs/workers/servicebus-sdk.md."""
 import json
 
-from incidents.adapter import Adapter, python
+from incidents.adapter import Adapter
 from lib import servicebus
 
 
 class Consumer(Adapter):
+    requirements, variant = "servicebus/clients/python", "-7.15"
     server_flags = ("--servicebus-key", "Root:secret")
 
     def set_up(self):
@@ -16,7 +17,7 @@ class Consumer(Adapter):
         self.sender = self.drill.stack.enter_context(servicebus.Connection(server, "Root", "secret")).sender(self.queue)
 
     def command(self):
-        return python("servicebus_worker.py", "servicebus/clients/python", "-7.15")
+        return self.python("servicebus_worker.py")
 
     def publish(self, orders, key):
         self.sender.send(*(servicebus.message(json.dumps(order).encode(), id=order["id"], group_id=key) for order in orders))

@@ -10,14 +10,15 @@ LIBRARY = ROOT / "clients/typescript"
 
 
 def compile_library():
-    """Compiles the library if a source has changed, and returns its main module."""
+    """Compiles the library if a source has changed."""
     newest, main = max(LIBRARY.glob("src/**/*.ts"), key=lambda path: path.stat().st_mtime), LIBRARY / "build/esm/index.js"
     install(newest, main, modules(LIBRARY) / "tsc", "--noCheck", "--project", LIBRARY)
-    return main
 
 
 class Consumer(python_library.Consumer):
-    def command(self):
-        node = sdk.need("node")
+    @classmethod
+    def install(cls):
         compile_library()
-        return [node, PROGRAMS / "library_worker.mjs"]
+
+    def command(self):
+        return [sdk.need("node"), PROGRAMS / "library_worker.mjs"]
