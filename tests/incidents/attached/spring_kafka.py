@@ -6,23 +6,29 @@ import pathlib
 from confluent_kafka import Producer
 
 from incidents.attached.source import SourceAdapter
-from lib import java
-from lib.kafka import JAVA
-from lib.kafka_client import TIMEOUT, KafkaClient, single_broker
+from lib import kafka
+from lib.kafka_client import CACHE, TIMEOUT, VERSION, KafkaClient, single_broker
+from lib.packages import install
 from lib.server import NIXIE, ROOT
 
 PROGRAM = pathlib.Path(__file__).resolve().with_name("Shop.java")
+CLASSES, SPRING = PROGRAM.with_name("build"), ROOT / "tests/sources/kafka/spring"
+CLASSPATH = f"{CLASSES}:{SPRING}/build/*"
 TOPIC, DEAD_LETTER_TOPIC, GROUP, PARTITIONS = "orders", "orders-dlt", "billing", 8
 
 
 class Consumer(SourceAdapter):
     is_guarded = False
 
+    @classmethod
+    def install(cls):
+        kafka.install(CACHE, VERSION)
+        install(SPRING / "pom.xml", SPRING / "build", "mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=build")
+        install(PROGRAM, CLASSES / "Shop.class",
+                "javac", "-proc:none", "-Xlint:all,-path,-classfile", "-Werror", "-cp", CLASSPATH, "-d", CLASSES, PROGRAM)
+
     def set_up(self):
-        folder = self.drill.folder
-        self.classpath = java.compile_folder(ROOT / "tests/sources/kafka/spring", folder / "classes",
-                                             "-Xlint:all,-path,-classfile", "-Werror", PROGRAM)
-        self.kafka = KafkaClient(self.drill.stack.enter_context(single_broker(folder / "kafka")).bootstrap)
+        self.kafka = KafkaClient(self.drill.stack.enter_context(single_broker(self.drill.folder / "kafka")).bootstrap)
         for topic in TOPIC, DEAD_LETTER_TOPIC:
             self.kafka.create_topic(topic, PARTITIONS)
         self.producer, self.partitions = Producer(self.kafka.config), itertools.cycle(range(PARTITIONS))
@@ -34,7 +40,7 @@ class Consumer(SourceAdapter):
         self.patience_seconds = 120  # between two attempts, the guard backs off, waits for an empty group and starts a JVM
 
     def command(self):
-        shop = [*JAVA, "-cp", self.classpath, f"-Dbrokers={self.kafka.bootstrap}"]
+        shop = [*kafka.JAVA, "-cp", CLASSPATH, f"-Dbrokers={self.kafka.bootstrap}"]
         if not self.is_guarded:
             return [*shop, f"-Dtopic={TOPIC}", f"-Dgroup={GROUP}", "-Dthreads=1", "Shop"]
         return [NIXIE, "--server", self.drill.url, "guard", self.queue, "--topic", TOPIC, "--group", GROUP, "--from-beginning",

@@ -17,11 +17,16 @@ PROGRAM = pathlib.Path(__file__).resolve().with_name("sqs_worker.mjs")
 
 
 class Consumer(SourceAdapter):
+    @classmethod
+    def install(cls):
+        compile_library()
+        cls.modules, cls.jars = modules(ROOT / "tests/libraries/typescript").parent, elasticmq_jars()
+
     def start_elasticmq(self):
         folder, (port,) = self.drill.folder / "elasticmq", free_ports(1)
         folder.mkdir()
         command = ["setpriv", "--pdeathsig", "KILL", *JAVA, "-Drest-sqs.bind-hostname=127.0.0.1", f"-Drest-sqs.bind-port={port}",
-                   "-Drest-stats.enabled=false", "-Dgenerate-node-address=true", "-cp", f"{elasticmq_jars()}/*", "org.elasticmq.server.Main"]
+                   "-Drest-stats.enabled=false", "-Dgenerate-node-address=true", "-cp", f"{self.jars}/*", "org.elasticmq.server.Main"]
         server = self.drill.stack.enter_context(sdk.running(command, folder, {}))
         server.until(lambda: "started in" in server.output.read_text(), lambda: "ElasticMQ did not start")
         return types.SimpleNamespace(port=port)
@@ -33,12 +38,11 @@ class Consumer(SourceAdapter):
         policy = {"deadLetterTargetArn": broker.attributes(broker.dlq)["QueueArn"], "maxReceiveCount": 3}
         broker.declare(self.queue, VisibilityTimeout="1", RedrivePolicy=json.dumps(policy))
         self.variables.update(AWS, AWS_REGION="us-east-1", AWS_ENDPOINT_URL=f"http://127.0.0.1:{server.port}",
-                              QUEUE_URL=broker.urls[self.queue], NODE_PATH=modules(ROOT / "tests/libraries/typescript").parent)
+                              QUEUE_URL=broker.urls[self.queue], NODE_PATH=self.modules)
         (self.secrets / "aws").write_text(credentials())
         self.add_source(broker.url, "--dead", broker.dlq, "--option", "credentials=aws")
 
     def command(self):
-        compile_library()
         return [sdk.need("node"), PROGRAM]
 
     def publish(self, orders, key):
