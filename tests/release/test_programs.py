@@ -14,7 +14,7 @@ from .conftest import releases_since
 from .released_tests import assert_pass, make_tree, patches_of, released_source, reworded
 
 SUITES = ["api", "cli", "amqp", "sqs", "crash", "pubsub", "servicebus", "matrix", "conformance", "openapi", "libraries"]
-SOURCE_SUITES = ["sources", *(f"sources/{name}" for name in ("kafka", "pubsub", "pulsar", "rabbitmq", "servicebus", "sqs"))]
+SOURCE_SUITES = sorted({str(path.parent.relative_to(ROOT / "tests")) for path in ROOT.glob("tests/sources/**/test_*.py")})
 NOT_RERUN = {
     "cluster": "the released tests depend on the timing of elections; test_cluster_data.py covers upgrades",
     "demo": "a demo ships with its server; only the example workers are rerun",
