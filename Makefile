@@ -4,6 +4,7 @@
 #   make run       builds, starts the server on ./data
 #   make test      the quick suite; the last line is "N passed, N failed"
 #   make test-all  every test: also sanitizers, linters, fuzzing, a browser, Kafka, packaging and third-party clients
+#   make drills    ten incidents with real consumers; the last line is "N of M cells pass"
 #   make conformance  all RabbitMQ clients; PEER=rabbitmq runs them against rabbitmq-server
 #   make test-clients  the slow RabbitMQ and Amazon SQS clients
 #   make test-cluster  three nodes on a Kafka cluster for ten minutes, while nodes and brokers are killed and frozen
@@ -35,8 +36,8 @@ FUZZ_SECONDS ?= 60
 ADDRESS ?= 127.0.0.1:8072
 DATA ?= data
 
-.PHONY: all program run test test-all conformance test-clients test-cluster demo demo-outage bench lint sim fuzz asan tsan without-amqp fuzz-build \
-	demo-kafka docs format deb install uninstall clean
+.PHONY: all program run test test-all drills conformance test-clients test-cluster demo demo-outage bench lint sim fuzz asan tsan without-amqp fuzz-build \
+	asan-quick demo-kafka docs format deb install uninstall clean
 # One verb after the other: what builds has all cores.
 .NOTPARALLEL:
 
@@ -56,13 +57,16 @@ test: needs-quick
 test-all: needs-conformance
 	@scripts/test
 
+drills: needs-conformance program
+	@tests/incidents/run
+
 conformance: needs-conformance $(if $(filter rabbitmq,$(PEER)),,all)
 	@PEER=$(or $(PEER),nixie) scripts/test amqp clients
 
 test-clients: needs-conformance all
 	@scripts/test clients
 
-test-cluster: needs-test program
+test-cluster: needs-test all
 	@CLUSTER_SECONDS=$(or $(CLUSTER_SECONDS),600) scripts/test cluster
 
 demo: needs-demo program
@@ -93,6 +97,9 @@ fuzz: fuzz-build
 asan: build-asan/build.ninja
 	@$(NINJA) -C build-asan
 
+asan-quick: build-asan-quick/build.ninja
+	@$(NINJA) -C build-asan-quick nixie fuzz-targets
+
 tsan: build-tsan/build.ninja
 	@$(NINJA) -C build-tsan nixie
 
@@ -102,12 +109,13 @@ without-amqp: build-without-amqp/build.ninja
 fuzz-build: build-fuzz/build.ninja
 	@$(NINJA) -C build-fuzz
 
-NEEDS = $(addprefix needs-,build deb docs lint fuzz demo demo-kafka quick test conformance)
+NEEDS = $(addprefix needs-,build asan deb docs lint fuzz demo demo-kafka quick test conformance)
 .PHONY: $(NEEDS)
 $(NEEDS): needs-%:
 	@scripts/setup $*
 
-build/build.ninja build-asan/build.ninja build-tsan/build.ninja build-without-amqp/build.ninja: | needs-build
+build/build.ninja build-tsan/build.ninja build-without-amqp/build.ninja: | needs-build
+build-asan/build.ninja build-asan-quick/build.ninja: | needs-asan
 build-fuzz/build.ninja: | needs-fuzz
 
 build/build.ninja:
@@ -115,6 +123,10 @@ build/build.ninja:
 
 build-asan/build.ninja:
 	@$(MESON) setup $(FOR_TESTS) -Db_sanitize=address,undefined build-asan
+
+# For the gate's short sample, where optimization costs more time than it saves.
+build-asan-quick/build.ninja:
+	@$(MESON) setup $(FOR_TESTS) -Doptimization=0 -Db_sanitize=address,undefined build-asan-quick
 
 build-without-amqp/build.ninja:
 	@$(MESON) setup $(FOR_TESTS) -Doptimization=0 -Damqp=false build-without-amqp
@@ -139,4 +151,4 @@ uninstall: build/build.ninja
 	@scripts/install --remove "$(PREFIX)" "$(DESTDIR)"
 
 clean:
-	rm -rf build build-asan build-tsan build-without-amqp build-fuzz build-lint build-deb build-docs
+	rm -rf build build-asan build-asan-quick build-tsan build-without-amqp build-fuzz build-lint build-deb build-docs

@@ -1,0 +1,63 @@
+"""The scheduling and the measurements of scripts/test."""
+import runpy
+import sys
+import time
+
+import pytest
+
+from lib.server import ROOT
+
+
+@pytest.fixture
+def runner():
+    """The script's global names."""
+    return runpy.run_path(str(ROOT / "scripts/test"))["main"].__globals__
+
+
+def events_of(runner, monkeypatch, *arguments, failing=None):
+    """Runs the script with empty layers. Returns each layer's name at its start and at its end."""
+    events = []
+
+    def run_layer(layer):
+        events.append(layer.__name__)
+        time.sleep(0.01)  # lets another layer start, if the script allows that
+        events.append(layer.__name__)
+        return runner["Result"](passed=1, failed=int(layer.__name__ == failing))
+
+    runner["run_layer"] = run_layer
+    monkeypatch.setattr(sys, "argv", ["test", *arguments])
+    assert runner["main"]() == (failing is not None)
+    return events
+
+
+def test_the_gate_builds_and_lints_before_any_test(runner, monkeypatch):
+    events = events_of(runner, monkeypatch, "gate")
+    assert events[:6:2] == events[1:6:2] == ["build_asan_quick", "build_quick_drills", "quick_lint"]
+    assert set(events[4:]) == {layer.__name__ for layer in runner["GATE"]}
+
+
+def test_a_full_run_has_every_layer_of_the_gate(runner, monkeypatch):
+    full = set(events_of(runner, monkeypatch))
+    supersets = {"stored_data": "release", "corpora": "fuzz", "build_asan_quick": "build_asan", "build_quick_drills": "drills"}
+    gate = {supersets.get(name, name.removeprefix("quick_")) for name in events_of(runner, monkeypatch, "gate")}
+    assert gate < full
+
+
+def test_a_failed_build_ends_the_run(runner, monkeypatch):
+    assert set(events_of(runner, monkeypatch, "gate", failing="build_asan_quick")) == {"build_asan_quick"}
+
+
+def test_a_failed_linter_does_not_hide_the_tests(runner, monkeypatch):
+    assert "api" in events_of(runner, monkeypatch, "gate", failing="quick_lint")
+
+
+def test_processor_time_includes_descendants(runner):
+    work = "import time\nwhile time.process_time() < 0.2: pass"
+    result, _ = runner["totals"]("/bin/sh", "-c", f"{sys.executable} -c '{work}'; echo 1 passed, 0 failed")()
+    assert result.passed == 1 and result.cpu_seconds >= 0.2
+
+
+def test_a_step_that_hangs_fails(runner):
+    runner["STEP_SECONDS_MAX"] = 0.1
+    result, output = runner["totals"]("/bin/sh", "-c", "echo 1 passed, 0 failed; sleep 60")()
+    assert result.failed == 1 and "killed after" in output
