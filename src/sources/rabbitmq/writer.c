@@ -27,39 +27,26 @@ struct writer {
     struct rabbit_route routes[ROUND_MAX];
     struct publication in_flight[ROUND_MAX];
     size_t count, unconfirmed;
-    bool may_be_wait_queue; /* the queue of this round */
-    bool has_return;        /* from the broker, in this round */
-    uint16_t close_code;    /* with which the broker closed the channel in this round, or 0 */
+    struct rabbit_topology topology; /* loaded on demand, while a round is written */
+    bool has_return;                 /* from the broker, in this round */
+    uint16_t close_code; /* with which the broker closed the channel in this round, or 0 */
 };
 
 static void refuse(struct source_delivery *d, const char *error) {
     source_delivery_settle(d, SOURCE_REFUSED, span_str(error));
 }
 
-/* A wait queue passes a message on by its key. With its own name as the key, RabbitMQ drops it as a cycle. */
-static bool is_unsafe_in_wait_queue(const struct source_delivery *d,
+/* A letter that expired in the queue may expire again, and RabbitMQ drops it if the new key has no dead-letter route. */
+static bool may_expire_with_new_key(const struct source_delivery *d,
                                     const struct rabbit_route *route) {
     return route->path == RABBIT_NEW_KEY && !d->is_return &&
            rabbit_expired_in(&d->record, d->topic);
 }
 
-/* A consumer rules out that loss, and so does a dead-letter route to this source for the new key. Asks the broker only if a
- * message of the round depends on the answer. */
-static bool detect_wait_queue(struct writer *w, const struct source_delivery *d, size_t count) {
-    w->may_be_wait_queue = false;
-    for (size_t i = 0; i < count; i++)
-        w->may_be_wait_queue |= is_unsafe_in_wait_queue(&d[i], &w->routes[i]);
-    if (!w->may_be_wait_queue)
-        return true;
-    struct rabbit_request queue = rabbit_count_request(d->topic);
-    if (!rabbit_requests_run(w->client, &queue, 1))
-        return false;
-    struct rabbit_topology topology = {0};
-    if (queue.consumers > 0 || (rabbit_topology_load(&topology, w->client) &&
-                                rabbit_topology_trace(&topology, d->topic, d->topic).is_collected))
-        w->may_be_wait_queue = false;
-    rabbit_topology_release(&topology);
-    return true;
+/* Whether the management API shows a dead-letter route to this source, with the queue's name as the key. */
+static bool is_new_key_collected(struct writer *w, struct span queue) {
+    return rabbit_topology_load(&w->topology, w->client) &&
+           rabbit_topology_trace(&w->topology, queue, queue).is_collected;
 }
 
 static void write_message(struct writer *w, struct source_delivery *d,
@@ -69,7 +56,7 @@ static void write_message(struct writer *w, struct source_delivery *d,
         refuse(d, "the queue does not exist");
         return;
     }
-    if (w->may_be_wait_queue && is_unsafe_in_wait_queue(d, route)) {
+    if (may_expire_with_new_key(d, route) && !is_new_key_collected(w, d->topic)) {
         refuse(
             d,
             "the message expired in this queue, and could be lost there with another routing key; "
@@ -171,6 +158,7 @@ static bool publish(struct writer *w, struct source_delivery *d, const struct ra
     w->has_return = false;
     for (size_t i = 0; i < count; i++)
         write_message(w, &d[i], &routes[i]);
+    rabbit_topology_release(&w->topology);
     const bool ok = await_confirms(w);
     if (!ok || !w->has_channel)
         settle_after_close(w);
@@ -215,7 +203,7 @@ bool rabbit_writer_send(void *writer, struct source_delivery *deliveries, size_t
     }
     if (!rabbit_require_token(w->client) ||
         !rabbit_router_choose(&w->router, queue, w->routes, n) ||
-        !detect_wait_queue(w, deliveries, n) || !publish(w, deliveries, w->routes, n))
+        !publish(w, deliveries, w->routes, n))
         return false;
     if (w->close_code == 0 || w->close_code == CODE_NOT_FOUND)
         return true;

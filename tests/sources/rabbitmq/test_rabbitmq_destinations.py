@@ -100,13 +100,8 @@ def test_a_letter_is_not_sent_to_a_wait_queue_with_a_changed_key(nixie, broker):
     assert broker.take(broker.work, 1) == ["a"]
 
 
-@pytest.mark.parametrize("evidence", ["consumer", "dead-letter route"])
-def test_an_expired_letter_returns_to_its_work_queue_with_a_changed_key(nixie, broker, evidence):
+def test_an_expired_letter_returns_to_its_work_queue_with_a_changed_key(nixie, broker):
     queue = broker.declare(broker.work + "-audit", broker.dlq, message_ttl=600000)
-    if evidence == "consumer":
-        del broker.options["management-url"]
-        broker.put(queue, ["held"])
-        add_idle_consumer(broker, queue)
     broker.put(broker.dlq, ["a"], headers={"x-death": [death(queue, broker.work, "expired")]})
     nixie.collect(1)
     path = f"/redrives/{nixie.redrive()['id']}"
@@ -115,12 +110,15 @@ def test_an_expired_letter_returns_to_its_work_queue_with_a_changed_key(nixie, b
     assert broker.take(queue, 1) == ["a"] and broker.depth(broker.work) == 0
 
 
-def test_an_expired_letter_is_refused_if_its_changed_key_has_no_route(nixie, broker):
+@pytest.mark.parametrize("has_consumer", [False, True])
+def test_an_expired_letter_is_refused_if_its_changed_key_has_no_route(nixie, broker, has_consumer):
     queue = broker.declare(broker.work + "-audit", message_ttl=100, dead_letter_exchange="amq.topic")
     broker.channel.queue_bind(broker.dlq, "amq.topic", broker.work)
     broker.channel.queue_bind(queue, "amq.direct", broker.work)
     broker.put(broker.work, ["a"], "amq.direct")
     nixie.collect(1)
+    if has_consumer:  # a slow consumer does not prevent the next expiry
+        broker.connection.channel().basic_consume(queue, lambda *_: None)
     path = f"/redrives/{nixie.redrive()['id']}"
     eventually(lambda: nixie.call("GET", path)["skipped_by"] == {"refused": 1})
 
