@@ -1,9 +1,6 @@
 """The interface between the incidents and one kind of consumer."""
 import abc
-import contextlib
-import os
 import pathlib
-import signal
 import sys
 
 from lib import sdk
@@ -47,16 +44,9 @@ class Adapter(abc.ABC):
     def publish(self, orders, key):
         """Sends each order as JSON, with the ordering key unless it is None. Calls come from two threads, but never overlap."""
 
-    @contextlib.contextmanager
     def running(self, folder, variables):
-        """Yields the consumer as an sdk.Worker, and kills its process group afterwards."""
-        command = self.command()
-        with sdk.running(["setsid", *command], folder, {**variables, **self.variables}) as worker:
-            try:
-                yield worker
-            finally:
-                with contextlib.suppress(ProcessLookupError):
-                    os.killpg(worker.process.pid, signal.SIGKILL)
+        """Returns a context manager that yields the consumer as an sdk.Worker."""
+        return sdk.running_group(self.command(), folder, {**variables, **self.variables})
 
     def redrive_queue(self):
         """Returns the queue that the operator names in a redrive."""

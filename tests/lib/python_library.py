@@ -1,9 +1,6 @@
 """Installs clients/python from a wheel, and runs the programs of its guides."""
-import contextlib
-import os
 import re
 import shutil
-import signal
 import subprocess
 import sys
 
@@ -44,19 +41,13 @@ def samples(page):
     return re.findall(r"^```python\n(.*?)^```$", (ROOT / "docs/workers" / page).read_text(), re.MULTILINE | re.DOTALL)
 
 
-@contextlib.contextmanager
 def running(source, folder, paths, server, **variables):
     """Runs the source in a new folder beside shop.py, and yields an sdk.Worker. The program and its children end with the block."""
     folder.mkdir(exist_ok=True)
     (folder / "shop.py").write_text(SHOP)
     (folder / "main.py").write_text(source)
     variables = {"PYTHONPATH": ":".join(map(str, paths)), "NIXIE_SERVER": f"http://127.0.0.1:{server.port}", **variables}
-    with sdk.running(["setsid", sys.executable, "main.py"], folder, variables) as worker:
-        try:
-            yield worker
-        finally:
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(worker.process.pid, signal.SIGKILL)
+    return sdk.running_group([sys.executable, "main.py"], folder, variables)
 
 
 def causes(queue):

@@ -7,6 +7,7 @@ import http.server
 import os
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import threading
@@ -119,3 +120,14 @@ def running(command, folder, variables):
     finally:
         process.kill()
         process.wait()
+
+
+@contextlib.contextmanager
+def running_group(command, folder, variables):
+    """Like running(), but also kills the program's children."""
+    with running(["setsid", *command], folder, variables) as worker:
+        try:
+            yield worker
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(worker.process.pid, signal.SIGKILL)
