@@ -17,7 +17,7 @@ static int64_t expiry_under(const struct queue *q, const struct message_image *m
 static int64_t updated_expiry(struct engine *e, const struct slot *s, const struct message_image *m,
                               int64_t old_ttl_ms, int64_t ttl_ms) {
     const struct queue *q = queue_at(&e->st, s->queue);
-    bool is_redriven = m->letter.redrive_count > 0;
+    bool is_redriven = s->is_resent;
     /* Dead letters that moved here have no retention, nor have redriven messages before their first delivery. */
     if (ttl_ms == old_ttl_ms || m->reason != REASON_NONE || (is_redriven && !m->expires_at))
         return m->expires_at;
@@ -174,7 +174,7 @@ static enum err keep_letter(struct engine *e, const struct slot *s, int64_t now)
         copies_release(e, s, now, LOG_USE_SETTLE, LOG_STATE_ROOM) != OK)
         return ERR_DISK_FULL;
     struct record_state r = change_of(e, s, now, EVENT_NONE);
-    r.image.state = STATE_DEAD;
+    message_transition(e, &r, ON_WITHDRAW);
     r.image.is_retry = true; /* for letter_is_moved */
     r.image.is_alone = r.image.in_company = r.image.is_deferred = false;
     r.image.next_at = 0;

@@ -55,13 +55,11 @@ static void hand_out_again(struct engine *e, const struct slot *s, int64_t now, 
                            const struct claim *claim, bool in_company) {
     int64_t expires_at = expiry_of(e, s, now);
     struct record_state r = change_of(e, s, now, EVENT_CLAIMED);
+    message_transition(e, &r, ON_CLAIM);
     r.image.expires_at = expires_at;
-    r.image.state = STATE_PROCESSING;
     r.image.next_at = lease_ms < 0 ? 0 : now + lease_ms;
     r.image.is_retry = false;
     r.image.in_company = in_company;
-    if (r.image.letter.job_part == JOB_PART_REMAINING)
-        r.image.letter.job_part = JOB_PART_NONE; /* the worker was first */
     if (r.image.deliveries < LIMIT_DELIVERIES)
         r.image.deliveries++;
     r.event.attempt = r.image.deliveries;

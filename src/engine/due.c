@@ -2,6 +2,7 @@
  * on their way out, jobs. */
 #include "engine/backlog.h"
 #include "engine/dead_letters/deferred_moves.h"
+#include "engine/dead_letters/recall.h"
 #include "engine/dead_letters/vacate.h"
 #include "engine/guard.h"
 #include "engine/park.h"
@@ -30,6 +31,7 @@
 /* A letter that goes on is written anew, to each queue that it goes to: so many bytes are as much work as
  * a message that is only changed. */
 #define BYTES_A_MESSAGE 256
+#define HAND_BACK_WORK 10 /* in removals: it reads the history, and chooses a cause */
 
 static bool has_room(const struct engine *e, size_t bytes) {
     return log_has_room(e->log, LOG_USE_SETTLE, bytes);
@@ -150,12 +152,7 @@ static bool message_due(struct engine *e, uint32_t i, int64_t now) {
     } else if (s->state == STATE_PROCESSING) {
         end_lease(e, s, now);
     } else {
-        uint64_t id = s->id;
-        emit_gone(e, &(struct record_gone){.queue = queue_at(&e->st, s->queue)->number,
-                                           .cause = s->is_kept_copy ? GONE_KEPT_LONG_ENOUGH
-                                                                    : GONE_DISCARDED,
-                                           .count = 1,
-                                           .ids = &id});
+        message_remove(e, s, ON_RETENTION);
     }
     return true;
 }
@@ -179,25 +176,23 @@ static uint32_t trim_succeeded(struct engine *e, struct queue *q, int64_t now, u
     bool walks = over == 0 && q->trim_at <= now;
     if (walks && q->trim_after == 0)
         q->trim_next_at = TIME_NEVER;
-    uint32_t looked = 0, n = 0;
+    struct removal removal = {.trigger = ON_RETENTION};
+    uint32_t looked = 0;
     uint32_t i = set_after(st, q, SET_SUCCEEDED, 0, walks ? q->trim_after : 0);
-    for (; i && looked < most && (walks || n < over); looked++) {
+    for (; i && looked < most && (walks || looked < over); looked++) {
         const struct slot *s = slot_at(st, i);
         int64_t over_at = retention_is_held(st, (int64_t)s->updated_at)
                               ? TIME_NEVER
                               : (int64_t)s->updated_at + p->keep_succeeded_ms;
         if (!walks || over_at <= now)
-            e->ids[n++] = s->id;
+            removal_add(e, &removal, s);
         else if (over_at < q->trim_next_at)
             q->trim_next_at = over_at;
         if (walks)
             q->trim_after = slot_arrival(st, s);
         i = set_after(st, q, SET_SUCCEEDED, 0, slot_arrival(st, s));
     }
-    if (n > 0)
-        emit_gone(
-            e, &(struct record_gone){
-                   .queue = q->number, .cause = GONE_KEPT_LONG_ENOUGH, .count = n, .ids = e->ids});
+    removal_finish(e, &removal);
     if (walks && !i) {
         q->trim_at = q->sets[SET_SUCCEEDED] ? next_walk(q, now) : TIME_NEVER;
         q->trim_after = 0;
@@ -207,24 +202,6 @@ static uint32_t trim_succeeded(struct engine *e, struct queue *q, int64_t now, u
 
 /* -- dead letters whose retention is over ----------------------------------------------------- */
 
-/* Messages are removed for one cause with a record for each run of them that stand alike in a job:
- * `gone` collects a run in e->ids. */
-void gone_end(struct engine *e, struct record_gone *gone) {
-    if (gone->count > 0)
-        emit_gone(e, gone);
-    gone->count = 0;
-}
-
-void gone_add(struct engine *e, struct record_gone *gone, const struct slot *s) {
-    const struct record_state change = change_of(e, s, 0, EVENT_NONE);
-    uint32_t job = change.job_was == JOB_PART_NONE ? 0 : change.image.letter.job;
-    if (gone->count > 0 && (gone->job != job || gone->job_part != change.job_was))
-        gone_end(e, gone);
-    gone->job = job;
-    gone->job_part = change.job_was;
-    e->ids[gone->count++] = s->id;
-}
-
 #define BEFORE_ALL ((struct letter_place){INT64_MIN, 0})
 
 /* Of the group that the walk has reached, oldest death first; when it is through, the walk stands at
@@ -232,7 +209,7 @@ void gone_add(struct engine *e, struct record_gone *gone, const struct slot *s) 
 static uint32_t trim_group(struct engine *e, struct queue *q, int64_t now, uint32_t most) {
     struct engine_state *st = &e->st;
     const struct group *g = group_at(st, q->dead_trim_group);
-    struct record_gone gone = {.queue = q->number, .cause = GONE_RETENTION, .ids = e->ids};
+    struct removal removal = {.trigger = ON_RETENTION};
     uint32_t looked = 0, i = first_unheld_letter(st, &g->dead, q->dead_trim_after);
     while (i && looked < most) {
         const struct letter *l = letter_at(st, i);
@@ -243,7 +220,7 @@ static uint32_t trim_group(struct engine *e, struct queue *q, int64_t now, uint3
             over_at = slot_extra(st, s)->idempotency_until;
         looked++;
         if (over_at <= now)
-            gone_add(e, &gone, s);
+            removal_add(e, &removal, s);
         else if (over_at < q->dead_trim_next_at)
             q->dead_trim_next_at = over_at;
         q->dead_trim_after = (struct letter_place){l->died_at, l->dead_seq};
@@ -254,7 +231,7 @@ static uint32_t trim_group(struct engine *e, struct queue *q, int64_t now, uint3
         q->dead_trim_after = BEFORE_ALL;
         q->dead_trim_groups++;
     }
-    gone_end(e, &gone);
+    removal_finish(e, &removal);
     return looked;
 }
 
@@ -280,6 +257,12 @@ static uint32_t trim_dead(struct engine *e, struct queue *q, int64_t now, uint32
     return looked;
 }
 
+/* False if the log has no room. */
+static bool hand_back(struct engine *e, const struct slot *s, int64_t now) {
+    return letter_withdraw(e, s, now, ON_QUEUE_VACATED, (struct span){0},
+                           span_str("the queue was deleted")) == OK;
+}
+
 /* A deleted queue: its messages go a bounded number at a time, then the queue itself. */
 uint32_t queue_empty_some(struct engine *e, struct queue *q, uint32_t most) {
     struct engine_state *st = &e->st;
@@ -287,24 +270,24 @@ uint32_t queue_empty_some(struct engine *e, struct queue *q, uint32_t most) {
     for (enum set set = 0; set < SET_COUNT && n == 0; set++) {
         if (!q->dropping && (set == SET_DEAD || set == SET_DEAD_ASIDE || set == SET_DISCARDED))
             continue;
-        struct record_gone gone = {.queue = q->number, .ids = e->ids};
-        gone.cause = set == SET_SUCCEEDED || set == SET_KEPT || set == SET_SENT
-                         ? GONE_KEPT_LONG_ENOUGH
-                     : set == SET_DISCARDED ? GONE_DISCARDED
-                                            : GONE_QUEUE_DELETED;
+        struct removal removal = {.trigger = q->dropping ? ON_QUEUE_DROPPED : ON_QUEUE_VACATED};
         for (uint32_t i = set_first(st, q, set); i && n < most;) {
             const struct slot *s = slot_at(st, i);
             unsigned line = slot_line(s);
             uint64_t arrival = slot_arrival(st, s);
-            if (q->dropping || !is_unrouted(s, slot_extra(st, s))) {
-                gone_add(e, &gone, s);
+            if (trigger_removes(removal.trigger, slot_phase(st, s))) {
+                removal_add(e, &removal, s);
                 n++;
+            } else if (s->is_resent) {
+                if (!hand_back(e, s, MAX(q->deleted_at, (int64_t)s->updated_at)))
+                    break;
+                n = MIN(n + HAND_BACK_WORK, most);
             }
             i = set_after(st, q, set, line, arrival);
         }
-        gone_end(e, &gone);
+        removal_finish(e, &removal);
     }
-    if (n > 0 || !queue_is_emptying(q))
+    if (n > 0 || q->resent > 0 || !queue_is_emptying(q))
         return n;
     emit_record(e, &(struct any_record){RECORD_QUEUE_GONE, .queue_gone = {q->number, q->ledger}});
     return 1;
@@ -318,7 +301,7 @@ static bool queue_due(struct engine *e, struct queue *q, int64_t now, uint32_t b
         return false;
     if (queue_is_emptying(q)) {
         *ret_done = queue_empty_some(e, q, budget);
-        return true;
+        return *ret_done > 0;
     }
     if (queue_expires_at(&e->st, q) <= now)
         return archive_expire(e, q, now);

@@ -152,42 +152,6 @@ enum err find_letter(const struct engine *e, struct span queue, uint64_t id, uin
                                                                                : OK;
 }
 
-static bool keeps_deferral(enum event event) {
-    return event == EVENT_NONE || event == EVENT_CLAIMED || event == EVENT_RELEASED ||
-           event == EVENT_FAILED || event == EVENT_LEASE_EXPIRED;
-}
-
-struct record_state change_of(const struct engine *e, const struct slot *s, int64_t now,
-                              enum event event) {
-    struct record_state r = {
-        .id = s->id,
-        .queue = queue_at(&e->st, s->queue)->number,
-        .image = slot_image(&e->st, s),
-        .event = {.event = event,
-                  .attempt = (uint32_t)s->deliveries,
-                  .previous = slot_extra(&e->st, s)->history},
-    };
-    r.image.updated_at = now;
-    r.image.is_excused = false; /* until its worker says so again */
-    if (r.image.is_deferred)
-        r.image.is_deferred = keeps_deferral(event);
-    struct letter_image *l = &r.image.letter;
-    /* What a cancelled job left over is nobody's. */
-    if (l->job_part == JOB_PART_REMAINING) {
-        const struct job *j = job_by_number(&e->st, l->job);
-        if (!j || job_has_ended(j))
-            l->job_part = JOB_PART_NONE;
-    }
-    /* Undoing an earlier discard job must not undo this discard. */
-    if (event == EVENT_DISCARDED && l->job_part == JOB_PART_NONE) {
-        const struct job *j = job_by_number(&e->st, l->job);
-        if (j && j->image.kind == JOB_DISCARD)
-            l->job = 0;
-    }
-    r.job_was = l->job_part;
-    return r;
-}
-
 struct act act_cut(const struct act *act) {
     return (struct act){.actor = span_cut_utf8(act->actor, LIMIT_ACTOR),
                         .reason = span_cut_utf8(act->reason, LIMIT_AUDIT_REASON)};

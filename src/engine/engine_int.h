@@ -4,6 +4,7 @@
 #include "engine/checkpoint/checkpoint.h"
 #include "engine/dead_letters/letter_upgrade.h"
 #include "engine/engine.h"
+#include "engine/lifecycle/transition.h"
 #include "engine/reports/index.h"
 #include "engine/routing/route.h"
 #include "engine/routing/topology.h"
@@ -247,11 +248,6 @@ bool relieve(struct engine *e, int64_t now);
  * due waits, too. */
 bool is_disk_behind(const struct engine *e);
 
-/* -- removals, one run with a record for those that stand alike in a job (due.c) ------------------ */
-
-void gone_add(struct engine *e, struct record_gone *gone, const struct slot *s);
-void gone_end(struct engine *e, struct record_gone *gone);
-
 /* When a message that is sent again to a queue dies of its time to live: not before a worker has had it,
  * unless nobody ever works there, as in a queue that delays. 0 = never. */
 int64_t expiry_of_sent(const struct queue *q, int64_t now, int64_t ttl_ms);
@@ -274,7 +270,8 @@ bool find_way(struct engine *e, const struct slot *s, struct queue *via,
 /* Its envelope tells no death any more; false when it told none. */
 bool forget_deaths(struct engine *e, struct record_message *m);
 /* Makes of a change of a dead letter its discard. */
-void discard_change(struct record_state *r, int64_t now, enum discard_reason why, struct span text);
+void discard_change(const struct engine *e, struct record_state *r, int64_t now,
+                    enum discard_reason why, struct span text);
 
 /* Decodes the event of a state, run or history record, and its size as a record of its own. */
 enum err event_of_record(const struct log_record *r, struct record_event *ret,

@@ -192,6 +192,6 @@ size_t mask_links(const struct engine *e, const struct queue *q,
 }
 
 bool queue_is_tombstone(const struct queue *q) {
-    return q->deleted_at && queue_dead(q) + q->count[STATE_DISCARDED] == 0 &&
+    return q->deleted_at && queue_kept(q) + q->count[STATE_DISCARDED] == 0 &&
            policy_extension(q->extensions, "mask") != NULL;
 }

@@ -66,14 +66,6 @@ static bool select_withheld(const struct engine_state *st, const struct queue *q
     return false;
 }
 
-static void remove_slots(struct engine *e, const struct queue *q, enum gone_cause cause,
-                         const uint32_t *slots, uint32_t count) {
-    struct record_gone gone = {.queue = q->number, .cause = cause, .ids = e->ids};
-    for (uint32_t k = 0; k < count; k++)
-        gone_add(e, &gone, slot_at(&e->st, slots[k]));
-    gone_end(e, &gone);
-}
-
 static void emit_audit(struct engine *e, struct audit_entry entry, const struct step *step) {
     uint32_t letters = 0;
     for (uint32_t k = 0; k < step->count; k++) {
@@ -119,8 +111,10 @@ enum err engine_queue_purge_some(struct engine *e, int64_t now, struct span queu
         emit_audit(e, entry, &step); /* first, so that a crash cannot leave a removal unaudited */
     if (p->scope == PURGE_ALL)
         select_set(st, q, SET_KEPT, p->fence, &step);
-    remove_slots(e, q, GONE_CLEARED, step.slots, discarded);
-    remove_slots(e, q, GONE_KEPT_LONG_ENOUGH, step.slots + discarded, step.count - discarded);
+    struct removal removal = {.trigger = ON_CLEAR};
+    for (uint32_t k = 0; k < step.count; k++)
+        removal_add(e, &removal, slot_at(st, step.slots[k]));
+    removal_finish(e, &removal);
     p->count += discarded;
     p->is_over = is_scanned && step.count < RECORD_GONE_IDS;
     return OK;

@@ -296,7 +296,7 @@ enum err engine_queue_delete(struct engine *e, int64_t now, struct span queue, b
 static struct record_queue image_of_deleted(const struct queue *q, int64_t now,
                                             struct buf *storage) {
     struct record_queue r = queue_image(q);
-    if (queue_dead(q) == 0) {
+    if (queue_kept(q) == 0) {
         r.dropping = true;
         return r;
     }
@@ -332,9 +332,9 @@ enum err engine_queue_vacate(struct engine *e, int64_t now, struct span queue,
         return ERR_IN_USE;
     buf_clear(&e->result);
     buf_printf(&e->result, "%s unfinished messages discarded",
-               number_grouped(queue_undead(q)).text);
-    if (queue_dead(q))
-        buf_printf(&e->result, ", %s dead letters kept", number_grouped(queue_dead(q)).text);
+               number_grouped(queue_undead(q) - q->resent).text);
+    if (queue_kept(q))
+        buf_printf(&e->result, ", %s dead letters kept", number_grouped(queue_kept(q)).text);
     struct act who = act_cut(act);
     const struct audit_entry entry = {.at = now,
                                       .action = AUDIT_QUEUE_DELETED,
@@ -351,7 +351,10 @@ bool queue_make_way(struct engine *e, struct queue *q, uint32_t *budget) {
             !log_has_room(e->log, LOG_USE_REMOVE, RECORD_GONE_META_MAX + LOG_STATE_ROOM))
             return false;
         uint32_t most = *budget < LIMIT_TICK_MESSAGES ? *budget : LIMIT_TICK_MESSAGES;
-        *budget -= queue_empty_some(e, q, most);
+        const uint32_t done = queue_empty_some(e, q, most);
+        if (done == 0)
+            return false;
+        *budget -= done;
     }
     return true;
 }
@@ -385,7 +388,7 @@ bool goes_with_queue(const struct queue *q, bool is_moved) {
 /* -- what is told of one -------------------------------------------------------------------------- */
 
 bool queue_is_seen(const struct queue *q) {
-    return !q->deleted_at || queue_dead(q) > 0;
+    return !q->deleted_at || queue_kept(q) > 0;
 }
 
 const struct queue *queue_seen(const struct engine *e, struct span name) {
@@ -394,7 +397,8 @@ const struct queue *queue_seen(const struct engine *e, struct span name) {
 }
 
 void view_deleted(const struct queue *q, struct queue_view *v) {
-    v->ledger.discarded += queue_undead(q);
+    v->ledger.discarded += queue_undead(q) - q->resent;
+    v->count[STATE_DEAD] += q->resent;
     for (int i = 0; i < STATE_COUNT; i++)
         if (i != STATE_DEAD && i != STATE_DISCARDED)
             v->count[i] = i == STATE_PENDING ? q->unrouted : 0;

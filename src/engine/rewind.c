@@ -52,7 +52,7 @@ void rewind_after_failure(struct engine *e, uint32_t successor, int64_t now) {
         const struct slot *s = slot_at(&e->st, successor);
         successor = rewind_successor(e, s);
         struct record_state r = change_of(e, s, now, EVENT_RELEASED);
-        r.image.state = STATE_PENDING;
+        message_transition(e, &r, ON_RETURN);
         r.image.next_at = 0;
         r.image.in_company = false;
         if (r.image.untried < UINT16_MAX)

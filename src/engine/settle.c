@@ -11,11 +11,7 @@
 static void emit_success(struct engine *e, const struct slot *s, int64_t now, struct span detail) {
     struct record_state r = change_of(e, s, now, EVENT_SUCCEEDED);
     r.event.detail = detail;
-    r.image.state = STATE_SUCCEEDED;
-    r.image.next_at = 0;
-    r.image.letter.group = 0; /* its outcome is known */
-    r.image.letter.job_part = JOB_PART_NONE;
-    r.image.is_alone = r.image.in_company = false;
+    message_transition(e, &r, ON_ACK);
     emit_state(e, &r);
 }
 
@@ -48,7 +44,7 @@ void succeed_in_order(struct engine *e, struct slot *s, int64_t now, const struc
 
 void release_message(struct engine *e, struct slot *s, int64_t now, int64_t delay_ms) {
     struct record_state r = change_of(e, s, now, EVENT_RELEASED);
-    r.image.state = STATE_PENDING;
+    message_transition(e, &r, ON_RETURN);
     r.image.next_at = delay_ms > 0 ? now + delay_ms : 0;
     r.image.in_company = false;
     struct queue *q = queue_at(&e->st, s->queue);
@@ -59,7 +55,7 @@ void release_message(struct engine *e, struct slot *s, int64_t now, int64_t dela
 
 static void defer(struct engine *e, const struct slot *s, int64_t now) {
     struct record_state r = change_of(e, s, now, EVENT_RELEASED);
-    r.image.state = STATE_PENDING;
+    message_transition(e, &r, ON_RETURN);
     r.image.is_deferred = true;
     r.image.next_at = r.image.expires_at = 0;
     r.image.in_company = false;
@@ -78,10 +74,8 @@ static void extend(struct engine *e, struct slot *s, int64_t now, const struct s
         return;
     }
     struct record_state r = change_of(e, s, now, EVENT_NONE);
-    r.image.state = STATE_PROCESSING;
+    message_transition(e, &r, ON_CLAIM);
     r.image.is_retry = false;
-    if (r.image.letter.job_part == JOB_PART_REMAINING)
-        r.image.letter.job_part = JOB_PART_NONE; /* its worker was first */
     r.image.is_excused = item->is_stopping;
     r.image.next_at = now + lease_ms;
     emit_state(e, &r);

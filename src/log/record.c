@@ -24,13 +24,16 @@ enum {
 #define IS_DEFERRED 64U /* in the byte of the state */
 
 #define JOB_PARTS (JOB_PART_OPEN + 1U)
+#define HAS_FAN_OUT (2 * JOB_PARTS)
 static void letter_put(struct out *o, const struct letter_image *l) {
     put_time(o, l->died_at);
     put64(o, l->dead_seq);
     put64(o, l->edited_to);
     put32(o, l->group);
     put32(o, l->job);
-    put8(o, l->job_part + (l->is_outbound ? JOB_PARTS : 0));
+    put8(o, l->job_part + (l->is_outbound ? JOB_PARTS : 0) + (l->fan_out ? HAS_FAN_OUT : 0));
+    if (l->fan_out)
+        put32(o, l->fan_out);
     put32(o, l->deliveries_before);
     put16(o, l->redrive_count);
     put8(o, l->version);
@@ -43,9 +46,13 @@ static struct letter_image letter_get(struct in *in) {
     l.edited_to = get64(in);
     l.group = get32(in);
     l.job = get32(in);
-    unsigned part = get_up_to(in, 2 * JOB_PARTS - 1);
+    unsigned part = get_up_to(in, HAS_FAN_OUT + JOB_PARTS - 1);
     l.job_part = part % JOB_PARTS;
-    l.is_outbound = part >= JOB_PARTS;
+    l.is_outbound = part % HAS_FAN_OUT >= JOB_PARTS;
+    if (part >= HAS_FAN_OUT) {
+        l.fan_out = get32(in);
+        in->bad |= l.fan_out == 0;
+    }
     l.deliveries_before = get32(in);
     l.redrive_count = get16(in);
     l.version = get8(in);
@@ -346,7 +353,7 @@ size_t record_state_put(uint8_t meta[static RECORD_META_MAX], const struct recor
     put64(&o, r->queue);
     image_put(&o, &r->image);
     if (r->image.has_letter)
-        put8(&o, r->job_was);
+        put8(&o, r->job_was + JOB_PARTS * r->job_outcome);
     event_put(&o, &r->event);
     put_untried(&o, &r->image);
     return o.n;
@@ -358,8 +365,11 @@ enum err record_state_get(struct span meta, struct span data, struct record_stat
     r.id = get64(&in);
     r.queue = get64(&in);
     image_get(&in, &r.image);
-    if (r.image.has_letter)
-        r.job_was = get_up_to(&in, JOB_PART_OPEN);
+    if (r.image.has_letter) {
+        const unsigned job = get_up_to(&in, JOB_PART_OPEN + JOB_PARTS * JOB_OUTCOME_WITHDRAWN);
+        r.job_was = job % JOB_PARTS;
+        r.job_outcome = job / JOB_PARTS;
+    }
     r.event = event_get(&in, &data);
     r.image.untried = get_untried(&in);
     r.event.at = r.image.updated_at;

@@ -130,6 +130,7 @@ struct letter_image {
     uint32_t group;     /* of its cause, 0 = its outcome is known */
     uint32_t job;       /* the last one that took it, 0 = none */
     enum job_part job_part;
+    uint32_t fan_out; /* format 5: shared by the copies that a job counts as one letter; 0 = none */
     uint32_t deliveries_before; /* it had when it was last sent again */
     uint16_t redrive_count;
     uint8_t version;  /* of the worker that failed it last: its place in the group's table */
@@ -239,12 +240,31 @@ struct record_message {
     uint64_t damaged_at;
 };
 
+/* The effect of a record on the message's job. Stored by number: append only. */
+enum job_outcome {
+    JOB_OUTCOME_NONE = 0, /* it stays selected or open */
+    JOB_OUTCOME_PASSED_ON =
+        1, /* it leaves uncounted, and another message stays open in its place */
+    JOB_OUTCOME_SENT = 2,
+    JOB_OUTCOME_COPY_SENT = 3,
+    JOB_OUTCOME_SUCCEEDED = 4,
+    JOB_OUTCOME_DIED_AGAIN = 5,
+    JOB_OUTCOME_DISCARDED = 6,
+    /* Skipped: */
+    JOB_OUTCOME_TAKEN = 7,
+    JOB_OUTCOME_REPLAYED = 8,
+    JOB_OUTCOME_EDITED = 9,
+    JOB_OUTCOME_WITHDRAWN = 10,
+};
+
 struct record_state {
     uint64_t id;
     uint64_t queue;
     struct message_image image;
-    enum job_part job_was;     /* where it stood in image.letter.job before */
-    struct record_event event; /* EVENT_NONE: not part of the story */
+    enum job_part
+        job_was; /* its earlier part in image.letter.job; none if the job counts nothing */
+    enum job_outcome job_outcome; /* format 5; without one, the event implies it */
+    struct record_event event;    /* EVENT_NONE: not part of the story */
 };
 
 struct record_history {

@@ -45,7 +45,7 @@ static void put_letter(uint64_t *c, const struct letter_image *l, const struct k
     c[COLUMN_EDITED_TO] = l->edited_to;
     c[COLUMN_GROUP] = l->group;
     c[COLUMN_JOB] = l->job;
-    c[COLUMN_JOB_PART] = l->job_part;
+    c[COLUMN_JOB_PART] = l->job_part | (uint64_t)l->fan_out << 32;
     c[COLUMN_DELIVERIES_BEFORE] = l->deliveries_before;
     c[COLUMN_REDRIVE_COUNT] = l->redrive_count;
     c[COLUMN_VERSION] = l->version;
@@ -63,7 +63,8 @@ static struct letter_image get_letter(const uint64_t *c) {
         .edited_to = c[COLUMN_EDITED_TO],
         .group = (uint32_t)c[COLUMN_GROUP],
         .job = (uint32_t)c[COLUMN_JOB],
-        .job_part = (enum job_part)c[COLUMN_JOB_PART],
+        .job_part = (enum job_part)(uint32_t)c[COLUMN_JOB_PART],
+        .fan_out = (uint32_t)(c[COLUMN_JOB_PART] >> 32),
         .deliveries_before = (uint32_t)c[COLUMN_DELIVERIES_BEFORE],
         .redrive_count = (uint16_t)c[COLUMN_REDRIVE_COUNT],
         .version = (uint8_t)c[COLUMN_VERSION],
@@ -160,7 +161,7 @@ static bool is_valid(const struct engine_state *st, const uint64_t *c) {
     return c[COLUMN_ID] > 0 && c[COLUMN_ID] <= LIMIT_ID && c[COLUMN_ARRIVAL] <= LIMIT_ID &&
            c[COLUMN_STATE] <= STATE_DISCARDED && c[COLUMN_REASON] < REASON_COUNT &&
            c[COLUMN_CROWD] <= CROWD_MOST && !(c[COLUMN_CROWD] && has_flag(c, IS_ORDERED)) &&
-           c[COLUMN_JOB_PART] <= JOB_PART_OPEN &&
+           (uint32_t)c[COLUMN_JOB_PART] <= JOB_PART_OPEN &&
            (!needs_group || (has_flag(c, HAS_LETTER) && (uint32_t)c[COLUMN_GROUP])) &&
            (c[COLUMN_DESTINATION] <= st->destinations.count ||
             c[COLUMN_DESTINATION] == DESTINATION_UNCACHED);

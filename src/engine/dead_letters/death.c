@@ -12,37 +12,29 @@
 #include "model/metadata/told.h"
 #include "model/stacktrace/trace.h"
 
+#include <assert.h>
 #include <string.h>
 
-/* A resent dead letter that expires is kept: it was safe before the redrive (decision 0181). */
-static bool is_discarded(const struct engine *e, const struct slot *s, enum reason reason) {
-    const struct letter *l = slot_letter(&e->st, s);
-    bool is_resent = l && l->redrive_count > 0 && slot_extra(&e->st, s)->reason == REASON_NONE;
-    return queue_at(&e->st, s->queue)->effective.discards_evicted &&
-           (reason == REASON_MAX_LENGTH || (reason == REASON_EXPIRED && !is_resent));
+/* Some queues drop a message that expires or overflows, unless it has a target. */
+static enum trigger trigger_of(const struct queue *q, enum reason reason, const struct target *t) {
+    const bool has_target = t->count > 0 || t->is_deferred || t->one;
+    if (has_target || !q->effective.discards_evicted)
+        return ON_FAILURE;
+    return reason == REASON_EXPIRED      ? ON_DROP_EXPIRED
+           : reason == REASON_MAX_LENGTH ? ON_DROP_OVERFLOW
+                                         : ON_FAILURE;
 }
 
-static void emit_discard(struct engine *e, const struct slot *s, enum reason reason) {
-    struct record_gone gone = {
-        .queue = queue_at(&e->st, s->queue)->number,
-        .cause = reason == REASON_EXPIRED ? GONE_EXPIRED : GONE_MAX_LENGTH,
-        .ids = e->ids,
-    };
-    gone_add(e, &gone, s);
-    gone_end(e, &gone);
-}
-
-/* What makes of an image that of a dead message. */
+/* Completes the image of a message that has just died. */
 static void set_dead(const struct engine *e, struct message_image *m, int64_t now,
                      enum reason reason) {
-    m->state = STATE_DEAD;
+    assert(m->state == STATE_DEAD);
     m->reason = reason;
     m->is_retry = m->is_alone = m->in_company = false;
     m->next_at = 0;
     m->has_letter = true;
     m->letter.died_at = now;
     m->letter.dead_seq = e->st.next_dead_seq;
-    m->letter.job_part = JOB_PART_NONE;
 }
 
 /* The facts with the reason for which the message became a dead letter. */
@@ -80,15 +72,16 @@ static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, 
         return;
     }
     end_note(q, false, r->image.deliveries);
-    bool waits_for_room = target.is_deferred || (target.count == 0 && target.one);
-    if (target.count == 0 && !waits_for_room && is_discarded(e, s, facts->reason)) {
+    const enum trigger trigger = trigger_of(q, facts->reason, &target);
+    if (trigger_removes(trigger, slot_phase(&e->st, s))) {
         target_release(&target);
-        emit_discard(e, s, facts->reason);
+        message_remove(e, s, trigger);
         return;
     }
     if (is_exhausted && target.count == 0 && !target.is_deferred && slot_source(&e->st, s).n > 0 &&
         r->image.letter.dead_seq && !failure_is_shared(&e->st, s))
         grouped = mask_cause(e, s, error_group_by(e, s, with_stored_reason(e, s, *reported)));
+    message_transition(e, r, trigger);
     set_dead(e, &r->image, now, facts->reason);
     r->image.is_unroutable = target.is_unroutable;
     r->image.next_at = target.is_deferred ? now : 0;
@@ -110,6 +103,7 @@ void arrival_plan(struct engine *e, int64_t now, const struct queue *q, struct r
                   size_t room, struct arrival *ret) {
     const struct failure_facts facts = {.queue = span_of(q->name, q->name_bytes),
                                         .reason = REASON_MAX_LENGTH};
+    image_transition(&m->image, ON_FAILURE);
     set_dead(e, &m->image, now, facts.reason);
     m->image.is_ordered = false;
     struct target *t = &ret->target;
@@ -161,6 +155,7 @@ void append_unroutable(struct engine *e, uint32_t slot, int64_t now, struct span
     if (!r.image.first_failed_at)
         r.image.first_failed_at = now;
     const struct failure_facts facts = facts_of(e, s, &r.event, REASON_UNROUTABLE);
+    message_transition(e, &r, ON_FAILURE);
     set_dead(e, &r.image, now, facts.reason);
     if (may_move && (q->effective.dead_topic.is_set || q->effective.texts.target.n > 0))
         r.image.next_at = now; /* a deferred move */
@@ -214,7 +209,8 @@ static struct decision decide(const struct engine *e, const struct slot *s, stru
     attempt.is_batched = x->in_company;
     attempt.is_isolated = x->is_alone;
     const struct decision d = outcome_decide(&q->effective, &attempt);
-    r->image.state = STATE_PENDING;
+    if (d.action != DECISION_DEAD_LETTER)
+        message_transition(e, r, ON_RETURN);
     r->image.next_at = 0;
     r->image.in_company = false;
     r->image.retry_count = d.retry_count;

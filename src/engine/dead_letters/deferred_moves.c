@@ -32,7 +32,7 @@ static void cancel_move(struct engine *e, const struct slot *s, int64_t now, boo
 /* Returns false if the letter must wait longer. */
 static bool try_move(struct engine *e, const struct queue *q, uint32_t slot, int64_t now) {
     const struct slot *s = slot_at(&e->st, slot);
-    bool is_selected_by_job = change_of(e, s, now, EVENT_NONE).job_was == JOB_PART_REMAINING;
+    bool is_selected_by_job = slot_job_part(e, s) == JOB_PART_REMAINING;
     if (is_selected_by_job || is_disk_behind(e) ||
         !space_allows_deferred_move(e, slot_record_bytes(s)))
         return false;

@@ -122,14 +122,13 @@ static const struct letter_attempt *fatal_failure(const struct letter_new *l) {
 static struct record_message message_of(const struct engine *e, const struct queue *q,
                                         const struct letter_new *l, uint64_t id,
                                         const struct group_choice *choice) {
-    return (struct record_message){
+    struct record_message m = {
         .id = id,
         .publish_id = log_allows_format(e->log, 3) ? l->publish_id : 0,
         .origin_id = id == l->id ? l->origin_id : first_id(l),
         .queue = q->number,
         .how = MESSAGE_IMPORTED,
-        .image = {.state = STATE_DEAD,
-                  .reason = l->reason,
+        .image = {.reason = l->reason,
                   .retry_count = l->retry_count,
                   .max_retries = l->max_retries,
                   .priority = l->priority,
@@ -156,6 +155,8 @@ static struct record_message message_of(const struct engine *e, const struct que
         .envelope = l->envelope,
         .provenance = l->provenance,
     };
+    image_transition(&m.image, ON_FAILURE);
+    return m;
 }
 
 static struct record_history history_of(uint64_t id, const struct letter_attempt *a, bool is_error,

@@ -431,13 +431,12 @@ void copy_of(struct engine *e, const struct slot *s, int64_t now, struct record_
 
 /* -- ending it ------------------------------------------------------------------------------- */
 
-void discard_change(struct record_state *r, int64_t now, enum discard_reason why,
-                    struct span text) {
+void discard_change(const struct engine *e, struct record_state *r, int64_t now,
+                    enum discard_reason why, struct span text) {
     r->image.is_retry |= r->image.state == STATE_PENDING; /* then undoing it makes it that again */
     r->image.is_alone = false;
-    r->image.state = STATE_DISCARDED;
+    message_transition(e, r, ON_DISCARD);
     r->image.next_at = now + LIMIT_UNDISCARD_MS;
-    r->image.letter.job_part = JOB_PART_NONE;
     r->event.error_class = span_str(discard_reason_name(why));
     r->event.error = text;
 }
@@ -452,7 +451,7 @@ enum err engine_discard(struct engine *e, int64_t now, struct span queue, uint64
     struct act who = act_cut(act);
     struct record_state r = change_of(e, s, now, EVENT_DISCARDED);
     sign(&r.event, &who);
-    discard_change(&r, now, why, who.reason);
+    discard_change(e, &r, now, why, who.reason);
     struct audit_entry entry =
         letter_entry(e, queue, s, now, AUDIT_DISCARD, &who, discard_reason_name(why));
     err = copies_release(e, s, now, LOG_USE_SETTLE, LOG_DEATH_ROOM);
@@ -466,7 +465,7 @@ static struct record_state undiscarded(struct engine *e, const struct slot *s, i
     /* A deleted queue keeps only what is dead. */
     bool was_moved =
         r.image.is_retry && !r.image.letter.edited_to && !queue_at(&e->st, s->queue)->deleted_at;
-    r.image.state = was_moved ? STATE_PENDING : STATE_DEAD;
+    message_transition(e, &r, was_moved ? ON_UNDISCARD_TO_DLQ : ON_UNDISCARD);
     r.image.is_retry = r.image.is_retry && !was_moved;
     r.image.next_at = 0;
     if (was_moved)

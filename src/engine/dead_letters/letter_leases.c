@@ -20,7 +20,7 @@ static struct record_state silent_change(const struct engine *e, const struct sl
 void lease_letter(struct engine *e, uint32_t slot, int64_t until) {
     struct record_state r = silent_change(e, slot_at(&e->st, slot));
     if (r.job_was == JOB_PART_REMAINING) {
-        r.image.letter.job_part = JOB_PART_NONE;
+        message_transition(e, &r, ON_CLAIM);
         emit_state(e, &r);
     }
     letter_lease_set(&e->st, slot, (struct letter_lease){new_token(e), until});
@@ -69,10 +69,7 @@ void settle_letter(struct engine *e, uint32_t slot, int64_t now, const struct se
     struct record_state r;
     if (item->action == SETTLE_SUCCEED) {
         r = change_of(e, s, now, EVENT_SUCCEEDED);
-        r.image.state = STATE_SUCCEEDED;
-        r.image.next_at = 0;
-        r.image.letter.group = 0;
-        r.image.letter.job_part = JOB_PART_NONE;
+        message_transition(e, &r, ON_ACK);
         emit_state(e, &r);
         return;
     }

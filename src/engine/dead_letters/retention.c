@@ -45,10 +45,7 @@ static bool expire_oldest(struct engine *e, struct queue *owner, const struct le
             owner->moved_trim_at = due_at;
         return false;
     }
-    struct record_gone gone = {
-        .queue = queue_at(&e->st, s->queue)->number, .cause = GONE_RETENTION, .ids = e->ids};
-    gone_add(e, &gone, s);
-    gone_end(e, &gone);
+    message_remove(e, s, ON_RETENTION);
     return true;
 }
 

@@ -342,8 +342,7 @@ static void append_copies(struct engine *e, int64_t now, const struct move *move
         if (copy.first_origin.n == 0 && !span_equal(first, copy.origin) &&
             log_allows_format(e->log, 3))
             copy.first_origin = first;
-        copy.image = (struct message_image){.state = STATE_PENDING,
-                                            .max_retries = q->effective.base.max_retries,
+        copy.image = (struct message_image){.max_retries = q->effective.base.max_retries,
                                             .updated_at = now,
                                             .reason = original->reason,
                                             .has_letter = original->reason != REASON_NONE};
@@ -401,6 +400,9 @@ void target_append(struct engine *e, uint32_t slot, int64_t now, const struct fa
                         .facts = facts,
                         .death = death,
                         .keeps_cause = t->is_resumed};
+    struct record_state moved = change_of(e, s, m->image.updated_at, EVENT_DEAD_LETTERED);
+    message_transition(e, &moved, ON_MOVE);
+    m->image = moved.image;
     enter_target(e, to, now, t, m);
     bool is_letter = stays_letter(&move.image, from, to, m);
     if (!is_letter) /* it is being retried, so a redrive of the source must not send a copy */
@@ -410,7 +412,6 @@ void target_append(struct engine *e, uint32_t slot, int64_t now, const struct fa
     append_copies(e, now, &move, t);
     if (t->by_exchange) /* it goes behind what is in the queue already, as what is published does */
         m->image.arrival = e->st.next_id;
-    m->image.state = STATE_PENDING;
     m->image.next_at = 0;
     m->image.is_retry = m->image.is_alone = m->image.in_company = false;
     m->image.is_unroutable = false;
@@ -432,10 +433,12 @@ void target_append(struct engine *e, uint32_t slot, int64_t now, const struct fa
         append_payload(e, m->shared_payload, m->payload);
     if (death && !t->is_resumed)
         append_line(e, s, now, death->event);
-    struct record_state r = change_of(e, s, now, EVENT_DEAD_LETTERED);
-    r.image.letter.job_part = JOB_PART_NONE;
-    r.event.error = buf_span(&e->result);
-    append_state(e, &r);
+    moved.queue = to->number;
+    moved.image = m->image;
+    moved.image.updated_at = now;
+    moved.event.previous = slot_extra(&e->st, s)->history;
+    moved.event.error = buf_span(&e->result);
+    append_state(e, &moved);
 }
 
 void target_release(struct target *t) {

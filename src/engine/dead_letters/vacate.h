@@ -1,11 +1,12 @@
 /* Deleted queues that hold dead letters: nothing but a person's word ever removes one. Such a queue is
  * there for its letters alone: nothing is routed to it, and nobody is handed anything, until it is
- * declared or sent to again. It goes with its last letter. Internal to src/engine/. */
+ * declared or sent to again. It goes with its last letter.
+ * A resent message in it becomes a dead letter again. Internal to src/engine/. */
 #pragma once
 
 #include "engine/engine_int.h"
 
-/* Removes up to `most` messages of such a queue, then the queue itself; how many. (due.c) */
+/* Removes up to `most` messages of such a queue, then the queue itself; returns the work done, or 0 without disk space. (due.c) */
 uint32_t queue_empty_some(struct engine *e, struct queue *q, uint32_t most);
 /* Deletes the queue, but keeps its dead letters. `entry` may be NULL. ERR_DISK_FULL. */
 enum err emit_deleted(struct engine *e, const struct queue *q, int64_t now,

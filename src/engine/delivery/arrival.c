@@ -78,8 +78,7 @@ void message_for(const struct engine *e, const struct queue *q, int64_t now,
     int64_t ttl_ms = m->ttl_ms < 0 ? p->ttl_ms : m->ttl_ms; /* 0 = none */
     *ret = (struct record_message){
         .id = e->st.next_id,
-        .image = {.state = STATE_PENDING,
-                  .max_retries = m->max_retries ? m->max_retries : p->max_retries,
+        .image = {.max_retries = m->max_retries ? m->max_retries : p->max_retries,
                   .updated_at = now,
                   .next_at = delay_ms > 0 ? now + delay_ms : 0},
         .created_at = now,

@@ -33,15 +33,20 @@ static void choose_group(struct engine *e, int64_t now, const struct slot *s,
         ret->image.first_seen = ret->image.last_seen = now;
 }
 
+static void make_letter(const struct engine *e, int64_t now, uint32_t group,
+                        struct message_image *m) {
+    m->reason = REASON_MANUAL;
+    m->has_letter = true;
+    m->letter.died_at = now;
+    m->letter.dead_seq = e->st.next_dead_seq;
+    m->letter.group = group;
+    m->letter.version = VERSION_NONE;
+}
+
 static struct record_state letter_of(const struct engine *e, const struct slot *s, int64_t now,
-                                     enum event event, uint32_t group) {
-    struct record_state r = change_of(e, s, now, event);
-    r.image.reason = REASON_MANUAL;
-    r.image.has_letter = true;
-    r.image.letter.died_at = now;
-    r.image.letter.dead_seq = e->st.next_dead_seq;
-    r.image.letter.group = group;
-    r.image.letter.version = VERSION_NONE;
+                                     uint32_t group) {
+    struct record_state r = change_of(e, s, now, EVENT_NONE);
+    make_letter(e, now, group, &r.image);
     return r;
 }
 
@@ -49,10 +54,11 @@ static struct record_state letter_of(const struct engine *e, const struct slot *
 static struct record_state change_by(const struct engine *e, const struct slot *s, int64_t now,
                                      uint32_t group, uint32_t job, enum discard_reason why,
                                      const struct act *who) {
-    struct record_state r = letter_of(e, s, now, EVENT_DISCARDED, group);
+    struct record_state r = change_of(e, s, now, EVENT_DISCARDED);
     if (job && r.job_was == JOB_PART_NONE) /* else it is counted in the one that had sent it */
         r.image.letter.job = job;
-    discard_change(&r, now, why, who->reason);
+    discard_change(e, &r, now, why, who->reason);
+    make_letter(e, now, group, &r.image);
     r.image.is_retry = false;
     r.event.worker = who->actor;
     return r;
@@ -246,7 +252,7 @@ static void change_some(struct engine *e, struct record_job *r, const uint64_t *
         const struct slot *s = slot_at(&e->st, slot_find(&e->st, ids[i]));
         const struct record_state change =
             takes_back ? change_by(e, s, now, choice.group, r->job, r->why, &who)
-                       : letter_of(e, s, now, EVENT_NONE, choice.group);
+                       : letter_of(e, s, now, choice.group);
         append_state(e, &change);
     }
     append_job(e, r);

@@ -106,7 +106,7 @@ static struct record_state change_by(struct engine *e, const struct job *j, uint
     struct record_state r;
     if (j->image.kind == JOB_DISCARD) {
         r = change_of(e, s, now, EVENT_DISCARDED);
-        discard_change(&r, now, j->image.why, j->image.reason);
+        discard_change(e, &r, now, j->image.why, j->image.reason);
     } else {
         r = change_of(e, s, now, EVENT_REDRIVEN);
         send_again(e, s, now, &r);

@@ -20,14 +20,9 @@ static enum err evict(struct engine *e, const struct slot *s) {
     if (!has_room(e, log_record_bytes(RECORD_GONE_META_MAX, 0)))
         return ERR_DISK_FULL;
     bool is_discarded = s->state == STATE_DISCARDED;
-    uint64_t id = s->id;
     e->space_losses.discards_evicted += is_discarded;
     e->space_losses.kept_copies_evicted += s->is_kept_copy;
-    emit_gone(e,
-              &(struct record_gone){.queue = queue_at(&e->st, s->queue)->number,
-                                    .cause = is_discarded ? GONE_DISCARDED : GONE_KEPT_LONG_ENOUGH,
-                                    .count = 1,
-                                    .ids = &id});
+    message_remove(e, s, ON_RECLAIM);
     return OK;
 }
 

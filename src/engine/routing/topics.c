@@ -220,7 +220,7 @@ static enum err prepare_queue(struct engine *e, struct queue *old, const struct 
     if (!old->deleted_at)
         return ERR_IN_USE;
     if (policy->order != old->effective.base.order &&
-        queue_dead(old) + old->count[STATE_DISCARDED] > 0)
+        queue_kept(old) + old->count[STATE_DISCARDED] > 0)
         return ERR_NOT_EMPTY;
     return queue_make_way(e, old, &unlimited) ? OK : ERR_DISK_FULL;
 }

@@ -80,9 +80,7 @@ int64_t copy_message(struct engine *e, int64_t now, const struct slot *s, const 
     if (s->queue == to->place) {
         if (old.origin.n > 0)
             death = carried_death_begin(e, s, now, &copy);
-        enum gone_cause cause = slot_is_unfinished(s) ? GONE_CLEARED : GONE_KEPT_LONG_ENOUGH;
-        append_gone(e, &(struct record_gone){
-                           .queue = to->number, .cause = cause, .count = 1, .ids = &old.id});
+        message_remove_in_frame(e, s, ON_CLEAR);
     }
     append_message(e, &copy);
     carried_death_end(e, &death, copy.id);

@@ -210,10 +210,10 @@ static enum err write_step(struct seek *s, int64_t now, const struct queue *q,
         return ERR_DISK_FULL;
     emit_audit(e, entry, AUDIT_DISCARD, p->discard_count);
     emit_audit(e, entry, AUDIT_REPLAY, p->copy_count);
-    struct record_gone gone = {.queue = q->number, .cause = GONE_CLEARED, .ids = e->ids};
+    struct removal removal = {.trigger = ON_CLEAR};
     for (uint32_t i = 0; i < p->discard_count; i++)
-        gone_add(e, &gone, p->discards[i]);
-    gone_end(e, &gone);
+        removal_add(e, &removal, p->discards[i]);
+    removal_finish(e, &removal);
     for (uint32_t i = 0; i < p->copy_count; i++)
         (void)copy_message(e, now, p->copies[i], q);
     s->progress.discarded += p->discard_count;

@@ -213,8 +213,7 @@ static uint64_t append_letter(const struct frame *f, const struct source_item *i
                                .queue = f->queue->number,
                                .created_at = died_at,
                                .parent_id = p->lineage.parent_id,
-                               .image = {.state = STATE_DEAD,
-                                         .reason = item->reason,
+                               .image = {.reason = item->reason,
                                          .retry_count = item->attempts,
                                          .max_retries = f->queue->effective.base.max_retries,
                                          .deliveries = item->attempts,
@@ -226,6 +225,7 @@ static uint64_t append_letter(const struct frame *f, const struct source_item *i
                                                     .group = group,
                                                     .redrive_count = p->lineage.redrive_count,
                                                     .version = VERSION_NONE}}};
+    image_transition(&m.image, ON_FAILURE);
     set_content(&m, item);
     append_message(e, &m);
     const struct record_history line = {.id = m.id,

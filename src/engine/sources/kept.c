@@ -1,210 +1,22 @@
 #include "engine/sources/kept.h"
 
-#include "engine/dead_letters/error_report.h"
-#include "engine/engine_int.h"
-#include "engine/masking.h"
+#include "engine/dead_letters/recall.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/param.h>
 
-#define RECALL_FORMAT 4
 #define RECALL_STEP_BYTES ((size_t)64 * 1024)
-#define PARENTS_MAX 16
-
-/* -- the last death ---------------------------------------------------------------------------- */
-
-/* Its texts are in e->cause. */
-struct last_death {
-    struct record_event failure; /* EVENT_NONE if none is left */
-    enum reason reason;
-    int64_t at;
-};
-
-static bool find_failure(struct engine *e, const struct slot *s, struct record_event *ret) {
-    const struct extra *x = slot_extra(&e->st, s);
-    struct record_event line;
-    size_t bytes;
-    for (uint64_t at = x->error ? x->error : x->history; at; at = line.previous) {
-        read_event(e, at, &e->cause, &line, &bytes);
-        if (at == x->error || line.event == EVENT_FAILED || line.event == EVENT_LEASE_EXPIRED) {
-            *ret = line;
-            return true;
-        }
-    }
-    return false;
-}
-
-static const struct slot *parent_of(struct engine *e, const struct slot *s) {
-    struct record_message m;
-    read_message_but(e, s, 0, &e->facts, &m);
-    uint32_t i = m.parent_id ? slot_find(&e->st, m.parent_id) : 0;
-    return i && slot_at(&e->st, i)->queue == s->queue ? slot_at(&e->st, i) : NULL;
-}
-
-static struct failure_facts facts_of(const struct queue *q, const struct last_death *d) {
-    return (struct failure_facts){.queue = span_of(q->name, q->name_bytes),
-                                  .reason = d->reason,
-                                  .error_class = d->failure.error_class,
-                                  .error = d->failure.error,
-                                  .detail = d->failure.detail,
-                                  .fingerprint = d->failure.fingerprint};
-}
-
-/* Earlier releases cleared the reason of a sent letter, but it is part of the key of its cause group. */
-static enum reason infer_reason(const struct engine *e, const struct queue *q,
-                                struct last_death d) {
-    for (d.reason = REASON_NONE + 1; d.reason < REASON_COUNT; d.reason++) {
-        const struct failure_facts facts = facts_of(q, &d);
-        struct failure_cause cause;
-        cause_read(&facts, &cause);
-        const uint64_t keys[] = {cause.key, fingerprint_v2(&facts), fingerprint_v1(&facts)};
-        for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
-            const struct group *g = group_by_key(&e->st, keys[i], q->place);
-            if (g)
-                return g->image.reason;
-        }
-    }
-    return REASON_MAX_RETRIES;
-}
-
-/* The error of a replaced letter may quote values that its copy no longer has, so the copy's mask would not find them. */
-static void mask_inherited(struct engine *e, const struct slot *replaced, struct last_death *d) {
-    const struct failure_facts masked =
-        mask_cause(e, replaced, facts_of(queue_at(&e->st, replaced->queue), d));
-    struct record_event *f = &d->failure;
-    f->error_class = masked.error_class;
-    f->error = masked.error;
-    f->detail = masked.masked_detail.p ? masked.masked_detail : masked.detail;
-    f->fingerprint = masked.fingerprint;
-    struct span *texts[] = {&f->error_class, &f->error,  &f->detail,
-                            &f->fingerprint, &f->worker, &f->worker_version};
-    struct buf kept = {.max = e->cause.max};
-    size_t at = 0;
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
-        buf_add_span(&kept, *texts[i]);
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; at += texts[i++]->n)
-        texts[i]->p = texts[i]->n > 0 ? kept.p + at : NULL;
-    buf_release(&e->cause);
-    e->cause = kept;
-}
-
-/* An edited copy never died, so it takes the death of the letter that it replaced. */
-static struct last_death find_death(struct engine *e, const struct slot *s) {
-    const struct queue *q = queue_at(&e->st, s->queue);
-    struct last_death d = {.at = (int64_t)s->updated_at};
-    for (unsigned n = 0; s && n < PARENTS_MAX; n++, s = parent_of(e, s)) {
-        const struct letter *l = slot_letter(&e->st, s);
-        if (l == NULL || l->died_at == 0)
-            continue;
-        d.at = l->died_at;
-        d.reason = (enum reason)slot_extra(&e->st, s)->reason;
-        if (!find_failure(e, s, &d.failure))
-            continue;
-        if (n > 0)
-            mask_inherited(e, s, &d);
-        break;
-    }
-    if (d.reason == REASON_NONE)
-        d.reason = infer_reason(e, q, d);
-    return d;
-}
-
-/* -- one recall -------------------------------------------------------------------------------- */
-
-struct recall_plan {
-    struct group_choice choice;
-    struct record_history error; /* written if `is_error` */
-    struct record_state change;
-    size_t bytes;
-};
-
-static void choose_cause(struct engine *e, const struct slot *s, int64_t now,
-                         const struct last_death *d, struct group_choice *ret) {
-    uint32_t place = slot_letter(&e->st, s)->group;
-    if (place) { /* an unsent letter is still open in its cause */
-        *ret = (struct group_choice){.group = group_at(&e->st, place)->number};
-        return;
-    }
-    const struct queue *q = queue_at(&e->st, s->queue);
-    const struct failure_facts own = facts_of(q, d);
-    struct failure_facts grouped = own;
-    grouped.fingerprint.n = 0; /* as at collection, the queue's group_by takes precedence */
-    grouped = error_group_by(e, s, grouped);
-    grouped = mask_cause(e, s, grouped.fingerprint.n > 0 ? grouped : own);
-    group_choose_for(e, now, q, &grouped, (struct group_subject){.slot = s}, (struct span){0},
-                     false, ret);
-    if (ret->image.total == 0) { /* the group is new, and a recall counts no death */
-        ret->image.total = 1;
-        ret->image.first_seen = ret->image.last_seen = d->at;
-    }
-}
-
-static void plan_recall(struct engine *e, const struct slot *s, int64_t now, struct span actor,
-                        struct recall_plan *p) {
-    const struct last_death d = find_death(e, s);
-    choose_cause(e, s, now, &d, &p->choice);
-    p->change = change_of(e, s, now, EVENT_RECALLED);
-    p->change.event.worker = actor;
-    struct message_image *image = &p->change.image;
-    image->state = STATE_DEAD;
-    image->reason = d.reason;
-    image->first_failed_at = image->first_failed_at ? image->first_failed_at : d.at;
-    /* Retention counts from the death, and must not remove the letter as soon as it is recalled. */
-    int64_t keep_ms = queue_at(&e->st, s->queue)->effective.base.keep_dead_ms;
-    image->letter.died_at = keep_ms == 0 || now - d.at < keep_ms / 2 ? d.at : now;
-    image->letter.dead_seq = e->st.next_dead_seq;
-    image->letter.group = p->choice.group;
-    image->letter.version = VERSION_NONE;
-    image->letter.is_outbound = false;
-
-    p->error = (struct record_history){.id = s->id};
-    if (d.failure.event != EVENT_NONE && !slot_extra(&e->st, s)->error) {
-        p->error.is_error = true;
-        p->error.event = d.failure;
-        p->error.event.attempt = p->change.event.attempt;
-        p->error.event.previous = p->change.event.previous;
-    }
-    p->bytes = p->choice.bytes + state_bytes(&p->change) +
-               (p->error.is_error ? state_bytes(&(struct record_state){.event = d.failure}) : 0);
-}
-
-static void append_recall(struct engine *e, struct recall_plan *p) {
-    group_append(e, &p->choice);
-    if (p->error.is_error)
-        append_history(e, &p->error, &p->change.event.previous);
-    append_state(e, &p->change);
-}
-
-enum err unsent_restore(struct engine *e, const struct slot *s, int64_t now,
-                        struct span error_class, struct span error) {
-    struct recall_plan plan;
-    plan_recall(e, s, now, (struct span){0}, &plan);
-    struct record_state *r = &plan.change;
-    r->event.event = EVENT_WITHDRAWN;
-    r->event.error_class = error_class;
-    r->event.error = error;
-    r->image.letter.job_part = JOB_PART_NONE;
-    if (r->image.letter.redrive_count > 0)
-        r->image.letter.redrive_count--;
-    size_t bytes = plan.bytes + state_bytes(r);
-    if (!log_has_room(e->log, LOG_USE_SETTLE, bytes))
-        return ERR_DISK_FULL;
-    log_frame_begin(e->log, bytes);
-    append_recall(e, &plan);
-    log_frame_end(e->log);
-    return OK;
-}
 
 enum err kept_recall(struct engine *e, const struct slot *s, int64_t now, const struct act *act) {
     if (!log_allows_format(e->log, RECALL_FORMAT))
         return ERR_OLD_NODE;
     struct recall_plan plan;
-    plan_recall(e, s, now, act_cut(act).actor, &plan);
+    recall_plan(e, s, now, act_cut(act).actor, &plan);
     if (!log_has_room(e->log, LOG_USE_OPTIONAL, plan.bytes))
         return ERR_DISK_FULL;
     log_frame_begin(e->log, plan.bytes);
-    append_recall(e, &plan);
+    recall_append(e, &plan);
     log_frame_end(e->log);
     return OK;
 }
@@ -260,7 +72,7 @@ enum err engine_recall_some(struct engine *e, int64_t now, struct span queue, co
     char result[64];
     struct audit_entry entry = entry_about(q, now, AUDIT_SOURCE, r->job, &who, "");
     struct recall_plan plan;
-    plan_recall(e, s, now, who.actor, &plan);
+    recall_plan(e, s, now, who.actor, &plan);
     size_t room = MAX(plan.bytes, MIN(RECALL_STEP_BYTES, log_frame_bytes_max(e->log) / 4));
     size_t bytes = room + audit_bytes(&entry) + sizeof result;
     if (!log_has_room(e->log, LOG_USE_OPTIONAL, bytes))
@@ -270,10 +82,10 @@ enum err engine_recall_some(struct engine *e, int64_t now, struct span queue, co
     while (s && plan.bytes <= room) {
         room -= plan.bytes;
         advance(e, r, s);
-        append_recall(e, &plan);
+        recall_append(e, &plan);
         count++;
         if ((s = next_selected(e, q, r, &looks)))
-            plan_recall(e, s, now, who.actor, &plan);
+            recall_plan(e, s, now, who.actor, &plan);
     }
     snprintf(result, sizeof result, "sent letters recalled: %" PRIu32, count);
     entry.result = span_str(result);
@@ -318,7 +130,7 @@ bool engine_sent_view_as_dead(struct engine *e, struct message_view *m) {
     uint32_t i = slot_find(&e->st, m->id);
     if (!i || !is_sent(e, slot_at(&e->st, i)))
         return false;
-    const struct last_death d = find_death(e, slot_at(&e->st, i));
+    const struct last_death d = last_death_of(e, slot_at(&e->st, i));
     m->state = STATE_DEAD;
     m->is_letter = true;
     m->is_outbound = false;

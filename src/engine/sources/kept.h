@@ -12,10 +12,6 @@ struct slot;
 enum err kept_recall(struct engine *e, const struct slot *s, int64_t now,
                      const struct act *act) MUST_CHECK;
 
-/* The same for an unsent letter, which gets its redrive back. The texts go into its history. ERR_DISK_FULL. */
-enum err unsent_restore(struct engine *e, const struct slot *s, int64_t now,
-                        struct span error_class, struct span error) MUST_CHECK;
-
 struct recall {
     uint32_t job;        /* only the letters that this job took last; 0 = any but a return */
     const uint64_t *ids; /* only these, which must be distinct; NULL = any */

@@ -6,6 +6,7 @@
  *
  * Unsent and sent are STATE_PROCESSING without and with a deadline, so that no worker, expiry or length
  * limit can take the letter. Not returned is STATE_SUCCEEDED for retention, but the ledger counts it as moved out. */
+#include "engine/dead_letters/recall.h"
 #include "engine/sources/kept.h"
 #include "engine/sources/lanes.h"
 #include "engine/sources/sources_int.h"
@@ -154,7 +155,7 @@ const char *engine_outbound_refusal(struct engine *e, uint64_t id, bool has_new_
 void outbound_divert(struct engine *e, const struct slot *s, struct message_image *image) {
     if (!source_of(e, s) || !destination_of(e, s).is_outbound)
         return;
-    image->state = STATE_PROCESSING;
+    image_transition(image, ON_OUTBOUND);
     image->letter.is_outbound = true;
     image->is_ordered = false;
     image->expires_at = 0;
@@ -218,14 +219,13 @@ void engine_write_back_select(struct engine *e, int64_t now, struct span name,
 struct record_state outbound_death(const struct engine *e, const struct slot *s, int64_t now,
                                    const struct failure_facts *facts) {
     struct record_state r = change_of(e, s, now, EVENT_FAILED);
-    r.image.state = STATE_DEAD;
+    message_transition(e, &r, ON_FAILURE);
     r.image.reason = facts->reason;
     r.image.next_at = 0;
     r.image.letter.deliveries_before = r.image.deliveries;
     r.image.deliveries += r.image.deliveries < LIMIT_DELIVERIES;
     r.image.letter.died_at = now;
     r.image.letter.dead_seq = e->st.next_dead_seq;
-    r.image.letter.job_part = JOB_PART_NONE;
     r.image.letter.version = VERSION_NONE;
     r.image.letter.is_outbound = false;
     r.event.attempt = r.image.deliveries;
@@ -261,17 +261,15 @@ enum err outbound_withdraw(struct engine *e, const struct slot *s, int64_t now, 
     if (j && is_refused)
         text_replace(&j->sending.refusal, text);
     if (log_allows_format(e->log, 4))
-        return unsent_restore(e, s, now, span_str(is_refused ? REFUSAL_CLASS : ""), text);
+        return letter_withdraw(e, s, now, ON_WITHDRAW, span_str(is_refused ? REFUSAL_CLASS : ""),
+                               text);
     die_unsent(e, s, now, text);
     return OK;
 }
 
 static struct record_state not_returned(struct engine *e, const struct slot *s, int64_t now) {
     struct record_state r = change_of(e, s, now, EVENT_SUCCEEDED);
-    r.image.state = STATE_SUCCEEDED;
-    r.image.next_at = 0;
-    r.image.letter.group = 0;
-    r.image.letter.job_part = JOB_PART_NONE;
+    message_transition(e, &r, ON_NOT_RETURNED);
     return r;
 }
 

@@ -114,7 +114,7 @@ static enum err remap_letter(struct engine *e, const struct slot *s, int64_t now
     bool has_new_error =
         is_error_changed(&m, item) || !span_equal(m.fingerprint, item->fingerprint);
     /* A job has checked its letters' destinations. */
-    bool is_held = change_of(e, s, now, EVENT_NONE).job_was != JOB_PART_NONE;
+    bool is_held = slot_job_part(e, s) != JOB_PART_NONE;
     enum err err = is_held || r->is_dry_run ? OK : rewrite(e, s, now, item, has_new_error);
     if (err == ERR_DISK_FULL)
         return err;

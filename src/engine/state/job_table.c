@@ -184,55 +184,70 @@ static bool was_taken(const struct record_state *r) {
             e == EVENT_DEAD_LETTERED);
 }
 
+enum job_outcome job_outcome_of(const struct record_state *r) {
+    static const enum job_outcome implied[EVENT_COUNT] = {
+        [EVENT_REDRIVEN] = JOB_OUTCOME_SENT,
+        [EVENT_PATCHED] = JOB_OUTCOME_COPY_SENT,
+        [EVENT_SUCCEEDED] = JOB_OUTCOME_SUCCEEDED,
+        [EVENT_DEAD_LETTERED] = JOB_OUTCOME_SUCCEEDED, /* the end of a delay, up to release 0.4 */
+        [EVENT_FAILED] = JOB_OUTCOME_DIED_AGAIN,
+        [EVENT_LEASE_EXPIRED] = JOB_OUTCOME_DIED_AGAIN,
+        [EVENT_EXPIRED] = JOB_OUTCOME_DIED_AGAIN,
+        [EVENT_DISCARDED] = JOB_OUTCOME_DISCARDED,
+        [EVENT_REPLAYED] = JOB_OUTCOME_REPLAYED,
+        [EVENT_EDITED] = JOB_OUTCOME_EDITED,
+        [EVENT_WITHDRAWN] = JOB_OUTCOME_WITHDRAWN,
+    };
+    if (!r->image.has_letter || r->job_was == JOB_PART_NONE)
+        return JOB_OUTCOME_NONE;
+    if (r->job_outcome != JOB_OUTCOME_NONE)
+        return r->job_outcome;
+    if (was_taken(r))
+        return JOB_OUTCOME_TAKEN;
+    const enum job_outcome outcome = implied[r->event.event];
+    const bool is_retried = outcome == JOB_OUTCOME_DIED_AGAIN && r->image.state != STATE_DEAD;
+    return is_retried ? JOB_OUTCOME_NONE : outcome;
+}
+
 void job_count_event(struct engine_state *st, const struct record_state *r) {
     if (!r->image.has_letter || r->job_was == JOB_PART_NONE)
         return;
     struct job *j = job_of_record(st, r->image.letter.job);
     struct job_counts *c = &j->image.counts;
-    if (was_taken(r)) {
-        c->skipped[SKIP_TAKEN]++;
-        leave_part(c, r->job_was);
-        job_wake(st, j);
+    switch (job_outcome_of(r)) {
+    case JOB_OUTCOME_NONE:
+    case JOB_OUTCOME_PASSED_ON:
         return;
-    }
-    switch (r->event.event) {
-    case EVENT_REDRIVEN:
-    case EVENT_PATCHED:
+    case JOB_OUTCOME_SENT:
+    case JOB_OUTCOME_COPY_SENT:
         c->open++;
         j->image.sent++;
         break;
-    case EVENT_SUCCEEDED:
-    case EVENT_DEAD_LETTERED: /* without a death: its delay was over, and it went on */
+    case JOB_OUTCOME_SUCCEEDED:
         c->succeeded++;
         break;
-    case EVENT_FAILED:
-    case EVENT_LEASE_EXPIRED:
-    case EVENT_EXPIRED:
-        if (r->image.state != STATE_DEAD)
-            return;
+    case JOB_OUTCOME_DIED_AGAIN:
         c->died_again++;
         break;
-    case EVENT_DISCARDED:
+    case JOB_OUTCOME_DISCARDED:
         c->discarded++;
         break;
-    case EVENT_REPLAYED:
+    case JOB_OUTCOME_TAKEN:
+        c->skipped[SKIP_TAKEN]++;
+        break;
+    case JOB_OUTCOME_REPLAYED:
         c->skipped[SKIP_REPLAYED]++;
         break;
-    case EVENT_EDITED:
+    case JOB_OUTCOME_EDITED:
         c->skipped[SKIP_EDITED]++;
         break;
-    case EVENT_WITHDRAWN:
+    case JOB_OUTCOME_WITHDRAWN:
         c->skipped[r->event.error_class.n > 0 ? SKIP_REFUSED : SKIP_WITHDRAWN]++;
         j->image.sent--;
         break;
-    case EVENT_NONE:
-    case EVENT_RECALLED:
-    case EVENT_CLAIMED:
-    case EVENT_RELEASED:
-    case EVENT_UNDISCARDED:
-        return;
     }
     leave_part(c, r->job_was);
+    fan_out_close(st, &r->image.letter);
     job_wake(st, j);
 }
 

@@ -295,8 +295,7 @@ void line_follow(struct engine_state *st, uint32_t slot) {
     uncount(st, line);
     bool was_in = p->line != 0;
     count_as(&st->lines[line], p, is_wanted ? counted_state(st, s) : STATE_COUNT);
-    const struct letter *l = slot_letter(st, s);
-    count_redriven(&st->lines[line], p, is_wanted && l && l->redrive_count > 0 && !l->dead_seq);
+    count_redriven(&st->lines[line], p, is_wanted && s->is_resent);
     if (is_wanted && !was_in)
         stand(st, line, i);
     else if (!is_wanted && was_in)

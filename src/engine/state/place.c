@@ -213,9 +213,12 @@ void queue_index_copies(struct engine_state *st, struct queue *q, bool is_in_use
     }
 }
 
-/* It died and was sent again, or is the edited copy of one that did; and it did not die since. */
-static bool was_sent_again(const struct extra *x, const struct letter *l) {
-    return l && l->redrive_count > 0 && x->reason == REASON_NONE;
+static bool is_resent(const struct engine_state *st, const struct slot *s) {
+    const struct letter *l = slot_letter(st, s);
+    if (!l || l->redrive_count == 0)
+        return false;
+    const enum message_phase phase = slot_phase(st, s);
+    return phase == PHASE_RESENT || phase == PHASE_UNSENT;
 }
 
 /* It was scheduled, or waited before it was tried again. One that a person hurries is due when that is done. */
@@ -291,7 +294,9 @@ void slot_attach_again(struct engine_state *st, uint32_t i, bool was_on_time) {
     s->behind = l && l->job_part == JOB_PART_OPEN;
     s->again = x->retry_count > 0;
     s->returned = s->deliveries > (l ? l->deliveries_before : 0);
-    s->stays = was_sent_again(x, l) || has_waited(s, x);
+    s->is_resent = l && is_resent(st, s);
+    q->resent += s->is_resent;
+    s->stays = s->is_resent || has_waited(s, x);
     s->held = line_holds(st, s);
     q->count[s->state]++;
     q->bytes[s->state] += s->payload_bytes;
@@ -307,6 +312,8 @@ void slot_attach_again(struct engine_state *st, uint32_t i, bool was_on_time) {
         invert_spare(st, copies_add(st, slot_letter(st, s)));
     enter_group(st, q, s);
     line_follow(st, i);
+    if (l && l->is_in_fan_out)
+        hash_index_add(&st->fan_outs, x->letter);
     if (l && s->behind)
         pause_bypass_track(st, l->job, s->id);
     if (l && l->key_hold)
@@ -322,6 +329,9 @@ void slot_detach(struct engine_state *st, uint32_t i) {
     if (s->extra && slot_is_letter_copy(s, slot_letter(st, s)) && queue_keeps_copies(q))
         invert_spare(st, copies_remove(st, slot_letter(st, s)));
     leave_set(st, q, i);
+    q->resent -= s->is_resent;
+    if (s->behind && slot_letter(st, s)->is_in_fan_out)
+        hash_index_remove(&st->fan_outs, slot_extra(st, s)->letter);
     q->unrouted -= is_unrouted(s, slot_extra(st, s));
     q->count[s->state]--;
     q->bytes[s->state] -= s->payload_bytes;

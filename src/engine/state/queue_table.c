@@ -281,6 +281,10 @@ struct record_queue queue_image(const struct queue *q) {
     return r;
 }
 
+uint64_t queue_kept(const struct queue *q) {
+    return queue_dead(q) + q->resent;
+}
+
 uint64_t queue_dead(const struct queue *q) {
     return q->count[STATE_DEAD] + q->unrouted;
 }

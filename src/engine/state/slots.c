@@ -171,6 +171,7 @@ static struct letter_image letter_image(const struct engine_state *st, const str
         .group = l->group ? group_at(st, l->group)->number : 0,
         .job = l->job,
         .job_part = (enum job_part)l->job_part,
+        .fan_out = l->is_in_fan_out ? l->fan_out : 0,
         .deliveries_before = l->deliveries_before,
         .redrive_count = l->redrive_count,
         .version = l->version,

@@ -120,6 +120,7 @@ void state_init(struct engine_state *st, uint64_t seed) {
     payload_table_init(&st->payloads);
     report_table_init(&st->reports);
     causes_init(st);
+    fan_outs_init(st);
     topology_init(st);
 }
 
@@ -142,6 +143,7 @@ void state_release(struct engine_state *st) {
     free(st->keys);
     free(st->copies.nodes);
     hash_index_release(&st->by_id);
+    hash_index_release(&st->fan_outs);
     hash_index_release(&st->queues_by_number);
     hash_index_release(&st->queues_by_name);
     hash_index_release(&st->by_key);
@@ -363,6 +365,8 @@ static void take_letter(struct engine_state *st, uint32_t i, const struct letter
     l->group = m->group ? group_of_record(st, m->group, q)->place : 0;
     l->job = m->job;
     l->job_part = (unsigned)m->job_part & 3;
+    l->is_in_fan_out = m->fan_out && m->job_part == JOB_PART_OPEN && !m->dead_seq;
+    l->fan_out = m->fan_out;
     l->deliveries_before = m->deliveries_before;
     l->redrive_count = m->redrive_count;
     l->version = m->version;

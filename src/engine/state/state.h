@@ -4,14 +4,7 @@
  * A message is a slot of 56 bytes; what a message needs beyond that (a time, a lease, a failure)
  * sits in its `extra`, and what there is of it since it first died in its `letter`. Payloads,
  * headers and texts stay in the log. Each slot is in exactly one ordered set of its queue; the set
- * follows from its state and `aside`.
- *
- *   PENDING --claim--> PROCESSING --succeed--> SUCCEEDED --retention--> (gone)
- *      ^  ^                |  |
- *      |  +--release/fail--+  +--fail (last), permanent--> DEAD --retention, purge--> (gone)
- *      |                                                 ^  |  ^ |
- *      |           time to live ran out, from PENDING ---+  |  | +--discard--> DISCARDED --a day--> (gone)
- *      +---------------- replay, redrive -------------------+  +--undiscard--------+
+ * follows from its state and `aside`. engine/lifecycle/transition.c has the table of its life cycle.
  *
  * S1 count[] of a queue equals the sizes of its sets; count and open of a cause group equal the
  *    letters that name it. A letter that moved to another queue is pending there, and counts as one while
@@ -36,16 +29,19 @@
 #include "engine/state/declaration.h"
 #include "engine/state/destinations.h"
 #include "engine/state/engine_record.h"
+#include "engine/state/fan_outs.h"
 #include "engine/state/footprint.h"
 #include "engine/state/group_table.h"
 #include "engine/state/holders.h"
 #include "engine/state/job_sending.h"
+#include "engine/state/job_table.h"
 #include "engine/state/key_holds.h"
 #include "engine/state/key_table.h"
 #include "engine/state/letter_copies.h"
 #include "engine/state/letter_lease.h"
 #include "engine/state/parked_keys.h"
 #include "engine/state/payload_table.h"
+#include "engine/state/phase.h"
 #include "engine/state/renumbered.h"
 #include "engine/state/report_table.h"
 #include "engine/state/seen.h"
@@ -86,6 +82,7 @@ struct slot {
     uint8_t priority;
     uint8_t crowd : 2;        /* enum crowd */
     uint8_t is_kept_copy : 1; /* in SET_SENT */
+    uint8_t is_resent : 1;    /* in PHASE_RESENT or PHASE_UNSENT */
 };
 #define UPDATED_AT_MOST ((UINT64_C(1) << 42) - 1)
 #define POSITION8_MOST ((UINT64_C(1) << 56) - 1)
@@ -155,13 +152,21 @@ struct letter {
     uint64_t dead_seq;
     uint64_t edited_to;
     uint32_t slot;
-    uint32_t left, right; /* in its group, by (died_at, dead_seq); free ones: left */
-    uint32_t group;       /* place, 0 = none */
-    uint32_t job;         /* number */
+    union {
+        struct {
+            uint32_t left, right; /* in its group, by (died_at, dead_seq); free ones: left */
+        };
+        struct {
+            uint32_t next_in_fan_outs, fan_out; /* with is_in_fan_out: it is in no group's set */
+        };
+    };
+    uint32_t group; /* place, 0 = none */
+    uint32_t job;   /* number */
     uint32_t deliveries_before;
     uint32_t key_hold; /* index, 0 = none */
     uint16_t redrive_count;
     uint8_t version, job_part : 2, is_spare : 1; /* letter_copies.h */
+    uint8_t is_in_fan_out : 1;                   /* fan_outs.h */
 };
 
 /* Those that are ready stand in lanes, each by (priority, id). From which one the next is taken, says
@@ -323,6 +328,7 @@ struct queue {
     struct guard *guard;            /* what was seen lately; not durable; NULL = nothing */
     uint64_t dead_by[REASON_COUNT]; /* now */
     uint64_t moved_letters;         /* pending: they died in another queue */
+    uint64_t resent;                /* slots with is_resent */
     uint64_t unsent;                /* the size of SET_UNSENT */
     uint64_t not_returned;          /* outbound letters in STATE_SUCCEEDED */
     uint32_t first_group;           /* place */
@@ -381,6 +387,7 @@ struct engine_state {
     struct letter **letter_pages;
     uint32_t letter_count, free_letter;
     struct letter_copies copies;
+    struct hash_index fan_outs; /* of letters */
 
     struct group **groups; /* by place; 0 is unused */
     uint32_t group_count, group_cap, live_groups;
@@ -506,22 +513,6 @@ bool slot_is_fresh(const struct engine_state *st, const struct slot *s); /* its 
 /* In processing: its extension, and its success, which leaves nothing but the slot. */
 bool slot_has_no_story(const struct engine_state *st, const struct slot *s);
 
-/* -- jobs (job_table.c) ------------------------------------------------------------------------ */
-
-struct job *job_by_number(const struct engine_state *st, uint32_t number); /* or NULL */
-struct job *job_of_record(struct engine_state *st, uint32_t number);
-bool job_has_ended(const struct job *j); /* done or cancelled */
-/* What an event of a message counts in its job (a function of the record alone). */
-void job_count_event(struct engine_state *st, const struct record_state *r);
-void job_count_gone(struct engine_state *st, const struct record_gone *r);
-/* Adds a letter to those of a job that is loaded. */
-void job_add_letter(const struct engine_state *st, struct job *j, const struct slot *s);
-/* There may be something to decide: engine_tick looks at it. */
-void job_wake(struct engine_state *st, struct job *j);
-/* The same for those that wait for room in the queue; NULL: in any. */
-void jobs_wake_for_room(struct engine_state *st, const struct queue *q);
-void jobs_release(struct engine_state *st);
-
 /* -- ordered sets (sets.c): treaps through the slots' own links ------------------------------ */
 
 void set_add(struct engine_state *st, struct queue *q, enum set set, uint32_t i);
@@ -614,6 +605,8 @@ struct queue *queue_by_number(const struct engine_state *st, uint64_t number);
 struct queue *queue_by_name(const struct engine_state *st, struct span name);
 /* The same, unless it was deleted and only holds its dead letters (vacate.h). */
 struct queue *queue_in_use(const struct engine_state *st, struct span name);
+/* The messages that survive the deletion of the queue as dead letters. */
+uint64_t queue_kept(const struct queue *q);
 /* Dead and unrouted messages; unfinished ones that did not die; these and the succeeded ones. */
 uint64_t queue_dead(const struct queue *q);
 uint64_t queue_undead(const struct queue *q);

@@ -190,8 +190,8 @@ static bool may_need_setting_aside(const struct engine *e, const struct slot *s)
 static bool must_wait(const struct engine *e, const struct slot *s) {
     if (s->state == STATE_PROCESSING || !log_has_room(e->log, LOG_USE_SETTLE, LOG_DEATH_ROOM))
         return true;
-    return s->state == STATE_DEAD && (letter_lease_of(&e->st, s).token ||
-                                      change_of(e, s, 0, EVENT_NONE).job_was == JOB_PART_REMAINING);
+    return s->state == STATE_DEAD &&
+           (letter_lease_of(&e->st, s).token || slot_job_part(e, s) == JOB_PART_REMAINING);
 }
 
 static uint64_t *ids_of(const struct buf *ids) {

@@ -68,28 +68,26 @@ static bool is_above(const struct engine *e, unsigned percent) {
 }
 
 /* Removes one batch of the set's oldest messages, and returns their number. */
-static uint32_t evict_batch(struct engine *e, const struct queue *q, enum set set,
-                            enum gone_cause cause) {
+static uint32_t evict_batch(struct engine *e, const struct queue *q, enum set set) {
     const struct engine_state *st = &e->st;
+    struct removal removal = {.trigger = ON_RECLAIM};
     uint32_t n = 0;
-    for (uint32_t i = set_first(st, q, set); i && n < LIMIT_TICK_MESSAGES;) {
+    for (uint32_t i = set_first(st, q, set); i && n < LIMIT_TICK_MESSAGES; n++) {
         const struct slot *s = slot_at(st, i);
-        e->ids[n++] = s->id;
+        removal_add(e, &removal, s);
         i = set_after(st, q, set, slot_line(s), slot_arrival(st, s));
     }
-    if (n > 0)
-        emit_gone(e, &(struct record_gone){
-                         .queue = q->number, .cause = cause, .count = n, .ids = e->ids});
+    removal_finish(e, &removal);
     e->memory.evicted += n;
     return n;
 }
 
 static uint32_t evict_from(struct engine *e, const struct queue *q) {
-    uint32_t n = evict_batch(e, q, SET_SUCCEEDED, GONE_KEPT_LONG_ENOUGH);
+    uint32_t n = evict_batch(e, q, SET_SUCCEEDED);
     if (n == 0 && is_above(e, DISCARDED_PERCENT))
-        n = evict_batch(e, q, SET_DISCARDED, GONE_DISCARDED);
+        n = evict_batch(e, q, SET_DISCARDED);
     if (n == 0 && is_above(e, KEPT_COPY_PERCENT)) {
-        n = evict_batch(e, q, SET_SENT, GONE_KEPT_LONG_ENOUGH);
+        n = evict_batch(e, q, SET_SENT);
         e->space_losses.kept_copies_evicted += n;
     }
     return n;

@@ -213,7 +213,7 @@ static void repair_letter(struct salvage *v, const struct slot *s, struct letter
     struct job *j = job_by_number(&v->st, l->job);
     bool is_tracked = j && j->position != 0 && j->image.state != JOB_DONE;
     if (is_tracked && l->job_part == JOB_PART_OPEN)
-        j->image.counts.open++;
+        j->image.counts.open += slot_represents_fan_out(&v->st, s);
     else if (is_tracked && l->job_part == JOB_PART_REMAINING &&
              slot_is_letter(s, slot_letter(&v->st, s)))
         j->image.counts.remaining += !job_has_ended(j);

@@ -24,7 +24,8 @@ static void count_job(const struct engine *e, struct recount *r, const struct le
     for (uint32_t i = 0; i < e->st.job_count; i++)
         if (e->st.jobs[i]->number == l->job) {
             r->remaining[i] += l->job_part == JOB_PART_REMAINING;
-            r->job_open[i] += l->job_part == JOB_PART_OPEN;
+            r->job_open[i] += l->job_part == JOB_PART_OPEN &&
+                              slot_represents_fan_out(&e->st, slot_at(&e->st, l->slot));
         }
 }
 

@@ -1,0 +1,25 @@
+/* The table of jobs, and the counts that records add to them. */
+#pragma once
+
+#include "log/record.h"
+
+struct engine_state;
+struct job;
+struct queue;
+struct slot;
+
+struct job *job_by_number(const struct engine_state *st, uint32_t number); /* or NULL */
+struct job *job_of_record(struct engine_state *st, uint32_t number);
+bool job_has_ended(const struct job *j); /* done or cancelled */
+/* The stored outcome, or else the one that the event implies. Part of the storage format: old records must count as they did. */
+enum job_outcome job_outcome_of(const struct record_state *r);
+/* Both depend on the record alone. */
+void job_count_event(struct engine_state *st, const struct record_state *r);
+void job_count_gone(struct engine_state *st, const struct record_gone *r);
+/* Adds a letter to those of a job that is loaded. */
+void job_add_letter(const struct engine_state *st, struct job *j, const struct slot *s);
+/* Schedules a step of the job. */
+void job_wake(struct engine_state *st, struct job *j);
+/* The same for the jobs that wait for room in the queue; NULL: in any. */
+void jobs_wake_for_room(struct engine_state *st, const struct queue *q);
+void jobs_release(struct engine_state *st);

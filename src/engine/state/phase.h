@@ -1,0 +1,28 @@
+/* A message's phase in its life cycle. It is derived from the stored fields, and selects a row of the transition table
+ * (engine/lifecycle/transition.h). */
+#pragma once
+
+#include "log/record.h"
+
+struct engine_state;
+struct slot;
+
+enum message_phase {
+    /* Pending or processing: */
+    PHASE_LIVE,
+    PHASE_IN_DLQ,   /* a dead letter, or a copy of one, that its queue's consumers may receive */
+    PHASE_UNROUTED, /* failed, and waiting until its dead-letter exchange has a route */
+    PHASE_RESENT,   /* replayed, redriven or edited, or the successor of such a message */
+    /* Resent to another broker: */
+    PHASE_UNSENT,
+    PHASE_OBSERVED, /* confirmed; it may still return */
+    PHASE_KEPT,     /* not returned; the server keeps a copy */
+
+    PHASE_DEAD,
+    PHASE_SUCCEEDED,
+    PHASE_DISCARDED,
+    MESSAGE_PHASE_COUNT,
+};
+
+enum message_phase image_phase(const struct message_image *m);
+enum message_phase slot_phase(const struct engine_state *st, const struct slot *s);
