@@ -76,6 +76,7 @@ void hand_out(struct engine *e, struct slot *s, int64_t now, int64_t lease_ms,
         hand_out_again(e, s, now, lease_ms, claim, in_company);
     holder_set(&e->st, s, claim->holder);
     story_note(e, s);
+    republish_note_claim(e, s);
 }
 
 /* Remembers that workers of this version ask for work: a redrive is warned of those that failed its

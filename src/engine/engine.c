@@ -15,6 +15,7 @@
 struct engine *engine_new(uint64_t seed) {
     struct engine *e = mem_alloc(sizeof *e);
     state_init(&e->st, seed);
+    republish_index_init(&e->republish);
     rng_seed(&e->rng, seed);
     buf_init(&e->message, SIZE_MAX);
     buf_init(&e->story, SIZE_MAX);
@@ -47,6 +48,7 @@ void engine_free(struct engine *e) {
     if (!e)
         return;
     state_release(&e->st);
+    republish_index_release(&e->republish);
     buf_release(&e->message);
     buf_release(&e->story);
     buf_release(&e->cause);

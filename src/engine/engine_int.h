@@ -4,6 +4,7 @@
 #include "engine/checkpoint/checkpoint.h"
 #include "engine/dead_letters/letter_upgrade.h"
 #include "engine/engine.h"
+#include "engine/lifecycle/republish.h"
 #include "engine/lifecycle/transition.h"
 #include "engine/reports/index.h"
 #include "engine/routing/route.h"
@@ -51,6 +52,7 @@ struct engine {
         struct letter_place after;
     } regroup;
     struct report_work reports;
+    struct republish_index republish;
     struct damage_state *damage;   /* engine/storage/damage.c; NULL until damage is found */
     struct evacuation *evacuation; /* engine/storage/evacuation.c, or NULL */
     struct checkpoint_use checkpoint;
@@ -395,6 +397,8 @@ void target_find(struct engine *e, const struct queue *q, const struct slot *s, 
 /* True if the expiry ends a delay and is no death (docs/decisions/0020-delays-are-no-deaths.md). A target queue is usually a
  * dead-letter queue, unless it also has senders and workers. */
 bool target_ends_delay(const struct queue *q, enum reason reason, const struct target *t);
+/* True if `m`, which has entered `q`, only waits there until its time to live moves it on. */
+bool message_is_delayed(const struct queue *q, const struct record_message *m);
 /* Moves the message, dead by now in the same frame, to its target. `facts`: of its last failure;
  * `death`: NULL for one that arrived dead, or only waited. */
 void target_append(struct engine *e, uint32_t slot, int64_t now, const struct failure_facts *facts,

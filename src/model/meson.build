@@ -14,6 +14,7 @@ core_sources += files(
   'source_record.c',
   'topic.c',
   'triage.c',
+  'dialect/attempt.c',
   'dialect/deadline.c',
   'dialect/exception.c',
   'dialect/frameworks.c',

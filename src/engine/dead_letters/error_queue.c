@@ -3,6 +3,7 @@
 #include "engine/dead_letters/envelopes.h"
 #include "engine/dead_letters/error_report.h"
 #include "engine/dead_letters/letter_source.h"
+#include "engine/lifecycle/successor.h"
 #include "engine/mask_scope.h"
 #include "model/dialect/republished.h"
 #include "model/metadata/metadata.h"
@@ -12,9 +13,6 @@
 #include <assert.h>
 
 #define REPORT_BYTES_MAX (LIMIT_ERROR_CLASS + LIMIT_ERROR + LIMIT_DETAIL)
-
-/* Of a search for a redriven message by its content. */
-enum { SEARCH_LOOKS_MAX = 1024, SEARCH_READ_BYTES_MAX = 256 * 1024 };
 
 static struct span name_of(const struct queue *q) {
     return span_of(q->name, q->name_bytes);
@@ -88,42 +86,6 @@ static const struct slot *find_redriven(struct engine *e, struct redrive_mark ma
     return m.created_at == mark.created_at ? s : NULL;
 }
 
-/* The message of a redrive job that a consumer of `q` holds, if it has this content. `q` may be NULL. */
-static const struct slot *find_redriven_by_content(struct engine *e, const struct queue *q,
-                                                   struct span payload) {
-    uint64_t digest = 0;
-    size_t bytes = 0;
-    uint32_t i = q != NULL ? set_first(&e->st, q, SET_PROCESSING) : 0;
-    for (size_t looks = 0; i != 0 && looks < SEARCH_LOOKS_MAX && bytes < SEARCH_READ_BYTES_MAX;
-         looks++) {
-        const struct slot *s = slot_at(&e->st, i);
-        const struct letter *l = slot_letter(&e->st, s);
-        if (l != NULL && l->job_part == JOB_PART_OPEN) {
-            if (bytes == 0)
-                digest = republished_digest(payload);
-            struct record_message m;
-            read_message(e, s, &e->message, &m);
-            if (republished_digest(m.payload) == digest)
-                return s;
-            bytes += slot_content_bytes(s);
-        }
-        i = set_after(&e->st, q, SET_PROCESSING, 0, slot_arrival(&e->st, s));
-    }
-    return NULL;
-}
-
-/* The same in the destinations of the jobs that redrive an error queue. */
-static const struct slot *find_redriven_from(struct engine *e, const struct queue *error_queue,
-                                             struct span payload) {
-    const struct slot *s = NULL;
-    for (uint32_t i = 0; s == NULL && e->st.jobs_active > 0 && i < e->st.job_count; i++) {
-        const struct record_job *r = &e->st.jobs[i]->image;
-        if (r->counts.open > 0 && r->queue == error_queue->number)
-            s = find_redriven_by_content(e, queue_by_number(&e->st, r->to), payload);
-    }
-    return s;
-}
-
 struct arriving {
     struct engine *engine;
     int64_t now;
@@ -150,7 +112,7 @@ static struct queue *find_origin(struct arriving *a) {
     const struct republished *r = &a->failure;
     const struct span name = scoped_like(e, a->queue, r->queue);
     struct queue *named = name.n > 0 ? queue_in_use(&e->st, name) : NULL;
-    const bool was_found_by_content = a->redriven != NULL && r->mark.id == 0;
+    const bool was_found_by_content = a->redriven != NULL && r->is_symfony && r->mark.id == 0;
     if (was_found_by_content)
         named = queue_at(&e->st, a->redriven->queue);
     if (was_found_by_content || (r->queue.n > 0 && !r->is_queue_inferred)) {
@@ -252,22 +214,20 @@ static void append_own_letter(struct arriving *a) {
     append_history(a->engine, &line, &position);
 }
 
-/* The consumer is about to acknowledge the redriven message, which must not count as a success of the redrive. The new message
- * therefore takes its place in the job. */
-static void take_over_redrive(const struct arriving *a, const struct queue *origin,
-                              struct letter_image *letter) {
-    const struct slot *s = a->redriven;
-    if (s == NULL || s->queue != origin->place || s->state != STATE_PROCESSING)
+/* The consumer is about to acknowledge the resent message, which must not count as a success of the redrive. `successor` is NULL if the
+ * new letter is not recorded as a failure in its origin. */
+static void replace_redriven(struct arriving *a, struct record_message *successor) {
+    struct engine *e = a->engine;
+    if (a->redriven == NULL || !a->redriven->is_resent)
         return;
-    struct record_state r = change_of(a->engine, s, (int64_t)s->updated_at, EVENT_NONE);
-    r.image.is_excused = slot_extra(&a->engine->st, s)->is_excused;
-    if (r.image.letter.job_part == JOB_PART_OPEN) {
-        letter->job = r.image.letter.job;
-        letter->job_part = JOB_PART_OPEN;
-        r.image.letter.job_part = JOB_PART_NONE;
+    struct record_message original;
+    read_message_head(e, a->redriven, &e->message, &original);
+    struct predecessor p = predecessor_of(e, SUCCESSOR_FAILURE_COPY, a->redriven, &original, 1);
+    predecessor_hand_over(e, &p, successor == NULL);
+    if (successor != NULL) {
+        message_derive(e, &p, successor);
+        a->record.trail = successor->trail;
     }
-    r.image.letter.redrive_count = 0;
-    append_state(a->engine, &r);
 }
 
 /* Appends the message as one of its origin, with the settings that a redrive restores. */
@@ -279,13 +239,13 @@ static void append_in_origin(struct arriving *a, const struct queue *origin,
     struct record_message r = a->record;
     r.queue = origin->number;
     r.idempotency_until = 0;
-    r.image = (struct message_image){.state = STATE_PENDING,
-                                     .max_retries = settings.image.max_retries,
+    r.image = (struct message_image){.max_retries = settings.image.max_retries,
                                      .priority = settings.image.priority,
                                      .updated_at = a->now,
                                      .has_letter = true,
                                      .letter.version = VERSION_NONE};
-    take_over_redrive(a, origin, &r.image.letter);
+    if (a->redriven != NULL && a->redriven->queue == origin->place)
+        replace_redriven(a, &r);
     append_message(a->engine, &r);
 }
 
@@ -309,13 +269,24 @@ static void append_moved_letter(struct arriving *a, const struct queue *origin,
     const uint32_t slot = slot_find(&e->st, a->record.id);
     struct record_state death = change_of(e, slot_at(&e->st, slot), a->now, EVENT_FAILED);
     set_error(&a->failure, &death.event);
-    death.image.state = STATE_DEAD;
-    death.image.letter.job_part = JOB_PART_NONE;
+    message_transition(e, &death, ON_FAILURE);
     const struct failure_facts facts =
         append_cause(a, origin, target_keeps_letter(e, origin, a->now, &t), &death.image);
     append_state(e, &death);
     target_append(e, slot, a->now, &facts, &death, &t);
     target_release(&t);
+}
+
+/* The mark names the message that was redriven. After a retry, or without a mark, the content identifies the one in flight. */
+static const struct slot *find_original(struct arriving *a, const struct publisher *publisher) {
+    struct engine *e = a->engine;
+    const struct slot *marked = find_redriven(e, a->failure.mark);
+    if ((marked != NULL && marked->is_resent) || e->st.resent_in_flight == 0)
+        return marked;
+    struct attempt_marks copy = attempt_marks_read(&a->failure.message);
+    copy.is_failure = true;
+    const struct slot *s = republish_take_original(e, publisher, &copy);
+    return s != NULL && s->is_resent ? s : marked;
 }
 
 bool error_queue_append(struct engine *e, int64_t now, const struct publisher *publisher,
@@ -328,33 +299,20 @@ bool error_queue_append(struct engine *e, int64_t now, const struct publisher *p
     const bool is_failure = a.failure.is_failure;
     if (is_failure) {
         republished_fit_error(&a.failure, report_bytes_max(m));
-        a.redriven = a.failure.is_symfony && a.failure.mark.id == 0
-                         ? find_redriven_from(e, a.queue, record->payload)
-                         : find_redriven(e, a.failure.mark);
+        a.redriven = find_original(&a, publisher);
         const struct queue *origin = find_origin(&a);
         a.redrive_count = count_redrives(&a, origin);
-        if (origin != NULL && publisher->may_write(publisher, name_of(origin)))
+        if (origin != NULL && publisher->may_write(publisher, name_of(origin))) {
             append_moved_letter(&a, origin, m);
-        else
+        } else {
+            if (origin == NULL && a.redriven != NULL &&
+                publisher->may_write(publisher, name_of(queue_at(&e->st, a.redriven->queue))))
+                replace_redriven(&a, NULL);
             append_own_letter(&a);
+        }
     }
     republished_release(&a.failure);
     return is_failure;
-}
-
-void error_queue_note_retry(struct engine *e, const struct publisher *publisher, struct span queue,
-                            const struct message_new *m) {
-    const struct slot *s =
-        queue.n > 0 && republished_is_unmarked_retry(m)
-            ? find_redriven_by_content(e, queue_in_use(&e->st, queue), m->payload)
-            : find_redriven(e, republished_retry_mark(m->headers));
-    const struct letter *l = s != NULL ? slot_letter(&e->st, s) : NULL;
-    struct job *j =
-        l != NULL && l->job_part == JOB_PART_OPEN ? job_by_number(&e->st, l->job) : NULL;
-    if (j == NULL || !publisher->may_write(publisher, name_of(queue_at(&e->st, s->queue))))
-        return;
-    j->sending.suspects++;
-    job_wake(&e->st, j);
 }
 
 /* -- redrive ----------------------------------------------------------------------------------- */

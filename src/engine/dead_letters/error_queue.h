@@ -15,11 +15,6 @@ size_t error_queue_room(const struct engine *e, const struct queue *q, const str
 bool error_queue_append(struct engine *e, int64_t now, const struct publisher *publisher,
                         const struct message_new *m, const struct record_message *record);
 
-/* Call for a message that a client has published. If it is a delayed retry of a redriven message, that counts for the job's `stop_if`
- * (docs/decisions/0165-delayed-retries.md). `queue` is empty unless the message was sent to a queue by name. */
-void error_queue_note_retry(struct engine *e, const struct publisher *publisher, struct span queue,
-                            const struct message_new *m);
-
 /* If the letter `s` came through an error queue, turns `m` back into the message that its framework expects in `to`, and returns
  * true. `to` is NULL if the letter is resent where it is stored. `m` is the letter's record or an edited copy, and `redrive_count`
  * includes this redrive. The new texts are valid until the next call. */

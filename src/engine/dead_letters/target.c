@@ -3,6 +3,7 @@
 #include "engine/dead_letters/copies.h"
 #include "engine/dead_letters/letter_source.h"
 #include "engine/dead_letters/redrive_mark.h"
+#include "engine/lifecycle/successor.h"
 #include "engine/storage/memory.h"
 #include "engine/storage/shared_payloads.h"
 #include "engine/storage/space.h"
@@ -219,8 +220,7 @@ static void append_line(struct engine *e, const struct slot *s, int64_t now,
     append_history(e, &line, &position);
 }
 
-/* It goes on by itself when its time there is over. */
-static bool is_to_wait(const struct queue *q, const struct record_message *m) {
+bool message_is_delayed(const struct queue *q, const struct record_message *m) {
     bool leads_on = dead_topic_takes(&q->effective, REASON_EXPIRED) ||
                     (q->effective.texts.target.n > 0 &&
                      q->effective.base.target_reasons & 1U << REASON_EXPIRED);
@@ -231,7 +231,7 @@ static bool is_to_wait(const struct queue *q, const struct record_message *m) {
  * there or back where it was before (docs/decisions/0030-moved-letters.md). */
 static bool is_final_stop(const struct queue *from, const struct queue *to,
                           const struct record_message *m) {
-    return from != to && m->origin.n > 0 && !is_to_wait(to, m) &&
+    return from != to && m->origin.n > 0 && !message_is_delayed(to, m) &&
            !trail_leads_back(trail_since_redrive(m->trail), from->number, to->number);
 }
 
@@ -309,26 +309,26 @@ static void enter_target(const struct engine *e, const struct queue *to, int64_t
     message_enter(e, to, now, (struct entry_request){.ttl_ms = -1, .priority = t->priority}, m);
 }
 
-/* A letter that moves on from a dead-letter queue is still its source's. Any copy may come to represent it, and must then
- * be redriven to the same queue. */
-static void inherit_origin(const struct move *move, const struct record_message *moved,
-                           const struct queue *to, struct record_message *copy) {
-    if (move->source.n == 0 || span_equal(move->source, copy->origin) ||
-        span_equal(moved->origin, span_of(to->name, to->name_bytes)))
-        return;
-    copy->origin = moved->origin;
-    copy->first_origin = moved->first_origin;
+/* A retry that waits in delay queues holds its key in a queue with `order: park`, and returns to its position there. */
+static void follow_key_hold(const struct engine *e, const struct move *move, const struct queue *to,
+                            struct record_message *m) {
+    const struct queue *source =
+        m->source.order_rank ? queue_by_number(&e->st, m->source.queue) : NULL;
+    const bool is_retry = source && source->effective.base.order == ORDER_PARK &&
+                          !m->image.letter.group && log_allows_format(e->log, LIFECYCLE_FORMAT);
+    if (is_retry && to == source && m->image.is_ordered)
+        m->image.order_rank = m->source.order_rank;
+    if (!is_retry || to == source || !message_is_delayed(to, m))
+        limit_key_hold(move, to, m);
 }
 
 /* The queues after the first get new messages. */
 static void append_copies(struct engine *e, int64_t now, const struct move *move,
-                          const struct target *t) {
+                          struct target *t) {
     const struct queue *from = move->from;
     const struct message_image *original = &move->image;
-    /* A message that returns to its first queue has no origin. */
-    const struct span first = t->message.origin.n > 0
-                                  ? t->message.origin
-                                  : span_of(t->queues[0]->name, t->queues[0]->name_bytes);
+    struct predecessor p = predecessor_of(e, SUCCESSOR_FAN_OUT, move->slot, &t->message, t->count);
+    t->message.image.letter.fan_out = p.image.letter.fan_out;
     for (size_t i = 1; i < t->count; i++) {
         const struct queue *q = t->queues[i];
         struct record_message copy = t->message;
@@ -336,12 +336,6 @@ static void append_copies(struct engine *e, int64_t now, const struct move *move
         copy.how = MESSAGE_ACCEPTED;
         copy.moved_from = 0;
         copy.idempotency_until = 0;
-        copy.parent_id = 0;
-        copy.origin_id = 0;
-        copy.origin = span_of(from->name, from->name_bytes);
-        if (copy.first_origin.n == 0 && !span_equal(first, copy.origin) &&
-            log_allows_format(e->log, 3))
-            copy.first_origin = first;
         copy.image = (struct message_image){.max_retries = q->effective.base.max_retries,
                                             .updated_at = now,
                                             .reason = original->reason,
@@ -349,14 +343,13 @@ static void append_copies(struct engine *e, int64_t now, const struct move *move
         copy.image.letter =
             (struct letter_image){.died_at = original->letter.died_at, .version = VERSION_NONE};
         enter_target(e, q, now, t, &copy);
+        message_derive(e, &p, &copy);
         if (stays_letter(original, from, q, &copy)) {
-            inherit_origin(move, &t->message, q, &copy);
-            copy_death(original, &copy.image);
+            message_derive_letter(e, &p, move->source, &copy);
             join_group(e, now, move, q, &copy.image);
         } else if (!from->effective.dead_topic.is_own) {
             copy.created_at = now; /* an ordinary message that an AMQP exchange routed */
         }
-        copy_failed_id(e, &t->message, &copy);
         limit_key_hold(move, q, &copy);
         append_message(e, &copy);
         if (move->death)
@@ -425,7 +418,7 @@ void target_append(struct engine *e, uint32_t slot, int64_t now, const struct fa
     m->image.letter.dead_seq = 0;
     if (is_letter)
         join_group(e, now, &move, to, &m->image);
-    limit_key_hold(&move, to, m);
+    follow_key_hold(e, &move, to, m);
     m->image.letter.deliveries_before = m->image.deliveries;
     m->image.untried = 0;
     carry_append(e, m, &t->carry);

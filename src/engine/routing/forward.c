@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "engine/lifecycle/successor.h"
 #include "engine/mask_scope.h"
 #include "engine/transaction.h"
 #include "model/metadata/metadata.h"
@@ -31,17 +32,13 @@ static const struct refusal too_many_hops = {"MaxTransferHopCountExceeded",
                                         "it would deliver the message to no queue"},
                             no_key = {MISSING_KEY_CLASS, "it requires a session id"};
 
-/* True if the message was resent or edited since its last hop, and did not just inherit its redrive count. */
-static bool is_newly_resent(const struct engine *e, const struct message_view *v) {
-    const struct letter *l = slot_letter(&e->st, slot_at(&e->st, slot_find(&e->st, v->id)));
-    return v->redrive_count > 0 && v->death.reason == REASON_NONE && (l->died_at || v->parent_id);
-}
-
 /* Adds a hop, which is an entry without a reason, to a copy of the message's trail. After a redrive the earlier hops no longer
  * count, but stay for their masks. False if there are too many. */
-static bool add_hop(struct engine *e, const struct message_view *v, const struct queue *q,
-                    uint8_t trail[static TRAIL_MAX * TRAIL_ENTRY_BYTES], size_t *ret_bytes) {
-    const bool is_redriven = is_newly_resent(e, v);
+static bool add_hop(struct engine *e, const struct slot *s, const struct message_view *v,
+                    const struct queue *q, uint8_t trail[static TRAIL_MAX * TRAIL_ENTRY_BYTES],
+                    size_t *ret_bytes) {
+    /* A successor that only inherited the redrive has neither died nor a parent. */
+    const bool is_redriven = s->is_resent && (slot_letter(&e->st, s)->died_at || v->parent_id);
     const struct span carried = mask_carry(e, v, q, v->trail);
     if (!trail_add(carried, q->number, REASON_NONE, trail, ret_bytes))
         return false;
@@ -69,7 +66,7 @@ static struct refusal address(const struct engine *e, struct span name, struct m
     if (q && q->effective.requires_key && m->key.n == 0)
         return no_key;
     /* The target may remember the id of a dead letter, or of a redriven message, from before the failure. */
-    if (intake.deduplicates_by_id && !p->death && p->redrive_count == 0)
+    if (intake.deduplicates_by_id && !p->death && !p->needs_queue)
         m->idempotency_key = metadata_unpack(m->envelope).properties[STANDARD_MESSAGE_ID];
     *(q ? &p->queue : &p->topic) = name;
     return (struct refusal){0};
@@ -79,8 +76,9 @@ static struct refusal address(const struct engine *e, struct span name, struct m
 static enum err transfer(struct engine *e, const struct queue *q, const struct message_view *v,
                          int64_t now, struct refusal *ret) {
     uint8_t trail[TRAIL_MAX * TRAIL_ENTRY_BYTES];
-    struct publish p = {.count = 1, .trail.p = trail};
-    if (!add_hop(e, v, q, trail, &p.trail.n)) {
+    const struct slot *s = slot_at(&e->st, slot_find(&e->st, v->id));
+    struct publish p = {.count = 1, .forwarded_id = v->id, .trail.p = trail};
+    if (!add_hop(e, s, v, q, trail, &p.trail.n)) {
         *ret = too_many_hops;
         return OK;
     }
@@ -94,11 +92,8 @@ static enum err transfer(struct engine *e, const struct queue *q, const struct m
         death.error = parts[6];
         death.detail = parts[7];
         p.death = &death;
-        p.letter_id = v->id;
-    } else {
-        p.redrive_count = (uint16_t)v->redrive_count;
     }
-    p.needs_queue = p.death ? v->group_key != 0 : p.redrive_count > 0;
+    p.needs_queue = p.death ? v->group_key != 0 : v->redrive_count > 0;
     struct message_new m = {.payload = parts[0],
                             .headers = parts[1],
                             .key = parts[2],
@@ -106,7 +101,7 @@ static enum err transfer(struct engine *e, const struct queue *q, const struct m
                             .priority = v->priority,
                             .priority_is_hint = true,
                             .delay_ms = -1,
-                            .ttl_ms = v->expires_at > now ? v->expires_at - now : -1,
+                            .ttl_ms = successor_ttl_ms(e, SUCCESSOR_FORWARD, s, now),
                             .ignores_memory_max = true};
     p.messages = &m;
     *ret = address(e, q->effective.forward_to, &m, &p);

@@ -1,10 +1,11 @@
 /* A publish has three phases. Planning lists the copies: one for each message and destination queue.
- * Admission checks them against the limits of queues, memory and disk. Writing cannot fail. */
+ * Admission checks them against the limits of queues, memory and disk. Writing (publish_write.c) cannot fail. */
 #include "engine/dead_letters/copies.h"
 #include "engine/dead_letters/error_queue.h"
 #include "engine/key_hashes.h"
+#include "engine/lifecycle/successor.h"
 #include "engine/routing/forward.h"
-#include "engine/routing/rule_message.h"
+#include "engine/routing/publish_int.h"
 #include "engine/routing/topic_keys.h"
 #include "engine/storage/memory.h"
 #include "engine/storage/shared_payloads.h"
@@ -15,47 +16,11 @@
 #include "model/topic.h"
 
 #include <assert.h>
-#include <stdio.h>
 #include <stdlib.h>
-
-struct copy {
-    struct queue *queue;
-    uint32_t message; /* index in the batch */
-    enum intake intake;
-    bool is_shared;                     /* its record refers to the payload */
-    bool may_be_letter;                 /* in an error queue; `bytes` allows for that */
-    size_t bytes;                       /* upper bound of its record */
-    size_t move_bytes;                  /* reserved for moving it to a dead-letter queue */
-    size_t envelope_at, envelope_bytes; /* in e->envelope; 0 bytes: the message's own */
-    int64_t topic_delay_ms;             /* imposed by a delayed exchange */
-    struct changed_message *changed;    /* by a rule's action, or NULL; owned */
-    /* If there is an error, the copy is a dead letter at once. Without a rule, it lacks a required key. */
-    const char *error;
-    const struct compiled_rule *rule;
-};
-
-struct batch {
-    struct engine *engine;
-    int64_t now;
-    const struct publish *request;
-    struct enqueued *results;
-    /* NULL for a queue, and for a default exchange, which only addresses queues by name. */
-    const struct exchange *topic;
-    struct copy *copies; /* in e->copies, ordered by message */
-    size_t count;
-    size_t bytes;   /* of log space */
-    bool needs_ids; /* for messages that match no binding */
-    /* Of the message that is being written: the number of its shared payload, 0 before its first copy. */
-    uint64_t shared_payload;
-    /* The dead letter that the message became in an error queue, or 0. */
-    uint64_t letter_id;
-    uint64_t rule_steps_end; /* as in struct message_keys */
-};
 
 /* -- deduplication ----------------------------------------------------------------------------- */
 
-/* Keys belong to the topic if there is one, else to `q`. Sets the result of a duplicate. */
-static bool find_duplicate(const struct batch *b, size_t message, const struct queue *q) {
+bool batch_find_duplicate(const struct batch *b, size_t message, const struct queue *q) {
     struct span key = b->request->messages[message].idempotency_key;
     if (key.n == 0)
         return false;
@@ -71,10 +36,6 @@ static bool find_duplicate(const struct batch *b, size_t message, const struct q
 static size_t copy_bytes(const struct message_new *m, size_t envelope_bytes) {
     return log_record_bytes(STATE_RECORD_BYTES,
                             m->headers.n + m->key.n + m->payload.n + envelope_bytes);
-}
-
-static const struct message_new *message_of(const struct batch *b, const struct copy *c) {
-    return c->changed ? &c->changed->message : &b->request->messages[c->message];
 }
 
 static void add_copy(struct batch *b, const struct copy *c) {
@@ -97,6 +58,12 @@ static void add_copy(struct batch *b, const struct copy *c) {
         added->may_be_letter = room > 0;
         added->bytes += room;
     }
+    added->may_be_successor =
+        b->request->forwarded_id ||
+        (b->request->publisher.may_write && !c->queue->effective.is_error_queue &&
+         republish_is_possible(e, message_of(b, c)));
+    if (added->may_be_successor)
+        added->bytes += SUCCESSOR_ROOM + log_record_bytes(STATE_RECORD_BYTES, 0);
     b->bytes += added->bytes;
 }
 
@@ -124,7 +91,7 @@ static enum err plan_queue(struct batch *b) {
     enum err err = q ? OK : create_queue(b, &q);
     for (uint32_t i = 0; err == OK && i < p->count; i++) {
         const struct message_new *m = &p->messages[i];
-        if (!find_duplicate(b, i, q))
+        if (!batch_find_duplicate(b, i, q))
             add_copy(
                 b, &(struct copy){.queue = q, .message = i, .bytes = copy_bytes(m, m->envelope.n)});
     }
@@ -236,7 +203,7 @@ static enum err plan_message(struct batch *b, struct exchange *x, uint32_t messa
     if (b->topic && m->idempotency_key.n > 0) {
         if (!log_allows_format(e->log, 3))
             return ERR_OLD_NODE;
-        if (find_duplicate(b, message, NULL))
+        if (batch_find_duplicate(b, message, NULL))
             return OK;
         b->bytes += topic_key_bytes();
     }
@@ -272,7 +239,7 @@ static enum err plan_message(struct batch *b, struct exchange *x, uint32_t messa
         if (i == r->first_delayed)
             c.topic_delay_ms = topic_delay_ms(m->headers);
         c.queue = r->queues[i];
-        if (b->topic || !find_duplicate(b, message, c.queue))
+        if (b->topic || !batch_find_duplicate(b, message, c.queue))
             add_copy(b, &c);
     }
     enum err err = plan_rule_copies(b, &c, v);
@@ -307,52 +274,7 @@ static size_t plan_rest(struct batch *b, const struct publish_rest *rest) {
     return at;
 }
 
-static void base_record(const struct batch *b, const struct copy *c, struct record_message *ret) {
-    const struct message_new *m = message_of(b, c);
-    int64_t ttl_max_ms = b->topic ? b->topic->intake.ttl_max_ms : 0;
-    struct message_new limited;
-    if (ttl_max_ms > 0 && (m->ttl_max_ms == 0 || ttl_max_ms < m->ttl_max_ms)) {
-        limited = *m;
-        limited.ttl_max_ms = ttl_max_ms;
-        m = &limited;
-    }
-    message_for(b->engine, c->queue, b->now, m, ret);
-    ret->trail = b->request->trail;
-    if (b->request->redrive_count > 0 && !c->queue->effective.archive.is_set) {
-        ret->image.has_letter = true;
-        ret->image.letter.redrive_count = b->request->redrive_count;
-        ret->image.letter.version = VERSION_NONE;
-    }
-}
-
-/* Adds the fields that depend on the destination. Works in place, because the record is large. */
-static void complete_record(const struct batch *b, const struct copy *c, struct record_message *r) {
-    const struct engine *e = b->engine;
-    const struct publish *p = b->request;
-    const struct message_new *m = &p->messages[c->message];
-    if (c->envelope_bytes > 0)
-        r->envelope = span_of(e->envelope.p + c->envelope_at, c->envelope_bytes);
-    if (c->is_shared)
-        r->shared_payload = b->shared_payload ? b->shared_payload : r->id;
-    if (c->topic_delay_ms > 0) { /* as if it reached the queue that much later */
-        r->image.next_at = (r->image.next_at ? r->image.next_at : b->now) + c->topic_delay_ms;
-        r->image.expires_at += r->image.expires_at ? c->topic_delay_ms : 0;
-    }
-    if (m->idempotency_key.n > 0 && !b->topic) {
-        r->idempotency_hash = key_hash_to_store(e, c->queue->number, m->idempotency_key);
-        r->idempotency_until = b->now + c->queue->effective.base.idempotency_window_ms;
-    }
-    bool may_have_siblings =
-        b->topic || (p->queue.n == 0 && b->count > 1) || (p->rest && p->rest->queues);
-    if (may_have_siblings && log_allows_format(e->log, 3))
-        r->publish_id = b->results[c->message].id ? b->results[c->message].id : r->id;
-}
-
 /* -- admission --------------------------------------------------------------------------------- */
-
-static bool is_refused(const struct copy *c) {
-    return c->intake == INTAKE_REFUSES || c->intake == INTAKE_REFUSES_DEAD;
-}
 
 /* Sums up, in each queue, the messages and bytes that it is offered. */
 static void tally(const struct batch *b, uint64_t number) {
@@ -377,8 +299,7 @@ static void reserve_deaths(struct batch *b) {
             b->bytes += log_record_bytes(GROUP_ROOM, 0);
         c->queue->tried = 0;
         struct record_message r;
-        base_record(b, c, &r);
-        complete_record(b, c, &r);
+        batch_record(b, c, &r);
         struct arrival a;
         arrival_plan(b->engine, b->now, c->queue, &r, SIZE_MAX, &a);
         c->move_bytes = a.target.count ? a.target.bytes : 0;
@@ -429,149 +350,6 @@ static enum err admit(struct batch *b) {
     return log_has_room(e->log, publish_log_use(p), trial->room) ? OK : ERR_DISK_FULL;
 }
 
-/* -- writing ----------------------------------------------------------------------------------- */
-
-static void count_copy(const struct batch *b, const struct copy *c, uint64_t id) {
-    struct enqueued *result = &b->results[c->message];
-    if (result->id == 0)
-        result->id = id;
-    result->duplicate = false;
-    result->queues += !is_refused(c);
-}
-
-static void write_error(const struct batch *b, const struct copy *c, uint64_t id) {
-    char text[RULE_NAME_BYTES_MAX + 128];
-    if (c->rule)
-        snprintf(text, sizeof text, "rule %.*s: %s", (int)c->rule->name.n,
-                 (const char *)c->rule->name.p, c->error);
-    append_unroutable(b->engine, slot_find(&b->engine->st, id), b->now,
-                      span_str(c->rule ? "FilterEvaluationException" : MISSING_KEY_CLASS),
-                      span_str(c->rule ? text : c->error), true);
-}
-
-/* The room that the frame of a message's first copy needs for the payload. */
-static size_t unwritten_payload_bytes(const struct batch *b, const struct copy *c) {
-    return c->is_shared && !b->shared_payload
-               ? payload_record_bytes(b->request->messages[c->message].payload.n)
-               : 0;
-}
-
-/* Appends the shared payload to the frame of its first copies. */
-static void write_payload(const struct batch *b, const struct copy *c) {
-    if (b->shared_payload &&
-        payload_by_number(&b->engine->st.payloads, b->shared_payload)->position == 0)
-        append_payload(b->engine, b->shared_payload, b->request->messages[c->message].payload);
-}
-
-static void append_letter_copy(const struct batch *b, uint64_t letter_id,
-                               struct record_message *r) {
-    struct engine *e = b->engine;
-    const struct slot *letter = slot_at(&e->st, slot_find(&e->st, letter_id));
-    const struct carried_death death = carried_death_begin(e, letter, b->now, r);
-    append_message(e, r);
-    carried_death_end(e, &death, r->id);
-}
-
-/* One failure is one dead letter, even if it reaches several error queues. */
-static void append_to_error_queue(struct batch *b, const struct copy *c, struct record_message *r) {
-    if (b->letter_id) {
-        append_letter_copy(b, b->letter_id, r);
-    } else if (error_queue_append(b->engine, b->now, &b->request->publisher, message_of(b, c), r)) {
-        b->letter_id = r->id;
-        write_payload(b, c); /* a further copy reads the letter */
-    } else {
-        append_message(b->engine, r);
-    }
-}
-
-/* Appends to the open frame. Of a batch that overflows a queue, only the excess dies. */
-static void write_copy(struct batch *b, const struct copy *c) {
-    struct record_message r;
-    base_record(b, c, &r);
-    complete_record(b, c, &r);
-    count_copy(b, c, r.id);
-    b->shared_payload = r.shared_payload;
-    if (c->intake == INTAKE_TAKES ||
-        (c->intake == INTAKE_KILLS && queue_fits(c->queue, 1, r.payload.n))) {
-        if (b->request->death && !c->error)
-            append_letter_copy(b, b->request->letter_id, &r);
-        else if (c->may_be_letter)
-            append_to_error_queue(b, c, &r);
-        else
-            append_message(b->engine, &r);
-        if (c->error) {
-            write_payload(b, c); /* grouping the failure may read it */
-            write_error(b, c, r.id);
-        }
-        return;
-    }
-    struct arrival a;
-    arrival_plan(b->engine, b->now, c->queue, &r, c->move_bytes, &a);
-    arrival_append(b->engine, b->now, &r, &a);
-}
-
-static void write_atomic(struct batch *b) {
-    struct engine *e = b->engine;
-    const struct copy *end = b->copies + b->count;
-    log_frame_begin(e->log, b->bytes);
-    for (const struct copy *c = b->copies; c < end; c++) {
-        /* Of an earlier message of this batch. */
-        bool is_duplicate = find_duplicate(b, c->message, c->queue);
-        if (!is_duplicate)
-            write_copy(b, c);
-        if (c + 1 < end && c[1].message == c->message)
-            continue;
-        write_payload(b, c);
-        b->shared_payload = b->letter_id = 0;
-        struct span key = b->request->messages[c->message].idempotency_key;
-        if (b->topic && key.n > 0 && !is_duplicate)
-            append_topic_key(e, b->now, b->topic, key, b->results[c->message].id);
-    }
-    log_frame_end(e->log);
-}
-
-/* A frame of its own for a copy that dies on arrival. */
-static void write_overflow(struct batch *b, const struct copy *c) {
-    struct engine *e = b->engine;
-    struct record_message r;
-    base_record(b, c, &r);
-    complete_record(b, c, &r);
-    struct arrival a;
-    size_t payload_bytes = unwritten_payload_bytes(b, c);
-    size_t room = log_frame_bytes_max(e->log) - 2 * LOG_DEATH_ROOM - c->bytes - payload_bytes;
-    arrival_plan(e, b->now, c->queue, &r, room, &a);
-    log_frame_begin(e->log, a.bytes + payload_bytes);
-    arrival_append(e, b->now, &r, &a);
-    b->shared_payload = r.shared_payload;
-    write_payload(b, c);
-    log_frame_end(e->log);
-    count_copy(b, c, r.id);
-}
-
-/* Accepted copies go first, so that the dead letters of full queues cannot take their room. */
-static void write_partial(struct batch *b) {
-    struct log *log = b->engine->log;
-    size_t frame_bytes_max = log_frame_bytes_max(log);
-    for (size_t i = 0; i < b->count;) {
-        if (b->copies[i].intake != INTAKE_TAKES) {
-            i++;
-            continue;
-        }
-        size_t end = i + 1, bytes = b->copies[i].bytes + unwritten_payload_bytes(b, b->copies);
-        while (end < b->count && bytes + b->copies[end].bytes <= frame_bytes_max)
-            bytes += b->copies[end++].bytes;
-        log_frame_begin(log, bytes);
-        for (; i < end; i++)
-            if (b->copies[i].intake == INTAKE_TAKES)
-                write_copy(b, &b->copies[i]);
-        write_payload(b, b->copies);
-        log_frame_end(log);
-    }
-    for (const struct copy *c = b->copies; c < b->copies + b->count; c++)
-        if (c->intake == INTAKE_KILLS || c->intake == INTAKE_REFUSES_DEAD)
-            write_overflow(b, c);
-}
-
 /* A message without copies still gets an id, which is never issued again. */
 static void number_unrouted(const struct batch *b) {
     struct record_engine image = engine_image(&b->engine->st);
@@ -589,10 +367,7 @@ static enum err store(struct batch *b) {
     enum err err = admit(b);
     if (err != OK || b->request->trial)
         return err;
-    if (b->request->is_partial)
-        write_partial(b);
-    else
-        write_atomic(b);
+    batch_write(b);
     (void)relieve(b->engine, b->now);
     return OK;
 }
@@ -635,13 +410,6 @@ static enum err plan_topic_within_limit(struct batch *b) {
     return err;
 }
 
-static void note_retries(const struct batch *b) {
-    const struct publish *p = b->request;
-    for (size_t i = 0; !p->trial && p->publisher.may_write && i < p->count; i++)
-        if (!b->results[i].duplicate)
-            error_queue_note_retry(b->engine, &p->publisher, p->queue, &p->messages[i]);
-}
-
 static bool reaches_queue(const struct batch *b) {
     for (size_t i = 0; i < b->count; i++)
         if (!b->copies[i].queue->effective.archive.is_set)
@@ -663,8 +431,6 @@ static enum err plan_and_store(struct batch *b) {
     err = store(b);
     if (err == OK && b->needs_ids)
         number_unrouted(b);
-    if (err == OK && b->engine->st.jobs_active > 0)
-        note_retries(b);
     return err;
 }
 

@@ -52,10 +52,9 @@ struct publish {
     /* Optional: the envelope of a single message with routing keys, which saves unpacking it. */
     const struct envelope *envelope;
     struct span trail; /* of a forwarded message, as in struct message_view */
-    /* Of a forwarded dead letter, else NULL and 0. The new messages carry its death. */
-    const struct death_info *death;
-    uint64_t letter_id;
-    uint16_t redrive_count; /* of a forwarded message; the new messages inherit it */
+    uint64_t
+        forwarded_id; /* the message whose successors these are (engine/lifecycle/successor.h), or 0 */
+    const struct death_info *death; /* if that is a dead letter, for filters; else NULL */
     /* A trial fails with ERR_NO_QUEUE unless a queue other than an archive gets a copy. */
     bool needs_queue;
 

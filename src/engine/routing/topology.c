@@ -489,8 +489,10 @@ static bool give_back(struct engine *e, struct queue *q, int64_t now, uint32_t *
     for (uint32_t i; (i = set_after(&e->st, q, SET_PROCESSING, 0, after));) {
         struct slot *s = slot_at(&e->st, i);
         after = slot_arrival(&e->st, s);
-        if (slot_extra(&e->st, s)->next_at != 0)
+        if (slot_extra(&e->st, s)->next_at != 0) {
+            republish_note_claim(e, s);
             continue;
+        }
         if (*budget == 0 || !has_room(e, LOG_DEATH_ROOM))
             return false;
         return_message(e, s, now, &nothing);

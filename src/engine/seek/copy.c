@@ -1,7 +1,7 @@
 #include "engine/seek/seek_int.h"
 
 #include "engine/dead_letters/copies.h"
-#include "engine/mask_scope.h"
+#include "engine/lifecycle/successor.h"
 
 #define GONE_ONE_BYTES 64 /* the record that removes one message */
 
@@ -50,7 +50,7 @@ static void make_copy(struct engine *e, int64_t now, const struct slot *s,
                                   .max_retries = is_own ? (uint8_t)s->max_retries : 0,
                                   .priority = s->priority,
                                   .delay_ms = is_scheduled ? x->next_at - now : 0,
-                                  .ttl_ms = -1};
+                                  .ttl_ms = successor_ttl_ms(e, SUCCESSOR_SEEK, s, now)};
     message_for(e, to, now, &m, ret);
     ret->shared_payload = old->shared_payload;
     ret->damaged_at = old->damaged_at;
@@ -60,11 +60,7 @@ static void make_copy(struct engine *e, int64_t now, const struct slot *s,
     ret->is_restored = log_allows_format(e->log, 4);
     if (ret->image.is_ordered)
         ret->image.order_rank = ret->publish_id;
-    /* These select the masks that apply to it. */
-    ret->origin = old->origin;
-    ret->first_origin = old->first_origin;
-    const struct message_view original = mask_view_of(e, s, old);
-    ret->trail = mask_carry(e, &original, to, old->trail);
+    ret->trail = old->trail;
     if (is_own && x->idempotency_until > now) {
         ret->idempotency_hash = old->idempotency_hash;
         ret->idempotency_until = x->idempotency_until;
@@ -75,15 +71,16 @@ int64_t copy_message(struct engine *e, int64_t now, const struct slot *s, const 
     struct record_message old, copy;
     read_message_to_rewrite(e, s, &e->message, &old);
     make_copy(e, now, s, &old, to, &copy);
+    struct predecessor p = predecessor_of(e, SUCCESSOR_SEEK, s, &old, 1);
+    message_derive(e, &p, &copy);
+    const bool is_replaced = s->queue == to->place;
     log_frame_begin(e->log, copy_frame_bytes(e, s));
-    struct carried_death death = {0};
-    if (s->queue == to->place) {
-        if (old.origin.n > 0)
-            death = carried_death_begin(e, s, now, &copy);
+    if (is_replaced && old.origin.n > 0)
+        successor_append(e, &p, &copy);
+    else
+        append_message(e, &copy);
+    if (is_replaced)
         message_remove_in_frame(e, s, ON_CLEAR);
-    }
-    append_message(e, &copy);
-    carried_death_end(e, &death, copy.id);
     log_frame_end(e->log);
     return old.created_at;
 }

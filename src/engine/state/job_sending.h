@@ -24,8 +24,7 @@ struct job_sending {
     unsigned idle_reports;
     char *waiting_for;
 
-    /* New letters that stem from its own (struct lineage), or delayed retries of them in this server's queues
-     * (error_queue_note_retry). They count for `stop_if`. */
+    /* New letters that stem from its own (struct lineage). They count for `stop_if`. */
     uint64_t suspects;
     uint64_t resent; /* confirmed letters whose earlier attempt may also have reached the broker */
     char *refusal;   /* the broker's latest */

@@ -42,8 +42,9 @@ const struct queue *key_hold_blocks(const struct engine_state *st, const struct 
     const struct letter *l = slot_letter(st, s);
     const struct group *g = l->group ? group_at(st, l->group) : NULL;
     bool has_source = g && (g->position == 0 || g->image.source.n > 0);
-    bool is_resolved = !has_source || s->state == STATE_DISCARDED || l->edited_to ||
-                       queue_at(st, s->queue)->dropping;
+    bool is_delayed = !g && !l->dead_seq && s->state != STATE_SUCCEEDED;
+    bool is_resolved = (!has_source && !is_delayed) || s->state == STATE_DISCARDED ||
+                       l->edited_to || queue_at(st, s->queue)->dropping;
     return q && q->effective.base.order == ORDER_PARK && !q->dropping && !is_resolved ? q : NULL;
 }
 

@@ -1,6 +1,7 @@
 /* Key holds: a dead letter that moved out of an ordered queue keeps its position among the messages
  * of its key. If that queue has `order: park`, a placeholder in the key's line blocks later messages
- * as the letter itself would. Derived from the source images of message records. */
+ * as the letter itself would. So does a retry while it waits in a delay queue.
+ * Derived from the source images of message records. */
 #pragma once
 
 #include "log/record.h"

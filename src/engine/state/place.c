@@ -221,6 +221,12 @@ static bool is_resent(const struct engine_state *st, const struct slot *s) {
     return phase == PHASE_RESENT || phase == PHASE_UNSENT;
 }
 
+static void count_resent(struct engine_state *st, struct queue *q, const struct slot *s, int n) {
+    q->resent += (uint64_t)n;
+    if (slot_set(s) == SET_PROCESSING)
+        st->resent_in_flight += (uint64_t)n;
+}
+
 /* It was scheduled, or waited before it was tried again. One that a person hurries is due when that is done. */
 static bool has_waited(const struct slot *s, const struct extra *x) {
     return x->next_at > 0 && x->next_at >= (int64_t)s->updated_at;
@@ -295,7 +301,8 @@ void slot_attach_again(struct engine_state *st, uint32_t i, bool was_on_time) {
     s->again = x->retry_count > 0;
     s->returned = s->deliveries > (l ? l->deliveries_before : 0);
     s->is_resent = l && is_resent(st, s);
-    q->resent += s->is_resent;
+    if (s->is_resent)
+        count_resent(st, q, s, 1);
     s->stays = s->is_resent || has_waited(s, x);
     s->held = line_holds(st, s);
     q->count[s->state]++;
@@ -329,7 +336,8 @@ void slot_detach(struct engine_state *st, uint32_t i) {
     if (s->extra && slot_is_letter_copy(s, slot_letter(st, s)) && queue_keeps_copies(q))
         invert_spare(st, copies_remove(st, slot_letter(st, s)));
     leave_set(st, q, i);
-    q->resent -= s->is_resent;
+    if (s->is_resent)
+        count_resent(st, q, s, -1);
     if (s->behind && slot_letter(st, s)->is_in_fan_out)
         hash_index_remove(&st->fan_outs, slot_extra(st, s)->letter);
     q->unrouted -= is_unrouted(s, slot_extra(st, s));

@@ -378,7 +378,7 @@ struct engine_state {
 
     struct slot **slot_pages;
     uint32_t slot_count, free_slot;
-    uint64_t messages;
+    uint64_t messages, resent_in_flight;
     struct hash_index by_id;
 
     struct extra **extra_pages;

@@ -13,11 +13,9 @@
 
 #include <string.h>
 
-#define MARK_HEADER "nixie-redrive"
-
 /* A redrive replaces the mark of an earlier one. */
 static const struct dialect_mapping mapping = {
-    .reset = {.p = (const uint8_t *)MARK_HEADER, .n = sizeof MARK_HEADER - 1}};
+    .reset = {.p = (const uint8_t *)REDRIVE_MARK_HEADER, .n = sizeof REDRIVE_MARK_HEADER - 1}};
 
 void republished_init(struct republished *r, struct span error_queue, const struct message_new *m) {
     *r = (struct republished){
@@ -38,6 +36,7 @@ void republished_init(struct republished *r, struct span error_queue, const stru
     r->is_symfony = r->view.dialect != NULL && r->view.dialect->read == symfony_read;
     if (!r->is_failure)
         return;
+    r->names_origin = f.is_republished;
     r->queue = f.texts[DIALECT_TOPIC];
     r->is_queue_inferred = f.is_topic_inferred;
     if (f.texts[DIALECT_ROUTING_KEY].n <= ENVELOPE_TEXT) {
@@ -47,36 +46,12 @@ void republished_init(struct republished *r, struct span error_queue, const stru
     r->error_class = f.texts[DIALECT_ERROR_CLASS];
     r->error = f.texts[DIALECT_ERROR];
     r->detail = f.texts[DIALECT_TRACE];
-    r->mark = redrive_mark_parse(dialect_text(&r->view, MARK_HEADER));
+    r->mark = redrive_mark_parse(dialect_text(&r->view, REDRIVE_MARK_HEADER));
 }
 
 void republished_release(struct republished *r) {
     dialect_view_release(&r->view);
     buf_release(&r->header_list);
-}
-
-struct redrive_mark republished_retry_mark(struct span headers) {
-    struct redrive_mark mark = {0};
-    if (headers.n == 0 || memmem(headers.p, headers.n, MARK_HEADER, strlen(MARK_HEADER)) == NULL)
-        return mark;
-    struct json *object = json_parse_container(headers);
-    for (const struct dialect *d = dialects; d < dialects + dialect_count; d++)
-        if (d->retry != NULL && json_get(object, d->retry) != NULL)
-            mark = redrive_mark_parse(member_text(object, MARK_HEADER));
-    json_free(object);
-    return mark;
-}
-
-bool republished_is_unmarked_retry(const struct message_new *m) {
-    return (symfony_has_retry_stamp(m->payload) ||
-            text_contains(m->headers, SYMFONY_RETRY_STAMP)) &&
-           !text_contains(m->headers, MARK_HEADER);
-}
-
-uint64_t republished_digest(struct span payload) {
-    const struct source_origin origin = SOURCE_ORIGIN_UNKNOWN;
-    return dialect_digest(&(struct dialect_letter){
-        .broker = DIALECT_RABBITMQ, .mapping = &mapping, .value = payload, .origin = &origin});
 }
 
 static size_t smaller(size_t a, size_t b) {
@@ -138,7 +113,7 @@ struct dialect_message republished_restore(struct republished *r, struct redrive
     struct buf headers = {.max = SIZE_MAX};
     buf_add_byte(&headers, '{');
     add_members(r, m.headers, &headers);
-    buf_add_str(&headers, "\"" MARK_HEADER "\":\"");
+    buf_add_str(&headers, "\"" REDRIVE_MARK_HEADER "\":\"");
     redrive_mark_write(mark, &headers);
     buf_add_str(&headers, "\"}");
     m.headers = dialect_take(&r->view, &headers);

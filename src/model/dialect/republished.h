@@ -5,11 +5,14 @@
 
 #include "model/dialect/dialect.h"
 
+#define REDRIVE_MARK_HEADER "nixie-redrive"
+
 /* Texts are empty if they are unknown. They borrow from the struct, which must not be moved, and from the message. */
 struct republished {
     /* Symfony Messenger drops the mark on SQS, and deletes a failing message that still has its failure stamp. */
     bool is_symfony;
     bool is_failure;                   /* otherwise, the following members are not set */
+    bool names_origin;                 /* and not only an error, which a retry may carry too */
     struct span queue;                 /* where it failed, within the vhost */
     bool is_queue_inferred;            /* from a naming convention, so it needs further evidence */
     struct span exchange, routing_key; /* of the original */
@@ -28,15 +31,6 @@ void republished_release(struct republished *r);
 
 /* Makes the error's texts valid UTF-8, and shortens them to their limits and to `bytes_max` together. */
 void republished_fit_error(struct republished *r, size_t bytes_max);
-
-/* The mark of a redriven message, if `headers` (a JSON object) are those of the copy that a framework publishes to retry it later.
- * Otherwise all zeros. */
-struct redrive_mark republished_retry_mark(struct span headers);
-
-/* True if the message is a copy that Symfony Messenger publishes to retry it later, and has no mark. */
-bool republished_is_unmarked_retry(const struct message_new *m);
-/* A hash of the application's message in a payload, which a redrive and a failure leave unchanged. */
-uint64_t republished_digest(struct span payload);
 
 /* The message without its failure and retry state, and with the header nixie-redrive. Its `headers` are a JSON object. */
 struct dialect_message republished_restore(struct republished *r, struct redrive_mark mark);

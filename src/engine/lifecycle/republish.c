@@ -1,0 +1,132 @@
+#include "engine/lifecycle/republish.h"
+
+#include "base/mem.h"
+#include "engine/engine_int.h"
+
+#include <stdlib.h>
+
+#define ENTRIES_MIN 256
+#define CANDIDATES_MAX 1024 /* with equal content */
+
+struct in_flight {
+    uint64_t id; /* 0 once it was taken */
+    uint32_t delivery, next;
+    struct attempt_marks marks;
+};
+
+static uint64_t hash_of(void *ctx, uint32_t i) {
+    return ((struct republish_index *)ctx)->entries[i].marks.content;
+}
+
+static uint32_t *link_of(void *ctx, uint32_t i) {
+    return &((struct republish_index *)ctx)->entries[i].next;
+}
+
+void republish_index_init(struct republish_index *x) {
+    *x = (struct republish_index){.message = {.max = SIZE_MAX}};
+    hash_index_init(&x->by_content, x, hash_of, link_of);
+}
+
+void republish_index_release(struct republish_index *x) {
+    hash_index_release(&x->by_content);
+    buf_release(&x->message);
+    free(x->entries);
+}
+
+static bool matters(const struct engine *e, const struct slot *s) {
+    return s->is_resent || (queue_at(&e->st, s->queue)->effective.base.order == ORDER_PARK &&
+                            slot_line_place(&e->st, s));
+}
+
+/* NULL if the entry is stale. */
+static const struct slot *slot_of(const struct engine *e, const struct in_flight *entry) {
+    const uint32_t i = entry->id ? slot_find(&e->st, entry->id) : 0;
+    const struct slot *s = i ? slot_at(&e->st, i) : NULL;
+    return s && s->state == STATE_PROCESSING && s->deliveries == entry->delivery && matters(e, s)
+               ? s
+               : NULL;
+}
+
+/* Removes stale entries, and leaves room for as many new ones as remain. */
+static void compact(const struct engine *e, struct republish_index *x) {
+    const uint32_t count = x->count, indexed = x->indexed;
+    hash_index_release(&x->by_content);
+    hash_index_init(&x->by_content, x, hash_of, link_of);
+    x->count = x->indexed = 0;
+    for (uint32_t i = 1; i <= count; i++) {
+        if (!slot_of(e, &x->entries[i]))
+            continue;
+        x->entries[++x->count] = x->entries[i];
+        if (i <= indexed)
+            hash_index_add(&x->by_content, ++x->indexed);
+    }
+    x->cap = 2 * x->count + ENTRIES_MIN;
+    x->entries = mem_grow(x->entries, (x->cap + (size_t)1) * sizeof *x->entries);
+}
+
+void republish_note_claim(struct engine *e, const struct slot *s) {
+    struct republish_index *x = &e->republish;
+    if (!matters(e, s))
+        return;
+    if (x->count == x->cap)
+        compact(e, x);
+    x->entries[++x->count] = (struct in_flight){.id = s->id, .delivery = (uint32_t)s->deliveries};
+}
+
+bool republish_is_possible(const struct engine *e, const struct message_new *m) {
+    return e->republish.count > 0 &&
+           (e->st.resent_in_flight > 0 || (m->key.n > 0 && attempt_may_be_retry(m)));
+}
+
+static void read_noted(struct engine *e, struct republish_index *x) {
+    while (x->indexed < x->count) {
+        struct in_flight *entry = &x->entries[++x->indexed];
+        const struct slot *s = slot_of(e, entry);
+        if (!s) {
+            entry->id = 0;
+            continue;
+        }
+        struct record_message m;
+        read_message(e, s, &x->message, &m);
+        entry->marks = attempt_marks_read(&(struct message_new){
+            .payload = m.payload, .headers = m.headers, .key = m.key, .envelope = m.envelope});
+        hash_index_add(&x->by_content, x->indexed);
+    }
+}
+
+static bool may_write(const struct engine *e, const struct publisher *publisher,
+                      const struct slot *s) {
+    const struct queue *q = queue_at(&e->st, s->queue);
+    return !goes_with_queue(q, true) &&
+           publisher->may_write(publisher, span_of(q->name, q->name_bytes));
+}
+
+/* Among messages with equal content, equal ids decide, and then the earlier claim. */
+static bool is_better(const struct in_flight *a, const struct in_flight *b, uint64_t ids) {
+    return (a->marks.ids == ids) != (b->marks.ids == ids) ? a->marks.ids == ids : a < b;
+}
+
+const struct slot *republish_take_original(struct engine *e, const struct publisher *publisher,
+                                           const struct attempt_marks *copy) {
+    struct republish_index *x = &e->republish;
+    read_noted(e, x);
+    struct in_flight *best = NULL;
+    uint32_t candidates = 0;
+    for (uint32_t i = hash_index_first(&x->by_content, copy->content), next;
+         i && candidates < CANDIDATES_MAX; i = next) {
+        struct in_flight *entry = &x->entries[i];
+        const struct slot *s = slot_of(e, entry);
+        next = entry->next;
+        candidates += s != NULL;
+        if (!s)
+            hash_index_remove(&x->by_content, i);
+        else if (attempt_follows(copy, &entry->marks) &&
+                 (!best || is_better(entry, best, copy->ids)) && may_write(e, publisher, s))
+            best = entry;
+    }
+    if (!best)
+        return NULL;
+    const struct slot *original = slot_of(e, best);
+    best->id = 0;
+    return original;
+}

@@ -1,0 +1,29 @@
+/* Many consumers retry a message, or give it up, by publishing a copy and then acknowledging the original. This index finds the original
+ * of such a copy, if that matters: it was resent, or its queue has `order: park`. Internal to src/engine/.
+ *
+ * A claim is only noted. Its message is read once, when a copy next has to be matched. The index is a cache, and may have stale entries. */
+#pragma once
+
+#include "base/hash_index.h"
+#include "model/dialect/attempt.h"
+
+struct engine;
+struct publisher;
+struct slot;
+
+struct republish_index {
+    struct in_flight *entries; /* 1..count; the first `indexed` are in `by_content` */
+    uint32_t count, cap, indexed;
+    struct hash_index by_content;
+    struct buf message;
+};
+
+void republish_index_init(struct republish_index *x);
+void republish_index_release(struct republish_index *x);
+
+void republish_note_claim(struct engine *e, const struct slot *s);
+/* A quick check without false negatives. */
+bool republish_is_possible(const struct engine *e, const struct message_new *m);
+/* Returns the message in flight that `copy` follows, and forgets it. NULL if there is none in a queue that the publisher may write to. */
+const struct slot *republish_take_original(struct engine *e, const struct publisher *publisher,
+                                           const struct attempt_marks *copy);

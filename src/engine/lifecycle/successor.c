@@ -1,0 +1,217 @@
+#include "engine/lifecycle/successor.h"
+
+#include "engine/dead_letters/copies.h"
+#include "engine/mask_scope.h"
+
+#include <assert.h>
+
+static const struct inheritance {
+    /* A copy of a dead letter has the letter's origin in any case. */
+    enum { ORIGIN_NONE, ORIGIN_SAME, ORIGIN_PREVIOUS_QUEUE } origin;
+    /* All masks are inherited. MASKS_IN_ROUTE: the trail names their queues already. */
+    enum { MASKS_ADDED, MASKS_IN_ROUTE } masks;
+    enum { COUNT_ZERO, COUNT_SAME, COUNT_NEXT } redrive_count;
+    enum { EXPIRY_RESTARTS, EXPIRY_SAME } expiry;
+    bool job;      /* it is open in the predecessor's job */
+    bool death;    /* it is a copy of the predecessor's dead letter */
+    bool position; /* among the messages of its key */
+} INHERITANCE[] = {
+    /* clang-format off */
+    /*                          origin                 masks           redrives    expiry           job    death  position */
+    [SUCCESSOR_EDIT]         = {ORIGIN_NONE,           MASKS_ADDED,    COUNT_NEXT, EXPIRY_RESTARTS, false, false, true},
+    [SUCCESSOR_FAN_OUT]      = {ORIGIN_PREVIOUS_QUEUE, MASKS_IN_ROUTE, COUNT_SAME, EXPIRY_RESTARTS, true,  true,  false},
+    [SUCCESSOR_FORWARD]      = {ORIGIN_NONE,           MASKS_IN_ROUTE, COUNT_SAME, EXPIRY_SAME,     true,  true,  false},
+    [SUCCESSOR_SEEK]         = {ORIGIN_SAME,           MASKS_ADDED,    COUNT_ZERO, EXPIRY_RESTARTS, false, true,  false},
+    [SUCCESSOR_RETRY]        = {ORIGIN_NONE,           MASKS_ADDED,    COUNT_SAME, EXPIRY_RESTARTS, true,  false, true},
+    [SUCCESSOR_FAILURE_COPY] = {ORIGIN_NONE,           MASKS_ADDED,    COUNT_SAME, EXPIRY_RESTARTS, true,  false, false},
+    /* clang-format on */
+};
+
+static struct span name_of(const struct queue *q) {
+    return span_of(q->name, q->name_bytes);
+}
+
+/* -- the predecessor --------------------------------------------------------------------------- */
+
+struct predecessor predecessor_of(const struct engine *e, enum successor_kind kind,
+                                  const struct slot *s, const struct record_message *record,
+                                  size_t count) {
+    struct predecessor p = {
+        .kind = kind, .slot = s, .record = record, .image = slot_image(&e->st, s)};
+    struct letter_image *l = &p.image.letter;
+    if (!INHERITANCE[kind].job || l->job_part != JOB_PART_OPEN ||
+        image_phase(&p.image) != PHASE_RESENT)
+        return p;
+    /* While a node cannot read fan-outs, the job follows only the first message. */
+    if (count > 1 && !l->fan_out && log_allows_format(e->log, LIFECYCLE_FORMAT))
+        l->fan_out = (uint32_t)(e->st.next_id % UINT32_MAX) + 1;
+    p.job_heirs = (l->fan_out ? count : 1) - (kind == SUCCESSOR_FAN_OUT);
+    return p;
+}
+
+void predecessor_hand_over(struct engine *e, struct predecessor *p, bool has_failed) {
+    const struct slot *s = p->slot;
+    assert(s->state == STATE_PROCESSING && INHERITANCE[p->kind].job);
+    if (has_failed)
+        p->job_heirs = 0;
+    if (!s->is_resent || (has_failed && !log_allows_format(e->log, LIFECYCLE_FORMAT)))
+        return;
+    struct record_state r = change_of(e, s, (int64_t)s->updated_at, EVENT_NONE);
+    message_transition(e, &r, has_failed ? ON_DEAD_SUCCESSOR : ON_SUCCESSOR);
+    r.image.is_excused = p->image.is_excused;
+    r.image.letter.redrive_count = 0;
+    append_state(e, &r);
+}
+
+/* -- the columns ------------------------------------------------------------------------------- */
+
+int64_t successor_ttl_ms(const struct engine *e, enum successor_kind kind, const struct slot *s,
+                         int64_t now) {
+    const int64_t expires_at = slot_extra(&e->st, s)->expires_at;
+    return INHERITANCE[kind].expiry == EXPIRY_SAME && expires_at > now ? expires_at - now : -1;
+}
+
+static void copy_origin(const struct record_message *from, struct record_message *to) {
+    to->origin = from->origin;
+    to->first_origin = from->first_origin;
+}
+
+static void derive_origin(const struct engine *e, const struct predecessor *p,
+                          struct record_message *m) {
+    switch (INHERITANCE[p->kind].origin) {
+    case ORIGIN_NONE:
+        m->origin = (struct span){0};
+        return;
+    case ORIGIN_SAME:
+        copy_origin(p->record, m);
+        return;
+    case ORIGIN_PREVIOUS_QUEUE:
+        break;
+    }
+    /* A message that returns to its first queue has no origin. */
+    const struct span first = p->record->origin.n > 0
+                                  ? p->record->origin
+                                  : name_of(queue_by_number(&e->st, p->record->queue));
+    m->origin = name_of(queue_at(&e->st, p->slot->queue));
+    if (m->first_origin.n == 0 && !span_equal(first, m->origin) && log_allows_format(e->log, 3))
+        m->first_origin = first;
+}
+
+static struct letter_image *need_letter(struct message_image *m) {
+    if (!m->has_letter)
+        m->letter.version = VERSION_NONE;
+    m->has_letter = true;
+    return &m->letter;
+}
+
+static void derive_redrive(struct predecessor *p, struct message_image *m) {
+    const struct inheritance *row = &INHERITANCE[p->kind];
+    const struct letter_image *l = &p->image.letter;
+    if (row->redrive_count == COUNT_NEXT)
+        need_letter(m)->redrive_count =
+            (uint16_t)(l->redrive_count + (l->redrive_count < REDRIVE_COUNT_MOST));
+    else if (row->redrive_count == COUNT_SAME && l->redrive_count > 0 && !l->dead_seq)
+        need_letter(m)->redrive_count = l->redrive_count;
+    if (p->job_heirs > 0) {
+        p->job_heirs--;
+        image_join_job(m, l->job, l->fan_out);
+    }
+}
+
+/* In a delay queue, the successor holds its key in the predecessor's queue (state/key_holds.h). */
+static void derive_position(const struct engine *e, const struct predecessor *p,
+                            const struct queue *to, struct record_message *m) {
+    const struct queue *from = queue_at(&e->st, p->slot->queue);
+    if (to == from) {
+        m->image.is_ordered = true;
+        m->image.order_key = p->image.order_key;
+        m->image.order_rank = p->image.order_rank;
+    } else if (from->effective.base.order == ORDER_PARK && message_is_delayed(to, m) &&
+               log_allows_format(e->log, LIFECYCLE_FORMAT)) {
+        (void)need_letter(&m->image);
+        m->source = (struct source_image){.queue = from->number,
+                                          .ttl_ms = p->record->ttl_ms,
+                                          .order_key = p->image.order_key,
+                                          .order_rank = p->image.order_rank,
+                                          .max_retries = p->image.max_retries,
+                                          .priority = p->image.priority};
+    }
+}
+
+/* A redrive of any copy of a dead letter has the original's webhook-id, which depends on this id and the creation time. */
+static void derive_failed_id(const struct engine *e, const struct record_message *from,
+                             struct record_message *to) {
+    const uint64_t first_id = from->origin_id ? from->origin_id : from->id;
+    if (from->source.queue && to->created_at == from->created_at && log_allows_format(e->log, 4))
+        to->failed_id = from->failed_id ? from->failed_id : first_id;
+}
+
+/* -- the successor ----------------------------------------------------------------------------- */
+
+void message_derive(struct engine *e, struct predecessor *p, struct record_message *m) {
+    const struct inheritance *row = &INHERITANCE[p->kind];
+    const struct queue *to = queue_by_number(&e->st, m->queue);
+    assert(image_phase(&m->image) == PHASE_LIVE && m->id != p->slot->id);
+    m->parent_id = p->kind == SUCCESSOR_EDIT ? p->slot->id : 0;
+    m->origin_id = m->failed_id = 0;
+    derive_origin(e, p, m);
+    if (row->masks == MASKS_ADDED) {
+        const struct message_view original = mask_view_of(e, p->slot, p->record);
+        /* An edited copy has yet to enter its destination. */
+        m->trail = mask_carry(e, &original, p->kind == SUCCESSOR_EDIT ? NULL : to, m->trail);
+    }
+    if (to->effective.archive.is_set && p->kind != SUCCESSOR_EDIT) /* it has no consumers */
+        return;
+    derive_redrive(p, &m->image);
+    if (row->position && p->image.is_ordered)
+        derive_position(e, p, to, m);
+}
+
+void message_derive_letter(const struct engine *e, const struct predecessor *p, struct span owner,
+                           struct record_message *m) {
+    assert(INHERITANCE[p->kind].death);
+    const struct message_image *dead = &p->image;
+    const bool is_fan_out = p->kind == SUCCESSOR_FAN_OUT;
+    /* Any copy may come to represent the letter, and must then be redriven to the same queue. */
+    if (!is_fan_out || (owner.n > 0 && !span_equal(owner, m->origin) &&
+                        !span_equal(p->record->origin, name_of(queue_by_number(&e->st, m->queue)))))
+        copy_origin(p->record, m);
+    m->source = p->record->source;
+    derive_failed_id(e, p->record, m);
+    m->image.reason = dead->reason;
+    m->image.first_failed_at = dead->first_failed_at;
+    m->image.deliveries = is_fan_out ? dead->deliveries : dead->letter.deliveries_before;
+    *need_letter(&m->image) = (struct letter_image){.died_at = dead->letter.died_at,
+                                                    .dead_seq = dead->letter.dead_seq,
+                                                    .deliveries_before = m->image.deliveries,
+                                                    .redrive_count = dead->letter.redrive_count,
+                                                    .version = VERSION_NONE};
+}
+
+static void append_error(struct engine *e, uint64_t error, uint64_t id) {
+    struct record_event report;
+    size_t bytes;
+    read_event(e, error, &e->cause, &report, &bytes);
+    struct record_history line = {.id = id, .is_error = true, .event = copy_report(report)};
+    line.event.previous = 0;
+    uint64_t position;
+    append_history(e, &line, &position);
+}
+
+void successor_append(struct engine *e, const struct predecessor *p, struct record_message *m) {
+    const struct queue *to = queue_by_number(&e->st, m->queue);
+    const struct span owner = slot_source(&e->st, p->slot);
+    /* Back in the queue where it failed, it is a retry. */
+    if (!INHERITANCE[p->kind].death || !p->image.letter.dead_seq ||
+        span_equal(owner, name_of(to))) {
+        append_message(e, m);
+        return;
+    }
+    message_derive_letter(e, p, owner, m);
+    const struct letter *l = slot_letter(&e->st, p->slot);
+    if (l->group && !to->effective.archive.is_set)
+        group_append_inherited(e, m->image.updated_at, to, l, &m->image);
+    append_message(e, m);
+    if (slot_extra(&e->st, p->slot)->error)
+        append_error(e, slot_extra(&e->st, p->slot)->error, m->id);
+}

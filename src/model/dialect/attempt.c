@@ -1,0 +1,61 @@
+#include "model/dialect/attempt.h"
+
+#include "base/hash.h"
+#include "model/dialect/frameworks.h"
+#include "model/dialect/republished.h"
+#include "model/dialect/table.h"
+#include "model/dialect/text.h"
+#include "model/metadata/metadata.h"
+
+#include <strings.h>
+
+#define COUNTER_MAX 1000000 /* a larger number is a time */
+
+/* Besides applications' own counters, these match Celery's `retries`, NServiceBus.Retries, MT-Redelivery-Count and rbs2-defer-count. */
+static const char *const COUNTER_WORDS[] = {"retry", "retrie", "attempt", "redeliver",
+                                            "defer-count"};
+
+static bool has_counter_word(struct span text) {
+    for (size_t i = 0; i < sizeof COUNTER_WORDS / sizeof *COUNTER_WORDS; i++) {
+        const char *word = COUNTER_WORDS[i];
+        for (size_t at = 0, n = strlen(word); at + n <= text.n; at++)
+            if ((text.p[at] | ' ') == word[0] &&
+                strncasecmp((const char *)text.p + at, word, n) == 0)
+                return true;
+    }
+    return false;
+}
+
+bool attempt_may_be_retry(const struct message_new *m) {
+    const bool may_wrap_headers = text_starts_with(m->payload, span_str(JSON_IN_BASE64)) ||
+                                  text_contains(m->payload, "eaders\"");
+    return may_wrap_headers || has_counter_word(m->headers) || symfony_is_envelope(m->payload);
+}
+
+static uint64_t count_retries(struct dialect_headers headers) {
+    uint64_t sum = 0;
+    for (const struct typed_header *h = headers.items; headers.count-- > 0; h++) {
+        const int64_t n = has_counter_word(h->name) ? dialect_number(h->value, COUNTER_MAX) : -1;
+        sum += n > 0 ? (uint64_t)n : 0;
+    }
+    return sum;
+}
+
+struct attempt_marks attempt_marks_read(const struct message_new *m) {
+    struct republished r;
+    republished_init(&r, (struct span){0}, m);
+    /* A Celery task may retry with other arguments. */
+    const struct span task_id =
+        dialect_text(&r.view, "task").n > 0 ? dialect_text(&r.view, "id") : (struct span){0};
+    const struct span message_id = metadata_unpack(m->envelope).properties[STANDARD_MESSAGE_ID];
+    const struct attempt_marks marks = {
+        .content =
+            hash64(m->key, task_id.n > 0 ? hash64(task_id, 0) : dialect_digest(&r.view.letter)),
+        .ids = hash64(message_id, hash64(dialect_text(&r.view, REDRIVE_MARK_HEADER), 0)),
+        .retries = count_retries(r.view.headers),
+        .has_retry_stamp =
+            symfony_has_retry_stamp(m->payload) || text_contains(m->headers, SYMFONY_RETRY_STAMP),
+        .is_failure = r.names_origin};
+    republished_release(&r);
+    return marks;
+}
