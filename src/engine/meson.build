@@ -45,6 +45,7 @@ core_sources += files(
   'sources/samples.c',
   'sources/remap.c',
   'sources/schemas.c',
+  'sources/sent_view.c',
   'sources/sources.c',
   'sources/targets.c',
   'state/destinations.c',

@@ -178,7 +178,7 @@ def test_a_failing_sample_stops_the_job_and_the_redrive_limit_applies(shop):
 @pytest.mark.parametrize("added, state", [
     ({"NServiceBus.Retries": "1"}, "stopped"), ({"MT-Redelivery-Count": 1}, "stopped"),
     ({"NServiceBus.ProcessingEnded": "2026-06-01 09:00:00:000000 Z"}, "running")])  # an audit copy
-def test_a_delayed_retry_fails_the_sample(shop, added, state):
+def test_a_delayed_retry_that_dies_fails_the_sample(shop, added, state):
     for _ in range(3):
         shop.publish(nservicebus("orders"))
     jobs = Jobs(shop.api)
@@ -187,11 +187,15 @@ def test_a_delayed_retry_fails_the_sample(shop, added, state):
     method, headers, _ = shop.receive()
     shop.publish(headers | added, exchange="events")
     shop.channel.basic_ack(method.delivery_tag)
+    if state == "stopped":
+        _, headers, _ = shop.receive()
+        assert counts(jobs.read(job), "state", "open", "succeeded") == ("sampling", 1, 0)
+        shop.publish(headers | nservicebus("orders"))
     eventually(lambda: jobs.read(job)["state"] != "sampling")
     job = jobs.read(job)
     assert job["state"] == state
     if state == "stopped":
-        assert job["remaining"] == 2 and job["stop_reason"].startswith("1 of 1 died again or failed and were scheduled")
+        assert job["remaining"] == 2 and job["stop_reason"].startswith("1 of 1 died again:")
 
 
 def test_a_second_redrive_counts_for_the_origin_and_the_history_has_no_attempt_zero(shop):

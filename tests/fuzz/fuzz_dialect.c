@@ -1,4 +1,5 @@
 /* A dead letter of any broker. The first line holds the headers as a JSON object, and the rest is the value. */
+#include "model/dialect/attempt.h"
 #include "model/dialect/deadline.h"
 #include "model/dialect/dialect.h"
 #include "model/dialect/republished.h"
@@ -39,6 +40,8 @@ static void try_republished(struct span headers, struct span payload) {
         assert(json_is(restored, JSON_OBJECT));
         json_free(restored);
     }
+    (void)attempt_may_be_retry(&r.message);
+    (void)attempt_marks_read(&r.message);
     republished_release(&r);
 }
 

@@ -89,14 +89,16 @@ def test_a_second_failure_without_the_mark_is_no_success(app):
 
 
 @pytest.mark.parametrize("order, is_encoded", [(1, False), (1, True), (3, False)])
-def test_a_retry_without_the_mark_fails_the_sample(app, order, is_encoded):
+def test_a_retry_without_the_mark_stays_open_in_the_job(app, order, is_encoded):
     job = app.redrive_failures()
     message = app.receive()
     retry = envelope(order, RETRIED)
     app.send(app.work, base64.b64encode(retry.encode()).decode() if is_encoded else retry)
     app.delete(message)
+    assert app.api.call("GET", job).json["open"] == (order == 1)
+    app.delete(app.receive())
     eventually(lambda: app.api.call("GET", job).json["state"] == "stopped")
-    assert ("delayed retry" in app.api.call("GET", job).json["stop_reason"]) == (order == 1)
+    assert app.api.call("GET", job).json["succeeded"] == 1
 
 
 @pytest.mark.skipif(not has_amqp(), reason="the program was built without AMQP")

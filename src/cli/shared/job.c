@@ -98,7 +98,7 @@ static const char *skip_words(const char *name) {
         [SKIP_UNSENDABLE] = "that cannot be sent to the broker",
         [SKIP_NO_ORIGIN] = "without a source queue",
         [SKIP_REFUSED] = "refused by the broker",
-        [SKIP_WITHDRAWN] = "withdrawn before they were sent",
+        [SKIP_WITHDRAWN] = "withdrawn before they were sent or processed",
     };
     for (int i = 0; i < SKIP_COUNT; i++) {
         if (span_equal_str(span_str(name), job_skip_name((enum job_skip)i)))

@@ -309,12 +309,12 @@ static void enter_target(const struct engine *e, const struct queue *to, int64_t
     message_enter(e, to, now, (struct entry_request){.ttl_ms = -1, .priority = t->priority}, m);
 }
 
-/* A retry that waits in delay queues holds its key in a queue with `order: park`, and returns to its position there. */
+/* A retry that waits in delay queues holds its key in its ordered queue, and returns to its position there. */
 static void follow_key_hold(const struct engine *e, const struct move *move, const struct queue *to,
                             struct record_message *m) {
     const struct queue *source =
         m->source.order_rank ? queue_by_number(&e->st, m->source.queue) : NULL;
-    const bool is_retry = source && source->effective.base.order == ORDER_PARK &&
+    const bool is_retry = source && queue_holds_keys_for_retries(source) &&
                           !m->image.letter.group && log_allows_format(e->log, LIFECYCLE_FORMAT);
     if (is_retry && to == source && m->image.is_ordered)
         m->image.order_rank = m->source.order_rank;

@@ -34,8 +34,8 @@ void republish_index_release(struct republish_index *x) {
 }
 
 static bool matters(const struct engine *e, const struct slot *s) {
-    return s->is_resent || (queue_at(&e->st, s->queue)->effective.base.order == ORDER_PARK &&
-                            slot_line_place(&e->st, s));
+    return s->is_resent ||
+           (queue_holds_keys_for_retries(queue_at(&e->st, s->queue)) && slot_line_place(&e->st, s));
 }
 
 /* NULL if the entry is stale. */

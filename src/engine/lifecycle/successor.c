@@ -126,7 +126,7 @@ static void derive_position(const struct engine *e, const struct predecessor *p,
         m->image.is_ordered = true;
         m->image.order_key = p->image.order_key;
         m->image.order_rank = p->image.order_rank;
-    } else if (from->effective.base.order == ORDER_PARK && message_is_delayed(to, m) &&
+    } else if (queue_holds_keys_for_retries(from) && message_is_delayed(to, m) &&
                log_allows_format(e->log, LIFECYCLE_FORMAT)) {
         (void)need_letter(&m->image);
         m->source = (struct source_image){.queue = from->number,

@@ -108,9 +108,11 @@ static void count(struct engine_state *st, uint32_t i) {
     struct line *l = &st->lines[i];
     struct queue *q = queue_at(st, l->queue);
     const struct slot *head = l->first ? slot_at(st, place_at(st, l->first)->slot) : NULL;
+    const bool is_away = head && place_at(st, l->first)->is_placeholder;
     l->has_dead_head =
-        head && (head->state == STATE_DEAD || place_at(st, l->first)->is_placeholder);
-    l->is_parked = l->has_dead_head || (head && head->by_hand) || parked_key_find(q, l->key);
+        is_away ? !key_hold_of(st, head)->is_delayed : head && head->state == STATE_DEAD;
+    l->is_parked =
+        l->has_dead_head || (head && !is_away && head->by_hand) || parked_key_find(q, l->key);
     if (l->is_parked)
         q->parked += l->pending;
     q->parked_keys += l->has_dead_head;
@@ -141,7 +143,7 @@ static void follow_turn(struct engine_state *st, uint32_t i) {
     const struct queue *q = queue_at(st, l->queue);
     if (q->key_table)
         key_wake(q, l->key);
-    bool is_ready = l->first && !l->has_dead_head &&
+    bool is_ready = l->first && !place_at(st, l->first)->is_placeholder &&
                     slot_set(slot_at(st, place_at(st, l->first)->slot)) == SET_READY;
     if (is_ready && !l->has_turn)
         turn_join(st, i);
@@ -351,7 +353,7 @@ uint32_t line_claimable(const struct engine_state *st, const struct queue *q, ui
     uint32_t i = last ? slot_line_place(st, slot_at(st, last))->behind : l->first;
     while (i && place_at(st, i)->counted_as == STATE_PROCESSING)
         i = place_at(st, i)->behind;
-    uint32_t slot = i ? place_at(st, i)->slot : 0;
+    uint32_t slot = i && !place_at(st, i)->is_placeholder ? place_at(st, i)->slot : 0;
     return slot && slot_set(slot_at(st, slot)) == SET_HELD ? slot : 0;
 }
 

@@ -41,6 +41,10 @@ static bool is_first(const struct engine *e, const struct recount *r, uint32_t l
     return x != y ? x < y : s->id < head->id;
 }
 
+static bool is_moved_letter(const struct engine *e, uint32_t line, const struct slot *s) {
+    return is_placeholder(e, line, s) && slot_letter(&e->st, s)->group;
+}
+
 static bool count_placeholders(const struct engine *e, struct recount *r,
                                const struct complaint *c) {
     for (uint32_t i = 1; i <= e->st.key_holds.count; i++) {
@@ -96,7 +100,7 @@ static bool check_slot(const struct engine *e, const struct recount *r, uint32_t
                  (is_by_hand || key_is_locked(queue_at(&e->st, s->queue), l->key) || !is_head ||
                   ((!in_batches || l->redriven) && r->processing[p->line] > 0));
     const struct slot *head = slot_at(&e->st, r->head[p->line]);
-    bool has_dead_head = head->state == STATE_DEAD || is_placeholder(e, p->line, head);
+    bool has_dead_head = head->state == STATE_DEAD || is_moved_letter(e, p->line, head);
     bool is_parked = has_dead_head || is_by_hand;
     if ((p->before == 0) != is_head || s->held != waits)
         return complain(c, "message %llu should %s its key", (unsigned long long)s->id,
@@ -131,7 +135,7 @@ static bool verify_queue(const struct engine *e, const struct queue *q, struct r
     for (uint32_t line = 1; q->effective.base.order == ORDER_PARK && line <= e->st.line_count;
          line++)
         sums.parked_keys += e->st.lines[line].queue == q->place && r->head[line] &&
-                            is_placeholder(e, line, slot_at(&e->st, r->head[line]));
+                            is_moved_letter(e, line, slot_at(&e->st, r->head[line]));
     return (sums.held == q->held && sums.parked == q->parked &&
             sums.parked_keys == q->parked_keys) ||
            complain(c, "queue %.*s: held or parked is counted wrong", (int)q->name_bytes, q->name);

@@ -1,0 +1,152 @@
+"""A message that is republished, delayed or forwarded keeps its place in its job and in its key (docs/decisions/0210-life-cycle.md)."""
+import itertools
+
+import pytest
+
+from lib.client import Client, at
+from lib.jobs import Jobs, bury, counts, finish
+from lib.storage import SMALL, compact_past
+
+
+class Shop:
+    """The queue `work`, and the delay queue `wait`, which leads there after ten seconds."""
+
+    def __init__(self, server):
+        self.server = server
+        self.connect()
+        self.work.put()
+        self.wait.put(protocols=leads_to("work", **{"x-message-ttl": 10_000}))
+
+    def connect(self):
+        self.api = Client(self.server, now=at(0))
+        self.jobs, self.work, self.wait = Jobs(self.api), self.api.queue("work"), self.api.queue("wait")
+
+    def restart(self, kill=True):
+        self.server.restart(kill)
+        self.connect()
+
+    def redrive(self, letters=1, **fields):
+        bury(self.work, letters)
+        self.job = self.jobs.read_sent(self.jobs.redrive(queue="work", **fields))
+
+    def outcome(self):
+        return counts(self.api.get(f"/redrives/{self.job['id']}").json, "open", "succeeded", "died_again")
+
+
+def leads_to(queue, **more):
+    return {"amqp": {"arguments": {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": queue, **more}}}
+
+
+@pytest.fixture
+def shop(start):
+    shop = Shop(start(*SMALL))
+    yield shop
+    shop.api.check_conservation()
+
+
+@pytest.mark.parametrize("copy, outcome", [
+    ({"headers": {"x-retry-count": 1}}, (1, 0, 0)),
+    ({"headers": {"Attempt": "2"}}, (1, 0, 0)),
+    ({"headers": {"NServiceBus.FailedQ": "work"}}, (0, 0, 1)),
+    ({}, (0, 1, 0)),
+    ({"headers": {"retries": 0, "retry-at": 1_800_000_000}}, (0, 1, 0)),
+    ({"headers": {"retries": 1}, "payload": "other"}, (0, 1, 0)),
+    ({"headers": {"retries": 1}, "key": "other"}, (0, 1, 0))])
+def test_which_copy_takes_over(shop, copy, outcome):
+    shop.redrive()
+    original = shop.work.claim()
+    shop.restart()
+    shop.wait.enqueue(**copy)
+    shop.work.succeed(original)
+    shop.restart()
+    assert shop.outcome() == outcome
+
+
+def test_the_audit_copy_of_a_retry_is_no_further_retry(shop):
+    shop.redrive()
+    for destination, outcome in (shop.work, (1, 0, 0)), (shop.api.queue("audit"), (0, 1, 0)):
+        message = shop.work.claim()
+        destination.enqueue(headers={"NServiceBus.Retries": "1"})
+        shop.work.succeed(message)
+        assert shop.outcome() == outcome
+
+
+def test_each_of_many_equal_messages_has_one_successor(shop):
+    shop.redrive(300, sample=0)
+    for retries in 1, 2:
+        claimed = shop.work.claim_many(300)
+        for _ in range(6):
+            shop.work.batch([{"payload": "x", "headers": {"retries": retries}}] * 50)
+        shop.work.settle([{"id": m["id"], "lease": m["lease"], "action": "succeed"} for m in claimed])
+        assert shop.outcome() == (300, 0, 0)
+    finish(shop.work, "fail", 100, permanent=True)
+    finish(shop.work)
+    assert shop.outcome() == (0, 200, 100)
+    assert {letter["death"]["redrive_count"] for letter in shop.work.letters()} == {1}
+
+
+def test_a_retry_inherits_the_mask(shop):
+    card = '{"card": "4000123412341234"}'
+    shop.work.put(mask=["payload.card"])
+    shop.work.replay(shop.work.dead(card))
+    shop.work.claim()
+    assert "4000" not in shop.wait.read(shop.wait.enqueue(card, headers={"retries": 1}))["payload"]
+
+
+@pytest.mark.parametrize("order", ["block", "park"])
+@pytest.mark.parametrize("way", ["same queue", "delay queue", "rejection"])
+def test_a_retry_keeps_its_position(shop, order, way):
+    shop.work.put(order=order, protocols=leads_to("wait"))
+    for event in "created", "paid":
+        shop.work.enqueue(event, key="a")
+    first = shop.work.claim()
+    if way == "rejection":
+        shop.work.fail(first, permanent=True)
+    else:
+        queue, delay = (shop.work, 10) if way == "same queue" else (shop.wait, 0)
+        queue.enqueue("created", key="a", headers={"retries": 1}, delay_seconds=delay)
+        shop.work.succeed(first)
+    shop.restart()
+    assert shop.work.claim(now=at(5)) is None and shop.work.counts()["parked"] == 0
+    for event in "created", "paid":
+        assert shop.work.succeed(shop.work.claim(now=at(11)))["payload"] == event
+
+
+def test_a_deleted_retry_releases_its_key(shop):
+    shop.work.put(order="block")
+    for event in "created", "paid":
+        shop.work.enqueue(event, key="a")
+    first = shop.work.claim()
+    shop.wait.enqueue("created", key="a", headers={"retries": 1})
+    shop.work.succeed(first)
+    assert shop.work.claim() is None
+    shop.wait.delete(discard=True)
+    assert shop.work.claim()["payload"] == "paid"
+
+
+def forward_to_two(shop, **second):
+    shop.api.put("/topics/events", {})
+    for name, policy in ("a", {}), ("b", second):
+        shop.api.queue(name).put(**policy)
+        assert shop.api.put(f"/topics/events/subscriptions/{name}", {}).status == 201
+    shop.api.queue("relay").put(forward_to="events")
+
+
+@pytest.mark.parametrize("first, second", itertools.product(["succeed", "fail"], repeat=2))
+def test_a_fan_out_counts_once(shop, first, second):
+    forward_to_two(shop)
+    shop.redrive(2, to="relay")
+    for queue, verb, is_open in ("a", first, first == "succeed"), ("b", second, False):
+        assert len(finish(shop.api.queue(queue), verb, **({"permanent": True} if verb == "fail" else {}))) == 2
+        compact_past(shop.server, shop.api.get("/backup").json["first_segment"])
+        shop.restart(kill=queue == "b")
+        assert shop.outcome() == ((2, 0, 0) if is_open else (0, 0, 2) if "fail" in (first, second) else (0, 2, 0))
+
+
+def test_a_copy_that_dies_on_arrival_counts(shop):
+    forward_to_two(shop, max_messages=1, overflow="dead")
+    shop.api.queue("b").enqueue()
+    shop.redrive(to="relay")
+    assert len(finish(shop.api.queue("a"))) == 1
+    shop.restart()
+    assert shop.outcome() == (0, 0, 1)
