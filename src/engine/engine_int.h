@@ -385,6 +385,9 @@ struct target {
     bool shares_payload; /* its own payload becomes a shared one */
     bool is_deferred;    /* it stays until there is disk space and memory (deferred_moves.h) */
     bool is_resumed;     /* set by the caller: the death was recorded earlier */
+    bool is_plain_move;  /* no death: a delay ends, or a dead-letter queue passes a letter on */
+    enum reason reason;
+    struct span worker_version; /* of the failure; set by the caller */
     struct record_message message;
     uint8_t trail[TRAIL_MAX * TRAIL_ENTRY_BYTES];
     struct carry carry;
@@ -394,22 +397,25 @@ struct target {
 void target_begin(struct target *t);
 void target_find(struct engine *e, const struct queue *q, const struct slot *s, int64_t now,
                  const struct failure_facts *facts, struct target *t);
-/* True if the expiry ends a delay and is no death (docs/decisions/0020-delays-are-no-deaths.md). A target queue is usually a
- * dead-letter queue, unless it also has senders and workers. */
-bool target_ends_delay(const struct queue *q, enum reason reason, const struct target *t);
-/* True if `m`, which has entered `q`, only waits there until its time to live moves it on. */
-bool message_is_delayed(const struct queue *q, const struct record_message *m);
+/* The `dead_target` of `q`, if it takes a message with this reason and trail; else NULL. */
+struct queue *target_of_policy(struct engine *e, const struct queue *q, enum reason reason,
+                               struct span trail);
 /* Moves the message, dead by now in the same frame, to its target. `facts`: of its last failure;
  * `death`: NULL for one that arrived dead, or only waited. */
 void target_append(struct engine *e, uint32_t slot, int64_t now, const struct failure_facts *facts,
                    const struct record_state *death, struct target *t);
 void target_release(struct target *t);
 /* True if the death adds a letter to its cause, here or in the target; false for a retry step. */
-bool target_keeps_letter(const struct engine *e, const struct queue *q, int64_t now,
+bool target_keeps_letter(struct engine *e, const struct queue *q, int64_t now,
                          const struct target *t);
 /* The same through the queue's dead-letter exchange (dead_letter_exchange.c). False when it has none. */
 bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now,
                       const struct death_info *death, struct target *t);
+/* Only finds its queues, and adds the death to the message's envelope `v`. */
+struct envelope;
+void dead_letter_route(struct engine *e, const struct queue *q, int64_t now,
+                       const struct death_info *death, const struct record_message *m,
+                       struct envelope *v, struct routes *r);
 /* True when a queue with that target would, by the targets of others, come back to itself. */
 bool target_makes_cycle(const struct engine *e, struct span queue, struct span target);
 

@@ -17,6 +17,7 @@ core_sources += files(
   'happened.c',
   'key_locks.c',
   'length.c',
+  'lifecycle/delay.c',
   'lifecycle/republish.c',
   'lifecycle/successor.c',
   'lifecycle/transition.c',

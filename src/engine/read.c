@@ -200,6 +200,9 @@ void view_stored(struct engine *e, const struct slot *s, size_t payload_most,
     view_error(e, x, ret);
     if (s->state != STATE_PROCESSING || ret->has_error) /* nobody gave it up yet */
         view_holder(e, x, ret);
+    const struct group *g = ret->is_letter ? group_at(&e->st, l->group) : NULL;
+    if (g && l->version < g->image.version_count) /* the version that counts and filters use */
+        ret->worker_version = g->image.versions[l->version].name;
 }
 
 void view_slot(struct engine *e, const struct slot *s, size_t payload_most,

@@ -6,7 +6,7 @@
 
 /* Its messages go on when their time is over: the queue's, or their own. */
 static bool lets_go(const struct queue *q, const struct extra *first) {
-    return dead_topic_takes(&q->effective, REASON_EXPIRED) &&
+    return q->moved_letters == 0 && dead_topic_takes(&q->effective, REASON_EXPIRED) &&
            (q->effective.ttl_max_ms >= 0 || q->ledger.moved_out > 0 || first->expires_at > 0);
 }
 

@@ -46,57 +46,84 @@ static struct failure_facts with_stored_reason(const struct engine *e, const str
     return facts;
 }
 
-/* `is_exhausted`: the message ran out of deliveries, and the last consumer reported no error. Inspecting a
- * dead-letter queue has that effect, so a letter that stays there keeps its reason and cause. */
-static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, int64_t now,
-                       const struct failure_facts *reported, bool is_exhausted) {
+/* The worker version at the last failure, which is `death` itself unless a limit ends the message. A failure that names none has that
+ * of its claim. The result may point into `storage`. */
+static struct span read_version(struct engine *e, const struct slot *s,
+                                const struct record_event *death, struct buf *storage) {
+    const struct extra *x = slot_extra(&e->st, s);
+    struct record_event failure = *death;
+    uint64_t position = s->state == STATE_PROCESSING ? x->history : 0;
+    size_t bytes;
+    if (death->event == EVENT_EXPIRED && x->error) {
+        position = x->error;
+        read_event(e, position, storage, &failure, &bytes);
+    }
+    return failure.worker_version.n > 0 ? failure.worker_version
+                                        : read_claim(e, position, storage).worker_version;
+}
+
+static void emit_plain_move(struct engine *e, uint32_t slot, int64_t now,
+                            struct failure_facts facts, struct target *t) {
+    log_frame_begin(e->log, t->bytes);
+    target_append(e, slot, now, &facts, NULL, t);
+    log_frame_end(e->log);
+}
+
+/* Completes `r`, which makes the message dead, with its cause and its move. */
+static void emit_letter(struct engine *e, struct record_state *r, uint32_t slot, int64_t now,
+                        const struct failure_facts *facts, struct target *t) {
     const struct slot *s = slot_at(&e->st, slot);
-    struct failure_facts grouped = mask_cause(e, s, error_group_by(e, s, *reported));
-    const struct failure_facts *facts = &grouped;
-    struct queue *q = queue_at(&e->st, s->queue);
-    r->image.is_deferred = false;
-    struct target target;
-    target_begin(&target);
-    target_find(e, q, s, now, reported, &target);
-    if (target_ends_delay(q, facts->reason, &target)) {
-        log_frame_begin(e->log, target.bytes);
-        target_append(e, slot, now, facts, NULL, &target);
-        log_frame_end(e->log);
-        target_release(&target);
-        return;
-    }
-    if (target.is_unroutable && q->effective.dead_topic.waits_for_route) {
-        target_release(&target);
-        if (wait_for_route(e, s, now, facts->reason, r))
-            emit_state(e, r);
-        return;
-    }
-    end_note(q, false, r->image.deliveries);
-    const enum trigger trigger = trigger_of(q, facts->reason, &target);
-    if (trigger_removes(trigger, slot_phase(&e->st, s))) {
-        target_release(&target);
-        message_remove(e, s, trigger);
-        return;
-    }
-    if (is_exhausted && target.count == 0 && !target.is_deferred && slot_source(&e->st, s).n > 0 &&
-        r->image.letter.dead_seq && !failure_is_shared(&e->st, s))
-        grouped = mask_cause(e, s, error_group_by(e, s, with_stored_reason(e, s, *reported)));
-    message_transition(e, r, trigger);
+    const struct queue *q = queue_at(&e->st, s->queue);
     set_dead(e, &r->image, now, facts->reason);
-    r->image.is_unroutable = target.is_unroutable;
-    r->image.next_at = target.is_deferred ? now : 0;
+    r->image.next_at = t->is_deferred ? now : 0;
     struct group_choice choice;
-    group_choose_for(e, now, q, facts, (struct group_subject){.slot = s}, r->event.worker_version,
-                     target_keeps_letter(e, q, now, &target), &choice);
+    group_choose_for(e, now, q, facts, (struct group_subject){.slot = s}, t->worker_version,
+                     target_keeps_letter(e, q, now, t), &choice);
     r->image.letter.group = choice.group;
     r->image.letter.version = choice.version;
-    log_frame_begin(e->log, choice.bytes + state_bytes(r) + target.bytes);
+    log_frame_begin(e->log, choice.bytes + state_bytes(r) + t->bytes);
     group_append(e, &choice);
     append_state(e, r);
-    if (target.count)
-        target_append(e, slot, now, facts, r, &target);
+    if (t->count)
+        target_append(e, slot, now, facts, r, t);
     log_frame_end(e->log);
-    target_release(&target);
+}
+
+/* `is_at_limit`: a limit of the queue ends the message, and no consumer reported a new error. A letter that stays in its dead-letter
+ * queue then keeps its reason, cause and version. */
+static void emit_death(struct engine *e, struct record_state *r, uint32_t slot, int64_t now,
+                       const struct failure_facts *reported, bool is_at_limit) {
+    const struct slot *s = slot_at(&e->st, slot);
+    const struct failure_facts facts = mask_cause(e, s, error_group_by(e, s, *reported));
+    struct queue *q = queue_at(&e->st, s->queue);
+    r->image.is_deferred = false;
+    struct buf version = {.max = SIZE_MAX};
+    struct target t;
+    target_begin(&t);
+    t.worker_version = read_version(e, s, &r->event, &version);
+    target_find(e, q, s, now, reported, &t);
+    const enum trigger trigger = trigger_of(q, facts.reason, &t);
+    if (t.count > 0 && t.is_plain_move) {
+        emit_plain_move(e, slot, now, with_stored_reason(e, s, facts), &t);
+    } else if (t.is_unroutable && q->effective.dead_topic.waits_for_route) {
+        if (wait_for_route(e, s, now, facts.reason, r))
+            emit_state(e, r);
+    } else if (trigger_removes(trigger, slot_phase(&e->st, s))) {
+        end_note(q, false, r->image.deliveries);
+        message_remove(e, s, trigger);
+    } else {
+        end_note(q, false, r->image.deliveries);
+        message_transition(e, r, trigger);
+        r->image.is_unroutable = t.is_unroutable;
+        if (is_at_limit && t.count == 0 && !t.is_deferred && letter_keeps_cause(e, s)) {
+            set_dead(e, &r->image, now, r->image.reason);
+            emit_state(e, r);
+        } else {
+            emit_letter(e, r, slot, now, &facts, &t);
+        }
+    }
+    target_release(&t);
+    buf_release(&version);
 }
 
 void arrival_plan(struct engine *e, int64_t now, const struct queue *q, struct record_message *m,
@@ -372,7 +399,7 @@ static void die_unclaimed(struct engine *e, struct slot *s, int64_t now, enum ev
     struct failure_facts facts = facts_of(e, s, &failure, reason);
     if (reason == REASON_DELIVERY_LIMIT && slot_extra(&e->st, s)->reason == REASON_NONE)
         r.event.worker_version = failure.worker_version; /* if it was reported with the error */
-    emit_death(e, &r, i, now, &facts, reason == REASON_DELIVERY_LIMIT);
+    emit_death(e, &r, i, now, &facts, true);
 }
 
 void expire_message(struct engine *e, struct slot *s, int64_t now) {

@@ -42,6 +42,7 @@ static bool try_move(struct engine *e, const struct queue *q, uint32_t slot, int
     struct target t;
     target_begin(&t);
     t.is_resumed = true;
+    t.worker_version = error.worker_version;
     target_find(e, q, s, now, &reported, &t);
     bool must_wait = t.is_deferred || t.is_full;
     if (t.count > 0)

@@ -97,7 +97,8 @@ struct arriving {
 };
 
 static bool may_be_origin(const struct queue *q, const struct queue *origin) {
-    return origin != NULL && origin != q && policy_admits(&q->effective.texts, name_of(origin));
+    return origin != NULL && origin != q && !origin->deleted_at &&
+           policy_admits(&q->effective.texts, name_of(origin));
 }
 
 /* The message gets the masks of each queue that it may have come from, even if none of them becomes its origin. */
@@ -111,15 +112,15 @@ static struct queue *find_origin(struct arriving *a) {
     struct engine *e = a->engine;
     const struct republished *r = &a->failure;
     const struct span name = scoped_like(e, a->queue, r->queue);
-    struct queue *named = name.n > 0 ? queue_in_use(&e->st, name) : NULL;
+    struct queue *named = name.n > 0 ? queue_by_name(&e->st, name) : NULL;
     const bool was_found_by_content = a->redriven != NULL && r->is_symfony && r->mark.id == 0;
     if (was_found_by_content)
         named = queue_at(&e->st, a->redriven->queue);
-    if (was_found_by_content || (r->queue.n > 0 && !r->is_queue_inferred)) {
-        if (named != NULL)
-            add_masks(a, named);
+    const bool is_certain = was_found_by_content || (r->queue.n > 0 && !r->is_queue_inferred);
+    if (named != NULL && (is_certain || named->deleted_at)) /* no route leads to a deleted queue */
+        add_masks(a, named);
+    if (is_certain)
         return may_be_origin(a->queue, named) ? named : NULL;
-    }
     const struct routes *routes = route_original(e, a->now, a->queue, r);
     struct queue *found = NULL, *redriven_to = NULL;
     size_t count = 0;
@@ -258,6 +259,7 @@ static void append_moved_letter(struct arriving *a, const struct queue *origin,
     t.one = queue_at(&e->st, a->queue->place);
     t.queues = &t.one;
     t.count = 1;
+    t.reason = REASON_REJECTED;
     t.priority = m->priority;
     t.message = a->record;
     t.message.how = MESSAGE_MOVED;

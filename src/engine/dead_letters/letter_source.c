@@ -10,6 +10,11 @@ struct span letter_owner(const struct engine *e, const struct slot *s) {
     return source.n > 0 && !failure_is_shared(&e->st, s) ? source : stored_in(e, s);
 }
 
+bool letter_keeps_cause(const struct engine *e, const struct slot *s) {
+    const struct letter *l = slot_letter(&e->st, s);
+    return l && l->group && slot_phase(&e->st, s) == PHASE_IN_DLQ && !failure_is_shared(&e->st, s);
+}
+
 bool letter_is_moved(const struct engine *e, const struct slot *s) {
     return (s->state != STATE_DEAD && !slot_extra(&e->st, s)->is_outbound) ||
            slot_extra(&e->st, s)->is_retry;

@@ -9,6 +9,8 @@
 /* Name of the queue that owns the message, or will own it if it dies now. The death of one of several copies is
  * a new failure of its own queue. */
 struct span letter_owner(const struct engine *e, const struct slot *s);
+/* True for the only copy of a letter in a dead-letter queue. The limits of that queue do not change its reason, cause or version. */
+bool letter_keeps_cause(const struct engine *e, const struct slot *s);
 /* True for a letter that was moved to its queue and did not fail there. */
 bool letter_is_moved(const struct engine *e, const struct slot *s);
 /* As find_message, but also finds a letter that the queue owns and another queue stores. */

@@ -3,6 +3,7 @@
 #include "engine/dead_letters/copies.h"
 #include "engine/dead_letters/letter_source.h"
 #include "engine/dead_letters/redrive_mark.h"
+#include "engine/lifecycle/delay.h"
 #include "engine/lifecycle/successor.h"
 #include "engine/storage/memory.h"
 #include "engine/storage/shared_payloads.h"
@@ -11,9 +12,8 @@
 #include <assert.h>
 #include <string.h>
 
-/* The target for this death; NULL when it stays. */
-static struct queue *find(struct engine *e, const struct queue *q, enum reason reason,
-                          struct span trail) {
+struct queue *target_of_policy(struct engine *e, const struct queue *q, enum reason reason,
+                               struct span trail) {
     if (q->effective.texts.target.n == 0 || !(q->effective.base.target_reasons & 1U << reason))
         return NULL;
     struct queue *to = queue_in_use(&e->st, q->effective.texts.target);
@@ -68,7 +68,7 @@ void target_begin(struct target *t) {
 static bool find_by_policy(struct engine *e, const struct queue *q, enum reason reason,
                            struct target *t) {
     struct record_message *m = &t->message;
-    t->one = find(e, q, reason, m->trail);
+    t->one = target_of_policy(e, q, reason, m->trail);
     if (!t->one)
         return false;
     if (!trail_add(m->trail, q->number, reason, t->trail, &m->trail.n)) {
@@ -100,10 +100,13 @@ static bool find_by_topic(struct engine *e, const struct queue *q, const struct 
     return !t->is_deferred;
 }
 
-bool target_ends_delay(const struct queue *q, enum reason reason, const struct target *t) {
-    if (reason != REASON_EXPIRED || t->count == 0 || queue_is_worked_on(q))
-        return false;
-    return t->by_exchange || (t->one->ledger.accepted > 0 && queue_is_worked_on(t->one));
+/* `m`: the stored message. One that waited after a failure is not counted again, wherever the route leads by now. */
+static bool is_plain_move(struct engine *e, const struct queue *q, const struct slot *s,
+                          enum reason reason, const struct record_message *m) {
+    if (letter_keeps_cause(e, s))
+        return reason == REASON_EXPIRED || reason == REASON_MAX_LENGTH;
+    return reason == REASON_EXPIRED && !queue_is_worked_on(q) &&
+           (dead_topic_takes(&q->effective, reason) || queue_is_delay(e, q, m));
 }
 
 /* True for a copy whose failure another copy represents, or represented until it was resolved. */
@@ -166,6 +169,8 @@ void target_find(struct engine *e, const struct queue *q, const struct slot *s, 
     if (m->damaged_at) /* it is set aside where it is */
         return;
     t->priority = s ? (uint8_t)s->priority : m->image.priority;
+    t->reason = reason;
+    t->is_plain_move = s && is_plain_move(e, q, s, reason, m);
     if (!find_queues(e, q, s, now, facts, t))
         return;
     if (!leave_full_out(t, m->payload.n, has_exchange ? e->routed.queues : &t->one)) {
@@ -181,7 +186,7 @@ void target_find(struct engine *e, const struct queue *q, const struct slot *s, 
     m->how = MESSAGE_MOVED;
     m->moved_from = q->number;
     m->queue = to->number;
-    set_origin(e, q, to, s && !target_ends_delay(q, reason, t) && is_secondary_copy(e, s), m);
+    set_origin(e, q, to, s && !t->is_plain_move && is_secondary_copy(e, s), m);
     if (s)
         carry_plan(e, s, m, &t->carry);
     else
@@ -220,41 +225,33 @@ static void append_line(struct engine *e, const struct slot *s, int64_t now,
     append_history(e, &line, &position);
 }
 
-bool message_is_delayed(const struct queue *q, const struct record_message *m) {
-    bool leads_on = dead_topic_takes(&q->effective, REASON_EXPIRED) ||
-                    (q->effective.texts.target.n > 0 &&
-                     q->effective.base.target_reasons & 1U << REASON_EXPIRED);
-    return m->image.expires_at && leads_on;
-}
-
 /* Whether the message, as it comes to the queue, is a letter there: not while it is on its way, to wait
  * there or back where it was before (docs/decisions/0030-moved-letters.md). */
-static bool is_final_stop(const struct queue *from, const struct queue *to,
+static bool is_final_stop(struct engine *e, const struct queue *from, const struct queue *to,
                           const struct record_message *m) {
-    return from != to && m->origin.n > 0 && !message_is_delayed(to, m) &&
-           !trail_leads_back(trail_since_redrive(m->trail), from->number, to->number);
+    return from != to && m->origin.n > 0 &&
+           !trail_leads_back(trail_since_redrive(m->trail), from->number, to->number) &&
+           !message_is_delayed(e, to, m);
 }
 
 /* `died`: the image before the move. */
-static bool stays_letter(const struct message_image *died, const struct queue *from,
-                         const struct queue *to, const struct record_message *m) {
+static bool stays_letter(struct engine *e, const struct message_image *died,
+                         const struct queue *from, const struct queue *to,
+                         const struct record_message *m) {
     bool has_died =
         died->letter.died_at && died->reason != REASON_NONE; /* else it was sent again */
     bool is_released_copy = died->letter.dead_seq && !died->letter.group;
-    return has_died && !is_released_copy && is_final_stop(from, to, m);
+    return has_died && !is_released_copy && is_final_stop(e, from, to, m);
 }
 
-bool target_keeps_letter(const struct engine *e, const struct queue *q, int64_t now,
+bool target_keeps_letter(struct engine *e, const struct queue *q, int64_t now,
                          const struct target *t) {
     if (t->count == 0)
         return true;
     struct record_message m = t->message;
+    m.image.reason = t->reason;
     set_ttl(&m, t->queues[0], now, -1);
-    return log_allows_format(e->log, SOURCE_FORMAT) && is_final_stop(q, t->queues[0], &m);
-}
-
-static struct span version_of(const struct record_state *death) {
-    return death ? death->event.worker_version : (struct span){0};
+    return log_allows_format(e->log, SOURCE_FORMAT) && is_final_stop(e, q, t->queues[0], &m);
 }
 
 /* What all copies of a moving message share. */
@@ -266,6 +263,7 @@ struct move {
     struct span source; /* the owner; if it is empty, the queue that stores the letter */
     const struct failure_facts *facts;
     const struct record_state *death;
+    struct span worker_version;
     bool keeps_cause;
 };
 
@@ -289,7 +287,7 @@ static void join_group(struct engine *e, int64_t now, const struct move *move,
     there.queue = move->source.n > 0 ? move->source : span_of(to->name, to->name_bytes);
     there.reason = m->reason;
     struct group_choice choice;
-    group_choose(e, now, to, &there, version_of(move->death), move->source.n == 0, &choice);
+    group_choose(e, now, to, &there, move->worker_version, move->source.n == 0, &choice);
     group_append(e, &choice);
     m->letter.group = choice.group;
     m->letter.version = choice.version;
@@ -310,7 +308,7 @@ static void enter_target(const struct engine *e, const struct queue *to, int64_t
 }
 
 /* A retry that waits in delay queues holds its key in its ordered queue, and returns to its position there. */
-static void follow_key_hold(const struct engine *e, const struct move *move, const struct queue *to,
+static void follow_key_hold(struct engine *e, const struct move *move, const struct queue *to,
                             struct record_message *m) {
     const struct queue *source =
         m->source.order_rank ? queue_by_number(&e->st, m->source.queue) : NULL;
@@ -318,7 +316,7 @@ static void follow_key_hold(const struct engine *e, const struct move *move, con
                           !m->image.letter.group && log_allows_format(e->log, LIFECYCLE_FORMAT);
     if (is_retry && to == source && m->image.is_ordered)
         m->image.order_rank = m->source.order_rank;
-    if (!is_retry || to == source || !message_is_delayed(to, m))
+    if (!is_retry || to == source || !message_is_delayed(e, to, m))
         limit_key_hold(move, to, m);
 }
 
@@ -344,7 +342,7 @@ static void append_copies(struct engine *e, int64_t now, const struct move *move
             (struct letter_image){.died_at = original->letter.died_at, .version = VERSION_NONE};
         enter_target(e, q, now, t, &copy);
         message_derive(e, &p, &copy);
-        if (stays_letter(original, from, q, &copy)) {
+        if (stays_letter(e, original, from, q, &copy)) {
             message_derive_letter(e, &p, move->source, &copy);
             join_group(e, now, move, q, &copy.image);
         } else if (!from->effective.dead_topic.is_own) {
@@ -392,12 +390,13 @@ void target_append(struct engine *e, uint32_t slot, int64_t now, const struct fa
                         .source = take_source(e, s, m),
                         .facts = facts,
                         .death = death,
-                        .keeps_cause = t->is_resumed};
+                        .worker_version = t->worker_version,
+                        .keeps_cause = t->is_resumed || letter_keeps_cause(e, s)};
     struct record_state moved = change_of(e, s, m->image.updated_at, EVENT_DEAD_LETTERED);
     message_transition(e, &moved, ON_MOVE);
     m->image = moved.image;
     enter_target(e, to, now, t, m);
-    bool is_letter = stays_letter(&move.image, from, to, m);
+    bool is_letter = stays_letter(e, &move.image, from, to, m);
     if (!is_letter) /* it is being retried, so a redrive of the source must not send a copy */
         move.source = (struct span){0};
     if (t->shares_payload)

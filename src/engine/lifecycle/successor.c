@@ -1,6 +1,7 @@
 #include "engine/lifecycle/successor.h"
 
 #include "engine/dead_letters/copies.h"
+#include "engine/lifecycle/delay.h"
 #include "engine/mask_scope.h"
 
 #include <assert.h>
@@ -119,14 +120,14 @@ static void derive_redrive(struct predecessor *p, struct message_image *m) {
 }
 
 /* In a delay queue, the successor holds its key in the predecessor's queue (state/key_holds.h). */
-static void derive_position(const struct engine *e, const struct predecessor *p,
-                            const struct queue *to, struct record_message *m) {
+static void derive_position(struct engine *e, const struct predecessor *p, const struct queue *to,
+                            struct record_message *m) {
     const struct queue *from = queue_at(&e->st, p->slot->queue);
     if (to == from) {
         m->image.is_ordered = true;
         m->image.order_key = p->image.order_key;
         m->image.order_rank = p->image.order_rank;
-    } else if (queue_holds_keys_for_retries(from) && message_is_delayed(to, m) &&
+    } else if (queue_holds_keys_for_retries(from) && message_is_delayed(e, to, m) &&
                log_allows_format(e->log, LIFECYCLE_FORMAT)) {
         (void)need_letter(&m->image);
         m->source = (struct source_image){.queue = from->number,

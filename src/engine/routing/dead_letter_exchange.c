@@ -30,16 +30,6 @@ static enum reason reason_of(enum reason reason) {
     return REASON_DELIVERY_LIMIT;
 }
 
-/* One that came by another way than AMQP is taken for one that was published to its queue by name. */
-static void unpack(struct span packed, struct span name, struct envelope *v) {
-    enum err err = envelope_unpack(packed, v);
-    assert(err == OK); /* its record's checksum held */
-    if (v->key_count > 0)
-        return;
-    v->keys[0] = name;
-    v->key_count = 1;
-}
-
 /* What its publisher asked for: the queue it dies in may not have priorities. */
 static void note_priority(const struct envelope *v, struct target *t) {
     struct properties p;
@@ -73,36 +63,33 @@ void engine_set_root_project(struct engine *e, struct span project) {
     e->root_project = project;
 }
 
-bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now,
-                      const struct death_info *death, struct target *t) {
-    const enum reason reason = death->reason;
+void dead_letter_route(struct engine *e, const struct queue *q, int64_t now,
+                       const struct death_info *death, const struct record_message *m,
+                       struct envelope *v, struct routes *r) {
     const struct dead_topic *topic = &q->effective.dead_topic;
-    struct record_message *m = &t->message;
     struct span vhost, name;
     scope_split(span_of(q->name, q->name_bytes), &vhost, &name);
-    struct envelope v;
-    unpack(m->envelope, name, &v);
-    note_priority(&v, t);
-    enum reason as = reason_of(reason);
+    if (v->key_count == 0) /* another protocol published it, as if to the queue by name */
+        v->keys[v->key_count++] = name;
+    enum reason as = reason_of(death->reason);
     struct span topic_vhost = vhost, topic_name = topic->name;
     if (topic->is_own)
         scope_split(topic->name, &topic_vhost, &topic_name);
-    envelope_die(&v, name, as, now, topic_name, topic->has_key ? &topic->key : NULL);
+    envelope_die(v, name, as, now, topic_name, topic->has_key ? &topic->key : NULL);
 
     struct exchange *x = scope_name(topic_vhost, topic_name, &e->scoped)
                              ? exchange_by_name(&e->st, buf_span(&e->scoped))
                              : NULL;
-    struct routes *r = &e->routed;
     r->n = 0;
     const struct message_new letter = {
         .payload = m->payload, .headers = message_headers(e, m), .key = m->key};
-    const struct message_keys keys = {.keys = v.keys,
-                                      .count = v.key_count,
+    const struct message_keys keys = {.keys = v->keys,
+                                      .count = v->key_count,
                                       .headers = letter.headers,
                                       .message = &letter,
                                       .now = now,
                                       .skips_actions = true,
-                                      .deaths = &v,
+                                      .deaths = v,
                                       .is_dead_letter = true,
                                       .death = death,
                                       .root_project = e->root_project,
@@ -112,7 +99,18 @@ bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now,
     if (r->rule_steps > keys.rule_steps_end) /* it stays, rather than reach only some queues */
         r->n = 0;
     if (as != REASON_REJECTED)
-        r->n = leave_cycles_out(r, &v, m->trail, q, vhost);
+        r->n = leave_cycles_out(r, v, m->trail, q, vhost);
+}
+
+bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now,
+                      const struct death_info *death, struct target *t) {
+    struct record_message *m = &t->message;
+    struct routes *r = &e->routed;
+    struct envelope v;
+    enum err err = envelope_unpack(m->envelope, &v);
+    assert(err == OK); /* its record's checksum held */
+    note_priority(&v, t);
+    dead_letter_route(e, q, now, death, m, &v, r);
     t->by_exchange = true;
     t->is_unroutable = r->n == 0;
     if (r->n == 0)
@@ -123,7 +121,7 @@ bool dead_letter_find(struct engine *e, const struct queue *q, int64_t now,
     envelope_pack(&e->onward, &v);
     m->envelope = buf_span(&e->onward);
     /* So that it is seen to have been here by a queue that has a target of its own. */
-    if (trail_add(m->trail, q->number, reason, t->trail, &m->trail.n))
+    if (trail_add(m->trail, q->number, death->reason, t->trail, &m->trail.n))
         m->trail.p = t->trail;
     return true;
 }

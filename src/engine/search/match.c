@@ -25,8 +25,12 @@ static enum verdict known(bool is_so) {
     return is_so ? VERDICT_YES : VERDICT_NO;
 }
 
-static bool table_is_full(const struct group *g) {
-    return g->image.version_count == GROUP_VERSIONS_STORED;
+/* True if a letter may have a version that the group does not list. Release 0.4 listed none for expiry and overflow. */
+static bool may_lack_version(const struct look *k) {
+    const struct group *g = k->group;
+    return g->image.version_count == GROUP_VERSIONS_STORED ||
+           (g->count_by[REASON_EXPIRED] + g->count_by[REASON_MAX_LENGTH] > 0 &&
+            (!k->slot || slot_extra(k->st, k->slot)->error));
 }
 
 static enum verdict ask_version(const struct look *k, const struct filter_term *t) {
@@ -34,11 +38,11 @@ static enum verdict ask_version(const struct look *k, const struct filter_term *
     if (k->slot) {
         if (k->letter->version < r->version_count)
             return known(term_matches_text(t, r->versions[k->letter->version].name));
-        if (!table_is_full(k->group))
+        if (!may_lack_version(k))
             return known(term_matches_text(t, (struct span){0}));
         return k->view ? known(term_matches_text(t, k->view->worker_version)) : VERDICT_MAYBE;
     }
-    if (table_is_full(k->group) || term_matches_text(t, (struct span){0}))
+    if (may_lack_version(k) || term_matches_text(t, (struct span){0}))
         return VERDICT_MAYBE;
     for (unsigned i = 0; i < r->version_count; i++)
         if (term_matches_text(t, r->versions[i].name))

@@ -1,0 +1,56 @@
+#include "engine/lifecycle/delay.h"
+
+#include "engine/dead_letters/redrive_mark.h"
+
+#include <assert.h>
+
+#define HOPS_MAX 32 /* NServiceBus chains 28 delay queues */
+
+struct route_search {
+    struct engine *engine;
+    const struct record_message *message;
+    unsigned hops_left;
+};
+
+/* A parking lot may have a consumer too, but it has no senders, and the message did not fail there. */
+static bool is_work_queue(const struct queue *q, const struct record_message *m) {
+    return q->number == m->source.queue || q->number == m->moved_from ||
+           (queue_is_worked_on(q) &&
+            (q->ledger.accepted > 0 || trail_includes(trail_since_redrive(m->trail), q->number)));
+}
+
+/* `v`: the envelope with which the message enters `q`. */
+static bool expiry_leads_to_work(struct route_search *search, const struct queue *q,
+                                 struct envelope v) {
+    if (search->hops_left == 0)
+        return false;
+    search->hops_left--;
+    const struct record_message *m = search->message;
+    const struct death_info expiry = {.queue = span_of(q->name, q->name_bytes),
+                                      .reason = REASON_EXPIRED,
+                                      .published_at = m->created_at};
+    struct routes routes = {0};
+    const struct queue *target = NULL;
+    if (dead_topic_takes(&q->effective, REASON_EXPIRED))
+        dead_letter_route(search->engine, q, m->image.expires_at, &expiry, m, &v, &routes);
+    else
+        target = target_of_policy(search->engine, q, REASON_EXPIRED, m->trail);
+    bool is_found = false;
+    for (size_t i = 0; !is_found && i < (target ? 1 : routes.n); i++) {
+        const struct queue *next = target ? target : routes.queues[i];
+        is_found = is_work_queue(next, m) ||
+                   (next->effective.ttl_max_ms >= 0 && expiry_leads_to_work(search, next, v));
+    }
+    routes_release(&routes);
+    return is_found;
+}
+
+bool queue_is_delay(struct engine *e, const struct queue *q, const struct record_message *m) {
+    /* A scheduled message has not failed, and may be the first that its work queue receives. */
+    if (m->image.reason == REASON_NONE && dead_topic_takes(&q->effective, REASON_EXPIRED))
+        return true;
+    struct envelope v;
+    const enum err err = envelope_unpack(m->envelope, &v);
+    assert(err == OK);
+    return expiry_leads_to_work(&(struct route_search){e, m, HOPS_MAX}, q, v);
+}

@@ -1,0 +1,15 @@
+/* Tells a delay queue from a dead-letter queue that has a time to live. Both pass expired messages on, but only a delay's route leads to
+ * work (docs/decisions/0020-delays-are-no-deaths.md). Internal to src/engine/. */
+#pragma once
+
+#include "engine/engine_int.h"
+
+/* True if `m` would reach a work queue by expiring in `q`, and in any further queues on its route. Overwrites e->scoped and
+ * e->headers. */
+bool queue_is_delay(struct engine *e, const struct queue *q, const struct record_message *m);
+
+/* True if `m`, which has entered `q`, only waits there. */
+static inline bool message_is_delayed(struct engine *e, const struct queue *q,
+                                      const struct record_message *m) {
+    return m->image.expires_at != 0 && queue_is_delay(e, q, m);
+}
