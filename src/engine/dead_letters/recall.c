@@ -23,6 +23,11 @@ static bool find_failure(struct engine *e, const struct slot *s, struct record_e
     return false;
 }
 
+/* A local resend clears the error. */
+static bool has_failed_since(const struct engine *e, const struct slot *s) {
+    return slot_phase(&e->st, s) == PHASE_RESENT && slot_extra(&e->st, s)->error;
+}
+
 static const struct slot *parent_of(struct engine *e, const struct slot *s) {
     struct record_message m;
     read_message_but(e, s, 0, &e->facts, &m);
@@ -40,8 +45,16 @@ static struct failure_facts facts_of(const struct queue *q, const struct last_de
 }
 
 /* A resend may clear the reason, but it is part of the key of its cause group. */
-static enum reason infer_reason(const struct engine *e, const struct queue *q,
-                                struct last_death d) {
+static enum reason infer_reason(struct engine *e, const struct slot *s, struct last_death d) {
+    const struct letter *l = slot_letter(&e->st, s);
+    if (l->group)
+        return group_at(&e->st, l->group)->image.reason;
+    if (!l->died_at && !slot_extra(&e->st, s)->is_outbound) /* a successor has had no death */
+        return REASON_UNROUTABLE;
+    struct record_message m;
+    read_message_but(e, s, 0, &e->facts, &m);
+    const struct queue *origin = m.origin.n > 0 ? queue_by_name(&e->st, m.origin) : NULL;
+    const struct queue *q = origin ? origin : queue_at(&e->st, s->queue);
     for (d.reason = REASON_NONE + 1; d.reason < REASON_COUNT; d.reason++) {
         const struct failure_facts facts = facts_of(q, &d);
         struct failure_cause cause;
@@ -79,13 +92,13 @@ static void mask_inherited(struct engine *e, const struct slot *replaced, struct
 
 /* An edited copy never died, so it takes the death of the letter that it replaced. */
 struct last_death last_death_of(struct engine *e, const struct slot *s) {
-    const struct queue *q = queue_at(&e->st, s->queue);
+    const struct slot *const own = s;
     struct last_death d = {.at = (int64_t)s->updated_at};
     for (unsigned n = 0; s && n < PARENTS_MAX; n++, s = parent_of(e, s)) {
         const struct letter *l = slot_letter(&e->st, s);
-        if (l == NULL || l->died_at == 0)
+        if (l == NULL || (l->died_at == 0 && !has_failed_since(e, s)))
             continue;
-        d.at = l->died_at;
+        d.at = l->died_at ? l->died_at : d.at;
         d.reason = (enum reason)slot_extra(&e->st, s)->reason;
         if (!find_failure(e, s, &d.failure))
             continue;
@@ -94,7 +107,7 @@ struct last_death last_death_of(struct engine *e, const struct slot *s) {
         break;
     }
     if (d.reason == REASON_NONE)
-        d.reason = infer_reason(e, q, d);
+        d.reason = infer_reason(e, own, d);
     return d;
 }
 
@@ -103,9 +116,12 @@ struct last_death last_death_of(struct engine *e, const struct slot *s) {
 static void choose_cause(struct engine *e, const struct slot *s, int64_t now,
                          const struct last_death *d, struct group_choice *ret) {
     uint32_t place = slot_letter(&e->st, s)->group;
-    if (place) { /* a resent letter is still open in its cause */
-        *ret = (struct group_choice){.group = group_at(&e->st, place)->number,
-                                     .version = slot_letter(&e->st, s)->version};
+    if (place && !has_failed_since(e, s)) { /* it is still open in its cause */
+        const struct record_group *g = &group_at(&e->st, place)->image;
+        *ret = (struct group_choice){.group = g->group, .version = VERSION_NONE};
+        for (uint8_t i = 0; i < g->version_count; i++)
+            if (span_equal(g->versions[i].name, d->failure.worker_version))
+                ret->version = i;
         return;
     }
     const struct queue *q = queue_at(&e->st, s->queue);
