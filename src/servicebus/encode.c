@@ -125,6 +125,12 @@ static uint32_t delivery_count_of(const struct message_view *m) {
     return m->tries - (has_uncounted && m->tries > 0);
 }
 
+/* False for a message whose expiry moved it into this queue: a client that checks the time would always drop it. */
+static bool keeps_sent_expiry(const struct message_view *m) {
+    const bool has_failed = m->death.reason != REASON_NONE && m->death.reason != REASON_EXPIRED;
+    return m->state == STATE_DEAD || m->is_deferred || has_failed;
+}
+
 void sb_message_encode(struct servicebus *sb, const struct message_view *m,
                        const struct sb_lock *lock, bool is_plain_consumer, struct buf *out) {
     struct buf *maps = &sb->additions;
@@ -141,7 +147,7 @@ void sb_message_encode(struct servicebus *sb, const struct message_view *m,
     number_put_hex(message_first_id(m), 16, id + 16);
     const struct amqp1_additions additions = {
         .delivery_count = delivery_count_of(m),
-        .omits_void_expiry = is_plain_consumer,
+        .omits_void_expiry = is_plain_consumer || !keeps_sent_expiry(m),
         .delivery_annotations = span_of(maps->p, annotations_at),
         .annotations = span_of(maps->p + annotations_at, properties_at - annotations_at),
         .is_reserved = is_broker_annotation,

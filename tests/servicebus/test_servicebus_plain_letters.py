@@ -45,6 +45,15 @@ def test_a_message_returns_from_a_delay_queue_without_its_expiry(amqp, http, que
     assert (returned.ttl, returned.expiry_time) == (0, 0)
 
 
+def test_a_forwarded_letter_reaches_a_service_bus_client_without_its_expiry(amqp, http, queue):
+    wait = http.queue(f"{queue.name}-wait")
+    wait.put(dead_target={"queue": queue.name})
+    amqp.sender(wait.name).send(message(ttl=5, expiry_time=T0_MS / 1000 + 5))
+    move_clock(http, 10)
+    forwarded = amqp.receiver(queue.name).receive().message
+    assert (forwarded.ttl, forwarded.expiry_time) == (0, 0)
+
+
 def test_an_expiry_time_without_a_ttl_is_passed_on(amqp, queue):
     amqp.sender(queue.name).send(message(expiry_time=5))
     assert plain_receiver(amqp, queue.name).receive().message.expiry_time == 5
