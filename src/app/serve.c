@@ -19,6 +19,7 @@
 #include "base/clock.h"
 #include "base/limits.h"
 #include "base/notify.h"
+#include "engine/leader_audit.h"
 #include "engine/queues.h"
 #include "engine/routing/topology.h"
 #include "engine/storage/memory.h"
@@ -377,6 +378,11 @@ static void lead(struct serve *v) {
         stop(v, true);
     } else if (!begin_serving(v)) {
         stop(v, true);
+    } else { /* a full disk must not keep a node from leading */
+        struct cluster_view view;
+        cluster_look(v->cluster, &view);
+        (void)!engine_leader_elected(v->service.engine, service_now(&v->service),
+                                     span_str(view.name));
     }
 }
 

@@ -1,6 +1,7 @@
 /* The audit: what people do with one message is written here, other entries by whoever does what they speak
  * of (append_audit); and all are read. */
 #include "engine/engine_int.h"
+#include "engine/leader_audit.h"
 #include "engine/masking.h"
 #include "log/record_fields.h"
 #include "model/mask.h"
@@ -40,15 +41,42 @@ enum err emit_audit_entry(struct engine *e, enum log_use use, const struct audit
     return OK;
 }
 
+#define TRANSFER_REQUESTED "requested"
+#define TRANSFER_ENTRIES_MAX 1000 /* that a leader may add while it hands over */
+
 enum err engine_leader_changed(struct engine *e, int64_t now, struct span node,
                                const struct act *act) {
     struct act who = act_cut(act);
     const struct audit_entry entry = {.at = now,
                                       .action = AUDIT_LEADER_CHANGED,
                                       .scope = node,
-                                      .result = span_str("requested; the outcome is not recorded"),
+                                      .result = span_str(TRANSFER_REQUESTED),
                                       .actor = who.actor,
                                       .reason = who.reason};
+    return emit_audit_entry(e, LOG_USE_OPTIONAL, &entry);
+}
+
+static bool find_open_transfer(struct engine *e, struct audit_entry *entry) {
+    const struct audit_index *a = &e->st.audit;
+    for (uint64_t back = 1; back <= a->count && back <= TRANSFER_ENTRIES_MAX; back++)
+        if (read_audit_entry(e, a->first + a->count - back, entry) &&
+            entry->action == AUDIT_LEADER_CHANGED)
+            return span_equal_str(entry->result, TRANSFER_REQUESTED);
+    return false;
+}
+
+enum err engine_leader_elected(struct engine *e, int64_t now, struct span node) {
+    struct audit_entry request;
+    if (!find_open_transfer(e, &request))
+        return OK;
+    const char *result =
+        span_equal(request.scope, node) ? "completed" : "elected instead of the requested node";
+    const struct audit_entry entry = {.at = now,
+                                      .action = AUDIT_LEADER_CHANGED,
+                                      .scope = node,
+                                      .result = span_str(result),
+                                      .actor = request.actor,
+                                      .reason = request.reason};
     return emit_audit_entry(e, LOG_USE_OPTIONAL, &entry);
 }
 

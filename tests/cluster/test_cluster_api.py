@@ -104,7 +104,7 @@ def test_another_node_leads(cluster):
     wait_until(lambda: cluster.leader() is node, "the hand-over")
     entry = get(node, "/audit?order=newest&limit=1").json()["entries"][0]
     assert (entry["action"], entry["scope"], entry["actor"], entry["reason"]) == ("leader_changed", node.name, "ann", "new kernel")
-    assert entry["result"] == "requested; the outcome is not recorded"
+    assert entry["result"] == "completed"
 
 
 def test_on_the_command_line(cluster):

@@ -65,6 +65,7 @@ unit_tests = [
   'kept',
   'keys',
   'late_settling',
+  'leader_audit',
   'leadership',
   'letters',
   'letters_body',
