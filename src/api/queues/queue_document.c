@@ -88,6 +88,10 @@ struct json *queue_document_patch(const struct queue_view *q, const struct json 
     if (json_get(backoff, "kind") != NULL) {
         struct backoff given = policy.backoff;
         backoff_from_json(backoff, "", &(struct field_errors){0}, &given);
+        if (policy.backoff.kind != BACKOFF_EXPONENTIAL) { /* protocols leave these at 0 */
+            policy.backoff.factor_milli = policy_default().backoff.factor_milli;
+            policy.backoff.cap_ms = policy_default().backoff.cap_ms;
+        }
         policy.backoff.kind = given.kind;
     }
     if (!q->effective->is_push)

@@ -234,6 +234,8 @@ static bool are_equal(const struct policy_field *fields, const struct policy_val
                       const struct policy_values *b) {
     const struct backoff *x = &a->policy.backoff, *y = &b->policy.backoff;
     for (const struct policy_field *f = fields; f->name; f++) {
+        if (f->backoff_kinds != 0 && !(f->backoff_kinds & 1U << x->kind))
+            continue;
         if (f->storage == POLICY_AS_INTEGER && policy_field_get(f, a) != policy_field_get(f, b))
             return false;
         if (f->type == POLICY_WAITS &&
